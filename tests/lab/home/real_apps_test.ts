@@ -139,7 +139,8 @@ needing("micromamba").test("Traefik and MongoDB work from the takeover to the ej
     });
 
     await step("a restore while the stack is down", async () => {
-      await sh(`fleet volume repository ${PROJECTS}/backups; fleet stack backup shop
+      await sh(`fleet volume repository ${h1.labHost.layout.folder}/backups
+        fleet stack backup shop
         fleet down; fleet stack restore --yes shop`);
       await assertWorks(h1);
     });
