@@ -7,6 +7,7 @@ import { isEvicted } from "../../model/task.ts";
 import type { Task } from "../../model/task.ts";
 import { isOnNode } from "../../model/task_transitions.ts";
 import { isStranded } from "./stranded.ts";
+import { projectOf } from "../../model/project_home.ts";
 import { hasOldSpec, isOutdated } from "./dirty.ts";
 import type { Draft } from "./draft.ts";
 import { newTask, placeOf } from "./new_task.ts";
@@ -150,8 +151,9 @@ function succession(draft: Draft, last: Task): Partial<Task> | undefined {
   if (isStranded(draft.situation.view, service, last)) {
     const hasStarted = last.RunningAt !== undefined || last.Status.State === "starting";
     if (hasStarted && !mayMove(service)) return undefined;
-    // A new address is no reason to leave the node that has the image.
-    const home = losesAddress(draft.situation.view, last) && last.NodeID;
+    // A new address is no reason to leave the node that has the image. A project may be moving.
+    const home = losesAddress(draft.situation.view, last) && !projectOf(service.Spec) &&
+      last.NodeID;
     return { ...moveFields(service, last), ...(home ? { PreferredNodeID: home } : {}) };
   }
   if (!isTerminal(last.Status.State) || isEvicted(last)) {
