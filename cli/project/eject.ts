@@ -85,12 +85,13 @@ export const verb = defineVerb({
     if (flags.dryRun) return;
     await confirm(env, `Hand ${stack} back?`, flags.yes);
 
-    await bringHome(context, plan, details.NodeID, { isDown: false });
+    const arrived = new Set<string>();
+    await bringHome(context, plan, details.NodeID, { isDown: false, arrived });
     await advanceTags(context, Object.values(plan.Images));
     await fetchImages(context, compose, input);
     try {
       await removeServices(context, stack);
-      await bringHome(context, plan, details.NodeID, { isDown: true });
+      await bringHome(context, plan, details.NodeID, { isDown: true, arrived });
       await client.post(`${stackPath(stack)}/eject`, { body });
       await placePlaceholders(context, input, plan.Anonymous);
     } catch (error) {
@@ -119,12 +120,14 @@ export const verb = defineVerb({
 /**
  * Moves data while its services run, so that a failure leaves the app up. What the services keep
  * from moving, for example by a constraint, moves once they are gone.
+ * @param options.arrived the data that has moved. The old node can report its leftovers for a while,
+ * and a second move would put these in the data's place.
  */
-async function bringHome(
+export async function bringHome(
   context: VerbContext,
   { Data, Node }: EjectPlan,
   nodeId: string,
-  { isDown }: { readonly isDown: boolean },
+  { isDown, arrived }: { readonly isDown: boolean; readonly arrived: Set<string> },
 ): Promise<void> {
   const { client } = context;
   const pathOf = (name: string) => `/fleet/volumes/${segment(name)}`;
@@ -140,10 +143,12 @@ async function bringHome(
     for (const name of Inner) await client.remove(pathOf(name), { query: { node } });
   }
   for (const { Name: name, NodeID: from } of away) {
-    // It may have come with other data of its tasks.
-    if (!await isOn(name, from)) continue;
-    await moveTo(context, { name, from, to: Node }).catch((error) => {
+    if (arrived.has(name) || !await isOn(name, from)) continue;
+    try {
+      const others = await moveTo(context, { name, from, to: Node });
+      for (const each of [name, ...others]) arrived.add(each);
+    } catch (error) {
       if (isDown || kindOf(error) !== "conflict") throw error;
-    });
+    }
   }
 }

@@ -175,7 +175,8 @@ needing("micromamba").test("Traefik and MongoDB work from the takeover to the ej
     });
 
     await step("an eject", async () => {
-      await sh("fleet eject --yes");
+      const said = await sh("fleet eject --yes");
+      assert.equal(said.match(/^Moved /gm)?.length, 1, said);
       await assertWorks(h1);
     });
 
