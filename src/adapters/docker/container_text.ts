@@ -3,7 +3,6 @@ import { MAX_HOOK_OUTPUT } from "../../model/bounded_reports.ts";
 import type { Hook } from "../../model/container_settings.ts";
 import { secretValues, shownText } from "../../model/container_text.ts";
 import type { Inspection } from "./inspection.ts";
-import { isSecretFile } from "./task_files.ts";
 import { LABEL } from "./labels.ts";
 import { labelEntries } from "../../model/bind_settings.ts";
 
@@ -17,6 +16,9 @@ const RUNTIME_LAYERS =
 /** A JSON object with the original of each secret that is mounted in place, by the path of its copy. */
 const SECRET_FILES_LABEL = "io.fleet.secret-files";
 const MAX_SECRET_BYTES = 1024 * 1024;
+
+/** Whether `task_files.ts` has written a secret to this path. */
+const isSecretFile = (path: string): boolean => /\/\w{25}\/secret-\w{25}-\d+$/.test(path);
 
 export function secretFilesLabel(
   files: readonly { readonly source: string; readonly copy?: string }[],

@@ -56,9 +56,6 @@ const DEFAULT_MODE = 0o444;
 /** `f_type` of statfs(2) for the file systems that live in memory only: tmpfs, ramfs. */
 const MEMORY_FILE_SYSTEMS = new Set([0x01021994, 0x858458f6]);
 
-/** Whether {@link TaskFiles.prepare} has written a secret to this path. */
-export const isSecretFile = (path: string): boolean => /\/\w{25}\/secret-\w{25}-\d+$/.test(path);
-
 interface Wanted {
   readonly kind: "secret" | "config";
   readonly id: string;
