@@ -74,4 +74,4 @@ export function yieldingNetworks(view: View, specs: readonly TaskSpec[]): Networ
 
 export const lossSentence = (spec: NetworkSpec, why: string): string =>
   `network ${spec.Name} cannot keep the subnet ${keptSubnetOf(spec)?.Subnet}, because ${why}: ` +
-  `if an app trusts that subnet, give it the new one from "fleet network inspect ${spec.Name}"`;
+  `if an app trusts that subnet, give it the new one, which "fleet network inspect ${spec.Name}" shows`;

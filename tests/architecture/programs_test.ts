@@ -28,7 +28,7 @@ const OF_ITS_KIND = new Set(
  * Programs that need not be installed, because the code that runs them first checks that they
  * exist.
  */
-const LOOKED_FOR = new Set(["wget", "node", "npm", "npx", "pristine.sh", "ip6tables"]);
+const LOOKED_FOR = new Set("wget node npm npx pristine.sh ip6tables micromamba".split(" "));
 /**
  * This name looks like a program, but is a shell function. Both install.sh and the shell header of
  * the self-extracting executable use it.
@@ -110,7 +110,8 @@ Deno.test("deno task test installs every program that a unit test needs", async 
     }
   }
   const lacking = needs.difference(new Set([...installed, ...OF_ITS_KIND]));
-  assert.deepEqual([...lacking].sort(), ["mount rights", "root"]);
+  // Debian has no micromamba, and only a lab of the release tier needs it.
+  assert.deepEqual([...lacking].sort(), ["micromamba", "mount rights", "root"]);
 });
 
 Deno.test("programs are found wherever a source file names them", () => {
