@@ -65,6 +65,24 @@ function routeOf(networks: readonly NetworkAttachment[]): NetworkAttachment | un
 const engineName = ({ OnNode, Name = "" }: NetworkAttachment): string =>
   OnNode?.Driver?.Options?.["name"] ?? Name;
 
+/**
+ * Traefik takes any network of a container, unless a label names one. A file with one network needs
+ * no such label under Compose, so fleet adds it to a container that is on the mesh's network too.
+ */
+export function traefikNetworkLabel(task: Task): Record<string, string> {
+  const keys = Object.keys(task.Spec.ContainerSpec?.Labels ?? {}).filter((key) =>
+    /^traefik\./i.test(key)
+  );
+  if (!task.Plain || keys.length === 0) return {};
+  // Traefik refuses a container with labels for both providers.
+  if (keys.some((key) => /^traefik\.(docker\.network$|swarm\.)/i.test(key))) return {};
+  const joined = joinedNetworks(task);
+  const own = joined.filter((one) => !isOnMesh(task, one));
+  return own.length === 1 && joined.length > 1
+    ? { "traefik.docker.network": engineName(own[0]!) }
+    : {};
+}
+
 /** Decides for a task that gets its node. Undefined if the mesh serves it as any other task. */
 export function publishingOn(view: View, task: Task, node: Node): Publishing | undefined {
   if (!task.Plain || nodeLevel(node, "kernel") < PLAIN_LEVEL) return undefined;

@@ -10,7 +10,7 @@ import { containerLabels } from "./labels.ts";
 import { expand, expandHostname, expandVariable } from "../../model/task_template.ts";
 import type { TemplateNode } from "../../model/task_template.ts";
 import { portAddresses } from "../../model/port_addresses.ts";
-import { enginePorts } from "../../model/publishing.ts";
+import { enginePorts, traefikNetworkLabel } from "../../model/publishing.ts";
 import { isAttached, terminalSize } from "../../model/one_off.ts";
 import { secretFilesLabel } from "./container_text.ts";
 
@@ -56,7 +56,7 @@ export function containerRequest(
   const hasCommand = (spec.Command?.length ?? 0) > 0;
   return compact({
     Image: spec.Image,
-    Labels: { ...containerLabels(task), ...secretFilesLabel(files) },
+    Labels: { ...containerLabels(task), ...traefikNetworkLabel(task), ...secretFilesLabel(files) },
     Entrypoint: hasCommand ? spec.Command : settings.empty_entrypoint ? [] : undefined,
     Cmd: spec.Args?.length ? spec.Args : undefined,
     Hostname: spec.Hostname === undefined ? undefined : expandHostname(spec.Hostname, task, node),
