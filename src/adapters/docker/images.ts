@@ -315,8 +315,8 @@ export class Images {
    * Returns the image name to use when creating a container. `found` is the image's local name, as
    * returned by `ensure`.
    *
-   * The first of `written` that names this very image wins. No tag is moved for that, because
-   * other stacks and people's own containers may use it.
+   * The first of `written` that names this very image wins. A missing tag is created, but none is
+   * moved, because other stacks and people's own containers may use it.
    *
    * Otherwise, if `found` differs from `image`, the result is the `name:tag` part of `image`, and
    * the tag is created if it is missing. If that tag already belongs to a different image, the
@@ -330,7 +330,11 @@ export class Images {
     signal: AbortSignal,
     written: readonly string[] = [],
   ): Promise<string> {
-    const usual = await this.#usualName(image, found, signal);
+    const isWritten = !clusterImage(image) &&
+      written.some((name) => image.startsWith(`${taggedImage(name)}@`));
+    const usual = found !== image || isWritten
+      ? await this.#usualName(image, found, signal)
+      : found;
     for (const name of written) if (await this.areSame(name, usual, signal)) return name;
     return usual;
   }
@@ -348,7 +352,7 @@ export class Images {
 
   async #usualName(image: string, found: string, signal: AbortSignal): Promise<string> {
     // A pushed image gets no local tag, which would hide the next push and the public image.
-    if (found === image || !image.includes("@")) return found;
+    if (!image.includes("@")) return found;
     const [usual = ""] = image.split("@", 1);
     return await this.#tagging.run(async () => {
       const wanted = await this.#find(found, signal);

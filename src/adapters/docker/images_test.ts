@@ -241,3 +241,12 @@ Deno.test("an image that a person had before fleet's pull stays the person's", a
   }
   assert.deepEqual([own.has("theirs:1"), own.has("ours:1")], [false, true]);
 });
+
+Deno.test("an image that the node has under another name gets the file's missing tag", async () => {
+  const [engine, image] = [new FakeEngine(), `app:2@${DIGEST}`];
+  engine.images.add(image);
+  const images = new Images(engine);
+  assert.equal(await images.familiarName(image, image, never, [image]), image);
+  assert.equal(await images.areSame("app:2", image), false);
+  assert.equal(await images.familiarName(image, image, never, ["app:2"]), "app:2");
+});

@@ -6,6 +6,8 @@ export type Inspection = Readonly<Record<string, unknown>> & { readonly Id: stri
 
 /** These tell of the judge's own probes, and of the time that has passed. */
 const PASSING = /^(ExecIDs|State\.(Pid|Health\.(Log|FailingStreak)))$/;
+/** Like its id, these differ between two builds of one image. */
+const MANIFEST = /^ImageManifestDescriptor\.(mediaType|size|annotations)$/;
 /** Compose and the engine fill these lists in any order. */
 const UNORDERED = /\.(Env|Binds|ExtraHosts|Ulimits|SecurityOpt|Links|Aliases|DNSNames)$/;
 /** In these maps, a key without a value counts. */
@@ -46,7 +48,7 @@ export function fieldFacts(
 
 /** The engine writes no value as `null`, `""`, `[]`, `{}` or not at all. */
 function leaves(path: string, value: unknown): [path: string, value: string][] {
-  if (value === null || value === "" || PASSING.test(path)) return [];
+  if (value === null || value === "" || PASSING.test(path) || MANIFEST.test(path)) return [];
   if (typeof value !== "object") return [[path, String(value)]];
   if (!Array.isArray(value)) {
     return Object.entries(value).flatMap(([key, inner]) => {
