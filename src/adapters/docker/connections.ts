@@ -1,4 +1,5 @@
 /** Connects a container to the networks of its task. */
+import { messageOf } from "../../base/errors.ts";
 import { withoutLength } from "../../model/network.ts";
 import { sharesOf } from "../../model/sharing.ts";
 import type { Task } from "../../model/task.ts";
@@ -82,3 +83,12 @@ export async function reconnect(
     await connect(engine, Container, [endpoint]);
   }
 }
+
+/** How long a start waits for a pruned network, which the node's next audit creates again. */
+export const PRUNED_MS = 30_000;
+
+/** Whether the engine lacks one of the task's overlay networks. A failure would move the task. */
+export const isPruned = ({ NetworksAttachments = [] }: Task, error: unknown): boolean =>
+  NetworksAttachments.some(({ Name, OnNode }) =>
+    !OnNode && messageOf(error).includes(`network ${Name} not found`)
+  );

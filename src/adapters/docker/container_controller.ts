@@ -8,6 +8,7 @@ import { writtenSources } from "../../model/task_data.ts";
 import { keepsUnhealthy } from "../../model/task_health.ts";
 import { checkComposeWriters } from "./compose_check.ts";
 import { exitOf, factsOf } from "./container_facts.ts";
+import { isPruned, PRUNED_MS } from "./connections.ts";
 import { ContainerHooks } from "./container_hooks.ts";
 import type { ContainerParts } from "./container_parts.ts";
 import { createContainer, finishCreating, prepareAgain } from "./container_prepare.ts";
@@ -38,6 +39,8 @@ export class ContainerController implements Controller {
   #start: "unknown" | "due" | "done" = "unknown";
   /** When the wait for ports held by other tasks began. */
   #portsSinceMs: number | undefined;
+  /** When the wait for a pruned network ends. */
+  #networkDueMs: number | undefined;
 
   constructor(task: Task, parts: ContainerParts) {
     this.#task = task;
@@ -114,7 +117,14 @@ export class ContainerController implements Controller {
         try {
           await engineCall(engine, "POST", `/containers/${this.#container.id}/start`);
           this.#start = "done";
+          this.#networkDueMs = undefined;
         } catch (error) {
+          if (
+            isPruned(this.#task, error) &&
+            Date.now() < (this.#networkDueMs ??= Date.now() + PRUNED_MS)
+          ) {
+            throw new TemporaryError(messageOf(error));
+          }
           if (!isPortTaken(error)) throw error;
           await waitForPorts(engine, this.#task, {
             error,
