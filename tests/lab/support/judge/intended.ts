@@ -144,6 +144,14 @@ export const INTENDED: readonly (Known & { readonly reason: string })[] = [
     explains: (d) => succeeds(d) && /port is already allocated/.test(d.said.compose),
   },
   {
+    name: "a second replica replaces a container with a published port",
+    reason: "The routing mesh needs the port, and the engine cannot take it from a container.",
+    example: "add web port volume; compose up -d; compose up -d --scale web=2",
+    explains: (d) =>
+      isReplaced(d) && had(d, "port", "local-port") &&
+      (hasFlag(d, `${d.service}=2`) || at(d, "up") && hasNew(d, "replicas")),
+  },
+  {
     name: "a container with its own name also answers to Compose's usual name",
     reason: "Apps that run under a released version can use either name.",
     example: "add web container-name; compose up -d",
