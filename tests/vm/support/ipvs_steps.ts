@@ -83,7 +83,10 @@ async function converged(lab: VmLab, service: string, replicas: number): Promise
       const enough = wanted.split("\n").every((line) => line.split(" ").length === replicas + 1);
       if (enough && had.every((state) => state === wanted)) return;
       if (performance.now() > deadline) {
-        throw new Error(`wanted\n${wanted}\nhave\n${had.join("\nand\n")}`);
+        const look = `${CLIENT} service ps --no-trunc ${service}; tail -20 ${AGENT_LOG}`;
+        const said = await Promise.all(lab.machines.map((one) => one.run(look, patient)));
+        const why = said.map(({ stdout }) => stdout).join("\n");
+        throw new Error(`wanted\n${wanted}\nhave\n${had.join("\nand\n")}\n${why}`);
       }
     }
   });
