@@ -106,6 +106,7 @@ Deno.test("a plain container with a port makes way for replicas, at the same add
   const scaled = look(world);
   assert.notEqual(scaled.first.ID, first.ID);
   assert.deepEqual([scaled.plain, scaled.vip], [[false, false], address]);
+  assert.match(await up(world, file({ ports })), /next replaced\n +those ports pass ufw/);
 });
 
 Deno.test("the engine loses a name that another stack's container means otherwise", async () => {

@@ -4,6 +4,7 @@ import { newKeyLines } from "./new_keys.ts";
 import { portTexts } from "../../model/port_addresses.ts";
 import { PROXY_NAME } from "../../model/proxy_folder.ts";
 import { OPENS_WEB } from "../../model/service_domains.ts";
+import { ingressPorts } from "../../model/service.ts";
 import { isPlain } from "../../model/plain.ts";
 
 /**
@@ -53,13 +54,18 @@ function serviceLines({ name, step, spec, changes, replaces }: ServicePlan): str
   return [head, ...changes.map(changeLine), ...newKeyLines(changes)];
 }
 
+const PAST_UFW = "those ports pass ufw, as all of Docker's do: DOCKER-USER can close them";
+
 /** No container is replaced only to make it plain. */
 function formLines({ current, spec, changes, isRestart }: ServicePlan): string[] {
   if (current?.form !== "balanced" || !isPlain(spec)) return [];
   const when = changes.some(({ replaces }) => replaces) && !isRestart
     ? ""
     : ", when it is next replaced";
-  return [`    gets a plain container, with its own address and ports as under Compose${when}`];
+  return [
+    `    gets a plain container, with its own address and ports as under Compose${when}`,
+    ...ingressPorts(spec).length > 0 ? [`    ${PAST_UFW}`] : [],
+  ];
 }
 
 function changeLine({ field, before, after }: FieldChange): string {
