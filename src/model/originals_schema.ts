@@ -15,7 +15,7 @@ export type Original = Infer<typeof Original>;
 export const Originals = obj({
   NodeID: str,
   Files: list(Original),
-  /** Set if the service may depend on secrets and configs that all users can read, as copies are. */
+  /** Set if the service may depend on copies: all users can read secrets, and no folder has `.git`. */
   NeedsReadable: opt(bool),
 });
 export type Originals = Infer<typeof Originals>;

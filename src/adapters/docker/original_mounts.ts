@@ -30,6 +30,8 @@ export async function withOriginals(
       logger.faults?.note("file-missing", source);
       continue;
     }
+    // A copy has no `.git`, and a web server would begin to serve it.
+    if (task.Originals?.NeedsReadable && await hasGit(source, copy.source)) continue;
     hasPrivate ||= !packed.has(target) && !(mode & READABLE_BY_ALL);
     found.set(copy, { ...copy, source, copy: copy.source, sharesLabel: Relabel === "z" });
   }
@@ -43,6 +45,16 @@ async function modeIfLike(source: string, copy: string): Promise<number | undefi
   const { isFile, mode } = await statInTime(source);
   if ((await Deno.stat(copy)).isFile) return isFile ? mode! : undefined;
   for await (const _ of Deno.readDir(source)) return mode!;
+}
+
+/** Looks only in the folders that the copy has, so the limits of a copy bound the walk. */
+async function hasGit(source: string, copy: string): Promise<boolean> {
+  if ((await Deno.stat(copy)).isFile) return false;
+  if (await statInTime(`${source}/.git`).catch(() => undefined)) return true;
+  for await (const { name, isDirectory } of Deno.readDir(copy)) {
+    if (isDirectory && await hasGit(`${source}/${name}`, `${copy}/${name}`)) return true;
+  }
+  return false;
 }
 
 /** Whether an original has gone, or has come back, since the container was created. */

@@ -49,3 +49,20 @@ Deno.test("messages hide the old and the new text of a secret in place", async (
   assert.match(shown(ID), /^not (?!.*word)/);
   assert.match(shown("other"), /old-word or new-word/, "the label opens no other task's files");
 });
+
+Deno.test("a service that has run on copies is not shown a .git", async () => {
+  using files = project();
+  const { Source, copy, mounted } = files;
+  for (const path of [Source, copy]) {
+    Deno.removeSync(path);
+    Deno.mkdirSync(`${path}/theme`, { recursive: true });
+    Deno.chmodSync(path, 0o755);
+  }
+  for (const git of [".git", "theme/.git"]) {
+    assert.equal((await mounted({ NeedsReadable: true })).source, Source);
+    Deno.mkdirSync(`${Source}/${git}`);
+    assert.equal((await mounted({ NeedsReadable: true })).source, copy);
+    assert.equal((await mounted()).source, Source);
+    Deno.removeSync(`${Source}/${git}`);
+  }
+});
