@@ -136,7 +136,7 @@ async function addDomain(page: Page, host: LabHost): Promise<void> {
   await page.click("text=Add a domain…");
   await page.selectOption("dialog select", { label: "notes_web" });
   await submit(page, { Name: "notes.lan", Port: "8000" });
-  await page.waitForSelector("[data-plan]:has-text('notes_web: changes in place')");
+  await page.waitForSelector("[data-plan]:has-text('notes_web: replaces 1 task')");
   assert.equal(await page.getByLabel("Value of DB_PASSWORD").inputValue(), "");
   await page.click("button:text-is('Deploy')");
   await answers(host, site(host), /^My notes tu\$lip blue Grüße:$/);

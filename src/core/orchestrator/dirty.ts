@@ -75,7 +75,10 @@ export function isOutdated(service: Service, task: Task, node: Node | undefined)
  * Whether the service has a domain but the task is not yet on the routing mesh's network. The proxy
  * needs that network to reach the task.
  */
-function lacksMesh(service: Service, { NetworksAttachments = [], Publishing }: Task): boolean {
+export function lacksMesh(
+  service: Service,
+  { NetworksAttachments = [], Publishing }: Task,
+): boolean {
   if (Publishing?.Via) return isProxied(service);
   const own = service.Spec.TaskTemplate?.Networks?.length ?? 0;
   return service.Domains !== undefined && isMeshed(service) && NetworksAttachments.length <= own;

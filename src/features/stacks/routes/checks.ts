@@ -66,6 +66,7 @@ import { repeatReason } from "../core/repeats.ts";
 import { publicPortWarnings } from "../../../model/public_ports.ts";
 import { firstHome } from "../../../core/scheduler/project_home.ts";
 import { keepsHomes } from "../core/home.ts";
+import { withFirstDomain } from "../core/first_domain.ts";
 import { backToOriginals, onCopies, plannedOriginals } from "../core/originals.ts";
 import type { StackOriginals } from "../core/originals.ts";
 
@@ -296,7 +297,7 @@ function checkWrites(
   const data = { needs, written, lost, givenUp: resets, unconsented, home, originals };
   const startsProxy = !proxyOf(view) && proxyOf(after) !== undefined;
   const placed = plan.services.map((one) =>
-    tried.includes(one) ? { ...one, newData: first.newData(one) } : one
+    tried.includes(one) ? { ...withFirstDomain(after, one), newData: first.newData(one) } : one
   );
   const lacksNode = unplaced.length > 0;
   const keptSubnets = new Map(
