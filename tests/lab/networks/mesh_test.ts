@@ -527,7 +527,7 @@ networks:
       for (const { name } of lab.lab.hosts) {
         await until(
           `the mesh is on ${name}`,
-          async () => /inet fleet[^]*FORWARD -o fl-\d+ .*DNAT/.test((await left(name)).stdout),
+          async () => /inet fleet[^]*FORWARD -o fl-\d+\+ .*DNAT/.test((await left(name)).stdout),
         );
       }
       for (const { name } of [...lab.lab.hosts].reverse()) {
