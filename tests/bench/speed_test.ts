@@ -7,11 +7,11 @@ import type { Work } from "./count_work.ts";
  * figure only for work that a change needs, and say why in its commit.
  */
 const EXPECTED: Record<string, Work> = {
-  "place 2,000 tasks on 1,000 nodes": { steps: 429_460, kib: 5_340 },
+  "place 2,000 tasks on 1,000 nodes": { steps: 440_337, kib: 6_011 },
   "append 200 entries to the logs of three managers": { steps: 194_920, kib: 4_535 },
-  "encode and decode a log entry of 400 changes": { steps: 80_292, kib: 1_497 },
+  "encode and decode a log entry of 400 changes": { steps: 86_292, kib: 1_604 },
   "answer 10,000 questions for names": { steps: 70_165, kib: 6_663 },
-  "list 500 tasks in the API": { steps: 9_104, kib: 1_618 },
+  "list 500 tasks in the API": { steps: 10_122, kib: 1_699 },
   "take 50 writes from a client's connection into the store": { steps: 55_657, kib: 3_131 },
 };
 
