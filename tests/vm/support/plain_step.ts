@@ -24,7 +24,7 @@ export function plainStep(step: Step, { machines, network }: VmLab): Promise<voi
       await vm1.until(who(vm1), PATIENCE_MS);
       assert.match(await vm2.must("docker ps", patient), /8400->80.* shop-web-1/);
       assert.equal((await network.must(who(vm2))).trim(), network.gateway);
-      assert.match(await network.must(who(vm1)), /^10\.0\.0\.\d+$/m);
+      assert.match(await network.must(who(vm1)), /^10\.232\.0\.\d+$/m);
 
       await vm1.must(`${CLIENT} service scale -d shop_web=2`, patient);
       await vm2.until(`! docker ps | grep 8400- && [ $(docker ps -q | wc -l) = 2 ]`, PATIENCE_MS);
