@@ -104,7 +104,7 @@ function ofTask(task: ApiTask): Omit<Container, "name" | "index" | keyof Project
 
 function stateOf({ Status, RestartsAt, CreateOnly }: ApiTask): Container["state"] {
   if (CreateOnly) return "created";
-  if (isDown(Status)) return shownState(Status) === "exited" ? "exited" : "restarting";
+  if (isDown(Status)) return shownState(Status) === "restarting" ? "restarting" : "exited";
   if (Status.State === "running") return "running";
   return isTerminal(Status.State) ? "exited" : RestartsAt ? "restarting" : "created";
 }

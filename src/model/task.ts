@@ -66,6 +66,8 @@ export const TaskStatus = obj({
   Fault: opt(Fault),
   /** Absent while the node or a manager lacks level 3. */
   Restarts: opt(Restarts),
+  /** Since when the container is stopped at its engine; see `engine_stop.ts`. Needs level 5. */
+  StoppedAt: opt(str),
   ContainerStatus: opt(ContainerStatus),
   PortStatus: opt(obj({ Ports: opt(list(PortConfig)) })),
   /** Internal: the end of what the hooks of this run have printed. Needs level 4. */
@@ -207,6 +209,8 @@ export const Task = obj({
   Plain: opt(bool),
   /** Internal: set by the scheduler, and fixed for the container's life. Needs level 5. */
   Publishing: opt(Publishing),
+  /** Internal: the predecessor's `Status.StoppedAt`, with which this task begins. Needs level 5. */
+  InheritedStop: opt(str),
 });
 export type Task = Infer<typeof Task>;
 

@@ -13,7 +13,7 @@ export const DOWN = {
   /** The gap is shorter than a change of all nodes' balancers, so the task keeps its traffic. */
   restarting: "restarting",
   waiting: "waits to restart",
-  /** The restart policy allows no other run, and no manager has heard of the end yet. */
+  /** A stop at the engine holds, or the policy allows no other run and no manager knows that yet. */
   exited: "exited",
 } as const;
 
@@ -41,8 +41,11 @@ export const takesTraffic = (status: Said): boolean =>
   isUp(status) || (status.State === "running" && status.Message === DOWN.restarting);
 
 /** The state that tables show. A task that is rejected for work on its data has not failed. */
-export function shownState(status: Said & { readonly Err?: string | undefined }): string {
+export function shownState(
+  status: Said & { readonly Err?: string | undefined; readonly StoppedAt?: string | undefined },
+): string {
   if (status.Err === DATA_MOVES) return "shutdown";
+  if (isDown(status) && status.StoppedAt) return "stopped";
   return !isDown(status) ? status.State : status.Message === DOWN.exited ? "exited" : "restarting";
 }
 

@@ -88,7 +88,10 @@ function withNodeName(view: View, nodeId: string, status: TaskStatus): TaskStatu
   return { ...status, Err: status.Err.replace("on this node", () => `on node ${nodeName(node)}`) };
 }
 
-function trimmed(view: View, { Fault, Restarts, HookOutput, ...status }: TaskStatus): TaskStatus {
+function trimmed(
+  view: View,
+  { Fault, Restarts, HookOutput, StoppedAt, ...status }: TaskStatus,
+): TaskStatus {
   const { Message, Err } = status;
   const { HasCheck, ...container } = status.ContainerStatus ?? {};
   const isLevel3 = (Fault || Restarts) && managerBelow(view, "kernel", 3) === undefined;
@@ -100,6 +103,7 @@ function trimmed(view: View, { Fault, Restarts, HookOutput, ...status }: TaskSta
     ...(isStored ? { Fault } : {}),
     ...(isLevel3 && Restarts ? { Restarts: { ...Restarts, ...lastErr } } : {}),
     ...(HookOutput && managerBelow(view, "kernel", 4) === undefined ? { HookOutput } : {}),
+    ...(StoppedAt && managerBelow(view, "kernel", 5) === undefined ? { StoppedAt } : {}),
     ...(Message === undefined ? {} : { Message: Message.slice(0, MAX_SENTENCE) }),
     ...(Err === undefined ? {} : { Err: Err.slice(0, MAX_SENTENCE) }),
   };
@@ -109,7 +113,7 @@ function trimmed(view: View, { Fault, Restarts, HookOutput, ...status }: TaskSta
 export function isKnown(a: TaskStatus, b: TaskStatus): boolean {
   const isSameMessage = a.Message === b.Message || (progressOf(a) === undefined && !isDown(a));
   return a.State === b.State && isSameMessage && a.Err === b.Err && a.RevivedAt === b.RevivedAt &&
-    poorHealth(a) === poorHealth(b) &&
+    poorHealth(a) === poorHealth(b) && a.StoppedAt === b.StoppedAt &&
     a.Restarts?.Count === b.Restarts?.Count && a.Restarts?.At === b.Restarts?.At &&
     a.ContainerStatus?.ContainerID === b.ContainerStatus?.ContainerID &&
     a.ContainerStatus?.PID === b.ContainerStatus?.PID &&
