@@ -11,7 +11,7 @@ export const verb = defineVerb({
       .flag("--sig-proxy", "Pass signals such as Ctrl-C to the container (default true)")
       .examples("fleet compose attach minecraft"),
   async run(context, [key = ""], { index, detachKeys, noStdin, sigProxy }) {
-    const project = await openProject(context, [key]);
+    const project = await openProject(context, [key], { namesOnly: true });
     const [{ id }] = await runningOf(context.client, project, key, { index });
     const flags = [
       ...detachKeys === undefined ? [] : [`--detach-keys=${detachKeys}`],

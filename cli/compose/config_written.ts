@@ -14,7 +14,7 @@ import { writtenModel } from "../../src/core/stack/written_model.ts";
 import type { WrittenOptions } from "../../src/core/stack/written_model.ts";
 import type { Value, Values } from "../../src/core/stack/yaml_source.ts";
 import type { FileContext } from "../../src/features/stacks/client/file_context.ts";
-import { findCompose } from "../../src/features/stacks/client/read_compose.ts";
+import { findCompose } from "../../src/features/stacks/client/find_compose.ts";
 import { unknownService } from "../../src/features/stacks/model/request.ts";
 import { composeFlags } from "../project/project_flags.ts";
 import type { ProjectFlags } from "../project/project_flags.ts";

@@ -28,7 +28,7 @@ export const verb = defineVerb({
     if (key === undefined || from.key && to.key) {
       throw new FleetError("invalid", "write exactly one of the two paths as SERVICE:PATH");
     }
-    const project = await openProject(context, [key]);
+    const project = await openProject(context, [key], { namesOnly: true });
     const containers = await listContainers(context.client, project);
     if (
       containers.length > 0 && containers.every(({ id, service }) => !id && isStopped(service.Spec))

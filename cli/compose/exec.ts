@@ -22,7 +22,7 @@ export const verb = defineVerb({
     const { client, env } = context;
     const command = words[0] === "--" ? words.slice(1) : words;
     if (command.length === 0) throw new FleetError("invalid", "name the command to run");
-    const project = await openProject(context, [key]);
+    const project = await openProject(context, [key], { namesOnly: true });
     if (command.some((word) => /\breload\b/.test(word))) await warnOfCopies(context, project);
     // A container of `run` has no number, and comes after the replicas.
     const services = [...project.services, ...flags.index ? [] : oneOffsOf(project, [key])];

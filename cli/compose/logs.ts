@@ -25,7 +25,7 @@ export const verb = defineVerb({
     const [since, until] = [seconds(flags.since), seconds(flags.until)];
     const untilMs = until ? Number(until) * 1000 : Infinity;
     const tail = flags.tail === "all" ? undefined : flags.tail;
-    const project = await openProject(context, keys);
+    const project = await openProject(context, keys, { namesOnly: true });
     const printer = new LogPrinter(context, { ...flags, since, untilMs, tail });
     context.env.endWithReader?.();
     if (flags.follow) {

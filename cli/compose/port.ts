@@ -14,7 +14,7 @@ export const verb = defineVerb({
       .examples("fleet compose port web 80"),
   async run(context, [key = "", text = ""], { protocol = "tcp", index }) {
     const port = parseUint(text);
-    const project = await openProject(context, [key]);
+    const project = await openProject(context, [key], { namesOnly: true });
     const [container] = await runningOf(context.client, project, key, { index });
     const all = publishersOf(container);
     const found = all.find((one) => one.TargetPort === port && one.Protocol === protocol);

@@ -7,7 +7,8 @@ import { checkStackName } from "../../src/core/stack/naming.ts";
 import type { StackFile } from "../../src/core/stack/stack_file.ts";
 import { neededServices, NO_NEEDS } from "../../src/core/stack/unread_files.ts";
 import type { Provide, Provider } from "../../src/features/stacks/client/providers.ts";
-import { NoProjectError, readCompose } from "../../src/features/stacks/client/read_compose.ts";
+import { NoProjectError } from "../../src/features/stacks/client/find_compose.ts";
+import { readNames } from "../../src/features/stacks/client/read_names.ts";
 import { stackFilter } from "../../src/features/stacks/client/stack_filter.ts";
 import { unknownService } from "../../src/features/stacks/model/request.ts";
 import { stackService } from "../../src/model/compose_labels.ts";
@@ -28,7 +29,7 @@ export interface ProjectService {
 
 export interface Project {
   readonly name: string;
-  /** Undefined if only a name chooses the project. */
+  /** Undefined if only a name chooses the project, or with `namesOnly`. */
   readonly file: StackFile | undefined;
   /** The variables of the environment and of `.env`. */
   readonly lookup: Lookup;
@@ -64,14 +65,22 @@ async function read(
     providers.push(provider);
     return Promise.resolve({});
   };
+  const { readCompose } = await import("../../src/features/stacks/client/read_compose.ts");
   const { file, lookup, project, inactive = [] } = await readCompose(
     warns ? context : { ...context, warn: () => {} },
     { ...composeFlags(flags, keys), provide, ...(!needsFiles && { needs: NO_NEEDS }) },
     { stack: flags.projectName },
   );
   checkStackName(project!);
-  return { name: project!, file, lookup, inactive, providers };
+  return { name: project!, file, lookup, active: Object.keys(file.services), inactive, providers };
 }
+
+/** After a mistake, the whole reader runs, because it names the place and the way out. */
+const readOnlyNames = (context: VerbContext, keys: readonly string[]) => {
+  const flags = projectFlags(context);
+  return readNames({ ...context, warn: () => {} }, composeFlags(flags, keys), flags.projectName)
+    .then((names) => ({ ...names, file: undefined, providers: [] }), () => read(context, keys));
+};
 
 interface ReadOptions {
   /** Whether the services' own files, such as an `env_file`, must be readable. */
@@ -103,25 +112,27 @@ function checkKeys(keys: readonly string[], known: readonly string[]): void {
 /**
  * As with Compose, `-p` without `-f` needs no files, and neither does COMPOSE_PROJECT_NAME.
  * @param keys services that the person has named
+ * @param namesOnly for verbs that only look for containers: the services' settings stay unread
  * @throws FleetError invalid for a mistake in the files, or a service that the project lacks
  */
 export async function findProject(
   context: VerbContext,
   keys: readonly string[],
-  { needsFile = false } = {},
+  { needsFile = false, namesOnly = false } = {},
 ): Promise<Project> {
   const { projectName, file: names } = projectFlags(context);
   const variable = (name: string) => context.env.variable(name);
   const withoutFiles = (name: string) => ({
     name,
     file: undefined,
+    active: undefined,
     inactive: [],
     providers: [],
     lookup: variable,
   });
-  const { name, file, lookup, inactive, providers } =
+  const { name, file, lookup, active, inactive, providers } =
     projectName === undefined || names || needsFile
-      ? await read(context, keys).catch((error) => {
+      ? await (namesOnly ? readOnlyNames : read)(context, keys).catch((error) => {
         const name = variable("COMPOSE_PROJECT_NAME");
         if (needsFile || !name || !(error instanceof NoProjectError)) throw error;
         return withoutFiles(name);
@@ -129,27 +140,27 @@ export async function findProject(
       : withoutFiles(projectName);
   checkStackName(name);
   const query = { filters: filtersText([], stackFilter(name)) };
-  const active = Object.keys(file?.services ?? {});
+  const written = [...active ?? [], ...inactive];
   const withKeys = (services: readonly ApiService[]): ProjectService[] =>
     services.map((service) => {
       const { Name = "" } = service.Spec;
-      const key = [...active, ...inactive, ...keys].find((key) => stackService(name, key) === Name);
+      const key = [...written, ...keys].find((key) => stackService(name, key) === Name);
       return { key: key ?? Name.replace(`${name}_`, ""), service };
     }).sort((a, b) => naturalCompare(a.key, b.key));
   const all = withKeys(await context.client.get<ApiService[]>("/services", { query }));
   const deployed = all.filter(({ service }) => !isOneOff(service.Spec));
-  const known = [...new Set([...active, ...deployed.map(({ key }) => key)])];
+  const known = [...new Set([...active ?? [], ...deployed.map(({ key }) => key)])];
   if (known.length > 0) checkKeys(keys, known);
   const isWanted = ({ key, service }: ProjectService) =>
     !isOneOff(service.Spec) &&
-    (keys.length > 0 ? keys.includes(key) : !file || active.includes(key));
+    (keys.length > 0 ? keys.includes(key) : !active || active.includes(key));
   return {
     ...{ name, file, lookup, deployed },
     providers: keys.length > 0 ? [] : providers,
     oneOffs: all.filter((one) => !deployed.includes(one)),
     services: all.filter(isWanted),
     choose: (services) => withKeys(services).filter(isWanted),
-    orphans: deployed.filter(({ key }) => file && ![...active, ...inactive].includes(key)),
+    orphans: deployed.filter(({ key }) => active && !written.includes(key)),
   };
 }
 
@@ -163,9 +174,9 @@ export async function findProject(
 export async function openProject(
   context: VerbContext,
   keys: readonly string[],
-  { givesBack = false, stops = false } = {},
+  { givesBack = false, stops = false, namesOnly = false } = {},
 ): Promise<Project> {
-  const project = await findProject(context, keys);
+  const project = await findProject(context, keys, { namesOnly });
   const { name, deployed } = project;
   const old = deployed.length > 0 ? [] : await oldContainers(context.client, name);
   if (old.length === 0) {

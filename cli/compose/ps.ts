@@ -56,7 +56,7 @@ export const verb = defineVerb({
       .examples("fleet compose ps", "fleet compose ps --all --format json db"),
   async run(context, keys, flags) {
     const { client, env, print } = context;
-    const project = await openProject(context, keys);
+    const project = await openProject(context, keys, { namesOnly: true });
     const chosen = keys.length > 0 || flags.orphans === false ? project.services : project.deployed;
     const services = [...chosen, ...flags.all ? oneOffsOf(project, keys) : []];
     const asked: string[] = [...flags.status ?? [], ...flags.filter ?? []];

@@ -48,7 +48,7 @@ export const verb = defineVerb({
       .examples("fleet compose stats", "fleet compose stats --no-stream --format json db"),
   async run(context, keys, flags) {
     const { client, env } = context;
-    const project = await openProject(context, keys);
+    const project = await openProject(context, keys, { namesOnly: true });
     await interruptible(env, (signal) =>
       watch(context, project, async ({ containers }) => {
         const rows = await Promise.all(

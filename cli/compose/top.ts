@@ -13,7 +13,10 @@ export const verb = defineVerb({
     command.argument("[service...]", "Only these services").examples("fleet compose top db"),
   async run(context, keys) {
     const { client, env } = context;
-    const containers = await listContainers(client, await openProject(context, keys));
+    const containers = await listContainers(
+      client,
+      await openProject(context, keys, { namesOnly: true }),
+    );
     const rows: string[][] = [];
     for (const { id, key, index } of containers.filter(isRunning)) {
       const { Titles, Processes } = await client.get<Processes>(`/containers/${id}/top`);

@@ -17,7 +17,7 @@ import type { ProjectFlags } from "../project/project_flags.ts";
 import { thisMachine } from "../stack/machine.ts";
 import { managersStack } from "../stack/stack_details.ts";
 import type { VerbContext } from "../verb.ts";
-import { findCompose } from "../../src/features/stacks/client/read_compose.ts";
+import { findCompose } from "../../src/features/stacks/client/find_compose.ts";
 import { FOLDERS_LABEL } from "../../src/model/bind_settings.ts";
 
 /**

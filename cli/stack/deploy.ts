@@ -6,7 +6,7 @@ import type { ResolveImage } from "../../src/core/stack/plan.ts";
 import { buildImages } from "../../src/features/stacks/client/build.ts";
 import type { BuildFlags } from "../../src/features/stacks/client/build.ts";
 import { recordAborted } from "../../src/features/stacks/client/deployments.ts";
-import type { ComposeFlags } from "../../src/features/stacks/client/read_compose.ts";
+import type { ComposeFlags } from "../../src/features/stacks/client/find_compose.ts";
 import { abortedText, readStackInput } from "../../src/features/stacks/client/stack_input.ts";
 import type { StackInput } from "../../src/features/stacks/client/stack_input.ts";
 import type {

@@ -1,8 +1,7 @@
 import { formatDuration, NS_PER_MS, parseDuration } from "../base/duration.ts";
 import { bad, unlessRefused } from "../base/errors.ts";
-import { modeOf, replicasOf } from "./service.ts";
+import { MAX_REPLICAS, modeOf, replicasOf } from "./service.ts";
 import type { ServiceSpec } from "./service_spec.ts";
-import { MAX_REPLICAS } from "./validate_service.ts";
 import { ownLabel } from "./own_labels.ts";
 
 /** The service labels that configure autoscaling. */

@@ -199,3 +199,9 @@ export function endpointOf(spec: ServiceSpec): NonNullable<Service["Endpoint"]> 
 /** Whether a safe update keeps visitors away from the service. */
 export const isClosed = ({ Hold }: Pick<Service, "Hold">): boolean =>
   Hold === "closed" || Hold === "stopped";
+
+/**
+ * Maximum number of tasks per service. A leader can handle this many, and a larger number is
+ * probably a mistake.
+ */
+export const MAX_REPLICAS = 50_000;

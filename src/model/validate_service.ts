@@ -9,6 +9,7 @@ import { checkTemplates } from "./task_template.ts";
 import { checkSharing } from "./sharing.ts";
 import { checkSources } from "./port_source.ts";
 import { checkName, hasControlCharacters, isContainerPath, isVolumeName } from "./names.ts";
+import { MAX_REPLICAS } from "./service.ts";
 import type { PortConfig, ServiceSpec, TaskSpec, UpdateConfig } from "./service_spec.ts";
 import { checkUnhealthyLabel } from "./task_health.ts";
 import { areApart, checkPortAddresses, portUses } from "./port_addresses.ts";
@@ -22,11 +23,6 @@ const MIN_NANO_CPUS = 1_000_000;
 const MIN_MEMORY = 4 * 1024 * 1024;
 const MOUNT_TYPES = ["bind", "volume", "tmpfs", "image"];
 const PROPAGATIONS = ["private", "rprivate", "shared", "rshared", "slave", "rslave"];
-/**
- * Maximum number of tasks per service. A leader can handle this many, and a larger number is
- * probably a mistake.
- */
-export const MAX_REPLICAS = 50_000;
 /** The log and each snapshot have the spec once for each task. */
 const MAX_TASK_SPECS_CHARS = 128 * 1024 * 1024;
 /** So few tasks fit with any spec, which saves most updates the measuring. */

@@ -1,4 +1,5 @@
 import { Reader } from "../adapters/reader/reader.ts";
+import { Remembered } from "../adapters/reader/remembered.ts";
 import type { ComposeReader } from "../api/compose_reader.ts";
 import { ownCommand } from "./own_command.ts";
 import type { imageLines } from "../core/stack/image_lines.ts";
@@ -24,10 +25,14 @@ export const fileReader = new Reader<Readonly<ReaderJobs>>({
   ...LIMITS,
 });
 
+/** Room for about a hundred usual projects. */
+const projects = new Remembered(512 * 1024);
+
 /** The reader for the compose files that the user `name` sends. */
 export function composeReaderOf(name: string): ComposeReader {
   return {
-    readProject: (...given) => fileReader.run({ name }, "readProject", ...given),
+    readProject: (...given) =>
+      projects.answer([name, given], () => fileReader.run({ name }, "readProject", ...given)),
     withoutSecretValues: (...given) => fileReader.run({ name }, "withoutSecretValues", ...given),
     imageLines: (texts) => fileReader.run({ name }, "imageLines", texts),
   };

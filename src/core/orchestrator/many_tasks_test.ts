@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { TestCluster } from "../../../tests/support/test_cluster.ts";
-import { MAX_REPLICAS, validateServiceSpec } from "../../model/validate_service.ts";
+import { MAX_REPLICAS } from "../../model/service.ts";
+import { validateServiceSpec } from "../../model/validate_service.ts";
 import type { ServiceSpec } from "../../model/service_spec.ts";
 import { orchestrate } from "./orchestrate.ts";
 

@@ -17,7 +17,7 @@ import type { FileContext, FileEnvironment } from "./file_context.ts";
 import { ownSource } from "./own_source.ts";
 import type { Provide } from "./providers.ts";
 import { readCompose } from "./read_compose.ts";
-import type { ComposeFlags } from "./read_compose.ts";
+import type { ComposeFlags } from "./find_compose.ts";
 import { readData } from "./read_data.ts";
 import { readPaths } from "./read_paths.ts";
 
