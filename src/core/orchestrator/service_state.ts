@@ -89,7 +89,7 @@ function updateFailure({ UpdateStatus }: Service): string | undefined {
 }
 
 /** The orchestrator may not have seen the new spec yet. */
-function getsTasks(view: View, service: Service): boolean {
+export function getsTasks(view: View, service: Service): boolean {
   const situation = { view, nowMs: timeMs(service.UpdatedAt), newId: () => "next" };
   return orchestrate(situation, service.ID).changes.some(({ op }) => op === "create");
 }

@@ -1,0 +1,97 @@
+/** Decides whether a service runs, for operations, commands and the dashboard. */
+import { firstRunMs } from "../../model/clean_exits.ts";
+import { waitsForPerson } from "../../model/data_waits.ts";
+import { timeMs } from "../../model/meta.ts";
+import { READINESS_STATES } from "../../model/readiness.ts";
+import type { Readiness, ReadinessState } from "../../model/readiness.ts";
+import { isPaused, replicasOf } from "../../model/service.ts";
+import type { Service } from "../../model/service.ts";
+import { isStopped } from "../../model/stopped.ts";
+import { isEvicted, waitOf, wasRefused } from "../../model/task.ts";
+import type { Task } from "../../model/task.ts";
+import { poorHealth } from "../../model/task_health.ts";
+import { DOWN, errorWithRestarts } from "../../model/task_restarts.ts";
+import { isTerminal } from "../../model/task_state.ts";
+import { isOnNode } from "../../model/task_transitions.ts";
+import type { View } from "../../model/view.ts";
+import { belongsOn, constraintsOf } from "./global.ts";
+import { getsTasks, stateOf } from "./service_state.ts";
+import { isGone, isLive, isWanted, slotsOf } from "./slots.ts";
+import { isStranded } from "./stranded.ts";
+
+/** The service's tasks that occupy a node which is up. */
+export const presentTasks = (view: View, serviceId: string): Task[] =>
+  [...view.tasksOfService(serviceId)].filter(({ Status, NodeID = "" }) =>
+    isOnNode(Status.State) && !isGone(view.get("node", NodeID))
+  );
+
+/** @param sinceMs earlier refusals of a start do not count, because their cause may be mended */
+export function readinessOf(view: View, service: Service, sinceMs = 0): Readiness {
+  const rank = ({ State }: Readiness): number => READINESS_STATES.indexOf(State);
+  return replicaReadiness(view, service, sinceMs)
+    .reduce((worst, one) => rank(one) < rank(worst) ? one : worst, { State: "idle" });
+}
+
+/** One entry for each replica that has a task, and one for all that lack it. */
+export function replicaReadiness(view: View, service: Service, sinceMs = 0): Readiness[] {
+  const { ID, Spec, Schedule, Hold } = service;
+  if (isStopped(Spec) || Hold === "stopped") {
+    const stops = presentTasks(view, ID).some(({ CreateOnly }) => !CreateOnly);
+    return [{ State: stops ? "stopping" : "stopped" }];
+  }
+  const live = [...view.tasksOfService(ID)].filter(isLive);
+  if (replicasOf(Spec) === 0 || Schedule && live.length === 0) return [];
+  const { tasks, hasOldTasks } = stateOf(view, service, false, firstRunMs(service));
+  const own = tasks.filter((task) => counts(view, service, task));
+  const slots = slotsOf(own, ({ Slot, NodeID }) => String(Slot ?? NodeID));
+  const isRenewed = slots.some(({ tasks }) => !tasks.some(isWanted)) && getsTasks(view, service);
+  const all = slots.map(({ tasks }): Readiness => {
+    const task = tasks.find(isWanted) ?? tasks[0]!;
+    const isReplaced = isWanted(task) ? isStranded(view, service, task) : isRenewed;
+    const refusal = isReplaced ? undefined : lastingRefusal(task, tasks, sinceMs);
+    const State = isReplaced ? "starting" : refusal ? "blocked" : stateOfTask(task, tasks);
+    const cause = refusal ?? (State === "restarting" && !task.RunningAt && tasks[1] || task);
+    const Reason = errorWithRestarts(cause.Status);
+    return { State, Task: task.ID, ...(Reason && { Reason }) };
+  });
+  if (slots.length >= replicasOf(Spec) && !hasOldTasks) return all;
+  const isStuck = isPaused(service) && live.length > own.filter(isLive).length;
+  const Reason = service.UpdateStatus?.Message ?? "";
+  return [...all, isStuck ? { State: "blocked", Reason } : { State: "starting" }];
+}
+
+/** A global service has no replica on a node that it has left, or that cannot run its image. */
+function counts(view: View, service: Service, task: Task): boolean {
+  if (task.DesiredState === "remove" || task.CreateOnly) return false;
+  if (!service.Spec.Mode?.Global) return true;
+  if (isWanted(task)) return waitOf(task)?.Kind !== "platform";
+  const node = view.get("node", task.NodeID ?? "");
+  return !!node && belongsOn(node, constraintsOf(service));
+}
+
+/** One refusal can pass, so it takes two in a row, or one that the leader has made the last. */
+function lastingRefusal(task: Task, slot: readonly Task[], sinceMs: number): Task | undefined {
+  if (!isWanted(task)) return wasRefused(task) ? task : undefined;
+  const tried = slot.filter(({ Status: { State }, CreatedAt }) =>
+    (State === "running" || isTerminal(State)) && timeMs(CreatedAt) >= sinceMs
+  ).slice(0, 2);
+  return tried.length === 2 && tried.every(wasRefused) ? tried[0] : undefined;
+}
+
+/** @param slot newest first */
+function stateOfTask(task: Task, slot: readonly Task[]): ReadinessState {
+  const { Status, DesiredState } = task;
+  if (Status.State === "complete" && DesiredState !== "running") return "finished";
+  if (!isWanted(task)) return isTerminal(Status.State) ? "failed" : "starting";
+  // The leader has yet to decide on a successor.
+  if (isTerminal(Status.State) || Status.Message === DOWN.exited) return "starting";
+  if (Status.State === "running") {
+    const health = poorHealth(Status);
+    if (health === "down") return "restarting";
+    return health === "starting" ? "checking" : health ?? "running";
+  }
+  if (waitOf(task)) return waitsForPerson(task) ? "blocked" : "waiting";
+  const last = slot.find(({ Status }) => isTerminal(Status.State));
+  const hasCrashed = task.NotBefore && !(last && (wasRefused(last) || isEvicted(last)));
+  return hasCrashed ? "restarting" : "starting";
+}
