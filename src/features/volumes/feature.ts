@@ -31,6 +31,7 @@ import { leftTimes } from "./leader/left_times.ts";
 import { checkpoints } from "./core/control/checkpoints.ts";
 import { checkOwnData } from "./routes/stack_rehearsal.ts";
 import { dataJobs } from "./core/control/running_jobs.ts";
+import { Checks } from "./model/repository_check.ts";
 
 export const volumes: Feature<OwnVolumes> = {
   name: "volumes",
@@ -45,7 +46,8 @@ export const volumes: Feature<OwnVolumes> = {
     ...copyProblems(view),
   ],
   figures: [...figures, ...stackFigures],
-  tables: { volume: Volume, backup: StackBackups },
+  tables: { volume: Volume, backup: StackBackups, check: Checks },
+  liveTables: ["check"],
   methods,
   jobs: dataJobs,
   nodesData,

@@ -16,6 +16,7 @@ import { RETRY_MS } from "./backups.ts";
 import { servicesOf, stackHoldings, stackOf } from "./stack_data.ts";
 import { jobInTheWay } from "../../../core/control/jobs.ts";
 import { homeNode } from "../../../model/project_home.ts";
+import { backupCheck, currentCheck } from "../model/repository_check.ts";
 
 /** Limit for the number of stacks with their own time series. */
 const MAX_SERIES = 2_000;
@@ -160,6 +161,8 @@ export function stackStatus(view: View, stack: string, nowMs: number): StackData
     ...(move && { MovingTo: nameOfNode(view, move.To) }),
     ...(LastBackup && { LastBackup }),
     ...(GoodBackup && { GoodBackup }),
+    ...(GoodBackup?.Backup &&
+      { Check: backupCheck(currentCheck(view), { ID: GoodBackup.Backup, Time: GoodBackup.At }) }),
     ...(LastRestore && { LastRestore }),
     ...(Problem && { Problem }),
   };

@@ -14,6 +14,7 @@ import type { View } from "../../../model/view.ts";
 import { BackupGaps, BackupPlan } from "../../../model/volume_backup.ts";
 import type { BackupRepository } from "../../../model/volume_backup.ts";
 import { Stack, Version } from "../../stacks/model/stack.ts";
+import type { BackupCheck } from "./repository_check.ts";
 
 /** The level of the feature that all managers and the nodes with the data need. */
 export const STACK_LEVEL = 3;
@@ -179,6 +180,8 @@ export interface StackDataStatus {
   readonly MovingTo?: string;
   readonly LastBackup?: StackResult;
   readonly GoodBackup?: StackResult;
+  /** What the checks of the repository say of `GoodBackup`. */
+  readonly Check?: BackupCheck;
   readonly LastRestore?: StackResult;
   /** Why the backup has failed or is overdue. */
   readonly Problem?: string;

@@ -1,0 +1,124 @@
+/** What fleet has found when it read the backup repository back. */
+import { bool, int, list, obj, oneOf, opt, str } from "../../../model/json.ts";
+import type { Infer } from "../../../model/json.ts";
+import { metaFields, timeMs } from "../../../model/meta.ts";
+import { clusterOf } from "../../../model/view.ts";
+import type { View } from "../../../model/view.ts";
+
+/** The id of the only object in the table `check`. */
+export const CHECKS = "repository";
+/** The lists of a {@link Damage} end here. A full list of snapshots stands for all snapshots. */
+export const MAX_DAMAGED = { files: 300, snapshots: 4_000, subjects: 100, backups: 5 } as const;
+
+export const BadFile = obj({
+  Kind: oneOf(["pack", "index", "snapshot", "key", "lock"]),
+  /** restic's name of the file. */
+  ID: str,
+  /** `changed` also stands for a file that cannot be read. */
+  Flaw: oneOf(["missing", "cut", "changed"]),
+});
+export type BadFile = Infer<typeof BadFile>;
+
+/** The owner of some backups. `cluster` has the state and the images; `other` is not this cluster's. */
+export const BackupOwner = obj({ Of: oneOf(["stack", "volume", "cluster", "other"]), Name: str });
+export type BackupOwner = Infer<typeof BackupOwner>;
+
+export const DamagedBackups = obj({
+  ...BackupOwner.entries,
+  Count: int,
+  /** The ids of the newest ones. */
+  Backups: list(str),
+  /** The owner's newest backup without known damage. */
+  Whole: opt(obj({ ID: str, Time: str })),
+});
+export type DamagedBackups = Infer<typeof DamagedBackups>;
+
+export const Damage = obj({
+  Files: list(BadFile),
+  /** The short ids of all damaged snapshots, and of the stacks' backups that need one of them. */
+  Snapshots: list(str),
+  Affected: list(DamagedBackups),
+  /** Set if the person's password no longer opens the repository, as a recovery needs it to. */
+  LacksKey: opt(bool),
+  /** Set if a repair has left only these old backups. New backups are then whole. */
+  IsRepaired: opt(bool),
+});
+export type Damage = Infer<typeof Damage>;
+
+/** One pass over all data, in `Shares` parts of which `Done` were read. */
+export const ReadRound = obj({
+  StartedAt: str,
+  Shares: int,
+  Done: int,
+  /** When the last share was read, and the repository's size at that time. */
+  LastAt: str,
+  Bytes: int,
+});
+export type ReadRound = Infer<typeof ReadRound>;
+
+export const RepositoryCheck = obj({
+  /** restic's id of the repository. */
+  ID: str,
+  /** The structure of all backups from before this time was checked. */
+  CheckedAt: str,
+  /** The data of all backups from before this time was read after it. */
+  ReadAt: opt(str),
+  Round: opt(ReadRound),
+  Damage: opt(Damage),
+});
+export type RepositoryCheck = Infer<typeof RepositoryCheck>;
+
+/** `forget` is a repair that also removes the backups that stay damaged. */
+export const CheckRequest = obj({ ID: str, Kind: oneOf(["read", "repair", "forget"]) });
+export type CheckRequest = Infer<typeof CheckRequest>;
+
+export const Checks = obj({
+  ...metaFields,
+  /** The most data that checks read in a day, if a person has set that. */
+  DailyBytes: opt(int),
+  /** What a person has asked for. A new leader begins it again. */
+  Request: opt(CheckRequest),
+  /** The end of the last request. */
+  Answer: opt(obj({ ID: str, Problem: opt(str) })),
+  /** Set if the last check came to no verdict. */
+  Failure: opt(obj({ At: str, Problem: str })),
+  /** The one that was checked last comes first. */
+  Repositories: list(RepositoryCheck),
+});
+export type Checks = Infer<typeof Checks>;
+
+declare module "../../../model/objects.ts" {
+  interface Objects {
+    check: Checks;
+  }
+}
+
+/** The record of the repository that the cluster uses now. */
+export function currentCheck(view: View): RepositoryCheck | undefined {
+  const repository = clusterOf(view)?.BackupRepository;
+  const [last] = view.get("check", CHECKS)?.Repositories ?? [];
+  return repository && timeMs(last?.CheckedAt) >= timeMs(repository.CreatedAt) ? last : undefined;
+}
+
+/** What the checks say of one backup. It is empty until the first check after the backup. */
+export interface BackupCheck {
+  /** When all of its files were last found in the repository. */
+  readonly CheckedAt?: string;
+  /** All of its data was read since this time. */
+  readonly ReadAt?: string;
+  readonly Damaged?: boolean;
+}
+
+export function backupCheck(
+  check: RepositoryCheck | undefined,
+  { ID, Time }: { readonly ID: string; readonly Time: string },
+): BackupCheck {
+  if (!check) return {};
+  const { CheckedAt, ReadAt, Damage: { Snapshots = [] } = {} } = check;
+  const isCovered = timeMs(Time) <= timeMs(CheckedAt);
+  if (Snapshots.includes(ID) || (isCovered && Snapshots.length >= MAX_DAMAGED.snapshots)) {
+    return { CheckedAt, Damaged: true };
+  }
+  if (!isCovered) return {};
+  return { CheckedAt, ...(ReadAt && timeMs(Time) <= timeMs(ReadAt) && { ReadAt }) };
+}
