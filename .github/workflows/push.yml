@@ -1,4 +1,4 @@
-# Checks every push: all of .ci/run, with a machine for each part, and an installation of its build.
+# Checks every push: all of .ci/run, Docker's newest engine, and an installation of its build.
 name: push
 on:
   push:
@@ -10,37 +10,19 @@ concurrency:
   group: push-${{ github.ref }}
   cancel-in-progress: true
 jobs:
-  parts:
-    runs-on: ubuntu-24.04
-    timeout-minutes: 10
-    outputs:
-      names: ${{ steps.list.outputs.names }}
-    steps:
-      - uses: actions/checkout@v4
-      - uses: denoland/setup-deno@v2
-        with: { deno-version: 2.9.6 }
-      - id: list
-        run: |
-          names=$(deno run --frozen -A scripts/ci_parts.ts)
-          echo "names=$names" >>"$GITHUB_OUTPUT"
-  test:
-    needs: parts
-    strategy:
-      fail-fast: false
-      matrix:
-        part: ${{ fromJSON(needs.parts.outputs.names) }}
+  tests:
+    uses: ./.github/workflows/tests.yml
+  newest-engine:
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     steps:
-      # The tests of upgrades build older releases from the history.
       - uses: actions/checkout@v4
-        with: { fetch-depth: 0, persist-credentials: false }
-      # The signal of timeout lets a run that hangs keep its logs. The job's own limit would not.
-      - run: sudo timeout 50m .ci/run --part ${{ matrix.part }}
+        with: { persist-credentials: false }
+      - run: sudo timeout 50m .ci/run --part newest-engine
       - if: failure()
         uses: actions/upload-artifact@v4
         with:
-          name: logs-${{ matrix.part }}
+          name: logs-newest-engine
           path: dist/test-logs
           retention-days: 14
           overwrite: true

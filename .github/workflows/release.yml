@@ -1,5 +1,6 @@
 # Builds fleet for both architectures, installs it on both, signs the checksums and publishes all files
 # of scripts/release.ts. Runs for tags such as v0.2.0. CONTRIBUTING.md has the steps.
+# Actions are pinned by hash, because they see the signing key or the files that it signs.
 name: release
 on:
   push:
@@ -12,7 +13,7 @@ jobs:
   key:
     runs-on: ubuntu-24.04
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
       - run: .ci/publish check-key
         env:
           GH_TOKEN: ${{ github.token }}
@@ -21,8 +22,8 @@ jobs:
     needs: key
     runs-on: ubuntu-24.04
     steps:
-      - uses: actions/checkout@v4
-      - uses: denoland/setup-deno@v2
+      - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
+      - uses: denoland/setup-deno@e95548e56dfa95d4e1a28d6f422fafe75c4c26fb # v2.0.3
         with: { deno-version: 2.9.6 }
       - name: The dependencies are those of deno.lock, or nothing is built
         run: deno install --frozen
@@ -31,7 +32,7 @@ jobs:
       - run: deno task ok
       - run: deno task compile --arch x86_64 --output fleet-linux-x86_64
       - run: deno task compile --arch aarch64 --output fleet-linux-aarch64
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
         with:
           name: executables
           path: fleet-linux-*
@@ -39,16 +40,19 @@ jobs:
   install:
     needs: build
     uses: ./.github/workflows/install.yml
+  tests:
+    needs: key
+    uses: ./.github/workflows/tests.yml
   publish:
-    needs: install
+    needs: [install, tests]
     permissions:
       contents: write
     runs-on: ubuntu-24.04
     steps:
-      - uses: actions/checkout@v4
-      - uses: denoland/setup-deno@v2
+      - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
+      - uses: denoland/setup-deno@e95548e56dfa95d4e1a28d6f422fafe75c4c26fb # v2.0.3
         with: { deno-version: 2.9.6 }
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@d3f86a106a0bac45b974a628896c90dbdf5c8093 # v4.3.0
         with: { name: executables, path: built }
       - name: Lay the release out and sign its checksums
         env:

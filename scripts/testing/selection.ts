@@ -1,7 +1,15 @@
 /** Turns the arguments of `deno task test` into jobs. */
 import type { Job } from "./job.ts";
 import { okJobs, simulationJobs } from "./plain_jobs.ts";
-import { MAIN_JOB, nameOf, oldestEngineJobs, realJob, realTests, shareLabs } from "./real_jobs.ts";
+import {
+  ENGINE_TESTS,
+  MAIN_JOB,
+  nameOf,
+  oldestEngineJobs,
+  realJob,
+  realTests,
+  shareLabs,
+} from "./real_jobs.ts";
 import type { RealJob } from "./real_jobs.ts";
 import { FULL_LIMITS_JOB, releaseJobs } from "./tiers.ts";
 
@@ -46,6 +54,7 @@ function named(words: readonly string[]): Job[] {
     ["simulations", simulations],
     ["limits", [FULL_LIMITS_JOB]],
     ["oldest-engine", oldestEngineJobs()],
+    ["any-engine", ENGINE_TESTS.map((name) => realJob(name))],
     ...Map.groupBy(real, ({ area }) => area),
   ]);
   const jobs = words.flatMap((word) => {
