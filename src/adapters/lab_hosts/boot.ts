@@ -3,7 +3,7 @@ import { LAB_VARIABLE } from "./leftovers.ts";
 
 /** Programs inside a host inherit only these environment variables from the caller. */
 const INHERITED =
-  /^(PATH|HOME|USER|LANG|LC_.*|TERM|TMPDIR|XDG_CACHE_HOME|FLEET_CACHE_DIR|DENO_.*|NO_COLOR)$/;
+  /^(PATH|HOME|USER|LANG|LC_.*|TERM|TMPDIR|XDG_CACHE_HOME|FLEET_(CACHE_DIR|MESH_BACKEND)|DENO_.*|NO_COLOR)$/;
 const SYSTEM_FOLDERS = ["/usr/local/sbin", "/usr/sbin", "/sbin"];
 
 /**

@@ -65,6 +65,8 @@ export class FleetLab {
       binary?: readonly string[];
     } = {},
   ): Promise<FleetLab> {
+    // The checks read the chains of nftables, so a kernel with IPVS must not choose that.
+    Deno.env.set("FLEET_MESH_BACKEND", Deno.env.get("FLEET_MESH_BACKEND") ?? "nftables");
     await Lab.remove(name);
     const engines = options.engines ?? await testEngines();
     return new FleetLab(await Lab.up({ name, hosts, binary: [BINARY], ...options, engines }));
