@@ -1,3 +1,4 @@
+import { dirname, join } from "node:path";
 import { fromRoot } from "../run.ts";
 import { existsSync } from "node:fs";
 
@@ -20,4 +21,23 @@ export function attackFiles(): string[] {
   const page = Deno.readTextFileSync(fromRoot("THREATS.md"));
   const named = new Set([...page.matchAll(/`([\w/]+_test\.ts)`/g)].map(([, file]) => file!));
   return [...named].filter((file) => existsSync(fromRoot(file)));
+}
+
+const DOCS_READER = "tests/support/guide_blocks.ts";
+const testImports = new Map<string, readonly string[]>();
+
+/** Whether a test follows the docs, by itself or through its support code. */
+export function readsDocs(test: string): boolean {
+  const reached = new Set([test]);
+  for (const file of reached) {
+    if (!testImports.has(file)) {
+      const found = Deno.readTextFileSync(fromRoot(file)).matchAll(
+        /^(?:import .*|\}) from "(\..*)";$/gm,
+      );
+      const paths = [...found].map(([, path]) => join(dirname(file), path!));
+      testImports.set(file, paths.filter((path) => path.startsWith("tests/")));
+    }
+    for (const path of testImports.get(file)!) reached.add(path);
+  }
+  return reached.has(DOCS_READER);
 }

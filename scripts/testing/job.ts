@@ -12,6 +12,8 @@ export interface Job {
   readonly runsAlone?: boolean;
   /** At most one other job runs at the same time, so this one has a core to itself. */
   readonly needsCore?: boolean;
+  /** Only such a job must run again after a change of the docs alone. */
+  readonly readsDocs?: boolean;
 }
 
 /** The counts of a job. A job without tests counts as one test. */

@@ -3,6 +3,7 @@ import { must } from "../../src/adapters/lab_hosts/process.ts";
 import { needing } from "../../tests/support/needs.ts";
 import type { Result } from "./job.ts";
 import { Passes } from "./passes.ts";
+import { realJob } from "./real_jobs.ts";
 
 const job = { name: "vm/service", args: [] };
 const PASSED: Result = { job, seconds: 9, passed: 3, failed: 0, failures: [], skipped: [] };
@@ -20,9 +21,9 @@ async function checkout() {
   };
 }
 
-needing("git").test("a pass counts until the commit or a file changes", async () => {
+needing("git").test("a pass counts until a file changes", async () => {
   await using at = await checkout();
-  for (const change of ["echo 2 >code", "echo 3 >code", COMMIT, "echo 1 >new", "echo 2 >new"]) {
+  for (const change of ["echo 2 >code", "chmod +x code", "rm code", "echo 1 >new", "echo 2 >new"]) {
     await (await at.open()).note(PASSED);
     assert.equal(await at.passedBefore(), 3);
     assert.equal((await at.open()).earlier({ ...job, name: "vm/engines" }), undefined);
@@ -39,6 +40,19 @@ needing("git").test("a pass survives new durations, and a link to a folder besid
   await at.sh(`echo 2 >${durations}`);
   assert.equal(await at.passedBefore(), 3);
 });
+
+needing("git").test(
+  "a change of the docs ends only the passes of jobs that read them",
+  async () => {
+    await using at = await checkout();
+    const jobs = [realJob("home/guides_data"), realJob("home/hard_times")];
+    await at.sh("echo 2 >code");
+    for (const job of jobs) await (await at.open()).note({ ...PASSED, job });
+    await at.sh(`install -D code docs/guides/new.md; git add .; ${COMMIT}`);
+    const passes = await at.open();
+    assert.deepEqual(jobs.map((job) => passes.earlier(job)?.passed), [undefined, 3]);
+  },
+);
 
 needing("git").test("a later failure or skip ends a pass", async () => {
   await using at = await checkout();

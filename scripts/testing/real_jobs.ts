@@ -1,7 +1,7 @@
 /** The jobs on real components: engines, a browser, machines. A test's folder is its area. */
 import { engineFolder } from "../fetch_engine.ts";
 import type { Suite } from "../fetch_engine.ts";
-import { testFilesBelow, usesRealComponents } from "./files.ts";
+import { readsDocs, testFilesBelow, usesRealComponents } from "./files.ts";
 import { testJob } from "./job.ts";
 import type { Job } from "./job.ts";
 
@@ -72,6 +72,7 @@ export function realJob(...names: readonly string[]): RealJob {
     ...testJob(names.join(", "), files),
     area,
     runsAlone: (area === "vm" && names[0] !== ONE_CORE) || ALONE.includes(names[0]!),
+    readsDocs: files.some((file) => readsDocs(file)),
     needsCore: names[0] === ONE_CORE,
     ...usesMachines(area) && { deadlineSeconds: MACHINES_DEADLINE_SECONDS },
     ...LONGEST.includes(names[0]!) && { deadlineSeconds: 2 * MACHINES_DEADLINE_SECONDS },
