@@ -48,7 +48,7 @@ const LONGEST: readonly string[] = [
   "packages/releases",
   "stacks/compose_judge_seeds",
   "volumes/contract_interrupted",
-  "volumes/contract_layouts",
+  "volumes/contract_services",
 ];
 
 /** `tests/lab/services/logs_test.ts` is `services/logs`. */

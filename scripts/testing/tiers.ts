@@ -32,10 +32,6 @@ const RELEASE_TESTS: readonly string[] = [
   "engines/engines",
   // CI has the commands of `fleet lab` in guides/lab_verbs.
   "guides/lab",
-  // These check the home server itself. CI has the quick start on it in guides/quick_start.
-  "home/apps",
-  "home/events",
-  "home/folders",
   // CI has these rules in tests/scenario/returning_nodes_test.ts.
   "home/frozen",
   // CI has the quick start, and the compose files of all guides in tests/architecture.
@@ -47,7 +43,6 @@ const RELEASE_TESTS: readonly string[] = [
   "home/addresses",
   // CI has these rules in tests/scenario/hopeless_test.ts.
   "home/mistakes",
-  "home/parts",
   // CI has kept subnets in tests/scenario, and takeovers and ejects in stacks/up and stacks/eject.
   "home/real_apps",
   // CI has these rules in tests/scenario/notifications_test.ts, and in the tests of problems.
@@ -117,7 +112,7 @@ const RELEASE_TESTS: readonly string[] = [
   "vm/service",
   // CI has every operation on all layouts at once, with one interruption, in volumes/contract.
   "volumes/contract_interrupted",
-  "volumes/contract_layouts",
+  "volumes/contract_services",
 ];
 
 /** CI has the same inputs at an eighth of their size. */

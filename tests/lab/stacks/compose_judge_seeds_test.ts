@@ -7,7 +7,8 @@ import { withJudge } from "../support/judge/judge.ts";
 import { parseScript } from "../support/judge/script.ts";
 import { search } from "../support/judge/search.ts";
 
-const SEEDS = Array.from({ length: 40 }, (_, i) => i + 1);
+/** Fixed seeds find little that is new: `deno task judge` tries others. */
+const SEEDS = Array.from({ length: 6 }, (_, i) => i + 1);
 
 Deno.test("many generated scripts show only the listed differences", async (t) => {
   await withJudge("seeds", async (judge) => {

@@ -1,8 +1,7 @@
 /** What happens to a home server. A lasting event returns the function that ends it. */
-import type { Output } from "../../../../src/adapters/lab_hosts/process.ts";
 import { until } from "../../../support/until.ts";
 import { type DiskSpec, mountDisk } from "./disks.ts";
-import type { HomeHost, RunOptions, StartScript } from "./home_host.ts";
+import type { HomeHost, StartScript } from "./home_host.ts";
 
 export type End = () => Promise<void>;
 export type Start = StartScript | "engine" | "agent";
@@ -110,32 +109,4 @@ export async function copyToNewDisk(host: HomeHost, folder: string, disk: DiskSp
   await host.sh(`mkdir /run/old; mount --rbind ${folder} /run/old; mount --make-rprivate /run/old`);
   await host.atEveryStart("disks", mountDisk(disk, folder));
   await host.sh(`cp -a /run/old/. ${folder}; umount -l /run/old; rmdir /run/old`);
-}
-
-/**
- * Runs a command, and interrupts it and its children as Ctrl-C does. `when` gets the output so far.
- * In the result, `stdout` has both streams.
- * @throws Error if the command ends first
- */
-export async function pressCtrlC(
-  host: HomeHost,
-  argv: readonly string[],
-  when: (said: string) => boolean | Promise<boolean>,
-  options: RunOptions = {},
-): Promise<Output> {
-  const file = `/run/typed-${crypto.randomUUID()}`;
-  const script = 'echo $$ >"$0.pid"; exec "$@" >"$0" 2>&1';
-  let hasEnded = false;
-  const running = host.run(["setsid", "--wait", "sh", "-c", script, file, ...argv], options)
-    .finally(() => hasEnded = true);
-  try {
-    await until("the moment for Ctrl-C", async () => hasEnded || await when(await host.read(file)));
-    if (hasEnded) {
-      throw new Error(`${argv.join(" ")} ended before Ctrl-C:\n${await host.read(file)}`);
-    }
-  } finally {
-    if (!hasEnded) await host.try(`kill -INT -$(cat ${file}.pid)`);
-    await running;
-  }
-  return { ...await running, stdout: await host.read(file) };
 }
