@@ -7,7 +7,7 @@ export const FIRST_COMMANDS: Readonly<Record<string, string>> = {
   "init": "Set up fleet on this machine, once",
   "up": "Deploy the compose file in this folder, or its changes",
   "down": "Take this folder's app down, and keep its data",
-  "compose": "Any command of Docker Compose, such as exec or restart",
+  "compose": "More commands of Docker Compose, such as exec or restart",
   "stack ls": "List the apps",
   "ps": "List the containers on all machines",
   "logs": "Show the logs of an app or a service",
