@@ -44,6 +44,7 @@ const MACHINES_DEADLINE_SECONDS = 1_800;
 const LONGEST: readonly string[] = [
   "vm/engines",
   "vm/service",
+  "vm/stock",
   "packages/debian13",
   "packages/releases",
   "stacks/compose_judge_seeds",

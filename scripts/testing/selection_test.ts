@@ -23,7 +23,7 @@ Deno.test("the areas of rest together run each of its tests once", () => {
 Deno.test("the areas of safety, the clients, the docs, a journey, an upgrade and IPVS stay in CI", () => {
   const kept = new RegExp(
     "/(sim|managers|security|images)/|/guides/(?!lab_test)|" +
-      "/stacks/(?!compose_judge_seeds_test)|/volumes/(?!contract_(interrupted|layouts)_test)|" +
+      "/stacks/(?!compose_judge_seeds_test)|/volumes/(?!contract_(interrupted|services)_test)|" +
       "/(.*chaos|draining|mesh|domains|clients|passthrough|journey|upgrade|mesh_kernel)_test",
   );
   const attacks = attackFiles();
@@ -40,7 +40,7 @@ Deno.test("an area, a test's name or its path selects tests, and a typo lists th
 });
 
 Deno.test("an area beside release chooses among the jobs of that tier", () => {
-  assert.deepEqual(names("release", "vm"), ["vm/engines", "vm/service"]);
+  assert.deepEqual(names("release", "vm"), ["vm/engines", "vm/service", "vm/stock"]);
   assert.deepEqual(names("long"), names("release"));
   assert.throws(() => select(["release", "vm", "managers"]), /CI has all jobs of managers/);
   assert.deepEqual(names("long", "managers"), [...names("long"), ...names("managers")]);

@@ -110,6 +110,7 @@ const RELEASE_TESTS: readonly string[] = [
   // CI has IPVS and ESP on Debian's kernel in vm/mesh_kernel.
   "vm/engines",
   "vm/service",
+  "vm/stock",
   // CI has every operation on all layouts at once, with one interruption, in volumes/contract.
   "volumes/contract_interrupted",
   "volumes/contract_services",

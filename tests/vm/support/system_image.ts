@@ -21,13 +21,14 @@ export interface SystemImage {
  * The folder in which the image is cached between runs. An existing image is never rebuilt, so
  * increment the number in the folder's name whenever the image changes.
  */
-const CACHE = fromRoot("dist/cache/vm-3");
+const CACHE = fromRoot("dist/cache/vm-4");
 const PACKAGES = [
   ...["ca-certificates", "curl", "systemd", "systemd-sysv", "dbus", "udev", "kmod", "procps"],
   ...["iproute2", "iptables", "nftables", "ipvsadm", "docker.io", "openssh-server", "tcpdump"],
-  ...["busybox-static", "conntrack", "apparmor"],
+  ...["busybox-static", "conntrack", "apparmor", "systemd-resolved", "ufw", "docker-cli"],
+  ...["docker-compose", "restic", "rsync", "ethtool", "iputils-ping", "openssl"],
 ];
-const DOWNLOAD_TIMEOUT_MS = 300_000;
+const DOWNLOAD_TIMEOUT_MS = 900_000;
 
 /** Returns the cached image. Builds it if it is missing, which takes about a minute and a half. */
 export async function systemImage(): Promise<SystemImage> {
@@ -64,11 +65,12 @@ b mount -t devtmpfs dev /dev
 while read -r module; do b insmod "/modules/$module"; done </modules/order
 b mount -t 9p -o ro,trans=virtio,version=9p2000.L,cache=loose,msize=262144 root /shared
 b mount -t ext4 /dev/vda /disk
-b mkdir -p /disk/upper /disk/work /disk/docker
+b mkdir -p /disk/upper /disk/work /disk/docker /disk/srv
 b mount -t overlay -o lowerdir=/shared,upperdir=/disk/upper,workdir=/disk/work overlay /new
-# The engine's layers cannot lie on an overlay.
+# The engine's layers cannot lie on an overlay, and people's projects do not.
 b mkdir -p /new/var/lib/docker /new/lib/modules /new/mnt/host
 b mount -o bind /disk/docker /new/var/lib/docker
+b mount -o bind /disk/srv /new/srv
 b mount -t 9p -o ro,trans=virtio,version=9p2000.L,cache=loose modules /new/lib/modules
 b mount -t 9p -o ro,trans=virtio,version=9p2000.L,msize=262144 host /new/mnt/host
 b umount /proc /sys
@@ -78,7 +80,7 @@ exec /bin/busybox switch_root /new /sbin/init
 
 async function debootstrap(root: string): Promise<void> {
   const made = await capture(
-    ["debootstrap", "--variant=minbase", `--include=${PACKAGES}`, "bookworm", root],
+    ["debootstrap", "--variant=minbase", `--include=${PACKAGES}`, "trixie", root],
     { timeoutMs: DOWNLOAD_TIMEOUT_MS },
   );
   if (made.code === 0) return;
@@ -126,8 +128,10 @@ async function prepareRoot(root: string): Promise<void> {
   await Deno.writeTextFile(`${root}/usr/local/sbin/channel`, CHANNEL, { mode: 0o755 });
   await Deno.chmod(`${root}/usr/local/sbin/channel`, 0o755);
   await Deno.writeTextFile(`${units}/channel@.service`, CHANNEL_UNIT);
-  // Nothing listens at this address, so that look-ups fail at once instead of after a timeout.
-  await Deno.writeTextFile(`${root}/etc/resolv.conf`, "nameserver 127.0.0.1\n");
+  // It knows no other server, so look-ups fail at once instead of after a timeout.
+  await Deno.remove(`${root}/etc/resolv.conf`);
+  await Deno.symlink("../run/systemd/resolve/stub-resolv.conf", `${root}/etc/resolv.conf`);
+  await Deno.writeTextFile(`${root}/etc/systemd/resolved.conf`, "[Resolve]\nFallbackDNS=\n");
   // The machines reach no mirror. Without its lists apt fails at once, instead of reading 50 MB
   // and retrying downloads for each package that the installer asks for.
   await Deno.remove(`${root}/var/lib/apt/lists`, { recursive: true });

@@ -123,6 +123,16 @@ export class VirtualMachine {
     if (set.code !== 0) throw new Error(`${this.name}: no network: ${set.stderr}`);
   }
 
+  /** Lets systemd shut the machine down, and starts it again. */
+  async reboot(): Promise<void> {
+    // The answer can get lost in the shutdown.
+    await this.run("systemctl poweroff", { timeoutMs: 30_000 }).catch(() => {});
+    const isOff = async () => (await this.console()).includes("reboot: Power down");
+    await until(`${this.name}: shut down`, isOff, BOOT_TIMEOUT_MS);
+    await this.powerOff();
+    await this.powerOn();
+  }
+
   /** Seconds since the machine was powered on. */
   sincePowerOn(): number {
     return (performance.now() - this.#poweredOnAt) / 1000;
