@@ -41,8 +41,11 @@ export const PortRules = obj({
   Blocker: opt(str),
   /** Whether any rule on the port's way can block it. */
   IsFiltered: bool,
-  /** Rules that miss the port, because of its way or because they name another network. */
-  Gaps: list(obj({ Rule: str, Cause: oneOf(["forward", "ipvs", "socket", "network"]) })),
+  /**
+   * Rules that miss the port, because of its way or because they name another network, and a rule
+   * that has `closed` it although a port of Docker would be open.
+   */
+  Gaps: list(obj({ Rule: str, Cause: oneOf(["forward", "ipvs", "socket", "network", "closed"]) })),
 });
 export type PortRules = Infer<typeof PortRules>;
 

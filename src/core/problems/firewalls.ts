@@ -118,6 +118,10 @@ const CAUSES: Readonly<Record<PortRules["Gaps"][number]["Cause"], readonly [stri
     "a program of the machine answers for domains, IPv6 and source=proxy",
     "write the rule for the chain INPUT too, with the published port and without -d or -o; if they are for everybody, allow them before that rule, as ufw route allow does",
   ],
+  closed: [
+    "IPVS takes their packets through the chain INPUT, which Docker's own ports skip",
+    "open each one, as with ufw allow PORT, or publish it at 127.0.0.1 if it is only for this machine",
+  ],
   network: [
     "it names another network than theirs",
     "if it is meant for them, repeat it with -o fl-+ in place of its -d or -o",
@@ -150,9 +154,10 @@ export function firewallProblems(
       .map((same) => {
         const [why, wayOut] = CAUSES[same[0]!.Cause];
         const named = portsText([...new Set(same.map(({ port }) => port))]);
+        const effect = same[0]!.Cause === "closed" ? "closes" : "does not act as written on";
         const sentence = `${
           ruleText(same[0]!.Rule)
-        } does not act as written on these ports, because ${why}: ${named}`;
+        } ${effect} these ports, because ${why}: ${named}`;
         return problem(node, sentence, wayOut);
       });
     const bare = hasLocalMesh(node) ? [] : ports.flatMap((port, i) => {

@@ -210,9 +210,15 @@ export function rulesOfPort(
     return Rule ? [{ Rule, Cause: isForwarded ? "forward" : way } as const] : [];
   });
   const input = wayOf(port, 4, around.mesh) === "forward" ? [] : four.flatMap((one) => one.input);
+  const closer = blocks.length === 0 && wayOf(port, 4, around.mesh) === "ipvs" &&
+    input.map((one) => decisionsOf(one, INPUT)).find(blocksAll)?.at(-1);
   return {
     ...(blocks[0] && { Blocker: blocks[0].rule }),
     IsFiltered: blocks.length + blocking(decide(input, INPUT)).length > 0,
-    Gaps: [...gaps, ...missed ? [{ Rule: missed.rule, Cause: "network" } as const] : []],
+    Gaps: [
+      ...gaps,
+      ...missed ? [{ Rule: missed.rule, Cause: "network" } as const] : [],
+      ...closer ? [{ Rule: closer.rule, Cause: "closed" } as const] : [],
+    ],
   };
 }

@@ -178,3 +178,12 @@ Deno.test("chains that nft has added to the table of iptables count, and the oth
   assert.deepEqual(ownersTables(listed.join("\n"), ENGINE), [listed[3]]);
   assert.deepEqual(ownersTables(listed.join("\n"), [hint, ...ENGINE]), [listed[0], listed[3]]);
 });
+
+Deno.test("a port is called closed if only IPVS lets INPUT close it for everybody", () => {
+  const gaps = (lines: string[], port = WEB) =>
+    rulesOfPort(port, [ownerRules(4, [...ENGINE, "-P INPUT DROP", ...lines])], AROUND, []).Gaps;
+  assert.deepEqual(gaps([]), [{ Rule: "-P INPUT DROP", Cause: "closed" }]);
+  assert.deepEqual(gaps(["-A INPUT -s 192.0.2.0/24 -p tcp -m tcp --dport 8080 -j ACCEPT"]), []);
+  assert.deepEqual(gaps(user("-i eth0 -j DROP")), []);
+  assert.deepEqual(gaps([], { ...WEB, kind: "engine" }), []);
+});
