@@ -1,4 +1,5 @@
 import { formatDuration } from "../src/base/duration.ts";
+import { FleetError } from "../src/base/errors.ts";
 import type { ApiInfo, SwarmInfo } from "../src/client/api_types.ts";
 import { Blocks } from "./render/blocks.ts";
 import { renderInspect } from "./render/inspect.ts";
@@ -7,12 +8,22 @@ import { fleetInfo } from "../src/client/fleet_info.ts";
 import { defineVerb } from "./verb.ts";
 import { versionText } from "./version_text.ts";
 
+const ANSWER_MS = 30_000;
+
 export const verb = defineVerb({
   define: (command) =>
     command.value("-f, --format <string>", "json, or a Go template over the agent's GET /info")
       .examples("fleet info", "fleet info --format '{{.Swarm.LocalNodeState}}'"),
   async run({ client, env, via, warn }, _args, { format }) {
-    const info = await client.get<ApiInfo>("/info");
+    const signal = AbortSignal.timeout(ANSWER_MS);
+    const tooLate = (error: unknown): never => {
+      if (!signal.aborted) throw error;
+      throw new FleetError(
+        "timeout",
+        `the agent or its engine has not answered in ${ANSWER_MS / 1000} s: run "fleet doctor"`,
+      );
+    };
+    const info = await client.get<ApiInfo>("/info", { signal }).catch(tooLate);
     if (format) {
       env.stdout.write(renderInspect([info], format));
       return;
@@ -23,7 +34,7 @@ export const verb = defineVerb({
         .line("Host", info.Name).line("Engine", info.ServerVersion).toString(),
     );
     env.stdout.write(swarmText(info.Swarm ?? {}));
-    const own = await fleetInfo(client);
+    const own = await fleetInfo(client, { signal }).catch(tooLate);
     for (const warning of info.Swarm?.Warnings ?? []) {
       // Skip a warning that the `Tolerance` sentence, printed at the end, already begins with.
       if (!own?.Tolerance?.startsWith(warning)) warn(`WARNING: ${warning}`);

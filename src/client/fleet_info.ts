@@ -1,11 +1,14 @@
 import type { ApiInfo, FleetInfo } from "./api_types.ts";
 import { ApiError } from "./client.ts";
-import type { ApiClient } from "./client.ts";
+import type { ApiClient, RequestOptions } from "./client.ts";
 
 /** The answer of `GET /fleet/info`; undefined if the agent answers with an error. */
-export async function fleetInfo(client: ApiClient): Promise<FleetInfo | undefined> {
+export async function fleetInfo(
+  client: ApiClient,
+  options?: RequestOptions,
+): Promise<FleetInfo | undefined> {
   try {
-    return await client.get<FleetInfo>("/fleet/info") ?? undefined;
+    return await client.get<FleetInfo>("/fleet/info", options) ?? undefined;
   } catch (error) {
     // This information is optional, so a refusal must not fail the command.
     if (error instanceof ApiError) return undefined;

@@ -1,3 +1,4 @@
+import { abortable } from "../../base/abortable.ts";
 import { type Clock, sleep } from "../../base/clock.ts";
 import { FleetError } from "../../base/errors.ts";
 import { isTemporaryOrCanceled } from "../../base/retry.ts";
@@ -74,7 +75,10 @@ export class GroupAsker {
       controller.abort(new FleetError("timeout", `no answer of the leader in ${timeoutMs} ms`));
     });
     try {
-      return await this.#options.askLeader(controller.signal) as GroupView;
+      return await abortable(
+        this.#options.askLeader(controller.signal),
+        controller.signal,
+      ) as GroupView;
     } finally {
       cancel();
     }
