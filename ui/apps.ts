@@ -1,5 +1,6 @@
 /** What the overview says about an app, which is a stack or a service outside all stacks. */
 import type { NodeRow, ServiceRow, TaskRow } from "../src/api/ui/rows.ts";
+import type { ListedJob } from "../src/features/jobs/model/listed_job.ts";
 import type { DeploymentResult } from "../src/features/stacks/model/stack.ts";
 import { withResult } from "../src/features/stacks/model/finding.ts";
 import type { Finding } from "../src/features/stacks/model/finding.ts";
@@ -9,6 +10,7 @@ import { portUrl } from "../src/model/port_url.ts";
 import type { Problem } from "../src/model/problem.ts";
 import { PROXY_NAME } from "../src/model/proxy_folder.ts";
 import { ago } from "./format.ts";
+import { isStuck, jobsOf, jobWord, leadingJob, onlyReads } from "./jobs.ts";
 import type { StackRow } from "./stack_rows.ts";
 import { isAbout, serviceState, state } from "./states.ts";
 import type { State } from "./states.ts";
@@ -23,6 +25,7 @@ export interface App extends StackRow {
   readonly isResting: boolean;
   readonly volumes: readonly ListedVolume[];
   readonly problems: readonly Problem[];
+  readonly jobs: readonly ListedJob[];
   /** Its services that have newer images. */
   readonly updates?: readonly ServiceUpdates[];
 }
@@ -32,6 +35,7 @@ export function listApps(
   allStacks: readonly StackRow[],
   allProblems: readonly Problem[],
   allVolumes: readonly ListedVolume[],
+  allJobs: readonly ListedJob[],
 ): App[] {
   const stacks = allStacks.map((stack) => ({ ...stack, path: `stack/${stack.name}` }));
   const single = store.list("service").filter(({ stack, name }) => !stack && name !== PROXY_NAME)
@@ -54,11 +58,47 @@ export function listApps(
       subjects.has(problem.Subject) || `${problem.Page}/`.startsWith(`#/${app.path}/`) ||
       app.services.some((service) => isAbout(problem, service))
     );
-    const states = app.services.map((one) => serviceState(one, store.count(one.id), problems));
+    const jobs = app.path.startsWith("stack/")
+      ? jobsOf(allJobs, app.name)
+      : allJobs.filter(({ Names }) => volumes.some(({ Name }) => Names?.includes(Name)));
+    const states = app.services.map((one) =>
+      serviceState(one, store.count(one.id), problems, jobs)
+    );
     const newest = app.kept?.Versions[0]?.Result;
-    const whole = appState(states, problems, volumes, newest);
-    return { ...app, volumes, problems, state: whole, isResting: rests(whole, app.services) };
+    const whole = withJobs(appState(states, problems, volumes, newest), jobs);
+    return { ...app, volumes, problems, jobs, state: whole, isResting: rests(whole, app.services) };
   });
+}
+
+/** A job that changes an app names its state. It hides a failure only if it is the way back. */
+export function withJobs(whole: State, jobs: readonly ListedJob[]): State {
+  const job = leadingJob(jobs);
+  if (!job || onlyReads(job)) return whole;
+  if (isStuck(job)) return state("bad", "Stuck");
+  const goesBack = job.Undoes || job.Kind === "restore" || job.Kind === "rollback";
+  const saysMore = whole.tone === "bad" || whole.label === "Rolling back";
+  return saysMore && !goesBack ? whole : state("busy", jobWord(job));
+}
+
+/** The most machines that an app's card names. */
+const MAX_MACHINES = 2;
+
+/** `on h1`, or `from h1 to h2` during a move. An app without tasks is where its data is. */
+export function whereabouts(store: Store, { services, volumes }: App): string {
+  const listed = (all: readonly string[]): string => {
+    const names = [...new Set(all)].sort();
+    return names.length > MAX_MACHINES ? `${names.length} machines` : names.join(" and ");
+  };
+  const moving = volumes.filter(({ Move }) => Move);
+  if (moving.length > 0) {
+    const [from, to] = [moving.map(({ Node }) => Node), moving.map(({ Move }) => Move!.ToName)];
+    return `from ${listed(from)} to ${listed(to)}`;
+  }
+  const ofTasks = services.flatMap(({ id }) => store.tasksByService.get(id) ?? [])
+    .filter(({ desired, state }) => desired === "running" && state !== "complete")
+    .flatMap(({ node }) => store.tables.node.get(node)?.name ?? []);
+  const names = listed(ofTasks.length > 0 ? ofTasks : volumes.map(({ Node }) => Node));
+  return names && `on ${names}`;
 }
 
 export function appState(

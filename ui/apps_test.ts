@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
-import { answeringNodes, appState, backupState, findingsState, rests } from "./apps.ts";
+import type { ListedJob } from "../src/features/jobs/model/listed_job.ts";
+import { answeringNodes, appState, backupState, findingsState, rests, withJobs } from "./apps.ts";
 import { state } from "./states.ts";
 
 const volume = { Name: "v", Node: "h1", NodeID: "n", Available: true, Tasks: [], Copies: [] };
@@ -29,6 +30,23 @@ Deno.test("only an app that a person has stopped or taken down rests", () => {
   assert.ok(!rests(appState([stopped], [], [{ ...volume, Missing: true }]), [off]));
   const nightly = { stopped: false, scheduled: true };
   assert.ok(!rests(appState([stopped, state("idle", "Scheduled")], [], []), [off, nightly]));
+});
+
+Deno.test("a job names an app's state, and hides only the failure that it mends", () => {
+  const [running, failing] = [state("ok", "Running"), state("bad", "Failing")];
+  const cases: [typeof running, Partial<ListedJob>[], string][] = [
+    [running, [{ Kind: "move" }], "busy Moving"],
+    [failing, [{ Kind: "move" }], "bad Failing"],
+    [running, [{ Kind: "update", Undoes: true }], "busy Undoing the update"],
+    [failing, [{ Kind: "deployment" }, { Kind: "restore" }], "busy Restoring"],
+    [appState([], [], [], "converged"), [{ Kind: "restore" }], "busy Restoring"],
+    [running, [{ Kind: "restore", Problem: "disk full" }], "bad Stuck"],
+    [running, [{ Kind: "restore", Waits: true }, { Kind: "backup" }], "ok Running"],
+  ];
+  for (const [before, jobs, expected] of cases) {
+    const { tone, label } = withJobs(before, jobs as ListedJob[]);
+    assert.equal(`${tone} ${label}`, expected);
+  }
 });
 
 Deno.test("a new backup of one volume hides no old, missing or failed backup of another", () => {

@@ -4,6 +4,7 @@ import "./styles/shell.css";
 import "./styles/parts.css";
 import "./styles/tables.css";
 import "./styles/cluster.css";
+import "./styles/data.css";
 import "./styles/streams.css";
 import "./styles/editor.css";
 import { CircleUser, LogOut, Menu as Bars } from "lucide";
@@ -24,6 +25,8 @@ import { keepLinks, MOVE_AFTER_MS, moveOn, othersKnown } from "./elsewhere.ts";
 import { useLoaded, useNow, useRoute, useStore } from "./hooks.ts";
 import type { ProblemList } from "../src/model/problem.ts";
 import { clusterState } from "./attention.ts";
+import type { ListedJob } from "../src/features/jobs/model/listed_job.ts";
+import { KnownJobs } from "./jobs.ts";
 import { KnownProblems } from "./problems.ts";
 import { Icon } from "./parts/icon.tsx";
 import { Menu, pageName, Tabs } from "./parts/menu.tsx";
@@ -39,6 +42,8 @@ import { store } from "./store.ts";
 
 /** Time alone begins and ends some problems, so the feed cannot announce them. */
 const PROBLEMS_EVERY_MS = 2_000;
+/** The feed announces the steps of deployments and updates, but not those of other jobs. */
+const JOBS_EVERY_MS = 2_000;
 /** These pages would take a stack whose versions are not loaded for one that has none. */
 const NEED_STACKS = ["stacks", "stack", "domains"];
 
@@ -100,6 +105,11 @@ function Shell() {
   const stacks = useLoaded<ListedStack[]>(
     `${stacksKey(store)} ${isOver}`,
     async (signal) => isOver ? [] : await getJson("/api/fleet/stacks", signal),
+  );
+  const jobs = useLoaded<ListedJob[]>(
+    `${route} ${stacksKey(store)} ${store.list("update").map(({ v }) => v)} ${isOver}`,
+    async (signal) => isOver ? [] : await getJson("/api/fleet/jobs", signal),
+    JOBS_EVERY_MS,
   );
   const session = currentSession();
   useEffect(() => {
@@ -187,7 +197,13 @@ function Shell() {
     </div>
   );
   const kept = stacks.kind === "there" ? stacks.value : [];
-  return <KeptStacks.Provider value={kept}>{shell}</KeptStacks.Provider>;
+  return (
+    <KeptStacks.Provider value={kept}>
+      <KnownJobs.Provider value={jobs.kind === "there" ? jobs.value : []}>
+        {shell}
+      </KnownJobs.Provider>
+    </KeptStacks.Provider>
+  );
 }
 
 function focusMain(event: Event): void {

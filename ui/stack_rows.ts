@@ -2,6 +2,7 @@ import { createContext } from "preact";
 import { useContext } from "preact/hooks";
 import type { ServiceRow } from "../src/api/ui/rows.ts";
 import type { ListedStack, StackVersion } from "../src/features/stacks/model/request.ts";
+import { followsCompose } from "../src/model/compose_labels.ts";
 import { isKeptConfig } from "../src/model/stack_version.ts";
 import { useStore } from "./hooks.ts";
 import type { Store } from "./store.ts";
@@ -48,3 +49,6 @@ export function useStacks(): readonly StackRow[] {
   return [...new Set([...services.keys(), ...kept.keys()])].filter(Boolean).sort()
     .map((name) => ({ name, services: services.get(name) ?? [], kept: kept.get(name) }));
 }
+
+export const runsUnderCompose = ({ services }: StackRow): boolean =>
+  services.some(({ labels }) => followsCompose(labels));

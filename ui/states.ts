@@ -1,7 +1,9 @@
 /** The colour and the word for the state of a task, service or node. All pages use these. */
 import type { NodeRow, ServiceRow, TaskRow } from "../src/api/ui/rows.ts";
+import type { ListedJob } from "../src/features/jobs/model/listed_job.ts";
 import type { Problem } from "../src/model/problem.ts";
 import type { ReplicaCount } from "../src/model/service_status.ts";
+import { jobWord, leadingJob } from "./jobs.ts";
 
 export type Tone = "ok" | "busy" | "bad" | "idle";
 
@@ -41,10 +43,12 @@ export function nodeState(node: Pick<NodeRow, "state" | "availability">, isSilen
 export const isAbout = ({ Page, Severity }: Problem, service: Pick<ServiceRow, "id">): boolean =>
   Page === `#/service/${service.id}` && Severity !== "notice";
 
+/** `jobs` are those of the service's app. */
 export function serviceState(
   service: Pick<ServiceRow, "id" | "mode" | "stopped" | "scheduled" | "update">,
   { running, wanted, finished, isStarting }: ReplicaCount,
   problems: readonly Problem[],
+  jobs: readonly ListedJob[],
 ): State {
   if (service.stopped) return running > 0 ? state("busy", "Stopping") : state("idle", "Stopped");
   const own = problems.filter((problem) => isAbout(problem, service));
@@ -53,8 +57,11 @@ export function serviceState(
   if (own.length > 0 && own.every(isShort)) return state("busy", "Waiting");
   if (own.length > 0) return running > 0 ? state("busy", "Degraded") : state("bad", "Failing");
   if (service.scheduled && running === 0) return state("idle", "Scheduled");
-  if (["updating", "rollback_started"].includes(service.update)) return state("busy", "Updating");
+  if (service.update === "rollback_started") return state("busy", "Rolling back");
+  if (service.update === "updating") return state("busy", "Updating");
   if (running + finished < wanted) {
+    const job = leadingJob(jobs);
+    if (job) return state("busy", jobWord(job));
     if (isStarting) return state("busy", "Starting");
     return running > 0 ? state("busy", "Degraded") : state("bad", "Down");
   }

@@ -27,6 +27,7 @@ Deno.test("a service without a running task is down, unless it has a reason", ()
       { id: "s", mode: "replicated", stopped: false, scheduled: false, update: "", ...more },
       { running: 0, wanted: 1, finished: 0, isStarting: false, ...more },
       problems,
+      [],
     ).label;
   assert.equal(label({}), "Down");
   assert.equal(label({ isStarting: true }), "Starting");

@@ -37,6 +37,8 @@ export interface JobProgress {
   readonly Step: string;
   /** Set while the job waits for its turn. */
   readonly Waits?: boolean;
+  /** Set while an update goes back to the old version. */
+  readonly Undoes?: boolean;
   /** Why a step that cannot be given up fails. The leader keeps trying. */
   readonly Problem?: string;
 }

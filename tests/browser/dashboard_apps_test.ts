@@ -8,13 +8,25 @@ import { advance } from "../../src/features/stacks/core/job.ts";
 import { violations } from "./support/accessibility.ts";
 import { launchBrowser, newPage } from "./support/browser.ts";
 import { openLoaded, pageWorld } from "./support/page_world.ts";
-import { breakSamples, deploySamples, samplePages } from "./support/sample_cluster.ts";
+import {
+  breakSamples,
+  deploySamples,
+  LONG_APP,
+  occupySamples,
+  samplePages,
+} from "./support/sample_cluster.ts";
 
 const offScreen = (page: Page) =>
   page.locator("button, a.button, .badge, .card").evaluateAll((all) =>
     all.filter((one) => one.getBoundingClientRect().right > innerWidth).map((one) =>
       `off the screen: ${one.textContent}`
     )
+  );
+
+/** The actions of a table that scrolls cover its columns. */
+const scrolling = (page: Page) =>
+  page.locator(".table-scroll:visible").evaluateAll((all) =>
+    all.filter((one) => one.scrollWidth > one.clientWidth).map((one) => `scrolls: ${one.ariaLabel}`)
   );
 
 Deno.test("the dashboard shows apps truthfully, at every width", async (t) => {
@@ -210,6 +222,34 @@ Deno.test("the dashboard shows apps truthfully, at every width", async (t) => {
       await world.send("DELETE", "/fleet/stacks/lost", undefined);
     });
 
+    const long = `[data-app=${LONG_APP}]`;
+
+    await t.step(
+      "a card names its job and machines, and a planned stop is no failure",
+      async () => {
+        await occupySamples(world);
+        await openLoaded(page, world, "#/");
+        await see(`${long}:has-text('from h1 to h2') [data-job]:has-text('its tasks are stopped')`);
+        await see(`${long} .badge.tone-busy:text-is('Moving')`);
+        await see("[data-app=blog] .badge.tone-busy:text-is('Undoing the update')");
+        await see("[data-app=metrics]:has-text('on 3 machines')");
+        assert.equal(await page.locator(".tone-bad").count(), 0);
+      },
+    );
+
+    await t.step(
+      "data is shown by app, and what a restore has set aside is one entry",
+      async () => {
+        await openLoaded(page, world, "#/volumes");
+        await see("text=Every app with data has a schedule");
+        assert.equal(await page.locator("tr:visible").count(), 0);
+        await page.click(`${long} [data-aside] summary:has-text('3 volumes')`);
+        await page.click(`${long} [data-volumes] summary`);
+        assert.equal(await page.locator("tbody tr:visible").count(), 6);
+        assert.deepEqual([...await violations(page), ...await scrolling(page)], []);
+      },
+    );
+
     await t.step("a dead node changes the header, the counts and the topology", async () => {
       await openLoaded(page, world, "#/services");
       await see("tr:has-text('shop_web'):has-text('3 of 3')");
@@ -284,11 +324,15 @@ Deno.test("the dashboard shows apps truthfully, at every width", async (t) => {
       for (const [name, hash] of Object.entries(samplePages(world))) {
         await openLoaded(page, world, hash);
         for (
-          const [width, colorScheme] of [[1440, "light"], [768, "dark"], [360, "light"]] as const
+          const [width, colorScheme] of [[1360, "light"], [768, "dark"], [360, "light"]] as const
         ) {
           await page.setViewportSize({ width, height: 860 });
           await page.emulateMedia({ colorScheme });
-          const faults = [...await violations(page), ...await offScreen(page)];
+          const faults = [
+            ...await violations(page),
+            ...await offScreen(page),
+            ...await scrolling(page),
+          ];
           found.push(...faults.map((fault) => `${name} at ${width}: ${fault}`));
         }
       }

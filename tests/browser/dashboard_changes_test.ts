@@ -7,6 +7,7 @@ import { Buffer } from "node:buffer";
 import type { Page } from "playwright-core";
 import { bundleUi } from "../../scripts/bundle_ui.ts";
 import { fromRoot } from "../../scripts/run.ts";
+import { followsCompose } from "../../src/model/compose_labels.ts";
 import { violations } from "./support/accessibility.ts";
 import { launchBrowser, newPage } from "./support/browser.ts";
 import { openPage, pageWorld } from "./support/page_world.ts";
@@ -59,6 +60,7 @@ Deno.test("the dashboard can change stacks, services, nodes, secrets, networks a
       await page.waitForSelector("h1:has-text('shop')");
       await page.waitForSelector("tr:has-text('shop_web'):has-text('2 of 2')");
       await page.waitForSelector("tr:has-text('1 (now)'):has-text('root via dashboard')");
+      assert.ok(followsCompose(service("shop_web")?.Spec.Labels));
     });
 
     await t.step("the kept file is edited, and rolled back by its history", async () => {
@@ -71,6 +73,10 @@ Deno.test("the dashboard can change stacks, services, nodes, secrets, networks a
       await page.click("button:text-is('Deploy')");
       await page.waitForSelector("tr:has-text('2 (now)')");
       assert.equal(container("shop_web")?.Image, "nginx:1.28");
+      assert.ok(
+        followsCompose(service("shop_web")?.Spec.Labels),
+        "the pasted text keeps the rules",
+      );
       assert.equal(service("shop_cache"), undefined);
       await page.click("text=Roll back to this…");
       await page.waitForSelector("h1:has-text('back to version 1')");
@@ -83,6 +89,7 @@ Deno.test("the dashboard can change stacks, services, nodes, secrets, networks a
 
     await t.step("a compose file is uploaded, and its stack removed", async () => {
       await openPage(page, world, "#/stacks/new");
+      await page.uncheck("text=Follow Docker Compose");
       await page.setInputFiles("input[type=file]", {
         name: "blog.yaml",
         mimeType: "application/yaml",
@@ -91,6 +98,7 @@ Deno.test("the dashboard can change stacks, services, nodes, secrets, networks a
       await page.waitForSelector("[data-plan]:has-text('blog_web')");
       await page.click("button:text-is('Deploy')");
       await page.waitForSelector("h1:has-text('blog')");
+      assert.ok(!followsCompose(service("blog_web")!.Spec.Labels));
       await page.click("text=Remove…");
       await page.waitForSelector("dialog:has-text('blog_web will be stopped')");
       await page.click("dialog button.danger");

@@ -98,7 +98,6 @@ async function deploy(page: Page): Promise<void> {
   await page.click("text=Deploy an app…");
   await page.fill("input[placeholder=shop]", "notes");
   await page.fill(".cm-content", NOTES);
-  await page.check("text=Follow Docker Compose");
   await page.waitForSelector("[data-fault*='ROOT is empty']:has-text('/data:/data')");
   assert.ok(await page.isDisabled("button:text-is('Deploy')"));
   await look(page, "fault");
@@ -114,6 +113,8 @@ async function deploy(page: Page): Promise<void> {
   await look(page, "editor");
   await page.click("button:text-is('Deploy')");
   await page.waitForSelector("tr:has-text('notes_inbox'):has-text('1 of 1')");
+  await page.click("a[aria-label='Terminal in notes_inbox']");
+  await page.waitForSelector("[data-terminal=connected]");
 }
 
 async function failJob(page: Page, host: LabHost): Promise<void> {
@@ -163,7 +164,7 @@ async function backUpAndRestore(page: Page, host: LabHost): Promise<void> {
   await look(page, "backups");
   await answers(host, site(host), /:milk$/);
   await go(page, "Data", "Volumes");
-  await page.waitForSelector("text=Bring back…");
+  await page.click("[data-app=notes] summary:has-text('Replaced data')");
   await look(page, "volumes");
   await page.click("text=Bring back…");
   await submit(page);

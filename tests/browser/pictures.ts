@@ -13,18 +13,28 @@ import { blocksOf, GUIDES } from "../support/guide_blocks.ts";
 import { launchBrowser } from "./support/browser.ts";
 import { openLoaded, pageWorld } from "./support/page_world.ts";
 import type { PageWorld } from "./support/page_world.ts";
-import { breakSamples, deploySamples, samplePages } from "./support/sample_cluster.ts";
+import {
+  breakSamples,
+  deploySamples,
+  occupySamples,
+  samplePages,
+} from "./support/sample_cluster.ts";
 
 const WIDTH = 1280;
 
 async function takeAll(page: Page, world: PageWorld, pattern: RegExp): Promise<void> {
-  const states = { empty: () => {}, healthy: deploySamples, failing: breakSamples };
+  const states = {
+    empty: () => {},
+    healthy: deploySamples,
+    busy: occupySamples,
+    failing: breakSamples,
+  };
   for (const [state, reach] of Object.entries(states)) {
     await reach(world);
     await page.reload();
     for (const [name, hash] of Object.entries(samplePages(world))) {
       for (const colorScheme of ["light", "dark"] as const) {
-        for (const width of [1440, 768, 390]) {
+        for (const width of [1360, 768, 390]) {
           const file = `${state}-${name}-${colorScheme}-${width}`;
           if (!pattern.test(file)) continue;
           await page.setViewportSize({ width, height: 860 });
@@ -55,7 +65,6 @@ async function takeForManual(page: Page, world: PageWorld): Promise<void> {
   await openLoaded(page, world, "#/stacks/new");
   await page.getByLabel("Name", { exact: true }).fill("status");
   await page.fill(".cm-content", blocks.find(({ language }) => language === "yaml")!.script);
-  await page.check("text=Follow Docker Compose");
   await page.waitForSelector("button:text-is('Deploy'):enabled");
   await take("editor", 560);
 

@@ -181,7 +181,7 @@ export function AllBackups() {
           all.length === 0
             ? (
               <Empty title="No backups yet">
-                Choose Backups beside a <a href="#/volumes">volume</a>.
+                Choose Back up beside an <a href="#/volumes">app</a>.
               </Empty>
             )
             : (

@@ -1,5 +1,4 @@
 import { useState } from "preact/hooks";
-import type { BackupPlan } from "../../src/model/volume_backup.ts";
 import { getJson, send } from "../api.ts";
 import { useLoaded, useParameter } from "../hooks.ts";
 import { Command, Dialog, WhenLoaded } from "../parts/basics.tsx";
@@ -10,20 +9,19 @@ const PASSWORD_BYTES = 20;
 
 interface Repository {
   readonly URL?: string;
-  readonly Volumes: readonly { readonly Plan?: BackupPlan }[];
 }
 
 export const useRepository = (key: unknown) =>
   useLoaded(key, (signal) => getJson<Repository>(API, signal));
 
-/** Shows where backups go, and sets the place. */
-export function BackupPlace() {
+/** Shows where backups go, and sets the place. `schedules` says which apps have one. */
+export function BackupPlace({ schedules }: { schedules: string }) {
   const [asked, ask] = useParameter("do");
   const loaded = useRepository(asked);
   return (
-    <section class="card after">
+    <section class="card">
       <WhenLoaded of={loaded} rows={2}>
-        {({ URL: url, Volumes }) => (
+        {({ URL: url }) => (
           <>
             <div class="page-head">
               <h2>Backups</h2>
@@ -37,8 +35,7 @@ export function BackupPlace() {
             {url
               ? (
                 <p>
-                  Backups go to <code>{url}</code>. {!Volumes.some(({ Plan }) => Plan?.Schedule) &&
-                    "No volume has a schedule yet: choose Backups beside a volume."}
+                  Backups go to <code>{url}</code>. {schedules}
                 </p>
               )
               : (

@@ -18,12 +18,6 @@ import { PlanBackups } from "./dialogs.tsx";
 import { SET_ASIDE, useOverwrite } from "./overwrite.tsx";
 
 const STATUS_EVERY_MS = 1_500;
-const PHASES = {
-  wait: "waits for its turn",
-  run: "runs",
-  stop: "runs, and tasks are stopped",
-  start: "creates the services",
-} as const;
 
 interface Props {
   readonly status: StackDataStatus;
@@ -58,22 +52,17 @@ export function StackData({ name, asked }: { name: string; asked: string }) {
 }
 
 function Card({ status }: Pick<Props, "status">) {
-  const { Name: name, Data, Plan, IsCommon, Job, MovingTo, GoodBackup, LastRestore } = status;
+  const { Name: name, Data, Plan, IsCommon, GoodBackup, LastRestore } = status;
   const link = (page: string, label: string) => (
     <a class="button" href={`#/stack/${name}/${page}`}>{label}…</a>
   );
   const { Schedule = NEVER, Zone = "UTC" } = Plan ?? {};
   const lacked = status.Uncovered ?? [];
-  const mayStop = Job
-    ? mayDeploy(name) && (!Job.Replacing || Job.Problem)
-    : MovingTo && isOperator();
   return (
     <section class="card" data-stack-data>
       <h2>Data</h2>
       <Facts
         rows={{
-          ...(Job && { Now: <span role="status">A {Job.Kind} {PHASES[Job.Phase]}</span> }),
-          ...(MovingTo && { Now: <span role="status">The data moves to {MovingTo}</span> }),
           Volumes: (
             <span class="chips">
               {Data.map(({ Name, Node, Excluded }) => (
@@ -104,7 +93,6 @@ function Card({ status }: Pick<Props, "status">) {
         }}
       />
       <div class="buttons">
-        {mayStop && link("cancel", `Stop the ${Job?.Kind ?? "move"}`)}
         {mayDeploy(name) && <>{link("backup", "Back up")}{link("restore", "Restore")}</>}
         {isOperator() && <>{link("schedule", "Schedule")}{link("move", "Move")}</>}
       </div>
@@ -112,8 +100,7 @@ function Card({ status }: Pick<Props, "status">) {
   );
 }
 
-const NO_REPOSITORY =
-  "The cluster has no backup repository. An administrator sets it under Volumes.";
+const NO_REPOSITORY = "The cluster has no backup repository. An administrator sets it under Data.";
 
 function BackUp({ status: { Name: name, Data, HasRepository }, onClose }: Props) {
   const before = Data.filter(({ Excluded }) => Excluded).map(({ Name }) => Name);

@@ -1,21 +1,44 @@
-import { useMemo } from "preact/hooks";
+import type { JSX } from "preact";
+import { useMemo, useState } from "preact/hooks";
 import { useLoaded } from "../hooks.ts";
 
-/** Adds or removes the file's `x-fleet-rules`. The YAML parser loads only with this box. */
-export function RulesCheck({ text, onChange }: { text: string; onChange: (text: string) => void }) {
+interface ChosenRules {
+  /** The text to deploy. Undefined while the text or the parser loads. */
+  readonly file: string | undefined;
+  readonly box: JSX.Element;
+}
+
+/**
+ * The box for the file's `x-fleet-rules`. A text without that key gets it only on its way to the
+ * cluster, so that neither typing nor pasting undoes the choice. The YAML parser loads only here.
+ */
+export function useRules(
+  text: string | undefined,
+  { isPreselected, onChange }: { isPreselected: boolean; onChange: (text: string) => void },
+): ChosenRules {
   const loaded = useLoaded("rules", () => import("../../src/core/stack/rules_line.ts"));
   const rules = loaded.kind === "there" ? loaded.value : undefined;
-  const isChecked = useMemo(() => rules?.hasComposeRules(text) ?? false, [rules, text]);
-  return (
+  const [isWanted = isPreselected, setWanted] = useState<boolean>();
+  const [file, isChecked] = useMemo((): [string | undefined, boolean] => {
+    if (loaded.kind === "loading" || text === undefined) return [undefined, isWanted];
+    if (!rules) return [text, false];
+    if (rules.namesRules(text)) return [text, rules.hasComposeRules(text)];
+    return [rules.withComposeRules(text, isWanted), isWanted];
+  }, [loaded, text, isWanted]);
+  const choose = (isOn: boolean): void => {
+    setWanted(isOn);
+    if (rules && text) onChange(rules.withComposeRules(text, isOn));
+  };
+  const box = (
     <label class="check">
       <input
         type="checkbox"
         checked={isChecked}
-        disabled={!text || !rules}
-        onChange={(event) =>
-          rules && onChange(rules.withComposeRules(text, event.currentTarget.checked))}
+        disabled={!rules}
+        onChange={(event) => choose(event.currentTarget.checked)}
       />{" "}
       Follow Docker Compose where it differs from Swarm
     </label>
   );
+  return { file, box };
 }

@@ -1,10 +1,11 @@
 import { Bell, Boxes, Database, GitBranch, Layers, Plus, Server } from "lucide";
 import type { IconNode } from "lucide";
 import { isOperator, mayDeploy, mayMaintain } from "../api.ts";
-import { byUrgency } from "../apps.ts";
+import { byUrgency, whereabouts } from "../apps.ts";
 import type { App } from "../apps.ts";
 import { counted } from "../format.ts";
-import { Addresses, AppActions, appFacts, useApps } from "../parts/app_facts.tsx";
+import { jobsOf, useJobs } from "../jobs.ts";
+import { Addresses, AppActions, appFacts, JobLines, useApps } from "../parts/app_facts.tsx";
 import { NeedsAttention } from "../parts/attention.tsx";
 import { Badge, Dot, Empty, Facts } from "../parts/basics.tsx";
 import { Icon } from "../parts/icon.tsx";
@@ -71,7 +72,7 @@ export function Overview() {
 }
 
 function AppCard({ app, knowsData }: { app: App; knowsData: boolean }) {
-  const { name, path, services, state, problems } = app;
+  const { name, path, services, state, problems, jobs } = app;
   return (
     <article class={`card app tone-${state.tone}`} data-app={name}>
       <header>
@@ -80,15 +81,16 @@ function AppCard({ app, knowsData }: { app: App; knowsData: boolean }) {
           <h3>
             <a href={`#/${path}`}>{name}</a>
           </h3>
-          <p class="soft">{counted(services.length, "service")}</p>
+          <p class="soft">{counted(services.length, "service")} {whereabouts(store, app)}</p>
         </div>
         <Badge {...state} />
       </header>
+      <JobLines of={jobs} />
       <Addresses of={services} most={MAX_ADDRESSES} />
       <span class="chips">
         {services.slice(0, MAX_SERVICES).map((service) => {
           const count = store.count(service.id);
-          const { tone, label } = serviceState(service, count, problems);
+          const { tone, label } = serviceState(service, count, problems, jobs);
           return (
             <a
               key={service.id}
@@ -146,9 +148,9 @@ function RestingApps({ apps, isOpen }: { apps: readonly App[]; isOpen: boolean }
 }
 
 function Figures({ apps, knowsData }: { apps: readonly App[]; knowsData: boolean }) {
-  const problems = useProblems();
+  const [problems, jobs] = [useProblems(), useJobs()];
   const services = store.list("service").map((one) =>
-    serviceState(one, store.count(one.id), problems).tone
+    serviceState(one, store.count(one.id), problems, jobsOf(jobs, one.stack)).tone
   );
   const nodes = store.list("node").map((node) =>
     nodeState(node, store.cluster?.silent.includes(node.id)).tone

@@ -13,6 +13,7 @@ import { store } from "../store.ts";
 import { Addresses } from "../parts/app_facts.tsx";
 import { Problems } from "../parts/attention.tsx";
 import { useProblems } from "../problems.ts";
+import { jobsOf, useJobs } from "../jobs.ts";
 import { isAbout, serviceState } from "../states.ts";
 import { RecentHistory } from "./history.tsx";
 import { LastLines } from "./logs.tsx";
@@ -43,6 +44,7 @@ export function Service({ id, asked }: { id: string; asked: string }) {
   );
   const tasks = live.tasksByService.get(id) ?? [];
   const problems = useProblems().filter((problem) => isAbout(problem, { id }));
+  const jobs = useJobs();
   const usage = useUsage();
   const history = useHistory(id);
   const points = history ?? [];
@@ -54,7 +56,7 @@ export function Service({ id, asked }: { id: string; asked: string }) {
     );
   }
   const { running, wanted } = live.count(id);
-  const state = serviceState(service, live.count(id), problems);
+  const state = serviceState(service, live.count(id), problems, jobsOf(jobs, service.stack));
   const needsTask = (i: number): boolean =>
     Boolean(service.published[i]?.local || service.hostPorts?.includes(service.ports[i]!));
   return (

@@ -6,6 +6,7 @@ import { useUpdates } from "../parts/updates.tsx";
 import { ago } from "../format.ts";
 import { USAGE_HEAD, usageCells, useUsage } from "../parts/usage.tsx";
 import { useProblems } from "../problems.ts";
+import { jobsOf, useJobs } from "../jobs.ts";
 import { serviceState } from "../states.ts";
 import { store } from "../store.ts";
 
@@ -90,7 +91,7 @@ function Port({ text }: { text: string }) {
 /** The first three cells of a service's row: name, state and running tasks. */
 export function ServiceCells({ service }: { service: ServiceRow }) {
   const count = store.count(service.id);
-  const state = serviceState(service, count, useProblems());
+  const state = serviceState(service, count, useProblems(), jobsOf(useJobs(), service.stack));
   return (
     <>
       <td>

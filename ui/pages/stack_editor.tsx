@@ -2,7 +2,7 @@ import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { getJson, send } from "../api.ts";
 import { draftKeyOf, dropDraft, keepDraft, readDraft } from "../draft.ts";
 import { Failure, forgetFile, Skeleton, unreadable } from "../parts/basics.tsx";
-import { currentFile, useStacks } from "../stack_rows.ts";
+import { currentFile, runsUnderCompose, useStacks } from "../stack_rows.ts";
 import type { StackProject } from "../../src/model/stack_project.ts";
 import { originText } from "../../src/features/stacks/model/behind.ts";
 import { lostSentence, startWithout } from "../../src/features/stacks/model/lost_data.ts";
@@ -11,7 +11,7 @@ import type { Mirror } from "../editor/code_mirror.ts";
 import { mapProject } from "../editor/entries.ts";
 import { lineFault } from "../editor/line_fault.ts";
 import { Project } from "../editor/project.tsx";
-import { RulesCheck } from "../editor/rules_check.tsx";
+import { useRules } from "../editor/rules_check.tsx";
 import { Source } from "../editor/source.tsx";
 import { Check, Field } from "../parts/field.tsx";
 
@@ -38,7 +38,8 @@ export function StackEditor({ stack, version = "" }: { stack?: string; version?:
   const [name, setName] = useState(stack ?? "");
   // Store the typed text in the browser, so that it is still there if the user has to log in again.
   const draftKey = draftKeyOf(stack ?? "", version);
-  const row = useStacks().find((each) => each.name === stack);
+  const stacks = useStacks();
+  const row = stacks.find((each) => each.name === stack);
   const newest = currentFile(row);
   const base = row?.kept?.Versions.find(({ Version }) => String(Version) === version) ?? newest;
   const [draft] = useState(() => readDraft(sessionStorage, draftKey, newest?.Version ?? 0));
@@ -56,6 +57,11 @@ export function StackEditor({ stack, version = "" }: { stack?: string; version?:
     keepDraft(sessionStorage, draftKey, { text: typed, after: openedAt.current });
     setText(typed);
   };
+  // An app that exists keeps its rules, also if a whole file is pasted over its text.
+  const named = stacks.find((each) => each.name === name);
+  const isPreselected = !named || !version && runsUnderCompose(named) ||
+    named.services.length === 0 && !currentFile(named);
+  const rules = useRules(text, { isPreselected, onChange: type });
   const [prune, setPrune] = useState(false);
   /** The lost data that the person gives up. */
   const [givenUp, setGivenUp] = useState<readonly string[]>([]);
@@ -83,7 +89,7 @@ export function StackEditor({ stack, version = "" }: { stack?: string; version?:
     });
   }, []);
   const body = {
-    File: text,
+    File: rules.file,
     Prune: prune,
     Project: project && mapProject(project, (all) => all.filter((one) => one.Name || one.Value)),
     ...(isOffered && { Safe }),
@@ -93,7 +99,7 @@ export function StackEditor({ stack, version = "" }: { stack?: string; version?:
   useLayoutEffect(() => {
     setPlan(undefined);
     setError("");
-    if (!isNamed || !text?.trim() || !project) return;
+    if (!isNamed || !text?.trim() || !rules.file || !project) return;
     let over = false;
     const timer = setTimeout(() => {
       send<Plan>("POST", `/api/fleet/stacks/${name}/plan`, body).then(
@@ -110,7 +116,16 @@ export function StackEditor({ stack, version = "" }: { stack?: string; version?:
       over = true;
       clearTimeout(timer);
     };
-  }, [name, text, project, prune, isOffered, Safe, newest?.Version, row?.kept?.Differences.join()]);
+  }, [
+    name,
+    rules.file,
+    project,
+    prune,
+    isOffered,
+    Safe,
+    newest?.Version,
+    row?.kept?.Differences.join(),
+  ]);
   const deploy = async () => {
     setBusy(true);
     setError("");
@@ -250,7 +265,7 @@ export function StackEditor({ stack, version = "" }: { stack?: string; version?:
             value={prune}
             onChange={setPrune}
           />
-          <RulesCheck text={text ?? ""} onChange={type} />
+          {rules.box}
         </section>
       </div>
     </>

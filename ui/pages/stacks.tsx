@@ -1,5 +1,7 @@
+import { SquareTerminal } from "lucide";
+import type { ServiceRow } from "../../src/api/ui/rows.ts";
 import { mayDeploy, mayMaintain, send } from "../api.ts";
-import { byUrgency } from "../apps.ts";
+import { byUrgency, whereabouts } from "../apps.ts";
 import { ago, dateTime } from "../format.ts";
 import { backTo, showPage } from "../hooks.ts";
 import { Badge, Dialog, Empty, Facts, Name, Table, Title } from "../parts/basics.tsx";
@@ -19,6 +21,9 @@ import { Deployment } from "./deployment.tsx";
 import { ComposeProjects } from "../parts/compose_projects.tsx";
 import { SafeUpdates, UpdateBanner, useUpdateStatus } from "../parts/safe_update.tsx";
 import { StackJobs } from "../parts/stack_jobs.tsx";
+import { Icon } from "../parts/icon.tsx";
+import { hasTerminal } from "../parts/task_table.tsx";
+import { store } from "../store.ts";
 
 /**
  * The page that lists all apps. If the `asked` prop is `new`, the page shows the editor for a new
@@ -147,11 +152,13 @@ export function Stack(
         />
       </section>
       <section class="card">
-        <h2>Services</h2>
+        <h2>
+          Services <span class="soft">{whereabouts(store, stack)}</span>
+        </h2>
         {stack.services.length === 0 ? <p class="soft">This app has no services now.</p> : (
           <Table
             caption={`Services of the app ${name}`}
-            head={["Service", "State", "Running", ...USAGE_HEAD, "Image"]}
+            head={["Service", "State", "Running", ...USAGE_HEAD, "Image", ""]}
           >
             {stack.services.map((service) => (
               <tr key={service.id}>
@@ -159,6 +166,9 @@ export function Stack(
                 {usageCells(usage([service]))}
                 <td class="wide">
                   <Name of={service.image} />
+                </td>
+                <td class="actions">
+                  <TerminalLink service={service} />
                 </td>
               </tr>
             ))}
@@ -198,6 +208,17 @@ export function Stack(
       )}
       {asked === "remove" && mayDeploy(name) && <Remove stack={stack} />}
     </>
+  );
+}
+
+/** Leads into the first replica that runs. The service's page offers each one. */
+function TerminalLink({ service: { id, name } }: { service: ServiceRow }) {
+  const task = store.tasksByService.get(id)?.find(hasTerminal);
+  if (!task) return null;
+  return (
+    <a class="button" href={`#/terminal/${task.id}`} aria-label={`Terminal in ${name}`}>
+      <Icon of={SquareTerminal} />Terminal
+    </a>
   );
 }
 

@@ -24,6 +24,7 @@ import {
 import type { App } from "../apps.ts";
 import { ago } from "../format.ts";
 import { useLoaded } from "../hooks.ts";
+import { isStuck, jobText, useJobs } from "../jobs.ts";
 import { useProblems } from "../problems.ts";
 import { currentFile, useStacks } from "../stack_rows.ts";
 import { UPKEEP, whySpared } from "../stack_upkeep.ts";
@@ -43,7 +44,8 @@ export function useApps(): { apps: readonly App[]; knowsData: boolean } {
     getJson<{ Volumes: ListedVolume[] }>("/api/fleet/volumes?brief=1", signal);
   const data = useLoaded("", load, VOLUMES_EVERY_MS);
   const knowsData = data.kind === "there";
-  const apps = listApps(store, useStacks(), useProblems(), knowsData ? data.value.Volumes : []);
+  const volumes = knowsData ? data.value.Volumes : [];
+  const apps = listApps(store, useStacks(), useProblems(), volumes, useJobs());
   const found = useUpdates();
   return {
     apps: apps.map((app) => ({
@@ -54,6 +56,19 @@ export function useApps(): { apps: readonly App[]; knowsData: boolean } {
     })),
     knowsData,
   };
+}
+
+/** One line for each job of an app, with its step. */
+export function JobLines({ of }: { of: App["jobs"] }) {
+  return (
+    <>
+      {of.map((job) => (
+        <p key={job.ID} class={`job tone-${isStuck(job) ? "bad" : "busy"}`} data-job>
+          {jobText(job)}
+        </p>
+      ))}
+    </>
+  );
 }
 
 export function Addresses({ of, most = 12 }: { of: readonly ServiceRow[]; most?: number }) {

@@ -35,7 +35,7 @@ export function useUpdateStatus(name: string): UpdateStatus | undefined {
 /** The card is too far down the page to explain why the app is closed. */
 export function UpdateBanner({ job }: { job: NonNullable<UpdateStatus["Job"]> }) {
   return (
-    <p class="banner" data-updating>
+    <p class="banner job tone-busy" data-updating>
       <strong>A safe update is under way.</strong> {stepText(job)}.
       {job.HasData && job.Step === "judge" && " Visitors get in once it works."}
     </p>

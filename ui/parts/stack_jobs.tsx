@@ -2,11 +2,13 @@
 import { needsAdministrator } from "../../src/features/jobs/model/listed_job.ts";
 import type { CancelOutcome, ListedJob } from "../../src/features/jobs/model/listed_job.ts";
 import { jobTitle } from "../../src/model/job.ts";
-import { getJson, isOperator, mayDeploy, send } from "../api.ts";
-import { backTo, useLoaded } from "../hooks.ts";
+import { isOperator, mayDeploy, send } from "../api.ts";
+import { backTo } from "../hooks.ts";
+import { isStuck, jobsOf, useJobs } from "../jobs.ts";
 import { Dialog } from "./basics.tsx";
 
-const LOAD_EVERY_MS = 2_000;
+/** The page shows these kinds of jobs in more detail. */
+const DETAILED: readonly ListedJob["Kind"][] = ["deployment", "update", "rollback"];
 /** Links of 0.3.0 have the last two. */
 const PAGES = ["cancel", "cancel-job", "cancel-update"];
 
@@ -19,10 +21,7 @@ function prospect({ Cancel, ...job }: ListedJob): string {
 
 /** `asked` names the dialog that is open. */
 export function StackJobs({ name, asked }: { name: string; asked: string }) {
-  const load = (signal: AbortSignal) => getJson<ListedJob[]>("/api/fleet/jobs", signal);
-  const loaded = useLoaded(`${name} ${asked}`, load, LOAD_EVERY_MS);
-  if (loaded.kind !== "there") return null;
-  const jobs = loaded.value.filter(({ Stacks }) => Stacks.includes(name));
+  const jobs = jobsOf(useJobs(), name);
   const cancel = async () => {
     const outcomes = await send<CancelOutcome[]>("POST", `/api/fleet/stacks/${name}/jobs/cancel`, {
       IDs: jobs.map(({ ID }) => ID),
@@ -34,11 +33,12 @@ export function StackJobs({ name, asked }: { name: string; asked: string }) {
   };
   return (
     <>
-      {/* The jobs of the whole stack have their cards. */}
-      {jobs.filter(({ Stack }) => !Stack).map((job) => (
-        <p class="banner" key={job.ID} data-job>
+      {jobs.filter(({ Kind }) => !DETAILED.includes(Kind)).map((job) => (
+        <p class={`banner job tone-${isStuck(job) ? "bad" : "busy"}`} key={job.ID} data-job>
           <strong>The {jobTitle(job)} is under way:</strong> {job.Step}.{" "}
-          {isOperator() && <a href={`#/stack/${name}/cancel`}>Stop…</a>}
+          {"Effect" in job.Cancel && (needsAdministrator(job) ? isOperator() : mayDeploy(name)) && (
+            <a href={`#/stack/${name}/cancel`}>Stop the {job.Kind}…</a>
+          )}
         </p>
       ))}
       {PAGES.includes(asked) && mayDeploy(name) && (
@@ -46,11 +46,11 @@ export function StackJobs({ name, asked }: { name: string; asked: string }) {
           title={`Stop the work on ${name}`}
           confirm="Stop"
           danger
+          missing={jobs.length === 0 ? "Nothing is under way." : ""}
           onClose={() => backTo(`#/stack/${name}`)}
           onConfirm={cancel}
         >
           {jobs.map((job) => <p class="plan" key={job.ID}>The {jobTitle(job)} {prospect(job)}.</p>)}
-          {jobs.length === 0 && <p class="plan">Nothing is under way.</p>}
         </Dialog>
       )}
     </>

@@ -13,6 +13,10 @@ export function nodeLabel(id: string): string {
   return id === "" ? "no machine yet" : store.tables.node.get(id)?.name ?? shortId(id);
 }
 
+/** Whether this person can open a terminal in the task now. */
+export const hasTerminal = ({ state, node }: TaskRow): boolean =>
+  isOperator() && state === "running" && store.tables.node.get(node)?.state !== "down";
+
 /**
  * A table of tasks that shows the reason for each task's state. Older tasks in a slot are shown as
  * history below the slot's newest task.
@@ -57,9 +61,7 @@ export function TaskTable(
               </td>
               <td class="actions">
                 {task.container && <a class="button" href={`#/logs/task/${task.id}`}>Logs</a>}
-                {isOperator() && !isLost && task.state === "running" && (
-                  <a class="button" href={`#/terminal/${task.id}`}>Terminal</a>
-                )}
+                {hasTerminal(task) && <a class="button" href={`#/terminal/${task.id}`}>Terminal</a>}
               </td>
             </tr>
           );

@@ -3,6 +3,7 @@ import { repoNameIn } from "../../src/features/repos/model/repo_state.ts";
 import { send } from "../api.ts";
 import { Dialog, Warnings } from "../parts/basics.tsx";
 import { Check, Field, useForm } from "../parts/field.tsx";
+import { runsUnderCompose, useStacks } from "../stack_rows.ts";
 
 const API = "/api/fleet/repos";
 
@@ -44,9 +45,10 @@ export function AddRepo({ onClose }: { onClose: () => void }) {
     login: "",
     Approve: false,
     Prune: false,
-    isCompose: false,
+    isCompose: true,
   });
   const Name = repoNameIn(texts.URL.trim());
+  const hasSwarmApps = useStacks().some((one) => one.services[0] && !runsUnderCompose(one));
   const add = () =>
     send<void>("POST", API, {
       Name,
@@ -76,6 +78,11 @@ export function AddRepo({ onClose }: { onClose: () => void }) {
       <Check label="Wait for approval before each change" {...field("Approve")} />
       <Check label="Remove apps and services that leave the repository" {...field("Prune")} />
       <Check label="Follow Docker Compose where it differs from Swarm" {...field("isCompose")} />
+      {isCompose && hasSwarmApps && (
+        <p class="soft">
+          This also changes the repository's apps that run under Swarm's rules now.
+        </p>
+      )}
       <p class="plan">
         Each folder with a compose file becomes an app of that name. {Approve
           ? "Nothing changes before you approve it."

@@ -1,5 +1,6 @@
 import { timeMs } from "../../model/meta.ts";
 import type { View } from "../../model/view.ts";
+import { DATA_MOVES } from "../../model/task.ts";
 import type { Task } from "../../model/task.ts";
 import type { Service } from "../../model/service.ts";
 import { modeOf, replicasOf } from "../../model/service.ts";
@@ -53,7 +54,8 @@ export function failures(view: View, { ID, Spec }: Service, nowMs: number): Task
     const spec = (current[0] ?? slot[0]!).SpecVersion?.Index;
     const failed = slot.find((task) => isFailed(task) && task.SpecVersion?.Index === spec);
     if (current.length > 0) alive++;
-    if (!failed) continue;
+    // A stop for work on the data is no failure, and the failures before it are over.
+    if (!failed || failed.Status.Err === DATA_MOVES) continue;
     const isPast = (task: Task) =>
       task.Status.State === "complete" ||
       (task.Status.State === "pending" && task.DesiredState !== "ready") ||

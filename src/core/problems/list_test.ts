@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { ago, checked, node, service, task } from "../../../tests/support/problem_state.ts";
+import { DATA_MOVES } from "../../model/task.ts";
 
 const EXIT = { Err: "exit 1", ContainerStatus: { ContainerID: "c" } };
 const web = (tasks: object[], spec = {}, more = {}) =>
@@ -52,6 +53,32 @@ Deno.test("a wait for a service that is still starting is a notice, for ten minu
   assert.deepEqual(kinds(90, "running"), ["notice"]);
   assert.deepEqual(kinds(700, "running"), ["error"]);
   assert.deepEqual(kinds(90, "failed"), ["error"]);
+});
+
+Deno.test("a task that a job has stopped is no failure, but its successor's crash is", () => {
+  const [stopped, crashed] = [DATA_MOVES, EXIT.Err].map((Err) =>
+    task("rejected", { Err }, { DesiredState: "shutdown" })
+  );
+  const kinds = (...tasks: object[]) => web(tasks).problems.map(({ Kind }) => Kind);
+  assert.deepEqual(kinds(task("starting"), stopped!, crashed!), ["tasks-missing"]);
+  assert.deepEqual(kinds(task("running", { Timestamp: ago(1) }), stopped!), []);
+  assert.deepEqual(kinds(task("starting"), crashed!, stopped!), ["tasks-fail"]);
+});
+
+Deno.test("a wait for a job on the data is a notice, unless that job is stuck or gone", () => {
+  const Spec = { ContainerSpec: { Mounts: [{ Type: "volume", Source: "db", Target: "/d" }] } };
+  const Wait = { Kind: "data-busy", Problem: "waits for volume db" };
+  const severities = (work: object) =>
+    checked({
+      service: [service("web", { TaskTemplate: Spec })],
+      task: [task("pending", { Err: Wait.Problem }, { Spec, NodeID: undefined, Wait })],
+      volume: [{ ID: "db", Places: [{ NodeID: "1" }], ...work }],
+    }).problems.filter(({ Subject }) => Subject === "web").map(({ Severity }) => Severity);
+  const Job = { ID: "j", Kind: "restore", Phase: "stop", NodeID: "1" };
+  assert.deepEqual(severities({ Move: { From: "1", To: "2", Phase: "switch" } }), ["notice"]);
+  assert.deepEqual(severities({ Job }), ["notice"]);
+  assert.deepEqual(severities({ Job: { ...Job, Problem: "disk full" } }), ["error"]);
+  assert.deepEqual(severities({}), ["error"]);
 });
 
 Deno.test("a manager with the address 0.0.0.0 is reported with the way to a real address", () => {

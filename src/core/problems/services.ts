@@ -2,6 +2,7 @@ import { failures, isFailed, isWanted, logOf, newestFirst, sinceMs } from "./fai
 import { shellWord } from "../../base/shell_words.ts";
 import { humanDuration } from "../../base/duration.ts";
 import type { View } from "../../model/view.ts";
+import { waitOf } from "../../model/task.ts";
 import type { Task } from "../../model/task.ts";
 import type { Service } from "../../model/service.ts";
 import { isStopped } from "../../model/stopped.ts";
@@ -9,6 +10,8 @@ import { restartPolicyOf } from "../../model/defaults.ts";
 import { dataAdvice } from "../../model/data_waits.ts";
 import { awaitedBy } from "../../model/dependencies.ts";
 import { replicaCount } from "../../model/service_status.ts";
+import { dataNames } from "../../model/task_data.ts";
+import { reservationOf } from "../data/reservation.ts";
 import { STACK_LABEL } from "../data/task_data.ts";
 import { action, fine, START_MS } from "../../model/problem.ts";
 import type { Action, Check, Problem } from "../../model/problem.ts";
@@ -43,7 +46,7 @@ export function* serviceChecks(view: View, service: Service, nowMs: number): Ite
   const isLate = (task: Task) => nowMs - sinceMs(task) > PENDING_MS;
   const pending = tasks.filter((task) =>
     task.Status.State === "pending" && isWanted(task) && !waitsForStart(view, task, nowMs) &&
-    (isLate(task) || (task.Status.Err && task.DesiredState !== "ready"))
+    !waitsForJob(view, task) && (isLate(task) || (task.Status.Err && task.DesiredState !== "ready"))
   );
   const late = pending.filter(isLate);
   const waits = (some: readonly Task[]) => waiting(some, change, nodesOf(view, tasks));
@@ -124,6 +127,14 @@ function waitsForStart(view: View, task: Task, nowMs: number): boolean {
       .some((one) => isWanted(one) && !isTerminal(one.Status.State));
   const awaited = awaitedBy(task);
   return awaited.length > 0 && awaited.every(isOnItsWay) && nowMs - sinceMs(task) < START_MS;
+}
+
+/** A move, a backup or a restore stops tasks by plan. A job without progress has its own problem. */
+function waitsForJob(view: View, task: Task): boolean {
+  return waitOf(task)?.Kind === "data-busy" && dataNames(task).some((name) => {
+    const volume = view.get("volume", name);
+    return reservationOf(volume) !== undefined && volume?.Job?.Problem === undefined;
+  });
 }
 
 /** @param usedNodes where the service has or had tasks */

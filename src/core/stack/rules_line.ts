@@ -8,6 +8,12 @@ const isRules = ({ key }: Pair): boolean => isScalar(key) && key.value === RULES
 const startOf = ({ key }: Pair): number => isNode(key) ? key.range![0] : 0;
 const endOf = ({ key, value }: Pair): number => [value, key].find(isNode)?.range?.[1] ?? 0;
 
+/** Whether the file chooses its rules, whichever they are. */
+export function namesRules(text: string): boolean {
+  const root = text.includes(RULES_KEY) ? parseText(text).contents : undefined;
+  return isMap(root) && root.items.some(isRules);
+}
+
 export function hasComposeRules(text: string): boolean {
   if (!text.includes(RULES_KEY)) return false;
   const file = parseText(text);

@@ -101,7 +101,7 @@ export async function everyAction(browser: Browser, world: PageWorld, width: num
   assert.deepEqual(Spec.TaskTemplate?.ContainerSpec?.Env, ["MODE=fast"]);
   await openPage(bob.page, world, "#/stacks/new");
   await bob.page.fill("input[placeholder=shop]", "shop2");
-  await bob.page.fill(".cm-content", "services: {web: {image: 'nginx:1'}}");
+  await bob.page.fill(".cm-content", "services: {web: {image: 'nginx:1', ports: ['8099:80']}}");
   await bob.page.waitForSelector("[data-plan]:has-text('shop2_web')");
   await bob.page.click("button:text-is('Deploy')");
   await bob.page.waitForSelector("h1:has-text('shop2')");

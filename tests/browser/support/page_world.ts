@@ -51,6 +51,7 @@ export async function pageWorld(
   const behaviours = new Map<string, Behaviour>();
   const silent = new Set<string>();
   const composeProjects = new Map<string, FoundProject[]>();
+  const aside = new Map<string, { id: string; bytes: number; kind?: string }[]>();
   const logs = new Map<string, string[]>();
   const followers = new Set<() => void>();
   const managers = () => ({
@@ -84,7 +85,13 @@ export async function pageWorld(
           : path.startsWith("usage")
           ? one(JSON.stringify(usageOf(nodeId)))
           : path.startsWith("volume-sizes")
-          ? one(`${JSON.stringify({ Result: { Volumes: sizesOn(nodeId), Aside: [] } })}\n`)
+          ? one(
+            `${
+              JSON.stringify({
+                Result: { Volumes: sizesOn(nodeId), Aside: aside.get(nodeId) ?? [] },
+              })
+            }\n`,
+          )
           : path.startsWith("compose-projects")
           ? one(`${JSON.stringify({ Result: composeProjects.get(nodeId) ?? [] })}\n`)
           : path.startsWith("logs")
@@ -228,8 +235,9 @@ export async function pageWorld(
     store,
     write,
     silent,
-    /** By node id. */
+    /** Both by node id. */
     composeProjects,
+    aside,
     link: (role: UiRole = "operator") => `${url}/#link=${sessions.createLink(role, "root")}`,
     /** Sends a request as if it came from a client of the agent's socket. */
     send: async (method: string, path: string, body: unknown) => {

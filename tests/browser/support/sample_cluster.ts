@@ -1,5 +1,8 @@
 /** Sample apps for an in-memory cluster, and faults that hit them. */
+import { ALL_STACKS } from "../../../src/features/volumes/model/stack_backup.ts";
 import { withStop } from "../../../src/model/stopped.ts";
+import { DATA_MOVES } from "../../../src/model/task.ts";
+import { clusterOf } from "../../../src/model/view.ts";
 import type { PageWorld } from "./page_world.ts";
 
 const site = (image: string, domain: string, replicas = 1) => ({
@@ -82,6 +85,53 @@ export async function deploySamples(world: PageWorld): Promise<void> {
   world.say("shop_web", "GET /basket 200");
 }
 
+export const LONG_APP = "paperless-of-the-whole-family";
+
+/**
+ * Adds an app with long names and set-aside data, whose tasks are stopped for a move. The update of
+ * `blog` is being undone, and all apps get a schedule.
+ */
+export async function occupySamples(world: PageWorld): Promise<void> {
+  const folders = ["consume", "media/documents/originals", "0123456789abcdef".repeat(4)]
+    .map((name) => `/home/alexandra/docker/${LONG_APP}/${name}`);
+  const image = "ghcr.io/paperless-ngx/paperless-ngx:2.14.7";
+  const volumes = folders.map((path, i) => `${path}:/data${i}`);
+  const File = JSON.stringify({ services: { "webserver-and-consumer": { image, volumes } } });
+  await world.send("POST", `/fleet/stacks/${LONG_APP}/deploy`, { File });
+  const [name, At] = [`${LONG_APP}_webserver-and-consumer`, hoursAgo(1)];
+  world.write((tx) => {
+    const job = tx.get("deployment", `${LONG_APP}.1`)!;
+    tx.update("deployment", { ...job, Step: "done", Result: "converged" });
+    const [task] = tx.tasksOfService(tx.byName("service", name)!.ID);
+    const Status = { ...task!.Status, State: "rejected", Err: DATA_MOVES } as const;
+    tx.update("task", { ...task!, NodeID: "node1", Status });
+    for (const ID of folders) {
+      tx.create("volume", {
+        ID,
+        Places: [{ NodeID: "node1", Filled: true, Users: [{ Slot: `${name}.1`, At }] }],
+        Move: {
+          ID: "m",
+          From: "node1",
+          To: "node2",
+          Phase: "switch",
+          StartedAt: At,
+          Stack: LONG_APP,
+        },
+      });
+    }
+    const Before = { At, Until: At, Parts: [], Services: [], Data: [] };
+    tx.create("update", {
+      ID: "blog",
+      Settings: {},
+      Job: { ID: "u", Author: "root", Step: "undo", Before, Working: [], Probes: [] },
+    });
+    const BackupRepository = { URL: "/mnt/nas/backup", Password: "p", Env: {}, CreatedAt: At };
+    tx.update("cluster", { ...clusterOf(tx)!, BackupRepository });
+    tx.create("backup", { ID: ALL_STACKS, Plan: { Schedule: "0 3 * * *", Since: hoursAgo(0) } });
+  });
+  world.aside.set("node1", folders.map((path) => ({ id: `${path}@${At}`, bytes: 2e8 })));
+}
+
 /** The third node dies, a worker crashes, and a backup fails. */
 export function breakSamples(world: PageWorld): void {
   world.say("shop_worker", "Error: DATABASE_URL is not set");
@@ -126,6 +176,7 @@ export function samplePages({ store }: PageWorld): Record<string, string> {
   return {
     overview: "#/",
     ...Object.fromEntries(lists.split(" ").map((name) => [name, `#/${name}`])),
+    ...(store.get("stack", LONG_APP) && { moved: `#/stack/${LONG_APP}` }),
     ...(web &&
       {
         stack: "#/stack/shop",

@@ -17,6 +17,7 @@ export function* updateJobs(view: View): Iterable<RunningJob> {
       ...{ ID: job.ID, Kind: job.IsRollback ? "rollback" : "update", Stack },
       Names: [...new Set(job.Before.Parts.map(({ Name }) => Name))],
       Step: stepText({ ...job, HasData: hasData(job) }),
+      ...(job.Step === "undo" && !job.IsRollback && { Undoes: true }),
       ...(job.Problem !== undefined && { Problem: job.Problem }),
       includes: hasDeployed ? currentDeployment(view, Stack)?.ID : undefined,
       method: "stack.cancel",

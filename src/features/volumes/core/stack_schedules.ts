@@ -139,6 +139,12 @@ export function stackEvent({ object, previous }: Applied<"backup">): ChangeEvent
   };
 }
 
+/** Sorted by name, with the stacks that are down. */
+export function stackStatuses(view: View, nowMs: number): StackDataStatus[] {
+  const names = new Set([...runningStacks(view), ...Array.from(view.all("stack"), ({ ID }) => ID)]);
+  return [...names].sort().map((stack) => stackStatus(view, stack, nowMs));
+}
+
 export function stackStatus(view: View, stack: string, nowMs: number): StackDataStatus {
   const { Exclude = [], Job, LastBackup, GoodBackup, LastRestore, Plan: own } =
     view.get("backup", stack) ?? {};

@@ -16,7 +16,7 @@ import { checkManagersKnowStacks } from "../core/control/stack_jobs.ts";
 import { tryStackMove } from "../core/control/stack_moves.ts";
 import { checkStackExists } from "../core/stack_data.ts";
 import { backupSchedules } from "../core/backup_schedules.ts";
-import { stackStatus } from "../core/stack_schedules.ts";
+import { stackStatus, stackStatuses } from "../core/stack_schedules.ts";
 import { BACKUP_CALLS } from "../model/backup_calls.ts";
 import { ALL_STACKS, recordFrom } from "../model/stack_backup.ts";
 import type {
@@ -104,6 +104,11 @@ export const stackDataRoutes: readonly Route[] = [
     dashboard: "read-only",
     serve: (c, { backend }) =>
       read(c, backend, (view) => stackStatus(view, stackIn(c), Date.now())),
+  }),
+  route("GET /fleet/stack-data", "List the data, schedules and last backups of all stacks", {
+    right: "see",
+    dashboard: "read-only",
+    serve: (c, { backend }) => read(c, backend, (view) => stackStatuses(view, Date.now())),
   }),
   route("GET /fleet/backup-schedules", "List the schedules of backups", {
     right: "see",

@@ -1,0 +1,62 @@
+/** An app's card on the page of all data: its backups, and below them its volumes. */
+import { unaccepted, uncoveredText } from "../../src/features/volumes/model/uncovered.ts";
+import { isOperator, mayDeploy } from "../api.ts";
+import { backupState } from "../apps.ts";
+import { span } from "../format.ts";
+import { JobLines } from "../parts/app_facts.tsx";
+import { Dot, Facts, Name, Warnings } from "../parts/basics.tsx";
+import { store } from "../store.ts";
+import type { AppData } from "./by_app.ts";
+import { Folds } from "./folds.tsx";
+
+export function AppDataCard({ data, isOpen }: { data: AppData; isOpen: boolean }) {
+  const { app: { name, path, problems, jobs }, status, used } = data;
+  const lacked = unaccepted(status?.Uncovered ?? []);
+  const actions = [
+    ["backup", "Back up", mayDeploy(name)],
+    ["restore", "Restore", mayDeploy(name)],
+    ["schedule", "Schedule", isOperator()],
+    ["move", "Move", isOperator() && store.list("node").length > 1],
+  ] as const;
+  return (
+    <section class="card app-data" data-app={name}>
+      <div class="page-head">
+        <h2>
+          <a href={`#/${path}`}>
+            <Name of={name} />
+          </a>
+        </h2>
+        <div class="buttons">
+          {status && actions.map(([page, label, isAllowed]) =>
+            isAllowed && (
+              <a
+                key={page}
+                class="button"
+                href={`#/${path}/${page}`}
+                aria-label={`${label} ${name}`}
+              >
+                {label}…
+              </a>
+            )
+          )}
+        </div>
+      </div>
+      <Facts
+        rows={{
+          "Last backup": <Dot {...backupState(used, Date.now(), problems)} />,
+          "Next backup": nextBackup(data),
+        }}
+      />
+      <Warnings of={[status?.Problem, lacked[0] && `Not in backups: ${uncoveredText(lacked)}`]} />
+      <JobLines of={jobs} />
+      <Folds of={data} owner={name} isOpen={isOpen || !status} />
+    </section>
+  );
+}
+
+function nextBackup({ app, schedules, lacksSchedule }: AppData): string {
+  const times = schedules.flatMap(({ Next }) => Next ? Date.parse(Next) : []);
+  if (times.length === 0) return app.services[0] ? "not scheduled" : "none while the app is down";
+  const wait = span(Math.max(0, Math.min(...times) - Date.now()));
+  return `in ${wait}${lacksSchedule ? ", of some volumes only" : ""}`;
+}

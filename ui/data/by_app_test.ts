@@ -1,0 +1,58 @@
+import assert from "node:assert/strict";
+import type { ListedVolume } from "../../src/features/volumes/model/volume_list.ts";
+import type { App } from "../apps.ts";
+import { dataByApp, schedulesText } from "./by_app.ts";
+import type { ClusterData } from "./by_app.ts";
+
+const volume = (Name: string, Node = "h1"): ListedVolume => (
+  { Name, Node, NodeID: Node, Available: true, Tasks: [], Copies: [] }
+);
+const [db, media, old] = [volume("db"), volume("/srv/a@b"), volume("old")];
+const app = (name: string, volumes: readonly ListedVolume[]): App => ({
+  ...{ name, path: `stack/${name}`, volumes, problems: [], jobs: [], isResting: false },
+  services: volumes.map(() => ({} as App["services"][number])),
+  state: { tone: "ok", label: "" },
+});
+
+/** `reader` only mounts the data of `shop`, and `down` has no services. */
+const sorted = (more: Partial<ClusterData>): ReturnType<typeof dataByApp> =>
+  dataByApp([app("shop", [db, media]), app("reader", [media]), app("down", [])], {
+    Volumes: [db, volume("db", "h2"), media, old, volume("stray")],
+    statuses: Object.entries({ shop: [db, media], reader: [], down: [old] }).map(([Name, own]) => ({
+      ...{ Name, HasRepository: true, IsCommon: true },
+      Data: own.map((one) => ({ ...one, Excluded: false })),
+    })),
+    ...{ Aside: [], schedules: [], ...more },
+  });
+
+Deno.test("data is listed with the app that backs it up, also while that is down", () => {
+  const { ofApps, rest } = sorted({});
+  assert.deepEqual(ofApps.map(({ used }) => used), [[db, media], [old]]);
+  assert.equal(ofApps[0]!.volumes.length, 3);
+  assert.deepEqual(rest.volumes, [volume("stray")]);
+});
+
+Deno.test("the data that one operation has set aside is one set, and the newest is first", () => {
+  const ids = [
+    "db@2026-01-01T03:00:00.100Z",
+    "/srv/a@b@2026-01-01T03:00:00.101Z",
+    "db@unfinished",
+    "db@2026-01-02T03:00:00.000Z",
+    "gone@2026-01-01T03:00:00.100Z",
+  ];
+  const { ofApps, rest } = sorted({ Aside: ids.map((ID) => ({ ID, Node: "h1", Bytes: 1 })) });
+  const sets = ofApps[0]!.aside.map(({ parts }) => parts.map(({ ID }) => ids.indexOf(ID)));
+  assert.deepEqual(sets, [[3], [0, 1], [2]]);
+  assert.equal(rest.aside.length, 1);
+});
+
+Deno.test("an app has a schedule as a whole, or if each of its volumes has one", () => {
+  const text = (Of: "stack" | "volume", ...names: string[]): string => {
+    const schedules = names.map((Name) => ({ Of, Name, Schedule: "@daily", Zone: "UTC" }));
+    return schedulesText(sorted({ schedules }).ofApps);
+  };
+  assert.match(text("stack"), /^No app/);
+  assert.match(text("stack", "shop"), /^Every app/);
+  assert.match(text("volume", db.Name, media.Name), /^Every app/);
+  assert.equal(text("volume", db.Name), "A schedule is missing for shop.");
+});
