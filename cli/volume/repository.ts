@@ -1,4 +1,5 @@
 import { FleetError } from "../../src/base/errors.ts";
+import { confirmOnTerminal } from "../confirm.ts";
 import { firstLine } from "../read_text.ts";
 import { storageKeys } from "./storage_keys.ts";
 import { defineVerb } from "../verb.ts";
@@ -7,10 +8,11 @@ import { addJsonFlag, printJson } from "../json_flag.ts";
 interface Repository {
   readonly URL?: string;
   readonly Variables?: readonly string[];
+  readonly KeepsPassword?: boolean;
 }
 
 interface Answer {
-  readonly Created: boolean;
+  readonly Created?: boolean;
   readonly Password?: string;
   readonly Problems: readonly string[];
 }
@@ -26,12 +28,14 @@ export const verb = defineVerb({
         "-e, --env <KEY=VALUE>",
         "Variable with a key of the storage; KEY takes this shell's value",
       )
-      .flag("--remove", "Forget the repository; the backups in it stay")
+      .flag("--new-password", "Replace the password, also a lost one, by a new one or the file's")
+      .flag("--remove", "Stop using the repository; its backups and its password stay")
       .addHelpText(
         "after",
         "\nVolumes of all nodes and the cluster's state go to one repository of restic, which is created if there is none.\n" +
           "A folder must be the same on all nodes, such as a mounted NFS share. For SFTP, root on each node needs an SSH key.\n" +
-          "Nobody can read the backups without the password: a new one is shown once, keep it outside the cluster.",
+          "Nobody can read the backups without the password: a new one is shown once, keep it outside the cluster.\n" +
+          "For disks that take turns at one folder, run this once with each disk.",
       )
       .examples(
         "fleet volume repository /mnt/nas/backup",
@@ -41,10 +45,22 @@ export const verb = defineVerb({
   async run(
     { client, env, print, warn },
     [url],
-    { passwordFile, env: variables = [], remove, format },
+    { passwordFile, env: variables = [], newPassword, remove, format },
   ) {
-    if (remove) return await client.remove("/fleet/repository");
-    if (url === undefined) {
+    if (newPassword && (remove || url !== undefined || variables.length > 0)) {
+      throw new FleetError(
+        "invalid",
+        "--new-password is for the present repository: give no address, --env or --remove",
+      );
+    }
+    if (remove) {
+      const { URL, KeepsPassword } = await client.get<Repository>("/fleet/repository");
+      const question =
+        `No backup in ${URL} can be read without its password, which a manager before 0.5.0 forgets. Do you have a copy?`;
+      await confirmOnTerminal(env, question, KeepsPassword || URL === undefined);
+      return await client.remove("/fleet/repository");
+    }
+    if (url === undefined && !newPassword) {
       const { URL, Variables = [] } = await client.get<Repository>("/fleet/repository");
       if (URL === undefined) {
         throw new FleetError("not-found", "there is no backup repository: name one");
@@ -56,17 +72,23 @@ export const verb = defineVerb({
     const password = passwordFile === undefined
       ? undefined
       : await firstLine(env, "--password-file", passwordFile);
-    const { Created, Password, Problems } = await client.post<Answer>("/fleet/repository", {
+    const path = newPassword ? "/fleet/repository/password" : "/fleet/repository";
+    const { Created, Password, Problems } = await client.post<Answer>(path, {
       body: {
-        URL: url,
-        Env,
+        ...(!newPassword && { URL: url, Env }),
         ...(password === undefined ? {} : { Password: password }),
       },
     });
     if (format === "json") return printJson({ print }, { Created, Password, Problems });
-    print(Created ? "Created the repository" : "Opened the repository");
+    if (newPassword) {
+      print("Changed the password; keep the old one while fleet doctor says that it works");
+    } else print(Created ? "Created the repository" : "Opened the repository");
     if (Password !== undefined) {
-      print(`Its password, without which no backup can be read: ${Password}`);
+      print(
+        `${
+          newPassword ? "The new" : "Its"
+        } password, without which no backup can be read: ${Password}`,
+      );
     }
     for (const problem of Problems) warn(`warning: ${problem}`);
   },

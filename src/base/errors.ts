@@ -47,6 +47,8 @@ export interface ErrorFacts {
   readonly isOtherData?: boolean;
   /** The host name of the machine that has locked the backup repository. */
   readonly lockHolder?: string | undefined;
+  /** The backup repository has no room for a file. */
+  readonly isRepositoryFull?: boolean;
   /** A registry has had too many requests, and wants a pause of this length. */
   readonly retryAfterMs?: number;
   /** A worker has refused a request for managers. These are the hosts of its managers. */

@@ -186,6 +186,8 @@ export const Cluster = obj({
   RegistryLogins: opt(list(RegistryLogin)),
   /** Internal: where backups of volumes go. */
   BackupRepository: opt(BackupRepository),
+  /** Internal: those used before, newest first, without the keys of their storage. Needs level 5. */
+  FormerRepositories: opt(list(BackupRepository)),
   Web: opt(WebSettings),
   /** Internal, because it contains the client secret. */
   SignOn: opt(SignOn),

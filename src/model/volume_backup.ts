@@ -19,6 +19,14 @@ export const BackupRepository = obj({
   StatePassword: opt(str),
   /** restic's id of the key that `Password` opens. Needs level 3. */
   KeyID: opt(str),
+  /** restic's id of the repository. Absent if 0.4.0 has opened it. Level 5, as the next three. */
+  ID: opt(str),
+  /** When a person chose this repository in place of another one, which has the earlier backups. */
+  Since: opt(str),
+  /** The person's earlier passwords, newest first. They open the records of earlier backups. */
+  OldPasswords: opt(list(str)),
+  /** restic's ids of their keys, until a state with the new password allows their removal. */
+  OldKeys: opt(list(str)),
   /** Environment variables with credentials for the storage backend, such as AWS_ACCESS_KEY_ID. */
   Env: labels,
   CreatedAt: str,
@@ -131,7 +139,12 @@ export const StackReservation = obj({
 export type StackReservation = Infer<typeof StackReservation>;
 
 /** What a backup lacks. Needs level 4. */
-export const BackupGaps = obj({ Uncovered: opt(list(Uncovered)), Lost: opt(list(DataLoss)) });
+export const BackupGaps = obj({
+  Uncovered: opt(list(Uncovered)),
+  Lost: opt(list(DataLoss)),
+  /** The volumes and folders that share a disk with the repository. Needs level 5. */
+  SameDisk: opt(list(str)),
+});
 export type BackupGaps = Infer<typeof BackupGaps>;
 
 /** The result of a backup, a restore, or a check of a backup. */

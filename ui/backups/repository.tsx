@@ -102,7 +102,7 @@ export function SetUp({ before, onClose }: { before?: string | undefined; onClos
       )}
       {before && (
         <p class="plan">
-          The cluster forgets {before} and its password. The backups there stay, and are not copied.
+          The backups in {before} stay there, and are not copied. Keep their password.
         </p>
       )}
     </Dialog>

@@ -2,6 +2,8 @@ import { cronRule } from "../../model/cron_rule.ts";
 import { timeMs } from "../../model/meta.ts";
 import { slotName } from "../../model/task.ts";
 import type { Task } from "../../model/task.ts";
+import { clusterOf } from "../../model/view.ts";
+import type { View } from "../../model/view.ts";
 import type { Volume, VolumePlace } from "../../model/volume.ts";
 import { kinship } from "../../model/volume_backup.ts";
 import type { JobResult } from "../../model/volume_backup.ts";
@@ -55,14 +57,28 @@ export function nextBackupMs(
 export const failedBackup = ({ LastBackup, Places }: Volume): JobResult | undefined =>
   [LastBackup, ...Places.map(({ Backup }) => Backup)].find((one) => one?.Problem !== undefined);
 
+/** The warning about a backup that went to another repository than the present one. */
+export function leftBehind(
+  view: View,
+  backup: Pick<JobResult, "At"> | undefined,
+): string | undefined {
+  const since = clusterOf(view)?.BackupRepository?.Since;
+  if (!backup || !since || timeMs(backup.At) >= timeMs(since)) return undefined;
+  return "it has had no backup since the repository was changed";
+}
+
 /** Why the volume's backup has failed or is overdue; undefined if there is no problem. */
-export function backupTrouble(volume: Volume, nowMs: number): string | undefined {
+export function backupTrouble(view: View, volume: Volume, nowMs: number): string | undefined {
   const { BackupPlan: plan, LastBackup } = volume;
   const job = reservationOf(volume);
   if (LastBackup?.Problem !== undefined) return `the last backup failed: ${LastBackup.Problem}`;
   const failed = failedBackup(volume);
   if (failed) return `the last backup of one node's data failed: ${failed.Problem}`;
-  if (!plan || (job?.Kind === "backup" && !job.Waits)) return undefined;
+  if (job?.Kind === "backup" && !job.Waits) return undefined;
+  // A stack reports its own backups.
+  const [left] = volume.Places.map(({ Backup }) => Backup ?? LastBackup)
+    .flatMap((backup) => backup?.Stack ? [] : leftBehind(view, backup) ?? []);
+  if (left || !plan) return left;
   return lateness(nextBackupMs(volume, timeMs(goodBackup(volume)?.At ?? plan.Since)), nowMs);
 }
 

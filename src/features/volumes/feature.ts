@@ -12,6 +12,7 @@ import { leadVolumes } from "./leader/leader_volumes.ts";
 import { figures, problems } from "./core/problems.ts";
 import { gapProblems } from "./core/gap_problems.ts";
 import { copyProblems } from "./core/copy_problems.ts";
+import { repositoryProblems } from "./core/repository_problems.ts";
 import { backupEvent } from "./core/backup_event.ts";
 import { dataEvent } from "./core/data_event.ts";
 import { performNoted } from "../../core/control/audit.ts";
@@ -42,6 +43,7 @@ export const volumes: Feature<OwnVolumes> = {
   ) => [
     ...problems(view, nowMs),
     ...stackProblems(view, nowMs),
+    ...repositoryProblems(view),
     ...gapProblems(view),
     ...copyProblems(view),
   ],

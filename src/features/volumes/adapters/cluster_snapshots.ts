@@ -1,12 +1,12 @@
 /** The snapshots of a cluster's own state and images. Older versions of fleet do not list them. */
-import { scrypt } from "node:crypto";
-import { FleetError, kindOf } from "../../../base/errors.ts";
+import { FleetError } from "../../../base/errors.ts";
 import { timeMs } from "../../../model/meta.ts";
 import type { KeepRules } from "../../../model/volume_backup.ts";
 import { IMAGE_FILES } from "../../images/model/image.ts";
 import type { RepositoryAccess } from "../model/backup_repository.ts";
-import type { NodesKey, StateSnapshot } from "../model/recovery.ts";
+import type { StateSnapshot } from "../model/recovery.ts";
 import { removeTree } from "./folders.ts";
+import { pruneRepository } from "./full_repository.ts";
 import { keptByRules } from "./keep_rules.ts";
 import { Restic } from "./restic.ts";
 import { clusterOfTags, isOfCluster, nodeOf, originTags, valuesOf } from "./snapshot_tags.ts";
@@ -22,8 +22,6 @@ const KEEP: KeepRules = { Last: 10, Daily: 7, Weekly: 4 };
 /** Removing snapshots locks the repository, so it waits until there are this many. */
 const MIN_SURPLUS = 10;
 const MAX_FORGOTTEN = 1_000;
-/** A node can guess the person's password from its own no faster than from restic's keys. */
-const KEY_COST = { N: 2 ** 16, r: 8, p: 2, maxmem: 2 ** 27 };
 const HEX_DIGEST = /^[0-9a-f]{64}$/;
 
 interface Listed {
@@ -44,18 +42,6 @@ export function surplusOf(all: readonly Listed[]): string[] {
     .map(({ id }) => id);
 }
 
-/** The password of the nodes' key, from the person's password. */
-export const nodesPassword = (password: string, repositoryId: string): Promise<string> =>
-  new Promise((resolve, reject) =>
-    scrypt(
-      password,
-      `fleet nodes ${repositoryId}`,
-      32,
-      KEY_COST,
-      (error, key) => error ? reject(error) : resolve(key.toString("base64url")),
-    )
-  );
-
 export class ClusterSnapshots {
   readonly #access: RepositoryAccess;
   readonly #dataDir: string;
@@ -64,27 +50,7 @@ export class ClusterSnapshots {
   constructor(access: RepositoryAccess, dataDir: string) {
     this.#access = access;
     this.#dataDir = dataDir;
-    this.#restic = this.#open(access);
-  }
-
-  /** Adds the key for nodes, unless it exists. It is derived, so that it is added only once. */
-  async ensureNodesKey(signal: AbortSignal): Promise<NodesKey> {
-    const config = await this.#restic.json<{ id: string }>(["cat", "config", "--no-lock"], {
-      signal,
-    });
-    const password = await nodesPassword(this.#access.password, config.id);
-    const { url, env } = this.#access;
-    const find = async (): Promise<NodesKey> => {
-      const keys = await this.#open({ url, env, password })
-        .json<{ id: string; current: boolean }[]>(["key", "list", "--no-lock"], { signal });
-      return { id: keys.find(({ current }) => current)?.id ?? "", password };
-    };
-    return await find().catch(async (error: unknown) => {
-      if (kindOf(error) !== "unauthorized") throw error;
-      const input = new TextEncoder().encode(`${password}\n`);
-      await this.#restic.command(["key", "add", "--user", "fleet-nodes"], { signal, input });
-      return await find();
-    });
+    this.#restic = new Restic(access, `${dataDir}/backups/cache`);
   }
 
   /** Saves a sealed state. Returns the images that it needs and the repository lacks. */
@@ -119,7 +85,7 @@ export class ClusterSnapshots {
   async tidy(prune: boolean, signal: AbortSignal): Promise<void> {
     const ids = surplusOf(await this.#own(signal)).slice(0, MAX_FORGOTTEN);
     if (ids.length >= MIN_SURPLUS) await this.#restic.command(["forget", ...ids], { signal });
-    if (prune) await this.#restic.command(["prune"], { signal });
+    if (prune) await pruneRepository(this.#restic, this.#access.url, signal);
   }
 
   /** The states of all clusters, newest first. */
@@ -196,9 +162,5 @@ export class ClusterSnapshots {
     const args = ["snapshots", "--no-lock", ...tagArgs([STATE, IMAGE])];
     const found = await this.#restic.json<Listed[] | null>(args, { signal }) ?? [];
     return found.sort((a, b) => timeMs(b.time) - timeMs(a.time));
-  }
-
-  #open(access: RepositoryAccess): Restic {
-    return new Restic(access, `${this.#dataDir}/backups/cache`);
   }
 }

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { needing } from "../../../../tests/support/needs.ts";
 import { openBackup, sealBackup } from "../../../adapters/crypto/backup_file.ts";
 import { ClusterSnapshots, surplusOf } from "./cluster_snapshots.ts";
+import { RepositoryKeys } from "./repository_keys.ts";
 import { Restic } from "./restic.ts";
 
 const { test } = needing("restic");
@@ -13,7 +14,7 @@ test("a node's key of the repository does not open the cluster's state", async (
     await Deno.mkdir(`${folder}/images/uploads`, { recursive: true });
     const access = { url: `${folder}/nas`, password: "a long password", env: {}, cluster: "c" };
     await new Restic(access, `${folder}/cache`).command(["init"], { signal });
-    const { id: key, password } = await new ClusterSnapshots(access, folder).ensureNodesKey(signal);
+    const { id: key, password } = await new RepositoryKeys(access, folder).ensureNodesKey(signal);
     const onNode = new ClusterSnapshots({ ...access, password, key }, folder);
     const sealed = await sealBackup(Uint8Array.of(7), access.password);
     await onNode.saveState(sealed, { node: "h1", images: [] }, signal);

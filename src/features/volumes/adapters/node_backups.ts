@@ -6,6 +6,8 @@ import type { Snapshot } from "../model/snapshot.ts";
 import type { StackBackup } from "../model/stack_backup.ts";
 import type { EngineApi } from "../../../adapters/docker/engine.ts";
 import { runCommands } from "./container_commands.ts";
+import { shareDrive } from "./drives.ts";
+import { ensureReserve } from "./full_repository.ts";
 import type { NodeVolumes } from "./node_volumes.ts";
 import { snapshotSource } from "./replace/snapshot_source.ts";
 import { endOrphans, Restic } from "./restic.ts";
@@ -72,7 +74,18 @@ export class NodeBackups {
       if (!create || kindOf(error) !== "not-found") throw error;
     }
     await restic.init(oldFormat, signal);
+    await ensureReserve(access.url, signal);
     return true;
+  }
+
+  /** Those of the names whose data shares a drive with `folder`. */
+  async onDiskOf(folder: string, names: readonly string[], signal: AbortSignal): Promise<string[]> {
+    const found: string[] = [];
+    for (const name of names) {
+      const data = await this.#volumes.data.locate(name, signal).catch(() => undefined);
+      if (data && await shareDrive(folder, data.folder)) found.push(name);
+    }
+    return found;
   }
 
   resticVersion(access: RepositoryAccess, signal: AbortSignal): Promise<string> {

@@ -2,8 +2,10 @@
 import { join } from "node:path";
 import { resolvePath } from "./mounts.ts";
 
-/** restic's entries in the repository's folder. Any others belong to a person. */
-const ENTRIES = ["config", "data", "index", "keys", "locks", "snapshots"];
+/** See `full_repository.ts`. */
+export const RESERVE = "fleet-reserve";
+/** restic's and fleet's entries in the repository's folder. Any others belong to a person. */
+const ENTRIES = ["config", "data", "index", "keys", "locks", "snapshots", RESERVE];
 
 /** The paths of these entries, without links. A repository that is no folder has none. */
 export async function repositoryFiles(url: string | undefined): Promise<string[]> {

@@ -11,7 +11,7 @@ import type { Faults } from "../../../base/faults.ts";
 import { maybeJson } from "../../../base/parse_json.ts";
 import { advanced, MeasuredCommand } from "../../../adapters/host/progress.ts";
 
-/** restic's exit code when some files could not be read. */
+/** The exit code of `backup` when some files could not be read. For other commands, it is a failure. */
 const INCOMPLETE = 3;
 /** A long line is cut, not refused, because restic blocks if its output is no longer read. */
 const LINE_LIMIT: LineLimit = { maxChars: 4 * 1024 * 1024, tooLong: "cut" };
@@ -27,6 +27,10 @@ const WRONG_PASSWORD = 12;
 /** S3 says of a wrong access key that it "does not exist in our records". */
 const IS_ABSENT =
   /no such file|does not exist(?! in our records)|NoSuchKey|NoSuchBucket|\b404\b|not found/i;
+/** From 0.18 on, restic takes this for a passing failure. `init` creates the bucket. */
+const NO_BUCKET = /bucket does not exist|NoSuchBucket/i;
+/** Some versions of `forget` say this, and still succeed. */
+const NOT_REMOVED = /^unable to remove .* from the repository/m;
 /** restic leaves such a snapshot out of a list, and still succeeds. */
 const UNREAD_SNAPSHOT = /(?:could not|failed to) load snapshot ([0-9a-f]{8})/;
 const STATUS_COUNTS = /"(?:total_files|(?:files|bytes)_(?:done|restored))":\d+/g;
@@ -129,21 +133,33 @@ export class Restic {
     }
     const { code } = await child.status;
     ended();
-    const { text, hopeless, firstIgnored } = await wrong;
+    const { text, hopeless, firstIgnored, isFull } = await wrong;
     signal.throwIfAborted();
     for (const line of text.split("\n")) {
       const [, id] = UNREAD_SNAPSHOT.exec(line) ?? [];
       // Another run may just have removed an old snapshot.
       if (id && !IS_ABSENT.test(line)) this.#faults?.note("backup-unread", id);
     }
-    if (code === 0) return [];
+    const isLeft = args[0] === "forget" && NOT_REMOVED.test(text);
+    if (code === 0 && hopeless === undefined && !isLeft) return [];
+    if (isFull) {
+      // No caller repeats a call that is `invalid`.
+      throw new FleetError(
+        "invalid",
+        `the repository at ${
+          shownUrl(url)
+        } is full: make room there, or keep fewer backups with the --keep-… flags`,
+        { facts: { isRepositoryFull: true } },
+      );
+    }
+    if (NO_BUCKET.test(hopeless ?? "")) throw this.#failure(NO_REPOSITORY, text, undefined);
     if (hopeless !== undefined) {
       throw new FleetError(
         "unavailable",
         `restic: cannot open ${shownUrl(url)} (${hopeless}): check the address and its server`,
       );
     }
-    if (code === INCOMPLETE) return unreadable(text);
+    if (code === INCOMPLETE && args[0] === "backup") return unreadable(text);
     throw this.#failure(code, text, firstIgnored);
   }
 
@@ -177,7 +193,12 @@ export class Restic {
       return new FleetError("not-found", `there is no backup repository at ${where} on this node`);
     }
     if (code === WRONG_PASSWORD || /wrong password/.test(text)) {
-      return new FleetError("unauthorized", `the password of the repository at ${where} is wrong`);
+      return new FleetError(
+        "unauthorized",
+        this.#access.key
+          ? `the repository at ${where} is another one, or has a new password: run fleet volume repository --password-file FILE with its address`
+          : `the password of the repository at ${where} is wrong`,
+      );
     }
     if (/unsupported repository version/.test(text)) {
       return new FleetError(

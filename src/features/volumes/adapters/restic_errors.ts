@@ -4,6 +4,12 @@ const RETRY = /^\w+\((.*?)\) returned error, retrying after \S+: (.*)/;
 const IGNORED = /^ignoring error for .*: (.+)/;
 /** The files that restic needs to open or create a repository. */
 const OPENING = /^<?(config|key)\b/;
+/** The words of Linux, of restic's REST server, of MinIO, and of other storages with a quota. */
+const NO_ROOM =
+  /no space left on device|quota.?exceeded|insufficient storage|minimum free d\w+ threshold|storage cap exceeded/i;
+/** A write to the repository, and not to restic's cache, its temporary files or restored data. */
+const SAVING =
+  /^Save\(<|unable to create lock|sftp: no space|\/(data\/\w\w|index|keys|locks|snapshots)\/[0-9a-f]{64}-tmp-/;
 /** A failure to open the repository gets a second try, unless the first took this long. */
 const SECOND_TRY_MS = 5_000;
 
@@ -14,17 +20,22 @@ const SECOND_TRY_MS = 5_000;
 export class ResticErrors {
   /** The end of the output, without retries. */
   text = "";
-  /** Why the repository cannot be opened. Once this is set, restic must be stopped. */
+  /** Why the repository cannot be opened or written. Once this is set, restic must be stopped. */
   hopeless: string | undefined;
   /** Why the first file could not be restored. Viewers can read this, so it has no file's name. */
   firstIgnored: string | undefined;
+  /** Whether the repository had no room for a file. */
+  isFull = false;
   #hasFailed = false;
 
   /** `elapsedMs` is the time since restic's start. */
   add(line: string, elapsedMs: number): void {
     this.firstIgnored ??= IGNORED.exec(line)?.[1]?.slice(0, MAX_CHARS);
     const [, file = "", reason] = RETRY.exec(line) ?? [];
+    const isFull = NO_ROOM.test(line) && SAVING.test(line) && !IGNORED.test(line);
+    this.isFull ||= isFull;
     if (reason === undefined) this.text = `${this.text}${plain(line)}\n`.slice(-MAX_CHARS);
+    else if (isFull) this.hopeless ??= reason.slice(0, MAX_CHARS);
     else if (OPENING.test(file)) {
       if (this.#hasFailed || elapsedMs > SECOND_TRY_MS) {
         this.hopeless ??= reason.slice(0, MAX_CHARS);

@@ -7,6 +7,7 @@ import type { Snapshot } from "../model/snapshot.ts";
 import type { StackBackup } from "../model/stack_backup.ts";
 import { keptForLosses, lossesIn, lossFields } from "../core/losses.ts";
 import type { Loss, SavedData } from "../core/losses.ts";
+import { ensureReserve, pruneRepository, releaseReserve } from "./full_repository.ts";
 import { keptBackups } from "./keep_rules.ts";
 import type { Restic } from "./restic.ts";
 import {
@@ -43,6 +44,8 @@ const DISCARD_MS = 60_000;
 export interface Tidying {
   readonly keep: KeepRules;
   readonly prune: boolean;
+  /** Set after a backup has found the repository full. */
+  readonly isFull?: boolean;
   /** Host names of the cluster's nodes. Stale repository locks held by these hosts are removed. */
   readonly hosts: readonly string[];
   /** If true, other nodes have other data under these names, with snapshots of their own. */
@@ -124,7 +127,7 @@ export class Snapshots {
    */
   async tidy(
     { data, node }: { data: readonly Pick<Part, "name" | "slots">[]; node: string | undefined },
-    { keep, prune, hosts, ownHistory = false }: Tidying,
+    { keep, hosts, ownHistory = false, ...pruning }: Tidying,
     signal: AbortSignal,
   ): Promise<void> {
     await this.clearLocks(hosts, Date.now(), signal);
@@ -156,13 +159,13 @@ export class Snapshots {
     const old = [...surplus].filter(([each, count]) =>
       count === partsOf(each).length && !pinned.has(shortId(each.id))
     );
-    await this.#forget([...waste, ...passes, ...old.map(([each]) => each)], prune, signal);
+    await this.#forget([...waste, ...passes, ...old.map(([each]) => each)], pruning, signal);
   }
 
   /** Removes a stack's old backups as wholes, and what its failed backups have left. */
   async tidyStack(
     stack: string,
-    { keep, prune, hosts }: Tidying,
+    { keep, hosts, ...pruning }: Tidying,
     signal: AbortSignal,
   ): Promise<void> {
     await this.clearLocks(hosts, Date.now(), signal);
@@ -179,15 +182,21 @@ export class Snapshots {
     const needed = new Set(
       records.flatMap(({ id, tags }) => [shortId(id), ...valuesOf(tags, HAS)]),
     );
-    await this.#forget(all.filter(({ id }) => !needed.has(shortId(id))), prune, signal);
+    await this.#forget(all.filter(({ id }) => !needed.has(shortId(id))), pruning, signal);
   }
 
-  async #forget(snapshots: readonly Listed[], prune: boolean, signal: AbortSignal): Promise<void> {
+  async #forget(
+    snapshots: readonly Listed[],
+    { prune, isFull }: Pick<Tidying, "prune" | "isFull">,
+    signal: AbortSignal,
+  ): Promise<void> {
+    if (isFull) await releaseReserve(this.#access.url, signal);
     const ids = snapshots.map(({ id }) => id);
     while (ids.length > 0) {
       await this.#restic.command(["forget", ...ids.splice(0, MAX_FORGOTTEN)], { signal });
     }
-    if (prune) await this.#restic.command(["prune"], { signal });
+    if (prune) await pruneRepository(this.#restic, this.#access.url, signal);
+    if (prune || !isFull) await ensureReserve(this.#access.url, signal);
   }
 
   /**

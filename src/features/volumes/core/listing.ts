@@ -24,7 +24,7 @@ export function listVolumes(view: View, nowMs = 0): ListedVolume[] {
     const isPlanned = CopyPlan ?? volume.BackupPlan?.Schedule;
     if (view.get("volume", bound.get(Name) ?? "") && !isPlanned) continue;
     const Aliases = [...bound].flatMap(([alias, folder]) => folder === Name ? [alias] : []).sort();
-    const backupProblem = backupTrouble(volume, nowMs);
+    const backupProblem = backupTrouble(view, volume, nowMs);
     const shared = {
       Name,
       ...(Aliases.length > 0 ? { Aliases } : {}),

@@ -24,14 +24,16 @@ import {
   startStackRestore,
 } from "./control/stack_jobs.ts";
 import { moveStack } from "./control/stack_moves.ts";
+import { planBackups, recordPrune } from "./control/volume_backups.ts";
+import { recordAside } from "./control/volume_aside.ts";
 import {
-  planBackups,
   recordKey,
-  recordPrune,
+  recordKeysRemoved,
+  recordPassword,
+  recordSwap,
   removeRepository,
   setRepository,
-} from "./control/volume_backups.ts";
-import { recordAside } from "./control/volume_aside.ts";
+} from "./control/repositories.ts";
 import { endJob, progressJob } from "./control/volume_job_ends.ts";
 import { startJob } from "./control/volume_jobs.ts";
 import { endTakeOver, planCopies, recordCopy, takeOver } from "./control/volume_copies.ts";
@@ -141,11 +143,31 @@ interface Methods {
   };
   /** Sets the repository for backups of volumes. */
   "repository.set": {
-    args: { url: string; password: string; env: Readonly<Record<string, string>>; key?: NodesKey };
+    args: {
+      url: string;
+      password: string;
+      env: Readonly<Record<string, string>>;
+      key?: NodesKey;
+      /** The `KeyID` under which the cluster knows this repository already. */
+      knownKey?: string | undefined;
+    };
     result: null;
   };
   /** Gives nodes their own key of the repository that was set at `createdAt`. */
   "repository.keyed": { args: { createdAt: string; key: NodesKey }; result: null };
+  "repository.swapped": { args: { knownKey: string }; result: null };
+  /** `ownKey` is the id of the new password's key. */
+  "repository.password": {
+    args: {
+      createdAt: string;
+      password: string;
+      key: NodesKey;
+      ownKey: string;
+      oldKeys: readonly string[];
+    };
+    result: null;
+  };
+  "repository.keys-removed": { args: { keys: readonly string[] }; result: null };
   "repository.remove": { args: Record<string, never>; result: null };
   /** Records that unneeded data was removed from the backup repository. */
   "repository.pruned": { args: Record<string, never>; result: null };
@@ -269,6 +291,9 @@ export const methods: Handlers<keyof Methods> = {
   "volume.loss-ended": endLoss,
   "repository.set": setRepository,
   "repository.keyed": recordKey,
+  "repository.swapped": recordSwap,
+  "repository.password": recordPassword,
+  "repository.keys-removed": recordKeysRemoved,
   "repository.remove": removeRepository,
   "repository.pruned": recordPrune,
   "volume.plan-backups": planBackups,

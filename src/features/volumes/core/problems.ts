@@ -12,7 +12,12 @@ import { timeMs } from "../../../model/meta.ts";
 import type { View } from "../../../model/view.ts";
 import { clusterOf } from "../../../model/view.ts";
 import { dataTitle } from "../../../model/task_data.ts";
-import { backupTrouble, failedBackup, goodBackup } from "../../../core/data/backup_state.ts";
+import {
+  backupTrouble,
+  failedBackup,
+  goodBackup,
+  leftBehind,
+} from "../../../core/data/backup_state.ts";
 import type { Figure } from "../../../model/figure.ts";
 import { action, fine } from "../../../model/problem.ts";
 import type { Check, Problem } from "../../../model/problem.ts";
@@ -31,7 +36,10 @@ export function* problems(view: View, nowMs: number): Iterable<Check> {
   const saved = backedUp(view);
   const ofBackups = saved.flatMap((volume) => ofBackup(view, volume, nowMs) ?? []);
   const current = `backups of volumes are up to date (${saved.length})`;
-  yield* ofBackups.length > 0 || saved.length === 0 ? ofBackups : [fine("cluster", current)];
+  const isLeft = saved.some((volume) => leftBehind(view, goodBackup(volume)));
+  yield* ofBackups.length > 0 || saved.length === 0 || isLeft
+    ? ofBackups
+    : [fine("cluster", current)];
   const old = clusterOf(view)?.BackupRepository && managerBelow(view, "kernel", 3);
   if (old) {
     const Sentence = `the backup repository does not get the cluster's state, because manager ${
@@ -110,7 +118,7 @@ function ofCheck(view: View, { ID, LastCheck }: Volume): Problem | undefined {
 }
 
 function ofBackup(view: View, volume: Volume, nowMs: number): Problem | undefined {
-  const trouble = backupTrouble(volume, nowMs);
+  const trouble = backupTrouble(view, volume, nowMs);
   const unread = ofCheck(view, volume);
   if (unread && !trouble) return unread;
   const Sentence = trouble ?? volume.LastBackup?.Note;
@@ -145,5 +153,7 @@ export const figures: readonly Figure[] = [{
   help: "1 if the volume's last backup failed or is overdue, otherwise 0",
   label: "volume",
   values: (view, nowMs) =>
-    backedUp(view, MAX_SERIES).map((volume) => [volume.ID, backupTrouble(volume, nowMs) ? 1 : 0]),
+    backedUp(view, MAX_SERIES).map((
+      volume,
+    ) => [volume.ID, backupTrouble(view, volume, nowMs) ? 1 : 0]),
 }];

@@ -1,6 +1,6 @@
 /** When stacks are backed up, and what people are told if they are not. */
 import { nameOfNode } from "../../../core/data/reasons.ts";
-import { lateness, nextBackupMs } from "../../../core/data/backup_state.ts";
+import { lateness, leftBehind, nextBackupMs } from "../../../core/data/backup_state.ts";
 import { nodesOf } from "../../../core/problems/absent_nodes.ts";
 import type { Figure } from "../../../model/figure.ts";
 import { timeMs } from "../../../model/meta.ts";
@@ -65,7 +65,8 @@ function stackTrouble(view: View, stack: string, nowMs: number): string | undefi
   const { Job, LastBackup, GoodBackup } = view.get("backup", stack) ?? {};
   if (LastBackup?.Problem !== undefined) return `the last backup failed: ${LastBackup.Problem}`;
   if (Job?.Kind === "backup" && Job.Phase !== "wait") return undefined;
-  const late = lateness(dueAfter(view, stack, GoodBackup?.At), nowMs);
+  const late = leftBehind(view, GoodBackup) ??
+    lateness(dueAfter(view, stack, GoodBackup?.At), nowMs);
   return late !== undefined && hasDataToSave(view, stack) ? late : undefined;
 }
 
@@ -93,14 +94,16 @@ export function* stackProblems(view: View, nowMs: number): Iterable<Check> {
   const saved = backedUp(view);
   const found = saved.flatMap((stack): Problem[] => {
     const trouble = stackTrouble(view, stack, nowMs);
-    const { Note, BackupsStay } = view.get("backup", stack)?.LastBackup ?? {};
+    const { LastBackup } = view.get("backup", stack) ?? {};
+    const { Note, BackupsStay, Problem: failure } = LastBackup ?? {};
+    const verb = !failure && leftBehind(view, LastBackup) ? "backup" : "backups";
     const Sentence = trouble ?? Note;
     return Sentence === undefined ? [] : [{
       ...{ ...about(stack), Kind: "stack-backup", Sentence },
       Severity: !trouble && BackupsStay ? "notice" : "warning",
       Title: trouble ? "An app has no new backup" : "A step of a backup failed",
       // A backup by hand would make data that began empty the newest backup.
-      WayOut: `fleet stack backups ${stack}`,
+      WayOut: `fleet stack ${verb} ${stack}`,
       Nodes: nodesOf(view, stackHoldings(view, stack).map(({ place }) => place)),
     }];
   });

@@ -14,6 +14,8 @@ import type { View } from "../../../model/view.ts";
 import type { Volume } from "../../../model/volume.ts";
 import { isReplica } from "../../../model/volume_backup.ts";
 import type { AwaitedData } from "../../../model/volume_backup.ts";
+import { shownUrl } from "../model/backup_repository.ts";
+import { disksInTurn } from "../model/known_repositories.ts";
 import type { RepositoryAccess } from "../model/backup_repository.ts";
 import type { Snapshot } from "../model/snapshot.ts";
 import { isWanted, ownPlaces } from "./holdings.ts";
@@ -31,7 +33,15 @@ export function readdress(tx: Transaction, { url, env }: RepositoryAccess): void
   const cluster = findCluster(tx);
   if (!cluster.BackupRepository) return;
   const BackupRepository = { ...cluster.BackupRepository, URL: url, Env: env };
-  tx.update("cluster", { ...cluster, BackupRepository });
+  const disks = disksInTurn(cluster);
+  const FormerRepositories = cluster.FormerRepositories?.map((each) =>
+    disks.includes(each) ? { ...each, URL: shownUrl(url) } : each
+  );
+  tx.update("cluster", {
+    ...cluster,
+    BackupRepository,
+    ...(FormerRepositories && { FormerRepositories }),
+  });
 }
 
 /**

@@ -4,13 +4,14 @@ import { callNode } from "../../../model/call_node.ts";
 import type { ArgsOf, CallProgress } from "../../../model/node_call.ts";
 import { dueBackups, isBackupDue } from "../core/backups.ts";
 import { repositoryAccess } from "../core/restore_shares.ts";
-import { dueStacks } from "../core/stack_schedules.ts";
+import { backedUp, dueStacks, planOf } from "../core/stack_schedules.ts";
 import { timeMs } from "../../../model/meta.ts";
 import { clusterOf } from "../../../model/view.ts";
 import type { Volume } from "../../../model/volume.ts";
 import { BACKUP_CALLS } from "../model/backup_calls.ts";
 import type { JobKind, VolumeJob } from "../../../model/volume_backup.ts";
 import { callWithRetries, retrying } from "../model/job_link.ts";
+import { followDisk } from "./follow_disk.ts";
 import type { JobRun } from "./job_run.ts";
 import { hostsOf, jobRun, RETRY_MS } from "./job_run.ts";
 import { backUpStack } from "./stack_backups.ts";
@@ -156,6 +157,7 @@ export class VolumeBackups {
         if (!await perform("volume.job-progress", { name, id, job: { Phase: "run" } })) return;
       }
       const run = this.#runOf(job, signal);
+      if (job.Aside === undefined) await followDisk(run.work, job.NodeID, signal);
       if (kind === "restore") await restoreVolume(run, name, job);
       else if (kind === "backup") await backUpVolume(run, name, job, this.#tidy.bind(this));
       else await this.#check(run, name, job);
@@ -177,6 +179,7 @@ export class VolumeBackups {
       const job = store.get("backup", name)?.Job;
       if (job?.ID !== id) throw new FleetError("canceled", "the job has ended");
       const run = this.#runOf(job, signal, name);
+      await followDisk(run.work, job.Parts[0]?.NodeID, signal);
       if (job.Kind === "restore") await restoreStack(run, name, job);
       else await backUpStack(run, name, job, this.#tidy.bind(this));
     } catch (error) {
@@ -196,15 +199,22 @@ export class VolumeBackups {
     request: ArgsOf<typeof BACKUP_CALLS["backup-tidy"]>,
   ): Promise<string | undefined> {
     const { store, clock, perform } = this.#work.options;
-    await this.#saveState(run.work.options.watch);
+    if (!request.isFull) await this.#saveState(run.work.options.watch);
     const repository = clusterOf(store)?.BackupRepository;
     if (this.#running.size !== 1 || !repository) return undefined;
     const tidying = this.#tidying = new AbortController();
     const signal = AbortSignal.any([run.signal, tidying.signal]);
-    const prune =
+    const prune = request.isFull ||
       clock.now() - timeMs(repository.PrunedAt ?? repository.CreatedAt) > PRUNE_EVERY_MS;
     const hosts = hostsOf(store);
     try {
+      // The rules of other stacks may have changed since their last backups.
+      for (const stack of request.isFull ? backedUp(store) : []) {
+        const { Keep: keep } = planOf(store, stack) ?? {};
+        if (!keep || stack === request.stack) continue;
+        const other = { access: request.access, stack, keep, hosts, isFull: true };
+        await callWithRetries({ ...run, signal }, nodeId, BACKUP_CALLS["backup-tidy"], other);
+      }
       await callWithRetries({ ...run, signal }, nodeId, BACKUP_CALLS["backup-tidy"], {
         ...request,
         prune,

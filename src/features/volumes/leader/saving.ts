@@ -1,12 +1,13 @@
 /** The one way to back up data: one snapshot on each node, all of one moment. A volume is one part. */
 import { sleep } from "../../../base/clock.ts";
-import { FleetError, messageOf } from "../../../base/errors.ts";
+import { factsOf, FleetError, messageOf } from "../../../base/errors.ts";
 import { nameOfNode } from "../../../core/data/reasons.ts";
 import { callNode } from "../../../model/call_node.ts";
 import { timeText } from "../../../model/meta.ts";
 import type { ArgsOf } from "../../../model/node_call.ts";
 import { knowsCall } from "../../../model/node_call.ts";
 import type { Uncovered } from "../../../model/uncovered.ts";
+import { clusterOf } from "../../../model/view.ts";
 import type { JobResult, KeepRules } from "../../../model/volume_backup.ts";
 import { serviceLabels } from "../core/backups.ts";
 import { lineagesOf } from "../core/lineage.ts";
@@ -23,6 +24,7 @@ import {
   retrying,
   whenUnused,
 } from "../model/job_link.ts";
+import { knowsDisks, onRepositoryDisk } from "../model/same_disk.ts";
 import type { StackPart } from "../model/stack_backup.ts";
 import { gapsOf } from "./backup_gaps.ts";
 import type { JobRun } from "./job_run.ts";
@@ -83,12 +85,7 @@ export async function saveParts(
   known: readonly string[] = [],
 ) {
   const nodes = nodeBackups(run, saving);
-  const { id, parts, ...sizes } = await takeSnapshots(run, saving, nodes).then(async (moment) => (
-    { ...moment, id: await saving.commit?.(moment.parts) ?? moment.parts[0]!.Snapshot }
-  )).catch(async (error: unknown) => {
-    const reasons = new Set([messageOf(error), ...await commandsAfter(run, nodes, false)]);
-    throw new FleetError("unavailable", [...reasons].join("; afterwards, "));
-  });
+  const { id, parts, ...sizes } = await saveMakingRoom(run, saving, nodes, tidy);
   const notes = [...known, ...await commandsAfter(run, nodes, true)];
   const { nodeId, request } = nodes[0]!;
   const { hasSchedule, ...rules } = saving.retention();
@@ -100,10 +97,47 @@ export async function saveParts(
     { id, nodeId, request, uncovered: saving.uncovered() },
     run.signal,
   );
+  const SameDisk = await onRepositoryDisk(
+    run,
+    request.access.url,
+    nodes.filter((node) => knowsDisks(run.store, node.nodeId)),
+    run.signal,
+  );
+  const disk = SameDisk.length > 0 && { SameDisk };
   run.signal.throwIfAborted();
   const Note = notes.concat(stays ?? []).join("; ");
   const onlyStays = stays !== undefined && notes.length === 0;
-  return { id, parts, onlyStays, result: { ...sizes, ...gaps, ...(Note && { Note }) } };
+  return { id, parts, onlyStays, result: { ...sizes, ...gaps, ...disk, ...(Note && { Note }) } };
+}
+
+/** If the repository is full, frees room and tries once more. A failed try leaves no data there. */
+async function saveMakingRoom(
+  run: JobRun,
+  saving: Saving,
+  nodes: readonly NodeBackup[],
+  tidy: Tidy,
+): Promise<Moment & { id: string }> {
+  const { nodeId, request } = nodes[0]!;
+  const since = () => clusterOf(run.store)?.BackupRepository?.Since;
+  const before = since();
+  for (let isFirst = true;; isFirst = false) {
+    try {
+      const wasStopped = isFirst && saving.wasStopped;
+      const moment = await takeSnapshots(run, { ...saving, wasStopped }, nodes);
+      const id = await saving.commit?.(moment.parts) ?? moment.parts[0]!.Snapshot;
+      if (since() === before) return { ...moment, id };
+      throw new FleetError("conflict", "the repository was changed meanwhile: back up again");
+    } catch (error) {
+      const reasons = new Set([messageOf(error), ...await commandsAfter(run, nodes, false)]);
+      if (factsOf(error)?.isRepositoryFull) {
+        const { hasSchedule: _, ...rules } = saving.retention();
+        const stays = await tidy(run, nodeId, { ...request, ...rules, isFull: true });
+        if (stays !== undefined) reasons.add(stays);
+        else if (isFirst) continue;
+      }
+      throw new FleetError("unavailable", [...reasons].join("; afterwards, "));
+    }
+  }
 }
 
 function nodeBackups({ store, stack }: JobRun, { parts, stopped, subject }: Saving): NodeBackup[] {

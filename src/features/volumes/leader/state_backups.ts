@@ -17,6 +17,7 @@ import { isBetweenServices, urgencyOf } from "../core/state_changes.ts";
 import { STATE_CALLS } from "../model/backup_calls.ts";
 import { accessOf } from "../model/backup_repository.ts";
 import { imageId } from "../model/recovery.ts";
+import { followDisk } from "./follow_disk.ts";
 import { noteFailure } from "./work.ts";
 import type { VolumeWork } from "./work.ts";
 import { reservationOf } from "../../../core/data/reservation.ts";
@@ -98,11 +99,10 @@ export class StateBackups {
   #note(change: Applied): void {
     if (change.table === "volume" && mayUseRepository(change.object)) this.#tidying?.abort();
     if (change.table === "node" && change.op === "remove") this.#failedMs.delete(change.object.ID);
-    if (
-      change.table === "cluster" &&
-      change.object.BackupRepository?.CreatedAt !== change.previous?.BackupRepository?.CreatedAt
-    ) {
-      this.#earliestMs = -Infinity;
+    if (change.table === "cluster") {
+      const [now, old] = [change.object.BackupRepository, change.previous?.BackupRepository];
+      const isOther = now?.CreatedAt !== old?.CreatedAt || now?.KeyID !== old?.KeyID;
+      if (isOther) this.#earliestMs = -Infinity;
     }
     // The last state may be from the middle of this restore.
     if (change.table === "backup" && change.previous?.Job?.Replacing && !change.object.Job) {
@@ -140,8 +140,11 @@ export class StateBackups {
     this.#cancel();
     this.#dueMs = Infinity;
     if (!this.#repository() || managerBelow(store, "kernel", 3) || this.#signal.aborted) return;
+    let saved: BackupRepository | undefined;
     try {
+      await followDisk(this.#work, this.#leaderId, this.#signal);
       await this.#ensureKey();
+      saved = this.#repository();
       this.#cancel();
       [this.#isBehind, this.#dueMs, this.#earliestMs] = [false, Infinity, beganMs + GAP_MS];
       await this.#save();
@@ -154,6 +157,8 @@ export class StateBackups {
       this.#plan(RETRY_MS);
       return;
     }
+    await this.#maybeRemoveKeys(saved)
+      .catch((error: unknown) => noteFailure(this.#work.options, "old keys stay", error));
     await this.#maybeTidy()
       .catch((error: unknown) => noteFailure(this.#work.options, "old states stay", error));
   }
@@ -187,6 +192,20 @@ export class StateBackups {
         .catch((error: unknown) => problems.push(`image ${name}: ${messageOf(error)}`));
     }
     if (problems.length > 0) throw new FleetError("unavailable", problems.join("; "));
+  }
+
+  /**
+   * A recovery needs one password for the repository and its state, so the old keys go only after a
+   * state was `saved` with the new password. A running job may still use them.
+   */
+  async #maybeRemoveKeys(saved: BackupRepository | undefined): Promise<void> {
+    const { store, perform } = this.#work.options;
+    const { OldKeys: keys = [], KeyID } = saved ?? {};
+    if (keys.length === 0 || KeyID !== this.#repository()?.KeyID) return;
+    this.#plan(DELAY_MS.later);
+    if ([...store.all("volume")].some(mayUseRepository)) return;
+    await this.#ask(STATE_CALLS["backup-keys-remove"], { keys });
+    await perform("repository.keys-removed", { keys });
   }
 
   async #maybeTidy(): Promise<void> {

@@ -10,7 +10,7 @@ import {
 } from "../../../model/node_call.ts";
 import type { Sendable } from "../../../model/node_call.ts";
 import { KeepRules } from "../../../model/volume_backup.ts";
-import { checkRepository } from "./backup_repository.ts";
+import { checkRepository, REPOSITORIES_LEVEL } from "./backup_repository.ts";
 import { DataName, Time } from "./data_calls.ts";
 import { Lineage } from "./losses.ts";
 import { NodesKey } from "./recovery.ts";
@@ -107,6 +107,13 @@ export const BACKUP_CALLS = callTable("volumes", {
     args: obj({ access, create: flag, oldFormat: flag }),
     answer: noAnswer,
   },
+  /** Answers with those of the names whose data shares a disk with the repository's folder. */
+  "backup-disk": {
+    level: REPOSITORIES_LEVEL,
+    ...minutes(2),
+    args: obj({ folder: str, names: list(DataName) }),
+    answer: texts,
+  },
   /** Answers with a preliminary snapshot. */
   "backup-read": { level: 1, ...long, args: obj({ ...subject, quiet }), answer: str },
   "backup-save": {
@@ -133,6 +140,8 @@ export const BACKUP_CALLS = callTable("volumes", {
       /** Limits `keep` to this node's snapshots, because other nodes have other data of this name. */
       ownHistory: flag,
       prune: flag,
+      /** Gives up the repository's reserve until a call with `prune`. Nodes before 0.5.0 ignore it. */
+      isFull: flag,
       hosts: texts,
     }),
     answer: noAnswer,
@@ -193,6 +202,18 @@ export const BACKUP_CALLS = callTable("volumes", {
 /** About the cluster's own state and images. */
 export const STATE_CALLS = callTable("volumes", {
   "backup-key": { level: 3, ...minutes(5), args: obj({ access }), answer: NodesKey },
+  "backup-password": {
+    level: REPOSITORIES_LEVEL,
+    ...minutes(5),
+    args: obj({ access, password: str, old: str }),
+    answer: obj({ key: NodesKey, ownKey: str, oldKeys: list(str) }),
+  },
+  "backup-keys-remove": {
+    level: REPOSITORIES_LEVEL,
+    ...minutes(5),
+    args: obj({ access, keys: texts }),
+    answer: noAnswer,
+  },
   /** The leader `node` offers the sealed state. Answers with the images that the repository lacks. */
   "backup-state": {
     level: 3,

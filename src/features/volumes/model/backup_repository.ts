@@ -25,6 +25,9 @@ export const accessOf = (
   env: Env,
 });
 
+/** The level of the kernel and of volumes from which a cluster knows several repositories. */
+export const REPOSITORIES_LEVEL = 5;
+
 const MAX_VARIABLES = 50;
 /**
  * The environment variables that users may set for restic: storage credentials and proxy settings.

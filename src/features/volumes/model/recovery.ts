@@ -1,11 +1,11 @@
 /** The cluster's own state in the backup repository, and the recovery from it. */
 import type { BackupFacts } from "../../../model/backup.ts";
-import { obj, str } from "../../../model/json.ts";
+import { obj, opt, str } from "../../../model/json.ts";
 import type { Infer } from "../../../model/json.ts";
 import type { PlannedRestore } from "./snapshot.ts";
 
 /** The repository's second key. It opens the backups of volumes, but not the cluster's state. */
-export const NodesKey = obj({ id: str, password: str });
+export const NodesKey = obj({ id: str, password: str, repository: opt(str) });
 export type NodesKey = Infer<typeof NodesKey>;
 
 /** A snapshot of a cluster's state. */

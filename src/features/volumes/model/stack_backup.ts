@@ -231,7 +231,7 @@ export interface RecordSeal {
   open(sealed: string, password: string): Promise<string>;
 }
 
-type Passwords = Pick<BackupRepository, "Password" | "StatePassword"> | undefined;
+type Passwords = Pick<BackupRepository, "Password" | "StatePassword" | "OldPasswords"> | undefined;
 
 /** The person's password. Nodes have it only until the repository has a key for them. */
 export const sealingPassword = (repository: Passwords): string =>
@@ -249,11 +249,15 @@ export async function recordFrom(
     text += Text;
     if (IsLast || Text === "") break;
   }
-  const plain = await seal.open(text, sealingPassword(repository)).catch(() => {
+  let plain: string | undefined;
+  for (const password of [sealingPassword(repository), ...repository?.OldPasswords ?? []]) {
+    plain ??= await seal.open(text, password).catch(() => undefined);
+  }
+  if (plain === undefined) {
     throw new FleetError(
       "invalid",
       "the backup's version was sealed with another password, or was changed: give fleet volume repository the password of that time, or bring back only the data with fleet volume restore --snapshot",
     );
-  });
+  }
   return decode(StackRecord, maybeJson(plain), "the backup's record");
 }

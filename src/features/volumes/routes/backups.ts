@@ -11,14 +11,19 @@ import { plainText } from "../../../api/routes/query.ts";
 import { dataNameOf } from "./data_name.ts";
 import { learnOf } from "./learn.ts";
 import { chosenSnapshot, snapshotsOf } from "./repository.ts";
+import { changePassword } from "./repository_password.ts";
+import { keepsPasswords } from "../core/control/repositories.ts";
 import { setRepository } from "./set_repository.ts";
 import { nodeIdOf } from "./restores.ts";
 import { route } from "../../../api/routes/route.ts";
 import type { Route } from "../../../api/routes/route.ts";
 
 const PASSWORD_BYTES = 24;
+const newPassword = (): string =>
+  crypto.getRandomValues(new Uint8Array(PASSWORD_BYTES)).toBase64({ alphabet: "base64url" });
 
 const RepositoryBody = obj({ URL: str, Password: opt(str), Env: opt(labels) });
+const PasswordBody = obj({ Password: opt(str) });
 const JobBody = obj({ Node: opt(str), Snapshot: opt(str) });
 export const PlanBody = obj({
   Schedule: opt(str),
@@ -42,8 +47,7 @@ export const volumeBackupRoutes: readonly Route[] = [
     async serve(c, { backend, body: { URL: url, Password, Env: env = {} } }) {
       checkRepository(url, env);
       const { signal } = c.req.raw;
-      const password = Password ??
-        crypto.getRandomValues(new Uint8Array(PASSWORD_BYTES)).toBase64({ alphabet: "base64url" });
+      const password = Password ?? newPassword();
       const access: RepositoryAccess = { url, password, env };
       const { isNew, problems } = await setRepository(
         backend,
@@ -53,9 +57,17 @@ export const volumeBackupRoutes: readonly Route[] = [
       );
       return c.json({
         Created: isNew,
-        ...(Password === undefined ? { Password: password } : {}),
+        ...(Password === undefined && isNew ? { Password: password } : {}),
         Problems: problems.sort(),
       });
+    },
+  }),
+  route("POST /fleet/repository/password", "Give the backup repository a new password", {
+    body: [PasswordBody, "password"],
+    async serve(c, { backend, body: { Password } }) {
+      const password = Password ?? newPassword();
+      const Problems = await changePassword(backend, password, c.req.raw.signal);
+      return c.json({ ...(Password === undefined ? { Password: password } : {}), Problems });
     },
   }),
   route("DELETE /fleet/repository", "Forget the backup repository", {
@@ -144,7 +156,7 @@ function repositoryJson(view: View, nowMs: number) {
   const volumes = [...view.all("volume")]
     .filter((volume) => volume.BackupPlan ?? volume.LastBackup)
     .map((volume) => {
-      const Problem = backupTrouble(volume, nowMs);
+      const Problem = backupTrouble(view, volume, nowMs);
       const At = goodBackup(volume)?.At;
       return {
         Name: volume.ID,
@@ -156,5 +168,11 @@ function repositoryJson(view: View, nowMs: number) {
     }).sort((a, b) => a.Name < b.Name ? -1 : 1);
   if (!repository) return { Volumes: volumes };
   const { URL, Env, CreatedAt } = repository;
-  return { URL: shownUrl(URL), Variables: Object.keys(Env).sort(), CreatedAt, Volumes: volumes };
+  return {
+    URL: shownUrl(URL),
+    Variables: Object.keys(Env).sort(),
+    CreatedAt,
+    KeepsPassword: keepsPasswords(view),
+    Volumes: volumes,
+  };
 }

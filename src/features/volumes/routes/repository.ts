@@ -11,6 +11,9 @@ import { dataTitle, isDataName } from "../../../model/task_data.ts";
 import { clusterOf } from "../../../model/view.ts";
 import { BACKUP_CALLS } from "../model/backup_calls.ts";
 import { accessOf } from "../model/backup_repository.ts";
+import { followSwap } from "../model/known_repositories.ts";
+import type { Cluster } from "../../../model/cluster.ts";
+import type { BackupRepository } from "../../../model/volume_backup.ts";
 import type { Snapshot } from "../model/snapshot.ts";
 import type { Backend } from "../../../api/backend.ts";
 
@@ -56,6 +59,27 @@ export async function snapshotsOf(
   ) => each.With?.length ? each : { ...each, Volume: bound.get(each.Volume) ?? each.Volume });
 }
 
+/** The cluster's repository, after a look at which disk is in place. @throws FleetError not-found */
+export async function repositoryInPlace(
+  backend: Backend,
+  signal: AbortSignal,
+): Promise<{ repository: BackupRepository; cluster: Cluster }> {
+  const { value: [before, nodeIds] } = await backend.read((view) =>
+    [clusterOf(view), nodesForBackups(view).map(({ ID }) => ID)] as const
+  );
+  await followSwap(
+    { link: nodeLink(backend), nodeIds, signal },
+    before,
+    (swap) => backend.call("repository.swapped", swap, signal),
+  );
+  const { value: cluster } = await backend.read(clusterOf);
+  if (cluster?.BackupRepository) return { repository: cluster.BackupRepository, cluster };
+  throw new FleetError(
+    "not-found",
+    "the cluster has no backup repository: fleet volume repository URL",
+  );
+}
+
 /**
  * Asks one node after the other about the repository, until one answers.
  * @throws FleetError not-found without a repository; unavailable
@@ -66,14 +90,7 @@ export async function askAnyNode<C extends NodeCall>(
   args: Omit<ArgsOf<C>, "access">,
   signal: AbortSignal,
 ): Promise<AnswerOf<C>> {
-  const { value: cluster } = await backend.read(clusterOf);
-  const repository = cluster?.BackupRepository;
-  if (!repository) {
-    throw new FleetError(
-      "not-found",
-      "the cluster has no backup repository: fleet volume repository URL",
-    );
-  }
+  const { repository, cluster } = await repositoryInPlace(backend, signal);
   const request = { ...args, access: accessOf(repository, cluster.ID) } as ArgsOf<C>;
   const problems: string[] = [];
   for (const { id: nodeId, name } of await repositoryNodes(backend, call.level)) {

@@ -11,46 +11,67 @@ import { isOlder } from "../../../base/versions.ts";
 import { BACKUP_CALLS, STATE_CALLS } from "../model/backup_calls.ts";
 import { NEWER_RESTIC, RESTIC, shownUrl } from "../model/backup_repository.ts";
 import type { RepositoryAccess } from "../model/backup_repository.ts";
+import { knownRepositories, MAX_ASKED, recognise } from "../model/known_repositories.ts";
+import { knowsDisks, onRepositoryDisk, sameDiskText } from "../model/same_disk.ts";
+import { sealingPassword } from "../model/stack_backup.ts";
+import { placeOn } from "../../../core/data/home.ts";
+import { clusterOf } from "../../../model/view.ts";
 import { repositoryNodes } from "./repository.ts";
 
 type Ask = <C extends NodeCall>(nodeId: string, call: C, args: ArgsOf<C>) => Promise<AnswerOf<C>>;
 type Opener = { readonly id: string; readonly name: string };
 
-/** How many nodes are asked whether they reach the repository, before the request fails. */
-const MAX_ASKED = 5;
+export const workerWarning = (name: string): string =>
+  `no manager reaches the repository, so worker ${name} got the password that also opens the cluster's state`;
 
 /**
- * Stores the cluster's repository. `isMadeUp` says that fleet has made the password.
+ * Stores the cluster's repository. `isMadeUp` says that fleet has made the password, which
+ * then counts only for a new repository.
  * @throws FleetError conflict, invalid, unauthorized, unavailable
  */
 export async function setRepository(
   backend: Backend,
-  access: RepositoryAccess,
+  given: RepositoryAccess,
   isMadeUp: boolean,
   signal: AbortSignal,
 ): Promise<{ isNew: boolean; problems: string[] }> {
-  const { url, password, env } = access;
+  const { url, env } = given;
   const ask: Ask = (nodeId, call, args) =>
     callNode(nodeLink(backend), nodeId, call, args, { signal });
-  const { value: { managers, keyMakers } } = await backend.read((view) => {
+  const { value: { cluster, managers, keyMakers } } = await backend.read((view) => {
     const nodes = [...view.all("node")];
     const isOld = managerBelow(view, "kernel", 3) !== undefined;
     return {
+      cluster: clusterOf(view),
       managers: nodes.filter(({ Role }) => Role === "manager").map(({ ID }) => ID),
       keyMakers: nodes.filter((node) => !isOld && knowsCall(node, STATE_CALLS["backup-key"]))
         .map(({ ID }) => ID),
     };
   });
   const isManager = ({ id }: Opener) => Number(managers.includes(id));
-  const nodes = (await repositoryNodes(backend)).sort((a, b) => isManager(b) - isManager(a));
-  const { first, isNew } = await findOpener(nodes, access, ask);
-  if (isNew) checkNewPassword(password);
-  else if (isMadeUp) {
+  // A folder that the person names is on the machine of the command.
+  const isHere = ({ id }: Opener) => Number(id === backend.localState().nodeId);
+  const nodes = (await repositoryNodes(backend))
+    .sort((a, b) => isManager(b) - isManager(a) || isHere(b) - isHere(a));
+  const { first, isNew } = await findOpener(nodes, given, ask);
+  const known = isNew ? undefined : await recognise(
+    { link: nodeLink(backend), nodeId: first.id, signal },
+    { URL: url, Env: env },
+    knownRepositories(cluster),
+  );
+  if (isNew) checkNewPassword(given.password);
+  else if (isMadeUp && !known) {
     throw new FleetError(
       "conflict",
       `there is a repository at ${shownUrl(url)} already: give its password with --password-file`,
     );
   }
+  const password = isMadeUp && known ? sealingPassword(known) : given.password;
+  const access = { ...given, password };
+  // Only a person can decide that a worker gets the password.
+  const storedKey = isMadeUp && known?.KeyID
+    ? { id: known.KeyID, password: known.Password }
+    : undefined;
   const old = await oldRestics(nodes, access, ask);
   const problems = old.filter(({ version }) => isOlder(version, RESTIC.oldest)).map((each) =>
     `${each.name}: restic ${each.version} is older than ${RESTIC.oldest}, and cannot check backups: ${NEWER_RESTIC}`
@@ -72,9 +93,9 @@ export async function setRepository(
         throw new FleetError("unavailable", `${first.name}: ${messageOf(error)}`);
       });
   const hasKey = keyMakers.includes(first.id);
-  if (isNew || !hasKey) await open();
-  const key = !hasKey
-    ? undefined
+  if (isNew || (!hasKey && !storedKey)) await open();
+  const key = storedKey || !hasKey
+    ? storedKey
     : await ask(first.id, STATE_CALLS["backup-key"], { access }).catch(
       async (error: unknown) => {
         // A repository that can only be read still serves restores.
@@ -85,12 +106,25 @@ export async function setRepository(
         return undefined;
       },
     );
-  if (key && !isManager(first)) {
+  if (key && !storedKey && !isManager(first)) {
+    problems.push(workerWarning(first.name));
+  }
+  await backend.call("repository.set", {
+    url,
+    password,
+    env,
+    ...(key && { key }),
+    knownKey: known?.KeyID,
+  }, signal);
+  if (isNew && isMadeUp && cluster?.BackupRepository) {
+    problems.push("keep the password of the former repository too: the new one does not open it");
+  }
+  if (url.startsWith("/") && !isHere(first)) {
     problems.push(
-      `no manager reaches the repository, so worker ${first.name} got the password that also opens the cluster's state`,
+      `the repository is in the folder ${url} of ${first.name}, because this node cannot use it`,
     );
   }
-  await backend.call("repository.set", { url, password, env, ...(key && { key }) }, signal);
+  problems.push(...await diskWarnings(backend, url, first.id, signal));
   const forNodes = { ...access, ...(key && { password: key.password, key: key.id }) };
   await Promise.all(
     nodes.filter((node) => node !== first).map(async ({ id, name }) => {
@@ -99,6 +133,22 @@ export async function setRepository(
     }),
   );
   return { isNew, problems };
+}
+
+async function diskWarnings(
+  backend: Backend,
+  url: string,
+  nodeId: string,
+  signal: AbortSignal,
+): Promise<string[]> {
+  const { value: names } = await backend.read((view) =>
+    knowsDisks(view, nodeId)
+      ? [...view.all("volume")].filter((volume) => placeOn(volume, nodeId)).map(({ ID }) => ID)
+      : []
+  );
+  if (names.length === 0) return [];
+  const same = await onRepositoryDisk(nodeLink(backend), url, [{ nodeId, names }], signal);
+  return same.length > 0 ? [sameDiskText(same)] : [];
 }
 
 /** The nodes whose restic opens only the old format. Nodes before 0.3.0 do not tell their version. */

@@ -7,6 +7,7 @@ import { serveCalls } from "../../../roles/exchange/node_calls.ts";
 import { LeaderStreams } from "../../../roles/node/leader_streams.ts";
 import type { Host } from "../../node_part.ts";
 import { ClusterSnapshots } from "../adapters/cluster_snapshots.ts";
+import { RepositoryKeys } from "../adapters/repository_keys.ts";
 import type { StateSource } from "../leader/state_backups.ts";
 import { STATE_CALLS } from "../model/backup_calls.ts";
 import type { RepositoryAccess } from "../model/backup_repository.ts";
@@ -45,8 +46,12 @@ export class OwnState implements StateSource {
 
   calls(): NodeCalls {
     const at = (access: RepositoryAccess) => new ClusterSnapshots(access, this.#dataDir);
+    const keysAt = (access: RepositoryAccess) => new RepositoryKeys(access, this.#dataDir);
     return serveCalls(STATE_CALLS, {
-      "backup-key": ({ access }, { signal }) => at(access).ensureNodesKey(signal),
+      "backup-key": ({ access }, { signal }) => keysAt(access).ensureNodesKey(signal),
+      "backup-password": ({ access, ...change }, { signal }) =>
+        keysAt(access).addPassword(change, signal),
+      "backup-keys-remove": ({ access, keys }, { signal }) => keysAt(access).remove(keys, signal),
       "backup-state": async ({ access, ticket, bytes, ...about }, { signal }) =>
         await at(access).saveState(await this.#fetch(ticket, bytes, signal), about, signal),
       "backup-image": ({ access, image, files }, { signal }) =>

@@ -71,6 +71,7 @@ export class OwnBackups {
       },
       "backup-open": ({ access, create, oldFormat }, { signal }) =>
         backups.open(access, create, signal, oldFormat),
+      "backup-disk": ({ folder, names }, { signal }) => backups.onDiskOf(folder, names, signal),
       "backup-restic": ({ access }, { signal }) => backups.resticVersion(access, signal),
       "backup-read": async ({ quiet, ...subject }, { signal }) => {
         await this.#guard.checkSource(namesIn(subject), signal);
@@ -96,8 +97,8 @@ export class OwnBackups {
         backups.commandsAfter(backupOf(subject), isSaved, signal),
       "backup-unlock": ({ access, hosts }, { signal }) =>
         backups.clearLocks(access, hosts, Date.now(), signal),
-      "backup-tidy": ({ keep, prune, hosts, ownHistory, ...subject }, { signal }) =>
-        backups.tidy(backupOf(subject), { keep, prune, hosts, ownHistory }, signal),
+      "backup-tidy": ({ keep, prune, isFull, hosts, ownHistory, ...subject }, { signal }) =>
+        backups.tidy(backupOf(subject), { keep, prune, isFull, hosts, ownHistory }, signal),
       "backup-list": ({ access, name, sets }, { signal }) =>
         backups.snapshots(access, name, signal, sets),
       "backup-fetch": async ({ access, name, snapshot }, { signal }) => {

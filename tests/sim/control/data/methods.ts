@@ -105,5 +105,10 @@ export const REASONS: Readonly<Record<string, readonly string[]>> = {
     "stack.plan-backups",
   ],
   "stores only the time of the weekly prune": ["repository.pruned"],
-  "changes only the password that nodes get for the repository": ["repository.keyed"],
+  "changes only the passwords of the repository": [
+    "repository.keyed",
+    "repository.swapped",
+    "repository.password",
+    "repository.keys-removed",
+  ],
 };

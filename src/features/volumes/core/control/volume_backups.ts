@@ -1,47 +1,16 @@
 import { FleetError } from "../../../../base/errors.ts";
 import { cronRule } from "../../../../model/cron_rule.ts";
 import { timeText } from "../../../../model/meta.ts";
-import { checkRepository } from "../../model/backup_repository.ts";
 import type { View } from "../../../../model/view.ts";
 import type { BackupPlan } from "../../../../model/volume_backup.ts";
 import type { Transaction } from "../../../../core/store/transaction.ts";
 import type { ControlContext } from "../../../../core/control/context.ts";
 import { findCluster } from "../../../../core/control/lookup.ts";
-import { checkManagersKnow } from "../../../../core/control/manager_versions.ts";
 import type { ControlArgs } from "../../../../core/control/methods.ts";
 import { findVolume } from "./volumes.ts";
 
 const MIN_PASSWORD = 12;
 const MAX_KEPT = 10_000;
-
-/** Sets the cluster's backup repository. @throws FleetError invalid, unavailable */
-export function setRepository(
-  { tx, nowMs }: ControlContext,
-  { url, password, env, key }: ControlArgs<"repository.set">,
-): null {
-  checkManagersKnow(tx, "volumes");
-  checkRepository(url, env);
-  if (password === "") throw new FleetError("invalid", "a backup repository needs a password");
-  const cluster = findCluster(tx);
-  const CreatedAt = timeText(nowMs);
-  const BackupRepository = { URL: url, Password: password, Env: env, CreatedAt };
-  tx.update("cluster", { ...cluster, BackupRepository });
-  return key ? recordKey({ tx }, { createdAt: CreatedAt, key }) : null;
-}
-
-/** From now on, nodes get `key`, and the person's password stays on the managers. */
-export function recordKey(
-  { tx }: Pick<ControlContext, "tx">,
-  { createdAt, key }: ControlArgs<"repository.keyed">,
-): null {
-  checkManagersKnow(tx, "kernel", "backups of the cluster's state", 3);
-  const cluster = findCluster(tx);
-  const old = cluster.BackupRepository;
-  if (old?.CreatedAt !== createdAt || old.StatePassword !== undefined) return null;
-  const keys = { Password: key.password, KeyID: key.id, StatePassword: old.Password };
-  tx.update("cluster", { ...cluster, BackupRepository: { ...old, ...keys } });
-  return null;
-}
 
 /** @throws FleetError invalid */
 export function checkNewPassword(password: string): void {
@@ -50,13 +19,6 @@ export function checkNewPassword(password: string): void {
     "invalid",
     `a new repository's password has ${MIN_PASSWORD} characters or more`,
   );
-}
-
-/** Removes the backup repository from the cluster's settings. The backups in it are not deleted. */
-export function removeRepository({ tx }: ControlContext): null {
-  const { BackupRepository: _, ...cluster } = findCluster(tx);
-  tx.update("cluster", cluster);
-  return null;
 }
 
 /** Records that unneeded data was removed from the repository. */

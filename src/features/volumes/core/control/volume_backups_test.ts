@@ -6,7 +6,8 @@ import type { Node } from "../../../../model/node.ts";
 import { backupTrouble } from "../../../../core/data/backup_state.ts";
 import { dueBackups } from "../backups.ts";
 import type { ControlContext } from "../../../../core/control/context.ts";
-import { doubtVolumes, planBackups, setRepository } from "./volume_backups.ts";
+import { setRepository } from "./repositories.ts";
+import { doubtVolumes, planBackups } from "./volume_backups.ts";
 import { endJob, progressJob } from "./volume_job_ends.ts";
 import { startJob } from "./volume_jobs.ts";
 import { endMove } from "./volume_moves.ts";
@@ -67,7 +68,7 @@ Deno.test("a scheduled backup happens once, also when the leader changes", () =>
 Deno.test("a failed or missed backup is reported, and tried again", () => {
   const { context, tx, volume, later, backUp } = world();
   planBackups(context, { name: "db_data", plan: { Schedule: "0 3 * * *" } });
-  const trouble = (ms: number) => backupTrouble(volume(), context.nowMs + ms);
+  const trouble = (ms: number) => backupTrouble(context.tx, volume(), context.nowMs + ms);
   assert.equal(trouble(3 * HOUR_MS), undefined);
   assert.match(trouble(5 * HOUR_MS)!, /overdue since 2026-01-01 03:00 UTC/);
   backUp(later(5 * HOUR_MS));
@@ -184,12 +185,15 @@ Deno.test("scheduled backups take the data of each node in turn, if nodes have d
   assert.equal(backUp(next), "node2");
   // A successful backup on one node does not hide the failed backup on the other node, which is
   // retried.
-  assert.match(backupTrouble(volume(), next.nowMs)!, /one node's data failed: disk full/);
+  assert.match(
+    backupTrouble(context.tx, volume(), next.nowMs)!,
+    /one node's data failed: disk full/,
+  );
   assert.deepEqual(due(next), []);
   const retry = later(4 * HOUR_MS);
   assert.deepEqual(due(retry), ["db_data"]);
   assert.equal(backUp(retry), "node1");
-  assert.equal(backupTrouble(volume(), retry.nowMs), undefined);
+  assert.equal(backupTrouble(context.tx, volume(), retry.nowMs), undefined);
   assert.deepEqual(due(later(26 * HOUR_MS)), []);
   assert.deepEqual(due(later(27 * HOUR_MS)), ["db_data"]);
 });
