@@ -32,6 +32,8 @@ const CASES: readonly (readonly string[])[] = [
   ["repository", "--password-file", "/work/pass", "/mnt/nas"],
   ["repository", "--password-file", "/work/none", "/mnt/nas"],
   ["repository", "--remove"],
+  ["repository", "--new-password"],
+  ["repository", "--new-password", "/mnt/nas"],
   ["backup", "db_data"],
   ["backup", "-d", "db_data"],
   ["backup", "broken", "none"],
@@ -83,6 +85,7 @@ const answer: Answer = (request) => {
       ? { Created: false, Problems: ["h2: there is no backup repository at /mnt/nas on this node"] }
       : { Created: true, Password: "generated-password", Problems: [] };
   }
+  if (path === "/fleet/repository/password") return { Password: "another-password", Problems: [] };
   if (path === "/fleet/repository/snapshots") return [SNAPSHOT, OLD];
   if (path === "/fleet/repository/restore-plan") return planFor(request.query.volumes!);
   if (name === "shop_data" && what === "backup") return { ID: "job-backup", Names: SHOP };

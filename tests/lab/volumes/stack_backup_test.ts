@@ -6,6 +6,7 @@ import assert from "node:assert/strict";
 import type { StackDataStatus } from "../../../src/features/volumes/model/stack_backup.ts";
 import { quickRepository } from "../../support/quick_repository.ts";
 import { until } from "../../support/until.ts";
+import type { ProblemList } from "../../../src/model/problem.ts";
 import { withFleetLab } from "../support/fleet_lab.ts";
 import { loadPostgresImage } from "../support/postgres_image.ts";
 import { CountingStack } from "./counting_stack.ts";
@@ -111,6 +112,13 @@ Deno.test("a stack is backed up, restored and moved as one", async (t) => {
 
     await t.step("the data of a lost node comes back on another one", async () => {
       const last = await shop.backUp("fleet stack backup shop");
+      // The restore below must open a record that the old password has sealed.
+      assert.match(await typed("fleet volume repository --new-password"), /The new password/);
+      await until("the old keys are gone", async () => {
+        const { Problems } = await lab.get<ProblemList>(shop.manager, "/fleet/problems");
+        return !Problems.some(({ Kind }) => Kind === "backup-password");
+      }, 180_000);
+      assert.equal([...Deno.readDirSync(`${nas}/repository/keys`)].length, 2);
       await lab.host("h3").crash();
       await until("only h3 is down", async () => {
         const nodes = await lab.fleet("h2", "node", "ls");

@@ -126,7 +126,7 @@ Deno.test("volumes are backed up on a schedule, and restored on the same or new 
         h1,
         `fleet volume repository --password-file ${nas}/restic.pass ${nas}/volumes`,
       );
-      assert.match(said, /^Created the repository\n$/);
+      assert.match(said, /^Created the repository\n(warning: .* on the same disk .*\n)?$/);
       // The load ends only after the backup, however busy this machine is.
       const bench = "/pg/pgbench -h /tmp -U postgres -n -c 2 -T 3 postgres";
       const load = inTask(lab, "db", `until [ -e /data/after ]; do ${bench}; done`);

@@ -22,3 +22,14 @@ Deno.test("restic's last message is plain text", () => {
   const last = '{"message_type":"exit_error","code":1,"message":"Fatal: no"}';
   assert.equal(after(0, retry("List(lock)"), last).text, "Fatal: no\n");
 });
+
+Deno.test("only a failed write to the repository makes it full, and ends the retries", () => {
+  const remote = after(
+    0,
+    "Save(<data/1a2b>) returned error, retrying after 1s: unexpected HTTP response (507): 507 Insufficient Storage",
+  );
+  assert.ok(remote.isFull && remote.hopeless);
+  const local =
+    "Fatal: unable to save snapshot: write /tmp/restic-temp-pack-1: no space left on device";
+  assert.equal(after(0, local).isFull, false);
+});

@@ -107,3 +107,18 @@ needing("restic").test("a repository can be created in the old format", async ()
     await Deno.remove(folder, { recursive: true });
   }
 });
+
+Deno.test("a forget that leaves a snapshot fails, whatever its exit code", async () => {
+  const line = "echo 'unable to remove snapshot/1a2b from the repository' >&2";
+  for (const script of [line, "exit 3"]) {
+    await withStandIn(script, (restic) => assert.rejects(restic.command(["forget"], { signal })));
+  }
+});
+
+Deno.test("a missing bucket is a missing repository, although restic 0.18 retries", async () => {
+  const line =
+    "echo 'Stat(<config/>) returned error, retrying after 1s: Stat: The specified bucket does not exist' >&2";
+  await withStandIn(`${line}; ${line}; exit 1`, async (restic) => {
+    await assert.rejects(restic.command(["cat", "config"], { signal }), { kind: "not-found" });
+  });
+});

@@ -202,6 +202,7 @@ export class StateBackups {
     const { store, perform } = this.#work.options;
     const { OldKeys: keys = [], KeyID } = saved ?? {};
     if (keys.length === 0 || KeyID !== this.#repository()?.KeyID) return;
+    // A job or a lock can be in the way now.
     this.#plan(DELAY_MS.later);
     if ([...store.all("volume")].some(mayUseRepository)) return;
     await this.#ask(STATE_CALLS["backup-keys-remove"], { keys });

@@ -6,6 +6,7 @@ import { Faults } from "../../../base/faults.ts";
 import { resultLines } from "../../../base/http/result_lines.ts";
 import { silentLogger } from "../../../base/log.ts";
 import type { Infer } from "../../../model/json.ts";
+import { clusterOf } from "../../../model/view.ts";
 import { levelsOf } from "../../../model/levels.ts";
 import { FEATURES } from "../../../wiring/features.ts";
 import type { STATE_CALLS } from "../model/backup_calls.ts";
@@ -39,6 +40,7 @@ function world() {
       await Promise.resolve();
       if (cutOff.has(nodeId)) throw new FleetError("not-found", "no repository on this node");
       if (what === "backup-key") return { id: "k1", password: "for nodes" };
+      if (what === "backup-keys-remove") saved.push("old keys removed");
       if (what === "backup-state") {
         saved.push(`${nodeId}, ${request.access.password}, ${request.ticket}`);
       }
@@ -125,4 +127,21 @@ Deno.test("the state is saved only once all managers are upgraded", async () => 
   describe("n1", levelsOf(FEATURES));
   await pass(1);
   assert.equal(saved.length, 1);
+});
+
+Deno.test("the old password's keys go only after a state with the new password", async () => {
+  const { cluster, saved, cutOff, pass } = world();
+  const repository = () => clusterOf(cluster.store)!.BackupRepository!;
+  await pass(1);
+  cutOff.add("n1").add("n2");
+  cluster.perform("repository.password", {
+    ...{ createdAt: repository().CreatedAt, password: "new", ownKey: "p2", oldKeys: ["p1"] },
+    key: { id: "k2", password: "new for nodes" },
+  });
+  await pass(1);
+  assert.deepEqual(repository().OldKeys, ["p1", "k1"]);
+  cutOff.clear();
+  await pass(2);
+  assert.deepEqual(saved.slice(1), ["n1, new for nodes, new", "old keys removed"]);
+  assert.deepEqual(repository().OldKeys, []);
 });
