@@ -111,7 +111,8 @@ function headerText(parts: Header): string {
  */
 function makeHeader(parts: Header, length: number): string {
   const { appHash, denoHash, appSize, denoSize, flags, commandFlags, arch, machineCheck } = parts;
-  const number = (value: number) => String(value).padStart(9, "0");
+  // The Rust coreutils read a number with leading zeros as octal.
+  const number = (value: number) => String(value).padStart(9);
   return `#!/bin/sh
 # fleet with its runtime in one file. The first run unpacks both into a cache folder: FLEET_CACHE_DIR,
 # /var/cache/fleet for root, otherwise ~/.cache/fleet.

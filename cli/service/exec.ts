@@ -17,7 +17,7 @@ import { chooseTask } from "./task_choice.ts";
  */
 const EXIT_LOOKS = 20;
 const EXIT_WAIT_MS = 100;
-/** A backup or a copy freezes a container for at most 30 s. */
+/** A backup or a copy seldom freezes a container for longer. */
 const FREEZE_WAIT_MS = 40_000;
 const FREEZE_POLL_MS = 500;
 

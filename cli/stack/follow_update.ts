@@ -117,8 +117,8 @@ async function showResult(
       }data before: fleet stack rollback --data ${stack}`,
     );
   }
-  if (Outcome === "undone" && HadData && !result.Note) {
-    warn("The failed version's data is set aside: see fleet volume ls");
+  if (Outcome === "undone" && HadData) {
+    warn("fleet volume ls shows what is set aside of the failed version's data");
   }
   return isGood ? code : EXIT.notConverged;
 }

@@ -1,3 +1,4 @@
+import { longPauseText } from "../../src/features/volumes/model/long_pause.ts";
 import { lossText } from "../../src/features/volumes/model/losses.ts";
 import { unaccepted, uncoveredText } from "../../src/features/volumes/model/uncovered.ts";
 import { dataTitle, isFolder } from "../../src/model/task_data.ts";
@@ -14,13 +15,16 @@ export function withNotes(shape: ListShape, rows: readonly { readonly Note: stri
 
 /** The warnings about a backup's result. Managers of 0.3.0 give only the names `Elsewhere`. */
 export function gapWarnings(
-  { Uncovered, Lost = [], Elsewhere = [] }: BackupGaps & { readonly Elsewhere?: readonly string[] },
+  { Uncovered, Lost = [], Elsewhere = [], PauseMs }: BackupGaps & {
+    readonly Elsewhere?: readonly string[];
+    readonly PauseMs?: number;
+  },
 ): string[] {
   const lacked = Uncovered
     ? unaccepted(Uncovered).map((one) => `${uncoveredText([one])} is not in the backup`)
     : Elsewhere.map(withLikelyReason);
   return [...lacked, ...Lost.map((loss) => `${lossText(loss)}, which stays as the last good one`)]
-    .map((text) => `warning: ${text}`);
+    .concat(longPauseText("the backup", PauseMs) ?? []).map((text) => `warning: ${text}`);
 }
 
 function withLikelyReason(name: string): string {

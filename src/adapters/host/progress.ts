@@ -15,13 +15,14 @@ interface Meter {
 
 const meters = new AsyncLocalStorage<Meter>();
 
-/** Runs `work`, and calls `tell` after each period in which it has advanced. */
+/** Runs `work`, and calls `tell` after each period in which it has advanced. Meters can nest. */
 export async function measured<T>(
   work: () => Promise<T>,
   tell: () => void,
   periodMs: number = SAMPLE_MS,
 ): Promise<T> {
   const meter: Meter = { hasAdvanced: false, samplers: new Set() };
+  const tellOuter = boundAdvanced();
   let isSampling = false;
   const timer = setInterval(async () => {
     if (isSampling) return;
@@ -29,7 +30,10 @@ export async function measured<T>(
     for (const hasWorked of meter.samplers) {
       if (!meter.hasAdvanced && await hasWorked().catch(() => false)) meter.hasAdvanced = true;
     }
-    if (meter.hasAdvanced) tell();
+    if (meter.hasAdvanced) {
+      tellOuter();
+      tell();
+    }
     isSampling = meter.hasAdvanced = false;
   }, periodMs);
   try {
@@ -43,6 +47,12 @@ export async function measured<T>(
 export function advanced(): void {
   const meter = meters.getStore();
   if (meter) meter.hasAdvanced = true;
+}
+
+/** {@link advanced} of the present meter, for a callback that runs outside of its work. */
+export function boundAdvanced(): () => void {
+  const meter = meters.getStore();
+  return () => void (meter && (meter.hasAdvanced = true));
 }
 
 /** Counts what `hasWorked` finds as progress, until `work` has ended. */

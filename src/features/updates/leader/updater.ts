@@ -3,7 +3,7 @@ import { sleep, untilBeat } from "../../../base/clock.ts";
 import { kindOf, messageOf } from "../../../base/errors.ts";
 import { FinalSteps, isUntouchedOnNodes } from "../../volumes/model/final_steps.ts";
 import { whenStackStopped } from "../../volumes/model/job_link.ts";
-import { keptNote } from "../../volumes/model/kept_words.ts";
+import { keptNote, undoneNote } from "../../volumes/model/kept_words.ts";
 import { dropStaged, replaceOnNodes } from "../../volumes/model/replace_steps.ts";
 import { nextToStop } from "../core/job.ts";
 import { hasData, servicesOf } from "../core/records.ts";
@@ -127,9 +127,10 @@ const STEPS: Readonly<Record<Job["Step"], (run: Run) => Promise<void>>> = {
       await (run.job.IsRollback
         ? run.final.replace(run, wayBack(run))
         : replaceOnNodes(run, "replace", wayBack(run)));
+    const noteOf = run.job.IsRollback ? keptNote : undoneNote;
     await report(
       run,
-      results ? { kind: "restored", ...keptNote(results) } : { kind: "interrupted" },
+      results ? { kind: "restored", ...noteOf(results) } : { kind: "interrupted" },
     );
   },
 };

@@ -122,7 +122,7 @@ const UpdateResult = obj({
   StackVersion: opt(int),
   /** How long the entrances were closed. */
   ClosedMs: opt(int),
-  /** After a way back: the replaced data that is not set aside whole. Needs level 4. */
+  /** After a way back: the new files, and data that is not set aside whole. Needs level 4. */
   Note: opt(str),
   /** After a trial: the result of each service that has changed or failed. Needs level 4. */
   Findings: opt(list(Finding)),
@@ -213,9 +213,7 @@ export function resultText(result: UpdateResult): string {
     : WasDown
     ? `the stack is down as before, with its ${isWhole ? "old data" : "checkpoint"}`
     : `the old version${HadData ? ` and its ${isWhole ? "data" : "checkpoint"} are` : " is"} back`;
-  const back = `${version}${lacked && `, but not the old data of ${lacked}`}${
-    Note ? ` (${Note})` : ""
-  }`;
+  const back = `${version}${lacked && `, but not the old data of ${lacked}`}`;
   const unchecked = withResult(result.Findings, "not-checked");
   const updated = unchecked.length === 0
     ? `works and serves${closed}`
@@ -223,8 +221,8 @@ export function resultText(result: UpdateResult): string {
   return {
     "updated": `the new version ${updated}${lacked && `; there is no way back for ${lacked}`}`,
     "unchanged": `nothing was changed: ${Failure?.Reason}`,
-    "undone": `the update was undone, and ${back}: ${Failure?.Reason}`,
+    "undone": `the update was undone, and ${back}: ${Failure?.Reason}${Note ? `; ${Note}` : ""}`,
     "failed": `the update has failed, and was not undone: ${Failure?.Reason}`,
-    "rolled-back": back,
+    "rolled-back": Note ? `${back} (${Note})` : back,
   }[Outcome];
 }

@@ -117,6 +117,7 @@ export class Arrivals {
     request: FetchAll,
     onBytes: (count: number) => void,
     caller: AbortSignal,
+    onThaw?: (pauseMs: number) => void,
   ): Promise<LocalVolume["labels"][]> {
     const { parts, store, address, ticket, last } = request;
     const pass = async (signal: AbortSignal) => {
@@ -124,7 +125,7 @@ export class Arrivals {
       const landings: (Landing & { name: string })[] = [];
       try {
         for (const part of parts) landings.push(await this.#landing(part, request, signal));
-        const how = { isLast: !!last, verifies: !!last && store === "incoming" };
+        const how = { isLast: !!last, verifies: !!last && store === "incoming", onThaw };
         const sent = await pullData({ channel, address, ...how, onBytes, signal }, landings);
         channel.close();
         const arrived = landings.map((landing, i) => ({ ...landing, ...sent[i]! }));

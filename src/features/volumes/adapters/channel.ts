@@ -16,6 +16,8 @@ const ADVANCED = 0xffff_ffff;
  * Empty frames show that the other node is alive while it reads large files.
  */
 export class Channel {
+  /** Runs when the other node says that its work advances. */
+  onProgress: () => void = advanced;
   readonly #connection: Duplex;
   readonly #ended = new AbortController();
   readonly #unread: Uint8Array[] = [];
@@ -87,7 +89,7 @@ export class Channel {
   async #read(): Promise<void> {
     while (this.#unread.length <= MAX_UNREAD) {
       const length = new DataView((await this.#readExactly(4)).buffer).getUint32(0);
-      if (length === ADVANCED) advanced();
+      if (length === ADVANCED) this.onProgress();
       if (length === 0 || length === ADVANCED) continue;
       if (length > MAX_FRAME_BYTES) break;
       this.#unread.push(await this.#readExactly(length));

@@ -24,6 +24,7 @@ export interface Entry {
 
 export const draftOf = ({ tree }: Note): string => `${tree}.part`;
 export const receiptOf = ({ folder }: Entry): string => `${folder}/restored`;
+export const stampsFileOf = ({ folder }: Entry): string => `${folder}/stamps`;
 export const isRestored = (entry: Entry): boolean => exists(receiptOf(entry));
 export const isWhole = ({ note }: Entry): boolean => note.parked !== undefined && exists(note.tree);
 

@@ -6,7 +6,7 @@ import { roomText } from "../model/replacement.ts";
 import { asideBytesOn } from "./aside.ts";
 import type { Entry } from "./checkpoint_entries.ts";
 import type { LocalVolume } from "./engine_volumes.ts";
-import { discardTree, sizeOf } from "./folders.ts";
+import { discardTree, diskUsage, sizeOf } from "./folders.ts";
 import { areasOf } from "./replace/areas.ts";
 import { OpenFolder } from "./replace/open_folder.ts";
 import {
@@ -18,7 +18,6 @@ import {
   roomAt,
   zoneOf,
 } from "./replace/places.ts";
-import { WORK_PATTERNS } from "./work_names.ts";
 import { MeasuredCommand } from "../../../adapters/host/progress.ts";
 
 interface Placing {
@@ -49,7 +48,7 @@ export async function placeCheckpoints(
       distance(a) - distance(b)
     );
     const clones = await canClone(some, choices[0]!, signal);
-    const bytes = clones ? 0 : await totalSize(some.map(({ folder }) => folder), signal);
+    const bytes = clones ? 0 : await diskUsage(some.map(({ folder }) => folder), "/", signal);
     const rooms = [];
     for (const place of choices) {
       const [disk, { free, usable }] = [diskOf(place), roomAt(place)];
@@ -88,19 +87,6 @@ async function sizeOnDisk(
     if (!note.clones && diskOf(note.tree) === disk) bytes += await sizeOf(note.tree, signal) ?? 0;
   }
   return bytes;
-}
-
-/** One run of du counts a file with several names once. */
-async function totalSize(paths: readonly string[], signal: AbortSignal): Promise<number> {
-  const args = [
-    "-sc",
-    "-B1",
-    ...WORK_PATTERNS.map((pattern) => `--exclude=${pattern}`),
-    "--",
-    ...paths,
-  ];
-  const { stdout } = await new MeasuredCommand("du", { args, stderr: "null", signal }).output();
-  return parseInt(new TextDecoder().decode(stdout).trim().split("\n").at(-1)!) || 0;
 }
 
 /** Btrfs clones no file with `+C` into a folder without it. */

@@ -20,6 +20,7 @@ import {
   markWhole,
   receiptOf,
   removeEntry,
+  stampsFileOf,
 } from "./checkpoint_entries.ts";
 import type { Entry } from "./checkpoint_entries.ts";
 import { placeCheckpoints } from "./checkpoint_room.ts";
@@ -40,6 +41,11 @@ import { below } from "./reading/byte_paths.ts";
 import { earlierResult } from "./replace/outcomes.ts";
 import { treeSource } from "./replace/tree_source.ts";
 import { DISK_FULL } from "./space.ts";
+import { shellWord } from "../../../base/shell_words.ts";
+import { piecesOf } from "./aside.ts";
+import { refuseHostWrites } from "./host_writers.ts";
+import { HashSet } from "./replace/hash_set.ts";
+import { stampsOf } from "./replace/survey.ts";
 
 /** The second pass catches up with the changes during the first, which can take hours. */
 const LIVE_PASSES = 2;
@@ -60,12 +66,13 @@ export class Checkpoints {
     this.#volumes = volumes;
   }
 
-  /** Changes no data. @throws FleetError invalid if {@link copy} would lack room */
+  /** Changes no data. @throws FleetError invalid if {@link copy} would refuse the data */
   async checkRoom(
     { stack, names }: Pick<CheckpointRequest, "stack" | "names">,
     signal: AbortSignal,
   ): Promise<void> {
     const own = await this.#volumes.received.replacer.swaps.recover(signal);
+    await this.#refuseHostWrites(stack, names, signal);
     const earlier = entriesIn(own).filter(({ note }) => note.stack === stack);
     await placeCheckpoints(own, await this.#outermost(names, signal), earlier, signal);
   }
@@ -78,6 +85,7 @@ export class Checkpoints {
   copy({ stack, names, at, until }: CheckpointRequest, caller: AbortSignal): Promise<void> {
     return this.#alone(stack, caller, async (own, signal) => {
       for (const name of names) await this.#volumes.refuseStrangers(name, signal);
+      await this.#refuseHostWrites(stack, names, signal);
       await Deno.mkdir(own, { recursive: true, mode: 0o700 });
       const data = await this.#outermost(names, signal);
       const fresh = data.filter(({ name }) => !entryIn(folderOf(own, name, at)));
@@ -100,6 +108,13 @@ export class Checkpoints {
       }
       await addBallast(all);
       for (let pass = 0; pass < LIVE_PASSES; pass++) await this.#pass(all, true, signal);
+      for (const entry of all) {
+        const { bytes } = await stampsOf(entry.path, signal);
+        // Without its stamps, the way back only takes longer.
+        await Deno.writeFile(stampsFileOf(entry), bytes).catch(() => {});
+      }
+      // The copy can have taken hours.
+      await this.#refuseHostWrites(stack, names, signal);
       for (const entry of isTight ? [] : earlier) await this.#remove(entry);
     });
   }
@@ -161,7 +176,16 @@ export class Checkpoints {
     const origins = new Map(
       [...entries].map(([name, { note }]) => [name, { from: realPath(note.tree) }]),
     );
+    // A new file that the host still writes is not the app's, and stays. Any other must be closed.
+    const writes = await this.#volumes.hostWrites([...origins.keys()], signal);
+    refuseHostWrites(
+      writes.filter(({ name, inner }) =>
+        inner.includes("\ufffd") || exists(origins.get(name)!.from + inner)
+      ),
+    );
     const results = await received.replace(step, {
+      spared: [...new Set(writes.map(({ path }) => path))].sort(),
+      stamps: await Promise.all([...entries.values()].map(readStamps)),
       ...{ ...request, names, labelsOf: (name) => entries.get(name)?.note.labels },
       source: () => treeSource({ origins, isMovable: true, lacks: isGone }),
       receipts: [...entries.values()].map((entry) => ({
@@ -171,7 +195,7 @@ export class Checkpoints {
     }, signal);
     return all.map((name) =>
       results.find((one) => one.name === name) ?? earlierResult(own, name, request.at)
-    );
+    ).map((result) => withPlace(own, result, request.at));
   }
 
   /** The way back for a leader below level 4, which can give no consent. */
@@ -195,6 +219,18 @@ export class Checkpoints {
     for (const entry of own === undefined ? [] : entriesIn(own)) {
       if (Date.parse(entry.note.until!) <= nowMs) await this.#remove(entry);
     }
+  }
+
+  async #refuseHostWrites(
+    stack: string,
+    names: readonly string[],
+    signal: AbortSignal,
+  ): Promise<void> {
+    refuseHostWrites(
+      await this.#volumes.hostWrites(names.toSorted(), signal),
+      (name) =>
+        `, or leave that data out with fleet stack update --exclude ${shellWord(name)} ${stack}`,
+    );
   }
 
   async #remove(entry: Entry): Promise<void> {
@@ -256,6 +292,17 @@ export class Checkpoints {
 
 const isGone = (name: string): FleetError =>
   new FleetError("not-found", `the checkpoint of ${dataTitle(name)} was deleted`);
+
+/** A checkpoint of 0.4.0 has no stamps, and a power cut can have cut them short. */
+const readStamps = (entry: Entry): Promise<HashSet> =>
+  Deno.readFile(stampsFileOf(entry)).then((bytes) => new HashSet(bytes)).catch(() => new HashSet());
+
+function withPlace(own: string, result: PartResult, at: string): PartResult {
+  const { name, added } = result;
+  if (!added) return result;
+  const place = Object.values(piecesOf(folderOf(own, name, at))).filter(exists).join(" and ");
+  return place ? { ...result, added: { ...added, place } } : result;
+}
 
 function copyingOf(own: string, data: readonly Outermost[], at: string): Copying[] {
   return data.map(({ name, folder: path }) => {

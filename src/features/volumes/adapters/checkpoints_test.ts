@@ -8,6 +8,7 @@ import { listAside } from "./aside.ts";
 import { Checkpoints } from "./checkpoints.ts";
 import { namesIn } from "./folders.ts";
 import { NodeVolumes } from "./node_volumes.ts";
+import { undoneNote } from "../model/kept_words.ts";
 
 const { test } = needing("mount rights", "rsync", "mkfs.ext4", "mkfs.xfs");
 const { signal } = new AbortController();
@@ -136,4 +137,75 @@ test("a link that has become a folder leads no write out of the copy, and a sing
     Deno.readTextFileSync(`${root}/${path}`)
   );
   assert.deepEqual(texts, ["host\n", "container\n", "old\n"]);
+});
+
+const undo = (checkpoints: Checkpoints, { names, at }: { names: string[]; at: string }) =>
+  checkpoints.replace("replace", {
+    at: "2026-01-05T00:00:00.000Z",
+    parts: names.map((name) => ({ name, version: at })),
+  }, signal);
+
+for (const [fs, mount] of [[undefined, ""], ["xfs", ""], [undefined, "tmpfs"]] as const) {
+  test(`the way back leaves unchanged files alone, and names the new ones: ${fs ?? (mount || "the engine's disk")}`, async () => {
+    await using world = await node(fs);
+    const { sh, root, aside } = world;
+    if (mount) await sh("mv disk/data .; mount -t tmpfs none disk; mv data disk");
+    await sh(`cd disk; echo file >single; cd data; echo film >film; ln film ../download
+      for f in "$(printf ' ä\\344')" twin1 twin2; do echo x >"$f"; done; touch -r twin1 twin2`);
+    const [checkpoints, wish] = [
+      world.boot(),
+      world.wish(1, [`${root}/disk/data`, `${root}/disk/single`]),
+    ];
+    const inodes = () => sh("cd disk; stat -c '%i %h' single data/film data/\\ *");
+    const before = [await world.list(), await inodes()];
+    await checkpoints.copy(wish, signal);
+    await checkpoints.finish(wish, signal);
+    await sh(`cd disk/data; cp -p a ../a; echo two >a; touch -r ../a a; chown 0 film
+      rm sub/link; ln -f twin1 twin2; for i in 1 2 3 4 5 6; do echo >up$i; done`);
+    const failed = await sh("cd disk/data; grep -r . | sort");
+    const { Note } = undoneNote(await undo(world.boot(), wish));
+    assert.deepEqual([await world.list(), await inodes()], before);
+    const { path } = aside().find(({ name, kind }) => name === wish.names[0] && !kind)!;
+    assert.equal(await sh(`cd '${path}'; grep -r . | sort`), failed);
+    assert.equal(
+      Note,
+      `new files of folder ${
+        wish.names[0]
+      } (up1, up2, up3, up4, up5 and 1 more) are set aside in ${path}`,
+    );
+  });
+}
+
+/** The agent's own children do not count, so a grandchild holds the file. */
+async function hostWriter(path: string): Promise<AsyncDisposable> {
+  const args = ["-c", '(exec 3>>"$0"; echo; read _; echo end >&3); :', path];
+  const child = new Deno.Command("sh", { args, stdin: "piped", stdout: "piped" }).spawn();
+  for await (const _ of child.stdout) break;
+  return {
+    [Symbol.asyncDispose]: async () => void await Promise.all([child.stdin.close(), child.status]),
+  };
+}
+
+test("a program of the host that writes to the data refuses a checkpoint, and no undo cuts its file", async () => {
+  await using world = await node();
+  const [checkpoints, wish] = [world.boot(), world.wish()];
+  const [data] = wish.names;
+  {
+    await using _ = await hostWriter(`${data}/a`);
+    const refusal = /program sh \(process \d+\) writes to folder .* --exclude \S+data shop$/;
+    await assert.rejects(checkpoints.checkRoom(wish, signal), refusal);
+    await assert.rejects(checkpoints.copy(wish, signal), refusal);
+  }
+  await checkpoints.copy(wish, signal);
+  await checkpoints.finish(wish, signal);
+  {
+    await using _ = await hostWriter(`${data}/b`);
+    await assert.rejects(undo(checkpoints, wish), /stop it or let it finish$/);
+  }
+  await world.sh("mkdir disk/data/today");
+  {
+    await using _ = await hostWriter(`${data}/today/recording`);
+    assert.deepEqual(undoneNote(await undo(checkpoints, wish)), {});
+  }
+  assert.equal(await world.sh("cd disk/data; cat b today/recording"), "same\nend\n");
 });

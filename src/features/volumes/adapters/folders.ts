@@ -6,6 +6,9 @@ import { LineSplitter } from "../../../base/lines.ts";
 import { isWorkName, WORK_PATTERNS } from "./work_names.ts";
 import { MeasuredCommand } from "../../../adapters/host/progress.ts";
 import { makeOpenFolders } from "../../../adapters/host/open_folders.ts";
+import { copyCommand, isGnu } from "./coreutils.ts";
+import { bytePath } from "./reading/byte_paths.ts";
+import { FileCalls } from "./reading/file_calls.ts";
 
 /** Maximum length of a line that {@link hasHoles} reads. Each line holds only two numbers. */
 const MAX_LINE_CHARS = 64;
@@ -62,9 +65,13 @@ export const namesIn = (folder: string): string[] =>
 
 /** Writes everything on a folder's file system to the disk. */
 export async function flush(folder: string): Promise<void> {
-  const { success } = await new MeasuredCommand("sync", { args: ["-f", folder], stderr: "null" })
-    .output();
-  if (!success) throw new FleetError("unavailable", `the data in ${folder} is not on the disk`);
+  const sync = async (): Promise<boolean> =>
+    (await new MeasuredCommand("sync", { args: ["-f", folder], stderr: "null" }).output()).success;
+  // The Rust one can hide a write error. It still runs, because only its work shows as progress.
+  using calls = await isGnu("sync") ? undefined : new FileCalls();
+  if (!await (calls?.syncAfter(bytePath(folder), sync) ?? sync())) {
+    throw new FleetError("unavailable", `the data in ${folder} is not on the disk`);
+  }
 }
 
 export const firstFolder = (...paths: readonly string[]): string | undefined => paths.find(exists);
@@ -93,8 +100,9 @@ function checkDeleted(path: string, { success, stderr }: Deno.CommandOutput): vo
 /** Replaces `to` with a copy of a folder or file. A copy that fails is removed. */
 export async function copyTree(from: string, to: string): Promise<void> {
   await removeTree(to);
-  const { success, stderr } = await new MeasuredCommand("cp", {
-    args: ["-a", "-T", "--reflink=auto", "--", from, to],
+  const [program, ...args] = await copyCommand();
+  const { success, stderr } = await new MeasuredCommand(program!, {
+    args: [...args, from, to],
     env: { LC_ALL: "C" },
   }).output();
   if (success) return;
@@ -140,16 +148,25 @@ export async function sizeOf(folder: string, signal: AbortSignal): Promise<numbe
   try {
     const { isDirectory } = await Deno.lstat(folder);
     // The patterns would also match a work folder in the given path, so du runs in the folder.
-    const skipped = WORK_PATTERNS.map((pattern) => `--exclude=${pattern}`);
-    const { stdout } = await new MeasuredCommand("du", {
-      args: ["-s", "-B1", ...isDirectory ? [...skipped, "."] : ["--", folder]],
-      cwd: isDirectory ? folder : "/",
-      stderr: "null",
-      signal,
-    }).output();
-    const bytes = Number(new TextDecoder().decode(stdout).split("\t")[0]);
+    const bytes = await diskUsage([isDirectory ? "." : folder], isDirectory ? folder : "/", signal);
     return bytes > 0 ? bytes : undefined;
   } catch {
     return undefined;
   }
+}
+
+/** The room that these paths take together, without work folders; 0 if it is unknown. */
+export async function diskUsage(
+  paths: readonly string[],
+  cwd: string,
+  signal: AbortSignal,
+): Promise<number> {
+  const measure = async (patterns: readonly string[]): Promise<number> => {
+    const args = ["-sc", "-B1", ...patterns.map((one) => `--exclude=${one}`), "--", ...paths];
+    const du = await new MeasuredCommand("du", { args, cwd, stderr: "null", signal }).output();
+    if (du.code > 1) return 0;
+    return parseInt(new TextDecoder().decode(du.stdout).trim().split("\n").at(-1)!) || 0;
+  };
+  // The patterns can match a given path. With them, the Rust du crashes at a name that is not UTF-8.
+  return await measure(WORK_PATTERNS) || (signal.aborted ? 0 : await measure([]));
 }

@@ -23,7 +23,9 @@ export class FrozenContainers {
   readonly #path: string;
   readonly #logger: Logger;
   readonly #frozen = new Set<string>();
-  readonly #freezing = new Semaphore(1);
+  /** The containers of each call that runs or waits. */
+  readonly #calls = new Map<Promise<unknown>, readonly string[]>();
+  readonly #saving = new Semaphore(1);
 
   constructor(volumes: EngineVolumes, path: string, logger: Logger) {
     this.#volumes = volumes;
@@ -44,14 +46,19 @@ export class FrozenContainers {
   }
 
   /**
-   * Runs `work` while these containers are frozen. Calls are serialized; otherwise one call could
-   * unfreeze a container while another call still needs it frozen. A container that a person has
-   * paused stays paused.
+   * Runs `work` while these containers are frozen. Calls with a common container take turns;
+   * otherwise one call could unfreeze it while another still needs it frozen. A container that a
+   * person has paused stays paused.
    * @throws the engine's error if a container cannot be frozen; `work` then does not run, because
    * it would see files that change
    */
   during<T>(ids: readonly string[], work: () => Promise<T>): Promise<T> {
-    return this.#freezing.run(() => this.#during(ids, work));
+    const earlier = [...this.#calls].filter(([, others]) => others.some((id) => ids.includes(id)));
+    const call = Promise.allSettled(earlier.map(([one]) => one)).then(() =>
+      this.#during(ids, work)
+    );
+    this.#calls.set(call, ids);
+    return call.finally(() => this.#calls.delete(call));
   }
 
   async #during<T>(ids: readonly string[], work: () => Promise<T>): Promise<T> {
@@ -130,7 +137,8 @@ export class FrozenContainers {
   }
 
   async #save(): Promise<void> {
-    const text = JSON.stringify([...this.#frozen]);
-    await replaceFile(this.#path, text);
+    await this.#saving.run(async () =>
+      await replaceFile(this.#path, JSON.stringify([...this.#frozen]))
+    );
   }
 }

@@ -87,3 +87,15 @@ Deno.test("a freeze that runc gives up on a busy machine is tried again, a few t
   await freeze(3);
   await assert.rejects(freeze(100), /unable to freeze/);
 });
+
+Deno.test("a long freeze delays only the calls that share a container with it", async () => {
+  const [folder, paused] = [await Deno.makeTempDir({ prefix: "fleet-frozen-" }), new Set<string>()];
+  const containers = new FrozenContainers(engineWith(paused), `${folder}/list`, silentLogger);
+  const [end, order] = [Promise.withResolvers<void>(), [] as string[]];
+  const long = containers.during(["db"], () => end.promise);
+  const same = containers.during(["web", "db"], async () => order.push([...paused].sort().join()));
+  await containers.during(["other"], async () => order.push("other"));
+  end.resolve();
+  await Promise.all([long, same]).finally(() => Deno.remove(folder, { recursive: true }));
+  assert.deepEqual([order, paused.size], [["other", "db,web"], 0]);
+});

@@ -11,7 +11,10 @@ import type { Ticket } from "./door.ts";
 import { EngineVolumes } from "./engine_volumes.ts";
 import type { LocalVolume } from "./engine_volumes.ts";
 import { emptyFolder, flush, hasHoles, mayHaveData, sizeOf } from "./folders.ts";
+import { withFreezeLimit } from "./freeze_limit.ts";
 import { FrozenContainers } from "./frozen.ts";
+import { hostWrites } from "./host_writers.ts";
+import type { HostWrite } from "./host_writers.ts";
 import { Listings } from "./listings.ts";
 import { LocalData } from "./local_data.ts";
 import type { DataUser } from "./local_data.ts";
@@ -22,8 +25,6 @@ import { sendFolder } from "./rsync.ts";
 import { sendData } from "./sending.ts";
 import { maybeLeave, staysInProject } from "./left_files.ts";
 
-/** How long a volume's containers may stay frozen (paused) while its last changes are copied. */
-const MAX_FROZEN_MS = 30_000;
 /** How often a freeze begins again because a container started just before it. */
 const MAX_FREEZES = 3;
 const RECOVER_TIMEOUT_MS = 2_000;
@@ -222,6 +223,11 @@ export class NodeVolumes {
     );
   }
 
+  async hostWrites(names: readonly string[], signal: AbortSignal): Promise<HostWrite[]> {
+    const data = await Promise.all(names.map((name) => this.data.locate(name, signal)));
+    return await hostWrites(this.engine, data.flatMap((one) => one ?? []), signal);
+  }
+
   /**
    * Runs `work` on a volume's folder. The `quiet` mode says what happens to the volume's containers
    * in the meantime.
@@ -272,10 +278,7 @@ export class NodeVolumes {
       };
       const done = ids.length === 0 || quiet === "unused"
         ? await watched(signal)
-        : await this.#frozen.during(
-          ids,
-          () => watched(AbortSignal.any([signal, AbortSignal.timeout(MAX_FROZEN_MS)])),
-        );
+        : await this.#frozen.during(ids, () => withFreezeLimit(watched, signal));
       if (done) return done.result;
     }
     throw new FleetError("unavailable", `containers keep starting with ${titles(names)}`);

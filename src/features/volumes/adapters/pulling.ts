@@ -15,6 +15,7 @@ import { walk } from "./reading/walk.ts";
 import { receiveFolder } from "./rsync.ts";
 import type { Receiving } from "./rsync.ts";
 import { Batch, BATCH_ENTRIES, Offered, Part, Verdict } from "./transfer_messages.ts";
+import { measured } from "../../../adapters/host/progress.ts";
 
 /** How long the target waits for the source's reason after rsync has failed. */
 const VERDICT_MS = 1_000;
@@ -39,6 +40,7 @@ export interface Pulling {
   /** Whether to check afterwards that nothing has changed the source's data meanwhile. */
   readonly verifies: boolean;
   readonly onBytes: (count: number) => void;
+  readonly onThaw?: ((pauseMs: number) => void) | undefined;
   readonly signal: AbortSignal;
 }
 
@@ -55,11 +57,15 @@ export async function pullData(pulling: Pulling, landings: readonly Landing[]): 
     const part = await expect(channel, Part, signal);
     const look = await receiveLook(pulling, part);
     if (!isLast) await landing.checkSpace(part.diskBytes);
-    trees.push(await pullPart(pulling, landing, { look, isFile: part.isFile, earlier: trees }));
+    const pull = () => pullPart(pulling, landing, { look, isFile: part.isFile, earlier: trees });
+    // The source is idle while rsync reads a large file here. One of 0.3.0 lacks `isWatched`.
+    const tells = isLast && part.isWatched !== undefined;
+    trees.push(await (tells ? measured(pull, () => channel.sendProgress()) : pull()));
     await channel.send({ want: "next" });
     parts.push(part);
   }
-  await expect(channel, Verdict, signal);
+  const { pauseMs = 0 } = await expect(channel, Verdict, signal);
+  pulling.onThaw?.(pauseMs);
   // The source has not counted watched files. A copy needs the counts, and its source has thawed.
   for (const [i, part] of verifies ? [] : parts.entries()) {
     if (part.facts.files !== undefined) continue;

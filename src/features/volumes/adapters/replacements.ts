@@ -4,6 +4,7 @@ import { FleetError } from "../../../base/errors.ts";
 import type { RepositoryAccess } from "../model/backup_repository.ts";
 import type { PartResult, ReplaceRequest, ReplaceStep } from "../model/replacement.ts";
 import type { Checkpoints } from "./checkpoints.ts";
+import { refuseHostWrites } from "./host_writers.ts";
 import { leftoverSource } from "./leftovers.ts";
 import type { NodeVolumes } from "./node_volumes.ts";
 import { snapshotSource } from "./replace/snapshot_source.ts";
@@ -31,6 +32,9 @@ export async function replaceStep(
   if (kind === "checkpoint") return await checkpoints.replace(step, request, caller);
   if (kind === "incoming" || kind === "copies") {
     return await received.adoptAll(step, kind, request, caller);
+  }
+  if (step === "plan" || step === "stage") {
+    refuseHostWrites(await volumes.hostWrites(names, caller));
   }
   const source = async (signal: AbortSignal) => {
     if (kind === "aside") {

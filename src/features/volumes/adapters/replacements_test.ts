@@ -248,7 +248,7 @@ test("a link and a mount that were added after the backup stay", async () => {
 test("the next agent finishes a swap that was interrupted at any rename, and no task starts before", async () => {
   await using node = await replacingNode(
     `mkdir -p data/child data/sub; mount -t tmpfs none data/child
-    for f in f child/f sub/f; do echo saved >data/$f; done`,
+    for f in f same child/f sub/f; do echo saved >data/$f; done`,
   );
   const [saved, { move }] = [await node.print("data"), OpenFolder.prototype];
   for (let allowed = 0;; allowed++) {
@@ -271,8 +271,8 @@ test("the next agent finishes a swap that was interrupted at any rename, and no 
     assert.equal(await node.print("data"), saved);
     const { "": top, "/child": child } = node.aside().at(-1)!.pieces!;
     assert.equal(
-      await node.sh(`cat '${top}/f' '${top}/other/f' '${child}/g'`),
-      "bad\nsaved\nbad\n",
+      await node.sh(`cat '${top}/f' '${top}/other/f' '${child}/g' '${top}/same'`),
+      "bad\nsaved\nbad\nsaved\n",
     );
   }
 });

@@ -1,4 +1,4 @@
-import { MeasuredCommand } from "../../../adapters/host/progress.ts";
+import { advanced } from "../../../adapters/host/progress.ts";
 import { FleetError, kindOf, messageOf } from "../../../base/errors.ts";
 import type { Faults } from "../../../base/faults.ts";
 import { lossBetween } from "../core/losses.ts";
@@ -8,14 +8,15 @@ import { contentOf } from "./contents.ts";
 import { Gate } from "./gate.ts";
 import type { Meet } from "./moments.ts";
 import type { NodeVolumes } from "./node_volumes.ts";
-import { isWithin } from "./reading/byte_paths.ts";
+import { bytePath, isWithin } from "./reading/byte_paths.ts";
+import { FileCalls } from "./reading/file_calls.ts";
 import { flushAll } from "./reading/file_systems.ts";
 import { LivePasses } from "./reading/live_passes.ts";
 import { parentsOf } from "./reading/parents.ts";
 import { Patch } from "./reading/patch.ts";
 import { resticBackup, sourceOf, targetsOf } from "./reading/restic_backup.ts";
 import type { Outcome, Source } from "./reading/restic_backup.ts";
-import { IS_WORK } from "./reading/walk.ts";
+import { walk } from "./reading/walk.ts";
 import { repositoryFiles } from "./repository_files.ts";
 import { Restic } from "./restic.ts";
 import { taggedNode, tagsOf } from "./snapshot_tags.ts";
@@ -29,6 +30,8 @@ import { Snapshots } from "./snapshots.ts";
  */
 const MAX_PASSES = 4;
 const SHORT_PASS_MS = 10_000;
+/** A pass that takes this part of the time of the one before has read the same busy files. */
+const NO_GAIN = 0.9;
 const NAMED_FILES = 3;
 
 export interface Backup extends Origin {
@@ -87,13 +90,15 @@ export interface Saved {
 /**
  * Forces restic to re-read all files that were modified after the file `mark` was created. File
  * timestamps have a resolution of a few milliseconds, so a file that was written just after restic
- * read it can look unchanged. `chmod u+` updates only the file's ctime, which is enough to make
- * restic read it again.
+ * read it can look unchanged. A new ctime is enough to make restic read it again.
  */
 async function readAgain(folders: readonly string[], mark: string): Promise<void> {
-  const changed = ["-type", "f", "-cnewer", mark, "-exec", "chmod", "u+", "{}", "+"];
-  const args = [...folders, ...IS_WORK, "-prune", "-o", ...changed];
-  await new MeasuredCommand("find", { args, stderr: "null" }).output();
+  const changed: string[] = [];
+  // Also after a cancellation, because the next backup can build on this pass.
+  const walking = { only: ["-type", "f", "-cnewer", mark], signal: new AbortController().signal };
+  await walk(folders.map(bytePath), walking, ({ path }) => changed.push(path));
+  using calls = new FileCalls();
+  for (const path of changed) if (await calls.touch(path)) advanced();
 }
 
 /** Makes the snapshots of this node's data. */
@@ -117,17 +122,21 @@ export class Saver {
     const passes = this.#passes.get(backup.name) ?? new LivePasses();
     this.#passes.set(backup.name, passes);
     passes.parent = "";
-    for (let pass = 1; pass <= MAX_PASSES; pass++) {
+    for (let pass = 1, lastMs = Infinity; pass <= MAX_PASSES; pass++) {
+      // A patch takes a slow upload out of the pause.
+      const needsWatch = pass > 1 && !backup.access.url.startsWith("/");
       const beganMs = performance.now();
       await this.#whileInUse(backup, (source) => {
         const run = { source, tags: tagsOf(backup, [], true), parent: passes.parent };
         return passes.run(
           source,
           (onError) => this.#run(backup, { ...run, onError }, signal),
-          signal,
+          { needsWatch, signal },
         );
       }, signal);
-      if (performance.now() - beganMs < SHORT_PASS_MS || await passes.isLittleLeft(signal)) break;
+      const ms = performance.now() - beganMs;
+      if (ms < SHORT_PASS_MS || ms > NO_GAIN * lastMs || await passes.isLittleLeft(signal)) break;
+      lastMs = ms;
     }
     return passes.parent;
   }
@@ -221,7 +230,9 @@ export class Saver {
       if (signal.aborted || kindOf(error) !== "timeout") throw error;
       throw new FleetError(
         "conflict",
-        `its containers were frozen for the longest time allowed, but the backup was not finished; label the service io.fleet.backup.stop=true to have its tasks stopped instead`,
+        `${
+          messageOf(error)
+        }: check the disks and the repository, or label the service io.fleet.backup.stop=true to have its tasks stopped for as long as the backup needs`,
       );
     }
   }
@@ -283,8 +294,8 @@ export class Saver {
     read: (frozen: AbortSignal) => Promise<T>,
   ): Promise<{ result: T; pauseMs: number }> {
     await backup.meet?.("ready", signal);
-    const beganMs = performance.now();
     return await this.#volumes.readAll(namesOf(backup), "freeze", async (_, frozen) => {
+      const beganMs = performance.now();
       const [result] = await Promise.all([read(frozen), backup.meet?.("frozen", frozen)]);
       // If there is no container to freeze, `readAll` passes `signal` through as `frozen`.
       // Nothing was paused in that case.

@@ -3,6 +3,7 @@ import { withBackups } from "../../../../tests/support/backup_node.ts";
 import { withFolder } from "../../../../tests/support/changing_trees.ts";
 import { needing } from "../../../../tests/support/needs.ts";
 import { partsOf } from "./snapshot_tags.ts";
+import { namesIn } from "./folders.ts";
 
 const { test } = needing("mount rights", "restic");
 const { signal } = new AbortController();
@@ -30,4 +31,25 @@ test("data that is emptied just before the freeze gets no snapshot that counts a
     engine.onPause = () => Deno.remove(`${data}/rows`);
     await assert.rejects(backups.save(backup, "freeze", "", signal), /deleted meanwhile/);
     assert.deepEqual(await backups.snapshots(backup.access, undefined, signal), []);
+  }));
+
+test("after a slow pass, the upload to a remote repository is no part of the pause", () =>
+  withBackups(async ({ engine, backups, backup: near, data }) => {
+    const backup = { ...near, access: { ...near.access, url: `local:${near.access.url}` } };
+    await Deno.writeTextFile(`${data}/rows`, "first");
+    const now = performance.now.bind(performance);
+    performance.now = () => 1_000 * now();
+    const parent = await backups.readAhead(backup, signal).finally(() => performance.now = now);
+    const [request, counts] = [engine.request.bind(engine), new Set<number>()];
+    engine.onPause = () => Deno.writeTextFile(`${data}/rows`, "last");
+    engine.request = (method, path, call) => {
+      if (path.endsWith("pause")) counts.add(namesIn(`${near.access.url}/snapshots`).length);
+      return request(method, path, call);
+    };
+    const { snapshot } = await backups.save(backup, "freeze", parent, signal);
+    await backups.commandsAfter(backup, true, signal);
+    const lines: string[] = [];
+    await backups.restic(backup.access)
+      .command(["dump", snapshot, "/_data/rows"], { signal, onLine: (line) => lines.push(line) });
+    assert.deepEqual([lines, counts.size], [["last"], 1]);
   }));

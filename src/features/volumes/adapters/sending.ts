@@ -1,6 +1,6 @@
 import { close } from "../../../base/duplex.ts";
 import type { Duplex } from "../../../base/duplex.ts";
-import { FleetError, messageOf } from "../../../base/errors.ts";
+import { factsOf, FleetError, messageOf } from "../../../base/errors.ts";
 import { decode } from "../../../model/json.ts";
 import { Channel } from "./channel.ts";
 import { birthsIn } from "./contents.ts";
@@ -12,7 +12,7 @@ import { parentsOf } from "./reading/parents.ts";
 import { sendFolder } from "./rsync.ts";
 import { BATCH_ENTRIES, Hello, Want } from "./transfer_messages.ts";
 import type { Part } from "./transfer_messages.ts";
-import { measured } from "../../../adapters/host/progress.ts";
+import { boundAdvanced, measured } from "../../../adapters/host/progress.ts";
 
 export interface Sending {
   readonly door: VolumeDoor;
@@ -36,9 +36,16 @@ export async function sendData(connection: Duplex, sending: Sending): Promise<vo
   let spent: readonly string[] = [];
   try {
     const { bases, mayWatch, verifies } = decode(Hello, await channel.receive(), "hello");
-    const tell = () => void (mayWatch !== undefined && channel.sendProgress());
+    let pauseMs = 0;
     await sending.quietly(async (signal) => {
       limit = signal;
+      const beganMs = performance.now();
+      // The work of either node keeps a freeze going.
+      const advanced = channel.onProgress = boundAdvanced();
+      const tell = (): void => {
+        advanced();
+        if (mayWatch !== undefined) channel.sendProgress();
+      };
       const parts = data.map(({ folder }, i) => ({ path: folder, base: bases[i] ?? "" }));
       const { looks, isStill } = await measured(
         () => listings.look(parts, { isLive, mayWatch: !!mayWatch, signal }),
@@ -55,11 +62,13 @@ export async function sendData(connection: Duplex, sending: Sending): Promise<vo
           "the data has changed while it was copied: stop the program that writes to it",
         );
       }
+      // Only a freeze has a signal of its own.
+      if (signal !== channel.signal) pauseMs = Math.round(performance.now() - beganMs);
     }, channel.signal);
     if (isLive) spent = [];
-    await channel.send({ problem: "", isTooLong: false });
+    await channel.send({ problem: "", isTooLong: false, pauseMs });
   } catch (error) {
-    const isTooLong = limit.aborted && limit.reason?.name === "TimeoutError";
+    const isTooLong = !!factsOf(limit.reason)?.isFrozenTooLong;
     await channel.send({ problem: messageOf(error), isTooLong });
   } finally {
     listings.release(spent);

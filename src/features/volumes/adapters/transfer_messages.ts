@@ -53,4 +53,4 @@ export const BATCH_ENTRIES = 200;
 export const Want = obj({ want: oneOf(["rsync", "next"]) });
 export const Offered = obj({ port: int, ticket: str, certificate: str });
 /** `problem` is empty if the pass is good. */
-export const Verdict = obj({ problem: str, isTooLong: bool });
+export const Verdict = obj({ problem: str, isTooLong: bool, pauseMs: opt(int) });

@@ -1,4 +1,4 @@
-/** The problems of backups that have worked, but lack data. */
+/** The problems of backups that have worked, but lack data or have paused an app for long. */
 import { shellWord } from "../../../base/shell_words.ts";
 import { goodBackup } from "../../../core/data/backup_state.ts";
 import type { DataLoss } from "../../../model/data_loss.ts";
@@ -8,6 +8,7 @@ import { dataTitle } from "../../../model/task_data.ts";
 import type { Uncovered } from "../../../model/uncovered.ts";
 import type { View } from "../../../model/view.ts";
 import type { JobResult } from "../../../model/volume_backup.ts";
+import { longPauseText } from "../model/long_pause.ts";
 import { lossText } from "../model/losses.ts";
 import { NEVER } from "../model/stack_backup.ts";
 import { excludeFlags, unaccepted, uncoveredText } from "../model/uncovered.ts";
@@ -36,6 +37,9 @@ export function* gapProblems(view: View): Iterable<Problem> {
       );
       yield { ...about, ...ofLoss(lost), Severity: "warning", WayOut: waysOut(back!, on!) };
     }
+    if ((last.Names?.[0] ?? ID) === ID) {
+      yield* ofPause(about, "volume update --backup", ID, last.PauseMs);
+    }
     if (last.Uncovered && (last.Names?.[0] ?? ID) === ID) {
       yield { ...about, ...ofGap(last.Uncovered), Severity: "notice", WayOut: OTHER_MEANS };
     }
@@ -55,6 +59,7 @@ function* ofStack(view: View, stack: string): Iterable<Problem> {
     const Actions = [action("Restore…", `#/stack/${stack}/restore`)];
     yield { ...about, ...ofLoss(lost), Severity: "warning", WayOut, Actions };
   }
+  yield* ofPause(about, "stack backup --schedule", stack, GoodBackup?.PauseMs);
   const { uncovered } = backupCover(view, stack);
   const open = unaccepted(uncovered);
   const whole = open.filter(({ Reason }) => Reason !== "log");
@@ -63,6 +68,19 @@ function* ofStack(view: View, stack: string): Iterable<Problem> {
     ? `${OTHER_MEANS}, and say so: fleet stack backup ${excludeFlags(whole)} ${stack}`
     : OTHER_MEANS;
   yield { ...about, ...ofGap(uncovered), Severity: open[0] ? "warning" : "notice", WayOut };
+}
+
+function* ofPause(
+  about: Pick<Problem, "Subject" | "Page">,
+  command: string,
+  name: string,
+  pauseMs: number | undefined,
+): Iterable<Problem> {
+  const Sentence = longPauseText("the last backup", pauseMs);
+  if (Sentence === undefined) return;
+  const WayOut = `choose a quiet hour: fleet ${command} "0 4 * * *" ${shellWord(name)}`;
+  const Title = "A backup has a long pause";
+  yield { ...about, Kind: "backup-pause", Severity: "notice", Title, Sentence, WayOut };
 }
 
 /** A backup by hand or a restore shows that a person knows of the loss. */

@@ -19,6 +19,8 @@ import type { LeaderVolumesOptions } from "./work.ts";
 import { decodeChanges, encodeChanges } from "../../../../tests/support/codec.ts";
 import { FEATURES } from "../../../wiring/features.ts";
 import { Faults } from "../../../base/faults.ts";
+import { sleep } from "../../../base/clock.ts";
+import { gapProblems } from "../core/gap_problems.ts";
 
 const SAVED = { snapshot: "1234567890", bytes: 100, added: 10, pauseMs: 5 };
 
@@ -67,6 +69,8 @@ function world(Volumes: { Level?: number } = {}) {
   /** Requests to the node that the test has not answered yet. */
   const asked: { what: string; request: BackupRequest; answer: (result: unknown) => void }[] = [];
   const seen: string[] = [];
+  /** For how long the next request advances. */
+  const progress = { minutes: 0 };
   const ask = (_node: string, path: string, signal: AbortSignal): Promise<HttpAnswer> => {
     const [what = "", query] = path.split("?");
     const { request: text, ...plain } = Object.fromEntries(new URLSearchParams(query));
@@ -76,6 +80,10 @@ function world(Volumes: { Level?: number } = {}) {
     asked.push({ what, request, answer: resolve });
     signal.addEventListener("abort", () => reject(signal.reason), { once: true });
     const body = (async function* () {
+      while (progress.minutes-- > 0) {
+        await sleep(clock, 60_000, signal);
+        yield new TextEncoder().encode('{"Progress":{"Advanced":true}}\n');
+      }
       const result = await promise;
       const line = result instanceof FleetError
         ? { Problem: result.message, Kind: result.kind, Facts: result.facts }
@@ -116,6 +124,7 @@ function world(Volumes: { Level?: number } = {}) {
   const cancel = () =>
     call("volume.cancel-job" as "volume.start-job", { name: "a", kind: "check" });
   return {
+    progress,
     useBoth,
     restoreBoth,
     cancel,
@@ -244,6 +253,27 @@ Deno.test("a service's tasks stop for the last pass of a backup if its labels as
   await answer("backup-after");
   await answer("backup-tidy");
   assert.ok(volume("a").LastBackup!.PauseMs! >= 1_000);
+});
+
+Deno.test("stopped tasks wait for as long as their backup advances, and a long pause is reported", async () => {
+  const { lead, answer, begin, write, clock, progress } = world();
+  write((tx) => {
+    const Labels = { "io.fleet.backup.stop": "true" };
+    tx.create("service", { ID: "s", Spec: { Name: "web", Labels } } as unknown as Service);
+    const container = { Mounts: [{ Type: "volume" as const, Source: "a", Target: "/data" }] };
+    tx.create("task", makeTask("t", { Status: { State: "running" }, ServiceID: "s", container }));
+  });
+  lead();
+  await begin("a");
+  await clock.settle();
+  progress.minutes = 15;
+  await answer("backup-read", "11111111");
+  for (let minute = 0; minute < 15; minute++) await clock.advance(60_000);
+  await answer("backup-save", SAVED);
+  await answer("backup-after");
+  await answer("backup-tidy");
+  const problem = write((tx) => [...gapProblems(tx)]).find(({ Kind }) => Kind === "backup-pause");
+  assert.match(problem!.Sentence, /paused the app for 15 minutes/);
 });
 
 Deno.test("the pause of a job counts from the stop of the tasks, also after a change of leader", async () => {

@@ -7,6 +7,7 @@ import { nodeName } from "../../../model/node.ts";
 import { timeText } from "../../../model/meta.ts";
 import { dataTitle, isFolder } from "../../../model/task_data.ts";
 import { DATA_CALLS } from "../model/data_calls.ts";
+import { longPauseText } from "../model/long_pause.ts";
 import type { VolumeWork } from "./work.ts";
 
 const LOOK_EVERY_MS = 5_000;
@@ -22,6 +23,8 @@ const MAX_FAILURES = 1_000;
 /** If a copy pass takes longer than this, another pass runs before the containers are frozen. */
 const LONG_MS = 3_000;
 const MAX_LIVE_PASSES = 3;
+/** After a long freeze, the app runs for this many times as long before the next copy. */
+const REST_PER_PAUSE = 20;
 /** Limits of the pause after a freeze that took too long, which stalls the service each time. */
 const [FIRST_STALL_RETRY_MS, STALL_RETRY_MS] = [10 * 60_000, 24 * 60 * 60_000];
 
@@ -81,10 +84,17 @@ export class VolumeCopies {
     const othersOf = (sizes: readonly number[]) =>
       Object.fromEntries(rest.map((each, i) => [each, sizes[i + 1] ?? 0]));
     try {
-      const { At, sizes } = await this.#send(due, signal);
+      const { At, sizes, frozenMs } = await this.#send(due, signal);
       const copy = { NodeID: to, From: from, At, Bytes: sizes[0] ?? 0 };
       this.#failed.delete(key);
-      await perform("volume.copied", { name, copy, others: othersOf(sizes) });
+      const long = longPauseText("the copy", frozenMs);
+      const restMs = REST_PER_PAUSE * frozenMs;
+      if (long) this.#failed.set(key, { pauseMs: 0, untilMs: clock.monotonic() + restMs });
+      const problem = long &&
+        `${long}, so the next one follows after ${Math.ceil(restMs / 60_000)} min`;
+      // A person who has chosen such an interval needs no warning.
+      const told = problem && restMs > everyMs && { problem };
+      await perform("volume.copied", { name, copy, others: othersOf(sizes), ...told });
     } catch (error) {
       if (signal.aborted) return;
       if (this.#failed.size >= MAX_FAILURES) this.#failed.clear();
@@ -133,13 +143,15 @@ export class VolumeCopies {
     }
     // The time is taken before the freeze, so that a copy never seems newer than it is.
     const At = timeText(clock.now());
+    let frozenMs = 0;
     if (old === undefined) {
-      await this.#work.pass({ ...both, names, quiet: "freeze", at: At }, signal);
+      frozenMs =
+        (await this.#work.pass({ ...both, names, quiet: "freeze", at: At }, signal)).pauseMs;
     } else {
       await this.#work.transfer({ ...both, name, quiet: "freeze" }, signal);
       await callNode(this.#work.options, to, DATA_CALLS["volume-keep"], { name }, { signal });
     }
-    return { At, sizes };
+    return { At, sizes, frozenMs };
   }
 
   async #drop({ volume: name, nodeId, isLast }: UnwantedCopy, signal: AbortSignal): Promise<void> {
@@ -154,6 +166,7 @@ export class VolumeCopies {
 
 interface Sent {
   readonly At: string;
+  readonly frozenMs: number;
   /** In the order of the names. */
   readonly sizes: readonly number[];
 }

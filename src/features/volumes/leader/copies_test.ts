@@ -10,11 +10,9 @@ import { VolumeCopies } from "./copies.ts";
 import { VolumeWork } from "./work.ts";
 import { FEATURES } from "../../../wiring/features.ts";
 
-/** The seconds between the attempts of a copy that always fails with `error`. */
-async function pausesAfter(error: FleetError): Promise<number[]> {
-  const clock = new ManualClock();
+function storeWithPlan(): MemoryStore {
   const store = new MemoryStore(FEATURES);
-  const tx = new Transaction(store, clock.now());
+  const tx = new Transaction(store, 0);
   for (const ID of ["node1", "node2"]) {
     const Description = { Hostname: ID, Volumes: {} };
     tx.create("node", { ID, Spec: {}, Status: { State: "ready" }, Description } as Node);
@@ -22,6 +20,12 @@ async function pausesAfter(error: FleetError): Promise<number[]> {
   const CopyPlan = { Count: 2, EveryMs: 300_000, TakeOverMs: 0 };
   tx.create("volume", { ID: "db_data", Places: [{ NodeID: "node1" }], CopyPlan });
   store.apply(store.index + 1, tx.changes());
+  return store;
+}
+
+/** The seconds between the attempts of a copy that always fails with `error`. */
+async function pausesAfter(error: FleetError): Promise<number[]> {
+  const [clock, store] = [new ManualClock(), storeWithPlan()];
   const beganMs = clock.monotonic();
   const attempts: number[] = [];
   const ask = () => {
@@ -80,4 +84,16 @@ Deno.test("a node learns whether its copy of another replica's data can be repla
     "false",
     "after a reset, no node has the copy's data",
   );
+});
+
+Deno.test("a copy with a long pause counts, says so, and lets the app run before the next", async () => {
+  const [clock, store] = [new ManualClock(), storeWithPlan()];
+  const told: { copy?: unknown; problem?: string }[] = [];
+  const perform = (_: string, args: unknown) => Promise.resolve(told.push(args as never) as never);
+  const pass = () => Promise.resolve({ sizes: [1], pauseMs: 45_000 });
+  const work = { options: { store, clock, perform }, oldNode() {}, pass };
+  new VolumeCopies(work as unknown as VolumeWork).start(new AbortController().signal);
+  for (let second = 0; second < 1_000; second += 5) await clock.advance(5_000);
+  assert.equal(told.filter(({ copy }) => copy).length, 2);
+  assert.match(told[0]!.problem!, /paused the app for 45 seconds.* after 15 min/);
 });

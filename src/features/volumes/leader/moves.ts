@@ -294,7 +294,7 @@ export class VolumeMoves {
     names: readonly string[],
     quiet: "use" | "unused",
     report?: (bytes: number, total: number) => void,
-  ): Promise<Omit<Passed, "sizes">> {
+  ): Promise<Omit<Passed, "sizes" | "pauseMs">> {
     const both = { from, to, store: "incoming", quiet } as const;
     const isLast = quiet === "unused";
     if (this.#work.oldNode(from, to) === undefined) {

@@ -3,6 +3,7 @@ import { sleep } from "../../../base/clock.ts";
 import { factsOf, FleetError, messageOf } from "../../../base/errors.ts";
 import { nameOfNode } from "../../../core/data/reasons.ts";
 import { callNode } from "../../../model/call_node.ts";
+import type { CallWatch } from "../../../model/call_node.ts";
 import { timeText } from "../../../model/meta.ts";
 import type { ArgsOf } from "../../../model/node_call.ts";
 import { knowsCall } from "../../../model/node_call.ts";
@@ -32,7 +33,7 @@ import { atOneMoment } from "./moment.ts";
 import { untilOneOffsEnd } from "./one_offs.ts";
 import { refuseOtherNames } from "./other_names.ts";
 
-/** Time limit for saving the data of stopped tasks. There is one attempt, to keep the pause short. */
+/** How long stopped tasks wait without progress. There is one attempt, to keep the pause short. */
 const MAX_STOPPED_MS = 10 * 60_000;
 /** A task that takes longer to start again fails no backup, because its service reports it. */
 const START_MS = 2 * 60_000;
@@ -235,15 +236,25 @@ async function saveStopped(
     }
   });
   const late = new AbortController();
-  const text = `the repository took longer than ${
+  const text = `the backup made no progress for ${
     MAX_STOPPED_MS / 60_000
   } minutes, so the tasks start again`;
-  const cancel = run.clock.after(
-    MAX_STOPPED_MS,
-    () => late.abort(new FleetError("unavailable", text)),
-  );
+  const awaitProgress = () =>
+    run.clock.after(MAX_STOPPED_MS, () => late.abort(new FleetError("unavailable", text)));
+  let cancel = awaitProgress();
+  const watch: CallWatch = (nodeId) => {
+    const outer = run.watch?.(nodeId);
+    return {
+      ended: (isAnswered) => outer?.ended(isAnswered),
+      advanced() {
+        outer?.advanced();
+        cancel();
+        cancel = awaitProgress();
+      },
+    };
+  };
   const signal = AbortSignal.any([run.signal, late.signal]);
-  const moment = await saveMoment({ ...run, signal }, saving, nodes).finally(cancel);
+  const moment = await saveMoment({ ...run, signal, watch }, saving, nodes).finally(() => cancel());
   // Stopped tasks have written nothing since the snapshot.
   const isAllStopped = saving.stopped.length === saving.parts.length;
   return isAllStopped ? { ...moment, At: timeText(run.clock.now()) } : moment;

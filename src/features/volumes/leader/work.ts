@@ -70,11 +70,17 @@ export class VolumeWork {
     const parts = names.map((name) => ({ name, ...this.#heldCopy(name, from, to) }));
     const last = at === undefined ? {} : { at, from };
     const query = { parts, store, first, address: this.#addressOf(from), ...ticket, ...last };
-    const { Bytes, Labels } = await callNode(this.options, to, DATA_CALLS["data-fetch"], query, {
-      signal,
-      onProgress: ({ Bytes = 0 }) => onBytes(Bytes, total),
-    });
-    return { bytes: Bytes, sizes, labels: Labels, strangers };
+    const { Bytes, Labels, PauseMs = 0 } = await callNode(
+      this.options,
+      to,
+      DATA_CALLS["data-fetch"],
+      query,
+      {
+        signal,
+        onProgress: ({ Bytes = 0 }) => onBytes(Bytes, total),
+      },
+    );
+    return { bytes: Bytes, sizes, labels: Labels, strangers, pauseMs: PauseMs };
   }
 
   #addressOf(nodeId: string): string {
@@ -145,6 +151,8 @@ interface Pass extends Pick<Transfer, "from" | "to" | "store" | "quiet" | "first
 
 /** `sizes` and `labels` are in the order of the names. A last pass has no sizes. */
 export interface Passed extends Pick<Transferred, "bytes" | "strangers"> {
+  /** How long containers were frozen; 0 with a node of 0.4.0. */
+  readonly pauseMs: number;
   readonly sizes: readonly number[];
   readonly labels: readonly Transferred["labels"][];
 }

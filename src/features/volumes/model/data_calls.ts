@@ -108,7 +108,7 @@ export const DATA_CALLS = callTable("volumes", {
       at: opt(str),
       from: maybe(str, ""),
     }),
-    answer: obj({ Bytes: int, Labels: list(labels) }),
+    answer: obj({ Bytes: int, Labels: list(labels), PauseMs: opt(int) }),
   },
   /** From level 5 on, the text files among `inProject` stay where they are. */
   "data-sent": {

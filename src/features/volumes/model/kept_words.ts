@@ -79,6 +79,25 @@ export function keptNote(results: readonly PartResult[]): { readonly Note?: stri
   return unusual.length === 0 ? {} : { Note: [...unusual, ...rest].join("; ") };
 }
 
+/** A note has 1,000 characters for all parts. */
+const MAX_NAME_CHARS = 50;
+
+/** Also names the new files, because another program than the failed version may have made them. */
+export function undoneNote(results: readonly PartResult[]): { readonly Note?: string } {
+  const news = results.flatMap(({ name, kept, added }) => {
+    if (!added) return [];
+    const { count, names, place } = added;
+    const shown = names.map((one) =>
+      one.length > MAX_NAME_CHARS ? `…${one.slice(-MAX_NAME_CHARS)}` : one
+    );
+    const more = count > names.length ? ` and ${count - names.length} more` : "";
+    const fate = kept === "nothing" ? "deleted" : `set aside${place ? ` in ${place}` : ""}`;
+    return `new files of ${dataTitle(name)} (${shown.join(", ")}${more}) are ${fate}`;
+  });
+  const Note = [keptNote(results).Note ?? [], news].flat().join("; ");
+  return Note ? { Note } : {};
+}
+
 export const lacksConsent = (overwrites: string): FleetError =>
   new FleetError(
     "invalid",

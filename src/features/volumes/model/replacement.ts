@@ -56,6 +56,8 @@ export const PartResult = obj({
   /** Set if the source lacks the part, so that it stays as it is. */
   isLeft: opt(bool),
   spared: opt(list(Spared)),
+  /** The files that a checkpoint lacks: their number, the first names, and where they are now. */
+  added: opt(obj({ count: uint, names: list(str), place: opt(str) })),
 });
 export type PartResult = Infer<typeof PartResult>;
 

@@ -165,11 +165,13 @@ export class OwnVolumes {
       "data-fetch": async ({ port, ticket, certificate, at, from, ...rest }, { signal, say }) => {
         const last = at === undefined ? undefined : { at, from };
         const request = { ...rest, ticket: { port, ticket, certificate }, last };
+        let PauseMs = 0;
         const { result: Labels, Bytes } = await countingBytes(
           say,
-          (onBytes) => volumes.received.arrivals.fetchAll(request, onBytes, signal),
+          (onBytes) =>
+            volumes.received.arrivals.fetchAll(request, onBytes, signal, (ms) => PauseMs = ms),
         );
-        return { Labels, Bytes };
+        return { Labels, Bytes, PauseMs };
       },
       "data-sent": ({ names, move, at, inProject }, { signal }) =>
         volumes.sent(names, { move, at }, signal, inProject),

@@ -5,7 +5,9 @@ import type { BytePath } from "./byte_paths.ts";
 const AT_FDCWD = -100;
 const [AT_SYMLINK_NOFOLLOW, AT_STATX_DONT_SYNC] = [0x100, 0x4000];
 const [STATX_BASIC_STATS, STATX_BYTES] = [0x7ff, 256];
-const [S_IFMT, S_IFDIR] = [0o170000, 0o040000];
+const [S_IFMT, S_IFDIR, S_IFREG] = [0o170000, 0o040000, 0o100000];
+const [O_NONBLOCK, O_CLOEXEC, O_PATH] = [0o4000, 0o2000000, 0o10000000];
+const O_NOFOLLOW = Deno.build.arch === "aarch64" ? 0o100000 : 0o400000;
 const UTIME_OMIT = (1n << 30n) - 2n;
 
 const CALLS = {
@@ -19,6 +21,10 @@ const CALLS = {
   rename: { parameters: ["buffer", "buffer"], result: "i32", nonblocking: true },
   unlink: { parameters: ["buffer"], result: "i32", nonblocking: true },
   mkdir: { parameters: ["buffer", "u32"], result: "i32", nonblocking: true },
+  chmod: { parameters: ["buffer", "u32"], result: "i32", nonblocking: true },
+  open: { parameters: ["buffer", "i32"], result: "i32", nonblocking: true },
+  close: { parameters: ["i32"], result: "i32", nonblocking: true },
+  syncfs: { parameters: ["i32"], result: "i32", nonblocking: true },
 } as const;
 
 export interface Status {
@@ -26,6 +32,8 @@ export interface Status {
   /** `DEVICE:INODE`, as in a walk. */
   readonly id: string;
   readonly isFolder: boolean;
+  readonly isFile: boolean;
+  readonly mode: number;
   readonly mtime: readonly [seconds: bigint, nanoseconds: bigint];
 }
 
@@ -43,10 +51,13 @@ export class FileCalls implements Disposable {
     const u32 = (offset: number) => BigInt(fields.getUint32(offset, true));
     const [major, minor] = [u32(136), u32(140)];
     const device = (minor & 0xffn) | (major << 8n) | ((minor & ~0xffn) << 12n);
+    const mode = fields.getUint16(28, true);
     return {
       device,
       id: `${device}:${fields.getBigUint64(32, true)}`,
-      isFolder: (fields.getUint16(28, true) & S_IFMT) === S_IFDIR,
+      isFolder: (mode & S_IFMT) === S_IFDIR,
+      isFile: (mode & S_IFMT) === S_IFREG,
+      mode: mode & ~S_IFMT,
       mtime: [fields.getBigInt64(112, true), u32(120)],
     };
   }
@@ -55,6 +66,32 @@ export class FileCalls implements Disposable {
     const times = new BigInt64Array([0n, UTIME_OMIT, ...mtime]);
     const { utimensat } = this.#libc.symbols;
     return await utimensat(AT_FDCWD, packed([path]), times, AT_SYMLINK_NOFOLLOW) === 0;
+  }
+
+  /** Gives a plain file the mode that it has, which changes only its ctime and tells a watch. */
+  touch(path: BytePath): Promise<boolean> {
+    // By a descriptor, because the path can lead to another file between the two calls.
+    return this.#whileOpen(path, O_PATH | O_NOFOLLOW, async (fd) => {
+      const held = `/proc/self/fd/${fd}`;
+      const status = await this.status(held, { follows: true });
+      return !!status?.isFile && await this.#libc.symbols.chmod(packed([held]), status.mode) === 0;
+    });
+  }
+
+  /** Flushes the path's file system after `work`. Fails also for a write error during `work`. */
+  syncAfter(path: BytePath, work: () => Promise<boolean>): Promise<boolean> {
+    const { syncfs } = this.#libc.symbols;
+    return this.#whileOpen(path, O_NONBLOCK, async (fd) => await work() && await syncfs(fd) === 0);
+  }
+
+  async #whileOpen(
+    path: BytePath,
+    flags: number,
+    act: (fd: number) => Promise<boolean>,
+  ): Promise<boolean> {
+    const { open, close } = this.#libc.symbols;
+    const fd = await open(packed([path]), flags | O_CLOEXEC);
+    return fd >= 0 && await act(fd).finally(() => close(fd));
   }
 
   async link(from: BytePath, to: BytePath): Promise<boolean> {

@@ -22,13 +22,13 @@ export class LivePasses {
   async run(
     source: Source,
     save: (onError: (line: string) => void) => Promise<Outcome>,
-    signal: AbortSignal,
+    { needsWatch, signal }: { readonly needsWatch: boolean; readonly signal: AbortSignal },
   ): Promise<void> {
     this.close();
     // A watch would report the backup's own writes to the repository.
     const watch = this.#watch = source.skipped?.length
       ? undefined
-      : await Watch.maybeStart(source.folders, signal);
+      : await Watch.maybeStart(source.folders, signal, needsWatch);
     let isExplained = false;
     const { saved, unread } = await save((line) => {
       const { item } = maybeJson(line) as { item?: unknown } | null ?? {};

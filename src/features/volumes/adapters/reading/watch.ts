@@ -60,8 +60,9 @@ export class Watch {
   static async maybeStart(
     paths: readonly string[],
     signal: AbortSignal,
+    evenForFewFiles: boolean = false,
   ): Promise<Watch | undefined> {
-    if (!await hasManyFiles(paths, signal)) return undefined;
+    if (!evenForFewFiles && !await hasManyFiles(paths, signal)) return undefined;
     let watch: Watch | undefined;
     try {
       watch = new Watch(paths);

@@ -24,6 +24,8 @@ export interface Swap extends Pick<Area, "path" | "holes"> {
   /** The area's folders before and after the swap. */
   readonly before: Folders;
   readonly after: Folders;
+  /** Set if `staged` has the staying files too. These copies are set aside in their place. */
+  readonly hasCopies?: boolean | undefined;
   /** Set when a later job has given the swap up. */
   readonly isDropped?: boolean;
 }
@@ -118,14 +120,18 @@ export async function runJournal(record: string, journal: Journal): Promise<void
   }
   const numbered = swaps.map((swap) => [journal.swaps.indexOf(swap), swap] as const);
   if (!exists(`${record}/cleared`)) {
-    for (const { taken, staged } of swaps) {
+    for (const [i, { taken, staged, work, hasCopies }] of numbered) {
+      // The copy of a single unchanged file has gone on to the old data.
+      if (hasCopies && exists(`${work}/old-${i}`)) continue;
       if (taken && !exists(staged!)) await rename(taken, staged!);
     }
     for (const [i, swap] of numbered) {
       const file = `${record}/staying-${i}`;
-      const old = swap.aside === undefined
-        ? undefined
-        : { path: `${swap.work}/old-${i}`, folders: swap.before };
+      const old = swap.aside === undefined ? undefined : {
+        path: `${swap.work}/old-${i}`,
+        folders: swap.before,
+        copies: swap.hasCopies ? swap.staged : undefined,
+      };
       await moveOut(swap, new HashSet(exists(file) ? await Deno.readFile(file) : undefined), old);
     }
     await flushAll(journal);

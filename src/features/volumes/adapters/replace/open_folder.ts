@@ -7,6 +7,7 @@ import { FleetError } from "../../../../base/errors.ts";
 import { bytePath, textPath } from "../reading/byte_paths.ts";
 import { MeasuredCommand } from "../../../../adapters/host/progress.ts";
 import { outputOf } from "../../../../adapters/host/child_output.ts";
+import { moveCommand } from "../coreutils.ts";
 
 /** O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC */
 const OPEN_FLAGS = (Deno.build.arch === "aarch64" ? 0o140000 : 0o600000) | 0o2000000;
@@ -132,13 +133,15 @@ export class OpenFolder {
     const result = libc.renameat(this.#fd, cText(name), to.#fd, cText(newName));
     if (this.#check(result, name, [ENOENT, EXDEV]) || errno[0] === ENOENT) return;
     // Quotas, encrypted folders and pools such as mergerfs can refuse a rename within one mount.
-    const args = ["-0", "mv", "-fT", "--"];
+    const args = ["-0", ...await moveCommand()];
     const mv = new MeasuredCommand("xargs", { args, stdin: "piped", stderr: "piped" }).spawn();
     const fds = `/proc/${Deno.readLinkSync("/proc/self")}/fd`;
     const paths = cText(`${fds}/${this.#fd}/${name}\0${fds}/${to.#fd}/${newName}`);
     await ReadableStream.from([paths]).pipeTo(mv.stdin);
     const { success, stderr } = await outputOf(mv);
-    if (!success) throw this.#failure(name, Buffer.from(stderr).toString().split(": ").at(-1)!);
+    if (!success) {
+      throw this.#failure(name, Buffer.from(stderr).toString().split("\n")[0]!.split(": ").at(-1)!);
+    }
   }
 
   removeFile(name: string): void {

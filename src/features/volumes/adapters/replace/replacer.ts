@@ -10,6 +10,7 @@ import { writeNote } from "../own_folder.ts";
 import { repositoryFiles } from "../repository_files.ts";
 import { areasOf } from "./areas.ts";
 import type { Area } from "./areas.ts";
+import type { HashSet } from "./hash_set.ts";
 import type { Receipt } from "./journal.ts";
 import { removeOldStaging } from "./old_journals.ts";
 import { outcomeOf, outcomeReceipt } from "./outcomes.ts";
@@ -18,6 +19,7 @@ import { planAreas, resultsOf, titlesOf } from "./plan.ts";
 import type { Plan } from "./plan.ts";
 import type { Source } from "./source.ts";
 import { Staging } from "./staging.ts";
+import { survey } from "./survey.ts";
 import { moveOut } from "./swap_entries.ts";
 import type { Swaps } from "./swaps.ts";
 import { findTargets } from "./targets.ts";
@@ -35,6 +37,10 @@ export interface Replacement {
   readonly mayOverwrite?: boolean | undefined;
   /** The address of the backup repository. */
   readonly repository?: string | undefined;
+  /** Further paths that stay as they are. */
+  readonly spared?: readonly string[];
+  /** Set for a checkpoint, whose unchanged files stay on every disk. See `survey.ts`. */
+  readonly stamps?: readonly HashSet[];
   source(signal: AbortSignal): Source | Promise<Source>;
   /** The labels for a volume that the engine lacks. */
   labelsOf?(name: string): LocalVolume["labels"] | undefined;
@@ -99,8 +105,8 @@ export class Replacer {
     try {
       await begun.staging.fetch(step === "stage" ? "running" : "stopped", signal);
       if (step === "complete") noteUntouched(own, job);
-      if (step === "replace") await this.#replace(own, job, begun, results, signal);
-      else continues = true;
+      if (step === "replace") return await this.#replace(own, job, begun, results, signal);
+      continues = true;
       return results;
     } finally {
       begun.idleSinceMs = Date.now();
@@ -163,7 +169,10 @@ export class Replacer {
     const targets = await findTargets(job.names, source, (name) => this.pathOf(name, signal));
     return {
       ...targets,
-      areas: await areasOf(targets, signal, await repositoryFiles(job.repository)),
+      areas: await areasOf(targets, signal, [
+        ...await repositoryFiles(job.repository),
+        ...job.spared ?? [],
+      ]),
     };
   }
 
@@ -187,10 +196,15 @@ export class Replacer {
     own: string,
     job: Replacement,
     { layout: { targets, newLinks }, staging }: Begun,
-    results: readonly PartResult[],
+    planned: readonly PartResult[],
     signal: AbortSignal,
-  ): Promise<void> {
-    const { at, names } = job;
+  ): Promise<PartResult[]> {
+    const { at, names, stamps } = job;
+    const found = stamps && await survey(staging.plans.map(({ area }) => area), stamps, signal);
+    const results = planned.map((result): PartResult => {
+      const added = found?.added.get(result.name);
+      return { ...(added && { added }), ...result };
+    });
     // Fetching can take long. Meanwhile the job may have been cancelled, and a task started.
     const check = () => this.#checkUnused([...names, ...Object.values(newLinks)], signal);
     const outcomes = (isDone: boolean): Receipt[] =>
@@ -206,7 +220,7 @@ export class Replacer {
       note();
       await staging.fetch("cleared", signal);
     }
-    const exchanges = await staging.exchanges(signal);
+    const exchanges = await staging.exchanges(signal, found);
     await check();
     const labels = new Map<string, LocalVolume["labels"]>();
     for (const { name, path, parents } of targets) {
@@ -228,6 +242,7 @@ export class Replacer {
       receipts: [...job.receipts ?? [], ...outcomes(true)],
       noteOf: (name) => ({ labels: labels.get(name)!, ...(!isWhole(name) && { kind: "changes" }) }),
     });
+    return results;
   }
 }
 

@@ -11,6 +11,7 @@ import { newWorkPath, placeFor } from "./places.ts";
 import { below, bytePath, textPath } from "../reading/byte_paths.ts";
 import { isAbsent } from "./selection.ts";
 import type { Source } from "./source.ts";
+import type { Survey } from "./survey.ts";
 import type { Exchange } from "./swaps.ts";
 
 /**
@@ -75,7 +76,7 @@ export class Staging {
   }
 
   /** @throws FleetError unavailable unless all chosen data has arrived */
-  async exchanges(signal: AbortSignal): Promise<Exchange[]> {
+  async exchanges(signal: AbortSignal, survey?: Survey): Promise<Exchange[]> {
     const exchanges: Exchange[] = [];
     for (const [i, plan] of this.plans.entries()) {
       const { area, isMoved, selection: { wanted, partial, staying } } = plan;
@@ -94,7 +95,15 @@ export class Staging {
         ? undefined
         : { ...await foldersOf(tree, { holes: area.holes, signal }), ...partial };
       const staged = isMoved ? { taken: tree, staged: `${work}/taken-${i}` } : { staged: tree };
-      exchanges.push({ area, work, after, staying, ...staged });
+      const same = plan.kept === "whole" ? survey?.unchanged.get(area) : undefined;
+      exchanges.push({
+        area,
+        work,
+        after,
+        staying: same ?? staying,
+        hasCopies: !!same?.size,
+        ...staged,
+      });
     }
     return exchanges;
   }

@@ -26,34 +26,46 @@ function namesOf({ holes }: Tree): (folder: OpenFolder | undefined, path: string
 
 /**
  * Moves all files except `staying` to the tree `old.path`, or deletes them if there is none.
- * `old.folders` are the area's folders before the first attempt.
+ * `old.folders` are the area's folders before the first attempt. With `old.copies`, the old tree
+ * gets that tree's copy of each staying file, and so is whole.
  */
 export async function moveOut(
   area: Tree,
   staying: HashSet,
-  old?: { readonly path: string; readonly folders: Folders },
+  old?: { readonly path: string; readonly folders: Folders; readonly copies?: string | undefined },
 ): Promise<void> {
   const [namesIn, pace] = [namesOf(area), pacer()];
-  const visit = async ([parent, name]: Slot, to: Slot | undefined, path: string): Promise<void> => {
+  const visit = async (
+    [parent, name]: Slot,
+    to: Slot | undefined,
+    copy: Slot | undefined,
+    path: string,
+  ): Promise<void> => {
     await pace();
     using folder = parent.open(name);
     if (!folder) {
-      if (staying.has(path)) return;
+      if (staying.has(path)) return to && await copy?.[0].move(copy[1], ...to);
       return to ? await parent.move(name, ...to) : parent.removeFile(name);
     }
-    using twin = to?.[0].ensure(to[1]);
+    using twin = to?.[0].ensure(to[1]), copies = copy?.[0].open(copy[1]);
     for (const each of namesIn(folder, path)) {
-      await visit([folder, each], slotOf(twin, each), `${path}/${each}`);
+      await visit([folder, each], slotOf(twin, each), slotOf(copies, each), `${path}/${each}`);
     }
     twin?.setAttributes(folder);
     const facts = old?.folders[path];
     if (facts) twin?.setFacts(facts);
-    if (staying.size > 0) to?.[0].removeIfEmpty(to[1]);
+    if (staying.size > 0 && !old?.copies) to?.[0].removeIfEmpty(to[1]);
   };
   if (!exists(area.path)) return;
   using parent = OpenFolder.at(dirname(area.path));
   using holder = old && OpenFolder.at(dirname(old.path));
-  await visit([parent, topName(area.path)], slotOf(holder, topName(old?.path)), "");
+  using source = old?.copies ? OpenFolder.at(dirname(old.copies)) : undefined;
+  await visit(
+    [parent, topName(area.path)],
+    slotOf(holder, topName(old?.path)),
+    slotOf(source, topName(old?.copies)),
+    "",
+  );
 }
 
 /** Moves the entries of the tree `staged` in. The area then has exactly the folders `folders`. */

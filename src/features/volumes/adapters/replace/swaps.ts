@@ -33,7 +33,7 @@ import { outcomeReceipt } from "./outcomes.ts";
 import { newWorkPath, placeFor, realPath } from "./places.ts";
 
 /** One area with its new data. Without `after`, only its top folder stays. */
-export interface Exchange extends Pick<Swap, "work" | "staged" | "taken"> {
+export interface Exchange extends Pick<Swap, "work" | "staged" | "taken" | "hasCopies"> {
   readonly area: Area;
   readonly after?: Swap["after"] | undefined;
   readonly staying?: HashSet;
@@ -169,7 +169,7 @@ export class Swaps {
       )
     );
     const trees = new Map(asides.flatMap(({ trees }) => [...trees]));
-    const swaps = exchanges.map(({ area, work, staged, taken, after }, i): Swap => {
+    const swaps = exchanges.map(({ area, work, staged, taken, hasCopies, after }, i): Swap => {
       const [before, top] = [befores[i]!, befores[i]![""]];
       const folders = { before, after: after ?? (top ? { "": top } : {}) };
       return {
@@ -178,6 +178,7 @@ export class Swaps {
         work,
         staged,
         taken,
+        hasCopies,
         aside: trees.get(area),
         ...folders,
       };

@@ -10,6 +10,7 @@ import { textPath } from "../reading/byte_paths.ts";
 import type { Source } from "./source.ts";
 import { MeasuredCommand } from "../../../../adapters/host/progress.ts";
 import { outputOf } from "../../../../adapters/host/child_output.ts";
+import { copyListCommand } from "../coreutils.ts";
 
 export function treeSource(trees: Pick<Source, "origins" | "isMovable" | "lacks">): Source {
   return {
@@ -37,9 +38,8 @@ export function treeSource(trees: Pick<Source, "origins" | "isMovable" | "lacks"
 
 /** One run of `cp` keeps the hard links between its paths, and clones files where it can. */
 async function write(paths: readonly string[], root: string, signal: AbortSignal): Promise<void> {
-  // `timeout` passes a cancellation on to `cp`, which `xargs` does not.
-  const args = ["0", "xargs", "-0", "cp", "-a", "--parents", "--reflink=auto", "-t", root, "--"];
-  const cp = new MeasuredCommand("timeout", {
+  const [program, ...args] = await copyListCommand(root);
+  const cp = new MeasuredCommand(program!, {
     ...{ args, cwd: "/", env: { LC_ALL: "C" }, stdin: "piped", stderr: "piped", signal },
   }).spawn();
   const input = paths.map((path) => Buffer.from(`${path.slice(1)}\0`, "latin1"));

@@ -35,7 +35,7 @@ export interface Comparison {
   readonly stamps: HashSet;
 }
 
-const factsOf = ({ path, type, size, mtime, mode, uid, gid }: Entry): string =>
+export const factsOf = ({ path, type, size, mtime, mode, uid, gid }: Entry): string =>
   `${type} ${size} ${mtime} ${mode} ${uid} ${gid} ${path}`;
 const stampOf = ({ path, stamp }: Entry): string => `${stamp} ${path}`;
 
