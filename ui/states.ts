@@ -22,6 +22,7 @@ export function taskState(
   if (["failed", "rejected", "orphaned"].includes(now)) return state("bad", now);
   if (["complete", "shutdown", "remove"].includes(now)) return state("idle", now);
   if (isNodeDown) return state("bad", "machine is down");
+  if (now === "stopped") return state("idle", "stopped at the engine");
   // Docker's `ready` means that the task does not run yet, usually after a crash.
   if (now === "ready") return state("busy", "waits to start");
   if (now !== "running") return state(error ? "bad" : "busy", now);
@@ -46,7 +47,7 @@ export const isAbout = ({ Page, Severity }: Problem, service: Pick<ServiceRow, "
 /** `jobs` are those of the service's app. */
 export function serviceState(
   service: Pick<ServiceRow, "id" | "mode" | "stopped" | "scheduled" | "update">,
-  { running, wanted, finished, isStarting }: ReplicaCount,
+  { running, wanted, finished, stopped = 0, isStarting }: ReplicaCount,
   problems: readonly Problem[],
   jobs: readonly ListedJob[],
 ): State {
@@ -59,6 +60,9 @@ export function serviceState(
   if (service.scheduled && running === 0) return state("idle", "Scheduled");
   if (service.update === "rollback_started") return state("busy", "Rolling back");
   if (service.update === "updating") return state("busy", "Updating");
+  if (stopped > 0 && running + finished + stopped >= wanted) {
+    return state("busy", "Stopped at the engine");
+  }
   if (running + finished < wanted) {
     const job = leadingJob(jobs);
     if (job) return state("busy", jobWord(job));

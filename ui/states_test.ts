@@ -31,6 +31,7 @@ Deno.test("a service without a running task is down, unless it has a reason", ()
     ).label;
   assert.equal(label({}), "Down");
   assert.equal(label({ isStarting: true }), "Starting");
+  assert.equal(label({ stopped: 1 }), "Stopped at the engine");
   assert.equal(label({ finished: 1 }), "Finished");
   assert.equal(label({ stopped: true }), "Stopped");
   assert.equal(label({ scheduled: true }), "Scheduled");

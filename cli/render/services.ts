@@ -58,6 +58,8 @@ function replicasText(service: ApiService): string {
   if (mode?.GlobalJob) {
     return `${count} (${CompletedTasks}/${DesiredTasks + CompletedTasks} completed)`;
   }
+  const stopped = service.ServiceStatus?.StoppedTasks;
+  if (stopped) return `${count} (${stopped} stopped at the engine)`;
   if (CompletedTasks > 0) return `${count} (${CompletedTasks} completed)`;
   return most > 0 && !mode?.Global ? `${count} (max ${most} per node)` : count;
 }

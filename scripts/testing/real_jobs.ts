@@ -14,7 +14,7 @@ export const MAIN_JOB = "services/main_job";
 /** The tests that depend most on the engine. They also run on the oldest one. */
 export const ENGINE_TESTS: readonly string[] = [
   ...[MAIN_JOB, "engines/docker_contract", "clients/passthrough", "stacks/stack"],
-  ...["networks/overlay", "networks/mesh", "networks/outside_names"],
+  ...["networks/overlay", "networks/mesh", "networks/outside_names", "home/engine_stop"],
 ];
 
 /** Tests that run in one process, so that `withSharedCluster` starts one lab for all of them. */

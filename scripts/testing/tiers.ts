@@ -107,6 +107,8 @@ const RELEASE_TESTS: readonly string[] = [
   "home/local_images",
   // CI has the rules in tests/scenario, and stop, start and restart in stacks/compose_lines.
   "home/kept_containers",
+  // CI has the rules in tests/scenario and unit tests, and a real stop in networks/without_manager.
+  "home/engine_stop",
   // CI has IPVS and ESP on Debian's kernel in vm/mesh_kernel.
   "vm/engines",
   "vm/service",

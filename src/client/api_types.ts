@@ -12,6 +12,7 @@ export interface ServiceStatus {
   readonly RunningTasks?: number;
   readonly DesiredTasks?: number;
   readonly CompletedTasks?: number;
+  readonly StoppedTasks?: number;
 }
 /** A scheduled service's most recent runs (oldest first), and the time of its next run. */
 export interface ApiSchedule {

@@ -34,7 +34,7 @@ export const hasLooped = ({ Status: { Restarts } }: Task, minRunMs = Infinity): 
 
 /** The task as if such an exit had not happened. */
 export function withoutLoop(task: Task, minRunMs: number | undefined): Task {
-  if (!hasLooped(task, minRunMs)) return task;
+  if (!hasLooped(task, minRunMs) || task.Status.StoppedAt) return task;
   const { Restarts: _, Message, ...Status } = task.Status;
   return { ...task, Status: { ...Status, ...(Message && !isDown(task.Status) && { Message }) } };
 }

@@ -6,12 +6,21 @@
 import { followsCompose } from "./compose_labels.ts";
 import { isOneOff } from "./one_off.ts";
 import type { Task } from "./task.ts";
+import { workingSchedule } from "./schedule.ts";
+import { mayFinish } from "./task_endings.ts";
 
-/** Only a manager repeats a job, and the client of a one-off container waits for its end. */
-export const holdsStops = ({ ServiceAnnotations: service, JobIteration }: Task): boolean =>
-  followsCompose(service?.Labels) && !JobIteration && !isOneOff(service);
+/** A job, a scheduled run and a one-off container must end, because something waits for that. */
+export function holdsStops({ ServiceAnnotations, JobIteration, Spec }: Task): boolean {
+  const spec = { Labels: ServiceAnnotations?.Labels ?? {}, TaskTemplate: Spec };
+  return followsCompose(spec.Labels) && !JobIteration && !isOneOff(spec) &&
+    !(mayFinish(spec) && workingSchedule(spec));
+}
 
 /** Whether a task that should run is stopped at its engine. */
 export const isStoppedAtEngine = (
   { DesiredState, Status }: Pick<Task, "DesiredState" | "Status">,
 ): boolean => DesiredState === "running" && Status.State === "running" && !!Status.StoppedAt;
+
+/** The stop that holds for a task, also before an heir has reached its container. */
+export const stopOf = ({ Status, RunningAt, InheritedStop }: Task): string | undefined =>
+  Status.StoppedAt ?? (RunningAt ? undefined : InheritedStop);

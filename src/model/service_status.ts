@@ -6,6 +6,7 @@ import type { Task } from "./task.ts";
 import type { View } from "./view.ts";
 import { finishedTasks, resumes } from "./task_endings.ts";
 import { isUp } from "./task_restarts.ts";
+import { isStoppedAtEngine } from "./engine_stop.ts";
 
 /** The part of the cluster's state that the counts depend on. */
 export interface CountedView extends Pick<View, "tasksOfService"> {
@@ -17,6 +18,8 @@ export interface ReplicaCount {
   readonly wanted: number;
   /** How many of the wanted tasks have done their work, and need not run. */
   readonly finished: number;
+  /** How many of them are stopped at their engines; absent if none is. */
+  readonly stopped?: number;
   /** Whether a task is on its way, or the service has got no task yet. */
   readonly isStarting: boolean;
 }
@@ -25,7 +28,7 @@ export interface ReplicaCount {
 export function serviceStatus(
   view: CountedView,
   service: Service,
-): Record<"RunningTasks" | "DesiredTasks" | "CompletedTasks", number> {
+): Record<"RunningTasks" | "DesiredTasks" | "CompletedTasks", number> & { StoppedTasks?: number } {
   const tasks = [...view.tasksOfService(service.ID)];
   const mode = modeOf(service.Spec);
   const iteration = service.JobStatus?.JobIteration.Index;
@@ -43,12 +46,14 @@ export function serviceStatus(
         ? task.DesiredState === "running"
         : task.DesiredState === "complete" && compareStates(task.Status.State, "complete") < 0
     ).length;
+  const StoppedTasks = tasks.filter(isStoppedAtEngine).length;
   // Docker counts completions only for jobs.
   const finished = resumes(service.Spec) ? finishedTasks(service.Spec, tasks).length : 0;
   return {
     RunningTasks: running,
     DesiredTasks: wanted,
     CompletedTasks: iteration === undefined ? finished : completed,
+    ...(StoppedTasks > 0 && { StoppedTasks }),
   };
 }
 
@@ -57,7 +62,7 @@ export function serviceStatus(
  * job, and omits the nodes where the task of a global service waits for its restart.
  */
 export function replicaCount(view: CountedView, service: Service): ReplicaCount {
-  const { RunningTasks, DesiredTasks, CompletedTasks } = serviceStatus(view, service);
+  const { RunningTasks, DesiredTasks, CompletedTasks, StoppedTasks } = serviceStatus(view, service);
   const tasks = [...view.tasksOfService(service.ID)];
   const { Global, ReplicatedJob: job } = service.Spec.Mode ?? {};
   const left = job ? (job.TotalCompletions ?? job.MaxConcurrent ?? 1) - CompletedTasks : Infinity;
@@ -67,6 +72,7 @@ export function replicaCount(view: CountedView, service: Service): ReplicaCount 
     running: RunningTasks,
     wanted: Math.max(nodes, Math.min(DesiredTasks, left)),
     finished: finishedTasks(service.Spec, tasks).length,
+    ...(StoppedTasks && { stopped: StoppedTasks }),
     isStarting: tasks.length === 0 ||
       tasks.some((task) =>
         isWanted(task) && compareStates(task.Status.State, "running") < 0 && onLiveNode(view, task)

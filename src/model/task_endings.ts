@@ -10,6 +10,7 @@ import type { Service } from "./service.ts";
 /**
  * Service label. With `true`, the restart condition `none` applies only if the program itself ends.
  * A task that could not be prepared, or that a reboot, a drain or a backup has ended, starts again.
+ * With `always`, a stop at the engine ends when the engine restarts.
  */
 export const RESUME_LABEL = "fleet.resume";
 

@@ -308,6 +308,23 @@ Deno.test("a schedule takes the newest image that is old enough, and no failed o
   isWhole(world, 2);
 });
 
+Deno.test("a schedule starts no container that is stopped at its engine", async () => {
+  using world = await withShop();
+  await world.ask(`${SHOP}/update/settings`, { Schedule: "0 * * * *", MinAgeMs: 0 });
+  world.push(2);
+  world.write((tx) => {
+    const task = [...tx.all("task")].find(({ Status }) => Status.State === "running")!;
+    const StoppedAt = new Date(world.clock.now()).toISOString();
+    tx.update("task", { ...task, Status: { ...task.Status, Message: "exited", StoppedAt } });
+  });
+  for (const expected of [/^undefined$/, /is stopped at the engine/]) {
+    world.clock.work(DAY / 20);
+    await world.pass(61);
+    assert.equal(world.state()!.Job, undefined);
+    assert.match(`${world.state()!.Last?.Failure?.Reason}`, expected);
+  }
+});
+
 Deno.test("schedules go one stack at a time, and obey Watchtower's labels", async () => {
   using world = await withShop();
   const stacks = {

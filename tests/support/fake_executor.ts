@@ -73,7 +73,8 @@ export class FakeExecutor implements AgentExecutor {
   startByHand(taskId: string): void {
     const program = this.programs.get(taskId)!;
     program.state = "running";
-    program.starts++;
+    // The count is also the process id, which a first run lacks.
+    program.starts = Math.max(2, program.starts + 1);
   }
 
   running(): string[] {
@@ -156,6 +157,7 @@ class FakeController implements Controller {
 
   async resume(signal: AbortSignal): Promise<void> {
     this.node.mustBeUp();
+    if (this.#program?.state === "running") return;
     if (this.#program) this.#program.state = "created";
     await this.start(signal);
   }

@@ -23,6 +23,7 @@ import { hasEnded, healthOf } from "./inspection.ts";
 import type { Inspection } from "./inspection.ts";
 import { TaskContainer } from "./task_container.ts";
 import { checkBirths } from "./volume_check.ts";
+import { holdsStops } from "../../model/engine_stop.ts";
 
 /**
  * Runs one task as one container. Each step first checks what exists already, so that a task
@@ -37,6 +38,7 @@ export class ContainerController implements Controller {
   readonly #wait: ContainerWait;
   /** Whether this agent has prepared the task, and whether it has started the container since. */
   #start: "unknown" | "due" | "done" = "unknown";
+  #isPreparedHeir = false;
   /** When the wait for ports held by other tasks began. */
   #portsSinceMs: number | undefined;
   /** When the wait for a pruned network ends. */
@@ -53,10 +55,15 @@ export class ContainerController implements Controller {
   async prepare(signal: AbortSignal, report?: (sentence: string) => void): Promise<void> {
     this.#start = "due";
     const before = await this.#container.inspect(signal, true);
+    // `docker start` can come at any moment, so a stopped container only gets its missing files.
+    if (before && (this.#task.Status.StoppedAt || this.#isPreparedHeir)) {
+      return void await this.#parts.resumeFiles(this.#task, this.#parts.node(), before);
+    }
     if (!before) await createContainer(this.#container, signal, report);
     else if (this.#isKept(before)) await prepareAgain(this.#container, before, signal);
     else await finishCreating(this.#container, before, signal);
-    if (this.#task.CreateOnly) await this.#parts.names?.settle();
+    if (this.#task.CreateOnly || this.#task.InheritedStop) await this.#parts.names?.settle();
+    this.#isPreparedHeir = !!this.#task.InheritedStop;
   }
 
   /** Whether the container is from an earlier life of the task, and has yet to start in this one. */
@@ -138,6 +145,7 @@ export class ContainerController implements Controller {
 
   /** Runs the hooks of a start, and waits for the health check if the task needs that. */
   async #untilServing(signal: AbortSignal, runs?: (facts: TaskFacts) => void): Promise<void> {
+    this.#container.checkedPid = undefined;
     await this.#hooks.runOnce("post_start", signal).catch(async (error: unknown) => {
       if (signal.aborted || error instanceof TemporaryError) throw error;
       this.#hooks.failed.post_start = messageOf(error);
@@ -165,10 +173,15 @@ export class ContainerController implements Controller {
     await checkBirths(births);
     await this.#parts.resumeFiles(this.#task, this.#parts.node(), container);
     this.#portsSinceMs = undefined;
-    await this.#runAgain(signal);
+    await this.#runAgain(signal, undefined, holdsStops(this.#task));
   }
 
-  async #runAgain(signal: AbortSignal, runs?: (facts: TaskFacts) => void): Promise<void> {
+  /** @param needsVerdict leaves an end that `wait` has not seen to it, because it may be a stop */
+  async #runAgain(
+    signal: AbortSignal,
+    runs?: (facts: TaskFacts) => void,
+    needsVerdict = false,
+  ): Promise<void> {
     const { engine, networks, node } = this.#parts;
     if (writtenSources(this.#task.Spec).length > 0) await this.#container.stopStrays(signal);
     await this.#container.talk(() =>
@@ -176,18 +189,25 @@ export class ContainerController implements Controller {
     );
     const { endpoints } = await networks(this.#task, signal);
     const found = await this.#container.mustInspect(signal);
+    const { judgedRun, stoppedRun } = this.#container;
+    const isKnown = [judgedRun, stoppedRun].includes(found.State.StartedAt);
+    if (needsVerdict && hasEnded(found) && !isKnown) return;
     await this.#container.talk(() => connectMissing(engine, this.#task, found, endpoints));
     this.#hooks.reset();
-    await this.#launch(signal);
+    // As under Compose, `docker start` runs no hook.
+    if (hasEnded(found)) await this.#launch(signal);
+    else this.#hooks.skip("post_start");
     try {
       await this.#untilServing(signal, runs);
     } catch (error) {
       signal.throwIfAborted();
-      // A program that ends during its hooks or health checks has crashed again: `wait` says how.
+      // A program that ends during its hooks or health checks has crashed or was stopped: `wait` says which.
       const now = await this.#container.inspect(signal);
       const by = now && hasEnded(now) &&
         await this.#container.talk(() => endedBy(engine, now, signal));
-      if (by !== "itself") throw error;
+      const isHeld = by && holdsStops(this.#task) &&
+        now.State.StartedAt !== this.#container.stoppedRun;
+      if (by !== "itself" && !isHeld) throw error;
     }
   }
 

@@ -50,6 +50,7 @@ export async function stopContainer(
   const stop = async (): Promise<void> => {
     signal.throwIfAborted();
     container.forgetInspection();
+    container.stoppedRun = found.State.StartedAt;
     const bounded = AbortSignal.any([signal, AbortSignal.timeout(grace + STOP_MARGIN_MS)]);
     await tolerateGone(engineCall(parts.engine, "POST", path, { signal: bounded }));
   };

@@ -11,6 +11,7 @@ import { endedBy, engineBegan } from "./ending.ts";
 import { hasEnded, healthOf } from "./inspection.ts";
 import type { Inspection } from "./inspection.ts";
 import type { TaskContainer } from "./task_container.ts";
+import { holdsStops } from "../../model/engine_stop.ts";
 
 const FACTS_TIMEOUT_MS = 10_000;
 /**
@@ -25,8 +26,8 @@ const REPLACED = "another program, such as Watchtower or Portainer, replaced the
 export class ContainerWait {
   readonly #container: TaskContainer;
   readonly #hooks: ContainerHooks;
-  /** Whether a signal through the engine has ended the last run. */
-  #wasSignalled = false;
+  /** When the engine began, which holds until its stream of events breaks. */
+  #engine: { readonly breaks: number; readonly beganMs: number | undefined } | undefined;
 
   constructor(container: TaskContainer, hooks: ContainerHooks) {
     this.#container = container;
@@ -34,17 +35,17 @@ export class ContainerWait {
   }
 
   /**
-   * Resolves when the container has ended. Keeps waiting if the container is started again at once
-   * (`docker restart`).
+   * Resolves when the container has ended. Under Swarm's rules, it keeps waiting if the container is
+   * started again at once (`docker restart`).
    */
   async wait(signal: AbortSignal, runs?: (facts: TaskFacts) => void): Promise<Exit> {
     for (;;) {
       const { restarts, ...exit } = await this.#end(signal, runs);
-      if (restarts && await this.#runsAgain(signal)) continue;
+      if (restarts && !holdsStops(this.#container.task) && await this.#runsAgain(signal)) continue;
       if (!exit.interrupted) return exit;
       // The task must not end while a replacement runs, because its successor can start anywhere.
       await this.#container.stopStrays(signal);
-      return this.#container.parts.strays.hadStray(this.#container.task.ID)
+      return this.#container.parts.strays.hadStray(this.#container.task.ID, exit.endedMs)
         ? { ...exit, reason: REPLACED, final: true }
         : exit;
     }
@@ -76,6 +77,8 @@ export class ContainerWait {
     await this.#container.until(signal, async (now) => {
       last = now;
       if (!now || hasEnded(now)) return true;
+      const isUnchecked = now.State.Pid !== (this.#container.checkedPid ??= now.State.Pid);
+      if (isUnchecked && holdsStops(this.#container.task)) return true;
       const facts = this.#factsOf(now);
       const news = `${now.State.StartedAt} ${facts.health?.state}`;
       if (news !== told) runs?.(facts);
@@ -94,14 +97,18 @@ export class ContainerWait {
     if (!last) {
       return { code: KILLED, reason: "container was removed", interrupted: true, final: true };
     }
+    // A person has started it again before the agent saw its end, and that start needs its checks.
+    if (!hasEnded(last)) return { code: 0, interrupted: true, byPerson: true, endedMs: Date.now() };
     const ended = last;
     const by = ended.State.Status === "created"
       ? "itself"
       : await this.#container.talk(() => endedBy(this.#container.parts.engine, ended, signal));
-    this.#wasSignalled = by === "restart" || by === "kill";
+    this.#container.judgedRun = ended.State.StartedAt;
+    const byPerson = (by === "restart" || by === "kill") &&
+      ended.State.StartedAt !== this.#container.stoppedRun;
     return {
       ...exitOf(ended),
-      ...(this.#wasSignalled ? { byPerson: true } : {}),
+      ...(byPerson ? { byPerson } : {}),
       ...(by === "itself" ? {} : { interrupted: true }),
       ...(by === "restart" ? { restarts: true } : {}),
     };
@@ -112,13 +119,20 @@ export class ContainerWait {
     const container = await this.#container.inspect(signal);
     if (!container) return {};
     const facts = this.#factsOf(container);
-    if (!this.#wasSignalled || !hasEnded(container)) return facts;
-    // Engine 20.10 still answers while it stops the containers for its own shutdown.
-    const beganMs =
-      await engineBegan(this.#container.parts.engine, signal).catch(() => undefined) ?? 0;
-    return beganMs >= timeMs(container.State.FinishedAt)
-      ? { ...facts, isEngineNewer: true }
-      : facts;
+    if (!hasEnded(container)) return facts;
+    const { task, parts: { engine, events, strays } } = this.#container;
+    const { StartedAt, FinishedAt, Status } = container.State;
+    const { breaks } = events;
+    if (this.#engine?.breaks !== breaks) {
+      this.#engine = await engineBegan(engine, signal)
+        .then((beganMs) => ({ breaks, beganMs }), () => undefined);
+    }
+    return {
+      ...facts,
+      startedMs: Status === "created" ? 0 : timeMs(StartedAt),
+      engineBeganMs: this.#engine?.beganMs,
+      isReplaced: strays.hadStray(task.ID, timeMs(FinishedAt)),
+    };
   }
 
   #factsOf(container: Inspection): TaskFacts {

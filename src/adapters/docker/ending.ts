@@ -1,6 +1,7 @@
 import { timeMs } from "../../model/meta.ts";
 import { engineFind, filtersQuery, jsonLines } from "./engine.ts";
 import type { EngineApi } from "./engine.ts";
+import { engineRoot } from "./event_stream.ts";
 import type { EngineEvent } from "./event_stream.ts";
 import type { Inspection } from "./inspection.ts";
 
@@ -24,7 +25,8 @@ const KILL = "9";
  * - `engine`: a shutdown of the engine.
  *
  * An engine shutdown also wipes the history, so any container that ended before the engine last
- * started is reported as `engine`.
+ * started is reported as `engine`. Its own signals never count as a person's, because it stops
+ * listening before it sends them.
  */
 export async function endedBy(
   engine: EngineApi,
@@ -41,6 +43,7 @@ export async function endedBy(
   const until = (Date.now() / 1000).toFixed(3);
   const response = await engine.request("GET", `/events?since=1&until=${until}&${filters}`, {
     signal,
+    isFresh: true,
   });
   for await (const event of jsonLines(response, engine.socket)) {
     const { Action } = event as EngineEvent;
@@ -58,7 +61,22 @@ export async function endedBy(
     return first === undefined ? "itself" : first === KILL ? "kill" : "restart";
   }
   const begun = await engineBegan(engine, signal);
-  return begun === undefined || timeMs(State.FinishedAt) <= begun ? "engine" : "itself";
+  if (begun === undefined || timeMs(State.FinishedAt) <= begun) return "engine";
+  return await isMarkedStopped(engine, Id, signal) ? "kill" : "itself";
+}
+
+/**
+ * The history has only 256 events, and each health check makes three. The engine's mark outlasts
+ * them, but is in no answer of the API. It is a last resort, because a signal to reload also sets it.
+ */
+async function isMarkedStopped(
+  engine: EngineApi,
+  id: string,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const path = `${await engineRoot(engine, signal)}/containers/${id}/config.v2.json`;
+  return await Deno.readTextFile(path)
+    .then((text) => JSON.parse(text).HasBeenManuallyStopped === true).catch(() => false);
 }
 
 /**

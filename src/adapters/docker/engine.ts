@@ -64,6 +64,8 @@ export interface EngineCall {
   readonly bytes?: Uint8Array<ArrayBuffer>;
   readonly headers?: Readonly<Record<string, string>>;
   readonly signal?: AbortSignal;
+  /** Uses a new connection. An engine that shuts down accepts none, but may serve its open ones. */
+  readonly isFresh?: true;
 }
 
 /**
@@ -131,6 +133,7 @@ export function socketPath(dockerHost: string | undefined): string {
 export class Engine implements EngineApi {
   readonly socket: string;
   readonly #client: Deno.HttpClient;
+  #unpooled: Deno.HttpClient | undefined;
   /**
    * The path prefix for the negotiated API version. The version is negotiated again after the
    * engine has been unreachable or has reported a different version.
@@ -149,6 +152,7 @@ export class Engine implements EngineApi {
 
   close(): void {
     this.#client.close();
+    this.#unpooled?.close();
   }
 
   async request(method: string, path: string, options: EngineCall = {}): Promise<Response> {
@@ -157,6 +161,8 @@ export class Engine implements EngineApi {
       method,
       headers: body === undefined ? headers : { "content-type": "application/json", ...headers },
       body: body === undefined ? bytes ?? null : JSON.stringify(body),
+      ...(options.isFresh &&
+        { client: this.#unpooled ??= unixHttpClient(this.socket, { poolMaxIdlePerHost: 0 }) }),
     };
     const prefix = await abortable(this.#prefix(), signal);
     let response = await this.#send(`${prefix}${path}`, init, signal);
@@ -247,9 +253,9 @@ export class Engine implements EngineApi {
       // Use an IP address in the URL. Deno resolves a host name even for a unix socket, so a slow
       // DNS server would delay every request.
       response = await fetch(`http://127.0.0.1${path}`, {
+        client: this.#client,
         ...init,
         ...(signal ? { signal } : {}),
-        client: this.#client,
         // Do not follow redirects: the engine redirects to the normalized path, and that path has
         // not been authorized.
         redirect: "manual",

@@ -83,7 +83,7 @@ export class Strays {
   readonly #logger: Logger;
   readonly #owner: string;
   /** By task id, until the task is removed. */
-  readonly #tasks = new Map<string, { readonly containerId: string; hadStray?: true }>();
+  readonly #tasks = new Map<string, { readonly containerId: string; strayMs?: number }>();
   readonly #removed = new Set<string>();
 
   constructor(engine: EngineApi, logger: Logger, nodeId: string) {
@@ -106,8 +106,8 @@ export class Strays {
     if (this.#removed.size > MAX_REMOVED) this.#removed.delete(this.#removed.keys().next().value!);
   }
 
-  hadStray(taskId: string): boolean {
-    return this.#tasks.get(taskId)?.hadStray ?? false;
+  hadStray(taskId: string, sinceMs = 0): boolean {
+    return (this.#tasks.get(taskId)?.strayMs ?? -Infinity) >= sinceMs;
   }
 
   /**
@@ -135,7 +135,7 @@ export class Strays {
 
   async #stopOne(stray: ListedContainer, kills: boolean, caller: AbortSignal): Promise<void> {
     const [name, task] = [nameOf(stray), this.#tasks.get(taskIdOf(stray))];
-    if (task) task.hadStray = true;
+    if (task) task.strayMs = Date.now();
     const path = `/containers/${stray.Id}/stop${kills ? "?t=0" : ""}`;
     const signal = AbortSignal.any([caller, AbortSignal.timeout(STOP_TIMEOUT_MS)]);
     await tolerateGone(engineCall(this.#engine, "POST", path, { signal }));

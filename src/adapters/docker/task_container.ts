@@ -21,6 +21,12 @@ export class TaskContainer {
    * it.
    */
   isFresh = false;
+  /** The `StartedAt` of the last run that this agent has stopped itself. */
+  stoppedRun: string | undefined;
+  /** That of the last run whose end this agent has examined. */
+  judgedRun: string | undefined;
+  /** The process of the last start that has passed the checks, if it is known. */
+  checkedPid: number | undefined;
   /**
    * The cached inspection result. `at` is the value of `events.count` at the time of the
    * inspection. The result is stale once the count changes.
@@ -30,6 +36,7 @@ export class TaskContainer {
   constructor(task: Task, parts: ContainerParts) {
     this.task = task;
     this.parts = parts;
+    this.checkedPid = task.Status.ContainerStatus?.PID || undefined;
     // Only the id tells the task's container from a replacement with the same name and labels.
     this.own(task.Status.ContainerStatus?.ContainerID || undefined);
   }

@@ -12,6 +12,7 @@ import type { SlotState } from "./supervise.ts";
 import { hasFixedAddress } from "../../model/endpoint_options.ts";
 import { isUp, takesTraffic } from "../../model/task_restarts.ts";
 import { getsPlainTasks } from "../../model/plain.ts";
+import { stopOf } from "../../model/engine_stop.ts";
 
 /** The state of one slot's rollout, which determines the slot's next step. */
 export interface Stage {
@@ -258,7 +259,10 @@ function begin(draft: Draft, stage: Stage, pace: Pace, place: Place): boolean {
   const due = timeMs(fields.NotBefore) <= draft.nowMs;
   if (!due) draft.wakeAt(timeMs(fields.NotBefore));
   if (startFirst && due) createNow(draft, slot, place, fields);
-  else createWaiting(draft, slot, place, fields);
+  else {
+    const InheritedStop = old && !stage.outdated && !startFirst && stopOf(old);
+    createWaiting(draft, slot, place, { ...fields, ...(InheritedStop && { InheritedStop }) });
+  }
   return due;
 }
 

@@ -13,6 +13,7 @@ import { workingSchedule } from "../../model/schedule.ts";
 import { isUp, startedMs, withKnownEnd } from "../../model/task_restarts.ts";
 import { withoutLoop } from "../../model/clean_exits.ts";
 import { isOnlyCreated } from "../../model/kept_containers.ts";
+import { isStoppedAtEngine } from "../../model/engine_stop.ts";
 
 export interface ServiceState {
   /** The tasks of the current spec and run, without those on nodes that are down. */
@@ -43,14 +44,16 @@ export function stateOf(
   const tasks = all.filter((task) => !isDirty(service, task, nodeOf(task)));
   const isWanted = ({ DesiredState }: Task) => ["ready", "running"].includes(DesiredState);
   const wanted = tasks.filter(isWanted);
+  // A stop at the engine is no fault of the version. Only a safe update must see it run.
+  const judged = wanted.filter((task) => service.Hold || !isStoppedAtEngine(task));
   return {
     tasks,
     sinceMs: isJobMode(modeOf(service.Spec))
       ? (hasCompleted(service, tasks) ? 0 : undefined)
       : isOnlyCreated(service) && getsTasks(view, service)
       ? undefined
-      : runsSince(service, tasks, wanted),
-    isHealthy: !wanted.some(({ Status }) => poorHealth(Status)),
+      : runsSince(service, tasks, judged, wanted.length - judged.length),
+    isHealthy: !judged.some(({ Status }) => poorHealth(Status)),
     hasOldTasks: isRollingOut(service) && all.filter(isWanted).length > wanted.length,
     failure: (isChanged ? updateFailure(service) ?? hookFailure(wanted) : undefined) ??
       taskFailure(view, service, tasks),
@@ -58,14 +61,21 @@ export function stateOf(
   };
 }
 
-function runsSince({ Spec, Schedule }: Service, tasks: Task[], wanted: Task[]): number | undefined {
+function runsSince(
+  { Spec, Schedule }: Service,
+  tasks: Task[],
+  wanted: Task[],
+  stopped: number,
+): number | undefined {
   const running = wanted.filter(({ Status, DesiredState }) =>
     isUp(Status) && DesiredState === "running"
   );
   // A scheduled service rests after a run, whatever its result.
   const ended = (Schedule ? lastTasks : finishedTasks)(Spec, tasks);
   const count = modeOf(Spec) === "global" ? 1 : replicasOf(Spec);
-  if (running.length < wanted.length || running.length + ended.length < count) return undefined;
+  if (running.length < wanted.length || running.length + ended.length + stopped < count) {
+    return undefined;
+  }
   return running.reduce((last, task) => Math.max(last, startedMs(task)), 0);
 }
 

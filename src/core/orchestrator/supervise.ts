@@ -24,6 +24,7 @@ import {
 import { isGone, isStopping, isWanted, occupantsOf } from "./slots.ts";
 import type { Slot } from "./slots.ts";
 import { losesAddress } from "../../model/renumbering.ts";
+import { stopOf } from "../../model/engine_stop.ts";
 
 /** A slot after the supervisor has handled its ended tasks. */
 export interface SlotState {
@@ -98,11 +99,28 @@ export function superviseSlot(
     // Several runs of a job can be active at once, so explicitly assign the successor to the run of
     // the task that it replaces.
     const run = last.JobIteration ? { JobIteration: last.JobIteration } : {};
-    live.push(createWaiting(draft, slot, placeOf(last, options.global), { ...fields, ...run }));
+    live.push(
+      createWaiting(draft, slot, placeOf(last, options.global), {
+        ...fields,
+        ...run,
+        ...inheritedStop(draft, last),
+      }),
+    );
   }
   letGo(draft, slot, live);
   const idle = live.length === 0 && endedForGood(draft.service, slot) ? "for good" : undefined;
   return { key: slot.key, tasks: slot.tasks, live, idle };
+}
+
+/**
+ * Work on a task's data starts only what ran before. The successor on behalf of a lost node does
+ * start, because the script that has stopped the container cannot reach the new one.
+ */
+function inheritedStop({ service, situation: { view } }: Draft, last: Task): Partial<Task> {
+  const InheritedStop = stopOf(last);
+  const isKept = InheritedStop && !hasOldSpec(service, last) &&
+    (isEvicted(last) || isStranded(view, service, last));
+  return isKept ? { InheritedStop } : {};
 }
 
 /** A task that an update must replace keeps its own rules until then. */

@@ -6,6 +6,7 @@ import type { Service } from "../../model/service.ts";
 import { modeOf, replicasOf } from "../../model/service.ts";
 import { compareStates } from "../../model/task_state.ts";
 import { isUp, withCrashes } from "../../model/task_restarts.ts";
+import { isStoppedAtEngine } from "../../model/engine_stop.ts";
 
 /** A slot that failed within `SERIES_MS` has recovered when its task has run for `STEADY_MS`. */
 const STEADY_MS = 10_000;
@@ -57,7 +58,7 @@ export function failures(view: View, { ID, Spec }: Service, nowMs: number): Task
     // A stop for work on the data is no failure, and the failures before it are over.
     if (!failed || failed.Status.Err === DATA_MOVES) continue;
     const isPast = (task: Task) =>
-      task.Status.State === "complete" ||
+      task.Status.State === "complete" || isStoppedAtEngine(task) ||
       (task.Status.State === "pending" && task.DesiredState !== "ready") ||
       (isUp(task.Status) &&
         (nowMs - sinceMs(task) >= steadyMs(task) || nowMs - sinceMs(failed) > SERIES_MS));

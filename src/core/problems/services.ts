@@ -70,7 +70,7 @@ export function* serviceChecks(view: View, service: Service, nowMs: number): Ite
   }
   // A scheduled job has no tasks between its runs, so it is judged by its last run.
   if (service.Schedule && (isStopped(Spec) || restartPolicyOf(Spec).Condition !== "any")) return;
-  const { running, wanted, finished } = replicaCount(view, service);
+  const { running, wanted, finished, stopped = 0 } = replicaCount(view, service);
   const count = `${running} of ${wanted} run`;
   const last = failed[0] ?? tasks.filter(({ Status }) => Status.Err).sort(newestFirst)[0];
   const ago = last && humanDuration(Math.max(0, nowMs - sinceMs(last)));
@@ -111,6 +111,15 @@ export function* serviceChecks(view: View, service: Service, nowMs: number): Ite
   if (pending.length > 0) return;
   if (isStopped(Spec) && running === 0) {
     return yield fine(Subject, `stopped until: fleet start ${shellWord(Subject)}`);
+  }
+  if (stopped > 0 && running + finished + stopped >= wanted) {
+    return yield {
+      ...own,
+      Kind: "tasks-stopped",
+      Severity: "notice",
+      Sentence: `${count}, ${stopped} stopped at the engine, as by "docker stop"`,
+      WayOut: `fleet start ${shellWord(Subject)}`,
+    };
   }
   if (finished > 0 && running + finished >= wanted) {
     return yield fine(Subject, `${count}, ${finished} finished`);

@@ -141,7 +141,10 @@ function movable(info: NodeInfo, serviceId: string): Task | undefined {
   let found: Task | undefined;
   for (const task of info.tasks()) {
     if (task.ServiceID !== serviceId || hasLocalData(task)) continue;
-    if (task.Status.State !== "running" || compareStates(task.DesiredState, "running") !== 0) {
+    if (
+      task.Status.State !== "running" || task.Status.StoppedAt ||
+      compareStates(task.DesiredState, "running") !== 0
+    ) {
       continue;
     }
     // Skip a task that this plan has already moved here. Such a task still has its old `NodeID`.

@@ -44,12 +44,19 @@ export function convertRestart(
   return { Condition: ON_FAILURE, MaxAttempts: Number(restart.slice(ON_FAILURE.length + 1) || 0) };
 }
 
-/** `restart: "no"` is about the program's own end. Unlike Swarm's `none`, it lets a task move. */
-export const resumeValue = (
+/**
+ * `restart: "no"` is about the program's own end. Unlike Swarm's `none`, it lets a task move.
+ * `always` differs from `unless-stopped` only after a stop at the engine.
+ */
+export function resumeValue(
   name: string,
   entry: ServiceEntry,
   file: StackFile,
-): string | undefined => restartOf(name, entry, file) === "no" ? "true" : undefined;
+): string | undefined {
+  const restart = restartOf(name, entry, file);
+  if (restart === "always" && rulesOf(file) === "compose") return restart;
+  return restart === "no" ? "true" : undefined;
+}
 
 /** Who writes `update_config` wants updates that wait for healthy tasks, which Compose lacks. */
 export const unhealthyValue = ({ deploy }: ServiceEntry, file: StackFile): string | undefined =>

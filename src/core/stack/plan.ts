@@ -34,6 +34,8 @@ export interface ObservedService {
   readonly hasFailed?: boolean;
   /** Whether nothing runs, because a node has refused the last start. */
   readonly isRefused?: boolean;
+  /** Whether a container is stopped at its engine, and the request starts such containers. */
+  readonly mustStart?: boolean;
   /** Set if all its tasks have done their work: where, and when by that node's clock. */
   readonly finished?: readonly { readonly nodeId: string; readonly atMs: number }[];
 }

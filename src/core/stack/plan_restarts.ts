@@ -20,7 +20,8 @@ export function withRestarts(
     const reason = isChanged ? undefined : restartReason(service, replaced);
     if (isChanged || reason) replaced.add(service.name);
     const mayRepeat = !isChanged && service.current?.finished && !workingSchedule(service.spec);
-    const why = reason ?? (mayRepeat ? repeats(service) : undefined);
+    const start = !isChanged && service.current?.mustStart && "it is stopped at the engine";
+    const why = reason ?? (start || mayRepeat && repeats(service));
     return why ? restarted(service, why) : service;
   });
   return { ...plan, services };

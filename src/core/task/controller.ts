@@ -47,8 +47,11 @@ export interface TaskFacts {
   /** Set if the container runs, or was stopped, although a hook has failed. */
   readonly failedHook?: string;
   readonly hookOutput?: HookOutput;
-  /** The engine has restarted since a signal ended the program, so the signal may be its own. */
-  readonly isEngineNewer?: true;
+  /** Of a container that does not run: when it last started, and when its engine did. */
+  readonly startedMs?: number;
+  readonly engineBeganMs?: number | undefined;
+  /** Another program has started a copy of the container since its end. */
+  readonly isReplaced?: boolean;
 }
 
 /**
@@ -80,7 +83,7 @@ export interface Controller {
   shutdown(signal: AbortSignal, maxGraceMs?: number): Promise<void>;
   /**
    * Starts an ended program again, and waits like `start`. Fails unless each folder in `births`
-   * still has that birth time.
+   * still has that birth time. A program that a person has started passes the same checks.
    */
   resume?(signal: AbortSignal, births: Readonly<Record<string, string>>): Promise<void>;
   /** Removes everything that the task left on the node, if anything. */

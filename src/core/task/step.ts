@@ -13,11 +13,17 @@ import {
 } from "./controller.ts";
 import { HEALTH_MESSAGES, poorHealth } from "../../model/task_health.ts";
 import { DOWN, isDown } from "../../model/task_restarts.ts";
+import { stopOf } from "../../model/engine_stop.ts";
+import { stoppedStatus, wasStartedSince } from "./stopped.ts";
 
 /** The exit that ends the task, or else the record of a task whose program runs again. */
 export interface AfterExit {
   readonly exit?: Exit;
   readonly restarts?: Restarts | undefined;
+  /** The program has ended in another way since, so the next step must ask how. */
+  readonly isOpen?: true;
+  /** The task ends, and its successor inherits its stop at the engine. */
+  readonly stoppedAt?: string | undefined;
 }
 
 /**
@@ -52,7 +58,7 @@ export async function step(
 ): Promise<TaskStatus | undefined> {
   const state: TaskState = status.State;
   const { signal, now } = options;
-  const { Err: _, ...healthy } = status;
+  const { Err: _, StoppedAt: __, ...healthy } = status;
   const base = poorHealth(status) ? { ...healthy, Message: "started" } : released(status);
   const next = (to: TaskState, message: string, more: Partial<TaskStatus> = {}): TaskStatus => ({
     ...withoutHook(base),
@@ -98,7 +104,12 @@ export async function step(
       if (compareStates(task.DesiredState, "running") < 0) return undefined;
       await options.untilFree?.(task, signal);
       return next("starting", "starting");
-    case "starting":
+    case "starting": {
+      const stoppedAt = stopOf(task);
+      const found = stoppedAt && await controller.facts();
+      if (found && !wasStartedSince(stoppedAt, found)) {
+        return stoppedStatus(next("running", "", inStatus(found)), stoppedAt);
+      }
       return await attempt(() => controller.start(signal, runs), signal, {
         done: async () => started(await factsOf(controller)),
         failed: async (error) =>
@@ -107,6 +118,7 @@ export async function step(
             ...failure(error),
           }),
       });
+    }
     case "running": {
       // A reboot must not turn the program's own end into an interruption, which is resumed.
       const ended: Promise<Exit> = status.Message === DOWN.exited
@@ -114,11 +126,14 @@ export async function step(
         : controller.wait(signal, runs);
       // No `await`: a task runs for long, and the memory of this call is freed meanwhile.
       return ended.then(async (first) => {
-        const { exit, restarts } = await options.afterExit?.(first, signal) ?? { exit: first };
+        const { exit, restarts, isOpen, stoppedAt }: AfterExit =
+          await options.afterExit?.(first, signal) ?? { exit: first };
         const facts = { ...await factsOf(controller), ...(restarts && { Restarts: restarts }) };
+        if (isOpen) return next("running", DOWN.waiting, facts);
         if (!exit) return started(facts);
         if (exit.interrupted) {
-          return next("failed", INTERRUPTED, { ...facts, Err: exitSentence(exit) });
+          const stop = stoppedAt && { StoppedAt: stoppedAt };
+          return next("failed", INTERRUPTED, { ...facts, ...stop, Err: exitSentence(exit) });
         }
         if (isSuccess(exit)) return next("complete", "finished", facts);
         return next("failed", "started", { ...facts, Err: exitSentence(exit) });

@@ -216,6 +216,7 @@ export class Agent {
       clock,
       logger,
       leases,
+      executor,
       hasManager: async () => this.#isAssigned && (await leases?.hearsLeader() ?? true),
       areCounted: () => this.#countsRestarts,
       assignments: () => this.#last?.items ?? new Map(),

@@ -7,13 +7,13 @@ import { isTerminal } from "../../model/task_state.ts";
 import type { Worker } from "./worker.ts";
 
 /**
- * After a container starts, the agent waits this long before it checks whether containers of ended
- * tasks are running again. The delay lets one check cover a burst of starts.
+ * The least time between two checks for containers of ended tasks that run again. It lets one check
+ * cover a burst of starts.
  */
 const GATHER_MS = 250;
 /** Pause after a failed check. */
 const RETRY_MS = 5_000;
-const ENDED = 'stopped a container whose task has ended: "fleet restart" starts its service again';
+const ENDED = 'stopped a container whose task has ended: "fleet start" starts its service again';
 
 /**
  * If someone restarts the container of an ended task, stops it again. Such a container must stay
@@ -38,17 +38,17 @@ export async function keepEnded(
   const unwatch = executor.watchStarts(ring);
   signal.addEventListener("abort", ring, { once: true });
   try {
-    while (!signal.aborted) {
+    for (let isFirst = true; !signal.aborted; isFirst = false) {
+      await sleep(clock, GATHER_MS, signal);
       if (!rung) await new Promise<void>((resolve) => wake = resolve);
       rung = false;
-      await sleep(clock, GATHER_MS, signal);
       if (!worker.tasks().some(({ status }) => isTerminal(status.State))) continue;
       try {
         const failures: unknown[] = [];
         for (const id of await executor.runningTaskIds(signal)) {
           const beganMs = clock.monotonic();
           try {
-            if (!await worker.stopEnded(id, signal)) continue;
+            if (!await worker.stopEnded(id, signal, !isFirst)) continue;
           } catch (error) {
             signal.throwIfAborted();
             logger.faults?.note("container-stuck", error, clock.monotonic() - beganMs);

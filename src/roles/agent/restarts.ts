@@ -6,7 +6,7 @@ import {
   isSuccess,
   TemporaryError,
 } from "../../core/task/controller.ts";
-import type { Controller, Exit, TaskFacts } from "../../core/task/controller.ts";
+import type { Executor, Exit, TaskFacts } from "../../core/task/controller.ts";
 import { HeldError } from "../../core/task/held_error.ts";
 import {
   afterRun,
@@ -27,21 +27,17 @@ import { DOWN, isDown, isUp } from "../../model/task_restarts.ts";
 import type { Runtime } from "../runtime.ts";
 import type { NodeLeases } from "./node_leases.ts";
 import type { WaitingTask } from "./resumption.ts";
+import { untilStopEnds } from "./stopped_task.ts";
+import type { DownTask } from "./stopped_task.ts";
+import { holdsStops } from "../../model/engine_stop.ts";
 
 /** How often a task that is down looks for a person's `docker start`, and for a manager. */
 const LOOK_MS = 1_000;
 const STOPPED = 'a person has stopped its container: "docker start" runs it again';
 const SPENT = 'its restart policy allows no other run: "docker start" runs it again';
 
-/** A task whose program has ended. */
-export interface DownTask {
-  readonly controller: Controller;
-  now(): { task: Task; status: TaskStatus };
-  report(status: TaskStatus): void;
-  untilFree(signal: AbortSignal): Promise<void>;
-}
-
 interface Parts extends Runtime {
+  readonly executor: Pick<Executor, "watchStarts">;
   readonly leases: Pick<NodeLeases, "covers" | "veto"> | undefined;
   /** Whether the leader answers now, and the node has its assignments. */
   readonly hasManager: () => Promise<boolean>;
@@ -65,8 +61,6 @@ type Attempt =
 export class Restarts {
   readonly #parts: Parts;
   readonly #waiting = new Map<string, WaitingTask>();
-  /** The members that the node is stopping, so that they join their owner's new namespaces. */
-  readonly #rejoining = new Set<string>();
 
   constructor(parts: Parts) {
     this.#parts = parts;
@@ -79,17 +73,21 @@ export class Restarts {
 
   /** Resolves when the program runs again, or when the task must end. */
   async afterExit(own: DownTask, exit: Exit, signal: AbortSignal): Promise<AfterExit> {
-    const { ID, ServiceID, DesiredState } = own.now().task;
-    const isRejoining = this.#rejoining.delete(ID);
+    const { task, status } = own.now();
+    const { ID, ServiceID, DesiredState } = task;
     // Only a manager repeats a job.
     const isServer = ServiceID !== undefined && DesiredState === "running";
     if (!isServer || exit.final || !own.controller.resume) return { exit };
     try {
-      return await this.#untilDecided(
-        own,
-        isRejoining ? { ...exit, byPerson: false } : exit,
-        signal,
-      );
+      const isStopped = status.StoppedAt || exit.byPerson && holdsStops(task);
+      if (!isStopped) return await this.#untilDecided(own, exit, signal);
+      this.#waiting.set(ID, { Name: slotName(task), Reason: STOPPED });
+      const end = await untilStopEnds(own, exit, this.#parts, signal);
+      if (end === "over") return { isOpen: true };
+      const stop: Exit = { code: exit.code, interrupted: true };
+      if (end === "started") return await this.#untilDecided(own, stop, signal);
+      const stoppedAt = own.now().status.StoppedAt;
+      return { exit: { ...stop, reason: "container was removed" }, stoppedAt };
     } finally {
       this.#waiting.delete(ID);
     }
@@ -110,11 +108,13 @@ export class Restarts {
       const isWanted = policyRestarts(task, exit, restarts);
       if (!isWanted && isSuccess(exit)) return { exit };
       const isOwn = isWanted && areCounted() && isNodesBusiness(task, exit);
-      if (!isOwn && await hasManager()) return { exit };
       const facts = await own.controller.facts().catch((): TaskFacts => ({}));
       signal.throwIfAborted();
-      if (facts.isEngineNewer) exit = { ...exit, byPerson: false };
+      if ((facts.engineBeganMs ?? 0) > (exit.endedMs ?? Infinity)) {
+        exit = { ...exit, byPerson: false };
+      }
       const runs = !!facts.container?.PID;
+      if (!isOwn && !(runs && holdsStops(task)) && await hasManager()) return { exit };
       if (!runs) {
         const isShort = hold === undefined && isBrief(task, exit, restarts);
         const Message = !isWanted ? DOWN.exited : isShort ? DOWN.restarting : DOWN.waiting;
@@ -157,16 +157,15 @@ export class Restarts {
     if (obstacle !== undefined && !await hasManager()) return { kind: "held", reason: obstacle };
     const anchor = assignments().get(`anchor/${task.ID}`);
     try {
-      if (runs) await controller.start(signal);
-      else {
-        await own.untilFree(signal);
-        await controller.resume!(signal, anchor?.kind === "anchor" ? anchor.births : {});
-      }
+      if (!runs) await own.untilFree(signal);
+      await controller.resume!(signal, anchor?.kind === "anchor" ? anchor.births : {});
       return { kind: "runs" };
     } catch (error) {
       signal.throwIfAborted();
       const isRefusal = error instanceof HeldError || error instanceof InterruptedError;
       const kind = isRefusal ? "refused" : error instanceof TemporaryError ? "held" : "failed";
+      // A database writes during a clean stop, which would damage the files of another writer.
+      if (runs && kind !== "held") await controller.shutdown(signal, 0);
       return { kind, reason: messageOf(error) };
     }
   }
@@ -180,7 +179,7 @@ export class Restarts {
   }
 
   #report(own: DownTask, exit: Exit, hold: string | undefined, news: Partial<TaskStatus>): void {
-    const { task, status: { Err: _, PortStatus: __, ...status } } = own.now();
+    const { task, status: { Err: _, PortStatus: __, StoppedAt: ___, ...status } } = own.now();
     const Err = [isSuccess(exit) ? [] : exitSentence(exit), hold ?? []].flat().join("; ");
     const Timestamp = isDown(status) ? {} : { Timestamp: timeText(this.#parts.clock.now()) };
     if (hold !== undefined) this.#waiting.set(task.ID, { Name: slotName(task), Reason: hold });
@@ -198,10 +197,8 @@ export class Restarts {
     );
     if (members.length === 0 || await hasManager()) return;
     for (const { task } of members) {
-      this.#rejoining.add(task.ID);
       // The owner serves meanwhile.
       stop(task.ID, signal).catch((error: unknown) => {
-        this.#rejoining.delete(task.ID);
         if (!signal.aborted) logger.faults?.note("container-stuck", error);
       });
     }

@@ -168,6 +168,40 @@ for (const isAlone of [false, true]) {
     assert.deepEqual([ends[3]!.Err, ends[3]!.Restarts?.Count], ["task: non-zero exit (1)", 2]);
   });
 
+  Deno.test(`docker stop holds under every policy until docker start, ${how}`, async () => {
+    const tasks = [{}, { Condition: "none" }, { MaxAttempts: 2, Window: 9e9 }]
+      .map((policy, i) => compose(`t${i}`, policy));
+    await using node = await nodeWith(tasks);
+    if (isAlone) await node.loseManagers();
+    for (const { ID } of tasks) assert.equal(await node.crash(ID, STOP, 5_000), Infinity);
+    // After a reboot, the engine no longer knows why a container has ended.
+    node.executor.programs.get("t0")!.exit = { code: 143, interrupted: true };
+    await node.restartAgent();
+    if (!isAlone) await node.managerReturns();
+    await node.clock.advance(60_000);
+    assert.deepEqual(node.executor.running(), []);
+    for (const { ID } of tasks) {
+      assert.ok(node.status(ID).StoppedAt);
+      node.executor.startByHand(ID);
+      await node.clock.advance(2_000);
+      const { Message, StoppedAt, Err, Restarts } = node.status(ID);
+      assert.deepEqual([Message, StoppedAt ?? Err ?? Restarts], ["started", undefined]);
+    }
+  });
+
+  Deno.test(`a start by hand on data that fails the check is killed, ${how}`, async () => {
+    await using node = await nodeWith([compose("db", {}, "rows")]);
+    if (isAlone) await node.loseManagers();
+    await node.crash("db", STOP, 1_000);
+    const graces: unknown[] = [];
+    node.executor.beforeStop = (_, __, graceMs) => void graces.push(graceMs);
+    node.flawed.add("db");
+    node.executor.startByHand("db");
+    await node.clock.advance(3_000);
+    assert.deepEqual([node.executor.running(), graces], [[], [0]]);
+    assert.equal(node.status("db").StoppedAt, undefined);
+  });
+
   Deno.test(`data that fails the node's check gets no restart, ${how}`, async () => {
     const anchor: Assignment = { kind: "anchor", id: "db", births: {} };
     await using node = await nodeWith([compose("db", {}, "rows")], [anchor]);
@@ -230,7 +264,6 @@ Deno.test("without a manager, a person can stop a container and start one", asyn
   assert.deepEqual([...node.serving.values()], [true, true]);
   await node.managerReturns();
   assert.deepEqual(["web", "no"].map((id) => node.status(id).Message), ["started", "started"]);
-  assert.equal(await node.crash("web", STOP), 100, "with a manager, a service keeps running");
   assert.equal(node.status("web").Restarts, undefined);
 });
 
@@ -270,7 +303,7 @@ Deno.test("without a manager, a member joins the new namespaces of its owner", a
     Joins: [{ Service: "vpn", TaskID: "vpn", SpecVersion: 0, ContainerID: "", PID: 1 }],
   };
   await using node = await nodeWith([compose("vpn"), member]);
-  node.executor.beforeStop = ({ ID }) => node.executor.end(ID, STOP);
+  node.executor.beforeStop = ({ ID }) => node.executor.end(ID, { ...STOP, byPerson: false });
   await node.loseManagers();
   await node.crash("vpn");
   await node.clock.advance(1_000);

@@ -10,6 +10,7 @@ import type { Task, TaskStatus } from "../../model/task.ts";
 import type { Runtime } from "../runtime.ts";
 import type { StartOrder } from "./start_order.ts";
 import { takesTraffic } from "../../model/task_restarts.ts";
+import { holdsStops } from "../../model/engine_stop.ts";
 
 /** A manager that answers within this time spares the node its stored networks and names. */
 const REPLAY_AFTER_MS = 1_000;
@@ -139,6 +140,7 @@ export class Resumption {
       this.#note(task, undefined);
       runs?.(facts);
     });
+    if (exit.byPerson && holdsStops(task)) return exit;
     if (hasRun || !exit.interrupted) {
       // The end counts as a crash only if the task was not down before it.
       if (isListedDown && !hasRun) runs?.({});
@@ -179,7 +181,9 @@ export class Resumption {
     const { running, tasks, order } = this.#parts;
     this.#stopped ??= running(signal)?.then((ids) => {
       const stopped = new Set(
-        tasks().filter(({ status }) => status.State === "running").map(({ task }) => task.ID),
+        tasks().filter(({ status }) => status.State === "running" && !status.StoppedAt).map((
+          { task },
+        ) => task.ID),
       ).intersection(this.#unseen).difference(new Set(ids));
       if (stopped.size > 0) order.begin();
       return stopped;

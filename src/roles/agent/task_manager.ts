@@ -8,7 +8,8 @@ import { compareStates, isTerminal } from "../../model/task_state.ts";
 import type { Task, TaskStatus } from "../../model/task.ts";
 import type { Runtime } from "../runtime.ts";
 import type { AfterExit } from "../../core/task/step.ts";
-import type { DownTask, Restarts } from "./restarts.ts";
+import type { Restarts } from "./restarts.ts";
+import type { DownTask } from "./stopped_task.ts";
 import { isLaterLife } from "../../model/kept_containers.ts";
 import { timeText } from "../../model/meta.ts";
 
@@ -102,8 +103,8 @@ export class TaskManager {
   }
 
   /** Stops the container outside the task's steps, as after the end of the task. */
-  async stopAgain(signal: AbortSignal): Promise<void> {
-    await this.#controller.shutdown(signal);
+  async stopAgain(signal: AbortSignal, maxGraceMs?: number): Promise<void> {
+    await this.#controller.shutdown(signal, maxGraceMs);
   }
 
   /**
@@ -231,5 +232,6 @@ const isEqual = (a: TaskStatus, b: TaskStatus) => JSON.stringify(a) === JSON.str
  * `assigned`, which is safe because the steps of the life cycle are idempotent.
  */
 export function beginning(task: Task): TaskStatus {
-  return isTerminal(task.Status.State) ? task.Status : { ...task.Status, State: "assigned" };
+  const { StoppedAt: _, ...status } = task.Status;
+  return isTerminal(status.State) ? task.Status : { ...status, State: "assigned" };
 }

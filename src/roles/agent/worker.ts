@@ -15,6 +15,7 @@ import type { Runtime } from "../runtime.ts";
 import type { TaskManagerOptions } from "./task_manager.ts";
 import { isAttached } from "../../model/one_off.ts";
 import { taskName } from "../../model/task.ts";
+import { writtenSources } from "../../model/task_data.ts";
 
 export interface WorkerOptions extends Runtime {
   readonly executor: Executor;
@@ -233,11 +234,13 @@ export class Worker {
 
   /**
    * Stops the container of an ended task. Returns false when the task has not ended or is unknown.
+   * @param isFresh it has only just started, so it is killed before it can write more to its data
    */
-  async stopEnded(id: string, signal: AbortSignal): Promise<boolean> {
+  async stopEnded(id: string, signal: AbortSignal, isFresh = false): Promise<boolean> {
     const manager = this.#managers.get(id);
     if (!manager || !isTerminal(manager.status.State)) return false;
-    await manager.stopAgain(signal);
+    const kills = isFresh && writtenSources(manager.task.Spec).length > 0;
+    await manager.stopAgain(signal, kills ? 0 : undefined);
     return true;
   }
 

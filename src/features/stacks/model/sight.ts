@@ -43,7 +43,7 @@ function portsText(ports: readonly string[]): string {
 /** `failed` holds for this look only: a later one may find that the app was still starting. */
 export function findingOf({ tasks, isScheduled, trial }: Sight): Found {
   const running = tasks.filter(({ Status, DesiredState }) =>
-    Status.State === "running" && DesiredState !== "shutdown"
+    Status.State === "running" && DesiredState !== "shutdown" && !Status.StoppedAt
   );
   const health = running.map(({ Status }) => poorHealth(Status));
   if (health.includes("unhealthy")) return is("failed", "is unhealthy");

@@ -37,6 +37,7 @@ import { usedFiles } from "../../../core/stack/references.ts";
 import { isRefused } from "../core/hopeless.ts";
 import { finishedOf } from "../core/repeats.ts";
 import { formOf } from "../../../model/plain.ts";
+import { isStoppedAtEngine } from "../../../model/engine_stop.ts";
 
 /** A request, with what was found out about it before the plan. */
 export interface Wish {
@@ -153,6 +154,9 @@ function checkOldFiles(
 
 function observe(view: View, wish: Wish, files: readonly PlannedFile[]): ObservedStack {
   const networks = [...view.all("network")];
+  const { Selection } = wish.request;
+  // Only a person's `up` ends a stop at the engine: Git can deploy in the middle of a backup.
+  const starts = !!Selection && Selection.Start !== false;
   return {
     services: servicesOf(view, wish.stack).map(({ ID, Version, UpdatedAt, Spec }) => ({
       ...{ ID, Version, UpdatedAt },
@@ -163,6 +167,7 @@ function observe(view: View, wish: Wish, files: readonly PlannedFile[]): Observe
       form: formOf(view, ID),
       hasFailed: failedForGood(Spec, view.tasksOfService(ID)) !== undefined,
       isRefused: isRefused([...view.tasksOfService(ID)]),
+      mustStart: starts && [...view.tasksOfService(ID)].some(isStoppedAtEngine),
       ...finishedOf(view, view.get("service", ID)!),
     })),
     networks: new Set(networks.map(({ Spec }) => Spec.Name ?? "")),

@@ -4,6 +4,7 @@ import type { ControlContext } from "../../../core/control/context.ts";
 import { Transaction } from "../../../core/store/transaction.ts";
 import { cronRule } from "../../../model/cron_rule.ts";
 import { timeMs, timeText } from "../../../model/meta.ts";
+import type { Task } from "../../../model/task.ts";
 import type { View } from "../../../model/view.ts";
 import type { StackUpdates } from "../model/update.ts";
 import { specsOf } from "../model/wish.ts";
@@ -13,9 +14,18 @@ import { versionInUse } from "../../stacks/model/revival.ts";
 import { checkUnattended } from "./plan.ts";
 import { put, servicesOf } from "./records.ts";
 import { jobInTheWay } from "../../../core/control/jobs.ts";
+import { isStoppedAtEngine } from "../../../model/engine_stop.ts";
 
 /** A turn that comes later would close the app at a time that nobody has chosen. */
 const MAX_LATE_MS = 3 * 3_600_000;
+
+/** A stop at the engine that is younger may be a backup script's, so the turn waits for its end. */
+const BACKUP_MS = 2 * 3_600_000;
+
+const stoppedTasks = (view: View, stack: string): Task[] =>
+  servicesOf(view, stack).flatMap(({ ID }) => [...view.tasksOfService(ID)]).filter(
+    isStoppedAtEngine,
+  );
 
 const SCHEDULE = "schedule";
 
@@ -29,7 +39,8 @@ export function dueStacks(view: View, nowMs: number): string[] {
   const all = [...view.all("update")];
   if (all.some(({ Job }) => Job?.Author === SCHEDULE && Job.Problem === undefined)) return [];
   return all.filter((one) =>
-    !one.Job && isDue(one, nowMs) && !jobInTheWay(view, one.ID, "scheduled")
+    !one.Job && isDue(one, nowMs) && !jobInTheWay(view, one.ID, "scheduled") &&
+    !stoppedTasks(view, one.ID).some(({ Status }) => nowMs - timeMs(Status.StoppedAt) < BACKUP_MS)
   )
     .map(({ ID }) => ID).sort();
 }
@@ -42,6 +53,13 @@ export function beginScheduled(context: ControlContext, stack: string): null {
   if (servicesOf(tx, stack).length === 0) return null;
   try {
     const { wish } = newImages(tx, stack, { author: SCHEDULE, nowMs, isUnattended: true });
+    const stopped = wish && stoppedTasks(tx, stack)[0]?.ServiceAnnotations?.Name;
+    if (stopped) {
+      throw new FleetError(
+        "conflict",
+        `${stopped} is stopped at the engine, and an update would start it: use "fleet start ${stopped}" or "fleet stop ${stopped}"`,
+      );
+    }
     if (wish) checkUnattended(tx, stack, specsOf(wish));
     const attempt = new Transaction(tx, nowMs);
     if (wish) begin({ ...context, tx: attempt }, wish, true);

@@ -128,8 +128,8 @@ export class DataGuard implements AgentData {
     if (dataNames(task).length + writtenSources(task.Spec).length + folders.length === 0) {
       return inner;
     }
-    const run = async (start: () => Promise<void>, signal: AbortSignal) => {
-      await this.#check(task, inner, "starting", signal);
+    const run = async (start: () => Promise<void>, signal: AbortSignal, isAgain = false) => {
+      await this.#check(task, inner, "starting", signal, isAgain);
       // Nothing may be awaited between this check and the next line.
       const double = waitsForDouble(task, this.#running);
       if (double) throw new HeldError(double);
@@ -151,7 +151,7 @@ export class DataGuard implements AgentData {
       ...(inner.resume &&
         {
           resume: (signal, births) =>
-            run(() => inner.resume!(signal, this.#unrecorded(births)), signal),
+            run(() => inner.resume!(signal, this.#unrecorded(births)), signal, true),
         }),
       wait: async (signal, runs) => {
         this.#running.add(task);
@@ -173,12 +173,16 @@ export class DataGuard implements AgentData {
     return Object.fromEntries(Object.entries(births).filter(([name]) => !this.#ledger.last(name)));
   }
 
-  /** @throws HeldError while the task must not start */
+  /**
+   * @param isAgain the program had ended, so a running container is a person's unchecked start
+   * @throws HeldError while the task must not start
+   */
   async #check(
     task: Task,
     inner: Controller,
     step: "preparing" | "starting",
     signal: AbortSignal,
+    isAgain = false,
   ): Promise<void> {
     // A restored cluster counts tasks as started that have ended long ago.
     const isOfThePast = compareStates(task.Status.State, step) > 0;
@@ -192,7 +196,7 @@ export class DataGuard implements AgentData {
       if (!wait && !isOfThePast) return;
       // An agent that has started anew can find the container.
       const { container } = await inner.facts();
-      if (container?.PID || (container && !wait)) return;
+      if (container && (!wait || container.PID && !isAgain)) return;
     } catch (error) {
       signal.throwIfAborted();
       throw new TemporaryError(messageOf(error));

@@ -288,6 +288,17 @@ Deno.test("after a restore of the cluster, a node waits, and hands back what it 
   assert.deepEqual(await node.guard.recall("another node", never), []);
 });
 
+Deno.test("a container that a person has started again gets the check of any start", async () => {
+  const node = new Node();
+  const task = node.task();
+  await task.prepare(never);
+  await task.start(never);
+  await task.shutdown(never);
+  for (const id of node.executor.programs.keys()) node.executor.startByHand(id);
+  node.writers = [{ container: "other", data: "rows" }];
+  await assert.rejects(task.resume!(never, {}), isHeld(/other writes to volume rows/));
+});
+
 Deno.test("a second writer holds a start back, and is a fault while a task runs", async () => {
   const node = new Node();
   const stop = new AbortController();

@@ -73,7 +73,10 @@ async function unmount(turn: Turn): Promise<void> {
     await site.break(home, "crash");
     await site.heal({ withDisk: false });
   } else await shell(site, home, `umount -l ${DISK}`);
-  if (when === "kill") await shell(site, home, `docker kill ${writers.containers()[0]!.id}`);
+  if (when === "kill") {
+    const pid = `$(docker inspect -f '{{.State.Pid}}' ${writers.containers()[0]!.id})`;
+    await shell(site, home, `pid=${pid}; [ $pid -gt 0 ]; kill -KILL $pid`);
+  }
   if (when !== "down") await waitsForData(turn);
   await refused(turn, BLOG_FOLDER);
   await shell(site, home, `test ! -e ${BLOG_FOLDER}`);

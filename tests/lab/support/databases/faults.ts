@@ -156,8 +156,16 @@ export const FAULTS: Readonly<Record<string, Step>> = {
     overlaps: true,
     async run({ site, writers }) {
       for (const { host, id } of writers.containers()) {
-        site.log(`  ${host}$ docker kill ${id.slice(0, 12)}`);
-        await site.lab.host(host).docker(["kill", id]);
+        site.log(`  ${host}: kill the program of ${id.slice(0, 12)}`);
+        // After `docker kill`, the container would stay stopped.
+        const { stdout } = await site.lab.host(host).docker([
+          "inspect",
+          "-f",
+          "{{.State.Pid}}",
+          id,
+        ]);
+        const pid = Number(stdout);
+        if (pid > 0) await site.lab.host(host).exec(["sh", "-c", `kill -KILL ${pid}`]);
       }
     },
   },

@@ -33,11 +33,11 @@ export const INTENDED: readonly (Known & { readonly reason: string })[] = [
     },
   },
   {
-    name: "a container that is stopped or removed past fleet comes back",
+    name: "a container that is removed past fleet comes back",
     reason: "The cluster stores what must run, and a node cannot tell this from a fault.",
-    example: "add web; compose up -d; docker-stop web",
+    example: "add web; compose up -d; docker-rm web",
     explains: (d) =>
-      isCount(d) && d.compose === "0" && at(d, "docker-stop", "docker-rm") && wasRunning(d) &&
+      isCount(d) && d.compose === "0" && at(d, "docker-rm") && wasRunning(d) &&
       isFor(d, d.service),
   },
   {
