@@ -71,7 +71,7 @@ export class FleetCommand<out F = unknown> extends Command {
   /** Accepts a released name of the flag that was added last, and leaves it out of the help. */
   formerly(flags: string): this {
     const present = this.options.at(-1)!;
-    const option = new Option(flags, present.description).hideHelp();
+    const option = plain(new Option(flags, present.description)).hideHelp();
     if (present.parseArg) option.argParser(present.parseArg);
     option.attributeName = () => present.attributeName();
     return this.addOption(option);

@@ -2,7 +2,7 @@
 import type { StackFile } from "../../src/core/stack/stack_file.ts";
 import { EXIT } from "../exit_codes.ts";
 import type { VerbContext } from "../verb.ts";
-import { exitLine, Exits } from "./exits.ts";
+import { endsOf, exitLine, Exits } from "./exits.ts";
 import type { Exit } from "./exits.ts";
 import { HookLines } from "./hook_lines.ts";
 import { stopServices } from "./lifecycle.ts";
@@ -139,19 +139,25 @@ export class Attachment {
         .catch((error) => {
           if (!this.interrupted.aborted) throw error;
         });
-    const { cause, chosen } = found;
+    const { cause } = found;
+    const stopped: Exit[] = [];
     if (!last || cause) {
       context.warn(last ? "Aborting on container exit" : "Stopping the services");
       const named = among(project, this.#keys.length > 0 ? this.#keys : this.#wanted);
       const services = named.services.filter(({ service }) => service.Spec.Mode?.Replicated);
+      // A container that has not started can still have the exit code of an earlier run.
+      const before = cause ? (await look(context, watched, true)).containers : [];
+      stopped.push(...exits.take(before));
       await stopServices(context, { ...named, services }, timeout)
         .finally(() => look(context, watched).then(sayHooks, () => {}));
+      if (cause) stopped.push(...endsOf(before, (await look(context, watched)).containers));
     }
     await this.close();
     if (!last) return INTERRUPTED;
-    say(last);
+    say([...last, ...stopped]);
+    const chosen = found.chosen ?? stopped.find(({ container }) => container.key === exitCodeFrom);
     const result = exitCodeFrom === undefined ? cause : chosen;
-    // The chosen container was stopped before it had a result.
+    // The chosen container has not started, or its node has not told its code.
     if (cause && !result) return STOPPED;
     return (result && (result.code ?? EXIT.failed)) || (haveStarted ? EXIT.ok : EXIT.failed);
   }

@@ -3,7 +3,7 @@ import { dockerAccess } from "../../src/features/stacks/client/engines.ts";
 import { isStopped } from "../../src/model/stopped.ts";
 import { EXIT } from "../exit_codes.ts";
 import { defineVerb } from "../verb.ts";
-import { addIndexFlag, listContainers, runningOf } from "./containers.ts";
+import { addIndexFlag, listContainers, oneOffsOf, runningOf } from "./containers.ts";
 import { openProject } from "./project.ts";
 
 /** `web:/etc/hosts` is in a service. `./a:b` and `/a:b` are on this machine. */
@@ -20,15 +20,21 @@ export const verb = defineVerb({
     )
       .flag("-a, --archive", "Keep the owners of the files")
       .flag("-L, --follow-link", "Copy the target if the source is a symbolic link")
-      .ignored("--all")
+      .flag("--all", "Include the containers of run")
       .examples("fleet compose cp db:/tmp/dump.sql .", "fleet compose cp ./photos web:/data"),
-  async run(context, [source = "", destination = ""], { index, archive, followLink }) {
+  async run(
+    context,
+    [source = "", destination = ""],
+    { all: hasOneOffs, index, archive, followLink },
+  ) {
     const [from, to] = [placeOf(source), placeOf(destination)];
     const key = from.key ?? to.key;
     if (key === undefined || from.key && to.key) {
       throw new FleetError("invalid", "write exactly one of the two paths as SERVICE:PATH");
     }
-    const project = await openProject(context, [key], { namesOnly: true });
+    const opened = await openProject(context, [key], { namesOnly: true });
+    const oneOffs = hasOneOffs && !index ? oneOffsOf(opened, [key]) : [];
+    const project = { ...opened, services: [...opened.services, ...oneOffs] };
     const containers = await listContainers(context.client, project);
     if (
       containers.length > 0 && containers.every(({ id, service }) => !id && isStopped(service.Spec))

@@ -1,5 +1,4 @@
-import { choice } from "../spec/values.ts";
-import { parseScale } from "../project/up.ts";
+import { parsePull, parseScale } from "../project/up.ts";
 import { defineVerb } from "../verb.ts";
 import { verb as up } from "./up.ts";
 
@@ -13,7 +12,7 @@ export const verb = defineVerb({
       .value(
         "--pull <word>",
         "When to look for newer images: always, missing or never (default pull_policy, or missing)",
-        choice("always", "missing", "never"),
+        parsePull,
       )
       .flag("--remove-orphans", "Remove services that are no longer in the file")
       .list("--scale <service=number>", "Create this number of replicas", parseScale)

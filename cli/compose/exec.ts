@@ -4,6 +4,7 @@ import { defineVerb } from "../verb.ts";
 import { addIndexFlag, oneOffsOf, runningOf } from "./containers.ts";
 import { openProject } from "./project.ts";
 import { warnOfCopies } from "./reload.ts";
+import { wantsTerminal } from "./terminal.ts";
 
 export const verb = defineVerb({
   define: (command) =>
@@ -35,7 +36,7 @@ export const verb = defineVerb({
       ...flags,
       ...(variables && { env: variables }),
       interactive: !flags.detach && flags.interactive !== false,
-      tty: !flags.detach && !flags.noTty && env.stdin.isTTY && env.stdout.isTTY,
+      tty: wantsTerminal(env, flags),
     });
   },
 });

@@ -41,6 +41,15 @@ export class Exits {
   }
 }
 
+/** The ends of the containers that ran before a stop, as far as their nodes have reported them. */
+export function endsOf(before: readonly Container[], after: readonly Container[]): Exit[] {
+  const ran = before.filter(({ state }) => state === "running").map(({ id }) => id);
+  // A status with a process is from before the end, so its code of 0 means nothing.
+  return after.filter(({ id, state, task }) =>
+    state === "exited" && ran.includes(id) && !task?.Status.ContainerStatus?.PID
+  ).map((container) => ({ container, code: container.exitCode, restarts: false }));
+}
+
 /** Such as `web-1 exited with code 1`. */
 export function exitLine(name: string, { code, restarts }: Exit): string {
   const how = code === undefined ? "an error" : `code ${code}`;

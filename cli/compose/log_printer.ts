@@ -14,6 +14,8 @@ import type { VerbContext } from "../verb.ts";
 import type { ProjectService } from "./project.ts";
 
 export interface LogOptions {
+  /** Leaves out the containers that Docker Compose would have removed. */
+  readonly current?: boolean;
   readonly index?: number | undefined;
   /** Whether the containers' standard error goes to standard error. */
   readonly keepsStreams?: boolean;
@@ -148,6 +150,7 @@ export class LogPrinter {
       readonly signal?: AbortSignal;
     } = {},
   ): Promise<void> {
+    const { current } = this.#options;
     const { path, tty } = sourceOf(service);
     const positions = this.#positions.get(service.ID) ?? new Map<string, Position>();
     this.#positions.set(service.ID, positions);
@@ -162,7 +165,7 @@ export class LogPrinter {
     };
     try {
       const { body } = await this.#context.client.request("GET", `${path}/logs`, {
-        query: { ...query, stdout: true, stderr: true, timestamps: true, details: !tty },
+        query: { ...query, current, stdout: true, stderr: true, timestamps: true, details: !tty },
         ...(signal && { signal }),
       });
       if (!body) return;

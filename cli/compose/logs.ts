@@ -26,7 +26,7 @@ export const verb = defineVerb({
     const untilMs = until ? Number(until) * 1000 : Infinity;
     const tail = flags.tail === "all" ? undefined : flags.tail;
     const project = await openProject(context, keys, { namesOnly: true });
-    const printer = new LogPrinter(context, { ...flags, since, untilMs, tail });
+    const printer = new LogPrinter(context, { ...flags, since, untilMs, tail, current: true });
     context.env.endWithReader?.();
     if (flags.follow) {
       printer.follow(project.services);

@@ -11,6 +11,7 @@ export const verb = defineVerb({
     command.argument("[service...]", "Only these services")
       .flag("-f, --force", "Do not ask for confirmation")
       .flag("-s, --stop", "Also remove services that run")
+      .ignored("-a, --all")
       .refused(
         "-v, --volumes",
         'cannot delete only anonymous volumes: leave it out, and use "fleet volume rm"',

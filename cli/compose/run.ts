@@ -12,9 +12,9 @@ import { taggedImage } from "../../src/model/tagged_image.ts";
 import type { FlagsOf, FleetCommand } from "../fleet_command.ts";
 import { composeFlags } from "../project/project_flags.ts";
 import { providing } from "../project/providers.ts";
+import { removeServices } from "../project/remove_services.ts";
 import { findTakeover } from "../project/takeover.ts";
-import { RESOLVE, up } from "../project/up.ts";
-import { choice } from "../spec/values.ts";
+import { parsePull, RESOLVE, up } from "../project/up.ts";
 import { ACCEPT_DATA, START_EMPTY, submitter } from "../stack/lost_data.ts";
 import { thisMachine } from "../stack/machine.ts";
 import { managersStack } from "../stack/stack_details.ts";
@@ -24,6 +24,7 @@ import { findProject, isQuiet, projectFlags, withDependencies } from "./project.
 import { folderTargets, folderWarner, withFolderAdvice } from "./run_folders.ts";
 import { overrideText } from "./run_override.ts";
 import { followRun, sizeOf } from "./run_streams.ts";
+import { wantsTerminal } from "./terminal.ts";
 import type { BuildFlags } from "../../src/features/stacks/client/build.ts";
 import { startServices } from "./lifecycle.ts";
 import { EXIT } from "../exit_codes.ts";
@@ -47,6 +48,7 @@ const define = (command: FleetCommand) =>
     .list("--env-from-file <path>", "Add a file of variables to the service's env_file")
     .flag("-i, --interactive", "Pass standard input to the command (default true)")
     .list("-l, --label <label>", "Set a label (NAME=value)")
+    .formerly("--labels <label>")
     .value("--name <name>", "Name it PROJECT_NAME")
     .flag("--no-deps", "Do not start the services that it depends on, nor wait for them")
     .flag("-T, --no-tty", "Give it no terminal (default without a terminal here)")
@@ -55,9 +57,10 @@ const define = (command: FleetCommand) =>
     .value(
       "--pull <word>",
       "When to look for newer images: always, missing or never",
-      choice("always", "missing", "never"),
+      parsePull,
     )
     .flag("-q, --quiet", "Print only problems and the command's output")
+    .flag("--remove-orphans", "First remove services that are no longer in the file")
     .flag("--rm", "Remove it at its end, even with --detach or --name")
     .flag("-P, --service-ports", "Publish the service's ports")
     .list(...START_EMPTY)
@@ -65,9 +68,10 @@ const define = (command: FleetCommand) =>
     .flag("--use-aliases", "Let the service's names on its networks lead to it too")
     .value("-u, --user <user>", "Run as this user or UID")
     .list("-v, --volume <mount>", "Mount a volume or folder (SOURCE:TARGET[:ro])")
+    .formerly("--volumes <mount>")
     .flag("--with-registry-auth", "Send your registry login to the node")
     .value("-w, --workdir <folder>", "Folder in the container to run in")
-    .ignored("-t, --tty", "--quiet-build", "--quiet-pull", "--remove-orphans")
+    .ignored("-t, --tty", "--quiet-build", "--quiet-pull")
     .examples(
       "fleet compose run --rm web ./manage.py migrate",
       "fleet compose run --rm -e DEBUG=1 web sh",
@@ -77,12 +81,16 @@ export const verb = defineVerb({
   define,
   /** Resolves to the command's own exit code. */
   async run(given, [key = "", ...words], typed) {
-    const flags = { ...typed, quiet: isQuiet(given, typed) };
+    const flags = {
+      ...typed,
+      build: typed.build || typed.pull === "build",
+      quiet: isQuiet(given, typed),
+    };
     const { env, client } = given;
     // Standard output belongs to the command.
     const context = warningOnce({ ...given, print: flags.quiet ? () => {} : given.warn });
     const { detach: Detach = false } = flags;
-    const tty = !flags.noTty && !Detach && env.stdin.isTTY && env.stdout.isTTY;
+    const tty = wantsTerminal(env, flags);
     const streams = { tty, input: !Detach && flags.interactive !== false };
     const command = words[0] === "--" ? words.slice(1) : words;
     const input = await readProject(context, key, {
@@ -176,6 +184,12 @@ async function create(
       "conflict",
       `Docker Compose still has the containers of ${stack}: take the project over with "fleet up", or use "docker compose run"`,
     );
+  }
+  if (flags.removeOrphans) {
+    const Services = (await findProject(context, [Run.Service], { needsFile: true })).orphans.map((
+      { key },
+    ) => key);
+    if (Services.length > 0) await removeServices(context, stack, { Services });
   }
   const code = Run.NoDeps ? 0 : await startDependencies(context, input, Run.Service, flags);
   if (code) return code;

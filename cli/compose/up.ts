@@ -160,7 +160,7 @@ async function buildFlags(
   { client }: VerbContext,
   { name, file }: Project,
   wanted: readonly string[],
-  { build, noBuild }: Flags,
+  { build, noBuild, pull }: Flags,
 ): Promise<Pick<BuildFlags, "builds"> & { build: boolean; noBuild: boolean }> {
   const { services } = file!;
   const imageOf = (key: string) => taggedImage(builtImage(name, key, services[key]!));
@@ -172,7 +172,8 @@ async function buildFlags(
     if (services[key]!.image !== undefined) return { build: false, noBuild: true };
     throw new FleetError("not-found", `${key} has no image yet: run "fleet compose build"`);
   }
-  const isForced = (key: string) => !noBuild && (build || services[key]!.pull_policy === "build");
+  const isForced = (key: string) =>
+    !noBuild && (build || (pull ?? services[key]!.pull_policy) === "build");
   const builds = (key: string) =>
     !needed.includes(key) ? "never" : isForced(key) ? "always" : noBuild ? "existing" : "missing";
   return { build: true, noBuild: false, builds };

@@ -5,7 +5,7 @@ import { ignoreMissing } from "../../src/client/client.ts";
 import { segment } from "../../src/client/query.ts";
 import type { StackInput } from "../../src/features/stacks/client/stack_input.ts";
 import type { EjectPlan } from "../../src/features/stacks/model/eject.ts";
-import { nameOf } from "../../src/core/stack/naming.ts";
+import { localImage, nameOf } from "../../src/core/stack/naming.ts";
 import { PROJECT_LABEL, SERVICE_LABEL, stackService } from "../../src/model/compose_labels.ts";
 import type { VerbContext } from "../verb.ts";
 import { oldContainers, oldNetworks } from "./compose_project.ts";
@@ -25,6 +25,8 @@ const PLACEHOLDER = "fleet-placeholder";
 export interface Compose {
   /** The command that starts the project, for messages. */
   readonly up: string;
+  /** Compose 1 ignores `pull_policy`, and its `up` has no `--pull`. */
+  readonly isFirstVersion?: boolean;
   /** Undefined if Compose is not installed. Resolves to the end of the output if Compose fails. */
   readonly attempt?: (args: readonly string[], isQuiet?: boolean) => Promise<string | undefined>;
 }
@@ -54,17 +56,20 @@ export async function findComposeProgram(
         ? undefined
         : said.trim();
     };
-    const code = await env.runProgram(command, [...first, "version"], { variables, output() {} });
-    if (code === 0) return { up: upOf([command, ...first]), attempt };
+    let version = "";
+    const output = (text: string) => void (version ||= text);
+    const code = await env.runProgram(command, [...first, "version"], { variables, output });
+    const isFirstVersion = version.startsWith("docker-compose version 1.");
+    if (code === 0) return { up: upOf([command, ...first]), attempt, isFirstVersion };
   }
   return { up: upOf(PROGRAMS[0]) };
 }
 
-/** Builds and pulls the project's images while the app still runs. @throws FleetError */
+/** Builds and pulls the missing images while the app still runs. @throws FleetError */
 export async function fetchImages(
   { client }: VerbContext,
   { attempt }: Compose,
-  { file }: StackInput,
+  { desired: { name: stack }, file }: StackInput,
 ): Promise<void> {
   const must = async (...args: string[]) => {
     if (await attempt?.(args) === undefined) return;
@@ -75,11 +80,16 @@ export async function fetchImages(
       } an image, so the stack stays: mend that, and run "fleet eject" again`,
     );
   };
+  const lacks = async (key: string): Promise<boolean> =>
+    !await client.get(`/images/${localImage(stack, key, file.services[key]!)}/json`).catch(
+      ignoreMissing,
+    );
   const services = Object.entries(file.services);
-  if (services.some(([, { build }]) => build)) await must("build");
+  const unbuilt: string[] = [];
+  for (const [key, { build }] of services) if (build && await lacks(key)) unbuilt.push(key);
+  if (unbuilt.length > 0) await must("build", ...unbuilt);
   for (const [key, { image, build }] of services) {
-    if (build || !image || await client.get(`/images/${image}/json`).catch(ignoreMissing)) continue;
-    await must("pull", key);
+    if (!build && image && await lacks(key)) await must("pull", key);
   }
 }
 
@@ -160,7 +170,7 @@ async function createNetworks(
 /** Waits until the node has released the stack's networks, and runs `up`. Returns false if it fails. */
 export async function startProject(
   context: VerbContext,
-  { attempt }: Compose,
+  { attempt, isFirstVersion }: Compose,
   input: StackInput,
   subnets: EjectPlan["Subnets"],
 ): Promise<boolean> {
@@ -174,8 +184,15 @@ export async function startProject(
   }
   await createNetworks(context, input, subnets);
   if (!attempt) return true;
+  // These policies would bring another image than the stack's.
+  const renews = Object.values(input.file.services)
+    .some(({ pull_policy: policy }) => policy === "always" || policy === "build");
   for (;; await env.sleep(RETRY_MS)) {
-    const said = await attempt(["up", "-d"]);
+    const said = await attempt([
+      "up",
+      "-d",
+      ...renews && !isFirstVersion ? ["--pull", "missing"] : [],
+    ]);
     if (said === undefined) break;
     if (!PORT_TAKEN.test(said) || env.now() > untilMs) return false;
   }

@@ -20,7 +20,7 @@ import {
 } from "./compose_program.ts";
 import { oldContainers } from "./compose_project.ts";
 import { checkContainers, composeSide, ejectLines } from "./eject_plan.ts";
-import { advanceTags } from "./engine_tags.ts";
+import { advanceTags, checkTags, tagUses } from "./engine_tags.ts";
 import { addProjectFlags, composeFlags } from "./project_flags.ts";
 import { removeServices } from "./remove_services.ts";
 import { readTakeover } from "./takeover_record.ts";
@@ -72,6 +72,8 @@ export const verb = defineVerb({
       );
     }
     checkContainers(stack, containers, plan, details.Services.length === 0);
+    const tags = tagUses(stack, input.file, plan.Images);
+    await checkTags(context, tags);
     const refusal = await compose.attempt?.(["config", "-q"], true);
     if (refusal !== undefined) {
       throw new FleetError("invalid", `Docker Compose does not accept these files: ${refusal}`);
@@ -85,9 +87,9 @@ export const verb = defineVerb({
     if (flags.dryRun) return;
     await confirm(env, `Hand ${stack} back?`, flags.yes);
 
+    await advanceTags(context, tags);
     const arrived = new Set<string>();
     await bringHome(context, plan, details.NodeID, { isDown: false, arrived });
-    await advanceTags(context, Object.values(plan.Images));
     await fetchImages(context, compose, input);
     try {
       await removeServices(context, stack);

@@ -1,49 +1,111 @@
-/** Updates pull by digest and leave the engine's tags behind, but Docker Compose starts those. */
+/** A stack runs digests, but Docker Compose starts the images that the engine's tags have. */
 import { FleetError } from "../../src/base/errors.ts";
 import { ignoreMissing } from "../../src/client/client.ts";
-import { clusterImage, copyOf } from "../../src/model/cluster_image.ts";
+import { filtersText } from "../../src/client/query.ts";
+import { builtImage, localImage } from "../../src/core/stack/naming.ts";
+import type { StackFile } from "../../src/core/stack/stack_file.ts";
+import { haveSameContent } from "../../src/features/stacks/client/earlier_build.ts";
+import type { InspectedContent } from "../../src/features/stacks/client/earlier_build.ts";
+import { copyOf } from "../../src/model/cluster_image.ts";
+import { stackService } from "../../src/model/compose_labels.ts";
+import { taggedImage } from "../../src/model/tagged_image.ts";
 import type { VerbContext } from "../verb.ts";
 
-interface EngineImage {
+type Context = Pick<VerbContext, "client" | "env">;
+
+interface EngineImage extends InspectedContent {
   readonly Id: string;
   readonly Created: string;
-  readonly RepoDigests?: readonly string[] | null;
+}
+
+/** A service, the tag that Compose starts for it, and the image that it has run last. */
+interface TagUse {
+  readonly service: string;
+  readonly tag: string;
+  readonly image: string;
+}
+
+/** Leaves out the services for which the file names a digest, or another image than the last. */
+export function tagUses(
+  stack: string,
+  { services }: Pick<StackFile, "services">,
+  images: Readonly<Record<string, string>>,
+): TagUse[] {
+  return Object.entries(services).flatMap(([key, entry]) => {
+    const service = stackService(stack, key);
+    const [tag, image] = [taggedImage(localImage(stack, key, entry)), images[service]];
+    if (!image || tag.includes("@")) return [];
+    const names = [tag, taggedImage(builtImage(stack, key, entry))];
+    return names.includes(taggedImage(image.split("@")[0]!)) ? { service, tag, image } : [];
+  });
 }
 
 /**
- * Moves the tag of each `name:tag@digest` to that image. No tag moves back, because other projects
- * may use it.
- * @throws FleetError unavailable
+ * Changes nothing. No tag moves back, because other projects may use it.
+ * @throws FleetError conflict if a tag has a newer image than its service
  */
-export async function advanceTags(
-  { client, env }: Pick<VerbContext, "client" | "env">,
-  images: readonly string[],
-): Promise<void> {
-  const find = (name: string) =>
-    client.get<EngineImage>(`/images/${name}/json`).catch(ignoreMissing);
-  for (const image of new Set(images)) {
-    const [, repo, tag, digest] = /^(.+):([^/:]+)@(.+)$/.exec(image) ?? [];
-    if (!repo || !tag || !digest || clusterImage(image)) continue;
-    const tagged = await find(`${repo}:${tag}`);
-    if (tagged?.RepoDigests?.some((one) => one.endsWith(digest))) continue;
-    // Only the cluster has an image that was built by hand.
-    const names = [image, copyOf(image) ?? []].flat();
-    let ran: EngineImage | undefined;
-    for (const name of names) ran ??= await find(name);
-    for (const name of names) {
+export async function checkTags(context: Context, uses: readonly TagUse[]): Promise<void> {
+  for (const use of uses) {
+    const { service, tag } = use;
+    const [tagged, ran] = await Promise.all([find(context, tag), findRan(context, use)]);
+    if (!tagged || !ran || haveSameContent(tagged, ran) || !isNewer(tagged, ran)) continue;
+    const id = ran.Id.replace("sha256:", "").slice(0, 12);
+    throw new FleetError(
+      "conflict",
+      `Docker Compose would start a newer ${tag} than ${service} has run, so the stack stays: update it with "fleet up" first, or move the tag back for all projects with "docker tag ${id} ${tag}"`,
+    );
+  }
+}
+
+/**
+ * Moves each tag forward to the image that its service has run.
+ * @throws FleetError unavailable, and conflict as {@link checkTags}
+ */
+export async function advanceTags(context: Context, uses: readonly TagUse[]): Promise<void> {
+  const { client, env } = context;
+  for (const use of uses.filter(({ image }) => image.includes("@"))) {
+    const tagged = await find(context, use.tag);
+    let ran = await findRan(context, use);
+    for (const name of namesOf(use)) {
       if (ran) break;
       const variables = { DOCKER_HOST: client.host, DOCKER_CONTEXT: "" };
       const output = (text: string) => void env.stderr.write(text);
       await env.runProgram("docker", ["pull", "-q", name], { variables, output });
-      ran = await find(name);
+      ran = await find(context, name);
     }
     if (tagged && !ran) {
       throw new FleetError(
         "unavailable",
-        `${image} cannot be pulled, and Docker Compose would start another image on its data, so the stack stays: mend that, or run "docker rmi ${repo}:${tag}" to get the newest image`,
+        `${use.image} cannot be pulled, and Docker Compose would start another image on its data, so the stack stays: mend that, or run "docker rmi ${use.tag}" to get the newest image`,
       );
     }
-    if (!ran || (tagged && Date.parse(tagged.Created) > Date.parse(ran.Created))) continue;
+    if (!ran || tagged && (haveSameContent(tagged, ran) || isNewer(tagged, ran))) continue;
+    const [, repo, tag] = /^(.+):(.+)$/.exec(use.tag)!;
     await client.post(`/images/${ran.Id}/tag`, { query: { repo, tag } });
   }
+  await checkTags(context, uses);
+}
+
+const isNewer = (a: EngineImage, b: EngineImage): boolean =>
+  Date.parse(a.Created) > Date.parse(b.Created);
+
+/** Only the cluster has an image that was built by hand. */
+const namesOf = ({ image }: TagUse): string[] => [image, copyOf(image) ?? []].flat();
+
+const find = ({ client }: Context, name: string): Promise<EngineImage | undefined> =>
+  client.get<EngineImage>(`/images/${name}/json`).catch(ignoreMissing);
+
+async function findRan(context: Context, use: TagUse): Promise<EngineImage | undefined> {
+  const [, digest] = use.image.split("@");
+  if (!digest) {
+    const filters = filtersText([], { label: [`com.docker.swarm.service.name=${use.service}`] });
+    const [container] = await context.client.get<{ ImageID: string }[]>("/containers/json", {
+      query: { filters },
+    });
+    return container && await find(context, container.ImageID);
+  }
+  let ran: EngineImage | undefined;
+  // In containerd's store, an image whose tag has moved has only its id, which is its digest.
+  for (const name of [...namesOf(use), digest]) ran ??= await find(context, name);
+  return ran;
 }

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { advanceTags } from "./engine_tags.ts";
+import { advanceTags, tagUses } from "./engine_tags.ts";
 
 /** The version behind the engine's tag, after a stack that ran version 2 on another node has left. */
 async function tagAfter(before: number | undefined, canPull = true) {
@@ -8,23 +8,39 @@ async function tagAfter(before: number | undefined, canPull = true) {
     get(path: string) {
       const Id = engine.get(path.split("/")[2]!);
       return Promise.resolve(
-        Id && { Id, Created: `2025-01-0${Id}`, RepoDigests: [`app@sha256:${Id}`] },
+        Id && { Id: `${Id}`, Created: `2025-01-0${Id}`, RootFS: { Layers: [Id === 4 ? 2 : Id] } },
       );
     },
     post: (path: string) => engine.set("app:1", Number(path.split("/")[2])),
   };
   const env = { runProgram: (_: string, args: string[]) => canPull && engine.set(args.at(-1)!, 2) };
-  await advanceTags({ client, env } as never, ["app:1@sha256:2", "built:1"]);
+  await advanceTags({ client, env } as never, [{
+    service: "shop_web",
+    tag: "app:1",
+    image: "app:1@sha256:2",
+  }]);
   return engine.get("app:1");
 }
 
 Deno.test("Docker Compose gets the image that the stack has run, and no tag moves back", async () => {
-  assert.deepEqual(await Promise.all([undefined, 1, 2, 3].map((one) => tagAfter(one))), [
-    2,
-    2,
-    2,
-    3,
-  ]);
+  for (const before of [undefined, 1, 2]) assert.equal(await tagAfter(before), 2);
+  await assert.rejects(tagAfter(3), /a newer app:1 than shop_web has run.*"docker tag 2 app:1"/);
+  assert.equal(await tagAfter(4), 4, "an unchanged build is no newer image");
   assert.equal(await tagAfter(undefined, false), undefined);
   await assert.rejects(tagAfter(1, false), /would start another image on its data/);
+});
+
+Deno.test("a build has Compose's tag, and an edit of the file chooses its own image", () => {
+  const services = {
+    a: { build: { context: "." } },
+    b: { image: "app" },
+    c: { image: "app:2" },
+    d: { image: "app@sha256:1" },
+  };
+  const ran = "app:latest@sha256:1";
+  const images = { s_a: "127.0.0.1:2378/s/a:latest@sha256:1", s_b: ran, s_c: ran, s_d: ran };
+  assert.deepEqual(tagUses("s", { services }, images).map(({ tag }) => tag), [
+    "s-a:latest",
+    "app:latest",
+  ]);
 });

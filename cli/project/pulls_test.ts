@@ -56,9 +56,12 @@ Deno.test("at a registry's limit, a service keeps running, and the message says 
 Deno.test("a failed lookup or pull is told with its reason", async () => {
   await using w = world();
   w.answers["/distribution/db:1/json"] = () => refusal(500, "no route to host");
-  w.answers["/images/create"] = () => refusal(500, "the disk is full");
+  w.answers["/images/create"] = () => refusal(500, "no space left on device");
   assert.match((await w.fleet("service create -d db:1")).err, /resolved .*\(no route to host\)/);
-  assert.match((await w.fleet("up")).err, /cannot be read on this node \(the disk is full\)/);
+  assert.match(
+    (await w.fleet("up")).err,
+    /cannot be read on this node \(no space left on device\)/,
+  );
 });
 
 Deno.test("down and up do not go back to the engine's older image of the tag", async () => {

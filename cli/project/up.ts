@@ -14,7 +14,14 @@ import { providing } from "./providers.ts";
 import { unknownService } from "../../src/features/stacks/model/request.ts";
 import { SAFE } from "../stack/follow_update.ts";
 
-export const RESOLVE = { always: "always", missing: "changed", never: "never" } as const;
+export const RESOLVE = {
+  always: "always",
+  missing: "changed",
+  never: "never",
+  if_not_present: "changed",
+  build: "never",
+} as const;
+export const parsePull = choice(...Object.keys(RESOLVE) as (keyof typeof RESOLVE)[]);
 
 /** `fleet compose up` sets the fields that are no flags. */
 type UpFlags = FlagsOf<typeof define> & Pick<DeployFlags, "builds" | "follow"> & {
@@ -36,7 +43,7 @@ export const addUpFlags = <F>(command: FleetCommand<F>) =>
     .value(
       "--pull <word>",
       "When to look for newer images: always, missing or never (default pull_policy, or missing)",
-      choice("always", "missing", "never"),
+      parsePull,
     )
     .flag("-q, --quiet", "Print problems only")
     .flag("--remove-orphans", "Remove services that are no longer in the file")

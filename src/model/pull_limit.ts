@@ -4,9 +4,10 @@ import { registryOf } from "./registry_login.ts";
 import type { ServiceSpec } from "./service_spec.ts";
 import { taggedImage } from "./tagged_image.ts";
 
-/** Docker's API has no status for it, so only the engine's words tell. */
+/** Docker's API has no status for it, so only the engine's words tell. containerd's store drops the code. */
 export const isPullLimit = (enginesWords: string): boolean =>
-  /toomanyrequests|too many requests/i.test(enginesWords);
+  /toomanyrequests|too many requests|error from registry: .*(rate limit|(rate|limit|quota) exceeded|retry-after)/i
+    .test(enginesWords);
 
 /** Nodes could not pull the image either, so a deployment would stop tasks and start none. */
 export function pullLimitError(image: string, otherWay = ""): FleetError {

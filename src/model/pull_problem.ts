@@ -8,22 +8,29 @@ export type PullProblem =
   | "other";
 
 /**
- * Classifies a failed pull by the engine's error message. The HTTP status says little, because it
- * is 500 for nearly every cause.
+ * Classifies a failed pull. The classic store gives nearly every cause the status 500, and has the
+ * registry's code in its message. containerd's store has only the registry's own words there.
  */
 export function pullProblem(
-  { status, message }: { status?: number; message: string },
+  { status, message }: { status?: number | undefined; message: string },
 ): PullProblem {
   if (/unauthorized|access denied|denied:|no basic auth|authentication required/i.test(message)) {
     return "unauthorized";
   }
+  if (
+    status === 401 || status === 403 ||
+    /error from registry: .*(denied|forbidden|not authorized)/i.test(message)
+  ) return "unauthorized";
   // Amazon ECR answers an expired login with status 403, and the engine's message may contain
   // nothing but that status.
   if (/403 Forbidden|HTTP 403/.test(message)) return "unauthorized";
   if (/no matching manifest for|no match for platform|specified platform/i.test(message)) {
     return "platform";
   }
-  if (status === 404 || /not found|manifest unknown|no such image/i.test(message)) {
+  if (
+    status === 404 ||
+    /not found|manifest unknown|name unknown|name not known|no such image/i.test(message)
+  ) {
     return "not-found";
   }
   if (

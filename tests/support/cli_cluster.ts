@@ -101,8 +101,9 @@ export class CliCluster implements AsyncDisposable {
     const value = this.#options.engine?.(path);
     if (value !== undefined) return value instanceof Response ? value : Response.json(value);
     if (path === "/containers/json") return Response.json([]);
-    // Words without a known cause, so that a deployment leaves the pull to its tasks.
-    if (/^\/(distribution|images\/create)/.test(path)) return refusal(404, "no registry here");
+    // A pull fails without a reason, so that a deployment leaves it to its tasks.
+    if (path === "/images/create") return Response.json({}, { status: 500 });
+    if (path.startsWith("/distribution")) return refusal(404, "no registry here");
     return ENGINE_PATH.test(path) ? refusal(404, "not found") : undefined;
   }
 

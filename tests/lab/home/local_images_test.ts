@@ -1,7 +1,9 @@
 /** Images of `docker build` and `fleet compose build`, with both image stores. */
 import assert from "node:assert/strict";
+import { until } from "../../support/until.ts";
 import { PROJECTS, withHomeServer } from "../support/home_server/home_server.ts";
-import { registryOf, startRegistry } from "../support/judge/outsider.ts";
+import { moveTag, registryOf, startRegistry } from "../support/judge/outsider.ts";
+import { REFUSALS } from "../support/refusing_registry.ts";
 
 const LASTS = { command: ["sleep", "9999"], stop_grace_period: "0s" };
 const on = (host: string) => ({ placement: { constraints: [`node.hostname==${host}`] } });
@@ -23,8 +25,14 @@ for (const usesContainerd of [true, false]) {
         (await host.sh(`for id in $(docker ps -q -f label=com.docker.compose.project=${name}); do
   docker exec $id sh -c 'echo $MARK'
 done`)).trim();
+      const ids = (name: string) =>
+        h1.sh(`docker ps -q -f label=com.docker.compose.project=${name}`);
+      // An attestation gives each build a new id. Engine 29 adds one by default.
+      const attest = usesContainerd ? "--provenance=true" : "";
       const build = (image: string, mark: string) =>
-        h1.sh(`docker build -q -t ${image} -`, { stdin: `FROM busybox\nENV MARK=${mark}\n` });
+        h1.sh(`docker build -q ${attest} -t ${image} -`, {
+          stdin: `FROM busybox\nENV MARK=${mark}\n`,
+        });
 
       await t.step("up runs each image of docker build, also after down", async () => {
         // One registry lacks its image, and the other cannot be reached.
@@ -36,7 +44,11 @@ done`)).trim();
           await h1.sh(`fleet ${line} -d`, at);
           assert.equal(await marks(h1, "own"), `${mark}\n${mark}`);
         }
+        const before = await ids("own");
+        for (const image of images) await build(image, "3");
         assert.doesNotMatch(await h1.sh("fleet up -d", at), /Updating/);
+        await h1.sh("fleet compose restart", at);
+        assert.equal(await ids("own"), before);
         for (const image of images) await build(image, "4");
         await h1.sh("fleet service update -q --force own_a; fleet service update -q --force own_b");
         assert.equal(await marks(h1, "own"), "3\n3");
@@ -82,6 +94,54 @@ done`)).trim();
         await h1.sh(`curl -fs http://${registry}/v2/sent/tags/list | grep '"1"'`);
       });
 
+      await t.step("each kind of refused pull leaves the app alone", async () => {
+        const program = await Deno.readTextFile(
+          new URL("../support/refusing_registry.ts", import.meta.url),
+        );
+        await h2.write(`${PROJECTS}/registry.ts`, program);
+        await h2.sh(
+          `setsid -f ${Deno.execPath()} run -N ${PROJECTS}/registry.ts ${h2.address} </dev/null >/dev/null 2>&1`,
+        );
+        await until(
+          "it answers",
+          async () => (await h1.try(`curl http://${registryOf(h2)}`)).code === 0,
+        );
+        await h1.sh("fleet up -d", await project("kept", { a: { ...LASTS, image: "busybox" } }));
+        const before = await ids("kept");
+        const wrong: string[] = [];
+        for (const [name, { advice }] of Object.entries(REFUSALS)) {
+          const at = await project("kept", {
+            a: { ...LASTS, image: `${registryOf(h2)}/team/${name}` },
+          });
+          const { stderr } = await h1.try("fleet up -d", at);
+          if (!advice.test(stderr) || !stderr.includes("nothing was changed")) wrong.push(stderr);
+        }
+        assert.deepEqual(wrong, []);
+        assert.equal(await ids("kept"), before);
+      });
+
+      await t.step("eject starts the images that the stack has run", async () => {
+        const [image, pulled] = [`${registry}/left`, `${registry}/app:left`];
+        const files = (mark: string) =>
+          project("left", {
+            a: { ...LASTS, image },
+            b: { ...LASTS, build: { dockerfile_inline: `FROM busybox\nENV MARK=${mark}` } },
+            c: { ...LASTS, image: pulled, pull_policy: "always" },
+          });
+        await build(image, "1");
+        await moveTag(h3, "left", 1);
+        await h1.sh("fleet up -d", await files("1"));
+        await build(image, "2");
+        await moveTag(h3, "left", 2);
+        const at = await files("2");
+        const { stderr } = await h1.try("fleet eject --yes", at);
+        assert.match(stderr, /would start a newer .*left:latest than left_a/);
+        await h1.sh(`${/"(docker tag .*)"/.exec(stderr)![1]}; fleet eject --yes`, at);
+        const versions =
+          "for s in a b c; do docker compose exec $s sh -c 'echo $MARK$VERSION'; done";
+        assert.equal((await h1.sh(versions, at)).trim(), "1\n1\n1");
+      });
+
       await t.step("an image of docker build reaches another node", async () => {
         const token = (await h1.sh("fleet join-token -q worker")).trim();
         await h2.sh(`fleet join --token ${token} ${h1.address}`);
@@ -92,6 +152,7 @@ done`)).trim();
           await h1.sh("fleet up -d", at);
           assert.equal(await marks(h2, "far"), mark);
         }
+        await build(image, "2");
         assert.doesNotMatch(await h1.sh("fleet up -d", at), /Updating/);
       });
 

@@ -1,5 +1,6 @@
 /** The longer part of compose_judge_test.ts. */
 import assert from "node:assert/strict";
+import { tryAlike } from "../support/judge/alike.ts";
 import { describe } from "../support/judge/differences.ts";
 import { tryExamples } from "../support/judge/examples.ts";
 import { INTENDED } from "../support/judge/intended.ts";
@@ -12,6 +13,14 @@ const SEEDS = Array.from({ length: 6 }, (_, i) => i + 1);
 
 Deno.test("many generated scripts show only the listed differences", async (t) => {
   await withJudge("seeds", async (judge) => {
+    await t.step("each verb knows the flags in Compose's help", async () => {
+      assert.deepEqual(await judge.unknownFlags(), []);
+    });
+
+    await t.step("the written scripts show no difference on two hosts", async () => {
+      assert.deepEqual(await tryAlike(judge, 2), []);
+    });
+
     await t.step("each intended difference still differs", async () => {
       assert.deepEqual(await tryExamples(judge, INTENDED), []);
     });

@@ -1,5 +1,6 @@
 /** `fleet compose` beside Docker Compose. tests/lab/support/judge/README.md explains the judge. */
 import assert from "node:assert/strict";
+import { tryAlike } from "../support/judge/alike.ts";
 import { describe, subjectOf } from "../support/judge/differences.ts";
 import { tryExamples } from "../support/judge/examples.ts";
 import { EXCEPTIONS } from "../support/judge/exceptions.ts";
@@ -38,6 +39,10 @@ Deno.test("fleet compose differs from Docker Compose only as the lists say", asy
       assert.deepEqual(findings.map(({ difference }) => describe(difference)), []);
       const needless = EXCEPTIONS.filter((exception) => !excepted.includes(exception));
       assert.deepEqual(needless.map(({ name }) => name), []);
+    });
+
+    await t.step("the written scripts show no difference", async () => {
+      assert.deepEqual(await tryAlike(judge, 1), []);
     });
 
     await t.step("each listed fault still differs", async () => {

@@ -4,6 +4,7 @@ interface Image {
   readonly Id: string;
   readonly Created: string;
   Metadata?: { readonly LastTagTime: string };
+  Manifests?: readonly { readonly ID: string; readonly Kind: string }[];
   readonly RepoDigests: readonly string[];
   readonly Config: { readonly Volumes: Readonly<Record<string, object>> };
 }
@@ -45,6 +46,13 @@ export class FakeImages {
     image.Metadata = { LastTagTime: new Date(Date.UTC(this.year, 0, ++this.#tags)).toISOString() };
     this.#engine.set(tag, image).set(image.Id, image);
     return image.Id;
+  }
+
+  /** An unchanged build in containerd's store: a new index of the same image. */
+  attest(tag: string): void {
+    const ID = this.#engine.get(tag)!.Id;
+    const index = this.#engine.get(this.build(tag))!;
+    index.Manifests = [{ ID, Kind: "image" }, { ID: `of ${index.Id}`, Kind: "attestation" }];
   }
 
   /** Gives an image of the engine a name, as a node's pull of the cluster's copy does. */

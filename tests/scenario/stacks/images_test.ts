@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { usedImages } from "../../../src/features/images/core/catalogue.ts";
 import { watchedTags } from "../../../src/features/updates/core/watched.ts";
+import { settingsOf } from "../../../src/model/container_settings.ts";
 import { World } from "./world.ts";
 import { makeTask } from "../../support/make_task.ts";
 
@@ -101,6 +102,8 @@ Deno.test("the cluster stores no image that its registry serves", async () => {
 const MISTAKES = {
   "manifest unknown": /does not exist, so nothing was changed: correct its name or tag/,
   "pull access denied for app": /needs a login.*fleet registry login docker.io/,
+  "error from registry: denied": /needs a login.*fleet registry login docker.io/,
+  "error from registry: gone fishing": /cannot be pulled \(error from registry: gone fishing\)/,
   "dial tcp: no such host": /is on no node, and docker.io cannot be reached \(dial tcp/,
 };
 
@@ -119,7 +122,7 @@ Deno.test("an image that no node can get is refused before any change", async ()
     }
   }
   world.write({ "compose.yaml": "services: {web: {image: app:1, pull_policy: never}}" });
-  assert.match(await world.refused("up"), /is on no node, and pull_policy is never/);
+  assert.match(await world.refused("up"), /is on no node, and pull_policy or --pull is never/);
 });
 
 Deno.test("without a registry, an image of any node is enough", async () => {
@@ -234,4 +237,56 @@ Deno.test("without a registry, a build runs after down, which has let the engine
   const second = world.images.build(TAG);
   await world.fleet("up");
   assert.equal(world.container("web").Image, `${TAG}@${second}`);
+});
+
+const withPolicy = (policy: string) => (
+  { "compose.yaml": `services: {web: {image: "${TAG}", pull_policy: ${policy}}}` }
+);
+
+Deno.test("--pull never refuses an image that no node has, and lets no node pull", async () => {
+  await using world = new World();
+  for (const files of [withPolicy("always"), FILES]) {
+    world.write(files);
+    for (const verb of ["up", "compose up -d", "compose create", "compose run"]) {
+      assert.match(await world.refused(`${verb} --pull never web`), /app:1 .* is on no node/);
+    }
+  }
+  assert.match(await world.refused("compose create --pull build"), /is on no node/);
+  world.change((tx) => tx.create("node", { ...tx.get("node", "node1")!, ID: "node2" }));
+  world.otherImage = "here";
+  await world.fleet("up --pull never");
+  assert.equal(settingsOf(world.container("web")).pull_policy, "never");
+  await assertUnchanged(world, "up --pull never");
+});
+
+Deno.test("--pull goes before pull_policy", async () => {
+  for (
+    const [flag, policy] of [["never", "always"], ["missing", "always"], ["always", "missing"]]
+  ) {
+    await using world = new World();
+    world.write(withPolicy(policy!));
+    const old = world.images.push(TAG);
+    world.images.pull(TAG);
+    const newer = world.images.push(TAG);
+    await world.fleet(`up --pull ${flag}`);
+    assert.equal(world.container("web").Image, flag === "always" ? newer : old, flag);
+    await assertUnchanged(world, `up --pull ${flag}`);
+  }
+});
+
+Deno.test("a build that differs only in its attestation replaces nothing", async () => {
+  for (const words of ["manifest unknown", "dial tcp"]) {
+    await using world = new World();
+    const { images } = world;
+    Object.assign(images, { usesContainerd: true, failure: () => words });
+    world.write(FILES);
+    const first = images.build(TAG);
+    await world.fleet("up");
+    images.attest(TAG);
+    if (world.store.count("image") > 0) images.remove(first);
+    await assertUnchanged(world);
+    const changed = images.build(TAG);
+    await world.fleet("up");
+    assert.equal(world.container("web").Image, `${TAG}@${changed}`);
+  }
 });

@@ -253,3 +253,26 @@ for (const [name, files] of Object.entries(UNSHOWN)) {
     assert.deepEqual((await world.deploy(request)).Plan.Changes, []);
   });
 }
+
+Deno.test("a file of variables may have no value that the service gets", async () => {
+  await using world = new World();
+  for (
+    const [keys, content] of [
+      ["env_file: .env", "# TZ=hunter2\n"],
+      ["env_file: .env", ""],
+      ["env_file: .env", "TZ\n"],
+      ["env_file: .env, environment: [A=1]", "A=hunter2\n"],
+      ["label_file: .env", "# TZ=hunter2\n"],
+      [`env_file: ${world.root}/shop/.env`, ""],
+    ] as const
+  ) {
+    world.write({ "compose.yaml": text("env_file: .env"), ".env": "TZ=hunter2\n" });
+    await world.fleet("up");
+    world.write({ "compose.yaml": text(keys), ".env": content });
+    await world.fleet("up");
+    const shown = await world.editor();
+    assert.doesNotMatch(JSON.stringify([world.spec("web"), shown]), /hunter2/);
+    assert.deepEqual((await world.deploy(shown)).Plan.Changes, []);
+    for (const _ of ["back", "forth"]) await world.fleet("stack rollback -y shop");
+  }
+});

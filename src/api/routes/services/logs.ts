@@ -1,11 +1,13 @@
 import type { Context, Hono } from "hono";
 import { FleetError } from "../../../base/errors.ts";
 import { STACK_LABEL } from "../../../core/stack/naming.ts";
+import { keepsContainers } from "../../../model/kept_containers.ts";
 import { isTerminal } from "../../../model/task_state.ts";
 import type { View } from "../../../model/view.ts";
 import type { Backend } from "../../backend.ts";
 import { readerOf } from "../../streamed.ts";
 import { STREAM_HEADER } from "../../front/front.ts";
+import { currentTasks } from "../../logs/current.ts";
 import { gatherLogs } from "../../logs/gather.ts";
 import { findSaved } from "../../logs/saved.ts";
 import type { FoundLog, LogQuery, LogSelection } from "../../logs/task_log.ts";
@@ -22,13 +24,20 @@ export function logRoutes(app: Hono, backend: Backend): void {
       return { id: ID, spec: Spec, tty: Spec.TaskTemplate?.ContainerSpec?.TTY ?? false };
     });
     const { Name = "", Labels } = value.spec;
+    const isCurrent = looseBoolean(c, "current");
     // A stack's service is the same after `fleet down` and `fleet up`, although its id is new.
     const isOwn = ({ ServiceID, Service, Stack }: FoundLog) =>
-      ServiceID === value.id || (Service === Name && Stack === Labels?.[STACK_LABEL]);
+      ServiceID === value.id || (!isCurrent && Service === Name && Stack === Labels?.[STACK_LABEL]);
     const tasks = (view: View) => [...view.tasksOfService(value.id)];
+    const goesOn = (view: View) =>
+      view.get("service", value.id) !== undefined || tasks(view).length > 0;
+    // Other services get a new container for each restart, where Compose's log goes on.
+    if (isCurrent && keepsContainers(value.spec)) {
+      return logs(c, backend, value.tty, { tasks: (view) => currentTasks(tasks(view)), goesOn });
+    }
     return logs(c, backend, value.tty, {
       tasks,
-      goesOn: (view) => view.get("service", value.id) !== undefined || tasks(view).length > 0,
+      goesOn,
       saved: async (signal) =>
         (await findSaved(backend, Name, signal)).filter(isOwn)
           .map((log) => ({ ...log, ServiceID: value.id })),

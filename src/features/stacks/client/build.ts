@@ -16,7 +16,8 @@ import type { BuildContext } from "./build_context.ts";
 import { platformsToBuild } from "./build_platforms.ts";
 import { cacheArguments, canReuseBuilds } from "./earlier_build.ts";
 import type { FileContext } from "./file_context.ts";
-import { engineImage, laterImage } from "./existing_image.ts";
+import { engineImage, insteadOfForeign, laterImage } from "./existing_image.ts";
+import type { ImageNames } from "./existing_image.ts";
 import { noteBuild, storeBuild, tagImage } from "./store_build.ts";
 import { withBuildTag } from "../../images/model/build_tag.ts";
 import { BuildLog } from "../../../core/stack/build_log.ts";
@@ -137,8 +138,12 @@ export async function buildImages(
     const missing: string[] = [];
     for (const name of wanted) {
       const when = flags.builds?.(name) ?? "always";
+      const isShared = all[name]!.image !== undefined && !clusterImage(all[name]!.image!);
+      const services = isShared
+        ? Object.keys(all).map((key) => stackService(stack, key))
+        : undefined;
       const image = when !== "always" &&
-        await existingImage(context.client, builder, namesOf(name), { when, say });
+        await existingImage(context.client, builder, namesOf(name), { when, say, services });
       if (image) note(name, image);
       else missing.push(name);
     }
@@ -193,26 +198,26 @@ export async function buildImages(
   return Object.fromEntries(found);
 }
 
-interface ImageNames {
-  /** In the cluster, with a tag. */
-  readonly stored: string;
-  /** In the engine. */
-  readonly local: string;
-  /** The digest of `stored` that the service runs, with its name. */
-  readonly running: string | undefined;
-}
-
 /** The image that makes a build needless. If only the engine has it, the cluster stores it. */
 async function existingImage(
   client: ApiClient,
   builder: Builder,
   names: ImageNames,
-  { when, say }: { readonly when: string; readonly say: (line: string) => void },
+  { when, say, services }: {
+    readonly when: string;
+    readonly say: (line: string) => void;
+    /** The project's services, if other projects can have the same name for an image. */
+    readonly services: readonly string[] | undefined;
+  },
 ): Promise<BuiltImages[string] | undefined> {
   const { local, running } = names;
   const stored = await storedImage(client, names.stored);
   if (stored) {
-    const later = await laterImage(builder, names);
+    const { digest } = stored.Descriptor;
+    const later =
+      (services && await insteadOfForeign(client, builder, names, { digest, services })) ??
+        await laterImage(builder, names);
+    if (later === "running") return await storedImage(client, running!);
     if (later === "removed" && when === "missing" && !running) return undefined;
     if (later !== "local") return stored;
   } else if (!await engineImage(builder.client, local)) return undefined;

@@ -24,6 +24,27 @@ interface Content {
   readonly settings: Settings;
 }
 
+interface Manifest {
+  readonly config?: { readonly digest: string };
+  readonly manifests?: readonly { digest: string; platform?: { os?: string } }[];
+}
+
+/** The same parts in an engine's inspection. */
+export interface InspectedContent {
+  readonly Os?: string;
+  readonly Architecture?: string;
+  readonly Variant?: string;
+  readonly RootFS?: { readonly Layers?: readonly string[] | null };
+  readonly Config?: Settings;
+}
+
+const contentOf = ({ Os, Architecture, Variant, RootFS, Config }: InspectedContent): Content => (
+  { platform: [Os, Architecture, Variant], layers: RootFS?.Layers, settings: Config }
+);
+
+export const haveSameContent = (a: InspectedContent, b: InspectedContent): boolean =>
+  comparable(contentOf(a)) === comparable(contentOf(b));
+
 /** Whether an engine is new enough to use the build cache in an image that another engine built. */
 export async function canReuseBuilds(engine: ApiClient): Promise<boolean> {
   const { Version } = await engine.get<{ readonly Version: string }>("/version");
@@ -49,7 +70,12 @@ export async function earlierBuild(
   const { name, reference } = clusterImage(image)!;
   try {
     const response = await client.request("GET", `/v2/${name}/manifests/${reference}`);
-    const manifest = await response.json() as { readonly config?: { readonly digest: string } };
+    const top = await response.json() as Manifest;
+    // `docker build` makes an index for one platform too, and adds attestations as `unknown`.
+    const parts = top.manifests?.filter(({ platform }) => platform?.os !== "unknown");
+    const manifest = parts?.length === 1
+      ? await client.get<Manifest>(`/v2/${name}/manifests/${parts[0]!.digest}`)
+      : top;
     const digest = response.headers.get("docker-content-digest")!;
     if (!manifest.config) return { digest, content: undefined };
     const { os, architecture, variant, rootfs, config, created } = await client.get<{
@@ -91,14 +117,7 @@ export async function sameInCluster(
 ): Promise<{ readonly digest: string; readonly layerCount: number } | undefined> {
   const earlier = await earlierBuild(agent, image);
   if (!earlier?.content) return undefined;
-  const { Os, Architecture, Variant, RootFS, Config } = await engine.get<{
-    readonly Os?: string;
-    readonly Architecture?: string;
-    readonly Variant?: string;
-    readonly RootFS?: { readonly Layers?: readonly string[] | null };
-    readonly Config?: Settings;
-  }>(`/images/${built}/json`);
-  const own = { platform: [Os, Architecture, Variant], layers: RootFS?.Layers, settings: Config };
+  const own = contentOf(await engine.get<InspectedContent>(`/images/${built}/json`));
   if (comparable(own) !== comparable(earlier.content)) return undefined;
   return { digest: earlier.digest, layerCount: new Set(own.layers).size };
 }

@@ -70,3 +70,14 @@ Deno.test("engines before 25 do not reuse the builds of others", async () => {
   const reuses = (Version: string) => canReuseBuilds(serving({ "/version": { Version } }));
   assert.deepEqual([await reuses("24.0.9"), await reuses("26.1.5+dfsg1")], [false, true]);
 });
+
+Deno.test("an image with one platform and an attestation is compared", async () => {
+  const manifests = [{ digest: "a", platform: { os: "unknown" } }, { digest: "b" }];
+  const client = serving({
+    ...STORED,
+    "/v2/shop/web/manifests/latest": { manifests },
+    "/v2/shop/web/manifests/b": STORED["/v2/shop/web/manifests/latest"],
+    [`/images/${IMAGE}/json`]: BUILT,
+  });
+  assert.ok(await sameInCluster({ client, agent: client }, IMAGE));
+});

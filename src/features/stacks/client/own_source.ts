@@ -5,7 +5,6 @@ import { readProject } from "../../../core/stack/pasted_project.ts";
 import type { PastedSource } from "../../../core/stack/pasted_project.ts";
 import { rulesOf } from "../../../core/stack/rules.ts";
 import type { StackFile } from "../../../core/stack/stack_file.ts";
-import { NO_NEEDS } from "../../../core/stack/unread_files.ts";
 import { parseDotEnv } from "../../../core/stack/env_file.ts";
 import { withComposeRules } from "../../../core/stack/rules_line.ts";
 import { wholeProject } from "../model/project.ts";
@@ -36,7 +35,8 @@ export async function ownSource(
     // As an `env_file`, `.env` consists of the variables, unless the shell has added or changed one.
     if ([...variables].every(([name, value]) => dotEnv.get(name) === value)) {
       for (const entry of dotEnv) variables.set(...entry);
-      files.delete(".env");
+      // Without any variable, nothing else says that the file exists.
+      if (files.delete(".env") && variables.size === 0) files.set(".env", "");
     }
     for (const [i, name] of Overrides.entries()) files.set(name, more[i]!.text);
     const entries = (all: Map<string, string>) =>
@@ -50,7 +50,7 @@ export async function ownSource(
     const again = await readProject(
       stack,
       { ...own, Folder: { Path: folder, Home: home } },
-      NO_NEEDS,
+      { services: Object.keys(file.services).filter((key) => !read.unread.has(key)), noDeps: true },
     );
     // A config whose variable or file is kept has its data as content when it is read again.
     const unwritten = Object.entries(file.configs).filter(([, one]) => one.content === undefined);

@@ -16,7 +16,7 @@ const PULL_TIMEOUT_MS = 30 * 60_000;
 const ASK_TIMEOUT_MS = 30_000;
 /** The end of a pull's output has its error. */
 const TAIL_CHARS = 4_000;
-const NO_REASON = "the engine gives no reason";
+const NO_REASON: PullFailure = { message: "the engine gives no reason" };
 
 export interface EngineImage {
   readonly Id: string;
@@ -29,9 +29,16 @@ export interface EngineImage {
   };
 }
 
+/** Why a pull has brought no image. */
+export interface PullFailure {
+  readonly message: string;
+  /** The status of the engine's answer. Undefined unless the engine has given the reason. */
+  readonly status?: number;
+}
+
 interface Pulled {
   readonly found?: EngineImage;
-  readonly failure?: string;
+  readonly failure?: PullFailure;
 }
 
 /** Asks once for each image, however often the plan is made. */
@@ -63,10 +70,18 @@ export class ImageSources {
     );
   }
 
-  /** Undefined if the engine lacks the object. @throws FleetError unavailable */
-  async get<T>(path: string): Promise<T | undefined> {
+  /**
+   * Undefined if the engine lacks the object.
+   * @param isNewest uses the newest version of the API that the engine has
+   * @throws FleetError unavailable
+   */
+  async get<T>(path: string, isNewest = false): Promise<T | undefined> {
     const signal = AbortSignal.any([this.#signal, AbortSignal.timeout(ASK_TIMEOUT_MS)]);
-    const response = await this.#parts.ownEngine(path, { method: "GET", negotiated: true, signal });
+    const response = await this.#parts.ownEngine(path, {
+      method: "GET",
+      ...(!isNewest && { negotiated: true }),
+      signal,
+    });
     const text = await response.text();
     if (response.status >= 500) throw new FleetError("unavailable", `the engine fails: ${text}`);
     return response.ok && text !== "" ? JSON.parse(text) as T : undefined;
@@ -89,6 +104,30 @@ export class ImageSources {
   /** The engine's image `found` is meant by `image`, although the engine lacks that name. */
   know(image: string, found: EngineImage): void {
     this.#answers.set(`engine ${image}`, Promise.resolve(found));
+  }
+
+  /**
+   * Whether the engine's image `id` runs the same as the image `digest`, which all nodes can still
+   * get. In containerd's store, an id also covers the attestations, which are new in each build.
+   */
+  async isRebuildOf(id: string, digest: string): Promise<boolean> {
+    const manifests = await this.#manifestsOf(id);
+    if (!manifests?.length) return false;
+    const { value: stored } = await this.#parts.own.read((view) =>
+      [...view.all("image")].find(({ Digest }) => Digest === digest)?.Manifests
+    );
+    const old = stored ?? (await this.isOnlyNode() ? await this.#manifestsOf(digest) : undefined);
+    return old !== undefined && manifests.every((one) => one === digest || old.includes(one));
+  }
+
+  /** The digest for each platform. The classic store, and engines before 28, tell none. */
+  async #manifestsOf(id: string): Promise<string[] | undefined> {
+    const found = await this.get<{ Manifests?: { ID: string; Kind: string }[] | null }>(
+      `/images/${id}/json?manifests=1`,
+      true,
+    ).catch(() => undefined);
+    return found &&
+      (found.Manifests ?? []).filter(({ Kind }) => Kind === "image").map(({ ID }) => ID);
   }
 
   async isOnlyNode(): Promise<boolean> {
@@ -134,7 +173,7 @@ export class ImageSources {
       // The cluster keeps only the variants for its nodes' own architectures.
       const [logins, copy] = [this.#logins(image), platform ? undefined : copyOf(image)];
       const auth = loginInHeader(logins.given) && logins.given;
-      let failure: string;
+      let failure: PullFailure;
       try {
         if (copy && await this.#parts.publicImages?.share(image, auth, signal).catch(() => false)) {
           await failureOf(await ask(copy)({}));
@@ -146,23 +185,26 @@ export class ImageSources {
         if (found) return { found };
       } catch (error) {
         this.#signal.throwIfAborted();
-        failure = messageOf(error);
+        failure = { message: messageOf(error) };
       }
-      if (isPullLimit(failure)) throw pullLimitError(image.split("@", 1)[0]!);
+      if (failure.status === 429 || isPullLimit(failure.message)) {
+        throw pullLimitError(image.split("@", 1)[0]!);
+      }
       return { failure };
     });
   }
 }
 
 /** Waits for the end of a pull, and returns its error. */
-async function failureOf({ body }: Response): Promise<string> {
+async function failureOf({ body, status }: Response): Promise<PullFailure> {
   let tail = "";
   for await (const text of body?.pipeThrough(new TextDecoderStream()) ?? []) {
     tail = (tail + text).slice(-TAIL_CHARS);
   }
   try {
     const { error, errorDetail, message } = JSON.parse(tail.trim().split("\n").at(-1)!);
-    return String(errorDetail?.message ?? error ?? message ?? NO_REASON);
+    const reason = errorDetail?.message ?? error ?? message;
+    return reason ? { message: String(reason).replaceAll("\n", "; "), status } : NO_REASON;
   } catch {
     return NO_REASON;
   }

@@ -2,7 +2,7 @@
 import type { RouteParts } from "../../../api/routes/parts.ts";
 import { messageOf } from "../../../base/errors.ts";
 import { IMAGE_LABEL } from "../../../core/stack/naming.ts";
-import { withResolvedImage } from "../../../core/stack/plan.ts";
+import { withResolvedImage, withSpec } from "../../../core/stack/plan.ts";
 import type { ObservedStack, ServicePlan } from "../../../core/stack/plan.ts";
 import { lastPush } from "../../../core/stack/pushed_images.ts";
 import { rulesOfServices } from "../../../core/stack/rules.ts";
@@ -20,7 +20,8 @@ import { imageOf } from "../core/missing.ts";
 import type { DeployRequest } from "../model/request.ts";
 import type { Version } from "../model/stack.ts";
 import { digestOf, ImageSources } from "./image_sources.ts";
-import { withLocalImage } from "./local_images.ts";
+import type { PullFailure } from "./image_sources.ts";
+import { withLocalImage, withPolicy } from "./local_images.ts";
 import type { ImageHistory } from "./local_images.ts";
 import { checkOtherSources } from "./missing_image.ts";
 
@@ -68,10 +69,22 @@ export class Images {
       );
       service = withResolvedImage(service, spec, observed);
     }
+    if (!known && await this.#needsPolicyNever(service)) {
+      service = withSpec(service, withPolicy(service.spec, "never"), observed);
+    }
     await this.#readVolumes(service);
     if (!known && !lastPush(image, observed.pushed)) await this.#require(service, image);
     if (request.Selection?.Start) await this.#readCheck(service);
     return service;
+  }
+
+  /** With `--pull never`, an image that this node lacks has no digest, so other nodes would pull it. */
+  async #needsPolicyNever({ spec, current, asItRuns }: ServicePlan): Promise<boolean> {
+    const image = imageOf(spec);
+    if (!forbidsPulls(this.#request) || !follows(spec) || clusterImage(image)) return false;
+    return asItRuns
+      ? settingsOf(current?.Spec.TaskTemplate?.ContainerSpec).pull_policy === "never"
+      : !await this.#sources.inspect(image);
   }
 
   /**
@@ -82,10 +95,11 @@ export class Images {
   async #require({ name, spec, asItRuns }: ServicePlan, image: string): Promise<void> {
     const { DryRun, Pull = !DryRun, Resolve, Repo } = this.#request;
     const sources = this.#sources;
-    if (!follows(spec) || asItRuns || Repo || Resolve === "never" || clusterImage(image)) return;
+    if (!follows(spec) || asItRuns || Repo || clusterImage(image)) return;
+    if (Resolve === "never" && !forbidsPulls(this.#request)) return;
     if (DryRun && !Pull && !this.#request.Takeover) return;
     if (await sources.inspect(image) || await sources.inspect(imageOf(spec))) return;
-    let failure: string | undefined;
+    let failure: PullFailure | undefined;
     if (settingsOf(spec.TaskTemplate?.ContainerSpec).pull_policy !== "never") {
       // A lookup costs less than a pull, and only a pull on the only node has the last word.
       const hasTried = sources.pulled(image) && await sources.isOnlyNode();
@@ -148,7 +162,7 @@ export class Images {
       found = pulled.found;
       if (!found) {
         this.warnings.add(
-          `service ${name}: ${tag} cannot be read on this node (${pulled.failure}), so only the volumes in the file outlive a task`,
+          `service ${name}: ${tag} cannot be read on this node (${pulled.failure?.message}), so only the volumes in the file outlive a task`,
         );
       }
     }
@@ -167,6 +181,10 @@ export class Images {
       settingsOf(spec.TaskTemplate?.ContainerSpec).pull_policy !== "never";
   }
 }
+
+/** `--pull never`. The check before a build asks no registry either, but has no `Built` yet. */
+const forbidsPulls = ({ Resolve, Selection, Folder }: DeployRequest): boolean =>
+  Resolve === "never" && Selection !== undefined && Folder?.Built !== undefined;
 
 const follows = (spec: ServiceSpec): boolean => rulesOfServices([spec]) === "compose";
 

@@ -59,10 +59,17 @@ export async function withLocalImage(service: ServicePlan, choice: Choice): Prom
   const running = imageOf(service.current?.Spec);
   const wasKept = !policy && running === tag &&
     settingsOf(service.current?.Spec.TaskTemplate?.ContainerSpec).pull_policy === "missing";
-  const unchanged = wasKept ? withSpec(service, withoutPull(service.spec), observed) : service;
+  const unchanged = wasKept
+    ? withSpec(service, withPolicy(service.spec, "missing"), observed)
+    : service;
   // After an edit, too, no pull may replace an image that only the engine has.
   if (!Folder && wasKept) return unchanged;
-  if (!Selection || Resolve === "always" || policy === "always" || clusterImage(tag)) {
+  if (!Selection || clusterImage(tag)) return service;
+  // `--pull` goes before the file's policy. But `never` protects an image that was built by hand.
+  if (Resolve === "always" && policy === "missing") {
+    return { ...changed(withImage(service.spec, tag)), resolveImage: true };
+  }
+  if (Resolve === "always" || policy === "always" && Resolve !== "never" && Resolve !== "changed") {
     return service;
   }
   const image = await sources.inspect(tag);
@@ -83,14 +90,18 @@ export async function withLocalImage(service: ServicePlan, choice: Choice): Prom
       sources.know(last, image);
       return pin(digest);
     }
+    if (last === running && await sources.isRebuildOf(image.Id, digest)) {
+      sources.know(last, image);
+      return pin(digest);
+    }
     const traces = { digest, changedAt: service.current?.UpdatedAt };
     if (!await isLater(local, await sources.inspect(last), choice, traces)) return pin(digest);
   }
   const digest = await lastingDigest(local, choice);
   if (digest) return pin(digest);
   // Without a digest, a pull could replace the image, and only a forced update starts it.
-  const spec = policy ? service.spec : withoutPull(service.spec);
-  return changed(running.split("@", 1)[0] === tag ? forced(spec, tag) : spec);
+  const spec = policy ? service.spec : withPolicy(service.spec, "missing");
+  return changed(running.split("@", 1)[0] === tag ? forced(withImage(spec, tag)) : spec);
 }
 
 /** Whether a push to the cluster stands for the tag. A later build of the engine ends that. */
@@ -210,17 +221,18 @@ function isTaggedAfter(one: EngineImage, other: Pick<EngineImage, "Metadata">): 
   return otherMs! > 0 && ms! > otherMs!;
 }
 
-function withoutPull(spec: ServiceSpec): ServiceSpec {
+export function withPolicy(spec: ServiceSpec, policy: "missing" | "never"): ServiceSpec {
   const task = spec.TaskTemplate;
-  const Labels = { ...task?.ContainerSpec?.Labels, ...settingLabels({ pull_policy: "missing" }) };
+  const Labels = { ...task?.ContainerSpec?.Labels, ...settingLabels({ pull_policy: policy }) };
   return { ...spec, TaskTemplate: { ...task, ContainerSpec: { ...task?.ContainerSpec, Labels } } };
 }
 
-function forced(spec: ServiceSpec, Image: string): ServiceSpec {
+function withImage(spec: ServiceSpec, Image: string): ServiceSpec {
   const task = spec.TaskTemplate;
-  const [ContainerSpec, ForceUpdate] = [
-    { ...task?.ContainerSpec, Image },
-    (task?.ForceUpdate ?? 0) + 1,
-  ];
-  return { ...spec, TaskTemplate: { ...task, ContainerSpec, ForceUpdate } };
+  return { ...spec, TaskTemplate: { ...task, ContainerSpec: { ...task?.ContainerSpec, Image } } };
+}
+
+function forced(spec: ServiceSpec): ServiceSpec {
+  const task = spec.TaskTemplate;
+  return { ...spec, TaskTemplate: { ...task, ForceUpdate: (task?.ForceUpdate ?? 0) + 1 } };
 }

@@ -8,6 +8,7 @@ import { pullProblem } from "../../../model/pull_problem.ts";
 import type { PullProblem } from "../../../model/pull_problem.ts";
 import { registryOf } from "../../../model/registry_login.ts";
 import { STACK_CALLS } from "../model/stack_calls.ts";
+import type { PullFailure } from "./image_sources.ts";
 
 const MAX_ASKED_NODES = 32;
 const CALL = STACK_CALLS["find-image"];
@@ -15,13 +16,13 @@ const CALL = STACK_CALLS["find-image"];
 interface Missing {
   readonly service: string;
   readonly image: string;
-  /** The engine's words about its pull. Undefined if `pull_policy` forbids one. */
-  readonly failure: string | undefined;
+  /** Undefined if `pull_policy` forbids a pull. */
+  readonly failure: PullFailure | undefined;
 }
 
 /**
  * Asks the other nodes for an image that this node cannot get. A node that is ready and gives no
- * answer may have it, and a failure without a known cause may pass.
+ * answer may have it.
  * @throws FleetError conflict
  */
 export async function checkOtherSources(
@@ -30,8 +31,10 @@ export async function checkOtherSources(
   signal: AbortSignal,
 ): Promise<void> {
   const { image, failure } = missing;
-  const problem = failure === undefined ? "never" : pullProblem({ message: failure });
-  if (problem === "other") return;
+  const problem = failure === undefined ? "never" : pullProblem(failure);
+  // A silent engine may come back, and a task's pull makes its node free some space.
+  const mayPass = !failure?.status || failure.message.includes("no space left on device");
+  if (problem === "other" && mayPass) return;
   const { nodeId } = backend.localState();
   const { value: nodes } = await backend.read(
     (view) =>
@@ -45,7 +48,9 @@ export async function checkOtherSources(
     const found = await callNode(nodeLink(backend), node.ID, CALL, args, { signal })
       .catch(() => "here");
     // That node has asked without a login.
-    return found === "refused" ? problem === "unreachable" : found !== "nowhere";
+    return found === "refused"
+      ? problem === "unreachable" || problem === "other"
+      : found !== "nowhere";
   }));
   signal.throwIfAborted();
   if (!hopes.includes(true)) throw new FleetError("conflict", sentence(missing, problem));
@@ -53,7 +58,7 @@ export async function checkOtherSources(
 
 function sentence(
   { service, image, failure }: Missing,
-  problem: Exclude<PullProblem, "other">,
+  problem: PullProblem,
 ): string {
   const registry = registryOf(image);
   const [cause, way] = {
@@ -63,11 +68,12 @@ function sentence(
       `correct its name, or run fleet registry login ${registry}`,
     ],
     "unreachable": [
-      `is on no node, and ${registry} cannot be reached (${failure})`,
+      `is on no node, and ${registry} cannot be reached (${failure?.message})`,
       "check its name and the network",
     ],
     "platform": ["has no variant for this machine", "choose another tag, or set platform:"],
-    "never": ["is on no node, and pull_policy is never", "build or pull it first"],
+    "never": ["is on no node, and pull_policy or --pull is never", "build or pull it first"],
+    "other": [`cannot be pulled (${failure?.message})`, "mend that, or try again later"],
   }[problem];
   return `image ${image} of service ${service} ${cause}, so nothing was changed: ${way}`;
 }

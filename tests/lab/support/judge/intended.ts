@@ -74,15 +74,6 @@ export const INTENDED: readonly (Known & { readonly reason: string })[] = [
       had(d, "moving-tag") && d.script.some((step) => hasFlag({ step }, "--pull")),
   },
   {
-    name: "logs has the lines of a service's earlier containers too",
-    reason: "The manual of 0.3.0 promises them, and they show why an earlier task has ended.",
-    example:
-      "add web; compose up -d; compose up -d --force-recreate; compose logs --no-log-prefix web",
-    explains: (d) =>
-      d.aspect === "output" && at(d, "logs") && d.compose !== "" &&
-      d.fleet.startsWith(`${d.compose}, `) && new Set(d.fleet.split(", ")).size === 1,
-  },
-  {
     name: "a new restart policy replaces no container",
     reason: "The cluster holds the policy, and the container has none that could be out of date.",
     example: "add web; compose up -d; add web always; compose up -d",

@@ -3,6 +3,7 @@ import { Semaphore } from "../../../../src/base/semaphore.ts";
 import type { HomeHost } from "../home_server/home_host.ts";
 import { withHomeServer } from "../home_server/home_server.ts";
 import { FAULTS } from "./faults.ts";
+import { unknownFlags } from "./flags.ts";
 import { INTENDED } from "./intended.ts";
 import type { Known } from "./known.ts";
 import { startRegistry } from "./outsider.ts";
@@ -43,6 +44,10 @@ export class Judge {
     this.#outsider = outsider;
     this.#compose = compose;
     this.#fleets = fleets;
+  }
+
+  unknownFlags(): Promise<string[]> {
+    return unknownFlags(this.#compose.hosts[0]);
   }
 
   /** Runs a script as a new project. A script with an event of the whole machine runs alone. */

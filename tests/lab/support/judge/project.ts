@@ -92,20 +92,28 @@ const KEYS = {
   "unknown-tag": () => ({ image: "${REGISTRY}/app:typo" }),
   "own-image": () => ({ image: `${NAME}-own` }),
   "build": () => ({ image: undefined, build: "." }),
+  "named-build": () => ({ image: `${NAME}-shared`, build: "." }),
+  "comments-as-env-file": () => ({ image: "busybox:latest", env_file: ".env" }),
+  "pull-always": () => ({ pull_policy: "always" }),
+  "stops-with-7": (service) => ({ command: ["sh", "-c", serve(service, 7)] }),
   "many-keys": () => MANY_KEYS,
   "link-to-db": () => ({ links: ["db:database"] }),
 } satisfies Record<string, (service: Service) => Keys>;
 
 export type Trait = keyof typeof KEYS;
 export const TRAITS = Object.keys(KEYS) as Trait[];
-/** The other traits are for the comparison of fields, and only written scripts have them. */
+/** Only written scripts have these. */
+const WRITTEN: readonly Trait[] = [
+  ...["many-keys", "link-to-db", "named-build", "comments-as-env-file"] as const,
+  ...["pull-always", "stops-with-7"] as const,
+];
 export const GENERATED_TRAITS: readonly Trait[] = TRAITS.filter((trait) =>
-  trait !== "many-keys" && trait !== "link-to-db"
+  !WRITTEN.includes(trait)
 );
 
 /** SIGUSR1 is a crash, and SIGUSR2 an end without an error. */
-const serve = (service: Service) =>
-  `trap "exit 0" TERM USR2; trap "exit 1" USR1; httpd -p ${innerPort(service)} -h /etc; ` +
+const serve = (service: Service, code = 0): string =>
+  `trap "exit ${code}" TERM USR2; trap "exit 1" USR1; httpd -p ${innerPort(service)} -h /etc; ` +
   `echo started; while :; do sleep 9999 & wait; done`;
 
 const isMap = (value: unknown): value is Keys =>
@@ -164,9 +172,10 @@ export function composeFile(project: Project): string {
 /** The texts of the project's files, by name. */
 export function filesOf(project: Project): Record<string, string> {
   const version = (file: Editable) => project.edits[file] ?? 0;
+  const hasComments = Object.values(project.services).flat().includes("comments-as-env-file");
   return {
     "compose.yaml": composeFile(project),
-    ".env": `SIZE=${version(".env")}\n`,
+    ".env": `${hasComments ? "# " : ""}SIZE=${version(".env")}\n`,
     "app.env": `FROM_FILE="version ${version("app.env")}" # with a comment\n`,
     "app.conf": `version ${version("app.conf")}\n`,
     "secret.txt": `version ${version("secret.txt")}\n`,

@@ -81,6 +81,17 @@ export class Side {
     });
   }
 
+  /** Another project has built an image of the same name, which is no longer in the engine. */
+  async buildAsOtherProject(): Promise<void> {
+    const { program, hosts: [host] } = this.site;
+    const [cwd, image] = [`${this.#folder}-other`, `${this.#setting.name}-shared`];
+    await host.writeProject(cwd, { services: { web: { image, build: "." } } });
+    await host.write(`${cwd}/Dockerfile`, `FROM busybox:latest\nENV OTHER=${image}\n`);
+    await host.sh(`${program} compose build; docker rmi -f "$(docker images -q ${image})"`, {
+      ...{ cwd, env: { DOCKER_BUILDKIT: "0" } },
+    });
+  }
+
   containers(): Promise<Container[]> {
     return containersOf(this.site.hosts, this.#setting.name);
   }
@@ -149,7 +160,11 @@ export class Side {
   async #command(step: Step & { kind: "compose" }, timeoutMs: number): Promise<Fact[]> {
     const { ports, outsider } = this.#setting;
     const { program, hosts: [host] } = this.site;
-    const { code, stdout, stderr } = await host.run([program, "compose", ...step.args], {
+    // `start --wait` is newer than the lab's Compose.
+    const args = program === "docker" && step.args[0] === "start" && step.args.includes("--wait")
+      ? ["up", "--no-recreate", ...step.args.slice(1)]
+      : step.args;
+    const { code, stdout, stderr } = await host.run([program, "compose", ...args], {
       ...{ cwd: this.#folder, timeoutMs },
       env: {
         REGISTRY: registryOf(outsider),

@@ -55,6 +55,9 @@ export async function runTrial(trial: Trial, whole: Script): Promise<Outcome> {
   let facts: readonly Fact[] = [];
   let excepted: readonly Exception[] = [];
   if (traits.includes("moving-tag")) await moveTag(outsider, name, 1);
+  if (traits.includes("named-build")) {
+    await Promise.all([compose, ...fleets].map((side) => side.buildAsOtherProject()));
+  }
   if (traits.includes("own-image")) {
     await Promise.all([compose, ...fleets].map((side) => side.buildOwnImage()));
   }
