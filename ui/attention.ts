@@ -47,5 +47,6 @@ export function clusterState(
   if (causes > 0) return state(toneOfProblems(Problems), counted(causes, "problem"));
   const has = (kind: string) => Problems.some(({ Kind }) => Kind === kind);
   if (has("node-unknown")) return state("busy", "Machines missing");
+  if (has("tasks-stopped")) return state("busy", "Containers stopped");
   return has("tasks-missing") ? state("busy", "Tasks missing") : state("ok", "No problems");
 }

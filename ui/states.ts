@@ -1,8 +1,8 @@
 /** The colour and the word for the state of a task, service or node. All pages use these. */
-import type { NodeRow, ServiceRow, TaskRow } from "../src/api/ui/rows.ts";
+import type { NodeRow, ServiceCount, ServiceRow, TaskRow } from "../src/api/ui/rows.ts";
 import type { ListedJob } from "../src/features/jobs/model/listed_job.ts";
 import type { Problem } from "../src/model/problem.ts";
-import type { ReplicaCount } from "../src/model/service_status.ts";
+import type { ReadinessState } from "../src/model/readiness.ts";
 import { jobWord, leadingJob } from "./jobs.ts";
 
 export type Tone = "ok" | "busy" | "bad" | "idle";
@@ -15,14 +15,14 @@ export interface State {
 export const state = (tone: Tone, label: string): State => ({ tone, label });
 
 export function taskState(
-  task: Pick<TaskRow, "state" | "desired" | "message" | "error">,
+  task: Pick<TaskRow, "state" | "desired" | "message" | "error" | "atEngine">,
   isNodeDown: boolean,
 ): State {
   const { state: now, desired, message, error } = task;
   if (["failed", "rejected", "orphaned"].includes(now)) return state("bad", now);
   if (["complete", "shutdown", "remove"].includes(now)) return state("idle", now);
   if (isNodeDown) return state("bad", "machine is down");
-  if (now === "stopped") return state("idle", "stopped at the engine");
+  if (task.atEngine) return state("busy", "stopped at the engine");
   // Docker's `ready` means that the task does not run yet, usually after a crash.
   if (now === "ready") return state("busy", "waits to start");
   if (now !== "running") return state(error ? "bad" : "busy", now);
@@ -44,33 +44,44 @@ export function nodeState(node: Pick<NodeRow, "state" | "availability">, isSilen
 export const isAbout = ({ Page, Severity }: Problem, service: Pick<ServiceRow, "id">): boolean =>
   Page === `#/service/${service.id}` && Severity !== "notice";
 
-/** `jobs` are those of the service's app. */
+const READINESS: Readonly<Record<ReadinessState, State>> = {
+  stopping: state("busy", "Stopping"),
+  stopped: state("idle", "Stopped"),
+  blocked: state("bad", "Cannot start"),
+  waiting: state("busy", "Waiting"),
+  starting: state("busy", "Starting"),
+  failed: state("bad", "Down"),
+  restarting: state("busy", "Restarting"),
+  unhealthy: state("bad", "Unhealthy"),
+  checking: state("busy", "Starting"),
+  running: state("ok", "Running"),
+  finished: state("idle", "Finished"),
+  idle: state("idle", "No replicas"),
+};
+/** A job takes a service through these states by plan. */
+const PASSING: readonly ReadinessState[] = ["stopping", "stopped", "waiting", "starting"];
+
+/**
+ * Words the managers' readiness. Their problems come first, because they outlast the moments in
+ * which a crashing program runs. `jobs` are those of the service's app.
+ */
 export function serviceState(
-  service: Pick<ServiceRow, "id" | "mode" | "stopped" | "scheduled" | "update">,
-  { running, wanted, finished, stopped = 0, isStarting }: ReplicaCount,
+  service: Pick<ServiceRow, "id" | "stopped" | "scheduled" | "update">,
+  { readiness, running, stopped }: ServiceCount,
   problems: readonly Problem[],
   jobs: readonly ListedJob[],
 ): State {
-  if (service.stopped) return running > 0 ? state("busy", "Stopping") : state("idle", "Stopped");
+  if (service.stopped) return READINESS[readiness];
   const own = problems.filter((problem) => isAbout(problem, service));
   if (own.some(({ Kind }) => Kind === "tasks-fail")) return state("bad", "Failing");
   const isShort = ({ Kind, Severity }: Problem) => Kind.endsWith("-wait") && Severity !== "error";
-  if (own.length > 0 && own.every(isShort)) return state("busy", "Waiting");
-  if (own.length > 0) return running > 0 ? state("busy", "Degraded") : state("bad", "Failing");
-  if (service.scheduled && running === 0) return state("idle", "Scheduled");
+  if (!own.every(isShort)) return running > 0 ? state("busy", "Degraded") : state("bad", "Failing");
+  if (stopped) return state("busy", "Stopped at the engine");
+  if (service.scheduled && readiness === "idle") return state("idle", "Scheduled");
   if (service.update === "rollback_started") return state("busy", "Rolling back");
-  if (service.update === "updating") return state("busy", "Updating");
-  if (stopped > 0 && running + finished + stopped >= wanted) {
-    return state("busy", "Stopped at the engine");
-  }
-  if (running + finished < wanted) {
-    const job = leadingJob(jobs);
-    if (job) return state("busy", jobWord(job));
-    if (isStarting) return state("busy", "Starting");
-    return running > 0 ? state("busy", "Degraded") : state("bad", "Down");
-  }
-  if (running > 0) return state("ok", "Running");
-  return state("idle", finished > 0 || service.mode.endsWith("job") ? "Finished" : "No replicas");
+  const job = leadingJob(jobs);
+  if (job && PASSING.includes(readiness)) return state("busy", jobWord(job));
+  return service.update === "updating" ? state("busy", "Updating") : READINESS[readiness];
 }
 
 /** Amber only if nothing is an error and no task is lost. */

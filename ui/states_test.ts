@@ -1,4 +1,6 @@
 import assert from "node:assert/strict";
+import type { ListedJob } from "../src/features/jobs/model/listed_job.ts";
+import type { ReadinessState } from "../src/model/readiness.ts";
 import type { Problem } from "../src/model/problem.ts";
 import { clusterState } from "./attention.ts";
 import { serviceState, taskState } from "./states.ts";
@@ -21,23 +23,25 @@ Deno.test("a task is green only if it runs, should run, is healthy, and has a li
   assert.deepEqual([tone({}, true), tone({ message: "unhealthy" })], ["bad", "bad"]);
 });
 
-Deno.test("a service without a running task is down, unless it has a reason", () => {
-  const label = (more: object, ...problems: Problem[]) =>
+Deno.test("a service shows its readiness, unless a problem, a job or a stop says more", () => {
+  const label = (readiness: ReadinessState, more: object = {}, ...problems: Problem[]) =>
     serviceState(
-      { id: "s", mode: "replicated", stopped: false, scheduled: false, update: "", ...more },
-      { running: 0, wanted: 1, finished: 0, isStarting: false, ...more },
+      { id: "s", stopped: false, scheduled: false, update: "", ...more },
+      { readiness, running: 0, wanted: 1, finished: 0, stopped: Number("atEngine" in more) },
       problems,
-      [],
+      "Kind" in more ? [more as ListedJob] : [],
     ).label;
-  assert.equal(label({}), "Down");
-  assert.equal(label({ isStarting: true }), "Starting");
-  assert.equal(label({ stopped: 1 }), "Stopped at the engine");
-  assert.equal(label({ finished: 1 }), "Finished");
-  assert.equal(label({ stopped: true }), "Stopped");
-  assert.equal(label({ scheduled: true }), "Scheduled");
-  assert.equal(label({}, problem("data-wait", "warning")), "Waiting");
-  assert.equal(label({ isStarting: true }, problem("data-wait", "error")), "Failing");
-  assert.equal(label({ running: 1 }, problem("tasks-fail", "warning")), "Failing");
+  assert.equal(label("failed"), "Down");
+  assert.equal(label("checking"), "Starting");
+  assert.equal(label("idle", { scheduled: true }), "Scheduled");
+  assert.equal(label("stopped", { atEngine: true }), "Stopped at the engine");
+  assert.equal(label("stopped", { Kind: "update" }), "Updating");
+  assert.equal(label("stopped", { Kind: "update", stopped: true }), "Stopped");
+  assert.equal(label("waiting", { Kind: "move" }), "Moving");
+  assert.equal(label("failed", { Kind: "move" }), "Down");
+  assert.equal(label("waiting", {}, problem("data-wait", "warning")), "Waiting");
+  assert.equal(label("waiting", {}, problem("data-wait", "error")), "Failing");
+  assert.equal(label("running", {}, problem("tasks-fail", "warning")), "Failing");
 });
 
 Deno.test("the header is green with one manager, but not with a dead node or an old list", () => {

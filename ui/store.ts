@@ -1,5 +1,12 @@
-import type { Batch, ClusterRow, Rows, RowTable, Snapshot, TaskRow } from "../src/api/ui/rows.ts";
-import type { ReplicaCount } from "../src/model/service_status.ts";
+import type {
+  Batch,
+  ClusterRow,
+  Rows,
+  RowTable,
+  ServiceCount,
+  Snapshot,
+  TaskRow,
+} from "../src/api/ui/rows.ts";
 import { ApiFailure, getJson, isLoggedOut } from "./api.ts";
 import { logInAgain } from "./elsewhere.ts";
 import { readEvents } from "./server_events.ts";
@@ -60,7 +67,7 @@ export class Store {
   readonly tasksByService: ReadonlyMap<string, readonly TaskRow[]> = this.#tasks.byService;
   #lists: { [T in RowTable]?: readonly Rows[T][] } = {};
   readonly #listeners = new Set<() => void>();
-  #counts: Record<string, ReplicaCount> = {};
+  #counts: Record<string, ServiceCount> = {};
   #framePlanned = false;
   #drawnAt = -Infinity;
   #at = "";
@@ -84,8 +91,8 @@ export class Store {
   }
 
   /** A service's replicas, as the agent counts them for the command line too. */
-  count(serviceId: string): ReplicaCount {
-    return this.#counts[serviceId] ?? { running: 0, wanted: 0, finished: 0, isStarting: true };
+  count(serviceId: string): ServiceCount {
+    return this.#counts[serviceId] ?? { running: 0, wanted: 0, finished: 0, readiness: "starting" };
   }
 
   subscribe(listener: () => void): () => void {

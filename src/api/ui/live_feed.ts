@@ -3,10 +3,11 @@ import { clusterOf } from "../../model/view.ts";
 import type { Applied, View } from "../../model/view.ts";
 import type { Backend, ManagerState } from "../backend.ts";
 import { toleranceSentence } from "../../model/tolerance.ts";
+import { replicaCount } from "../../model/service_status.ts";
 import type { ReplicaCount } from "../../model/service_status.ts";
-import { ReplicaCounter } from "./replica_counter.ts";
+import { readinessOf } from "../../core/orchestrator/readiness.ts";
 import { ROW_TABLES, rowOf } from "./rows.ts";
-import type { Batch, ClusterRow, Counts, Rows, RowTable, Snapshot } from "./rows.ts";
+import type { Batch, ClusterRow, Counts, Rows, RowTable, ServiceCount, Snapshot } from "./rows.ts";
 import type { DashboardFeature } from "./dashboard_feature.ts";
 
 /**
@@ -59,14 +60,13 @@ export class LiveFeed {
   readonly #tables: readonly RowTable[];
   readonly #rows: Tables;
   /**
-   * True once `#rows` has been filled with all objects from the store. Until then, it holds only
-   * the objects that have changed since the agent started.
+   * This manager's store, once `#rows` has been filled from it. Until then, `#rows` holds only the
+   * objects that have changed. The feed keeps the view, because each read would ask other managers.
    */
-  #isFilled = false;
+  #view: View | undefined;
   readonly #readers = new Set<FeedReader>();
   readonly #batches: { seq: number; text: string }[] = [];
   readonly #history = new Map<string, ReplicaPoint[]>();
-  #counter = new ReplicaCounter();
   /** The services whose counts may have changed since the last batch. */
   readonly #touched = new Set<string>();
   #seq = 0;
@@ -127,8 +127,7 @@ export class LiveFeed {
       }
     }
     Object.assign(this.#rows, fresh);
-    this.#counter = new ReplicaCounter(view);
-    this.#isFilled = true;
+    this.#view = view;
   }
 
   /**
@@ -164,6 +163,9 @@ export class LiveFeed {
   }
 
   #onChanges(changes: readonly Applied[]): void {
+    // A node that becomes a manager again has another store.
+    const last = changes.at(-1);
+    if (last && this.#view && !hasApplied(this.#view, last)) this.#view = undefined;
     for (const change of changes) {
       const { op, table, object } = change;
       if (!this.#tables.includes(table)) continue;
@@ -171,9 +173,18 @@ export class LiveFeed {
       if (op === "remove") rows.delete(object.ID);
       else rows.set(object.ID, rowOf(table, object as never));
       this.#changed.set(object.ID, table);
-      for (const id of this.#counter.apply(change)) this.#touched.add(id);
+      for (const id of this.#servicesOf(change)) this.#touched.add(id);
     }
     if (this.#changed.size > 0) this.#planFlush();
+  }
+
+  /** The ids of the services whose counts a change can affect. */
+  #servicesOf({ table, object, previous }: Applied): Iterable<string> {
+    if (table === "service") return [object.ID];
+    if (table === "task") return object.ServiceID ? [object.ServiceID] : [];
+    const hasNewState = table === "node" && (object.Status.State !== previous?.Status.State ||
+      object.Spec.Availability !== previous.Spec.Availability);
+    return hasNewState ? this.#rows.service.keys() : [];
   }
 
   #planFlush(): void {
@@ -194,8 +205,8 @@ export class LiveFeed {
       else (gone[table] ??= []).push(id);
     }
     this.#changed = new Map();
-    const counts = this.#isFilled ? this.#notePoints(this.#touched) : {};
-    if (!this.#isFilled) void this.#beginHistory();
+    const counts = this.#notePoints(this.#touched);
+    if (!this.#view) void this.#beginHistory();
     this.#touched.clear();
     this.#publish({ put, gone, counts } as Batch);
   }
@@ -206,7 +217,10 @@ export class LiveFeed {
    */
   async #beginHistory(): Promise<void> {
     await this.#backend.read((view) => this.#fill(view)).then(
-      () => this.#notePoints(this.#rows.service.keys()),
+      () => {
+        const counts = this.#notePoints(this.#rows.service.keys());
+        if (this.#readers.size > 0) this.#publish({ put: {}, gone: {}, counts });
+      },
       () => {},
     );
   }
@@ -289,12 +303,17 @@ export class LiveFeed {
 
   /** Counts the tasks of these services, and adds the counts to their histories. */
   #notePoints(serviceIds: Iterable<string>): Counts {
-    const counts: Record<string, ReplicaCount> = {};
+    const view = this.#view;
+    if (!view) return {};
+    const counts: Record<string, ServiceCount> = {};
     for (const id of serviceIds) {
-      const count = this.#counter.count(id);
-      if (count) {
-        counts[id] = count;
-        this.#notePoint(id, count);
+      const service = view.get("service", id);
+      if (service) {
+        counts[id] = {
+          ...replicaCount(view, service),
+          readiness: readinessOf(view, service).State,
+        };
+        this.#notePoint(id, counts[id]);
       } else this.#history.delete(id);
     }
     return counts;
@@ -310,6 +329,9 @@ export class LiveFeed {
     this.#history.set(serviceId, points);
   }
 }
+
+const hasApplied = (view: View, { op, table, object }: Applied): boolean =>
+  view.get(table, object.ID) === (op === "remove" ? undefined : object);
 
 function emptyTables(tables: readonly RowTable[]): Tables {
   return Object.fromEntries(tables.map((table) => [table, new Map()])) as unknown as Tables;

@@ -78,3 +78,25 @@ Deno.test("with a dead node, the page and its chart get the count of the command
   assert.deepEqual(feed.history(web!.ID).map(([, running]) => running), [3, 2, 3]);
   feed.close();
 });
+
+Deno.test("the feed tells a service's readiness without a read, also from a new store", async () => {
+  const [clock, first, second] = [new ManualClock(), new FakeCluster(), new FakeCluster()];
+  for (const one of [first, second]) one.fill({ nodes: 1, services: 1, tasks: 1 });
+  let [current, reads] = [first, 0];
+  const backend = first.backend();
+  backend.read = (read) => (reads++, current.backend().read(read));
+  backend.watch = (listener) => (first.store.onApply(listener), second.store.onApply(listener));
+  const feed = new LiveFeed(backend, clock, "e", []);
+  const { at, counts } = await feed.snapshot();
+  feed.join({ send: (_, text) => Object.assign(counts, JSON.parse(text).counts) }, at);
+  const after = async (state: "starting" | "running") => {
+    const [task] = current.store.all("task");
+    current.setState(task!.ID, state);
+    await clock.advance(100);
+    return [counts[task!.ServiceID!]?.readiness, reads];
+  };
+  assert.deepEqual(await after("starting"), ["starting", 1]);
+  current = second;
+  assert.deepEqual(await after("running"), ["running", 2]);
+  feed.close();
+});

@@ -15,8 +15,10 @@ import { isLocalPort } from "../../model/port_source.ts";
 import { lanAddressOf } from "../../model/internet_addresses.ts";
 import { portAddresses, portHosts } from "../../model/port_addresses.ts";
 import type { PortConfig } from "../../model/service_spec.ts";
+import type { ReadinessState } from "../../model/readiness.ts";
 import type { ReplicaCount } from "../../model/service_status.ts";
 import { isStopped } from "../../model/stopped.ts";
+import { isStoppedAtEngine } from "../../model/engine_stop.ts";
 import { mayFinish } from "../../model/task_endings.ts";
 import type { DeepReadonly } from "../../model/json.ts";
 import { errorWithRestarts, shownState } from "../../model/task_restarts.ts";
@@ -70,8 +72,13 @@ export interface ClusterRow {
   }[];
 }
 
-/** By service id. The page shows these figures, and counts no replicas itself. */
-export type Counts = Readonly<Record<string, ReplicaCount>>;
+/** The page shows these, and neither counts nor judges replicas itself. */
+export interface ServiceCount extends ReplicaCount {
+  readonly readiness: ReadinessState;
+}
+
+/** By service id. */
+export type Counts = Readonly<Record<string, ServiceCount>>;
 
 export interface Snapshot {
   /** The position in the feed that a reader continues from. */
@@ -233,6 +240,8 @@ function taskRow(task: Task) {
     desired: task.DesiredState,
     /** Why the task failed or is still waiting, worded as in `service ps`. */
     error: cut(errorWithRestarts(status)),
+    /** Set if a person or a program has stopped its container, as with `docker stop`. */
+    ...(isStoppedAtEngine(task) ? { atEngine: true } : {}),
     message: cut(restartWait(task) ?? status.Message),
     since: timeMs(status.Timestamp ?? task.UpdatedAt),
     created: timeMs(task.CreatedAt),
