@@ -10,9 +10,9 @@ import { portUrl } from "../src/model/port_url.ts";
 import type { Problem } from "../src/model/problem.ts";
 import { PROXY_NAME } from "../src/model/proxy_folder.ts";
 import { ago } from "./format.ts";
-import { isStuck, jobsOf, jobWord, leadingJob, onlyReads } from "./jobs.ts";
+import { isStuck, jobsOf, leadingJob, onlyReads } from "./jobs.ts";
 import type { StackRow } from "./stack_rows.ts";
-import { isAbout, serviceState, state } from "./states.ts";
+import { isAbout, jobState, serviceState, state } from "./states.ts";
 import type { State } from "./states.ts";
 import type { Store } from "./store.ts";
 import { meshOf } from "../src/model/node_mesh.ts";
@@ -77,13 +77,13 @@ export function withJobs(whole: State, jobs: readonly ListedJob[]): State {
   if (isStuck(job)) return state("bad", "Stuck");
   const goesBack = job.Undoes || job.Kind === "restore" || job.Kind === "rollback";
   const saysMore = whole.tone === "bad" || whole.label === "Rolling back";
-  return saysMore && !goesBack ? whole : state("busy", jobWord(job));
+  return saysMore && !goesBack ? whole : jobState(job);
 }
 
 /** The most machines that an app's card names. */
 const MAX_MACHINES = 2;
 
-/** `on h1`, or `from h1 to h2` during a move. An app without tasks is where its data is. */
+/** `on h1`, or `moving from h1 to h2` during a move. An app without tasks is where its data is. */
 export function whereabouts(store: Store, { services, volumes }: App): string {
   const listed = (all: readonly string[]): string => {
     const names = [...new Set(all)].sort();
@@ -92,7 +92,7 @@ export function whereabouts(store: Store, { services, volumes }: App): string {
   const moving = volumes.filter(({ Move }) => Move);
   if (moving.length > 0) {
     const [from, to] = [moving.map(({ Node }) => Node), moving.map(({ Move }) => Move!.ToName)];
-    return `from ${listed(from)} to ${listed(to)}`;
+    return `moving from ${listed(from)} to ${listed(to)}`;
   }
   const ofTasks = services.flatMap(({ id }) => store.tasksByService.get(id) ?? [])
     .filter(({ desired, state }) => desired === "running" && state !== "complete")

@@ -39,6 +39,7 @@ export function clusterState(
   list: Loaded<ProblemList>,
   isLive: boolean,
   hasQuorum: boolean,
+  hasJob = false,
 ): State {
   if (isLive && !hasQuorum) return state("bad", "No leader");
   if (!isLive || list.kind !== "there") return state("idle", "State unknown");
@@ -47,6 +48,7 @@ export function clusterState(
   if (causes > 0) return state(toneOfProblems(Problems), counted(causes, "problem"));
   const has = (kind: string) => Problems.some(({ Kind }) => Kind === kind);
   if (has("node-unknown")) return state("busy", "Machines missing");
-  if (has("tasks-stopped")) return state("busy", "Containers stopped");
+  if (hasJob && has("tasks-missing")) return state("busy", "Work under way");
+  if (has("tasks-stopped")) return state("busy", "Tasks stopped");
   return has("tasks-missing") ? state("busy", "Tasks missing") : state("ok", "No problems");
 }

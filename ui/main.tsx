@@ -129,6 +129,13 @@ function Shell() {
     document.title = [pageName(current), "fleet"].filter(Boolean).join(" – ");
     scrollTo(0, 0);
   }, [page]);
+  const running = jobs.kind === "there" ? jobs.value : [];
+  const health = clusterState(
+    problems,
+    link.kind === "live",
+    cluster?.quorum ?? false,
+    running.length > 0,
+  );
   if (isOver) return <LoggedOut message="Your session has ended." />;
   const shell = (
     <div class={link.kind === "lost" || link.kind === "refused" ? "shell stale" : "shell"}>
@@ -146,7 +153,7 @@ function Shell() {
         </button>
         <p class="health">
           <a href="#/">
-            <Badge {...clusterState(problems, link.kind === "live", cluster?.quorum ?? false)} />
+            <Badge {...health} />
           </a>
         </p>
         <span class="live" role="status" data-link={link.kind}>
@@ -199,7 +206,7 @@ function Shell() {
   const kept = stacks.kind === "there" ? stacks.value : [];
   return (
     <KeptStacks.Provider value={kept}>
-      <KnownJobs.Provider value={jobs.kind === "there" ? jobs.value : []}>
+      <KnownJobs.Provider value={running}>
         {shell}
       </KnownJobs.Provider>
     </KeptStacks.Provider>

@@ -10,9 +10,17 @@ export type Tone = "ok" | "busy" | "bad" | "idle";
 export interface State {
   readonly tone: Tone;
   readonly label: string;
+  /** Set if a job explains the state. */
+  readonly isPlanned?: true;
 }
 
 export const state = (tone: Tone, label: string): State => ({ tone, label });
+
+export const jobState = (job: ListedJob): State => ({
+  tone: "busy",
+  label: jobWord(job),
+  isPlanned: true,
+});
 
 export function taskState(
   task: Pick<TaskRow, "state" | "desired" | "message" | "error" | "atEngine">,
@@ -80,7 +88,7 @@ export function serviceState(
   if (service.scheduled && readiness === "idle") return state("idle", "Scheduled");
   if (service.update === "rollback_started") return state("busy", "Rolling back");
   const job = leadingJob(jobs);
-  if (job && PASSING.includes(readiness)) return state("busy", jobWord(job));
+  if (job && PASSING.includes(readiness)) return jobState(job);
   return service.update === "updating" ? state("busy", "Updating") : READINESS[readiness];
 }
 

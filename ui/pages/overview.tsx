@@ -81,9 +81,9 @@ function AppCard({ app, knowsData }: { app: App; knowsData: boolean }) {
           <h3>
             <a href={`#/${path}`}>{name}</a>
           </h3>
+          <Badge {...state} />
           <p class="soft">{counted(services.length, "service")} {whereabouts(store, app)}</p>
         </div>
-        <Badge {...state} />
       </header>
       <JobLines of={jobs} />
       <Addresses of={services} most={MAX_ADDRESSES} />
@@ -150,7 +150,7 @@ function RestingApps({ apps, isOpen }: { apps: readonly App[]; isOpen: boolean }
 function Figures({ apps, knowsData }: { apps: readonly App[]; knowsData: boolean }) {
   const [problems, jobs] = [useProblems(), useJobs()];
   const services = store.list("service").map((one) =>
-    serviceState(one, store.count(one.id), problems, jobsOf(jobs, one.stack)).tone
+    serviceState(one, store.count(one.id), problems, jobsOf(jobs, one.stack))
   );
   const nodes = store.list("node").map((node) =>
     nodeState(node, store.cluster?.silent.includes(node.id)).tone
@@ -167,13 +167,15 @@ function Figures({ apps, knowsData }: { apps: readonly App[]; knowsData: boolean
         page="stacks"
         icon={Layers}
         tones={apps.map(({ state }) => state.tone)}
+        planned={apps.filter(({ state }) => state.isPlanned).length}
         words={["running", "not healthy"]}
       />
       <Figure
         name="Services"
         page="services"
         icon={Boxes}
-        tones={services}
+        tones={services.map(({ tone }) => tone)}
+        planned={services.filter(({ isPlanned }) => isPlanned).length}
         words={["running", "not healthy"]}
       />
       <Figure
@@ -200,12 +202,15 @@ interface FigureProps {
   readonly icon: IconNode;
   /** One for each object; undefined while they are not known. */
   readonly tones: readonly Tone[] | undefined;
+  /** How many of the amber ones a job explains. */
+  readonly planned?: number;
   readonly words: readonly [good: string, poor: string];
 }
 
-function Figure({ name, page, icon, tones, words: [good, poor] }: FigureProps) {
+function Figure({ name, page, icon, tones, planned = 0, words: [good, poor] }: FigureProps) {
   const count = (wanted: Tone) => tones?.filter((tone) => tone === wanted).length ?? 0;
-  const wrong = count("bad") + count("busy");
+  const wrong = count("bad") + count("busy") - planned;
+  const calm = planned > 0 ? `${planned} changing` : `${count("ok")} ${good}`;
   return (
     <a class="card figure" href={`#/${page}`}>
       <span class="soft">
@@ -215,7 +220,7 @@ function Figure({ name, page, icon, tones, words: [good, poor] }: FigureProps) {
       <strong>{tones?.length ?? "–"}</strong>
       <Dot
         tone={(["bad", "busy", "ok"] as const).find(count) ?? "idle"}
-        label={!tones ? "not known" : wrong > 0 ? `${wrong} ${poor}` : `${count("ok")} ${good}`}
+        label={!tones ? "not known" : wrong > 0 ? `${wrong} ${poor}` : calm}
       />
     </a>
   );
