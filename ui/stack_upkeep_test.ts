@@ -8,7 +8,6 @@ Deno.test("actions on a stack repeat no job, and restart no stopped service", ()
         running: 0,
         wanted: 1,
         finished: 0,
-        isStarting: false,
         ...more,
       })
     );

@@ -23,14 +23,14 @@ export const jobState = (job: ListedJob): State => ({
 });
 
 export function taskState(
-  task: Pick<TaskRow, "state" | "desired" | "message" | "error" | "atEngine">,
+  task: Pick<TaskRow, "state" | "desired" | "message" | "error">,
   isNodeDown: boolean,
 ): State {
   const { state: now, desired, message, error } = task;
   if (["failed", "rejected", "orphaned"].includes(now)) return state("bad", now);
   if (["complete", "shutdown", "remove"].includes(now)) return state("idle", now);
   if (isNodeDown) return state("bad", "machine is down");
-  if (task.atEngine) return state("busy", "stopped at the engine");
+  if (now === "stopped") return state("busy", "stopped at the engine");
   // Docker's `ready` means that the task does not run yet, usually after a crash.
   if (now === "ready") return state("busy", "waits to start");
   if (now !== "running") return state(error ? "bad" : "busy", now);

@@ -1,4 +1,3 @@
-import type { Node } from "./node.ts";
 import type { Service } from "./service.ts";
 import { modeOf, replicasOf } from "./service.ts";
 import { compareStates } from "./task_state.ts";
@@ -8,11 +7,6 @@ import { finishedTasks, resumes } from "./task_endings.ts";
 import { isUp } from "./task_restarts.ts";
 import { isStoppedAtEngine } from "./engine_stop.ts";
 
-/** The part of the cluster's state that the counts depend on. */
-export interface CountedView extends Pick<View, "tasksOfService"> {
-  get(table: "node", id: string): Node | undefined;
-}
-
 export interface ReplicaCount {
   readonly running: number;
   readonly wanted: number;
@@ -20,13 +14,11 @@ export interface ReplicaCount {
   readonly finished: number;
   /** How many of them are stopped at their engines; absent if none is. */
   readonly stopped?: number;
-  /** Whether a task is on its way, or the service has got no task yet. */
-  readonly isStarting: boolean;
 }
 
 /** Running, desired and completed tasks, counted as Docker does for `service ls`. */
 export function serviceStatus(
-  view: CountedView,
+  view: View,
   service: Service,
 ): Record<"RunningTasks" | "DesiredTasks" | "CompletedTasks", number> & { StoppedTasks?: number } {
   const tasks = [...view.tasksOfService(service.ID)];
@@ -61,7 +53,7 @@ export function serviceStatus(
  * The tasks that run, and that should run now. Docker's `DesiredTasks` is too high for a finished
  * job, and omits the nodes where the task of a global service waits for its restart.
  */
-export function replicaCount(view: CountedView, service: Service): ReplicaCount {
+export function replicaCount(view: View, service: Service): ReplicaCount {
   const { RunningTasks, DesiredTasks, CompletedTasks, StoppedTasks } = serviceStatus(view, service);
   const tasks = [...view.tasksOfService(service.ID)];
   const { Global, ReplicatedJob: job } = service.Spec.Mode ?? {};
@@ -73,17 +65,13 @@ export function replicaCount(view: CountedView, service: Service): ReplicaCount 
     wanted: Math.max(nodes, Math.min(DesiredTasks, left)),
     finished: finishedTasks(service.Spec, tasks).length,
     ...(StoppedTasks && { stopped: StoppedTasks }),
-    isStarting: tasks.length === 0 ||
-      tasks.some((task) =>
-        isWanted(task) && compareStates(task.Status.State, "running") < 0 && onLiveNode(view, task)
-      ),
   };
 }
 
-export const isRunning = (view: CountedView, task: Task): boolean =>
+export const isRunning = (view: View, task: Task): boolean =>
   isUp(task.Status) && onLiveNode(view, task);
 
 /** Returns false if the task's node is down. The last reported status of such a task is stale. */
-function onLiveNode(view: CountedView, task: Task): boolean {
+function onLiveNode(view: View, task: Task): boolean {
   return view.get("node", task.NodeID ?? "")?.Status.State !== "down";
 }

@@ -18,7 +18,6 @@ import type { PortConfig } from "../../model/service_spec.ts";
 import type { ReadinessState } from "../../model/readiness.ts";
 import type { ReplicaCount } from "../../model/service_status.ts";
 import { isStopped } from "../../model/stopped.ts";
-import { isStoppedAtEngine } from "../../model/engine_stop.ts";
 import { mayFinish } from "../../model/task_endings.ts";
 import type { DeepReadonly } from "../../model/json.ts";
 import { errorWithRestarts, shownState } from "../../model/task_restarts.ts";
@@ -240,8 +239,6 @@ function taskRow(task: Task) {
     desired: task.DesiredState,
     /** Why the task failed or is still waiting, worded as in `service ps`. */
     error: cut(errorWithRestarts(status)),
-    /** Set if a person or a program has stopped its container, as with `docker stop`. */
-    ...(isStoppedAtEngine(task) ? { atEngine: true } : {}),
     message: cut(restartWait(task) ?? status.Message),
     since: timeMs(status.Timestamp ?? task.UpdatedAt),
     created: timeMs(task.CreatedAt),
