@@ -78,6 +78,7 @@ const ANSWERS: Readonly<Record<string, (request: Request) => unknown>> = {
   "backup-check": async (request) => (await transferTime(request), 1),
   "backup-unused": ({ machine, name }) => refuseUsed(machine, name),
   "backup-list": () => [],
+  "backup-disk": () => [],
   "backup-after": nothing,
   "backup-tidy": nothing,
   "backup-unlock": nothing,
