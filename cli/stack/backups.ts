@@ -8,6 +8,7 @@ import { gapWarnings, withNotes } from "../volume/backup_gaps.ts";
 import { defineVerb } from "../verb.ts";
 import { planText } from "./backup.ts";
 import { dataStatus, stackPath } from "./follow_data.ts";
+import { checkedText } from "../volume/repository_check.ts";
 
 const SHAPE: ListShape = {
   headers: {
@@ -18,6 +19,7 @@ const SHAPE: ListShape = {
     Version: "VERSION",
     Nodes: "NODES",
     Data: "DATA",
+    Checked: "CHECKED",
     Note: "NOTE",
   },
   id: "ID",
@@ -36,6 +38,7 @@ export const verb = defineVerb({
       ...{ ID, Stack, Time: timeText(Time), Age: ago(Time, env.now()), Version: String(Version) },
       Nodes: Nodes.join(", ") + (Foreign ? " (another cluster)" : ""),
       Data: Names.join(", "),
+      Checked: checkedText(rest, env.now()),
       Note: lossNote(rest),
     }));
     env.stdout.write(renderList(withNotes(SHAPE, rows), rows, flags));

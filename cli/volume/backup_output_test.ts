@@ -49,6 +49,10 @@ const CASES: readonly (readonly string[])[] = [
   ["restore"],
   ["restore", "--snapshot", "4f2a91c0", "db_data", "wiki"],
   ["check", "db_data"],
+  ["check"],
+  ["check", "--all"],
+  ["check", "--daily-limit", "1g"],
+  ["repair", "--forget"],
   ["update", "--backup", "0 3 * * *", "--keep-daily", "7", "db_data"],
   ["update", "--backup-every", "1m", "db_data"],
   ["update", "--backup-every", "6h", "--backup", "@daily", "db_data"],
@@ -86,6 +90,11 @@ const answer: Answer = (request) => {
       : { Created: true, Password: "generated-password", Problems: [] };
   }
   if (path === "/fleet/repository/password") return { Password: "another-password", Problems: [] };
+  if (path === "/fleet/repository/check" || path === "/fleet/repository/repair") {
+    const Affected = [{ Of: "stack", Name: "shop", Count: 3, Backups: [SNAPSHOT.ID], Whole: OLD }];
+    const Last = { Damage: { Files: [{ Flaw: "missing" }], Affected } };
+    return method === "POST" ? { ID: "request" } : { Answer: { ID: "request" }, Last };
+  }
   if (path === "/fleet/repository/snapshots") return [SNAPSHOT, OLD];
   if (path === "/fleet/repository/restore-plan") return planFor(request.query.volumes!);
   if (name === "shop_data" && what === "backup") return { ID: "job-backup", Names: SHOP };

@@ -7,6 +7,7 @@ import type { ListShape } from "../render/list.ts";
 import { ago, bytesText, timeText } from "../render/text.ts";
 import { withNotes } from "./backup_gaps.ts";
 import { defineVerb } from "../verb.ts";
+import { checkedText } from "./repository_check.ts";
 
 const SHAPE: ListShape = {
   headers: {
@@ -18,9 +19,10 @@ const SHAPE: ListShape = {
     Slots: "USED BY",
     With: "WITH",
     Size: "SIZE",
+    Checked: "CHECKED",
     Note: "NOTE",
   },
-  columns: ["ID", "Volume", "Time", "Age", "Node", "Slots", "With", "Note"],
+  columns: ["ID", "Volume", "Time", "Age", "Node", "Slots", "With", "Checked", "Note"],
   id: "ID",
 };
 
@@ -42,6 +44,7 @@ export const verb = defineVerb({
       Node,
       Slots: Slots.filter(isReplica).join(", "),
       With: With.join(", "),
+      Checked: checkedText(rest, env.now()),
       Note: lossNote(rest),
       Size: Bytes === undefined ? "?" : bytesText(Bytes),
     }));

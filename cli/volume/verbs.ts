@@ -33,9 +33,10 @@ export const VOLUME: Entries = {
     load: () => import("./restore.ts"),
   },
   check: {
-    summary: "Check that backups of volumes can be read",
+    summary: "Check that backups can be read",
     load: () => import("./check.ts"),
   },
+  repair: { summary: "Repair a damaged backup repository", load: () => import("./repair.ts") },
   reset: {
     summary: "Start empty instead of waiting for data",
     load: () => import("./reset.ts"),

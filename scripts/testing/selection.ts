@@ -11,7 +11,7 @@ import {
   shareLabs,
 } from "./real_jobs.ts";
 import type { RealJob } from "./real_jobs.ts";
-import { FULL_LIMITS_JOB, releaseJobs } from "./tiers.ts";
+import { DAMAGE_JOB, FULL_LIMITS_JOB, releaseJobs } from "./tiers.ts";
 
 /**
  * Beside `release` or `rest`, other words choose among its jobs. Beside `long`, they add theirs.
@@ -48,7 +48,7 @@ function named(words: readonly string[]): Job[] {
   const simulations = [...simulationJobs("short"), ...simulationJobs("long")];
   const isElsewhere = isIn([...usual(), ...releaseJobs()]);
   const groups = new Map<string, readonly Job[]>([
-    ["all", [...okJobs(), ...simulations, FULL_LIMITS_JOB, ...real]],
+    ["all", [...okJobs(), ...simulations, FULL_LIMITS_JOB, DAMAGE_JOB, ...real]],
     ["rest", real.filter((job) => !isElsewhere(job))],
     ["long", releaseJobs()],
     ["simulations", simulations],

@@ -127,11 +127,19 @@ export const FULL_LIMITS_JOB: Job = {
   runsAlone: true,
 };
 
+/** CI has one kind of damage for each kind of file. */
+export const DAMAGE_JOB: Job = {
+  name: "each damage to a backup repository",
+  args: [...TEST, "src/features/volumes/adapters/checking/inspect_test.ts"],
+  env: { FLEET_FUZZ_SEED: "2" },
+};
+
 /** The jobs of `deno task test release`. */
 export function releaseJobs(): Job[] {
   return [
     ...RELEASE_TESTS.map((name) => realJob(name)),
     FULL_LIMITS_JOB,
+    DAMAGE_JOB,
     ...oldestEngineJobs(),
     ...simulationJobs("long"),
   ];

@@ -144,6 +144,8 @@ export const BackupGaps = obj({
   Lost: opt(list(DataLoss)),
   /** The volumes and folders that share a disk with the repository. Needs level 5. */
   SameDisk: opt(list(str)),
+  /** restic's id of the repository that has the backup. Needs level 5. */
+  Repository: opt(str),
 });
 export type BackupGaps = Infer<typeof BackupGaps>;
 

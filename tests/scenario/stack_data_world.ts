@@ -22,6 +22,7 @@ import { api } from "./cluster_api.ts";
 import { fakeSeal } from "../support/fake_seal.ts";
 import { JobWatch } from "../../src/roles/manager/job_watch.ts";
 import { recordStalls } from "../../src/features/jobs/leader/record_stalls.ts";
+import { RepositoryChecks } from "../../src/features/volumes/leader/checks.ts";
 
 export const SHOP = "/fleet/stacks/shop";
 
@@ -49,6 +50,8 @@ export async function stackDataWorld(beforeCall: () => void = () => {}) {
   const before = new Map<string, (say: (progress: object) => void) => Promise<unknown>>();
   const backups: (StackBackup & { text: string })[] = [];
   const requests = new Map<string, BackupRequest>();
+  /** Answers to further calls. With one for `backup-inspect`, the next leader runs checks. */
+  const answers = new Map<string, (request: unknown) => unknown>();
   const moments = new Map(["h1", "h2", "h3"].map((name) => [name, new Moments()]));
   const disk = new FakeDisk();
   let [snapshots, text] = [0, ""];
@@ -70,6 +73,7 @@ export async function stackDataWorld(beforeCall: () => void = () => {}) {
       };
       requests.set(what, request);
       await step(what);
+      if (answers.has(what)) return answers.get(what)!(request);
       if (what === "moment-pass") {
         return moments.get(node)!.pass(query.get("id")!, query.get("step")!);
       }
@@ -170,12 +174,17 @@ export async function stackDataWorld(beforeCall: () => void = () => {}) {
       perform: (method, args) => backend.call(method, args),
     });
     recordStalls({ ...work.options, jobWatch }, leading.signal).catch(() => {});
-    for (const Part of [VolumeBackups, VolumeMoves]) new Part(work).start(leading.signal);
+    const jobs = new VolumeBackups(work);
+    for (const part of [jobs, new VolumeMoves(work)]) part.start(leading.signal);
+    if (answers.has("backup-inspect")) {
+      new RepositoryChecks(work, jobs.alone.bind(jobs)).start(leading.signal);
+    }
     await clock.settle();
   };
   await lead();
   return {
     ...{ clock, store, write, ask, deploy, place, lead, seen, before, backups, requests, disk },
+    answers,
     backend,
     state: () => store.get("backup", "shop")!,
     record: (): StackRecord => JSON.parse(backups.at(-1)!.text),

@@ -5,14 +5,18 @@ import { createRepository } from "../../src/features/volumes/adapters/reading/sc
 
 const random = (bytes: number) => randomBytes(bytes).toString("base64");
 
-/** `forNodes` adds the key that a cluster derives from the password. */
-export async function quickRepository(folder: string, password: string, { forNodes = true } = {}) {
+/** `forNodes` adds the key that a cluster derives from the password. `isOld` is for restic before 0.14. */
+export async function quickRepository(
+  folder: string,
+  password: string,
+  { forNodes = true, more = [] as string[], isOld = false } = {},
+) {
   const id = randomBytes(32).toString("hex");
   const key = { encrypt: random(32), mac: { k: random(16), r: random(16) } };
-  const passwords = [password, ...forNodes ? [await nodesPassword(password, id)] : []];
+  const passwords = [password, ...more, ...forNodes ? [await nodesPassword(password, id)] : []];
   await Deno.mkdir(folder, { recursive: true });
   await createRepository(folder, {
     ...{ key, passwords },
-    config: { version: 2, id, chunker_polynomial: "3da3358b4dc173" },
+    config: { version: isOld ? 1 : 2, id, chunker_polynomial: "3da3358b4dc173" },
   });
 }

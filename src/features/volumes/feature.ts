@@ -33,6 +33,9 @@ import { checkpoints } from "./core/control/checkpoints.ts";
 import { checkOwnData } from "./routes/stack_rehearsal.ts";
 import { dataJobs } from "./core/control/running_jobs.ts";
 import { Checks } from "./model/repository_check.ts";
+import { checkProblems } from "./core/checks.ts";
+import { dropCheck } from "./core/control/checks.ts";
+import { checkRoutes } from "./routes/checks.ts";
 
 export const volumes: Feature<OwnVolumes> = {
   name: "volumes",
@@ -44,6 +47,7 @@ export const volumes: Feature<OwnVolumes> = {
     ...problems(view, nowMs),
     ...stackProblems(view, nowMs),
     ...repositoryProblems(view),
+    ...checkProblems(view, nowMs),
     ...gapProblems(view),
     ...copyProblems(view),
   ],
@@ -61,6 +65,7 @@ export const volumes: Feature<OwnVolumes> = {
     ...volumeRoutes,
     ...leftoverRoutes,
     ...volumeBackupRoutes,
+    ...checkRoutes,
     ...restoreRoutes,
     ...recoveryRoutes,
     ...stackDataRoutes,
@@ -74,6 +79,7 @@ export const volumes: Feature<OwnVolumes> = {
   settle: refuseDuringRestore,
   afterRestore(tx) {
     dropStackJobs(tx);
+    dropCheck(tx);
     doubtVolumes(tx);
     doubtNodes(tx);
     doubtLeases(tx);

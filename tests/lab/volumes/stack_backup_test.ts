@@ -110,6 +110,26 @@ Deno.test("a stack is backed up, restored and moved as one", async (t) => {
       );
     });
 
+    await t.step("a lost pack is reported, and a repair makes the next backup whole", async () => {
+      const packs = () => shop.typed(`find ${nas}/repository/data -type f -size +900k`);
+      const old = await packs();
+      await shop.inApp("head -c 1000000 /dev/urandom >/data/photo");
+      await typed("fleet stack backup shop");
+      for (const path of (await packs()).split("\n")) {
+        if (!old.includes(path)) await Deno.remove(path);
+      }
+      const refusal = await typed("fleet stack restore --dry-run shop", 1);
+      assert.match(refusal, /the newest whole one is \w{8}/);
+      assert.match(
+        await typed("fleet volume check --all", 1),
+        /damaged: backup \w{8} of stack shop/,
+      );
+      assert.match(await typed("fleet stack backups shop"), /DAMAGED[^]*read back/);
+      await typed("fleet volume check --daily-limit 1g");
+      // The next step restores a new backup with the same photo.
+      assert.match(await typed("fleet volume repair"), /Repaired the repository/);
+    });
+
     await t.step("the data of a lost node comes back on another one", async () => {
       const last = await shop.backUp("fleet stack backup shop");
       // The restore below must open a record that the old password has sealed.

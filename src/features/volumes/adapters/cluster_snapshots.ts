@@ -10,10 +10,11 @@ import { pruneRepository } from "./full_repository.ts";
 import { keptByRules } from "./keep_rules.ts";
 import { Restic } from "./restic.ts";
 import { clusterOfTags, isOfCluster, nodeOf, originTags, valuesOf } from "./snapshot_tags.ts";
+import { Reader, unlessDamaged } from "./checking/reader.ts";
 
-const STATE = "fleet-state";
+export const STATE = "fleet-state";
 /** A snapshot of one image's files. Its host is the image's id. */
-const IMAGE = "fleet-image";
+export const IMAGE = "fleet-image";
 /** Followed by the id of an image that a state needs. */
 const NEEDS = "fleet-needs-";
 /** The only file of a state's snapshot, in the format of `fleet backup`. */
@@ -144,10 +145,16 @@ export class ClusterSnapshots {
     // The registry empties its folder of uploads when the agent starts.
     const folder = await Deno.makeTempDir({ dir: `${this.#dataDir}/images/uploads` });
     try {
-      const args = ["restore", "--no-lock", snapshot, "--target", folder];
-      const [unread] = await this.#restic.command(args, { signal });
-      if (unread !== undefined) throw new FleetError("unavailable", `restic: ${unread}`);
-      return await use(folder);
+      const isWhole = await new Reader(this.#restic, signal)
+        .command(["restore", snapshot, "--target", folder], { isStrict: true }).catch(
+          unlessDamaged,
+        );
+      if (isWhole) return await use(folder);
+      // A machine without a cluster cannot run fleet's repair.
+      throw new FleetError(
+        "invalid",
+        "the repository is damaged, which restic rebuild-index --read-all-packs may mend",
+      );
     } finally {
       await removeTree(folder);
     }

@@ -22,7 +22,7 @@ import type { Faults } from "../../../base/faults.ts";
 export class NodeBackups {
   readonly #engine: EngineApi;
   readonly #volumes: NodeVolumes;
-  readonly #folder: string;
+  readonly folder: string;
   readonly #cache: string;
   readonly #faults: Faults | undefined;
   /**
@@ -36,11 +36,11 @@ export class NodeBackups {
 
   constructor(engine: EngineApi, volumes: NodeVolumes, dataDir: string, faults?: Faults) {
     this.#faults = faults;
-    this.#folder = `${dataDir}/backups`;
+    this.folder = `${dataDir}/backups`;
     this.#engine = engine;
     this.#volumes = volumes;
-    this.#cache = `${this.#folder}/cache`;
-    this.#saver = new Saver(volumes, { folder: this.#folder, cache: this.#cache }, faults);
+    this.#cache = `${this.folder}/cache`;
+    this.#saver = new Saver(volumes, { folder: this.folder, cache: this.#cache }, faults);
   }
 
   /**
@@ -49,9 +49,9 @@ export class NodeBackups {
    */
   async start(): Promise<void> {
     endOrphans(this.#cache);
-    await Deno.mkdir(this.#folder, { recursive: true, mode: 0o700 });
-    for (const { name } of Deno.readDirSync(this.#folder)) {
-      const path = `${this.#folder}/${name}`;
+    await Deno.mkdir(this.folder, { recursive: true, mode: 0o700 });
+    for (const { name } of Deno.readDirSync(this.folder)) {
+      const path = `${this.folder}/${name}`;
       if (path !== this.#cache) await Deno.remove(path, { recursive: true });
     }
   }

@@ -7,6 +7,7 @@ import type { RecordPiece } from "../model/stack_backup.ts";
 import type { Restic } from "./restic.ts";
 import { HAS, originTags, RECORD, VERSION } from "./snapshot_tags.ts";
 import type { Origin } from "./snapshot_tags.ts";
+import { checkRestorable, readSnapshot } from "./checking/restorable.ts";
 
 const FILE = "stack.sealed";
 /** Each answer costs a run of restic, so it has more than a request. */
@@ -64,8 +65,9 @@ export class StackRecords {
     let text = "";
     const onLine = (line: string) => void (text.length <= MAX_RECORD_CHARS && (text += line));
     // Without `--quiet`, old versions print notes on their cache before the file.
-    const args = ["dump", "--quiet", "--no-lock", snapshot, `/${FILE}`];
-    await this.#open(access).command(args, { signal, onLine });
+    const args = ["dump", "--quiet", snapshot, `/${FILE}`];
+    if (offset === 0) await checkRestorable(this.#open(access), [snapshot], signal);
+    await readSnapshot(this.#open(access), args, { signal, onLine });
     const end = offset + ANSWER_CHARS;
     return { Text: text.slice(offset, end), IsLast: end >= text.length };
   }

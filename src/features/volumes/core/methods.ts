@@ -48,6 +48,8 @@ import { FleetError } from "../../../base/errors.ts";
 import { dataTitle } from "../../../model/task_data.ts";
 import { reservationOf } from "../../../core/data/reservation.ts";
 import { busyWith } from "../../../model/job.ts";
+import { cancelCheck, endCheck, limitChecks, recordCheck, requestCheck } from "./control/checks.ts";
+import type { RepositoryCheck } from "../model/repository_check.ts";
 
 interface Methods {
   /** Records which volumes and folders a node has. */
@@ -171,6 +173,18 @@ interface Methods {
   "repository.remove": { args: Record<string, never>; result: null };
   /** Records that unneeded data was removed from the backup repository. */
   "repository.pruned": { args: Record<string, never>; result: null };
+  /** Orders a check of all data, or a repair. */
+  "repository.check": { args: { kind: "read" | "repair" | "forget" }; result: { id: string } };
+  "repository.cancel-check": { args: Record<string, never>; result: null };
+  /** Without `bytes`, the default applies again. */
+  "repository.limit-checks": { args: { bytes?: number | undefined }; result: null };
+  /** Records what a node has found in the repository that was set at `createdAt`. */
+  "repository.checked": { args: { createdAt: string; check: RepositoryCheck }; result: null };
+  /** Records the end of the check or repair that began at `at`. */
+  "repository.check-ended": {
+    args: { at: string; request?: string | undefined; problem?: string | undefined };
+    result: null;
+  };
   "volume.plan-backups": {
     args: { name: string; plan: Partial<Omit<BackupPlan, "Since">> };
     result: null;
@@ -296,6 +310,11 @@ export const methods: Handlers<keyof Methods> = {
   "repository.keys-removed": recordKeysRemoved,
   "repository.remove": removeRepository,
   "repository.pruned": recordPrune,
+  "repository.check": requestCheck,
+  "repository.cancel-check": cancelCheck,
+  "repository.limit-checks": limitChecks,
+  "repository.checked": recordCheck,
+  "repository.check-ended": endCheck,
   "volume.plan-backups": planBackups,
   "volume.start-job": startJob,
   "volume.job-progress": progressJob,

@@ -21,6 +21,7 @@ import {
 import type { Figure } from "../../../model/figure.ts";
 import { action, fine } from "../../../model/problem.ts";
 import type { Check, Problem } from "../../../model/problem.ts";
+import { areBackupsInDoubt } from "../model/repository_check.ts";
 
 /** Copies are overdue if the newest is older than this many intervals. */
 const LATE = 2;
@@ -37,7 +38,7 @@ export function* problems(view: View, nowMs: number): Iterable<Check> {
   const ofBackups = saved.flatMap((volume) => ofBackup(view, volume, nowMs) ?? []);
   const current = `backups of volumes are up to date (${saved.length})`;
   const isLeft = saved.some((volume) => leftBehind(view, goodBackup(volume)));
-  yield* ofBackups.length > 0 || saved.length === 0 || isLeft
+  yield* ofBackups.length > 0 || saved.length === 0 || areBackupsInDoubt(view) || isLeft
     ? ofBackups
     : [fine("cluster", current)];
   const old = clusterOf(view)?.BackupRepository && managerBelow(view, "kernel", 3);

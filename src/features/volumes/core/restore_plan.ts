@@ -19,6 +19,7 @@ import { restoreNodes, slotsOf } from "./restore_nodes.ts";
 import type { Group } from "./restore_nodes.ts";
 import { allSources, isOwn, namedSources, ownerText } from "./restore_sources.ts";
 import type { Source } from "./restore_sources.ts";
+import { damagedChoiceText, damagedWarning } from "../model/damage_words.ts";
 
 export interface RestoreWish {
   /** Without names, all data in the repository is restored. */
@@ -61,13 +62,23 @@ export function planRestores(
     // A restore of everything brings back the last state, and only warns.
     const lacking = wish.names && !wish.snapshot &&
       group.find(({ snapshot }) => unusual(snapshot.Lost).length > 0)?.snapshot;
-    if (lacking) {
+    const damaged = group.find(({ snapshot }) => snapshot.Damaged)?.snapshot;
+    if (damaged && wish.names && !wish.snapshot) {
+      const whole = ranked.find(({ Volume, Damaged, Slots = [] }) =>
+        Volume === damaged.Volume && !Damaged && kinship(Slots, damaged.Slots ?? []) !== "sibling"
+      );
+      problems.push(new FleetError("conflict", damagedChoiceText(damaged.ID, whole, "--snapshot")));
+    } else if (lacking) {
       problems.push(
         new FleetError("conflict", choiceText(unusual(lacking.Lost), "--snapshot", lacking.ID)),
       );
     } else if (node instanceof FleetError) problems.push(node);
     else if (old) problems.push(tooOld(old, "restore a snapshot of several volumes"));
-    else restores.push(plannedOn(view, group, node, wish.names ? [] : all));
+    else {
+      const planned = plannedOn(view, group, node, wish.names ? [] : all);
+      const Warnings = planned.Warnings.concat(damaged ? damagedWarning(damaged.ID) : []);
+      restores.push({ ...planned, Warnings });
+    }
   }
   return { restores, problems };
 }

@@ -16,7 +16,13 @@ import { RETRY_MS } from "./backups.ts";
 import { servicesOf, stackHoldings, stackOf } from "./stack_data.ts";
 import { jobInTheWay } from "../../../core/control/jobs.ts";
 import { homeNode } from "../../../model/project_home.ts";
-import { backupCheck, currentCheck } from "../model/repository_check.ts";
+import {
+  areBackupsInDoubt,
+  backupCheck,
+  checkOf,
+  currentCheck,
+} from "../model/repository_check.ts";
+import type { BackupCheck } from "../model/repository_check.ts";
 
 /** Limit for the number of stacks with their own time series. */
 const MAX_SERIES = 2_000;
@@ -58,6 +64,12 @@ export function dueStacks(view: View, nowMs: number): string[] {
     return Math.min(dueMs, retryMs) <= nowMs && hasDataToSave(view, stack) &&
       !jobInTheWay(view, stack, "scheduled");
   });
+}
+
+function goodBackupCheck(view: View, stack: string): BackupCheck {
+  const { Backup: ID, At: Time = "", Repository } = view.get("backup", stack)?.GoodBackup ?? {};
+  const check = Repository ? checkOf(view, Repository) : currentCheck(view);
+  return ID ? backupCheck(check, { ID, Time }) : {};
 }
 
 /** Why the stack's backup has failed or is overdue. */
@@ -108,7 +120,9 @@ export function* stackProblems(view: View, nowMs: number): Iterable<Check> {
     }];
   });
   const current = `backups of stacks are up to date (${saved.length})`;
-  yield* found.length > 0 || saved.length === 0 ? found : [fine("cluster", current)];
+  yield* found.length > 0 || saved.length === 0 || areBackupsInDoubt(view)
+    ? found
+    : [fine("cluster", current)];
 }
 
 export const stackFigures: readonly Figure[] = [{
@@ -170,8 +184,7 @@ export function stackStatus(view: View, stack: string, nowMs: number): StackData
     ...(move && { MovingTo: nameOfNode(view, move.To) }),
     ...(LastBackup && { LastBackup }),
     ...(GoodBackup && { GoodBackup }),
-    ...(GoodBackup?.Backup &&
-      { Check: backupCheck(currentCheck(view), { ID: GoodBackup.Backup, Time: GoodBackup.At }) }),
+    ...(GoodBackup && { Check: goodBackupCheck(view, stack) }),
     ...(LastRestore && { LastRestore }),
     ...(Problem && { Problem }),
   };

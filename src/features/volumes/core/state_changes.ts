@@ -11,6 +11,11 @@ import { stopsServices } from "./control/stack_jobs.ts";
 
 /** `soon` if a recovery without the change would bring back other apps, data or verdicts. */
 export function urgencyOf(change: Applied): "soon" | "later" | "never" {
+  if (change.table === "check") {
+    // A repair removes damaged states and images.
+    const { Kind = "read" } = change.previous?.Request ?? {};
+    return Kind !== "read" && !change.object.Request ? "soon" : "later";
+  }
   if (change.table === "task") {
     // A recovery would run a finished import again. A schedule repeats its service anyway.
     const { Status, Spec: TaskTemplate, ServiceAnnotations, JobIteration } = change.object;

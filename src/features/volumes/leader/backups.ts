@@ -23,6 +23,8 @@ import type { VolumeWork } from "./work.ts";
 import { reservationOf } from "../../../core/data/reservation.ts";
 import { JOB_KINDS } from "../../../model/volume_backup.ts";
 import type { CallWatch } from "../../../model/call_node.ts";
+import { REPAIR } from "../model/damage_words.ts";
+import { currentCheck } from "../model/repository_check.ts";
 
 const LOOK_EVERY_MS = 10_000;
 /**
@@ -59,6 +61,7 @@ export class VolumeBackups {
    * because those jobs need the repository.
    */
   #tidying: AbortController | undefined;
+  #isHeld = false;
 
   readonly #saveState: (job?: CallWatch) => Promise<void> | undefined;
 
@@ -102,6 +105,21 @@ export class VolumeBackups {
     cancel = clock.after(LOOK_EVERY_MS, regularly);
   }
 
+  /** Runs work that locks the repository, once no backup runs. New jobs wait for its end. */
+  async alone(work: () => Promise<unknown>, signal: AbortSignal): Promise<void> {
+    this.#isHeld = true;
+    try {
+      // A restore takes no lock, and may be stuck until this work is done.
+      while (this.#running.values().some(({ kind }) => kind === "backup")) {
+        await sleep(this.#work.options.clock, PROGRESS_MS, signal);
+      }
+      await work();
+    } finally {
+      this.#isHeld = false;
+      this.#next(this.#leading);
+    }
+  }
+
   async #startDue(): Promise<void> {
     const { store, clock, perform, logger } = this.#work.options;
     for (const name of dueBackups(store, clock.now())) {
@@ -127,6 +145,7 @@ export class VolumeBackups {
     }).sort((a, b) => a.order < b.order ? -1 : 1);
     const ids = new Set(volumes.map(({ job }) => job.ID));
     for (const [id, { control }] of this.#running) if (!ids.has(id)) control.abort();
+    if (this.#isHeld) return;
     for (const { volume: { ID: name, Job }, job: { ID: id, Kind: kind, Stack } } of volumes) {
       const same = [...this.#running.values()].filter((other) => other.kind === kind);
       if (this.#running.has(id) || same.length >= MAX_AT_ONCE[kind]) continue;
@@ -201,11 +220,17 @@ export class VolumeBackups {
     const { store, clock, perform } = this.#work.options;
     if (!request.isFull) await this.#saveState(run.work.options.watch);
     const repository = clusterOf(store)?.BackupRepository;
+    const damage = currentCheck(store)?.Damage;
+    // The keep rules would give up whole backups for damaged ones.
+    if (damage && !damage.IsRepaired) {
+      return `the repository was damaged, so this backup may not be whole and old ones stay: run ${REPAIR}, and back up again`;
+    }
     if (this.#running.size !== 1 || !repository) return undefined;
     const tidying = this.#tidying = new AbortController();
     const signal = AbortSignal.any([run.signal, tidying.signal]);
     const prune = request.isFull ||
-      clock.now() - timeMs(repository.PrunedAt ?? repository.CreatedAt) > PRUNE_EVERY_MS;
+      (!damage &&
+        clock.now() - timeMs(repository.PrunedAt ?? repository.CreatedAt) > PRUNE_EVERY_MS);
     const hosts = hostsOf(store);
     try {
       // The rules of other stacks may have changed since their last backups.

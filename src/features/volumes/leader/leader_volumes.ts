@@ -9,6 +9,7 @@ import { TakeOvers } from "./take_overs.ts";
 import { VolumeWork } from "./work.ts";
 import type { Leader } from "../../../roles/manager/cluster_work.ts";
 import type { RecordSeal } from "../model/stack_backup.ts";
+import { RepositoryChecks } from "./checks.ts";
 
 export function leadVolumes(leader: Leader, source?: StateSource, seal?: RecordSeal): void {
   const { signal } = leader.group;
@@ -18,7 +19,10 @@ export function leadVolumes(leader: Leader, source?: StateSource, seal?: RecordS
   for (const Part of [VolumeMoves, VolumeCopies]) new Part(work).start(signal);
   const state = source && new StateBackups(work, leader.nodeId, source);
   state?.start(signal);
-  new VolumeBackups(work, (job) => state?.saveChanges(job)).start(signal);
+  const backups = new VolumeBackups(work, (job) => state?.saveChanges(job));
+  backups.start(signal);
+  // Like the state's backups, checks need a real repository.
+  if (source) new RepositoryChecks(work, backups.alone.bind(backups)).start(signal);
   new AsideSearch(work).start(signal);
   new TakeOvers(work, leader).start(signal);
   leader.onHeartbeat((nodeId, { volumes }) => {

@@ -86,6 +86,7 @@ export async function saveParts(
   known: readonly string[] = [],
 ) {
   const nodes = nodeBackups(run, saving);
+  const Repository = clusterOf(run.store)?.BackupRepository?.ID;
   const { id, parts, ...sizes } = await saveMakingRoom(run, saving, nodes, tidy);
   const notes = [...known, ...await commandsAfter(run, nodes, true)];
   const { nodeId, request } = nodes[0]!;
@@ -104,7 +105,7 @@ export async function saveParts(
     nodes.filter((node) => knowsDisks(run.store, node.nodeId)),
     run.signal,
   );
-  const disk = SameDisk.length > 0 && { SameDisk };
+  const disk = { ...(SameDisk.length > 0 && { SameDisk }), ...(Repository && { Repository }) };
   run.signal.throwIfAborted();
   const Note = notes.concat(stays ?? []).join("; ");
   const onlyStays = stays !== undefined && notes.length === 0;

@@ -24,6 +24,7 @@ import { reservationOf } from "../../../core/data/reservation.ts";
 import type { Volume } from "../../../model/volume.ts";
 import { SharedWatch } from "./shared_watch.ts";
 import type { CallWatch } from "../../../model/call_node.ts";
+import { currentCheck } from "../model/repository_check.ts";
 
 /** The time from a change to its backup. A deployment's changes go into one backup. */
 const DELAY_MS = { soon: 10_000, later: 60 * 60_000 };
@@ -213,7 +214,7 @@ export class StateBackups {
     const { store, clock, perform } = this.#work.options;
     const repository = this.#repository();
     if (!repository || clock.monotonic() < this.#tidyAtMs) return;
-    if ([...store.all("volume")].some(mayUseRepository)) return;
+    if ([...store.all("volume")].some(mayUseRepository) || currentCheck(store)?.Damage) return;
     this.#tidyAtMs = clock.monotonic() + TIDY_EVERY_MS;
     const { signal } = this.#tidying = new AbortController();
     const prune =

@@ -5,12 +5,13 @@ import { metaFields, timeMs } from "../../../model/meta.ts";
 import { clusterOf } from "../../../model/view.ts";
 import type { View } from "../../../model/view.ts";
 
+export const CHECK_LEVEL = 5;
 /** The id of the only object in the table `check`. */
 export const CHECKS = "repository";
 /** The lists of a {@link Damage} end here. A full list of snapshots stands for all snapshots. */
 export const MAX_DAMAGED = { files: 300, snapshots: 4_000, subjects: 100, backups: 5 } as const;
 
-export const BadFile = obj({
+const BadFile = obj({
   Kind: oneOf(["pack", "index", "snapshot", "key", "lock"]),
   /** restic's name of the file. */
   ID: str,
@@ -23,7 +24,7 @@ export type BadFile = Infer<typeof BadFile>;
 export const BackupOwner = obj({ Of: oneOf(["stack", "volume", "cluster", "other"]), Name: str });
 export type BackupOwner = Infer<typeof BackupOwner>;
 
-export const DamagedBackups = obj({
+const DamagedBackups = obj({
   ...BackupOwner.entries,
   Count: int,
   /** The ids of the newest ones. */
@@ -40,13 +41,13 @@ export const Damage = obj({
   Affected: list(DamagedBackups),
   /** Set if the person's password no longer opens the repository, as a recovery needs it to. */
   LacksKey: opt(bool),
-  /** Set if a repair has left only these old backups. New backups are then whole. */
+  /** Set if no repair is needed any more: only these backups are damaged, and new ones are whole. */
   IsRepaired: opt(bool),
 });
 export type Damage = Infer<typeof Damage>;
 
 /** One pass over all data, in `Shares` parts of which `Done` were read. */
-export const ReadRound = obj({
+const ReadRound = obj({
   StartedAt: str,
   Shares: int,
   Done: int,
@@ -68,9 +69,12 @@ export const RepositoryCheck = obj({
 });
 export type RepositoryCheck = Infer<typeof RepositoryCheck>;
 
-/** `forget` is a repair that also removes the backups that stay damaged. */
-export const CheckRequest = obj({ ID: str, Kind: oneOf(["read", "repair", "forget"]) });
-export type CheckRequest = Infer<typeof CheckRequest>;
+/** `forget` is a repair that also removes those of `Forget` that stay damaged. */
+const CheckRequest = obj({
+  ID: str,
+  Kind: oneOf(["read", "repair", "forget"]),
+  Forget: opt(list(str)),
+});
 
 export const Checks = obj({
   ...metaFields,
@@ -80,8 +84,9 @@ export const Checks = obj({
   Request: opt(CheckRequest),
   /** The end of the last request. */
   Answer: opt(obj({ ID: str, Problem: opt(str) })),
-  /** Set if the last check came to no verdict. */
-  Failure: opt(obj({ At: str, Problem: str })),
+  /** When the last check began, and why it came to no verdict. */
+  TriedAt: opt(str),
+  Failure: opt(str),
   /** The one that was checked last comes first. */
   Repositories: list(RepositoryCheck),
 });
@@ -95,9 +100,18 @@ declare module "../../../model/objects.ts" {
 
 /** The record of the repository that the cluster uses now. */
 export function currentCheck(view: View): RepositoryCheck | undefined {
-  const repository = clusterOf(view)?.BackupRepository;
-  const [last] = view.get("check", CHECKS)?.Repositories ?? [];
-  return repository && timeMs(last?.CheckedAt) >= timeMs(repository.CreatedAt) ? last : undefined;
+  return checkOf(view, clusterOf(view)?.BackupRepository?.ID);
+}
+
+export const checkOf = (view: View, id: string | undefined): RepositoryCheck | undefined =>
+  view.get("check", CHECKS)?.Repositories.find(({ ID }) => ID === id);
+
+/** Whether a check has failed or found damage, so that nobody may call the backups up to date. */
+export const areBackupsInDoubt = (view: View): boolean =>
+  !!(view.get("check", CHECKS)?.Failure ?? currentCheck(view)?.Damage);
+
+export interface CheckStatus extends Pick<Checks, "DailyBytes" | "Request" | "Answer" | "Failure"> {
+  readonly Last?: RepositoryCheck;
 }
 
 /** What the checks say of one backup. It is empty until the first check after the backup. */

@@ -1,12 +1,13 @@
 import type { DataLoss } from "../../../model/data_loss.ts";
 import { list, obj, opt, str } from "../../../model/json.ts";
 import type { Infer } from "../../../model/json.ts";
+import type { BackupCheck } from "./repository_check.ts";
 
 /**
  * A snapshot of a volume, as lists show it. A snapshot of several volumes and folders has one entry
  * for each, with the same id.
  */
-export interface Snapshot {
+export interface Snapshot extends BackupCheck {
   readonly ID: string;
   readonly Volume: string;
   /**

@@ -158,7 +158,7 @@ export const StackBackup = obj({
   /** The names for which this is the last backup before a loss. No keep rule removes it. */
   LastGoodOf: opt(list(str)),
 });
-export type StackBackup = Infer<typeof StackBackup>;
+export type StackBackup = Infer<typeof StackBackup> & BackupCheck;
 
 export interface StackDataStatus {
   readonly Name: string;

@@ -1,6 +1,6 @@
 /** Reads the backup repository through the nodes. */
 import { nodeLink } from "../../../api/node_answer.ts";
-import { FleetError, messageOf } from "../../../base/errors.ts";
+import { factsOf, FleetError, messageOf } from "../../../base/errors.ts";
 import { callNode } from "../../../model/call_node.ts";
 import type { AnswerOf, ArgsOf, NodeCall } from "../../../model/node_call.ts";
 import { boundVolumes } from "../core/aliases.ts";
@@ -16,6 +16,7 @@ import type { Cluster } from "../../../model/cluster.ts";
 import type { BackupRepository } from "../../../model/volume_backup.ts";
 import type { Snapshot } from "../model/snapshot.ts";
 import type { Backend } from "../../../api/backend.ts";
+import { withChecks } from "./checks.ts";
 
 /** Time limit for a node to open the repository or to list its snapshots. */
 const OPEN_TIMEOUT_MS = 120_000;
@@ -53,8 +54,9 @@ export async function snapshotsOf(
   const { value: bound } = await backend.read(boundVolumes);
   const isAll = name === undefined || [...bound.values()].includes(name);
   const wish = { sets: true, ...(isAll ? {} : { name }) };
+  const found = await askAnyNode(backend, BACKUP_CALLS["backup-list"], wish, signal);
   // 0.2.0 saved a folder under the name of a volume with `o=bind`, if a person used that name.
-  return (await askAnyNode(backend, BACKUP_CALLS["backup-list"], wish, signal)).map((
+  return (await withChecks(backend, found)).map((
     each,
   ) => each.With?.length ? each : { ...each, Volume: bound.get(each.Volume) ?? each.Volume });
 }
@@ -99,6 +101,7 @@ export async function askAnyNode<C extends NodeCall>(
       return await callNode(nodeLink(backend), nodeId, call, request, { signal: limit });
     } catch (error) {
       signal.throwIfAborted();
+      if (factsOf(error)?.isUnread) throw error;
       problems.push(`${name}: ${messageOf(error)}`);
     }
   }

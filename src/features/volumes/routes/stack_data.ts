@@ -32,6 +32,8 @@ import { askAnyNode } from "./repository.ts";
 import { roomForMove, roomForRestore } from "./room.ts";
 import { isRestricted, rehearsal, rehearseRestore } from "./stack_rehearsal.ts";
 import { clusterOf } from "../../../model/view.ts";
+import { withChecks } from "./checks.ts";
+import { damagedChoiceText, damagedWarning } from "../model/damage_words.ts";
 
 declare module "../../../api/routes/parts.ts" {
   interface FeatureParts {
@@ -57,7 +59,7 @@ function stackIn(c: Context): string {
 export async function stackBackups(own: Backend, signal: AbortSignal): Promise<StackBackup[]> {
   await own.read(checkManagersKnowStacks, signal);
   const answer = await askAnyNode(own, BACKUP_CALLS["backup-stacks"], {}, signal);
-  return answer
+  return (await withChecks(own, answer))
     .toSorted((a, b) => Number(a.Foreign ?? false) - Number(b.Foreign ?? false));
 }
 
@@ -72,11 +74,15 @@ async function backupsOf(
     .filter(({ Stack, Foreign }) => Stack === stack && !(Foreign && isRestricted(person)));
 }
 
-/** @throws FleetError not-found, invalid */
+/** @throws FleetError not-found, invalid, conflict */
 function chosenBackup(all: readonly StackBackup[], stack: string, wanted: string): StackBackup {
   const [found, other] = all.filter(({ ID }) => ID.startsWith(wanted.slice(0, 8)));
   if (other && wanted !== "") {
     throw new FleetError("invalid", `several backups begin with ${wanted}: give the whole id`);
+  }
+  if (found?.Damaged && wanted === "") {
+    const whole = all.find(({ Damaged, Foreign }) => !Damaged && Foreign === found.Foreign);
+    throw new FleetError("conflict", damagedChoiceText(found.ID, whole, "--backup"));
   }
   if (found) return found;
   throw new FleetError(
@@ -156,7 +162,8 @@ export const stackDataRoutes: readonly Route[] = [
         (view) => rehearseRestore(view, { name, backup: Backup, record, person }),
         signal,
       );
-      const plan = withLosses(rehearsed, Backup, wanted !== "");
+      const Warnings = rehearsed.Warnings.concat(Backup.Damaged ? damagedWarning(Backup.ID) : []);
+      const plan = withLosses({ ...rehearsed, Warnings }, Backup, wanted !== "");
       const answer: StackRestoreAnswer = { Backup, ...plan };
       if (DryRun) {
         if (plan.Problems.length > 0) return c.json(answer);

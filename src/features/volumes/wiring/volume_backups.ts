@@ -17,6 +17,9 @@ import type { NodeCalls } from "../../../roles/exchange/node_calls.ts";
 import type { Faults } from "../../../base/faults.ts";
 import type { Checkpoints } from "../adapters/checkpoints.ts";
 import { replaceStep } from "../adapters/replacements.ts";
+import { inspectRepository } from "../adapters/checking/inspect.ts";
+import { forgetDamaged, repairRepository } from "../adapters/checking/repair.ts";
+import { CHECK_CALLS } from "../model/check_calls.ts";
 
 /** Returns the reason why this node cannot back up volumes, if there is one. */
 export function backupSupport(): Pick<VolumeSupport, "BackupProblem"> {
@@ -51,7 +54,10 @@ export class OwnBackups {
 
   calls(checkpoints: Checkpoints): NodeCalls {
     const backups = this.#backups;
-    return serveCalls(BACKUP_CALLS, {
+    return serveCalls({ ...BACKUP_CALLS, ...CHECK_CALLS }, {
+      "backup-inspect": (request, { signal }) => inspectRepository(backups, request, signal),
+      "backup-repair": (request, { signal }) => repairRepository(backups, request, signal),
+      "backup-forget": (request, { signal }) => forgetDamaged(backups, request, signal),
       "data-replace": ({ step, request }, { signal }) => {
         if (step === "complete" || step === "replace") {
           this.#guard.checkUnused(request.parts.map(({ name }) => name));

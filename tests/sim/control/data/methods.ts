@@ -104,6 +104,13 @@ export const REASONS: Readonly<Record<string, readonly string[]>> = {
     "stack.job-progress",
     "stack.plan-backups",
   ],
+  "checks the repository, and changes no task and no volume": [
+    "repository.check",
+    "repository.cancel-check",
+    "repository.limit-checks",
+    "repository.checked",
+    "repository.check-ended",
+  ],
   "stores only the time of the weekly prune": ["repository.pruned"],
   "changes only the passwords of the repository": [
     "repository.keyed",

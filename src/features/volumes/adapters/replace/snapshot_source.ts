@@ -10,6 +10,7 @@ import { literal } from "./entries.ts";
 import { below, textPath } from "../reading/byte_paths.ts";
 import { SnapshotListing } from "./snapshot_listing.ts";
 import type { Origin, Source } from "./source.ts";
+import { checkRestorable, readSnapshot } from "../checking/restorable.ts";
 
 /** The kernel allows a command about twice as much. Hard links between two commands are lost. */
 const MAX_PATTERN_CHARS = 1_000_000;
@@ -30,6 +31,7 @@ export async function snapshotSource(
   signal: AbortSignal,
 ): Promise<Source> {
   if (isSetIdForbidden()) throw new FleetError("unavailable", SET_ID_FORBIDDEN);
+  await checkRestorable(restic, [...new Set(wanted.values())], signal);
   const listings = new Map<string, SnapshotListing>();
   const origins = new Map<string, Origin>();
   for (const [name, id] of wanted) {
@@ -64,7 +66,7 @@ export async function snapshotSource(
       }
     },
     async archive(from, output, signal) {
-      await restic.command(["dump", "--no-lock", ...split(from)], { signal, output });
+      await readSnapshot(restic, ["dump", ...split(from)], { signal, output });
     },
     archiveDepth: (from) => split(from)[1].split("/").length - 1,
     leastBytes: (signal) => leastBytes(restic, [...listings.keys()], signal),
@@ -106,11 +108,10 @@ async function restore(
   what: readonly string[],
   signal: AbortSignal,
 ): Promise<void> {
-  const args = ["restore", "--no-lock", ...what];
-  const unread = await restic.command([...args, "--sparse"], { signal }).catch((error) => {
+  const args = ["restore", ...what];
+  await readSnapshot(restic, [...args, "--sparse"], { signal }).catch((error) => {
     // restic before 0.15 has no `--sparse`. Restore without it; holes in files then take up space.
     if (!messageOf(error).includes("unknown flag")) throw error;
-    return restic.command(args, { signal });
+    return readSnapshot(restic, args, { signal });
   });
-  if (unread.length > 0) throw new FleetError("unavailable", `restic: ${unread.join("; ")}`);
 }

@@ -1,0 +1,204 @@
+/** One check of the backup repository. */
+import { FleetError, kindOf } from "../../../../base/errors.ts";
+import { timeMs } from "../../../../model/meta.ts";
+import { isInShare, nextShare } from "../../core/read_rounds.ts";
+import type { RepositoryAccess } from "../../model/backup_repository.ts";
+import type { Inspection } from "../../model/check_calls.ts";
+import { MAX_DAMAGED } from "../../model/repository_check.ts";
+import type { BadFile, Damage, ReadRound, RepositoryCheck } from "../../model/repository_check.ts";
+import { discardTree } from "../folders.ts";
+import type { Restic } from "../restic.ts";
+import { checkFiles, damagedAmong } from "./affected.ts";
+import { ownedBackups, ownerKey } from "./owned_backups.ts";
+import type { OwnedBackup } from "./owned_backups.ts";
+import { Reader, shortId, unlessDamaged } from "./reader.ts";
+
+export interface CheckingNode {
+  restic(access: RepositoryAccess): Restic;
+  /** For temporary files. The agent empties it when it starts. */
+  readonly folder: string;
+}
+
+/** restic's usual size of a pack, for an estimate. */
+const PACK_BYTES = 16 * 2 ** 20;
+/** Apps come first in messages. */
+const OWNERS = ["stack", "volume", "cluster", "other"];
+
+const changedMeanwhile = (): FleetError =>
+  new FleetError("unavailable", "old backups were removed during the check: try again");
+
+/** @throws FleetError if the repository cannot be opened, or the check has no verdict */
+export async function inspectRepository(
+  node: CheckingNode,
+  request: Inspection,
+  signal: AbortSignal,
+): Promise<RepositoryCheck> {
+  const { access, read, dailyBytes, known } = request;
+  const cache = await Deno.makeTempDir({ dir: node.folder, prefix: "check-" });
+  const spares = dailyBytes !== undefined && read === "nothing" && !known?.Damage;
+  try {
+    const reader = new Reader(node.restic(access), signal, spares ? undefined : cache);
+    const { id: ID } = await reader.json<{ id: string }>("cat", "config");
+    const { known: _, ...anew } = request;
+    const own = !known || known.ID === ID ? request : { ...anew, expected: [] };
+    const lacksKey = await lacksOwnKey(node, own, reader, signal);
+    return { ID, ...await inspect(reader, own, lacksKey) };
+  } finally {
+    await discardTree(cache);
+  }
+}
+
+/** Whether the person's password fails, although the nodes' key works. */
+async function lacksOwnKey(
+  node: CheckingNode,
+  { access: { url, env }, password, known }: Inspection,
+  reader: Reader,
+  signal: AbortSignal,
+): Promise<boolean> {
+  if (password === undefined) return known?.Damage?.LacksKey ?? false;
+  try {
+    return !await new Reader(node.restic({ url, env, password }), signal).command([
+      "cat",
+      "config",
+    ]);
+  } catch (error) {
+    // restic gives up at the first key that it cannot parse.
+    for (const ID of await reader.list("key")) {
+      const file = { Kind: "key", ID, Flaw: "changed" } as const;
+      if (!await reader.isSound(file)) reader.note(file);
+    }
+    if (kindOf(error) === "unauthorized" || reader.bad.size > 0) return true;
+    throw error;
+  }
+}
+
+async function inspect(
+  reader: Reader,
+  request: Inspection,
+  lacksKey: boolean,
+): Promise<Omit<RepositoryCheck, "ID">> {
+  const { at, known, access, expected } = request;
+  const indexes = await reader.list("index");
+  const listed = await reader.snapshots().catch(() => undefined);
+  const round = await roundOf(reader, request);
+  const share = round ? [`--read-data-subset=${round.Done}/${round.Shares}`] : [];
+  const { failure, isComplete } = await checkFiles(reader, share);
+  const Round = round ?? known?.Round;
+  const ReadAt = round && round.Done === round.Shares ? round.StartedAt : known?.ReadAt;
+  const result = { CheckedAt: at, ...(Round && { Round }), ...(ReadAt && { ReadAt }) };
+
+  // A changed pack stays bad until it is gone, or its share is read again.
+  for (const file of known?.Damage?.Files ?? []) {
+    const isRead = round && isInShare(file.ID, round);
+    if (file.Kind === "pack" && file.Flaw === "changed" && !isRead) reader.note(file);
+  }
+  const ids = new Set(listed?.map(({ id }) => shortId(id)));
+  const backups = withExpected(ownedBackups(listed ?? [], access), expected);
+  const isListed = listed && backups.every(({ needs }) => needs.every((id) => ids.has(id)));
+  if (!failure && !lacksKey && reader.bad.size === 0 && isListed) return result;
+
+  const present = await reader.list("snapshot");
+  for (const ID of present.filter((id) => !ids.has(shortId(id)))) {
+    const file = { Kind: "snapshot", ID, Flaw: "changed" } as const;
+    if (!await reader.isSound(file)) reader.note(file);
+  }
+  if (round && !isComplete) await readPacks(reader, round);
+  await withFullIds(reader);
+  const needsSearch = failure || reader.bad.size > 0;
+  const broken = needsSearch ? await damagedAmong(reader, [...ids]) : new Set<string>();
+  const Files = await withFullIds(reader);
+
+  // Without a lock, the removal of old backups looks like damage.
+  const [indexesNow, idsNow] = [await reader.list("index"), await reader.list("snapshot")];
+  if (!new Set(indexes).isSubsetOf(new Set(indexesNow))) throw changedMeanwhile();
+  const removed = ids.difference(new Set(idsNow.map(shortId)));
+  const damaged = broken.difference(removed);
+  if ((failure || !listed) && damaged.size + Files.length === 0) {
+    throw failure && removed.size === 0 ? failure : changedMeanwhile();
+  }
+  const found = damageOf(
+    backups.filter(({ ID }) => !removed.has(ID)),
+    (id) => damaged.has(id) || !ids.has(id),
+    damaged,
+  );
+  if (found.Snapshots.length + Files.length === 0 && !lacksKey) return result;
+  const before = new Set(known?.Damage?.IsRepaired ? known.Damage.Snapshots : []);
+  const isRepaired = Files.length === 0 && !lacksKey &&
+    (request.isAfterRepair || damaged.isSubsetOf(before));
+  const flags = { ...(lacksKey && { LacksKey: true }), ...(isRepaired && { IsRepaired: true }) };
+  return { ...result, Damage: { Files, ...found, ...flags } };
+}
+
+/** The round with the share that this check reads. */
+async function roundOf(
+  reader: Reader,
+  { read, at: LastAt, known, dailyBytes }: Inspection,
+): Promise<ReadRound | undefined> {
+  if (read === "nothing") return undefined;
+  if (read === "all") return { StartedAt: LastAt, Shares: 1, Done: 1, LastAt, Bytes: 0 };
+  let Bytes = known?.Round?.Bytes ?? 0;
+  const onLine = (line: string): void => {
+    Bytes = Number(/"total_size":(\d+)/.exec(line)?.[1] ?? Bytes);
+  };
+  // This tells the reader of cut packs, whose errors look like those of a network.
+  await checkFiles(reader, "packs");
+  const isCounted = await reader.command(["stats", "--json", "--mode", "raw-data"], { onLine })
+    .catch(unlessDamaged);
+  if (!isCounted) Bytes ||= (await reader.list("pack")).length * PACK_BYTES;
+  return nextShare(known?.Round, { LastAt, Bytes }, dailyBytes);
+}
+
+/** Reads a share pack by pack, after damage has ended `restic check` early. */
+async function readPacks(reader: Reader, round: ReadRound): Promise<void> {
+  for (const ID of await reader.list("pack")) {
+    if (!isInShare(ID, round) || reader.bad.has(shortId(ID))) continue;
+    const file = { Kind: "pack", ID, Flaw: "changed" } as const;
+    if (!await reader.isSound(file)) reader.note(file);
+  }
+}
+
+/** The bad files. Drops those that are gone and that no index names. Changed files come first. */
+async function withFullIds(reader: Reader): Promise<BadFile[]> {
+  for (const [kind, files] of Map.groupBy(reader.bad.values(), ({ Kind }) => Kind)) {
+    const full = new Map((await reader.list(kind)).map((id) => [shortId(id), id]));
+    for (const file of files) {
+      const [short, ID] = [shortId(file.ID), full.get(shortId(file.ID))];
+      if (ID) reader.bad.set(short, { ...file, ID });
+      else if (kind !== "pack" || file.Flaw !== "missing") reader.bad.delete(short);
+    }
+  }
+  return [...reader.bad.values()].sort((a, b) => a.Flaw.localeCompare(b.Flaw))
+    .slice(0, MAX_DAMAGED.files);
+}
+
+/** Adds the expected backups that are gone. Keep rules never remove an owner's newest one. */
+function withExpected(found: OwnedBackup[], expected: Inspection["expected"]): OwnedBackup[] {
+  const gone = expected.filter((one) =>
+    !found.some((other) =>
+      other.ID === one.ID ||
+      (ownerKey(other) === ownerKey(one) && timeMs(other.Time) > timeMs(one.Time))
+    )
+  );
+  return [...gone.map((one) => ({ ...one, needs: [one.ID] })), ...found];
+}
+
+function damageOf(
+  backups: readonly OwnedBackup[],
+  isLost: (snapshot: string) => boolean,
+  damaged: ReadonlySet<string>,
+): Pick<Damage, "Snapshots" | "Affected"> {
+  const isBad = ({ needs }: OwnedBackup): boolean => needs.some(isLost);
+  const Affected = [...Map.groupBy(backups, ownerKey).values()].flatMap((own) => {
+    const [{ Of, Name }, bad, whole] = [own[0]!, own.filter(isBad), own.find((one) => !isBad(one))];
+    return bad.length === 0 ? [] : {
+      ...{ Of, Name, Count: bad.length },
+      Backups: bad.slice(0, MAX_DAMAGED.backups).map(({ ID }) => ID),
+      ...(whole && { Whole: { ID: whole.ID, Time: whole.Time } }),
+    };
+  }).sort((a, b) => OWNERS.indexOf(a.Of) - OWNERS.indexOf(b.Of));
+  const ids = new Set([...backups.filter(isBad).map(({ ID }) => ID), ...damaged]);
+  return {
+    Snapshots: [...ids].slice(0, MAX_DAMAGED.snapshots),
+    Affected: Affected.slice(0, MAX_DAMAGED.subjects),
+  };
+}

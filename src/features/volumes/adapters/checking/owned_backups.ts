@@ -1,0 +1,41 @@
+/** Turns restic's snapshots into the backups that people know. */
+import { timeMs } from "../../../../model/meta.ts";
+import type { RepositoryAccess } from "../../model/backup_repository.ts";
+import type { BackupOwner } from "../../model/repository_check.ts";
+import { IMAGE, STATE } from "../cluster_snapshots.ts";
+import * as tag from "../snapshot_tags.ts";
+import { shortId } from "./reader.ts";
+import type { Listed } from "./reader.ts";
+
+export interface OwnedBackup extends BackupOwner {
+  readonly ID: string;
+  readonly Time: string;
+  /** The short ids of all its snapshots. */
+  readonly needs: readonly string[];
+}
+
+export const ownerKey = ({ Of, Name }: BackupOwner): string => `${Of} ${Name}`;
+
+function ownersOf(snapshot: Listed, access: RepositoryAccess | undefined): BackupOwner[] {
+  const { tags, hostname } = snapshot;
+  const has = (...wanted: string[]): boolean => wanted.some((one) => tags?.includes(one));
+  const [stack] = tag.valuesOf(tags, tag.STACK);
+  if (has(tag.VOID)) return [];
+  if (access && !tag.isOfCluster(tags, access)) return [{ Of: "other", Name: stack ?? hostname }];
+  if (has(tag.PASS, tag.PART)) return [];
+  if (has(tag.RECORD) && stack) return [{ Of: "stack", Name: stack }];
+  if (has(STATE, IMAGE)) return [{ Of: "cluster", Name: has(STATE) ? "state" : "images" }];
+  if (!has(tag.WHOLE, tag.SET)) return [{ Of: "other", Name: hostname }];
+  return tag.partsOf(snapshot).map(({ name }) => ({ Of: "volume", Name: name }));
+}
+
+/** Newest first, with an entry for each owner. With `access`, other clusters' backups are `other`. */
+export function ownedBackups(all: readonly Listed[], access?: RepositoryAccess): OwnedBackup[] {
+  const failed = new Set(all.flatMap((one) => one.tags?.includes(tag.VOID) ? one.hostname : []));
+  return all.flatMap((snapshot) => {
+    const [ID, Time] = [shortId(snapshot.id), snapshot.time];
+    const needs = [ID, ...tag.valuesOf(snapshot.tags, tag.HAS)];
+    const owners = failed.has(ID) ? [] : ownersOf(snapshot, access);
+    return owners.map((owner) => ({ ...owner, ID, Time, needs }));
+  }).sort((a, b) => timeMs(b.Time) - timeMs(a.Time));
+}

@@ -1,0 +1,118 @@
+/** Runs restic on a repository that may be damaged: without a lock, and without its long retries. */
+import { createHash } from "node:crypto";
+import { FleetError, kindOf } from "../../../../base/errors.ts";
+import type { BadFile } from "../../model/repository_check.ts";
+import type { Restic } from "../restic.ts";
+
+/** restic names a file by the beginning of its id. */
+const FAILED_LOAD = /^Load\(<(data|index|snapshot|key|lock)\/([0-9a-f]+)>.*?\) (?:returned|failed)/;
+const ABSENT = /no such file|does not exist(?! in our records)|NoSuchKey|\b404\b/i;
+/** No further try mends these errors, unlike those of a network. */
+const SPOILED =
+  /ciphertext verification failed|invalid data|wrong data|hash does not match|is too (short|small)|input\/output error|structure needs cleaning|bad message|slice bounds out of range|unexpected end of JSON|invalid character|illegal base64/i;
+const UNINDEXED = /\b(blob|id|tree) \S+ not found|not found in (the )?(index|repository)/;
+const LISTS = { pack: "packs", index: "index", snapshot: "snapshots", key: "keys", lock: "locks" };
+
+/** A snapshot, as restic lists it. */
+export interface Listed {
+  readonly id: string;
+  readonly time: string;
+  readonly hostname: string;
+  readonly tags?: readonly string[] | null;
+}
+
+interface Run {
+  readonly onLine?: (line: string) => void;
+  readonly onError?: (line: string) => void;
+  readonly output?: WritableStream<Uint8Array>;
+  /** Ends restic at such a line of its output, with success. */
+  readonly until?: RegExp;
+  /** Ends restic at its first complaint about damage. */
+  readonly isStrict?: boolean;
+}
+
+export const shortId = (id: string): string => id.slice(0, 8);
+
+/** For `catch`: false after damage. Every other failure says nothing about the repository. */
+export function unlessDamaged(error: unknown): false {
+  if (kindOf(error) !== "corrupt") throw error;
+  return false;
+}
+
+export class Reader {
+  /** The bad files that restic has named, by their short ids. Their ids can be short too. */
+  readonly bad: Map<string, BadFile> = new Map();
+  readonly #restic: Restic;
+  readonly #signal: AbortSignal;
+  readonly #flags: readonly string[];
+
+  /** `cache` replaces the node's cache, whose copies would hide damaged files. */
+  constructor(restic: Restic, signal: AbortSignal, cache?: string) {
+    this.#restic = restic;
+    this.#signal = signal;
+    this.#flags = ["--no-lock", ...cache === undefined ? [] : ["--cache-dir", cache]];
+  }
+
+  note(file: BadFile): void {
+    if (!this.bad.has(shortId(file.ID))) this.bad.set(shortId(file.ID), file);
+  }
+
+  /** @throws FleetError corrupt if restic has failed at damage; those of `Restic.command` */
+  async command(args: readonly string[], { until, isStrict, ...run }: Run = {}): Promise<true> {
+    const stop = new AbortController();
+    let [isDamaged, isDone] = [false, false];
+    const onError = (line: string): void => {
+      run.onError?.(line);
+      const isLost = this.#isLost(line);
+      isDamaged ||= isLost || SPOILED.test(line) || UNINDEXED.test(line);
+      if (isLost && line.includes("retrying") || isDamaged && isStrict) stop.abort();
+    };
+    const onLine = (line: string): void => {
+      run.onLine?.(line);
+      isDone ||= until?.test(line) ?? false;
+      if (isDone) stop.abort();
+    };
+    const signal = AbortSignal.any([this.#signal, stop.signal]);
+    await this.#restic.command([...args, ...this.#flags], { ...run, signal, onLine, onError })
+      .catch((error: unknown) => {
+        this.#signal.throwIfAborted();
+        if (isDone) return;
+        throw isDamaged ? new FleetError("corrupt", "the backup repository is damaged") : error;
+      });
+    return true;
+  }
+
+  /** Whether the line is about a file that restic would try to read in vain. */
+  #isLost(line: string): boolean {
+    const [, type, ID] = FAILED_LOAD.exec(line) ?? [];
+    if (ID === undefined) return false;
+    const Kind = type === "data" ? "pack" : type as BadFile["Kind"];
+    if (ABSENT.test(line)) this.note({ Kind, ID, Flaw: "missing" });
+    else if (SPOILED.test(line)) this.note({ Kind, ID, Flaw: "changed" });
+    return this.bad.has(shortId(ID));
+  }
+
+  json<T>(...args: string[]): Promise<T> {
+    return this.#restic.json<T>([...args, ...this.#flags], { signal: this.#signal });
+  }
+
+  async list(kind: BadFile["Kind"]): Promise<string[]> {
+    const ids: string[] = [];
+    const onLine = (line: string): void => void (/^[0-9a-f]{64}$/.test(line) && ids.push(line));
+    await this.command(["list", LISTS[kind]], { onLine });
+    return ids;
+  }
+
+  /** The snapshots that can be read. */
+  async snapshots(): Promise<Listed[]> {
+    return await this.json<Listed[] | null>("snapshots") ?? [];
+  }
+
+  /** Reads one file. A pack's name is the checksum of its bytes, and restic checks the others. */
+  async isSound({ Kind, ID }: Pick<BadFile, "Kind" | "ID">): Promise<boolean> {
+    const hash = createHash("sha256");
+    const output = new WritableStream<Uint8Array>({ write: (bytes) => void hash.update(bytes) });
+    return await this.command(["cat", Kind, ID, "--quiet", "--no-cache"], { output })
+      .catch(unlessDamaged) && (Kind !== "pack" || hash.digest("hex") === ID);
+  }
+}

@@ -1,0 +1,185 @@
+/** Has a node check the backup repository when that is due, and repair it at a person's request. */
+import { sleep } from "../../../base/clock.ts";
+import { FleetError, messageOf } from "../../../base/errors.ts";
+import { timeText } from "../../../model/meta.ts";
+import { nodeName } from "../../../model/node.ts";
+import type { Node } from "../../../model/node.ts";
+import { knowsCall } from "../../../model/node_call.ts";
+import { clusterOf } from "../../../model/view.ts";
+import { nodesForBackups } from "../core/backups.ts";
+import { backupsSinceMs, checkDueMs, expectedBackups } from "../core/checks.ts";
+import { DAY_MS, nextReadMs } from "../core/read_rounds.ts";
+import { repositoryAccess } from "../core/restore_shares.ts";
+import { CHECK_CALLS } from "../model/check_calls.ts";
+import type { Inspection } from "../model/check_calls.ts";
+import { callWithRetries } from "../model/job_link.ts";
+import { CHECKS, currentCheck } from "../model/repository_check.ts";
+import type { Checks, Damage } from "../model/repository_check.ts";
+import { followDisk } from "./follow_disk.ts";
+import { jobRun, RETRY_MS } from "./job_run.ts";
+import type { JobRun } from "./job_run.ts";
+import { noteFailure } from "./work.ts";
+import type { VolumeWork } from "./work.ts";
+
+/** `fleet stack backup --all` orders its next backup within this time. */
+const SETTLE_MS = 3_000;
+const POLL_MS = 10 * 60_000;
+/** After a longer check, the storage rests for several times as long, also if backups are frequent. */
+const REST = { afterMs: 30_000, factor: 4, mostMs: 60 * 60_000 };
+const MAX_NODES = 5;
+const INSPECT = CHECK_CALLS["backup-inspect"];
+
+/** Runs `work` while no backup runs and no job starts. */
+type Alone = (work: () => Promise<unknown>, signal: AbortSignal) => Promise<void>;
+
+export class RepositoryChecks {
+  readonly #work: VolumeWork;
+  readonly #alone: Alone;
+  #leading: AbortSignal = AbortSignal.abort();
+  #running: { readonly subject: string; readonly control: AbortController } | undefined;
+  /** Times of the monotonic clock. */
+  #wakeMs = Infinity;
+  #restMs = -Infinity;
+  #cancel: () => void = () => {};
+
+  constructor(work: VolumeWork, alone: Alone) {
+    this.#work = work;
+    this.#alone = alone;
+  }
+
+  start(signal: AbortSignal): void {
+    const { store } = this.#work.options;
+    this.#leading = signal;
+    const unsubscribe = store.onApply(() => {
+      if (this.#running?.subject !== this.#subject()) this.#running?.control.abort();
+      if (clusterOf(store)?.BackupRepository) this.#wakeIn(this.#stored()?.Request ? 0 : SETTLE_MS);
+    }, ["volume", "backup", "check", "cluster"]);
+    signal.addEventListener("abort", () => {
+      unsubscribe();
+      this.#cancel();
+    }, { once: true });
+    this.#wakeIn(SETTLE_MS);
+  }
+
+  #stored(): Checks | undefined {
+    return this.#work.options.store.get("check", CHECKS);
+  }
+
+  /** A run begins anew if this changes. An old password would look like a lost key. */
+  #subject(): string {
+    const { CreatedAt, KeyID } = clusterOf(this.#work.options.store)?.BackupRepository ?? {};
+    return [this.#stored()?.Request?.ID, CreatedAt, KeyID].join();
+  }
+
+  #wakeIn(delayMs: number): void {
+    const { clock } = this.#work.options;
+    if (this.#running || this.#leading.aborted) return;
+    if (clock.monotonic() + delayMs >= this.#wakeMs) return;
+    this.#cancel();
+    this.#wakeMs = clock.monotonic() + delayMs;
+    this.#cancel = clock.after(delayMs, () => void this.#maybeRun());
+  }
+
+  async #maybeRun(): Promise<void> {
+    const { store, clock } = this.#work.options;
+    const [request, beganMs] = [this.#stored()?.Request, clock.monotonic()];
+    this.#wakeMs = Infinity;
+    const waitMs = Math.max(checkDueMs(store) - clock.now(), request ? 0 : this.#restMs - beganMs);
+    if (waitMs > 0) return this.#wakeIn(Math.min(waitMs, POLL_MS));
+    const control = new AbortController();
+    this.#running = { subject: this.#subject(), control };
+    const signal = AbortSignal.any([this.#leading, control.signal]);
+    await this.#run(request, signal).catch(async (error: unknown) => {
+      noteFailure(this.#work.options, "the end of a check was not stored", error);
+      await sleep(clock, RETRY_MS, signal).catch(() => {});
+    });
+    const longMs = request ? 0 : clock.monotonic() - beganMs - REST.afterMs;
+    this.#restMs = clock.monotonic() + Math.min(REST.factor * longMs, REST.mostMs);
+    this.#running = undefined;
+    this.#wakeIn(this.#stored()?.Request ? 0 : SETTLE_MS);
+  }
+
+  async #run(request: Checks["Request"], wanted: AbortSignal): Promise<void> {
+    const { clock, perform, logger } = this.#work.options;
+    const [at, late] = [timeText(clock.now()), new AbortController()];
+    const giveUp = () => late.abort(new FleetError("timeout", "the check took longer than a day"));
+    // A person can cancel their own request.
+    const cancel = request ? () => {} : clock.after(DAY_MS, giveUp);
+    const signal = AbortSignal.any([wanted, late.signal]);
+    const run = jobRun(this.#work, { signal, leading: this.#leading }, () => false);
+    const problem = await this.#do(run, request).then(() => undefined, messageOf).finally(cancel);
+    if (wanted.aborted) return;
+    if (problem) logger.log("warn", "the backup repository was not checked", { error: problem });
+    await perform("repository.check-ended", { at, request: request?.ID, problem });
+  }
+
+  async #do(run: JobRun, request: Checks["Request"]): Promise<void> {
+    await followDisk(this.#work, undefined, run.signal);
+    const { DailyBytes } = this.#stored() ?? {};
+    if (request?.Kind === "read") return void await this.#inspect(run, { read: "all" });
+    if (!request) {
+      const isDue = nextReadMs(currentCheck(run.store)?.Round, DailyBytes) <= run.clock.now();
+      return void await this.#inspect(run, { read: isDue ? "share" : "nothing" });
+    }
+    // Known damage is mended first, because reading all data can take hours.
+    const wasRepaired = currentCheck(run.store)?.Damage?.IsRepaired && request.Kind === "forget";
+    let found = await this.#repair(run, "nothing");
+    if (DailyBytes === undefined && !wasRepaired) found = await this.#repair(run, "all");
+    if (!found.damage?.IsRepaired) return;
+    const { node, access, damage: { Snapshots: damaged } } = found;
+    const args = { access, damaged, given: request.Forget ?? [] };
+    await this.#alone(
+      () => callWithRetries(run, node.ID, CHECK_CALLS["backup-forget"], args),
+      run.signal,
+    );
+    await this.#inspect(run, { read: "nothing" });
+  }
+
+  async #repair(run: JobRun, read: Inspection["read"]): Promise<Found> {
+    const found = await this.#inspect(run, { read });
+    const { node, damage, ...opening } = found;
+    if (!damage || damage.IsRepaired) return found;
+    await this.#alone(
+      () => callWithRetries(run, node.ID, CHECK_CALLS["backup-repair"], { ...opening, damage }),
+      run.signal,
+    );
+    return await this.#inspect(run, { read: "nothing", isAfterRepair: true });
+  }
+
+  /** Asks nodes until one has a result, and stores it. Managers come first: they get the password. */
+  async #inspect(run: JobRun, how: Pick<Inspection, "read" | "isAfterRepair">): Promise<Found> {
+    const { store, clock, perform } = run;
+    const access = repositoryAccess(store);
+    const { StatePassword: password, CreatedAt: createdAt } = clusterOf(store)!.BackupRepository!;
+    const args = {
+      ...how,
+      at: timeText(Math.min(clock.now(), backupsSinceMs(store) - 1)),
+      dailyBytes: this.#stored()?.DailyBytes,
+      known: currentCheck(store),
+      expected: expectedBackups(store),
+    };
+    const nodes = nodesForBackups(store).filter((node) => knowsCall(node, INSPECT))
+      .sort((a, b) => Number(b.Role === "manager") - Number(a.Role === "manager"));
+    const problems: string[] = [];
+    for (const node of nodes.slice(0, MAX_NODES)) {
+      const opening = { access, ...(password && node.Role === "manager" && { password }) };
+      // Each attempt reads the data again.
+      const link = { ...run, limits: { ...run.limits, attempts: 2 } };
+      const check = await callWithRetries(link, node.ID, INSPECT, { ...opening, ...args })
+        .catch((error: unknown) => void problems.push(`${nodeName(node)}: ${messageOf(error)}`));
+      run.signal.throwIfAborted();
+      if (!check) continue;
+      await perform("repository.checked", { createdAt, check });
+      return { ...opening, node, damage: check.Damage };
+    }
+    throw new FleetError(
+      "unavailable",
+      problems.join("; ") || "no node is ready, upgraded and has restic",
+    );
+  }
+}
+
+interface Found extends Pick<Inspection, "access" | "password"> {
+  readonly node: Node;
+  readonly damage: Damage | undefined;
+}
