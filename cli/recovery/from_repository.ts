@@ -3,7 +3,11 @@ import { FleetError, kindOf } from "../../src/base/errors.ts";
 import { shellWord } from "../../src/base/shell_words.ts";
 import type { ApiInfo } from "../../src/client/api_types.ts";
 import { shownUrl } from "../../src/features/volumes/model/backup_repository.ts";
-import type { FoundState, RecoveryPlan } from "../../src/features/volumes/model/recovery.ts";
+import type {
+  FoundState,
+  RecoveredProject,
+  RecoveryPlan,
+} from "../../src/features/volumes/model/recovery.ts";
 import { confirm } from "../confirm.ts";
 import { ensureAgent } from "../ensure_agent.ts";
 import { settledNodes } from "../node/settled.ts";
@@ -14,6 +18,7 @@ import { addRestore, restoreAll, withConsent } from "../volume/restore.ts";
 import { storageKeys } from "../volume/storage_keys.ts";
 import { factsText } from "./facts.ts";
 import { followRestores, leavable } from "../jobs/follow.ts";
+import { ignoreMissing } from "../../src/client/client.ts";
 
 interface Flags {
   readonly passwordFile?: string;
@@ -95,6 +100,7 @@ export async function restoreFromRepository(
     print('After a restart it needs the unlock key: "fleet unlock-key" shows it.');
   }
   if (!flags.stateOnly) return await restoreData(context, url, flags);
+  print(`To write the folders of projects that the lost machine had: ${commandFor(url)}`);
   print('"fleet node ls" shows which workers are back; "fleet doctor" shows remaining problems.');
   return 0;
 }
@@ -160,6 +166,10 @@ async function restoreData(
     const refused = plan.Restores.length - allowed.length;
     return plan.Running.length + refused + await restoreAll(context, jobs, allowed, {});
   });
+  // The data comes first, because it brings the owners of the folders above it.
+  const projects = await leavable(context, farewell, () => restoreProjects(context));
+  if (projects.length > 0 && plan.Lost.length > 0) plan = { ...plan, Lost: (await planNow()).Lost };
+  const unwritten = projects.filter(({ HasFailed }) => HasFailed).length;
   const list = (title: string, lines: readonly string[]) =>
     lines.length > 0 && print([`\n${title}`, ...lines].join("\n  "));
   list("Not in the backups:", plan.Lost);
@@ -170,10 +180,19 @@ async function restoreData(
   if (failures > 0) {
     print(`\nSome data is not restored, and its tasks wait. To try again: ${again}`);
   }
-  if (failures + plan.Lost.length + plan.Waiting.length > 0) return 1;
+  if (unwritten > 0) print(`\nSome projects lack their files. To try again: ${again}`);
+  if (failures + unwritten + plan.Lost.length + plan.Waiting.length > 0) return 1;
   print(
     isIdle && ifDone ||
       'All data is back, and the apps start. "fleet doctor" shows remaining problems.',
   );
   return 0;
+}
+
+/** Has the missing files of all projects written. An agent of 0.4.0 writes none. */
+async function restoreProjects({ client, print, warn }: VerbContext): Promise<RecoveredProject[]> {
+  const all =
+    await client.post<RecoveredProject[]>("/fleet/repository/projects").catch(ignoreMissing) ?? [];
+  for (const { Stack, Note, HasFailed } of all) (HasFailed ? warn : print)(`${Stack}: ${Note}`);
+  return all;
 }

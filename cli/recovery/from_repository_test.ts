@@ -16,6 +16,7 @@ async function restore(answers: Record<string, unknown>, ...flags: string[]) {
     "/fleet/repository/state": { Snapshot: { ID: "4f2a91c0", Node: "h1" }, Facts, Warnings: [] },
     "/fleet/repository/recover": { Removed: ["h2"], Address: "10.0.0.9", Warnings: [] },
     "/fleet/repository/recovery": EMPTY,
+    "/fleet/repository/projects": [],
     ...answers,
   };
   await using agent = new FakeAgent(({ path }) => all[path]);
@@ -63,7 +64,17 @@ Deno.test("a recovery replaces no running cluster", async () => {
       { ...active, "/fleet/repository": repository },
       "-y",
     );
-    assert.deepEqual([code, writes], [expected, []]);
+    assert.deepEqual([code, writes.map(({ path }) => path)], [
+      expected,
+      expected ? [] : ["/fleet/repository/projects"],
+    ]);
     assert.match(text, /run "fleet leave --force" first/);
   }
+});
+
+Deno.test("a recovery fails while a project's files are not written", async () => {
+  const projects = [{ Stack: "shop", Note: "the disk is full", HasFailed: true }];
+  const { code, text } = await restore({ "/fleet/repository/projects": projects }, "--yes");
+  assert.equal(code, 1);
+  assert.match(text, /To try again: fleet restore [^]*shop: the disk is full/);
 });

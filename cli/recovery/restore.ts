@@ -25,8 +25,14 @@ export const verb = defineVerb({
       )
       .value("--snapshot <id>", "The state to take from the repository (default the newest)")
       .flag("--state-only", "Keep the other nodes and their data, as with a file")
-      .value("--advertise-addr <address>", "Address for other nodes (default the backup's)")
-      .value("--listen-addr <address>", "Address to listen on (default the backup's)")
+      .value(
+        "--advertise-addr <address>",
+        "Address for other nodes (default the backup's if this machine has it, else its own)",
+      )
+      .value(
+        "--listen-addr <address>",
+        "Address to listen on (default the backup's if this machine has it, else all)",
+      )
       .value("--data-path-addr <address>", "Address for traffic between containers")
       .flag("--dry-run", "Only show the contents of the backup")
       .flag(...OVERWRITE)
@@ -36,10 +42,11 @@ export const verb = defineVerb({
         "\nFrom a repository, everything comes back after the loss of all machines: this machine takes the old\n" +
           "leader's place, the other nodes are removed, and each app starts when its data is restored. Run the\n" +
           "command again after an interruption, or when more machines have joined: it restores nothing twice.\n" +
+          "The folders of projects get their missing files back, and none is overwritten.\n" +
           "\nFrom a file, this node becomes the only manager of the cluster. If it has the address of the manager that\n" +
-          "made the backup, workers reconnect and their containers keep running. With another address, every\n" +
-          "other node must leave (fleet leave --force) and join again. Other managers of the backup must always\n" +
-          "do so. Stop the old managers first, or there will be two clusters.",
+          "made the backup, workers reconnect and their containers keep running. With another address, run\n" +
+          "fleet address --manager ADDRESS on each worker. Other managers of the backup must leave\n" +
+          "(fleet leave --force) and join again. Stop the old managers first, or there will be two clusters.",
       )
       .examples(
         "fleet restore /mnt/nas/backup",

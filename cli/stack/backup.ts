@@ -11,6 +11,7 @@ import { dataStatus, stackPath } from "./follow_data.ts";
 import { tasksBefore, untilRunningAfterBackup } from "../jobs/running_again.ts";
 import { followJob } from "../jobs/follow.ts";
 import { stackJob } from "../jobs/data_jobs.ts";
+import { lacksText } from "../../src/features/volumes/model/project_folder.ts";
 
 export const verb = defineVerb({
   define: (command) =>
@@ -122,6 +123,7 @@ async function report(context: VerbContext, stack: string, id: string): Promise<
     } s`,
   );
   if (LeftOut.length > 0) context.print(`Left out: ${LeftOut.join(", ")}`);
+  if (done.Lacks) context.print(`Not in the backup: ${lacksText(done.Lacks)}`);
   for (const text of gapWarnings(done)) context.warn(text);
   if (Note !== undefined) context.warn(`warning: ${Note}`);
   return Names;

@@ -9,6 +9,7 @@ import { defineVerb } from "../verb.ts";
 import { planText } from "./backup.ts";
 import { dataStatus, stackPath } from "./follow_data.ts";
 import { checkedText } from "../volume/repository_check.ts";
+import { lacksText } from "../../src/features/volumes/model/project_folder.ts";
 
 const SHAPE: ListShape = {
   headers: {
@@ -45,6 +46,7 @@ export const verb = defineVerb({
     if (stack === undefined || flags.quiet || flags.format !== undefined) return;
     const status = await dataStatus(context, stack);
     warn(planText(status));
+    if (status.GoodBackup?.Lacks) warn(`Not in the backup: ${lacksText(status.GoodBackup.Lacks)}`);
     for (const text of gapWarnings(status.GoodBackup ?? status.LastBackup ?? {})) warn(text);
     if (status.Problem !== undefined) warn(`warning: ${status.Problem}`);
   },

@@ -8,6 +8,7 @@ import type { StackInput } from "../../src/features/stacks/client/stack_input.ts
 import { hasComposeRules, withComposeRules } from "../../src/core/stack/rules_line.ts";
 import type { ProjectEntry, StackProject } from "../../src/model/stack_project.ts";
 import { hunksBetween, linesOf, mergedText, textOf } from "./text_merge.ts";
+import { quoted } from "../../src/core/stack/env_file.ts";
 
 export interface KeptSource extends StackProject {
   readonly File: string;
@@ -156,8 +157,3 @@ function withVariable(text: string, name: string, value: string | undefined): st
   lines.splice(at < 0 ? lines.length : at, 1, ...line);
   return textOf(lines, text);
 }
-
-const quoted = (value: string): string =>
-  /^[\w.,:/@+=-]*$/.test(value)
-    ? value
-    : `"${value.replace(/["\\$]/g, "\\$&").replaceAll("\n", "\\n").replaceAll("\r", "\\r")}"`;

@@ -30,7 +30,8 @@ export const verb = defineVerb({
         "after",
         "\nBrings back the data and the version of a backup. The data arrives while the services run. Then they are\n" +
           "removed, and the services of the backup start with its data. Data that was there before is set aside:\n" +
-          "fleet volume ls shows it, fleet volume prune removes it. Ctrl-C cancels the restore.",
+          "fleet volume ls shows it, fleet volume prune removes it. Ctrl-C cancels the restore.\n" +
+          "The project's folder gets its missing files back, and none is overwritten.",
       )
       .examples("fleet stack restore shop", "fleet stack restore --backup 4f2a91c0 shop"),
   async run(context, [stack = ""], flags) {
@@ -61,7 +62,7 @@ async function restoreStack(
   if (flags.dryRun) return 0;
   await confirm(env, `Replace the data and the services of ${stack}?`, flags.yes);
   if (flags.detach) return await ask({ Backup, ...consent }).then(() => 0);
-  const { Bytes = 0, StackVersion, Note } = await followRestores(
+  const { Bytes = 0, StackVersion, Note, ProjectNote } = await followRestores(
     context,
     async ({ add, signal }) => {
       const { ID } = await ask({ Backup, ...consent }, signal);
@@ -76,6 +77,7 @@ async function restoreStack(
       bytesText(Bytes)
     }, as of ${timeText(Time)}; ${Note ?? "fleet volume ls shows the data that was set aside"}`,
   );
+  if (ProjectNote) print(`${stack}: ${ProjectNote}`);
   if (!StackVersion) return 0;
   const path = `${stackPath(stack)}/deployments/${StackVersion}`;
   return await followDeployment(context, await client.get<Deployment>(path), {});

@@ -54,6 +54,7 @@ const RELEASE_TESTS: readonly string[] = [
   "home/updates_servers",
   // CI has the rule in data_guard_test.ts, in the simulator and in volumes/volumes.
   "home/data_check",
+  "home/project_back",
   // CI has the rules in copy_guard_test.ts and second_writer_test.ts, and a refusal in stacks/up.
   "home/compose_habit",
   // CI has the reserve, the spare files and unknown memory in unit tests, and a full disk and a

@@ -65,6 +65,12 @@ export const FAULT_KINDS = {
     sentence: "a container outside fleet writes to the data of a task, which can damage it",
     wayOut: "stop that container with docker stop; until then, the task cannot start again",
   },
+  "folder-replaced": {
+    ...LASTING,
+    sentence:
+      "a container writes to a folder that its path no longer leads to, so its next start lacks those writes",
+    wayOut: "undo the mount or mv of that path, or restart the service to go on without them",
+  },
   "container-unchecked": {
     ...RETRIED,
     sentence: "a standalone container on an overlay network cannot be checked",

@@ -14,6 +14,10 @@ import { readBackup } from "../../src/roles/node/backup.ts";
 import { FEATURES } from "../../src/wiring/features.ts";
 import { needing } from "../support/needs.ts";
 import { PASSWORD, releasedNode, SAMPLES } from "./released_node.ts";
+import { readProject } from "../../src/core/stack/pasted_project.ts";
+import { projectItems } from "../../src/features/volumes/core/project_items.ts";
+import { isTrusted } from "../../src/features/volumes/core/project_trust.ts";
+import { api } from "./cluster_api.ts";
 
 const { signal } = new AbortController();
 const tablesOf = async (sealed: Uint8Array) =>
@@ -73,6 +77,14 @@ for (const { commit, version, level } of SAMPLES) {
       assert.match(State.Version!.File, /WORD: \$WORD/);
       assert.deepEqual(State.Files.map(({ Spec }) => atob(Spec?.Data ?? "")), ["hush\n"]);
       assert.equal(Parts.length, 4);
+      const [kept, Folder] = [State.Version!, State.Version!.Folder!];
+      const { file } = await readProject("shop", kept);
+      const { items } = projectItems({ stack: "shop", state: State, version: kept, Folder, file });
+      assert.match(
+        items.map(({ role, packed }) => `${role} ${atob(packed)}`).join(""),
+        /^secret .*\nhush\nvariables .*\nWORD=second\n[^]*compose [^]*WORD: \$WORD/,
+      );
+      assert(isTrusted(api().store, "shop", State, items.map(({ path }) => path)));
       const { Snapshot } = Parts.find(({ Name }) => Name === "shop_db")!;
       assert.equal(await restored("shop_db", Snapshot), "stack\n");
     });

@@ -16,6 +16,7 @@ import { backTo, useLoaded, useStore } from "../hooks.ts";
 import { Dialog, Facts, Warnings, WhenLoaded } from "../parts/basics.tsx";
 import { PlanBackups } from "./dialogs.tsx";
 import { SET_ASIDE, useOverwrite } from "./overwrite.tsx";
+import { lacksText } from "../../src/features/volumes/model/project_folder.ts";
 
 const STATUS_EVERY_MS = 1_500;
 
@@ -80,6 +81,8 @@ function Card({ status }: Pick<Props, "status">) {
             }),
           [unaccepted(lacked)[0] ? "Last backup" : "Whole backup"]: GoodBackup &&
             `${ago(Date.parse(GoodBackup.At))} ago`,
+          ...(GoodBackup?.Lacks && { "Keep elsewhere": lacksText(GoodBackup.Lacks) }),
+          ...(LastRestore?.ProjectNote && { "Restored files": LastRestore.ProjectNote }),
           Schedule: Schedule === NEVER
             ? ""
             : `${Schedule} (${Zone})${IsCommon ? ", as for all apps" : ""}`,

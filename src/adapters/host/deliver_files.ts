@@ -81,6 +81,17 @@ export async function deliverFiles(
   return { delivered, skipped };
 }
 
+/**
+ * Creates an entry, unless something has its path. A file is whole on the disk before it has its name.
+ * @returns false if a link or a file is in the place of a folder above it
+ */
+export function addEntry(path: string, entry: PackedEntry): boolean {
+  return !isTooDeep(path) && inFolder(path, false, (name) => {
+        if (!infoOf(name)) write(name, entry, true);
+        return true;
+      }) === true;
+}
+
 const isTooDeep = (path: string): boolean => path.split("/").length > MAX_PACKED_DEPTH;
 
 /** Calls `act` with a safe name for `path`. Does nothing if a part above it is not a folder. */
@@ -144,12 +155,13 @@ function move(name: string, to: string): boolean {
   return true;
 }
 
-function write(name: string, { kind, mode, uid, gid, bytes }: PackedEntry): void {
+function write(name: string, { kind, mode, uid, gid, bytes }: PackedEntry, syncs = false): void {
   const finish = (fd: number) => {
     try {
       if (kind === "file") fs.writeFileSync(fd, bytes);
       fs.fchownSync(fd, uid, gid);
       fs.fchmodSync(fd, mode);
+      if (syncs) fs.fsyncSync(fd);
     } finally {
       fs.closeSync(fd);
     }

@@ -129,7 +129,17 @@ function withWaysOut(wait: Wait, view: View, task: Task, blocked: Blocked, nowMs
     ? whyNotAutomatic(view, copiedSetOf(view, blocked.name, blocked.nodeId)!, nowMs)
     : undefined;
   const Problem = wait.Problem + (why ? `; there is no automatic failover, because ${why}` : "");
-  const Ways = ways.map((way) => worded(view, way, nowMs)).flatMap((way): Way[] => {
+  const volume = view.get("volume", blocked.name);
+  const bare = isReady && !volume?.Awaited && placeOn(volume, blocked.nodeId)?.Unmounted;
+  const Ways = ways.flatMap((found): Way[] => {
+    const way = worded(view, found, nowMs);
+    const writesThere = found.kind === "backup" ||
+      found.kind === "aside" && found.nodeId === blocked.nodeId ||
+      found.kind === "older" && found.toId === blocked.nodeId;
+    if (bare && writesThere) {
+      const Text = `if its disk is lost, mount a new one at ${bare} and ${way.Text}`;
+      return [{ ...way, Needs: `mount a disk at ${bare}`, Text }];
+    }
     if (way.Stack === undefined || way.Needs) return [way];
     // This comes second, because it also takes back the stack's data that is not lost.
     const Text = `restore the whole stack: fleet stack restore ${shellWord(way.Stack)}`;

@@ -187,3 +187,9 @@ function unescape(text: string, rules: Rules | undefined): string {
   const escapes = rules === "compose" ? ALL_ESCAPES : ESCAPES;
   return text.replace(/\\(.)/gs, (whole, c: string) => c === "$" ? "$$" : escapes[c] ?? whole);
 }
+
+/** A value as {@link parseDotEnv} reads it back. */
+export const quoted = (value: string): string =>
+  /^[\w.,:/@+=-]*$/.test(value)
+    ? value
+    : `"${value.replace(/["\\$]/g, "\\$&").replaceAll("\n", "\\n").replaceAll("\r", "\\r")}"`;

@@ -20,6 +20,7 @@ import { findProjects } from "./adapters/compose_projects.ts";
 import { findImage } from "./adapters/find_image.ts";
 import { deploymentJobs } from "./core/running_jobs.ts";
 import { maybeMoveHome } from "./core/home.ts";
+import { doubtOriginals } from "./core/project_folder.ts";
 
 export const stacks: Feature<Pick<Host, "engine" | "tasks">> = {
   name: "stacks",
@@ -30,6 +31,7 @@ export const stacks: Feature<Pick<Host, "engine" | "tasks">> = {
   audited: { stack: "name" },
   afterEdit: noteEdit,
   afterRestore: endJudging,
+  afterLoss: doubtOriginals,
   stackRestorer,
   maybeMoveHome,
   projectHome: (view, name) => view.get("stack", name)?.Home,

@@ -36,6 +36,7 @@ import { Checks } from "./model/repository_check.ts";
 import { checkProblems } from "./core/checks.ts";
 import { dropCheck } from "./core/control/checks.ts";
 import { checkRoutes } from "./routes/checks.ts";
+import { composeReaderOf } from "../../wiring/file_reader.ts";
 
 export const volumes: Feature<OwnVolumes> = {
   name: "volumes",
@@ -96,5 +97,6 @@ export const volumes: Feature<OwnVolumes> = {
   }),
   nodeCalls: (own) => own.calls(),
   managerCalls: (table, _, own) => serveState(table, () => own.state),
-  lead: (leader, own) => leadVolumes(leader, own.state, recordSeal),
+  lead: (leader, own) =>
+    leadVolumes(leader, own.state, recordSeal, composeReaderOf("backups").readProject),
 };

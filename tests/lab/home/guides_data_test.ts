@@ -89,7 +89,9 @@ function eventsOf(server: HomeServer, reader: GuideReader): Events {
       await h1.sh("fleet stack backup feeds");
       await h1.labHost.crash();
     },
+    "the app runs on the new machine": () => untilRows(h4),
     "the only manager is lost": async () => {
+      await h4.sh("fleet up --yes", { cwd });
       await untilRows(h4);
       await Promise.all([h1, h2].map(reinstall));
       await join("h2", "worker", h4);

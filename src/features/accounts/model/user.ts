@@ -4,6 +4,8 @@ import { metaFields, timeMs } from "../../../model/meta.ts";
 import { ROLES } from "../../../model/roles.ts";
 import type { Role } from "../../../model/roles.ts";
 import type { Person } from "../../../model/person.ts";
+import { coversStack } from "../../../model/person.ts";
+import type { View } from "../../../model/view.ts";
 
 export const UserSpec = obj({
   Name: str,
@@ -132,3 +134,19 @@ export function personOf({ ID, Spec: { Name, Role, Stacks } }: User): Person {
 
 export const isCurrent = ({ ExpiresAt }: { readonly ExpiresAt: string }, nowMs: number): boolean =>
   timeMs(ExpiresAt) > nowMs;
+
+/**
+ * Whether only administrators can change the stack, and all of these `authors` are administrators.
+ * Versions before level 5 know their author only by the name in the audit log.
+ */
+export function isOfAdministrators(view: View, stack: string, authors: readonly string[]): boolean {
+  const users = [...view.all("user")].map(({ Spec }) => Spec);
+  const isAdministrator = (author: string): boolean =>
+    /^[^()]+ \(uid \d+\)( via dashboard)?$/.test(author) ||
+    users.some(({ Name, Role }) => Role === "administrator" && author.startsWith(`${Name} (`));
+  return authors.every(isAdministrator) &&
+    users.every(({ Role, Stacks }) =>
+      Role === "administrator" || Role === "viewer" ||
+      Stacks && !coversStack({ stacks: Stacks }, stack)
+    );
+}

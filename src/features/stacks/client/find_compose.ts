@@ -10,6 +10,7 @@ import type { Rules } from "../../../core/stack/rules.ts";
 import type { Needs } from "../../../core/stack/unread_files.ts";
 import type { FileContext, FileEnvironment } from "./file_context.ts";
 import type { Provide } from "./providers.ts";
+import { DEFAULT_FILES, OVERRIDE_FILES } from "../../../core/stack/file_names.ts";
 
 /** Flags of all verbs that read compose files. */
 export interface ComposeFlags {
@@ -31,25 +32,6 @@ export interface ComposeFlags {
     readonly services: readonly string[];
   };
 }
-
-/** Default compose file names. The first file that exists is used. */
-const DEFAULT_FILES = [
-  "compose.yaml",
-  "compose.yml",
-  "docker-stack.yml",
-  "docker-compose.yml",
-  "docker-compose.yaml",
-];
-/**
- * Override file names. The first file that exists is merged over the default compose file, as in
- * Docker Compose.
- */
-const OVERRIDE_FILES = [
-  "compose.override.yml",
-  "compose.override.yaml",
-  "docker-compose.override.yml",
-  "docker-compose.override.yaml",
-];
 
 /** A stack's compose files and variables, before the files are parsed. */
 interface FoundFiles extends Places {

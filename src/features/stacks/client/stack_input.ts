@@ -95,14 +95,19 @@ export async function readStackInput(
   const paths = await readPaths(context.env, file, read);
   const isSent = checkout !== undefined || rulesOf(file) === "compose";
   const { Overrides, ...source } = await ownSource(stack, read, file, warn);
+  const absolute = (path: string) => absolutePath(path, { folder: context.env.cwd(), home });
+  const first = absolute(read.texts[0]!.name);
+  const firstName = first.slice(
+    (first.startsWith(`${folder}/`) ? folder.length : first.lastIndexOf("/")) + 1,
+  );
   const Folder = {
     ...{ Path: folder, Home: home, Contents },
+    File: flags.composeFile?.includes("-") ? "-" : firstName,
     ...(Overrides && { Overrides }),
     ...(isSent && { Paths: paths }),
     ...(checkout && { Checkout: checkout }),
   };
   const request = { ...source, Folder, Warnings: warnings };
-  const absolute = (path: string) => absolutePath(path, { folder: context.env.cwd(), home });
   const compose = read.texts.filter((one) => one !== flags.override).map(({ name }) =>
     absolute(name)
   );

@@ -12,6 +12,7 @@ import { hasRun, historyOf, runsTheSame } from "./history.ts";
 import type { Kept } from "./history.ts";
 import { stackOf } from "./old_versions.ts";
 import { keptParts } from "../model/parts.ts";
+import { sameValue } from "../../../core/dispatcher/assignments.ts";
 
 export type NewVersion = Source & Pick<Version, "Warnings" | "Output" | "Aborted" | "Base">;
 
@@ -64,7 +65,14 @@ export function keepVersion(
     runsTheSame(newest, content) && newest.Folder?.Path === version.Folder?.Path &&
     newest.Base === version.Base &&
     version.Warnings.every((warning) => newest.Warnings.includes(warning))
-  ) return newest.Number;
+  ) {
+    // The same files can come from a new machine, or from a person who vouches for them.
+    const Origin = version.Folder?.Origin;
+    if (Origin?.IsTrusted && Origin.Node && !sameValue(Origin, newest.Folder!.Origin)) {
+      tx.update("version", { ...newest, Folder: version.Folder! });
+    }
+    return newest.Number;
+  }
   const Number = (newest?.Number ?? 0) + 1;
   const about = { Stack: stack, Number, Time: timeText(tx.nowMs), Author: author };
   const repeats = isIdle && version.Folder && newest?.Parts && !newest.Folder && { Repeats: true };

@@ -4,24 +4,16 @@ import type { PlannedBind } from "../../../core/stack/project_paths.ts";
 import type { StackFile } from "../../../core/stack/stack_file.ts";
 import type { Transaction } from "../../../core/store/transaction.ts";
 import { stackService } from "../../../model/compose_labels.ts";
-import {
-  copyIds,
-  fileTarget,
-  includesAll,
-  originalsFor,
-  originalsOn,
-} from "../../../model/originals.ts";
+import { copyIds, includesAll, originalsFor, originalsOn } from "../../../model/originals.ts";
 import type { Original, Originals } from "../../../model/originals_schema.ts";
 import { getsPlainTasks } from "../../../model/plain.ts";
 import type { Service } from "../../../model/service.ts";
 import { trimmed } from "../../../model/significant_spec.ts";
-import { cleanPath, isDataName, isFolder } from "../../../model/task_data.ts";
 import type { View } from "../../../model/view.ts";
 import type { ServiceFiles } from "../model/request.ts";
 import { stackOf } from "./old_versions.ts";
 import type { Write } from "./writes.ts";
-import { asWritten } from "../../../core/stack/pasted.ts";
-import { absolutePath } from "../../../core/stack/paths.ts";
+import { originalFiles } from "../../../core/stack/original_files.ts";
 
 /** By the names of services. */
 export type StackOriginals = Readonly<Record<string, Originals>>;
@@ -34,25 +26,9 @@ interface Project {
   readonly Folder: { readonly Path: string; readonly Home: string };
 }
 
-/** The read-only mounts, secrets and configs of the service `key` that Docker Compose would bind. */
-function filesOf({ file, binds, Folder }: Project, key: string): Original[] {
-  const mounts = binds.filter(({ service, source }) => service === key && source === undefined)
-    .map(({ path, use: { target = "", bind } }) => ({
-      ...{ Source: path.source, Target: cleanPath(target) },
-      ...(bind?.selinux && { Relabel: bind.selinux }),
-    }));
-  const objects = (["secret", "config"] as const).flatMap((kind) =>
-    (file.services[key]![`${kind}s`] ?? []).flatMap(({ source, target, uid, gid, mode }) => {
-      const { file: path, template_driver, external } = file[`${kind}s`][source] ?? {};
-      // Only a copy can have another owner, mode or text.
-      if (!path || external || (uid ?? gid ?? mode ?? template_driver) !== undefined) return [];
-      const Source = absolutePath(asWritten(path), { folder: Folder.Path, home: Folder.Home });
-      // A path such as /dev/stdin means another file to the engine than to the client.
-      if (!isFolder(Source) || !isDataName(Source)) return [];
-      return { Source, Target: fileTarget(kind, target ?? source) };
-    })
-  );
-  return [...mounts, ...objects];
+function filesOf(project: Project, key: string): Original[] {
+  const copied = project.binds.filter(({ service, source }) => service === key && !source);
+  return originalFiles(project, key, copied.map(({ use }) => use));
 }
 
 /** The originals of a project on the node `NodeID`, still without the ids of their copies. */

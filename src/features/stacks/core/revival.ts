@@ -74,7 +74,7 @@ export const stackRestorer: StackRestorer = {
   drop(tx, name) {
     for (const { ID } of withOneOffs(tx, name)) tx.remove("service", ID);
   },
-  revive(context, name, author, { specs, version, data, past }) {
+  revive(context, name, author, { specs, version, data, past, written }) {
     const writes = specs.map((spec) => ({ method: "service.create", args: { spec } } as const));
     const others = [...new Set(failedIn(past))];
     const services = specs.map(({ Name = "" }) => ({ Name, Changed: true })).filter(({ Name }) =>
@@ -90,7 +90,7 @@ export const stackRestorer: StackRestorer = {
     const originals = Object.fromEntries(
       specs.filter((spec) =>
         getsPlainTasks(context.tx, spec) && copyIds(spec.TaskTemplate?.ContainerSpec).size > 0
-      ).map(({ Name = "" }) => [Name, NO_ORIGINALS]),
+      ).map(({ Name = "" }) => [Name, { ...NO_ORIGINALS, ...written?.[Name] }]),
     );
     const order = { name, author, services, others, writes, data, edits, originals };
     const number = version

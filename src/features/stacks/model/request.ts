@@ -32,6 +32,8 @@ export type BuiltImages = Infer<typeof BuiltImages>;
 const Folder = obj({
   Path: str,
   Home: str,
+  /** The name of the first compose file in the folder, or `-` for standard input. */
+  File: opt(str),
   /** The id of the node that has the folder, if it is on one. */
   Node: opt(str),
   /** The root of the Git checkout, if the folder is in one. */

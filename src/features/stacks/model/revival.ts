@@ -5,11 +5,14 @@ import type { ServiceSpec } from "../../../model/service_spec.ts";
 import type { Applied, View } from "../../../model/view.ts";
 import { recordId } from "./stack.ts";
 import type { Deployment, Source, Stack, Version } from "./stack.ts";
+import type { Originals } from "../../../model/originals_schema.ts";
 
 export interface Revival {
   readonly specs: readonly ServiceSpec[];
   readonly data: Stack["Data"];
   readonly past: readonly PastTask[];
+  /** For each service, the files of its project that the restore has written. */
+  readonly written?: Readonly<Record<string, Originals>>;
   /** Becomes the newest version. Without it, the history stays as it is. */
   readonly version?: Source & Pick<Version, "Warnings" | "Output">;
 }
@@ -23,6 +26,9 @@ export const listedData = (view: View): Stack["Data"] =>
 export const versionInUse = (view: View, stack: string): Version | undefined =>
   [...view.all("version")].filter(({ Stack, Aborted }) => Stack === stack && Aborted === undefined)
     .sort((a, b) => b.Number - a.Number)[0];
+
+export const authorsOf = (view: View, stack: string): string[] =>
+  [...view.all("version")].filter(({ Stack }) => Stack === stack).map(({ Author }) => Author);
 
 export const currentDeployment = (view: View, stack: string): Deployment | undefined =>
   view.get("deployment", view.get("stack", stack)?.Current ?? "");

@@ -52,6 +52,18 @@ const KeptPath = obj({
   Parts: list(str),
 });
 
+/** What a restore must know to write a project's folder again. */
+const FolderOrigin = obj({
+  /** The id of the node with the folder. Empty if no node has it, and absent if that is unknown. */
+  Node: opt(str),
+  /** The name of the first compose file. */
+  File: opt(str),
+  /** Whether all of the path and the files are from people who may write to the hosts. */
+  IsTrusted: bool,
+});
+export type FolderOrigin = Infer<typeof FolderOrigin>;
+export const ORIGIN_LEVEL = 5;
+
 /** What the person has written. An edit or a rollback reads it again. */
 export const sourceFields = {
   File: str,
@@ -59,7 +71,7 @@ export const sourceFields = {
   /** The project's files that are merged over `File`. */
   Overrides: opt(list(str)),
   /** Where a client has read the files. Without `Paths`, mounts name paths on the nodes. */
-  Folder: opt(obj({ Path: str, Home: str, Paths: opt(list(KeptPath)) })),
+  Folder: opt(obj({ Path: str, Home: str, Paths: opt(list(KeptPath)), Origin: opt(FolderOrigin) })),
 };
 const Source = obj(sourceFields);
 export type Source = Infer<typeof Source>;

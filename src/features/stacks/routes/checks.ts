@@ -69,6 +69,7 @@ import { keepsHomes } from "../core/home.ts";
 import { withFirstDomain } from "../core/first_domain.ts";
 import { backToOriginals, onCopies, plannedOriginals } from "../core/originals.ts";
 import type { StackOriginals } from "../core/originals.ts";
+import { vanishedFiles } from "../core/project_folder.ts";
 
 export interface CheckedPlan extends Pick<Rehearsal, "writes" | "warnings"> {
   /** The subnets of nodes that are in the way, unless the nodes' reports are outdated. */
@@ -232,6 +233,8 @@ function checkWrites(
       // A dry run of the command line comes before its builds.
       ...fromFiles && DryRun ? [] : missingImages(plan, observed),
       ...found.lacking,
+      // Git has no empty folders.
+      ...Folder && !Folder.Checkout ? vanishedFiles(draft.paths.binds, current) : [],
       // A stack that is down comes up again.
       ...request.Selection && !Run && (!current || observed.services.length > 0)
         ? unknownDependencies(stack, wish.read.file, plan.services, request.Selection.Inactive)

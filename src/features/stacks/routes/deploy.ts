@@ -58,6 +58,9 @@ import { safeUpdatesOf } from "../core/safe_updates.ts";
 import { specsOf } from "../core/writes.ts";
 import { checkOwnData } from "../../../api/access/feature.ts";
 import { sendMovedFiles } from "./moved_files.ts";
+import { mayMountHosts } from "../../../api/access/service_change.ts";
+import { rulesOf } from "../../../core/stack/rules.ts";
+import { withOrigin } from "../core/project_folder.ts";
 
 /** The maximum length of a compose file, in characters. Compose files are handwritten and small. */
 const MAX_FILE_CHARS = 1024 * 1024;
@@ -329,12 +332,18 @@ async function planner(
     const { Project: _, ...rest } = source;
     const kept = { ...rest, File: read.kept, ...(isNeeded && { Project }) };
     const Base = !Folder && await look((view) => baseOf(view, current, kept));
-    const version = bounded({
+    const content = bounded({
       ...{ ...kept, ...(Base && { Base }) },
       ...(place?.Paths && { Folder: { ...place, Paths: paths.kept } }),
       Warnings: [...request.Warnings ?? [], ...Warnings],
       Output: request.Output ?? "",
     });
+    const version = await look((view) =>
+      withOrigin(view, content, {
+        ...{ sent: Folder, rules: rulesOf(read.file) },
+        IsTrusted: mayMountHosts(view, person),
+      })
+    );
     if (request.Repo) await look((view) => refuseRepeat(view, stack, version, writes));
     if (bytesOf(version) > MAX_VERSION_BYTES) {
       throw new FleetError(

@@ -170,3 +170,8 @@ export async function diskUsage(
   // The patterns can match a given path. With them, the Rust du crashes at a name that is not UTF-8.
   return await measure(WORK_PATTERNS) || (signal.aborted ? 0 : await measure([]));
 }
+
+export async function hasEntries(folder: string): Promise<boolean> {
+  for await (const { name } of Deno.readDir(folder)) if (isDataEntry(name)) return true;
+  return false;
+}

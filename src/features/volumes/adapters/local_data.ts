@@ -5,7 +5,7 @@ import type { NodeData } from "../../../model/volume.ts";
 import { checkFolder } from "./engine_volumes.ts";
 import type { EngineVolumes, LocalVolume } from "./engine_volumes.ts";
 import { holdsDatabase, traitsOf } from "./data_traits.ts";
-import { exists, isDataEntry } from "./folders.ts";
+import { exists, hasEntries } from "./folders.ts";
 import {
   hasServer,
   isNetworkType,
@@ -20,6 +20,9 @@ import { silentMounts } from "./silent_mounts.ts";
 import { writesBelow } from "./open_files.ts";
 import { PROJECT_LABEL } from "../../../model/compose_labels.ts";
 import { fileKind } from "../../../adapters/host/file_kind.ts";
+import { formerRefusal } from "../core/data_check.ts";
+import type { FormerUser } from "../core/data_check.ts";
+import { hasFormerFiles } from "./former_folders.ts";
 
 /** A container that mounts some data. */
 export interface DataUser {
@@ -36,6 +39,8 @@ export interface DataUser {
 interface Reach {
   /** The mount's source, without links. */
   readonly path: string;
+  /** The mount's path in the container. */
+  readonly target: string;
   readonly writes: boolean;
   /** Set if the mount is around the data: the data's path in the container. */
   readonly within?: string;
@@ -146,6 +151,27 @@ export class LocalData {
     );
   }
 
+  /** The first running task that writes to files to which the data's path no longer leads. */
+  async formerUser(names: readonly string[], signal: AbortSignal): Promise<FormerUser | undefined> {
+    const data = await Promise.all(names.map((name) => this.locate(name, signal).catch(() => {})));
+    const found = await this.#reaches(data.flatMap((one) => one ?? []), false, signal);
+    for (const [container, reaches] of found) {
+      const written = reaches.filter(({ writes, within }) => writes && !within);
+      if (written.length === 0 || !await this.#engine.taskOf(container, signal)) continue;
+      const pid = await this.#engine.pidOf(container.Id, signal);
+      for (const { path, target } of written) {
+        if (!await hasFormerFiles(pid, target, path)) continue;
+        return { container: container.Names?.[0]?.slice(1) ?? container.Id, target, path };
+      }
+    }
+  }
+
+  /** @throws FleetError invalid if a copy of the data's path would lack what its tasks write */
+  async checkCurrent(names: readonly string[], signal: AbortSignal): Promise<void> {
+    const user = await this.formerUser(names, signal);
+    if (user) throw formerRefusal(user);
+  }
+
   /** The paths that running containers have mounted, if any mount can fall silent. */
   async watchedPaths(signal: AbortSignal): Promise<string[]> {
     const served = readMounts().filter(({ type }) => hasServer(type));
@@ -167,9 +193,9 @@ export class LocalData {
     const found = new Map(containers.map((container) => [container, [] as Reach[]]));
     for (const [container, reaches] of found) {
       for (const { Type, Name, Source = "", Destination, RW } of container.Mounts ?? []) {
-        const writes = RW !== false;
+        const [writes, target] = [RW !== false, cleanPath(Destination ?? "")];
         const same = Type === "volume" && data.find(({ name }) => name === Name);
-        if (same) reaches.push({ path: same.folder, writes });
+        if (same) reaches.push({ path: same.folder, target, writes });
         const source = Type === "bind"
           ? Source
           : bound.find(({ name, isBound }) => isBound && name === Name)?.folder ?? "";
@@ -178,7 +204,12 @@ export class LocalData {
         for (const { folder } of isDataName(path) ? data : []) {
           if (!overlaps(folder, path)) continue;
           const rest = folder.slice(path.length);
-          reaches.push({ path, writes, ...(rest && { within: cleanPath(Destination + rest) }) });
+          reaches.push({
+            path,
+            target,
+            writes,
+            ...(rest && { within: cleanPath(Destination + rest) }),
+          });
         }
       }
     }
@@ -296,9 +327,4 @@ async function stateOf(
     // Data that cannot be examined counts as present, so that its tasks start nowhere else.
     return { isShared: false, isEmpty: false };
   }
-}
-
-async function hasEntries(folder: string): Promise<boolean> {
-  for await (const { name } of Deno.readDir(folder)) if (isDataEntry(name)) return true;
-  return false;
 }

@@ -37,7 +37,7 @@ export const isRamDisk = ({ type, source = "" }: MountPoint): boolean =>
 const isWithin = (path: string, folder: string): boolean =>
   path === folder || folder === "/" || path.startsWith(`${folder}/`);
 
-function parseMounts(text: string): MountPoint[] {
+export function parseMounts(text: string): MountPoint[] {
   return text.split("\n").filter((line) => line !== "").map((line) => {
     const fields = line.split(" ");
     const path = fields[4]!.replace(/\\([0-7]{3})/g, (_, n) => String.fromCharCode(parseInt(n, 8)));

@@ -263,7 +263,12 @@ export class NodeVolumes {
       if (!hasBeenAway()) return result;
       throw new FleetError("unavailable", `${titles(names)} got new labels meanwhile: try again`);
     };
-    if (quiet === "use") return await read(signal);
+    if (quiet === "use") {
+      const result = await read(signal);
+      // A disk can come during a long pass.
+      await this.data.checkCurrent(names, signal);
+      return result;
+    }
     for (let attempt = 0; attempt < MAX_FREEZES; attempt++) {
       const ids = (await this.data.writers(data, signal)).map(({ id }) => id);
       const isUsed = quiet === "unused" && ids.length > 0 &&

@@ -6,6 +6,7 @@ import type { DataRecord, Home } from "../../../model/data_records.ts";
 import { dataTitle, isInside } from "../../../model/task_data.ts";
 import type { DataFlaw, DataTraits, NodeData } from "../../../model/volume.ts";
 import type { Wait } from "../../../model/wait.ts";
+import { FleetError } from "../../../base/errors.ts";
 
 /** What the node itself has last seen of one generation of some data. The leader learns it later. */
 export interface Seen {
@@ -28,6 +29,8 @@ export interface Look {
   readonly isDatabase: boolean;
   /** Mount points inside the data that went with their mounts, as those of removable media do. */
   readonly removed: readonly string[];
+  /** For data that does not exist: what holds its path now. */
+  readonly vacancy?: DataTraits | undefined;
 }
 
 export interface Flaw {
@@ -56,7 +59,11 @@ export const isKnown = (own: Home, last: Seen): boolean =>
 export function flawOf(own: Home, last: Seen, look: Look): Flaw | undefined {
   const { found, isUsed, removed } = look;
   if (found?.isShared || last.traits?.IsOnRam) return undefined;
-  if (!found) return isKnown(own, last) ? { kind: "missing" } : undefined;
+  if (!found) {
+    const mount = look.vacancy && goneMounts(last, { traits: look.vacancy })
+      .find((point) => !isInside(point, look.vacancy!.Path));
+    return isKnown(own, last) ? { kind: "missing", ...(mount && { mount }) } : undefined;
+  }
   const mount = goneMounts(last, found).find((point) => !removed.includes(point));
   if (mount) return { kind: found.isEmpty ? "missing" : "other", mount };
   const isDatabase = look.isDatabase || last.traits?.IsDatabase;
@@ -78,7 +85,10 @@ export function flawOf(own: Home, last: Seen, look: Look): Flaw | undefined {
  * The mount points that held the data and are bare now. Device names, device numbers and inode
  * numbers play no part, because they change with a reboot or a copy.
  */
-export function goneMounts({ traits: before, birth }: Seen, found: NodeData): string[] {
+export function goneMounts(
+  { traits: before, birth }: Seen,
+  found: Pick<NodeData, "traits" | "birth">,
+): string[] {
   const now = found.traits;
   if (!before || !now) return [];
   // A link that leads elsewhere, or another data root of the engine, is a person's choice. But a
@@ -132,8 +142,36 @@ export function flawText(name: string, { kind, mount }: Flaw): string {
 
 export const waitsForFlaw = (name: string, flaw: Flaw): Wait => held(flawText(name, flaw));
 
-/** The file with which a person says that a folder is no longer on a network file system. */
+/** The file with which a person says that a folder is no longer on a file system of its own. */
 export const localMark = (folder: string): string => `${folder}/.fleet-local`;
+
+export const unmountedRefusal = (name: string, mount: string): FleetError =>
+  new FleetError(
+    "invalid",
+    `${mount} is not mounted, and would later hide the restored ${
+      dataTitle(name)
+    }: mount its disk or a new one, or to do without a disk there, run on that node: install -D /dev/null ${
+      shellWord(localMark(mount))
+    }`,
+  );
+
+/** A container whose mount at `target` has other files than its source `path` has now. */
+export interface FormerUser {
+  readonly container: string;
+  readonly target: string;
+  readonly path: string;
+}
+
+export const formerText = ({ container, target, path }: FormerUser): string =>
+  `${target} of container ${container} is no longer ${path}`;
+
+export const formerRefusal = (user: FormerUser): FleetError =>
+  new FleetError(
+    "invalid",
+    `${
+      formerText(user)
+    }, so a copy would lack its newest writes: undo the mount or mv of that path, or restart the service to go on without those writes`,
+  );
 
 export const waitsForMount = (folder: string): Wait => ({
   Kind: "data-unmounted",

@@ -17,6 +17,7 @@ import type { PlannedRestore, Snapshot } from "../model/snapshot.ts";
 import type { StackBackup } from "../model/stack_backup.ts";
 import { planRestores } from "./restore_plan.ts";
 import { isBeingRestored, reservationOf } from "../../../core/data/reservation.ts";
+import { placeOn } from "../../../core/data/home.ts";
 
 /** Plans the restores of awaited data. Data that is back is never restored again. */
 export function planRecovery(
@@ -35,7 +36,16 @@ export function planRecovery(
     const Parts = restore.Parts.filter(({ Name, Slots }) =>
       idle.get(Name)?.some((data) => isFilledBy(data, Slots, restore.Node))
     );
-    const Warnings = [...restore.Warnings, ...otherVersions(view, restore, usable, backups)];
+    const bare = Parts.flatMap(({ Name }) =>
+      placeOn(view.get("volume", Name), restore.NodeID)?.Unmounted ?? []
+    ).map((mount) =>
+      `the lost machine had a disk at ${mount}, and this one has none: a disk that you mount there later hides the restored data`
+    );
+    const Warnings = [
+      ...restore.Warnings,
+      ...bare,
+      ...otherVersions(view, restore, usable, backups),
+    ];
     return Parts.length > 0 ? [{ ...restore, Parts, Warnings }] : [];
   });
   const left = [...idle].flatMap(([name, all]) =>

@@ -29,6 +29,7 @@ export const restoreShares = (
   nodeShares(parts.map((part) => ({ ...part, version: part.Snapshot ?? part.Time! })), {
     at,
     mayOverwrite,
+    ...(parts.some(({ Name }) => view.get("volume", Name)?.Awaited) && { isNewMachine: true }),
     ...parts.some(({ Snapshot }) => Snapshot)
       ? { source: "repository", access: repositoryAccess(view) }
       : { source: "aside" },

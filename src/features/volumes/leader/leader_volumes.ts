@@ -10,10 +10,16 @@ import { VolumeWork } from "./work.ts";
 import type { Leader } from "../../../roles/manager/cluster_work.ts";
 import type { RecordSeal } from "../model/stack_backup.ts";
 import { RepositoryChecks } from "./checks.ts";
+import type { LeaderVolumesOptions } from "./work.ts";
 
-export function leadVolumes(leader: Leader, source?: StateSource, seal?: RecordSeal): void {
+export function leadVolumes(
+  leader: Leader,
+  source?: StateSource,
+  seal?: RecordSeal,
+  readProject?: LeaderVolumesOptions["readProject"],
+): void {
   const { signal } = leader.group;
-  const work = new VolumeWork({ ...leader, seal });
+  const work = new VolumeWork({ ...leader, seal, readProject });
   const reports = new VolumeReports(work);
   reports.start(signal);
   for (const Part of [VolumeMoves, VolumeCopies]) new Part(work).start(signal);

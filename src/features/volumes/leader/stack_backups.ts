@@ -20,6 +20,7 @@ import { reservationOf } from "../../../core/data/reservation.ts";
 import type { JobRun } from "./job_run.ts";
 import type { Saving, Tidy } from "./saving.ts";
 import { saveParts } from "./saving.ts";
+import { lacksOf } from "./backup_lacks.ts";
 
 /** @throws FleetError if there is no whole backup */
 export async function backUpStack(
@@ -71,12 +72,19 @@ export async function backUpStack(
   const Elsewhere = namesOf(saving.uncovered()).filter((one) =>
     !LeftOut.includes(one) && isUnsaved(one)
   );
+  const Lacks = await lacksOf(run, {
+    stack: name,
+    state,
+    parts,
+    named: namesOf(saving.uncovered()),
+  });
   const result = {
     ...saved.result,
     Backup: saved.id,
     ...(state.Version && { StackVersion: state.Version.Number }),
     ...(saved.onlyStays && { BackupsStay: true }),
     ...(Elsewhere.length > 0 && { Elsewhere }),
+    ...(Lacks.length > 0 && { Lacks }),
   };
   await perform("stack.job-ended", { name, id, result, saved: saved.parts });
 }

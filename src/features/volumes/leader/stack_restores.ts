@@ -20,10 +20,15 @@ import { fileWrites, specsToCreate } from "../core/stack_state.ts";
 import { BACKUP_CALLS } from "../model/backup_calls.ts";
 import { callWithRetries, onAllNodes } from "../model/job_link.ts";
 import { recordFrom } from "../model/stack_backup.ts";
-import type { StackJob, StackRecord } from "../model/stack_backup.ts";
+import type { StackJob, StackRecord, StackState } from "../model/stack_backup.ts";
 import { clusterOf } from "../../../model/view.ts";
 import type { JobRun } from "./job_run.ts";
 import { restoreParts } from "./restoring.ts";
+import { managerBelow } from "../../../model/levels.ts";
+import { storedSentence } from "../core/control/volumes.ts";
+import type { ReturnedProject } from "../core/project_return.ts";
+import { restoredFolder } from "../core/project_trust.ts";
+import { PROJECT_LEVEL } from "../model/project_folder.ts";
 
 /** @throws FleetError if the restore failed before it has changed anything */
 export function restoreStack(run: JobRun, name: string, job: StackJob): Promise<void> {
@@ -91,13 +96,31 @@ async function pull(run: JobRun, spec: ServiceSpec): Promise<void> {
     });
 }
 
+/** A deployer's restore, which has `Plain`, writes to no folder of a host. */
+async function writeProject(
+  run: JobRun,
+  stack: string,
+  job: StackJob,
+  state: StackState,
+): Promise<ReturnedProject> {
+  const { readProject: read, nodeId: managerId } = run.work.options;
+  if (job.Plain || !state.Version?.Folder || !read || !managerId) return {};
+  const { returnProject } = await import("../core/project_return.ts");
+  return await returnProject(
+    { link: run, read, look: (at) => at(run.store), signal: run.signal },
+    { stack, state, managerId, isRecovery: false },
+  );
+}
+
 async function startServices(
-  { store, clock, perform }: JobRun,
+  run: JobRun,
   name: string,
   job: StackJob,
   { State }: StackRecord,
 ): Promise<void> {
+  const { store, clock, perform } = run;
   const { ID: id, Backup, Plain, Bytes = 0, Note, StoppedAt } = job;
+  const { note: ProjectNote, written = {}, isVouched } = await writeProject(run, name, job, State);
   for (const { method, args } of fileWrites(store, name, State)) await perform(method, args);
   const specs = specsToCreate(store, State).map((spec) =>
     Plain ? withPlainVolumes(spec, Plain[spec.Name!] ?? []) : spec
@@ -105,18 +128,24 @@ async function startServices(
   const then = State.Version;
   const isKnown = specs.length === 0 && versionInUse(store, name)?.Time === then?.Time;
   const version = then && !isKnown &&
-    { ...sourceOf(then), Warnings: [], Output: `Version ${then.Number}, from backup ${Backup}.\n` };
+    {
+      ...sourceOf(then, restoredFolder(store, name, State, isVouched)),
+      Warnings: [],
+      Output: `Version ${then.Number}, from backup ${Backup}.\n`,
+    };
   const result = {
     Bytes,
     ...(Note && { Note }),
+    ...(ProjectNote && !managerBelow(store, "volumes", PROJECT_LEVEL) &&
+      { ProjectNote: storedSentence(ProjectNote) }),
     PauseMs: Math.max(0, clock.now() - timeMs(StoppedAt)),
   };
   const past = State.Past ?? job.GuessedPast ?? guessedPast(store, specs, 0, job.Past);
-  const revival = { specs, past, data: State.Data, ...(version && { version }) };
+  const revival = { specs, past, written, data: State.Data, ...(version && { version }) };
   await perform("stack.job-ended", { name, id, result, revival });
 }
 
-function sourceOf({ File, Project, Overrides, Folder }: Source): Source {
+function sourceOf({ File, Project, Overrides }: Source, Folder: Source["Folder"]): Source {
   return {
     File,
     ...(Project && { Project }),

@@ -9,14 +9,16 @@ import { DATA_CALLS } from "../model/data_calls.ts";
 import type { RecordSeal } from "../model/stack_backup.ts";
 import type { Job } from "../../../model/job.ts";
 import type { NodeLink } from "../../../model/call_node.ts";
+import type { readProject } from "../../../core/stack/pasted_project.ts";
 
 export interface LeaderVolumesOptions
   extends
     Pick<Leader, "store" | "clock" | "logger" | "ask" | "perform">,
-    Partial<Pick<Leader, "jobWatch">>,
+    Partial<Pick<Leader, "jobWatch" | "nodeId">>,
     Pick<NodeLink, "watch"> {
-  /** Only the backups and restores of stacks need it. */
+  /** Only the backups and restores of stacks need these. */
   readonly seal?: RecordSeal | undefined;
+  readonly readProject?: typeof readProject | undefined;
 }
 
 /** Helpers shared by the leader's volume operations. */

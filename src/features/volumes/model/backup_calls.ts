@@ -17,6 +17,7 @@ import { NodesKey } from "./recovery.ts";
 import { isSnapshotId } from "./snapshot.ts";
 import { StackBackup } from "./stack_backup.ts";
 import { PartResult, REPLACE_LEVEL, REPLACE_STEPS, ReplaceRequest } from "./replacement.ts";
+import { PROJECT_LEVEL, WrittenProject } from "./project_folder.ts";
 
 /** Some addresses and variables make restic run other programs, as root on the node. */
 const access = withCheck(
@@ -189,6 +190,13 @@ export const BACKUP_CALLS = callTable("volumes", {
   },
   "backup-stacks": { level: 3, ...long, args: obj({ access }), answer: list(StackBackup) },
   /** Answers the last piece with the record's snapshot. */
+  /** The pieces make up a `ProjectOrder`. Only the answer to the last one counts. */
+  "project-write": {
+    level: PROJECT_LEVEL,
+    ...minutes(2),
+    args: obj({ stack: str, offset: uint, text: str, isLast: bool }),
+    answer: WrittenProject,
+  },
   "backup-record": { level: 3, ...long, args: obj({ ...subject, piece }), answer: str },
   "backup-recall": {
     level: 3,

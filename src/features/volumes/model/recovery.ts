@@ -40,3 +40,10 @@ export interface RecoveryPlan {
   /** What no backup has, as sentences with the way out. */
   readonly Lost: readonly string[];
 }
+
+/** A project whose folder lacked files. */
+export interface RecoveredProject {
+  readonly Stack: string;
+  readonly Note: string;
+  readonly HasFailed: boolean;
+}

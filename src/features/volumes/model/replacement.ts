@@ -32,6 +32,8 @@ export const ReplaceRequest = obj({
   repository: opt(str),
   /** Consent to delete the files that differ, on a disk without room to set them aside. */
   mayOverwrite: opt(bool),
+  /** Set after the loss of all machines. The node need not have the mounts of the lost one. */
+  isNewMachine: opt(bool),
 });
 export type ReplaceRequest = Infer<typeof ReplaceRequest>;
 

@@ -15,6 +15,7 @@ import { BackupGaps, BackupPlan } from "../../../model/volume_backup.ts";
 import type { BackupRepository } from "../../../model/volume_backup.ts";
 import { Stack, Version } from "../../stacks/model/stack.ts";
 import type { BackupCheck } from "./repository_check.ts";
+import { Lack } from "./project_folder.ts";
 
 /** The level of the feature that all managers and the nodes with the data need. */
 export const STACK_LEVEL = 3;
@@ -81,6 +82,10 @@ export const StackResult = obj({
   LeftOut: opt(list(str)),
   /** The data that is not in the backup because it ties no task to a node. */
   Elsewhere: opt(list(str)),
+  /** Needs level 5. */
+  Lacks: opt(list(Lack)),
+  /** What a restore has done about the project's folder. Needs level 5. */
+  ProjectNote: opt(str),
   Bytes: opt(int),
   Added: opt(int),
   PauseMs: opt(int),

@@ -20,13 +20,16 @@ import {
   writtenSources,
 } from "../../../model/task_data.ts";
 import { compareStates } from "../../../model/task_state.ts";
-import type { NodeData } from "../../../model/volume.ts";
+import type { DataTraits, NodeData } from "../../../model/volume.ts";
 import type { Wait } from "../../../model/wait.ts";
 import type { AgentData } from "../../../roles/agent/agent.ts";
 import type { Runtime } from "../../../roles/runtime.ts";
 import {
   flawText,
+  formerRefusal,
+  formerText,
   localMark,
+  unmountedRefusal,
   waitsForFlaw,
   waitsForMount,
   waitsForNewer,
@@ -38,6 +41,7 @@ import { Ledger } from "./ledger.ts";
 import type { LedgerStorage } from "./ledger.ts";
 import { sameValue } from "../../../core/dispatcher/assignments.ts";
 import { waitsForDouble } from "../core/task_writers.ts";
+import type { FormerUser } from "../core/data_check.ts";
 
 const LOOK_EVERY_MS = 60_000;
 /** One look covers the starts and the new records of this time. */
@@ -53,6 +57,9 @@ export interface DataPorts extends Runtime {
   readonly storage: LedgerStorage;
   /** Describes those of the volumes and folders that exist. */
   look(names: readonly string[], signal: AbortSignal): Promise<NodeData[]>;
+  /** What holds the path of data that does not exist. */
+  vacancyOf?(name: string, signal: AbortSignal): Promise<DataTraits | undefined>;
+  formerUser?(names: readonly string[], signal: AbortSignal): Promise<FormerUser | undefined>;
   /** Those of the folders that are on a network file system now. */
   onNetwork(folders: readonly string[]): Promise<string[]>;
   /** @throws FleetError if the server of a folder does not answer */
@@ -72,6 +79,8 @@ export class DataGuard implements AgentData {
   readonly #running = new Set<Task>();
 
   #lookSoon = (): void => {};
+  /** The data in use, as it was when all containers were last found to have it. */
+  #matched = "";
 
   constructor(ports: DataPorts) {
     this.#ports = ports;
@@ -85,13 +94,25 @@ export class DataGuard implements AgentData {
 
   /**
    * Data that is sent or saved would count as the right data from then on.
-   * @throws FleetError not-found if some of the data has a flaw
+   * @throws FleetError not-found if some of the data has a flaw; invalid if its tasks have other files
    */
   async checkSource(names: readonly string[], signal: AbortSignal): Promise<void> {
     await this.#ledger.open(signal);
     const { name = "", flaw } = (await this.#look(names, signal)).find(({ flaw }) => flaw) ?? {};
-    if (!flaw) return;
-    throw new FleetError("not-found", `${flawText(name, flaw)}: see fleet volume ls`);
+    if (flaw) throw new FleetError("not-found", `${flawText(name, flaw)}: see fleet volume ls`);
+    const user = await this.#ports.formerUser?.(names, signal);
+    if (user) throw formerRefusal(user);
+  }
+
+  /** @throws FleetError invalid if a restore would write beneath the mount point of the data's disk */
+  async checkTarget(names: readonly string[], signal: AbortSignal): Promise<void> {
+    // One name with an unfinished restore must not keep the others from being examined.
+    for (const name of names) {
+      const mount = (await this.#glance([name], signal))[0]?.flaw?.mount;
+      if (mount && (await this.#ports.look([localMark(mount)], signal)).length === 0) {
+        throw unmountedRefusal(name, mount);
+      }
+    }
   }
 
   /**
@@ -305,6 +326,12 @@ export class DataGuard implements AgentData {
     const bare = this.#ledger.barePoints(found);
     const left = bare.length > 0 ? await this.#ports.look(bare, signal) : [];
     const removed = bare.filter((point) => !left.some(({ name }) => name === point));
+    const vacancies = new Map<string, DataTraits | undefined>();
+    const present = new Set(found.map(({ name }) => name));
+    for (const name of generations.keys()) {
+      if (!isAsked(name) || present.has(name)) continue;
+      vacancies.set(name, await this.#ports.vacancyOf?.(name, signal));
+    }
     const databases = [...this.#running, ...starting ? [starting] : []].flatMap(databasesOf);
     const now = this.#ledger.generations();
     for (const name of this.#used()) used.add(name);
@@ -312,7 +339,12 @@ export class DataGuard implements AgentData {
     return this.#ledger.compare(
       found,
       isCurrent,
-      (name) => ({ isUsed: used.has(name), isDatabase: databases.includes(name), removed }),
+      (name) => ({
+        isUsed: used.has(name),
+        isDatabase: databases.includes(name),
+        removed,
+        vacancy: vacancies.get(name),
+      }),
     );
   }
 
@@ -338,7 +370,7 @@ export class DataGuard implements AgentData {
         this.#lookSoon();
         await sleep(clock, untilBeat(clock, LOOK_EVERY_MS), signal);
         await this.#noteRemote([...this.#running]).catch(() => {});
-        await this.#glance(this.#used(), signal);
+        await this.#noteFormer(await this.#glance(this.#used(), signal), signal).catch(() => {});
       }
     } catch (error) {
       if (!signal.aborted) throw error;
@@ -349,6 +381,18 @@ export class DataGuard implements AgentData {
       this.#running.clear();
       await this.#ledger.flush();
     }
+  }
+
+  /** Asks the engine only after a folder or its mounts have changed. */
+  async #noteFormer(found: readonly NodeData[], signal: AbortSignal): Promise<void> {
+    const state = JSON.stringify(found.map(({ name, birth, traits }) => [name, birth, traits]));
+    if (state === this.#matched) return;
+    const { faults } = this.#ports.logger;
+    const names = found.map(({ name }) => name);
+    const user = names.length > 0 && await this.#ports.formerUser?.(names, signal);
+    this.#matched = user ? "" : state;
+    if (user) faults?.note("folder-replaced", formerText(user));
+    else faults?.end("folder-replaced");
   }
 
   /** Returns whether a running task has a second writer. */

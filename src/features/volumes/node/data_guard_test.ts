@@ -12,6 +12,7 @@ import type { DataTraits, NodeData } from "../../../model/volume.ts";
 import { DataGuard } from "./data_guard.ts";
 import type { SecondWriter } from "./data_guard.ts";
 import type { Entries } from "./ledger.ts";
+import type { FormerUser } from "../core/data_check.ts";
 
 const never = new AbortController().signal;
 const home = (NodeID: string, At: string): Home => (
@@ -34,6 +35,9 @@ class Node {
   paths: string[] = [];
   writers: SecondWriter[] = [];
   entries: Entries | undefined;
+  /** The mounts around the path of missing data. */
+  mounts = DISK;
+  former: FormerUser | undefined;
   guard = this.newGuard();
   #tasks = 0;
 
@@ -54,6 +58,8 @@ class Node {
         (name === "rows" ? this.data : this.paths.includes(name))
           ? [{ name, isShared: false, isEmpty: false, ...on(DISK), ...this.data }]
           : [],
+      vacancyOf: async () => on(this.mounts).traits,
+      formerUser: async () => this.former,
       secondWriters: async (tasks) => tasks.length > 0 ? this.writers : [],
     });
   }
@@ -370,4 +376,35 @@ Deno.test("a database does not start while another service runs it on the same d
   ]);
   await node.end(first);
   await second.start(never);
+});
+
+Deno.test("nothing is restored beneath the mount point of the data's disk", async () => {
+  const node = new Node();
+  await node.end(await node.start());
+  const restore = () => node.guard.checkTarget(["rows"], never);
+  [node.data, node.mounts] = [undefined, []];
+  await assert.rejects(node.task().prepare(never), isHeld(/disk is not mounted/));
+  await assert.rejects(restore(), /\/mnt\/disk is not mounted/);
+  node.mounts = DISK;
+  await restore();
+  [node.mounts, node.paths] = [[], ["/mnt/disk/.fleet-local"]];
+  await restore();
+});
+
+Deno.test("a path that no longer leads to a container's files is reported, and not saved", async () => {
+  const node = new Node();
+  const end = new AbortController();
+  const running = node.guard.run(node.executor, end.signal);
+  await node.start();
+  await node.clock.advance(61_000);
+  node.data = { ...FILES, birth: "sunday" };
+  node.former = { container: "db", target: "/data", path: "/mnt/disk/rows" };
+  await assert.rejects(node.guard.checkSource(["rows"], never), /container db is no longer/);
+  for (const isListed of [true, false]) {
+    await node.clock.advance(61_000);
+    assert.equal("folder-replaced" in node.faults.listed(), isListed);
+    node.former = undefined;
+  }
+  end.abort();
+  await running;
 });

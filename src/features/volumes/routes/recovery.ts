@@ -18,10 +18,18 @@ import { BACKUP_CALLS, STATE_CALLS } from "../model/backup_calls.ts";
 import { checkRepository, shownUrl } from "../model/backup_repository.ts";
 import type { RepositoryAccess } from "../model/backup_repository.ts";
 import { DATA_CALLS } from "../model/data_calls.ts";
-import type { FoundState, RecoveryPlan, StateSnapshot } from "../model/recovery.ts";
+import type {
+  FoundState,
+  RecoveredProject,
+  RecoveryPlan,
+  StateSnapshot,
+} from "../model/recovery.ts";
 import { snapshotsOf } from "./repository.ts";
 import { roomForRecovery, withRoom } from "./room.ts";
 import { stackBackups } from "./stack_data.ts";
+import type { View } from "../../../model/view.ts";
+import { currentVersions } from "../../stacks/model/parts.ts";
+import { stateOf } from "../core/stack_state.ts";
 
 /** How many of the newest states are tried. Any node can add one that does not open. */
 const MAX_TRIED = 5;
@@ -93,6 +101,25 @@ export const recoveryRoutes: readonly Route[] = [
       );
       const plan: RecoveryPlan = { ...value, Restores, Lost };
       return c.json(plan);
+    },
+  }),
+  route("POST /fleet/repository/projects", "Write the missing files of all projects again", {
+    async serve(c, { backend, reader }) {
+      const { signal } = c.req.raw;
+      const { returnProject } = await import("../core/project_return.ts");
+      const { readProject: read } = reader ?? await import("../../../core/stack/pasted_project.ts");
+      const look = async <T>(at: (view: View) => T) => (await backend.read(at, signal)).value;
+      const [link, managerId] = [nodeLink(backend), backend.localState().nodeId];
+      const answer: RecoveredProject[] = [];
+      for (const stack of await look((view) => [...currentVersions(view).keys()].sort())) {
+        const state = await look((view) => stateOf(view, stack));
+        const { note: Note, hasFailed: HasFailed = false } = await returnProject(
+          { link, read, look, signal },
+          { stack, state, managerId, isRecovery: true },
+        );
+        if (Note) answer.push({ Stack: stack, Note, HasFailed });
+      }
+      return c.json(answer);
     },
   }),
 ];

@@ -11,7 +11,8 @@ import { CopyGuard } from "../node/copy_guard.ts";
 import { DataGuard } from "../node/data_guard.ts";
 import type { Entries } from "../node/ledger.ts";
 import { silentMounts } from "../adapters/silent_mounts.ts";
-import { onNetwork } from "../adapters/mounts.ts";
+import { onNetwork, readMounts } from "../adapters/mounts.ts";
+import { traitsOf } from "../adapters/data_traits.ts";
 
 const LOOK_TIMEOUT_MS = 10_000;
 const STOP_TIMEOUT_MS = 60_000;
@@ -43,6 +44,10 @@ export function openDataGuard(engine: EngineApi, volumes: NodeVolumes, logger: L
       await volumes.received.checkWhole(names, limited(signal));
       return await volumes.data.describe(names, limited(signal), true);
     },
+    vacancyOf: (name, signal) =>
+      volumes.received.replacer.pathOf(name, limited(signal))
+        .then((path) => traitsOf(path, readMounts()), () => undefined),
+    formerUser: (names, signal) => volumes.data.formerUser(names, signal),
     onNetwork,
     ensureFolder,
     checkMounts: (folders) => silentMounts.check(folders),

@@ -20,6 +20,11 @@ import { replaceStep } from "../adapters/replacements.ts";
 import { inspectRepository } from "../adapters/checking/inspect.ts";
 import { forgetDamaged, repairRepository } from "../adapters/checking/repair.ts";
 import { CHECK_CALLS } from "../model/check_calls.ts";
+import { STACKS_FOLDER } from "../../../model/bind_settings.ts";
+import { overlaps } from "../../../model/task_data.ts";
+import { ProjectFolders } from "../adapters/project_folders.ts";
+
+const LOCATE_MS = 30_000;
 
 /** Returns the reason why this node cannot back up volumes, if there is one. */
 export function backupSupport(): Pick<VolumeSupport, "BackupProblem"> {
@@ -34,6 +39,8 @@ export class OwnBackups {
   readonly #backups: NodeBackups;
   readonly #volumes: NodeVolumes;
   readonly #guard: DataGuard;
+  readonly #faults: Faults | undefined;
+  readonly #projects: ProjectFolders;
   readonly #moments = new Moments();
 
   constructor(
@@ -44,6 +51,14 @@ export class OwnBackups {
     faults?: Faults,
   ) {
     this.#guard = guard;
+    this.#faults = faults;
+    // The stacks' own folders are open to their deployers.
+    this.#projects = new ProjectFolders(
+      `${STACKS_FOLDER}/_projects`,
+      (path) =>
+        volumes.data.locate(path, AbortSignal.timeout(LOCATE_MS))
+          .then(() => !overlaps(path, STACKS_FOLDER), () => false),
+    );
     this.#volumes = volumes;
     this.#backups = new NodeBackups(engine, volumes, dataDir, faults);
   }
@@ -58,11 +73,15 @@ export class OwnBackups {
       "backup-inspect": (request, { signal }) => inspectRepository(backups, request, signal),
       "backup-repair": (request, { signal }) => repairRepository(backups, request, signal),
       "backup-forget": (request, { signal }) => forgetDamaged(backups, request, signal),
-      "data-replace": ({ step, request }, { signal }) => {
+      "data-replace": async ({ step, request }, { signal }) => {
+        const isRestore = request.source === "repository" || request.source === "aside";
+        if (isRestore && !request.isNewMachine && step !== "replace" && step !== "drop") {
+          await this.#guard.checkTarget(request.parts.map(({ name }) => name), signal);
+        }
         if (step === "complete" || step === "replace") {
           this.#guard.checkUnused(request.parts.map(({ name }) => name));
         }
-        return replaceStep(
+        return await replaceStep(
           { volumes: this.#volumes, checkpoints, restic: (access) => backups.restic(access) },
           step,
           request,
@@ -95,6 +114,12 @@ export class OwnBackups {
       },
       "moment-pass": ({ id, step }) => this.#moments.pass(id, step),
       "backup-stacks": ({ access }, { signal }) => backups.stacks(access, signal),
+      "project-write": async (piece) => {
+        const answer = await this.#projects.receive(piece);
+        // In a recovery, the app starts on its copies before the files are back.
+        if (answer.written.length > 0 && !answer.spare) this.#faults?.end("file-missing");
+        return answer;
+      },
       "backup-record": ({ piece, ...subject }, { signal }) =>
         backups.records.write(backupOf(subject), piece, signal),
       "backup-recall": ({ access, snapshot, piece }, { signal }) =>

@@ -196,6 +196,7 @@ export class OwnVolumes {
       "checkpoint": async ({ step, request }, { signal }) => {
         if (step === "copy") await this.guard.checkSource(request.names, signal);
         await this.#checkpoints[step](request, signal);
+        if (step === "copy") await volumes.data.checkCurrent(request.names, signal);
       },
       "checkpoint-room": (request, { signal }) => this.#checkpoints.checkRoom(request, signal),
       "volume-keep": ({ name }, { signal }) => volumes.received.arrivals.keep(name, signal),

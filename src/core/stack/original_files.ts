@@ -1,0 +1,33 @@
+import { fileTarget } from "../../model/originals.ts";
+import type { Original } from "../../model/originals_schema.ts";
+import { cleanPath, isDataName, isFolder } from "../../model/task_data.ts";
+import { asWritten } from "./pasted.ts";
+import { absolutePath } from "./paths.ts";
+import type { StackFile, VolumeUse } from "./stack_file.ts";
+
+/** The `copied` mounts, and the secrets and configs of the service `key` that Docker Compose would bind. */
+export function originalFiles(
+  { file, Folder }: {
+    readonly file: StackFile;
+    readonly Folder: { readonly Path: string; readonly Home: string };
+  },
+  key: string,
+  copied: readonly VolumeUse[],
+): Original[] {
+  const mounts = copied.map(({ source = "", target = "", bind }) => ({
+    ...{ Source: source, Target: cleanPath(target) },
+    ...(bind?.selinux && { Relabel: bind.selinux }),
+  }));
+  const objects = (["secret", "config"] as const).flatMap((kind) =>
+    (file.services[key]![`${kind}s`] ?? []).flatMap(({ source, target, uid, gid, mode }) => {
+      const { file: path, template_driver, external } = file[`${kind}s`][source] ?? {};
+      // Only a copy can have another owner, mode or text.
+      if (!path || external || (uid ?? gid ?? mode ?? template_driver) !== undefined) return [];
+      const Source = absolutePath(asWritten(path), { folder: Folder.Path, home: Folder.Home });
+      // A path such as /dev/stdin means another file to the engine than to the client.
+      if (!isFolder(Source) || !isDataName(Source)) return [];
+      return { Source, Target: fileTarget(kind, target ?? source) };
+    })
+  );
+  return [...mounts, ...objects];
+}

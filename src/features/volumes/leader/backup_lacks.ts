@@ -1,0 +1,79 @@
+/** Finds what an app needs on a new machine, and no backup has. */
+import { liesIn } from "../../../core/data/real_paths.ts";
+import { NO_NEEDS } from "../../../core/stack/unread_files.ts";
+import { callNode } from "../../../model/call_node.ts";
+import { clusterImage, storedAs } from "../../../model/cluster_image.ts";
+import { stackService } from "../../../model/compose_labels.ts";
+import { managerBelow } from "../../../model/levels.ts";
+import { taggedImage } from "../../../model/tagged_image.ts";
+import { cleanPath, isDataName, isFolder, writtenSources } from "../../../model/task_data.ts";
+import { heldName, isFromEngine } from "../../images/model/engine_copy.ts";
+import { STACK_CALLS } from "../../stacks/model/stack_calls.ts";
+import { isOnNoNode } from "../core/project_trust.ts";
+import { PROJECT_LEVEL } from "../model/project_folder.ts";
+import type { Lack } from "../model/project_folder.ts";
+import type { StackPart, StackState } from "../model/stack_backup.ts";
+import type { JobRun } from "./job_run.ts";
+
+/** Of each kind. A result must fit in one entry of the log. */
+const MAX_LACKS = 30;
+
+/** @param named the data that the result names already */
+export async function lacksOf(
+  run: JobRun,
+  { stack, state, parts, named }: {
+    readonly stack: string;
+    readonly state: StackState;
+    readonly parts: readonly StackPart[];
+    readonly named: readonly string[];
+  },
+): Promise<Lack[]> {
+  if (managerBelow(run.store, "volumes", PROJECT_LEVEL)) return [];
+  const isSaved = (path: string): boolean =>
+    parts.some(({ Name, NodeID }) => liesIn(run.store, path, Name, NodeID));
+  const tasks = state.Services.map(({ TaskTemplate }) => TaskTemplate);
+  const empty = state.Version?.Folder?.Paths?.filter(({ State }) => State === "empty") ?? [];
+  const known = [...named, ...tasks.flatMap(writtenSources), ...empty.map(({ Source }) => Source)];
+  const mounts = tasks.flatMap((task) => task?.ContainerSpec?.Mounts ?? [])
+    .flatMap(({ Source = "", ReadOnly }) => ReadOnly && isFolder(Source) ? cleanPath(Source) : [])
+    .filter((path) => isDataName(path) && !known.includes(path) && !isSaved(path));
+  const images: string[] = [];
+  for (const image of new Set(tasks.flatMap((task) => task?.ContainerSpec?.Image ?? []))) {
+    if (await isLocal(run, image, parts[0]!.NodeID)) images.push(image.split("@")[0]!);
+  }
+  const builds = (await buildsOf(run, stack, state)).filter(({ path }) => !isSaved(path));
+  const as = (Kind: Lack["Kind"], names: readonly string[]): Lack[] =>
+    [...new Set(names)].sort().slice(0, MAX_LACKS).map((Name) => ({ Kind, Name }));
+  return [
+    ...as("mount", mounts),
+    ...as("build", builds.map(({ service }) => service)),
+    ...as("image", images),
+  ];
+}
+
+/** The cluster's own images are saved with its state. A deployment marks those that it left to an engine. */
+async function isLocal(run: JobRun, image: string, nodeId: string): Promise<boolean> {
+  if (clusterImage(image) || isFromEngine(run.store, image)) return false;
+  if (!storedAs(image)) return !image.includes("@");
+  const args = { image: heldName(taggedImage(image.split("@")[0]!)), asksRegistry: false };
+  return await callNode(run, nodeId, STACK_CALLS["find-image"], args, run).catch(() => {}) ===
+    "here";
+}
+
+async function buildsOf(
+  { work }: JobRun,
+  stack: string,
+  { Version: version }: StackState,
+): Promise<{ service: string; path: string }[]> {
+  const Folder = version?.Folder;
+  if (!Folder || isOnNoNode(version)) return [];
+  // Most stacks need no reader's process for this.
+  if (!JSON.stringify([version.File, version.Project?.Files]).includes("build")) return [];
+  const { pathIn } = await import("../core/project_items.ts");
+  const read = await work.options.readProject?.(stack, version, NO_NEEDS).catch(() => {});
+  return Object.entries(read?.file.services ?? {}).flatMap(([key, { build }]) =>
+    build && isFolder(build.context)
+      ? { service: stackService(stack, key), path: pathIn({ Folder }, build.context) }
+      : []
+  );
+}

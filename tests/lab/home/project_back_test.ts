@@ -1,0 +1,80 @@
+/** Backups and restores use the right folder and disk, and bring a lost project's folder back. */
+import assert from "node:assert/strict";
+import { quickRepository } from "../../support/quick_repository.ts";
+import { until } from "../../support/until.ts";
+import { DATA, HOME } from "../support/home_server/folders.ts";
+import { withHomeServer } from "../support/home_server/home_server.ts";
+import { idleService } from "../support/home_server/images.ts";
+
+const cwd = `${HOME}/notes`;
+const rows = `${DATA}/notes`;
+const PASSWORD = "a-long-password";
+const app = {
+  ...idleService(`${rows}:/data`, "./conf:/conf:ro", `${HOME}/tls.key:/tls.key:ro`),
+  ...{ environment: { WORD: "$WORD" }, secrets: ["key"], user: "1234" },
+};
+
+Deno.test("a project comes back, and its data is read and written in the right place", (t) =>
+  withHomeServer("home-back", { parts: ["data disk"] }, async (server) => {
+    await server.form();
+    const h1 = server.host("h1");
+    const sh = (script: string) => h1.sh(`exec 2>&1\n${script}`, { cwd });
+    const refusal = async (script: string) => {
+      const { code, stdout, stderr } = await h1.try(script, { cwd });
+      assert.notEqual(code, 0, `${script} was not refused`);
+      return stdout + stderr;
+    };
+    const READ =
+      "fleet exec app sh -c 'cat /data/rows /conf/site /run/secrets/key; echo $WORD' </dev/null";
+    const isWhole = async () => (await h1.try(READ, { cwd })).stdout === "row\nsite\nhush\nfirst\n";
+    const checkProject = async () => {
+      await until("the app has all its files", isWhole, 120_000, 1000);
+      assert.equal(await sh("stat -c %a .env key"), "600\n600\n");
+      assert.match(await sh("fleet up"), /Service notes_app is unchanged/);
+      await sh("fleet restart app");
+      assert(await isWhole());
+    };
+    const repository = `${h1.labHost.layout.folder}/repository`;
+    const access = `--password-file ${HOME}/password ${repository}`;
+    await quickRepository(repository, PASSWORD);
+    await h1.writeProject(cwd, { services: { app }, secrets: { key: { file: "key" } } });
+    const said = await sh(`mkdir conf ${rows}; echo row >${rows}/rows; echo site >conf/site
+      echo hush >key; echo WORD=first >.env; echo x >${HOME}/tls.key; echo ${PASSWORD} >${HOME}/password
+      fleet up; fleet volume repository ${access}; fleet stack backup notes`);
+    assert.match(said, /Not in the backup: \S+tls.key \(mounted read-only\)/);
+
+    await t.step(
+      "neither a backup nor a checkpoint takes a folder that the app does not have",
+      async () => {
+        await sh(`mkdir ${rows}/db; touch ${rows}/db/new; mount -t tmpfs none ${rows}/db`);
+        assert.match(await refusal("fleet stack backup notes"), /is no longer/);
+        await sh(`umount ${rows}/db`);
+        await sh(`mv ${rows} ${rows}.old; cp -a ${rows}.old ${rows}`);
+        for (const line of ["fleet stack backup notes", "WORD=second fleet up --safe"]) {
+          assert.match(await refusal(line), /\/data of container notes-app-1 is no longer/);
+        }
+        await sh(`rm -r ${rows}; mv ${rows}.old ${rows}; fleet up; fleet stack backup notes`);
+      },
+    );
+
+    await t.step("no restore writes beneath the mount point", async () => {
+      await sh(`fleet down; mkdir /run/disk; mount --bind ${DATA} /run/disk; umount ${DATA}`);
+      assert.match(await refusal("fleet up"), /is not mounted: mount it .* mount a new one/);
+      for (const line of ["stack restore --yes notes", `volume restore --yes ${rows}`]) {
+        assert.match(await refusal(`fleet ${line}`), /is not mounted, and would later hide/);
+      }
+      assert.equal(await sh(`ls -A ${DATA}; mount --bind /run/disk ${DATA}`), "");
+    });
+
+    await t.step("a stack's restore writes its folder", async () => {
+      assert.match(await h1.sh(`rm -r ${cwd}; fleet stack restore --yes notes`), /are back in/);
+      await checkProject();
+    });
+
+    await t.step("so does a recovery, on a machine without the old disk", async () => {
+      await sh("chmod 644 key; fleet down; fleet up; fleet stack backup notes");
+      await h1.sh(`fleet leave --force; rm -r ${cwd}; umount ${DATA}`);
+      assert.match(await h1.sh(`fleet restore --yes ${access}`), /are back in/);
+      await checkProject();
+    });
+  }));

@@ -1,0 +1,247 @@
+/** A lost project's folder comes back from what the cluster has, on real files. */
+import assert from "node:assert/strict";
+import { existsSync } from "node:fs";
+import { realClock } from "../../../src/adapters/host/real_clock.ts";
+import { resultLines } from "../../../src/base/http/result_lines.ts";
+import { readProject } from "../../../src/core/stack/pasted_project.ts";
+import { ProjectFolders } from "../../../src/features/volumes/adapters/project_folders.ts";
+import { returnProject } from "../../../src/features/volumes/core/project_return.ts";
+import { restoredFolder } from "../../../src/features/volumes/core/project_trust.ts";
+import { stateOf } from "../../../src/features/volumes/core/stack_state.ts";
+import { lacksOf } from "../../../src/features/volumes/leader/backup_lacks.ts";
+import type { JobRun } from "../../../src/features/volumes/leader/job_run.ts";
+import { BACKUP_CALLS } from "../../../src/features/volumes/model/backup_calls.ts";
+import type { StackState } from "../../../src/features/volumes/model/stack_backup.ts";
+import { decodeArgs } from "../../../src/model/node_call.ts";
+import { type Files, World } from "./world.ts";
+
+const { signal } = new AbortController();
+const app = (settings: string, rest = ""): string =>
+  `# Mine\nservices:\n  app: {image: "postgres:17", ${settings}}\n${rest}`;
+const SHOP = {
+  "compose.yaml": app(
+    'environment: ["A=$A"], env_file: app.env, volumes: ["./conf:/conf:ro"], secrets: [key], configs: [site]',
+    "secrets: {key: {file: secrets/key}}\nconfigs: {site: {file: site.ini}}\n",
+  ),
+  ".env": 'A="it\'s \\$5"\n',
+  "app.env": "B=2\n",
+  "conf/sites/a.conf": "long\n".repeat(120_000),
+  "secrets/key": "hush",
+  "site.ini": "[site]",
+};
+
+async function deployed(files: Files = SHOP, line = "up", as = "root"): Promise<World> {
+  const world = new World();
+  world.write(files);
+  await world.fleet(line, { as });
+  return world;
+}
+
+const lose = ({ root }: World, path = "shop") =>
+  Deno.removeSync(`${root}/${path}`, { recursive: true });
+const text = ({ root }: World, name: string) => Deno.readTextFileSync(`${root}/shop/${name}`);
+const spare = ({ root }: World, version = 1) => `${root}/spare/shop.${version}${root}`;
+
+async function restore(
+  world: World,
+  state: StackState = stateOf(world.store, "shop"),
+): Promise<string> {
+  const folders = new ProjectFolders(
+    `${world.root}/spare`,
+    async (path) => path.startsWith(world.root),
+  );
+  const ask = async (_: string, path: string) =>
+    resultLines(() =>
+      folders.receive(
+        decodeArgs(BACKUP_CALLS["project-write"], new URL(`http://h1/${path}`).searchParams),
+      )
+    );
+  const { note = "" } = await returnProject(
+    { link: { ask, clock: realClock }, read: readProject, look: (at) => at(world.store), signal },
+    { stack: "shop", state, managerId: "node1", isRecovery: true },
+  );
+  return note;
+}
+
+/** Makes the versions those of 0.3.0 or 0.4.0. */
+const makeOld = (world: World, Author: string) =>
+  world.change((tx) => {
+    for (const version of [...tx.all("version")]) {
+      const { Origin: _, ...Folder } = version.Folder!;
+      tx.update("version", { ...version, Folder, Author });
+    }
+  });
+
+const PROJECTS: Record<string, readonly [Files, string?]> = {
+  "every kind of file": [SHOP],
+  "an override": [{
+    "docker-compose.yml": app(""),
+    "docker-compose.override.yml": app("user: '5'"),
+  }],
+  "other names": [
+    { "a.yml": app("", "name: other"), "b.yml": app("user: '5'") },
+    "up -p shop -f a.yml -f b.yml",
+  ],
+  "a profile": [{ "compose.yaml": app("profiles: [x]") }, "up --profile x"],
+  "its variables as env_file": [{
+    "compose.yaml": app("env_file: .env"),
+    ".env": "A=1\nB='a b'\n",
+  }],
+  "a secret from a variable": [{
+    "compose.yaml": app("secrets: [key]", "secrets: {key: {environment: KEY}}"),
+    ".env": "KEY=hush",
+  }],
+  "an included file": [{
+    "compose.yaml": "include: [more/app.yaml]\n",
+    "more/app.yaml": app("volumes: ['./a:/a:ro']"),
+    "more/a": "a",
+  }],
+  "a mount of itself": [{
+    "docker-compose.yml": app("volumes: ['.:/app:ro']"),
+    "index.html": "hi",
+  }],
+  "a merged text": [{
+    "compose.yaml": app("env_file: ../all.env, volumes: ['./a:/a:ro']"),
+    "../all.env": "A=1",
+    "a": "a",
+  }],
+};
+
+for (const [name, [files, line]] of Object.entries(PROJECTS)) {
+  Deno.test(`a project with ${name} comes back, and fleet up changes nothing`, async () => {
+    for (const isOld of [false, true]) {
+      await using world = await deployed(files, line);
+      if (isOld) makeOld(world, "root (uid 0)");
+      assert.equal(await restore(world).then(() => existsSync(`${world.root}/spare`)), false);
+      assert.equal(existsSync(`${world.root}/shop/compose.yaml`), "compose.yaml" in files);
+      const before = world.state().slice(0, 4);
+      lose(world);
+      assert.match(await restore(world), /are back in \S+shop on h1, for fleet up/);
+      await world.fleet("up");
+      assert.deepEqual(world.state().slice(0, 4), before);
+      assert.equal(await restore(world), "");
+    }
+  });
+}
+
+Deno.test("files come back as they were, private if they can have passwords, and replace none", async () => {
+  await using world = await deployed();
+  lose(world);
+  world.write({ "site.ini": "mine" });
+  await restore(world);
+  for (const [name, then] of Object.entries({ ...SHOP, "site.ini": "mine" })) {
+    assert.equal(text(world, name), then);
+  }
+  for (const name of ["secrets/key", ".env", "app.env", "compose.yaml"]) {
+    assert.equal(Deno.statSync(`${world.root}/shop/${name}`).mode! & 0o777, 0o600, name);
+  }
+  world.write({ "conf/b.conf": "b" });
+  lose(world, "shop/conf/sites");
+  assert.equal(await restore(world), "");
+});
+
+Deno.test("a partly rebuilt folder takes no files from an app, and a restore completes it", async () => {
+  await using world = await deployed();
+  lose(world, "shop/conf");
+  assert.match(await world.refused("up"), /app would lose its files in \.\/conf/);
+  await restore(world);
+  assert.match(await world.fleet("up"), /shop_app is unchanged/);
+  lose(world, "shop/conf/sites");
+  assert.match(await world.fleet("up"), /Updating service shop_app/);
+});
+
+Deno.test("a restore writes no file of a deployer to a path of the host", async () => {
+  const files = { "compose.yaml": app("") };
+  const edit = async (world: World, as: string) =>
+    world.deploy({ ...await world.editor(), File: `${app("user: '5'")}` }, as);
+  const cases: readonly (readonly [string, (world: World) => unknown])[] = [
+    ["dora", () => {}],
+    ["dora", (world) => edit(world, "root")],
+    ["root", (world) => edit(world, "dora")],
+    ["dora", (world) => makeOld(world, "dora (token a (uid 0)")],
+  ];
+  for (const [as, then] of cases) {
+    await using world = await deployed(files, "up", as);
+    await then(world);
+    lose(world);
+    assert.match(await restore(world), /may not write to their old paths/);
+    assert(!existsSync(`${world.root}/shop`));
+    assert(existsSync(`${spare(world, world.versions().length)}/shop/compose.yaml`));
+    assert.equal(Deno.statSync(`${world.root}/spare`).mode! & 0o777, 0o700);
+    assert.equal(
+      restoredFolder(world.store, "shop", stateOf(world.store, "shop"))!.Origin!.IsTrusted,
+      false,
+    );
+  }
+});
+
+Deno.test("a project's files follow no link, and do not leave its folder", async () => {
+  await using world = await deployed();
+  const [{ root }, state] = [world, stateOf(world.store, "shop")];
+  const { Project, File } = state.Version!;
+  const Version = {
+    ...state.Version!,
+    File: File.replace("site.ini", `${root}/outside/site.ini`),
+    Project: { ...Project!, Files: [...Project!.Files, { Name: "../outside/up", Value: "x" }] },
+  };
+  lose(world);
+  for (const name of ["shop", "outside"]) Deno.mkdirSync(`${root}/${name}`);
+  for (const name of ["conf", "secrets"]) Deno.symlinkSync("../outside", `${root}/shop/${name}`);
+  Deno.symlinkSync("../outside/env", `${root}/shop/.env`);
+  await restore(world, { ...state, Version });
+  assert.deepEqual([...Deno.readDirSync(`${root}/outside`)], []);
+  for (const name of ["outside/site.ini", "outside/up", "shop/secrets/key"]) {
+    assert(existsSync(`${spare(world)}/${name}`), name);
+  }
+});
+
+Deno.test("a restore writes nothing into data, and nothing for a laptop or Git", async () => {
+  await using world = await deployed({
+    "compose.yaml": app("env_file: data/env, volumes: ['./data:/data']"),
+    "data/env": "A=1",
+  });
+  lose(world);
+  await restore(world);
+  assert(!existsSync(`${world.root}/shop/data`));
+  world.write({ "compose.yaml": app("") });
+  await world.fleet("up", { remote: true });
+  lose(world);
+  assert.equal(await restore(world), "");
+  await world.commit({ "compose.yaml": app("") });
+  lose(world, "repos");
+  assert.equal(await restore(world), "");
+});
+
+Deno.test("a backup names the mounts, build sources and images that it lacks", async () => {
+  await using world = new World();
+  const key = `${world.root}/key.pem`;
+  const mounts = [
+    `${key}:/key:ro`,
+    "/etc/localtime:/etc/localtime:ro",
+    "./a:/a:ro",
+    "./data:/data",
+    "./data/b:/b:ro",
+  ];
+  world.write({
+    "compose.yaml": app(`volumes: ${JSON.stringify(mounts)}`),
+    "../key.pem": "k",
+    a: "a",
+    "data/b": "b",
+  });
+  await world.fleet("up");
+  const state = stateOf(world.store, "shop");
+  const File = `${app("build: .")}  saved: {build: data}\n`;
+  for (const place of ["nowhere", "here"]) {
+    const ask = async () => resultLines(async () => place);
+    const run = { store: world.store, clock: realClock, ask, work: { options: { readProject } } };
+    const lacks = await lacksOf(run as unknown as JobRun, {
+      ...{ stack: "shop", state: { ...state, Version: { ...state.Version!, File } }, named: [] },
+      parts: [{ Name: `${world.root}/shop/data`, NodeID: "node1", Slots: [] }],
+    });
+    assert.deepEqual(lacks.map(({ Name }) => Name), [
+      key,
+      "shop_app",
+      ...place === "here" ? ["postgres:17"] : [],
+    ]);
+  }
+});
