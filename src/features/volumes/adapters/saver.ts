@@ -1,4 +1,4 @@
-import { advanced } from "../../../adapters/host/progress.ts";
+import { advanced, boundAdvanced, measured } from "../../../adapters/host/progress.ts";
 import { FleetError, kindOf, messageOf } from "../../../base/errors.ts";
 import type { Faults } from "../../../base/faults.ts";
 import { lossBetween } from "../core/losses.ts";
@@ -266,13 +266,15 @@ export class Saver {
     const [stop, gate] = [new AbortController(), await Gate.make(this.#folder)];
     try {
       const signal = AbortSignal.any([final.signal, stop.signal]);
-      const saving = final.saving = this.#run(
-        backup,
-        { source, tags, parent, gate: gate.path },
-        signal,
+      // restic starts outside of the freeze, whose limit must still see its progress.
+      let tellFreeze = (): void => {};
+      const saving = final.saving = measured(
+        () => this.#run(backup, { source, tags, parent, gate: gate.path }, signal),
+        () => tellFreeze(),
       );
       await Promise.race([gate.reached, saving]);
       const { pauseMs } = await this.#inFreeze(final, (frozen) => {
+        tellFreeze = boundAdvanced();
         frozen.addEventListener("abort", () => stop.abort(frozen.reason), { once: true });
         return Promise.all([gate.open(), saving]);
       });

@@ -53,3 +53,20 @@ test("after a slow pass, the upload to a remote repository is no part of the pau
       .command(["dump", snapshot, "/_data/rows"], { signal, onLine: (line) => lines.push(line) });
     assert.deepEqual([lines, counts.size], [["last"], 1]);
   }));
+
+test("the work of restic, which starts before the freeze, keeps the freeze going", () =>
+  withBackups(async ({ engine, backups, backup, data }) => {
+    await Deno.writeTextFile(`${data}/rows`, "rows");
+    engine.onPause = () => Deno.truncate(`${data}/rows`, 2 ** 28);
+    const real = { setTimeout, setInterval };
+    let deadlines = 0;
+    Object.assign(globalThis, {
+      setInterval: (act: () => void, ms: number) => real.setInterval(act, ms / 1_000),
+      setTimeout(act: () => void, ms: number) {
+        if (ms === 60_000) deadlines++;
+        return real.setTimeout(act, ms);
+      },
+    });
+    await backups.save(backup, "freeze", "", signal).finally(() => Object.assign(globalThis, real));
+    assert.ok(deadlines > 1, "the deadline has never moved");
+  }));
