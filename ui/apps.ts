@@ -169,6 +169,9 @@ export function backupState(
     ? `, ${times.length} of ${volumes.length} volumes`
     : "";
   const age = times.length === 0 ? "never" : `${ago(Math.min(...times), now)} ago${share}`;
+  if (volumes.some(({ BackupCheck }) => BackupCheck?.Damaged)) {
+    return state("bad", `${age}; damaged`);
+  }
   const hasFailed = problems.some(({ Kind }) => Kind === "stack-backup");
   if (hasFailed || volumes.some(({ BackupProblem }) => BackupProblem)) {
     return state("bad", `${age}; failed or overdue`);

@@ -250,6 +250,26 @@ Deno.test("the dashboard shows apps truthfully, at every width", async (t) => {
       },
     );
 
+    await t.step("an app's backup shows its last check, and its damage", async () => {
+      await see("[data-app=git] dt:text('Checked') + dd .tone-ok");
+      world.write((tx) => {
+        const [checks] = tx.all("check");
+        const Affected = [{
+          Of: "volume" as const,
+          Name: "git_data",
+          Count: 1,
+          Backups: ["git_db"],
+        }];
+        const Damage = { Files: [], Snapshots: ["git_db"], Affected };
+        tx.update("check", { ...checks!, Repositories: [{ ...checks!.Repositories[0]!, Damage }] });
+      });
+      await see("[data-app=git] dt:text('Checked') + dd .tone-bad");
+      await see("[data-app=shop] dt:text('Checked') + dd .tone-ok");
+      await see(".problems:has-text('fleet volume repair')");
+      await openLoaded(page, world, "#/");
+      await see("[data-app=git] .tone-bad:has-text('damaged')");
+    });
+
     await t.step("a dead node changes the header, the counts and the topology", async () => {
       await openLoaded(page, world, "#/services");
       await see("tr:has-text('shop_web'):has-text('3 of 3')");

@@ -6,7 +6,8 @@ import type { Snapshot } from "../../src/features/volumes/model/snapshot.ts";
 import { ApiFailure, getJson } from "../api.ts";
 import { bytes, dateTime } from "../format.ts";
 import { useLoaded, useParameter } from "../hooks.ts";
-import { Bar, Empty, Facts, Failure, Name, Table, WhenLoaded } from "../parts/basics.tsx";
+import { Bar, Dot, Empty, Facts, Failure, Name, Table, WhenLoaded } from "../parts/basics.tsx";
+import { checkState } from "./check_state.ts";
 import { BackUp, CancelJob, PlanBackups, Restore } from "./dialogs.tsx";
 import { backupsPage, volumePath } from "./paths.ts";
 import { SetUp, useRepository } from "./repository.tsx";
@@ -135,7 +136,10 @@ function Snapshots({ name, newest }: { name: string; newest: string | undefined 
           all.length === 0
             ? <Empty title="No backups yet">Make the first one now, and set a schedule.</Empty>
             : (
-              <Table caption="Backups" head={["Made", "From", "Together with", "Size", ""]}>
+              <Table
+                caption="Backups"
+                head={["Made", "From", "Together with", "Size", "Checked", ""]}
+              >
                 {all.map(({ ID, Time, Node, Slots = [], With, Bytes, Foreign, ...rest }) => (
                   <tr key={ID}>
                     <td>
@@ -149,6 +153,9 @@ function Snapshots({ name, newest }: { name: string; newest: string | undefined 
                     </td>
                     <td>{With?.join(", ")}</td>
                     <td>{Bytes !== undefined && bytes(Bytes)}</td>
+                    <td>
+                      <Dot {...checkState([rest])} />
+                    </td>
                     <td class="actions">
                       <button
                         type="button"

@@ -10,10 +10,12 @@ import type {
   StackMoveAnswer,
   StackRestoreAnswer,
 } from "../../src/features/volumes/model/stack_backup.ts";
+import type { ListedVolume } from "../../src/features/volumes/model/volume_list.ts";
 import { getJson, isOperator, mayDeploy, send } from "../api.ts";
 import { ago, dateTime } from "../format.ts";
 import { backTo, useLoaded, useStore } from "../hooks.ts";
-import { Dialog, Facts, Warnings, WhenLoaded } from "../parts/basics.tsx";
+import { Dialog, Dot, Facts, Name as Path, Warnings, WhenLoaded } from "../parts/basics.tsx";
+import { checkState, damagedCount } from "./check_state.ts";
 import { PlanBackups } from "./dialogs.tsx";
 import { SET_ASIDE, useOverwrite } from "./overwrite.tsx";
 import { lacksText } from "../../src/features/volumes/model/project_folder.ts";
@@ -28,7 +30,9 @@ interface Props {
 const pathOf = (stack: string): string => `/api/fleet/stacks/${stack}`;
 
 /** `asked` names the dialog that is open. */
-export function StackData({ name, asked }: { name: string; asked: string }) {
+export function StackData(
+  { name, volumes, asked }: { name: string; volumes: readonly ListedVolume[]; asked: string },
+) {
   const load = (signal: AbortSignal) => getJson<StackDataStatus>(`${pathOf(name)}/data`, signal);
   const loaded = useLoaded(`${name} ${asked}`, load, STATUS_EVERY_MS);
   const hasOthers = useStore().list("node").length > 1;
@@ -38,7 +42,7 @@ export function StackData({ name, asked }: { name: string; asked: string }) {
   return (
     <>
       {(status.Data.length > 0 || status.Uncovered?.[0] || status.GoodBackup || status.Job)
-        ? <Card status={status} />
+        ? <Card status={status} damaged={damagedCount(volumes)} />
         : status.Home && hasOthers && isOperator() && (
           <p>
             <a class="button" href={`#/stack/${name}/move`}>Move…</a>
@@ -52,7 +56,7 @@ export function StackData({ name, asked }: { name: string; asked: string }) {
   );
 }
 
-function Card({ status }: Pick<Props, "status">) {
+function Card({ status, damaged }: { status: StackDataStatus; damaged: number }) {
   const { Name: name, Data, Plan, IsCommon, GoodBackup, LastRestore } = status;
   const link = (page: string, label: string) => (
     <a class="button" href={`#/stack/${name}/${page}`}>{label}…</a>
@@ -68,7 +72,8 @@ function Card({ status }: Pick<Props, "status">) {
             <span class="chips">
               {Data.map(({ Name, Node, Excluded }) => (
                 <span class="chip" key={Name + Node}>
-                  {Name} <span class="soft">on {Node}{Excluded && ", not in backups"}</span>
+                  <Path of={Name} />{" "}
+                  <span class="soft">on {Node}{Excluded && ", not in backups"}</span>
                 </span>
               ))}
             </span>
@@ -79,10 +84,12 @@ function Card({ status }: Pick<Props, "status">) {
                 <span class={unaccepted(lacked)[0] ? "wrong" : ""}>{uncoveredText(lacked)}</span>
               ),
             }),
-          [unaccepted(lacked)[0] ? "Last backup" : "Whole backup"]: GoodBackup &&
+          [unaccepted(lacked)[0] || status.Check?.Damaged ? "Last backup" : "Whole backup"]:
+            GoodBackup &&
             `${ago(Date.parse(GoodBackup.At))} ago`,
           ...(GoodBackup?.Lacks && { "Keep elsewhere": lacksText(GoodBackup.Lacks) }),
           ...(LastRestore?.ProjectNote && { "Restored files": LastRestore.ProjectNote }),
+          ...(GoodBackup && { Checked: <Dot {...checkState([status.Check ?? {}], damaged)} /> }),
           Schedule: Schedule === NEVER
             ? ""
             : `${Schedule} (${Zone})${IsCommon ? ", as for all apps" : ""}`,
@@ -206,6 +213,7 @@ function Restore({ status: { Name: name }, onClose }: Props) {
               <option key={ID} value={ID}>
                 {dateTime(Date.parse(Time))}
                 {Version && `, version ${Version}`}
+                {rest.Damaged && ", damaged"}
                 {Foreign && ", from another cluster"}
                 {lossNote(rest) && `: ${lossNote(rest)}`}
               </option>

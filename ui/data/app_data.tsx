@@ -2,6 +2,7 @@
 import { unaccepted, uncoveredText } from "../../src/features/volumes/model/uncovered.ts";
 import { isOperator, mayDeploy } from "../api.ts";
 import { backupState } from "../apps.ts";
+import { volumesCheckState } from "../backups/check_state.ts";
 import { span } from "../format.ts";
 import { JobLines } from "../parts/app_facts.tsx";
 import { Dot, Facts, Name, Warnings } from "../parts/basics.tsx";
@@ -44,6 +45,7 @@ export function AppDataCard({ data, isOpen }: { data: AppData; isOpen: boolean }
       <Facts
         rows={{
           "Last backup": <Dot {...backupState(used, Date.now(), problems)} />,
+          Checked: <Dot {...volumesCheckState(used)} />,
           "Next backup": nextBackup(data),
         }}
       />

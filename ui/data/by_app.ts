@@ -21,7 +21,9 @@ export interface AsideSet {
 }
 
 export interface DataGroup {
-  readonly volumes: readonly ListedVolume[];
+  readonly used: readonly ListedVolume[];
+  /** For an app: data of the same names on other machines. */
+  readonly unused: readonly ListedVolume[];
   /** Newest first. */
   readonly aside: readonly AsideSet[];
 }
@@ -30,8 +32,6 @@ export interface AppData extends DataGroup {
   readonly app: App;
   /** A service outside all stacks has none. */
   readonly status: StackDataStatus | undefined;
-  /** The `volumes` that the app uses, without older data of the same names on other machines. */
-  readonly used: readonly ListedVolume[];
   /** The app's schedule, or else those of its volumes. */
   readonly schedules: readonly BackupSchedule[];
   /** Whether the app has services, and data that no schedule covers. */
@@ -44,7 +44,8 @@ export function dataByApp(
   { Volumes, Aside, statuses, schedules }: ClusterData,
 ): { ofApps: AppData[]; rest: DataGroup } {
   const group = (has: (name: string) => boolean): DataGroup => ({
-    volumes: Volumes.filter(({ Name }) => has(Name)),
+    used: [],
+    unused: Volumes.filter(({ Name }) => has(Name)),
     aside: asideSets(Aside.filter(({ ID }) => has(nameOfAside(ID)))),
   });
   const covered = namesOf(statuses.flatMap(({ Data }) => Data));
@@ -56,14 +57,24 @@ export function dataByApp(
     const names = namesOf(places);
     for (const name of names) shown.add(name);
     const own = group((name) => names.has(name));
-    const used = own.volumes.filter(({ Name, Node }) =>
-      places.some((one) => one.Name === Name && one.Node === Node)
+    const { used = [], unused = [] } = Object.groupBy(
+      own.unused,
+      ({ Name, Node }) =>
+        places.some((one) => one.Name === Name && one.Node === Node) ? "used" : "unused",
     );
     const whole = schedules.find(({ Of, Name }) => Of === "stack" && Name === status?.Name);
     const single = schedules.filter(({ Of, Name }) => Of === "volume" && names.has(Name));
     const lacksSchedule = app.services.length > 0 && !whole &&
       used.some(({ Name, LeftOut }) => !LeftOut && !single.some((one) => one.Name === Name));
-    return [{ ...own, app, status, used, schedules: whole ? [whole] : single, lacksSchedule }];
+    return [{
+      ...own,
+      app,
+      status,
+      used,
+      unused,
+      schedules: whole ? [whole] : single,
+      lacksSchedule,
+    }];
   });
   return { ofApps, rest: group((name) => !shown.has(name)) };
 }

@@ -28,8 +28,8 @@ const sorted = (more: Partial<ClusterData>): ReturnType<typeof dataByApp> =>
 Deno.test("data is listed with the app that backs it up, also while that is down", () => {
   const { ofApps, rest } = sorted({});
   assert.deepEqual(ofApps.map(({ used }) => used), [[db, media], [old]]);
-  assert.equal(ofApps[0]!.volumes.length, 3);
-  assert.deepEqual(rest.volumes, [volume("stray")]);
+  assert.deepEqual(ofApps[0]!.unused, [volume("db", "h2")]);
+  assert.deepEqual(rest.unused, [volume("stray")]);
 });
 
 Deno.test("the data that one operation has set aside is one set, and the newest is first", () => {

@@ -33,22 +33,25 @@ function extent(all: readonly Pick<ListedVolume, "Node" | "Bytes">[]): string {
 
 /** The volumes are unfolded with `isOpen`, and while something is wrong with one. */
 export function Folds(
-  { of: { volumes, aside }, owner, isOpen }: { of: DataGroup; owner: string; isOpen: boolean },
+  { of: { used, unused, aside }, owner, isOpen }: { of: DataGroup; owner: string; isOpen: boolean },
 ) {
   return (
     <>
-      {volumes.length > 0 && (
-        <details class="folded" open={isOpen || volumes.some(troubleOf)} data-volumes>
-          <summary>
-            {counted(volumes.length, "volume")} <span class="soft">{extent(volumes)}</span>
-          </summary>
-          <Table
-            caption={`Volumes of ${owner}`}
-            head={["Volume", "Machine", "Size", "Last backup", "State", ""]}
-          >
-            {volumes.map((one) => <VolumeRow key={`${one.NodeID} ${one.Name}`} volume={one} />)}
-          </Table>
-        </details>
+      {[used, unused].map((volumes, i) =>
+        volumes.length > 0 && (
+          <details key={i} class="folded" open={isOpen || volumes.some(troubleOf)} data-volumes>
+            <summary>
+              {counted(volumes.length, i > 0 && used.length > 0 ? "unused volume" : "volume")}{" "}
+              <span class="soft">{extent(volumes)}</span>
+            </summary>
+            <Table
+              caption={`Volumes of ${owner}`}
+              head={["Volume", "Machine", "Size", "Last backup", "State", ""]}
+            >
+              {volumes.map((one) => <VolumeRow key={`${one.NodeID} ${one.Name}`} volume={one} />)}
+            </Table>
+          </details>
+        )
       )}
       {aside.map((set) => <AsideFold key={set.time} set={set} />)}
     </>

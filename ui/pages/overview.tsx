@@ -158,8 +158,8 @@ function Figures({ apps, knowsData }: { apps: readonly App[]; knowsData: boolean
   const backups = [...new Set(apps.flatMap(({ volumes }) => volumes))].filter(({ LeftOut }) =>
     !LeftOut
   ).map((
-    { BackupAt, BackupProblem },
-  ) => BackupProblem ? "bad" : BackupAt ? "ok" : "busy");
+    { BackupAt, BackupProblem, BackupCheck },
+  ) => BackupProblem || BackupCheck?.Damaged ? "bad" : BackupAt ? "ok" : "busy");
   return (
     <div class="figures">
       <Figure

@@ -190,7 +190,7 @@ export function Stack(
           onClose={() => backTo(`#/stack/${name}`)}
         />
       )}
-      <StackData name={name} asked={asked} />
+      <StackData name={name} volumes={stack.volumes} asked={asked} />
       {!isUrgent && mayDeploy(name) && record}
       <section class="card">
         <h2>Versions</h2>

@@ -14,6 +14,7 @@ import { Copies, Move, Remove } from "../data/volume_changes.tsx";
 import { backTo, showPage, useLoaded } from "../hooks.ts";
 import { useJobs } from "../jobs.ts";
 import type { Loaded } from "../loading.ts";
+import { Problems } from "../parts/attention.tsx";
 import { Empty, Failure, WhenLoaded } from "../parts/basics.tsx";
 import { useProblems } from "../problems.ts";
 import { useStacks } from "../stack_rows.ts";
@@ -85,15 +86,23 @@ function Overview(props: Props) {
 }
 
 function ByApp({ data, asked, node, name }: Props & { data: ClusterData & Measured }) {
-  const apps = listApps(store, useStacks(), useProblems(), data.Volumes, useJobs());
+  const problems = useProblems();
+  const apps = listApps(store, useStacks(), problems, data.Volumes, useJobs());
   const { ofApps, rest } = dataByApp(apps, data);
-  const hasRest = rest.volumes.length + rest.aside.length > 0;
+  // Each app's card names the data that its backups lack.
+  const ofBackups = problems.filter(({ Kind }) =>
+    Kind.startsWith("backup-") && Kind !== "backup-uncovered"
+  );
+  const remarks = ofBackups.filter(({ Severity }) => Severity === "notice")
+    .map(({ Subject, Sentence }) => `${Subject}: ${Sentence}`);
+  const hasRest = rest.unused.length + rest.aside.length > 0;
   const chosen = isOperator() &&
     data.Volumes.find((row) => row.NodeID === node && row.Name === name);
   return (
     <>
+      <Problems of={ofBackups} />
       {isOperator() && <BackupPlace schedules={schedulesText(ofApps)} />}
-      {data.Problems.map((problem) => <p class="banner" key={problem}>{problem}</p>)}
+      {[...remarks, ...data.Problems].map((text) => <p class="banner" key={text}>{text}</p>)}
       {ofApps.map((one) => (
         <AppDataCard key={one.app.path} data={one} isOpen={ofApps.length === 1} />
       ))}

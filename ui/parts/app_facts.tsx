@@ -42,10 +42,11 @@ export function useApps(): { apps: readonly App[]; knowsData: boolean } {
   // With `brief`, the manager asks no node, so a dead node does not delay the answer.
   const load = (signal: AbortSignal) =>
     getJson<{ Volumes: ListedVolume[] }>("/api/fleet/volumes?brief=1", signal);
-  const data = useLoaded("", load, VOLUMES_EVERY_MS);
+  const jobs = useJobs();
+  const data = useLoaded(jobs.map(({ ID }) => ID).join(), load, VOLUMES_EVERY_MS);
   const knowsData = data.kind === "there";
   const volumes = knowsData ? data.value.Volumes : [];
-  const apps = listApps(store, useStacks(), useProblems(), volumes, useJobs());
+  const apps = listApps(store, useStacks(), useProblems(), volumes, jobs);
   const found = useUpdates();
   return {
     apps: apps.map((app) => ({

@@ -1,4 +1,5 @@
 /** Sample apps for an in-memory cluster, and faults that hit them. */
+import { CHECKS } from "../../../src/features/volumes/model/repository_check.ts";
 import { ALL_STACKS } from "../../../src/features/volumes/model/stack_backup.ts";
 import { withStop } from "../../../src/model/stopped.ts";
 import { DATA_MOVES } from "../../../src/model/task.ts";
@@ -74,7 +75,7 @@ export async function deploySamples(world: PageWorld): Promise<void> {
         ID: Name.replace("_db", "_data"),
         Places: [{ NodeID, Filled: true, Users: [{ Slot: `${Name}.1`, At: hoursAgo(9) }] }],
         BackupPlan: { Schedule: "0 3 * * *", Since: hoursAgo(2) },
-        LastBackup: { ID: Name, NodeID, At: hoursAgo(2) },
+        LastBackup: { ID: Name, Snapshot: Name.slice(0, 8), NodeID, At: hoursAgo(2) },
       });
     }
   });
@@ -125,8 +126,15 @@ export async function occupySamples(world: PageWorld): Promise<void> {
       Settings: {},
       Job: { ID: "u", Author: "root", Step: "undo", Before, Working: [], Probes: [] },
     });
-    const BackupRepository = { URL: "/mnt/nas/backup", Password: "p", Env: {}, CreatedAt: At };
+    const BackupRepository = {
+      ID: "r",
+      URL: "/mnt/nas/backup",
+      Password: "p",
+      Env: {},
+      CreatedAt: hoursAgo(99),
+    };
     tx.update("cluster", { ...clusterOf(tx)!, BackupRepository });
+    tx.create("check", { ID: CHECKS, Repositories: [{ ID: "r", CheckedAt: At }] });
     tx.create("backup", { ID: ALL_STACKS, Plan: { Schedule: "0 3 * * *", Since: hoursAgo(0) } });
   });
   world.aside.set("node1", folders.map((path) => ({ id: `${path}@${At}`, bytes: 2e8 })));

@@ -3,6 +3,8 @@ import { slotName } from "../../../model/task.ts";
 import type { Task } from "../../../model/task.ts";
 import type { View } from "../../../model/view.ts";
 import { cleanPath, commonMounts, dataNames, isFolder } from "../../../model/task_data.ts";
+import type { JobResult } from "../../../model/volume_backup.ts";
+import { backupCheck, checkOf, currentCheck } from "../model/repository_check.ts";
 import type { ListedVolume } from "../model/volume_list.ts";
 import { backupTrouble, goodBackupAt } from "../../../core/data/backup_state.ts";
 import { copiedSets } from "../../../core/data/copied_sets.ts";
@@ -43,7 +45,7 @@ export function listVolumes(view: View, nowMs = 0): ListedVolume[] {
       const backup = goodBackupAt(volume, place);
       rows.push({
         ...shared,
-        ...(backup ? { BackupAt: backup.At } : {}),
+        ...(backup ? { BackupAt: backup.At, ...checksOf(view, Name, backup) } : {}),
         ...(set ? { CopyPlan: set.plan } : {}),
         Node: nameOfPlace(view, place),
         NodeID: place.NodeID,
@@ -70,6 +72,29 @@ export function listVolumes(view: View, nowMs = 0): ListedVolume[] {
     }
   }
   return rows;
+}
+
+/** A part of a stack's backup is only as good as the whole. */
+function checksOf(
+  view: View,
+  name: string,
+  { ID, At, Stack, Snapshot, Repository }: JobResult,
+): Pick<ListedVolume, "BackupCheck" | "DamagedBackups"> {
+  const newest = view.get("backup", Stack ?? "")?.GoodBackup;
+  const whole = newest?.ID === ID ? newest : undefined;
+  const [id, repository] = [
+    whole?.Backup ?? Snapshot?.slice(0, 8),
+    whole?.Repository ?? Repository,
+  ];
+  const check = repository ? checkOf(view, repository) : currentCheck(view);
+  if (!check || !id) return {};
+  const DamagedBackups = (check.Damage?.Affected ?? [])
+    .filter(({ Of, Name }) => Of === "stack" ? Name === Stack : Of === "volume" && Name === name)
+    .reduce((sum, { Count }) => sum + Count, 0);
+  return {
+    BackupCheck: backupCheck(check, { ID: id, Time: At }),
+    ...(DamagedBackups > 0 && { DamagedBackups }),
+  };
 }
 
 export function tasksWith(view: View, nodeId: string, name: string): Task[] {

@@ -1,4 +1,5 @@
 import type { CopyPlan, MoveResult, VolumeMove } from "../../../model/volume.ts";
+import type { BackupCheck } from "./repository_check.ts";
 
 /** A volume's data on one node, as lists show it. */
 export interface ListedVolume {
@@ -46,6 +47,10 @@ export interface ListedVolume {
   readonly CopyProblem?: string;
   /** The creation time of the newest restorable backup. */
   readonly BackupAt?: string;
+  /** What the checks of the repository say of that backup. */
+  readonly BackupCheck?: BackupCheck;
+  /** The number of damaged backups of its stack or of itself, also older ones. */
+  readonly DamagedBackups?: number;
   /** Why the volume's backup has failed or is overdue. */
   readonly BackupProblem?: string;
   /** Set if the backups of its stack leave the volume out. */
