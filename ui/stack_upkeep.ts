@@ -9,14 +9,13 @@ export type Upkeep = keyof typeof UPKEEP;
 export function whySpared(
   action: Upkeep,
   { mode, stopped, scheduled }: Pick<ServiceRow, "mode" | "stopped" | "scheduled">,
-  { wanted, finished }: ReplicaCount,
+  { wanted, finished, stopped: atEngine }: ReplicaCount,
 ): string | undefined {
-  if (action === "start") return stopped ? undefined : "is not stopped";
+  if (action === "start") return stopped || atEngine ? undefined : "is not stopped";
   if (stopped) return "stays stopped";
-  if (scheduled && (action === "restart" || mode !== "replicated")) return "keeps its schedule";
+  if (scheduled && (action === "restart" || mode.endsWith("job"))) return "keeps its schedule";
   if (mode.endsWith("job")) return "is a job, and stays as it is";
   // A start or a restart would repeat its work, such as a migration.
   if (!scheduled && finished > 0 && finished >= wanted) return "has finished, and stays as it is";
-  if (action === "restart") return wanted === 0 ? "has no replicas" : undefined;
-  return mode === "global" ? "keeps running: a global service can only be removed" : undefined;
+  return action === "restart" && wanted === 0 ? "has no replicas" : undefined;
 }

@@ -13,7 +13,7 @@ Deno.test("actions on a stack repeat no job, and restart no stopped service", ()
     );
   assert.deepEqual(actions({}), ["restart", "stop"]);
   assert.deepEqual(actions({ stopped: true }), ["start"]);
-  assert.deepEqual(actions({ mode: "global" }), ["restart"]);
+  assert.deepEqual(actions({ mode: "global" }), ["restart", "stop"]);
   assert.deepEqual(actions({ scheduled: true, finished: 1 }), ["stop"]);
   assert.deepEqual(actions({ mode: "replicated-job" }), []);
   assert.deepEqual(actions({ finished: 1 }), []);

@@ -11,6 +11,7 @@ import { findProject } from "./project.ts";
 import type { Project } from "./project.ts";
 import { haveEnded, look, watch } from "./watch.ts";
 import type { Look } from "./watch.ts";
+import { isJobMode, modeOf } from "../../src/model/service.ts";
 
 /** The exit codes of a program after SIGINT and after SIGTERM. */
 const [INTERRUPTED, STOPPED] = [130, 143];
@@ -144,7 +145,7 @@ export class Attachment {
     if (!last || cause) {
       context.warn(last ? "Aborting on container exit" : "Stopping the services");
       const named = among(project, this.#keys.length > 0 ? this.#keys : this.#wanted);
-      const services = named.services.filter(({ service }) => service.Spec.Mode?.Replicated);
+      const services = named.services.filter(({ service }) => !isJobMode(modeOf(service.Spec)));
       // A container that has not started can still have the exit code of an earlier run.
       const before = cause ? (await look(context, watched, true)).containers : [];
       stopped.push(...exits.take(before));

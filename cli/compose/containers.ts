@@ -7,7 +7,7 @@ import { IMAGE_LABEL } from "../../src/core/stack/naming.ts";
 import { CONTAINER_NAME_LABEL, stackService } from "../../src/model/compose_labels.ts";
 import { taggedImage } from "../../src/model/tagged_image.ts";
 import { isOneOff, originalOf } from "../../src/model/one_off.ts";
-import { resumedSpec } from "../../src/model/stopped.ts";
+import { isStopped, resumedSpec } from "../../src/model/stopped.ts";
 import { isDown, shownState } from "../../src/model/task_restarts.ts";
 import { isTerminal } from "../../src/model/task_state.ts";
 import type { FleetCommand } from "../fleet_command.ts";
@@ -72,7 +72,7 @@ export function containersOf(
       });
     }
     const kept = tasks.filter((one) =>
-      one.ServiceID === service.ID && one.DesiredState !== "remove"
+      one.ServiceID === service.ID && (one.DesiredState !== "remove" || isStopped(service.Spec))
     );
     return [...Map.groupBy(kept, ({ Slot = 0, NodeID }) => Slot || NodeID || 0)]
       .sort(([a], [b]) => a < b ? -1 : 1).map(([slot, all], i) => {
@@ -157,4 +157,14 @@ export function writtenImage({ service, task }: Container): string {
   const written = service.Spec.Labels?.[IMAGE_LABEL];
   const [tag = ""] = Image.split("@");
   return written && (written === Image || taggedImage(written) === tag) ? written : tag;
+}
+
+/** Whether the service has ended by itself, as a migration does. */
+export function hasEnded(
+  { key, service }: ProjectService,
+  containers: readonly Container[],
+): boolean {
+  const own = containers.filter((one) => one.key === key);
+  return !isStopped(service.Spec) && !service.Schedule && own.length > 0 &&
+    own.every(({ state }) => state === "exited");
 }

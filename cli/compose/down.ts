@@ -1,21 +1,17 @@
-import { ignoreMissing } from "../../src/client/client.ts";
 import { nameOf } from "../../src/core/stack/naming.ts";
 import type { StackFile } from "../../src/core/stack/stack_file.ts";
 import { unnamedVolumes } from "../../src/core/stack/unnamed_volumes.ts";
-import { stackPath } from "../../src/features/stacks/client/deployments.ts";
 import { stackService } from "../../src/model/compose_labels.ts";
-import { awaitedServices } from "../../src/model/dependencies.ts";
 import { down } from "../project/down.ts";
 import { providing } from "../project/providers.ts";
 import { choice } from "../spec/values.ts";
 import { managersStack } from "../stack/stack_details.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
-import { addTimeoutFlag, checkTimeout, stopServices } from "./lifecycle.ts";
+import { addTimeoutFlag, asCompose } from "./lifecycle.ts";
 import { openProject, projectFlags } from "./project.ts";
 import type { Project } from "./project.ts";
 import { prepareImageRemoval } from "./remove_images.ts";
 import { nameUnusedVolumes } from "./unused.ts";
-import { settingsOf } from "../../src/model/container_settings.ts";
 
 export const verb = defineVerb({
   define: (command) =>
@@ -35,28 +31,18 @@ export const verb = defineVerb({
     const prunes = keys.length === 0 &&
       (removeOrphans ?? /^(1|t|true|y)$/i.test(project.lookup("COMPOSE_REMOVE_ORPHANS") ?? ""));
     const services = [...project.services, ...prunes ? orphans : []];
-    checkTimeout({ services }, timeout);
     const removeImages = rmi && await prepareImageRemoval(context, project, { keys, which: rmi });
     const isWhole = keys.length === 0 && services.length === deployed.length;
     if (!isWhole && services.length === 0) {
       context.warn("None of these services is deployed.");
       return await removeImages?.();
     }
-    // The leader would stop an app and its database at the same time, and tell of no failed hook.
-    const needsCare = services.some(({ service: { Spec } }) =>
-      awaitedServices(Spec)[0] || settingsOf(Spec.TaskTemplate?.ContainerSpec).pre_stop
-    );
-    if (timeout !== undefined || needsCare) {
-      await checkMayRemove(context, name);
-      const replicated = services.filter(({ service }) => service.Spec.Mode?.Replicated);
-      await stopServices(context, { name, services: replicated }, timeout);
-    }
     const going = [...services, ...prunes ? project.oneOffs : []].map(({ key }) => key);
     const code = await down(
       { ...context, print: context.warn },
       isWhole ? [] : going,
       {
-        ...{ ...projectFlags(context), projectName: name },
+        ...{ ...projectFlags(context), projectName: name, how: asCompose(timeout) },
         ...(volumes && { volumes }),
         ...(volumes && file && { only: await volumesOf(context, { name, file, services }, keys) }),
       },
@@ -75,15 +61,6 @@ export const verb = defineVerb({
     return code;
   },
 });
-
-/**
- * A maintainer may stop services, but not remove them. Managers of all versions check the right to
- * a request before its content, so this asks to remove a service that cannot exist.
- * @throws FleetError forbidden
- */
-async function checkMayRemove({ client }: VerbContext, name: string): Promise<void> {
-  await client.post(`${stackPath(name)}/down`, { body: { Services: [""] } }).catch(ignoreMissing);
-}
 
 /** Compose keeps the named volumes of other profiles, and those that the file no longer mounts. */
 async function volumesOf(

@@ -64,7 +64,7 @@ run -v data web
 cp a b
 kill -s HUP web
 restart web
-stop -t 60
+up -d -t 60
 stop
 ps -a
 start web

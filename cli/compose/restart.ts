@@ -1,10 +1,11 @@
-import { restartServices } from "../everyday/restart.ts";
-import { getService } from "../service/shared.ts";
+import { withDependents } from "../everyday/restart.ts";
 import { defineVerb } from "../verb.ts";
-import { addTimeoutFlag, checkTimeout, say, untilHealthy, untilRunning } from "./lifecycle.ts";
+import { addTimeoutFlag, asCompose, saying } from "./lifecycle.ts";
 import { openProject, projectFlags } from "./project.ts";
-import { dependenciesOf } from "../../src/model/dependencies.ts";
 import { listContainers } from "./containers.ts";
+import { editedFiles, operate } from "../jobs/operate.ts";
+import { isJobMode, modeOf } from "../../src/model/service.ts";
+import { untilServed } from "../project/addresses.ts";
 
 export const verb = defineVerb({
   define: (command) =>
@@ -14,22 +15,24 @@ export const verb = defineVerb({
   async run(given, keys, { noDeps = false, timeout }) {
     const context = { ...given, print: given.warn };
     const project = await openProject(context, keys);
-    checkTimeout(project, timeout);
     // A restart would be an extra run of a service with a schedule.
-    const services = project.services.map(({ service }) => service)
-      .filter(({ Schedule }) => keys.length > 0 || !Schedule);
-    await restartServices(context, services, {
-      ...{ quiet: true, noDeps, project: projectFlags(context), stopsFirst: true },
-      async wait(id, later) {
-        const { UpdatedAt, Spec: { Name } } = await getService(context, id);
-        const services = project.deployed.filter(({ service }) => service.ID === id);
-        const own = { ...project, services };
-        say(context, await listContainers(context.client, own), services, "Restarting");
-        await untilRunning(context, own, UpdatedAt);
-        const isAwaited = later.flatMap(({ Spec }) => dependenciesOf(Spec))
-          .some(({ name, condition }) => name === Name && condition === "service_healthy");
-        if (isAwaited) await untilHealthy(context, own);
-      },
+    const named = project.services.map(({ service }) => service)
+      .filter(({ Spec, Schedule }) => !isJobMode(modeOf(Spec)) && (keys.length > 0 || !Schedule));
+    const chosen = noDeps ? named : await withDependents(context, named);
+    const filesOf = await editedFiles(context, chosen, projectFlags(context));
+    const containers = await listContainers(context.client, {
+      ...project,
+      services: project.deployed,
     });
+    const Services = chosen.map((one) => ({
+      ID: one.ID,
+      Goal: "started" as const,
+      ...filesOf(one),
+    }));
+    await operate(context, { Kind: "restart", Services, ...asCompose(timeout) }, {
+      begun: saying(context, containers, "Restarting"),
+      done: saying(context, containers, "Started"),
+    });
+    await untilServed(context, chosen);
   },
 });

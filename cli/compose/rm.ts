@@ -2,8 +2,7 @@ import { isStopped } from "../../src/model/stopped.ts";
 import { confirm } from "../confirm.ts";
 import { removeServices } from "../project/remove_services.ts";
 import { defineVerb } from "../verb.ts";
-import { listContainers } from "./containers.ts";
-import { hasEnded } from "./lifecycle.ts";
+import { hasEnded, listContainers } from "./containers.ts";
 import { openProject } from "./project.ts";
 
 export const verb = defineVerb({

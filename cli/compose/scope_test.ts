@@ -3,11 +3,12 @@ import assert from "node:assert/strict";
 import { mountsOf } from "../../src/core/stack/unnamed_volumes.ts";
 import { isOptional } from "../../src/model/dependencies.ts";
 import { isStopped } from "../../src/model/stopped.ts";
-import type { CliCluster } from "../../tests/support/cli_cluster.ts";
+import { CliCluster } from "../../tests/support/cli_cluster.ts";
 import { composeCluster, logAnswer } from "../../tests/support/compose_cluster.ts";
 import { runCli } from "../main.ts";
 import { refusal } from "../testing/fake_agent.ts";
 import { FakeEnvironment } from "../testing/fake_environment.ts";
+import { makeTask } from "../../tests/support/make_task.ts";
 
 const SHOP = `services:
   db: {image: x}
@@ -118,18 +119,26 @@ Deno.test("up returns only when the containers that it removes have ended", asyn
       ["up -d --remove-orphans", "services: {db: {image: x}}"],
     ] as const
   ) {
-    let [task, looks] = [undefined as unknown, 0];
-    await using cluster = composeCluster({
-      answer: ({ path }) =>
-        task && path === "/tasks" && cluster.api.store.count("task") === 1 && ++looks < 20
-          ? [task]
-          : undefined,
+    let [id, isAwaited] = ["", false];
+    await using cluster: CliCluster = new CliCluster({
+      answer({ query: { goal, after } }) {
+        if (goal !== "settled") return;
+        isAwaited = after !== undefined;
+        const slow = makeTask("slow", {
+          ServiceID: id,
+          NodeID: "node1",
+          DesiredState: "remove",
+          Status: { State: "running" },
+        });
+        cluster.api.write((tx) => {
+          for (const { ID } of [...tx.tasksOfService(id)]) tx.remove("task", ID);
+          if (!isAwaited) tx.create("task", slow);
+        });
+      },
     });
     await typing(cluster)("up -d", file);
-    const [own] = cluster.api.store.tasksOfService(cluster.service("work_web")!.ID);
-    task = { ...own, NodeID: "node1", DesiredState: "remove" };
-    assert.equal((await typing(cluster)(line, text)).code, 0, line);
-    assert.ok(looks >= 20, line);
+    id = cluster.service("work_web")!.ID;
+    assert.deepEqual([(await typing(cluster)(line, text)).code, isAwaited], [0, true], line);
   }
 });
 

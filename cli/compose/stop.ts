@@ -1,6 +1,6 @@
 import { providing } from "../project/providers.ts";
 import { defineVerb } from "../verb.ts";
-import { addTimeoutFlag, checkTimeout, stopServices } from "./lifecycle.ts";
+import { addTimeoutFlag, stopServices } from "./lifecycle.ts";
 import { openProject } from "./project.ts";
 
 export const verb = defineVerb({
@@ -9,7 +9,6 @@ export const verb = defineVerb({
       .examples("fleet compose stop", "fleet compose stop -t 2 web"),
   async run(context, keys, { timeout }) {
     const project = await openProject(context, keys, { stops: true });
-    checkTimeout(project, timeout);
     await stopServices(context, project, timeout);
     for (const one of project.providers) await providing(context, "stop")(one);
   },

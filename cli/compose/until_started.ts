@@ -5,12 +5,10 @@ import type { Deployment } from "../../src/features/stacks/model/stack.ts";
 import { EXIT } from "../exit_codes.ts";
 import { followDeployment } from "../stack/follow.ts";
 import type { VerbContext } from "../verb.ts";
-import { unmetConditions } from "./conditions.ts";
-import { untilMembersFollow } from "./members.ts";
-import { crashLines, haveStarted, startFailure } from "./started.ts";
-import { look, watch } from "./watch.ts";
-import type { Look } from "./watch.ts";
+import { isOwner, untilMembersFollow } from "./members.ts";
 import { goesOn, leavable } from "../jobs/follow.ts";
+import { linesOf, verdictsOn } from "../jobs/readiness.ts";
+import type { Verdict } from "../../src/features/stacks/model/operation.ts";
 
 /**
  * Follows a deployment as long as Docker Compose would. The leader gives a container that crashes or
@@ -35,44 +33,54 @@ export async function untilStarted(
   const { Stack: name, Services, UpdatedAt } = deployment;
   const query = { filters: filtersText([], stackFilter(name)) };
   const services = (await context.client.get<ApiService[]>("/services", { query }))
-    .filter(({ ID }) => Services.some((one) => one.ID === ID))
-    .map((service) => ({ key: service.Spec.Name!.replace(`${name}_`, ""), service }));
+    .filter(({ ID }) => Services.some((one) => one.ID === ID));
   // With `update_config`, the file asks for a verdict, and perhaps for a rollback.
   const needsVerdict = wait ||
-    services.some(({ service: { ID, Spec } }) =>
+    services.some(({ ID, Spec }) =>
       Spec.UpdateConfig && Services.some((one) => one.ID === ID && one.Changed)
     );
-  const judge = (seen: Look): Outcome | undefined => {
-    const failure = startFailure(seen, UpdatedAt);
+  const outcomeOf = (all: readonly Verdict[]): Outcome | undefined => {
+    const [failure] = linesOf(all, "failed");
     if (failure) return { code: EXIT.failed, lines: [`error: ${failure}`] };
-    const isDone = !needsVerdict && haveStarted(seen) &&
-      !unmetConditions(seen).some(({ isRequired, failure }) => isRequired || !failure);
-    const lines = isDone ? [...optionalFailures(seen), ...crashLines(seen.containers)] : [];
+    const isDone = !needsVerdict && all.every(({ Result }) => Result === "met");
+    const lines = isDone ? linesOf(all, "met") : [];
     return lines.length > 0 ? { code: EXIT.ok, lines } : undefined;
   };
   const decided = new AbortController();
   const signal = AbortSignal.any([decided.signal, interrupted]);
   const lines: string[] = [];
   const warn = (line: string) => void lines.push(line);
+  // The deployment has the time limit.
+  const question = {
+    services,
+    goal: "started",
+    since: UpdatedAt,
+    timeoutMs: Infinity,
+    signal,
+  } as const;
+  const judged = followDeployment(context, deployment, { quiet, isPartial, signal, warn }).then(
+    async (code) => {
+      const all = code ? await verdictsOn(context, question, () => true) : [];
+      return outcomeOf(all) ?? {
+        code,
+        lines: [...lines, ...linesOf(all, "unmet").map((line) => `error: ${line}`)],
+      };
+    },
+  );
   const waits = [
-    watch(context, { name, services }, judge, { isCurrent: true, signal }),
-    followDeployment(context, deployment, { quiet, isPartial, signal, warn }).then(async (code) => {
-      if (!code) return { code, lines };
-      const seen = await look(context, { name, services }, true);
-      const failures = unmetConditions(seen)
-        .flatMap(({ isRequired, failure }) => isRequired && failure ? `error: ${failure}` : []);
-      return judge(seen) ?? { code, lines: [...lines, ...new Set(failures)] };
-    }),
+    verdictsOn(context, question, (all) => !!outcomeOf(all)).then((all) =>
+      outcomeOf(all) ?? judged
+    ),
+    judged,
   ];
   try {
     const outcome = await Promise.race(waits);
     for (const line of outcome.lines) context.warn(line);
     decided.abort();
-    const specs = outcome.code ? [] : services.map(({ service }) => service.Spec);
-    await untilMembersFollow(context, specs, {
-      signal: interrupted,
-      timeoutMs: deployment.TimeoutMs,
-    });
+    if (!outcome.code && services.some(({ Spec }) => isOwner(Spec))) {
+      const warn = (line: string) => outcome.lines.includes(line) || context.warn(line);
+      await untilMembersFollow({ ...context, warn }, deployment, interrupted);
+    }
     return outcome.code;
   } catch (error) {
     if (!interrupted.aborted) throw error;
@@ -82,11 +90,6 @@ export async function untilStarted(
     await Promise.allSettled(waits);
   }
 }
-
-const optionalFailures = (seen: Look): Set<string> =>
-  new Set(
-    unmetConditions(seen).flatMap(({ failure }) => failure ? `${failure}; it is optional` : []),
-  );
 
 interface Outcome {
   readonly code: number;

@@ -11,12 +11,15 @@ import { addUpFlags, up } from "../project/up.ts";
 import { putService } from "../service/shared.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
 import { Attachment } from "./attachment.ts";
-import { addTimeoutFlag, checkTimeout, startServices, untilCreated } from "./lifecycle.ts";
+import { addTimeoutFlag, checkTimeout, graceMs, startServices } from "./lifecycle.ts";
 import { findProject, isQuiet, projectFlags, withDependencies } from "./project.ts";
 import type { Project } from "./project.ts";
-import { untilRemoved } from "./until_removed.ts";
 import { untilStarted } from "./until_started.ts";
 import { createUnused } from "./unused.ts";
+import { linesOf, verdictsOn } from "../jobs/readiness.ts";
+import { containersOf } from "./containers.ts";
+import { isOnlyCreated } from "../../src/model/kept_containers.ts";
+import { DEFAULT_TIMEOUT_MS } from "../../src/features/stacks/model/stack.ts";
 
 export type Flags = FlagsOf<typeof define>;
 
@@ -113,17 +116,31 @@ export const verb = defineVerb({
       },
     ).catch(fail);
     if (!code && !dryRun) {
-      const services = [...existing, ...project.orphans];
-      await untilRemoved(context, { ...project, services }).catch(fail);
-    }
-    if (flags.noStart && !dryRun && !code) {
-      const { deployed } = await findProject(given, keys, { needsFile: true });
-      const services = deployed.filter(({ key }) => wanted.includes(key));
-      await untilCreated(context, { ...project, services });
+      const now = flags.noStart
+        ? (await findProject(given, keys, { needsFile: true })).deployed
+        : [];
+      const created = now.filter(({ key, service }) =>
+        wanted.includes(key) && isOnlyCreated(service)
+      );
+      await untilSettled(context, [...existing, ...project.orphans, ...created]).catch(fail);
+      for (const { name } of containersOf({ ...project, services: created }, [])) {
+        context.warn(`Container ${name} Created`);
+      }
     }
     return attachment ? await attachment.end(!code) : code ? EXIT.failed : EXIT.ok;
   },
 });
+
+/** Docker Compose removes surplus replicas and orphans before `up` returns. */
+async function untilSettled(context: VerbContext, chosen: Project["services"]): Promise<void> {
+  const services = chosen.map(({ service }) => service);
+  const timeoutMs = DEFAULT_TIMEOUT_MS + Math.max(0, ...services.map(graceMs));
+  const [failure] = linesOf(
+    await verdictsOn(context, { services, goal: "settled", timeoutMs }),
+    "failed",
+  );
+  if (failure) throw new FleetError("unavailable", failure);
+}
 
 function checkFlags(flags: Flags): void {
   const pairs: [unknown, string, unknown, string][] = [

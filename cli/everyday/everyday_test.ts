@@ -1,13 +1,14 @@
-import { deepStrictEqual, ok, strictEqual, throws } from "node:assert/strict";
+import { deepStrictEqual, strictEqual, throws } from "node:assert/strict";
 import fc from "fast-check";
 import { globMatcher } from "../../src/base/glob.ts";
 import { masked } from "./list.ts";
 import { runCli } from "../main.ts";
 import { FakeAgent } from "../testing/fake_agent.ts";
 import { FakeEnvironment, runFleet } from "../testing/fake_environment.ts";
-import { answerFixture, SERVICES, TASKS } from "../testing/fixture.ts";
-import { restartedSpec, restartOrder } from "./restart.ts";
+import { answerFixture, TASKS } from "../testing/fixture.ts";
+import { restartedSpec, restartOrder } from "../../src/model/restart.ts";
 import { resumedSpec, stoppedSpec } from "../../src/model/stopped.ts";
+import { dependencyGroups } from "../../src/model/dependencies.ts";
 
 Deno.test("a pattern matches like its regular expression, in bounded time", () => {
   const letters = fc.constantFrom("a", "b", ".", "*", "?");
@@ -75,39 +76,21 @@ Deno.test("environment values that look like secrets are masked", () => {
   strictEqual(masked("MODE=fast"), "MODE=fast");
 });
 
-Deno.test("Ctrl-C lets the current restart finish and starts no other", async () => {
+Deno.test("Ctrl-C ends the wait for a restart, and says that it goes on", async () => {
   await using agent = new FakeAgent((request) => {
-    if (request.path === "/tasks") env.interrupt();
-    return answerFixture(request);
+    if (!request.path.startsWith("/fleet/operations")) return answerFixture(request);
+    if (request.method === "GET") env.interrupt();
+    return { ID: "o", Version: { Index: 1 }, Result: "running", Services: [], Warnings: [] };
   });
   const env = new FakeEnvironment({ variables: { FLEET_HOST: agent.host } });
   strictEqual(await runCli(["restart", "--all", "web*"], env), 0);
-  strictEqual(agent.writes.length, 1, "nothing is restored while the update runs");
-  strictEqual(agent.writes[0]!.query["order"], "stop-first", "the service has a volume");
-  const web2 = SERVICES.find(({ Spec }) => Spec.Name === "web2")!;
-  const sent = agent.writes[0]!.body as { UpdateConfig?: unknown };
-  deepStrictEqual(sent.UpdateConfig, (web2.Spec as Record<string, unknown>)["UpdateConfig"]);
-  const id = web2.ID;
-  ok(
-    env.out.text.endsWith(
-      `Operation continuing in background.\nUse \`fleet service ps ${id}\` to check progress.\nNot restarted: web10\n`,
-    ),
-    env.out.text,
-  );
+  strictEqual(env.err.text, "The restart continues in the background.\n");
 });
 
-Deno.test("a service restarts after the one whose network it uses", async () => {
-  const TaskTemplate = { ContainerSpec: { Labels: { "io.fleet.network-mode": "service:web10" } } };
-  const services = SERVICES.map((one) =>
-    one.Spec.Name === "web2" ? { ...one, Spec: { ...one.Spec, TaskTemplate } } : one
-  );
-  await using agent = new FakeAgent((request) => {
-    if (request.path === "/tasks") env.interrupt();
-    return request.path === "/services" ? services : answerFixture(request);
-  });
-  const env = new FakeEnvironment({ variables: { FLEET_HOST: agent.host } });
-  await runCli(["restart", "--all", "web*"], env);
-  ok(env.out.text.endsWith("Not restarted: web2\n"), env.out.text);
+Deno.test("a service restarts after the one whose network it uses", () => {
+  const TaskTemplate = { ContainerSpec: { Labels: { "io.fleet.network-mode": "service:vpn" } } };
+  const [app, vpn] = [{ Spec: { Name: "app", TaskTemplate } }, { Spec: { Name: "vpn" } }];
+  deepStrictEqual(dependencyGroups([app, vpn]), [[vpn], [app]]);
 });
 
 Deno.test("with writable data, only the service's own settings make a restart start first", () => {

@@ -1,9 +1,10 @@
 import { resumedSpec } from "../../src/model/stopped.ts";
 import { isCronjob } from "../../src/model/schedule_labels.ts";
-import { putService } from "../service/shared.ts";
-import { waitForService } from "../service/wait.ts";
 import { defineVerb } from "../verb.ts";
 import { chosenServices } from "./services.ts";
+import { operate } from "../jobs/operate.ts";
+import { ignoreInterrupt } from "../jobs/follow.ts";
+import { replicasOf } from "../../src/model/service.ts";
 
 export const verb = defineVerb({
   define: (command) =>
@@ -12,24 +13,27 @@ export const verb = defineVerb({
       .flag("-d, --detach", "Do not wait until the tasks run")
       .addHelpText(
         "after",
-        "\nEnds fleet stop. The services start with all changes that were deployed meanwhile.",
+        "\nStarts services that are stopped or have ended, with all changes that were deployed meanwhile.",
       )
       .examples("fleet start web", "fleet start --all 'test-*'"),
   async run(context, patterns, { all = false, detach }) {
-    const started = new Map<string, string>();
-    // Start all services before waiting for any, because they may need each other.
-    for (const service of await chosenServices(context, patterns, all)) {
-      const { ID, Spec, Spec: { Name = ID } } = service;
-      const spec = resumedSpec(Spec);
-      if (spec) await putService(context, service, spec);
-      if ((spec ?? Spec).Mode?.Replicated?.Replicas === 0 && !isCronjob(Spec)) {
-        context.print(`${Name} has no replicas: fleet service scale ${Name}=1`);
-      } else if (spec) started.set(ID, Name);
-      else context.print(`${Name} was not stopped`);
-    }
-    for (const [id, name] of started) {
-      if (!detach && !await waitForService(context, id, { quiet: true })) return;
-      context.print(`${name} started`);
-    }
+    const services = await chosenServices(context, patterns, all);
+    const empty = services.filter(({ Spec }) =>
+      replicasOf(resumedSpec(Spec) ?? Spec) === 0 && !isCronjob(Spec)
+    );
+    const Services = services.map(({ ID }) => ({
+      ID,
+      ...(!detach && { Goal: "stable" as const }),
+    }));
+    await operate(context, { Kind: "start", Services }, {
+      detach,
+      waits: context.warn,
+      done: ({ ID, Name, Changed, State }) =>
+        context.print(
+          empty.some((one) => one.ID === ID)
+            ? `${Name} has no replicas: fleet service scale ${Name}=1`
+            : `${Name} ${Changed || State === "queued" ? "started" : "was not stopped"}`,
+        ),
+    }).catch(ignoreInterrupt);
   },
 });

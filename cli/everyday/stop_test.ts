@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { FakeAgent } from "../testing/fake_agent.ts";
 import { runFleet } from "../testing/fake_environment.ts";
 
-Deno.test("stop waits for the tasks to end, also if the last update is paused", async () => {
+Deno.test("through an older manager, stop waits for the tasks to end, also if the last update is paused", async () => {
   const serviceWith = (Replicas: number) => ({
     ID: "s1",
     Version: { Index: 1 },
@@ -13,6 +13,7 @@ Deno.test("stop waits for the tasks to end, also if the last update is paused", 
   let service = serviceWith(1);
   let looks = 0;
   await using agent = new FakeAgent(({ method, path }) => {
+    if (path.startsWith("/fleet/")) return undefined;
     if (method === "POST") service = serviceWith(0);
     if (path === "/nodes") return [{ ID: "n1", Status: { State: "ready" } }];
     if (path === "/tasks") return ++looks < 3 ? [{ ...task, Status: { State: "running" } }] : [];

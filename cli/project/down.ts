@@ -4,7 +4,7 @@ import { NO_NEEDS } from "../../src/core/stack/unread_files.ts";
 import type { StackFile } from "../../src/core/stack/stack_file.ts";
 import type { ApiService } from "../../src/client/api_types.ts";
 import { readCompose } from "../../src/features/stacks/client/read_compose.ts";
-import type { KeptData } from "../../src/features/stacks/model/request.ts";
+import type { DownRequest, KeptData } from "../../src/features/stacks/model/request.ts";
 import { STACKS_FOLDER } from "../../src/model/bind_settings.ts";
 import { dataTitle } from "../../src/model/task_data.ts";
 import { EXIT } from "../exit_codes.ts";
@@ -18,6 +18,7 @@ import { removeServices } from "./remove_services.ts";
 import { giveBack } from "./takeover.ts";
 import { readTakeover } from "./takeover_record.ts";
 import { nameOfProject } from "./project_name.ts";
+import { parseUint } from "../spec/values.ts";
 
 export const verb = defineVerb({
   define: (command) =>
@@ -32,15 +33,25 @@ export const verb = defineVerb({
         "-v, --volumes",
         "Also delete the named and anonymous volumes on all nodes, except external ones",
       )
+      .value(
+        "-t, --timeout <seconds>",
+        "Time until a container is killed (default its stop_grace_period)",
+        parseUint,
+      )
       .examples("fleet down", "fleet down -p shop", "fleet down --volumes"),
-  run: down,
+  run: (context, names, { timeout, ...flags }) =>
+    down(context, names, { ...flags, how: timeout === undefined ? {} : { GraceSeconds: timeout } }),
 });
 
 /** Removes the project's services, or only `names`. Of its volumes, at most `only` are deleted. */
 export async function down(
   context: VerbContext,
   names: readonly string[],
-  flags: ProjectFlags & { readonly volumes?: boolean; readonly only?: readonly string[] },
+  flags: ProjectFlags & {
+    readonly volumes?: boolean;
+    readonly only?: readonly string[];
+    readonly how?: Pick<DownRequest, "GraceSeconds" | "AsCompose">;
+  },
 ): Promise<number | void> {
   const { client, print, warn } = context;
   const stack = flags.projectName ?? await nameOfProject(context, flags);
@@ -56,6 +67,7 @@ export async function down(
     return await giveBack(context, stack, { ...recorded, containers });
   }
   const { services, Kept, Removals } = await removeServices(context, stack, {
+    ...flags.how,
     Services: names,
     ...(flags.only && { Only: flags.only }),
     ...(flags.volumes &&

@@ -5,12 +5,14 @@ import { STACK_LABEL } from "../../src/core/stack/naming.ts";
 import { stackPath } from "../../src/features/stacks/client/deployments.ts";
 import { stackFilter } from "../../src/features/stacks/client/stack_filter.ts";
 import type { DownAnswer, DownRequest } from "../../src/features/stacks/model/request.ts";
-import { PLACEHOLDER_LABEL, PROJECT_LABEL } from "../../src/model/compose_labels.ts";
+import { PLACEHOLDER_LABEL, PROJECT_LABEL, stackService } from "../../src/model/compose_labels.ts";
 import { labelledName } from "../../src/model/container_name.ts";
 import type { VerbContext } from "../verb.ts";
 import { labelled } from "./compose_project.ts";
 import { followJob, leavable } from "../jobs/follow.ts";
 import { deploymentJob } from "../stack/follow.ts";
+import { isOlderManager } from "../jobs/readiness.ts";
+import { dependencyGroups } from "../../src/model/dependencies.ts";
 
 /** The node frees the names within a moment, so the pause begins short and grows. */
 const [FIRST_PAUSE_MS, MAX_PAUSE_MS] = [20, 500];
@@ -36,6 +38,13 @@ export async function removeServices(
     client.get<ApiNetwork[]>("/networks", { query }),
   ]);
   const path = `${stackPath(stack)}/down`;
+  const going = all.filter(({ Spec }) =>
+    names.length === 0 || names.some((key) => stackService(stack, key) === Spec.Name)
+  );
+  const needsOrder = body.GraceSeconds || body.AsCompose && dependencyGroups(going).length > 1;
+  if (needsOrder && await isOlderManager(context)) {
+    await (await import("../jobs/older_manager.ts")).stopBeforeDown(context, path, going, body);
+  }
   const ask = () => client.post<DownAnswer>(path, { body });
   const farewell = () => [
     `The removal of ${stack} and its volumes may continue in the background: see fleet volume ls`,

@@ -4,11 +4,9 @@ import { filtersText } from "../../src/client/query.ts";
 import { mountsOf } from "../../src/core/stack/unnamed_volumes.ts";
 import { stackFilter } from "../../src/features/stacks/client/stack_filter.ts";
 import { ANONYMOUS_LABEL } from "../../src/model/compose_labels.ts";
-import { restartedSpec } from "../everyday/restart.ts";
-import { putService } from "../service/shared.ts";
-import { waitForService } from "../service/wait.ts";
 import type { VerbContext } from "../verb.ts";
 import type { Takeover } from "./takeover_record.ts";
+import { operate } from "../jobs/operate.ts";
 
 /**
  * Restarts the services whose volumes `docker volume prune` would remove. Their node takes the
@@ -45,8 +43,7 @@ export async function spareVolumes(
   });
   await Promise.all([...new Set(owners)].map(async (service) => {
     context.warn(`Restarting ${service.Spec.Name}, so that no prune removes its anonymous volumes`);
-    const spec = restartedSpec(service.Spec, undefined);
-    await putService(context, service, spec, { query: { order: "stop-first" } });
-    await waitForService(context, service.ID, { quiet: true });
+    const Services = [{ ID: service.ID, Goal: "stable" as const }];
+    await operate(context, { Kind: "restart", Services, AsCompose: true });
   }));
 }

@@ -124,7 +124,7 @@ export async function up(
   const withMembers: Pick<DeployFlags, "follow"> = specs.some(isOwner)
     ? {
       follow: (deployment, how) =>
-        followWithMembers(context, deployment, specs, { ...how, quiet: given.quiet }),
+        followWithMembers(context, deployment, { ...how, quiet: given.quiet }),
     }
     : {};
   const all = { ...withMembers, ...flags, prune, ignoresOrphans };

@@ -4,6 +4,7 @@ import type { Observation, ProgressLine, ProgressState } from "./progress_state.
 import { shortId } from "./text.ts";
 import { finishedTasks, lastTasks } from "../../src/model/task_endings.ts";
 import { poorHealth } from "../../src/model/task_health.ts";
+import { isStopped } from "../../src/model/stopped.ts";
 
 /** How far a task's progress bar is filled in each state. Tasks in other states are ignored. */
 const STEPS: Readonly<Record<string, number>> = {
@@ -36,7 +37,7 @@ export function serviceProgress(
   const global = seen.service.Spec.Mode?.Global !== undefined;
   const tasks = global ? tasksByNode(seen) : tasksBySlot(seen);
   const wanted = global ? tasks.size : seen.service.Spec.Mode?.Replicated?.Replicas ?? 1;
-  if (global && wanted === 0) {
+  if (global && wanted === 0 && !isStopped(seen.service.Spec)) {
     const waiting = { id: "overall progress", text: "waiting for new tasks" };
     return { state: withLine(before, waiting), converged: false };
   }

@@ -62,3 +62,22 @@ export const awaitedServices = (spec: ServiceSpec): { readonly name: string }[] 
 
 /** The names of the services that a pending task waits for, by `depends_on` or to share with them. */
 export const awaitedBy = (task: Task): readonly string[] => waitOf(task)?.Services ?? [];
+
+/** Groups the services so that each depends only on those of earlier groups. A circle comes last. */
+export function dependencyGroups<T extends { readonly Spec: ServiceSpec }>(
+  services: readonly T[],
+): T[][] {
+  const open = new Map(
+    services.map((one) => [one.Spec.Name, { one, needs: awaitedServices(one.Spec) }]),
+  );
+  const groups: T[][] = [];
+  while (open.size > 0) {
+    const free = [...open.values()].filter(({ needs }) =>
+      !needs.some(({ name }) => open.has(name))
+    );
+    const group = (free.length > 0 ? free : [...open.values()]).map(({ one }) => one);
+    for (const { Spec } of group) open.delete(Spec.Name);
+    groups.push(group);
+  }
+  return groups;
+}

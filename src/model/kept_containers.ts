@@ -52,7 +52,8 @@ export function shownDesiredState(view: View, task: Task): TaskState {
 /** Whether the service was created as a stopped one, and gets its containers without a start. */
 export const isOnlyCreated = (
   { Spec, PreviousSpec }: Pick<Service, "Spec" | "PreviousSpec">,
-): boolean => PreviousSpec === undefined && isStopped(Spec) && keepsContainers(Spec);
+): boolean =>
+  PreviousSpec === undefined && isStopped(Spec) && keepsContainers(Spec) && !Spec.Mode?.Global;
 
 /** Whether `a` is from a later life of its task than `b`. */
 export const isLaterLife = (a: TaskStatus, b: TaskStatus): boolean =>

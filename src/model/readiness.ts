@@ -3,7 +3,7 @@
 /** A service has the first of these states that one of its replicas has. */
 export const READINESS_STATES = [
   "stopping",
-  "stopped",
+  "stopped", // By fleet, or at its engine.
   "blocked", // It cannot start until a person acts.
   "waiting", // For a node, its data or a dependency.
   "starting",

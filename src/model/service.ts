@@ -1,5 +1,5 @@
 import { Domain, SeenPorts } from "./domain.ts";
-import { int, list, obj, oneOf, opt, str } from "./json.ts";
+import { bool, int, list, obj, oneOf, opt, str } from "./json.ts";
 import type { Infer } from "./json.ts";
 import { metaFields, Version } from "./meta.ts";
 import { EndpointSpec, PortConfig, ServiceSpec } from "./service_spec.ts";
@@ -32,6 +32,8 @@ export const UpdateStatus = obj({
   Message: opt(str),
   /** Overrides the spec's update order for this update only. */
   Order: opt(oneOf(UPDATE_ORDERS)),
+  /** Set for a restart. Its failure says nothing about the spec, so no rollback follows. Needs level 5. */
+  IsRestart: opt(bool),
 });
 export type UpdateStatus = Infer<typeof UpdateStatus>;
 
@@ -152,6 +154,11 @@ export function modeOf(spec: ServiceSpec): ModeName {
 /** Replicas of a replicated service; 1 when unset, as in Docker. */
 export function replicasOf(spec: ServiceSpec): number {
   return spec.Mode?.Replicated?.Replicas ?? 1;
+}
+
+/** The same spec, marked so that all its tasks begin anew. */
+export function forced({ TaskTemplate: task, ...spec }: ServiceSpec): ServiceSpec {
+  return { ...spec, TaskTemplate: { ...task, ForceUpdate: (task?.ForceUpdate ?? 0) + 1 } };
 }
 
 /** Whether tasks of this mode run to completion instead of for ever. */

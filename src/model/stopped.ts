@@ -2,33 +2,40 @@ import { FleetError } from "../base/errors.ts";
 import { isCronjob } from "./schedule_labels.ts";
 import type { ServiceSpec } from "./service_spec.ts";
 import { keepScaled } from "./scaling.ts";
-import { modeOf } from "./service.ts";
+import { isJobMode, modeOf } from "./service.ts";
 
 /** Label that records a stopped service's replica count, for `fleet start` to restore. */
 export const STOPPED = "fleet.stopped.replicas";
+/** The label's value for a global service. A leader before level 5 ignores it. */
+const GLOBAL = "global";
 
 /** Whether a user has stopped the service, and has not scaled it up since. */
 export const isStopped = ({ Labels, Mode }: ServiceSpec): boolean =>
-  Labels?.[STOPPED] !== undefined && Mode?.Replicated?.Replicas === 0;
+  Mode?.Global
+    ? Labels?.[STOPPED] === GLOBAL
+    : Labels?.[STOPPED] !== undefined && Mode?.Replicated?.Replicas === 0;
 
 /**
  * Returns the spec changed so that the service stops, or undefined if there is nothing to stop.
- * @throws FleetError invalid for a service without a number of replicas
+ * @throws FleetError invalid for a job
  */
 export function stoppedSpec(spec: ServiceSpec): ServiceSpec | undefined {
   const replicas = spec.Mode?.Replicated?.Replicas;
-  if (!spec.Mode?.Replicated) {
+  if (isJobMode(modeOf(spec))) {
     throw new FleetError(
       "invalid",
-      `${spec.Name} has no number of replicas to set to 0: use "fleet service rm ${spec.Name}"`,
+      `${spec.Name} is a job, which cannot be stopped: use "fleet service rm ${spec.Name}"`,
     );
   }
-  return (isCronjob(spec) ? isStopped(spec) : replicas === 0) ? undefined : withStop(spec);
+  return (isCronjob(spec) || spec.Mode?.Global ? isStopped(spec) : replicas === 0)
+    ? undefined
+    : withStop(spec);
 }
 
-/** Marks a replicated service as stopped, even if it has no replicas anyway. */
+/** Marks a service as stopped, even if it has no replicas anyway. */
 export function withStop(spec: ServiceSpec): ServiceSpec {
   if (isStopped(spec)) return spec;
+  if (spec.Mode?.Global) return { ...spec, Labels: { ...spec.Labels, [STOPPED]: GLOBAL } };
   const replicas = spec.Mode?.Replicated?.Replicas;
   return {
     ...spec,
@@ -43,6 +50,7 @@ export function withStop(spec: ServiceSpec): ServiceSpec {
 export function resumedSpec(spec: ServiceSpec): ServiceSpec | undefined {
   const { [STOPPED]: before, ...Labels } = spec.Labels ?? {};
   if (before === undefined || !isStopped(spec)) return undefined;
+  if (spec.Mode?.Global) return { ...spec, Labels };
   return { ...spec, Labels, Mode: { Replicated: { Replicas: Number(before) } } };
 }
 
@@ -51,10 +59,18 @@ export function resumedSpec(spec: ServiceSpec): ServiceSpec | undefined {
  * for the start.
  */
 export function keepStopped(next: ServiceSpec, current: ServiceSpec): ServiceSpec {
-  if (!isStopped(current) || modeOf(next) !== "replicated") return next;
+  if (!isStopped(current) || isJobMode(modeOf(next))) return next;
   const running = resumedSpec(current)!;
   return withStop(keepScaled(next, running));
 }
+
+/** The spec after a rollback to `previous`, which neither stops nor starts the service. */
+export const rolledBack = (previous: ServiceSpec, current: ServiceSpec): ServiceSpec =>
+  keepStopped(keepScaled(resumedSpec(previous) ?? previous, current), current);
+
+/** Whether the service is stopped, or scaled to 0. */
+export const wantsNoTasks = (spec: ServiceSpec): boolean =>
+  spec.Mode?.Replicated?.Replicas === 0 || isStopped(spec);
 
 /** Tells a person why a deployment or rollback starts no task. */
 export function stopWarnings(spec: ServiceSpec): string[] {

@@ -115,6 +115,10 @@ export const Publishing = obj({
 });
 export type Publishing = Infer<typeof Publishing>;
 
+/** The time that a person gives one stop, in place of the grace period. `Kills` omits the hooks. */
+export const StopGrace = obj({ Ms: int, Kills: opt(bool) });
+export type StopGrace = Infer<typeof StopGrace>;
+
 /** One attempt to run one slot of a service on one node. */
 export const Task = obj({
   ...metaFields,
@@ -211,6 +215,8 @@ export const Task = obj({
   Publishing: opt(Publishing),
   /** Internal: the predecessor's `Status.StoppedAt`, with which this task begins. Needs level 5. */
   InheritedStop: opt(str),
+  /** Internal. Needs level 5. */
+  StopGrace: opt(StopGrace),
 });
 export type Task = Infer<typeof Task>;
 

@@ -85,8 +85,13 @@ Deno.test("the dashboard shows apps truthfully, at every width", async (t) => {
     });
 
     await t.step("a second try restarts only the service that has failed", async () => {
-      const { ID } = world.store.byName("service", "wiki_db")!;
-      await page.route(`**/${ID}/update*`, (route) => route.abort(), { times: 1 });
+      // The leader restarts the first service, and seems to fail at the second.
+      await page.route("**/fleet/operations", async (route) => {
+        const { Kind, Services: [{ ID }] } = route.request().postDataJSON();
+        await route.fetch({ postData: { Kind, Services: [{ ID }] } });
+        const Services = [{ ID, State: "done" }, { State: "failed", Reason: "it does not start" }];
+        await route.fulfill({ json: { Result: "failed", Services } });
+      }, { times: 1 });
       await page.click("a[aria-label='Restart wiki']");
       // Click again the moment the failure shows, before any update redraws the page.
       const failure = await page.locator("dialog[open]").evaluate((dialog) =>
@@ -102,7 +107,7 @@ Deno.test("the dashboard shows apps truthfully, at every width", async (t) => {
           button.click();
         })
       );
-      assert.match(String(failure), /Cannot restart wiki_db/);
+      assert.match(String(failure), /it does not start/);
       await closed();
       assert.deepEqual(specs().map(({ TaskTemplate }) => TaskTemplate?.ForceUpdate), [1, 1]);
     });

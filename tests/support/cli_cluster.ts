@@ -15,6 +15,9 @@ import type { Service } from "../../src/model/service.ts";
 import { FEATURES } from "../../src/wiring/features.ts";
 import { api } from "../scenario/cluster_api.ts";
 import { makeTask } from "./make_task.ts";
+import { advanceOperations } from "../../src/features/stacks/core/operations/records.ts";
+import { wantsNoTasks } from "../../src/model/stopped.ts";
+import { isOnlyCreated } from "../../src/model/kept_containers.ts";
 
 /** The paths that the front passes to the engine. */
 const ENGINE_PATH = /^\/(containers|images|distribution|volumes)\b/;
@@ -43,6 +46,8 @@ export class CliCluster implements AsyncDisposable {
   /** The changes that deployments have made, in their order. */
   readonly writes: Write[] = [];
   readonly #options: Options;
+  /** Ends the requests that still wait for a change. */
+  readonly #closed = new AbortController();
   #nowMs = NOW;
 
   constructor(options: Options = {}) {
@@ -94,6 +99,7 @@ export class CliCluster implements AsyncDisposable {
   }
 
   [Symbol.asyncDispose](): Promise<void> {
+    this.#closed.abort();
     return this.agent[Symbol.asyncDispose]();
   }
 
@@ -111,9 +117,13 @@ export class CliCluster implements AsyncDisposable {
     if (ENGINE_PATH.test(path)) return this.#engine(path)!;
     const [, stack, version] = /^\/fleet\/stacks\/(.+)\/deployments\/(.+)/.exec(path) ?? [];
     if (stack) this.#work(stack, version!, Number(query["after"] ?? -1));
+    const [, id] = /^\/fleet\/operations\/(.+)/.exec(path) ?? [];
+    const isOld = () =>
+      this.api.store.get("operation", id!)!.Version.Index <= Number(query["after"]);
+    while (id && isOld()) this.#pass();
     return await this.api.app(
       new Request(`http://fleet${path}?${new URLSearchParams(query)}`, {
-        ...{ method, headers },
+        ...{ method, headers, signal: this.#closed.signal },
         body: body === undefined || typeof body === "string" ? body ?? null : JSON.stringify(body),
       }),
     );
@@ -128,21 +138,30 @@ export class CliCluster implements AsyncDisposable {
       );
     for (let job = record(); job && job.Step !== "done" && job.Version.Index <= after;) {
       const { ID } = job;
-      write((tx) => this.#runTasks(tx));
-      this.#nowMs += STEP_MS;
+      this.#pass();
       write((tx) => advance(tx, ID));
       job = record();
     }
   }
 
+  #pass(): void {
+    this.api.write((tx) => this.#runTasks(tx));
+    this.#nowMs += STEP_MS;
+    this.api.write((tx) => advanceOperations({ tx, newId: () => crypto.randomUUID() }));
+  }
+
   /** Gives each service one task with its current spec. */
   #runTasks(tx: Transaction): void {
     const [Timestamp, Err] = [timeText(tx.nowMs), this.#options.taskError];
+    for (const { ID, ServiceID = "" } of [...tx.all("task")]) {
+      if (!tx.get("service", ServiceID)) tx.remove("task", ID);
+    }
     for (const service of [...tx.all("service")]) {
       const { ID: ServiceID, Spec, SpecVersion } = service;
       const id = `${Spec.Name}-${SpecVersion?.Index}`;
       if (tx.get("task", id)) continue;
       for (const { ID } of [...tx.tasksOfService(ServiceID)]) tx.remove("task", ID);
+      if (wantsNoTasks(Spec) && !isOnlyCreated(service)) continue;
       const { Version: _, CreatedAt: __, UpdatedAt: ___, ...task } = makeTask(id, {
         ...{ ServiceID, Spec: Spec.TaskTemplate!, ...(SpecVersion && { SpecVersion }) },
         ServiceAnnotations: { Name: Spec.Name!, Labels: Spec.Labels ?? {} },

@@ -3,7 +3,7 @@ import { FleetError } from "../../src/base/errors.ts";
 import { TemporaryError } from "../../src/core/task/controller.ts";
 import type { Controller, Exit, TaskFacts } from "../../src/core/task/controller.ts";
 import type { NodeDescription } from "../../src/model/node.ts";
-import type { Task } from "../../src/model/task.ts";
+import type { StopGrace, Task } from "../../src/model/task.ts";
 import type { AgentExecutor } from "../../src/roles/agent/agent.ts";
 
 /** A container id in the engine's format. Managers refuse ids in other formats. */
@@ -176,9 +176,9 @@ class FakeController implements Controller {
     });
   }
 
-  async shutdown(signal: AbortSignal, graceMs?: number): Promise<void> {
+  async shutdown(signal: AbortSignal, graceMs?: number, grace?: StopGrace): Promise<void> {
     this.node.mustBeUp();
-    await this.node.beforeStop(this.task, signal, graceMs);
+    await this.node.beforeStop(this.task, signal, graceMs ?? grace?.Ms);
     this.node.end(this.task.ID, { code: 143 });
   }
 

@@ -8,6 +8,7 @@ import { changeService } from "../change_service.ts";
 import { dateTime, span } from "../format.ts";
 import { backTo, showPage, useLoaded, useNow, useStore } from "../hooks.ts";
 import { Dialog, Empty, Name, Table, Warnings, WhenLoaded } from "../parts/basics.tsx";
+import { forced } from "../../src/model/service.ts";
 
 const PAGE = "#/schedules";
 const LOOK_EVERY_MS = 3_000;
@@ -145,7 +146,7 @@ function RunNow(
       confirm="Run now"
       missing={isOff(Spec) ? "It is stopped: start it first." : ""}
       onClose={() => backTo(PAGE)}
-      onConfirm={() => changeService(ID, forced)}
+      onConfirm={() => changeService(ID, withRun)}
     >
       <p class="plan">
         {isJob ? "A run starts, and can end one that is under way." : "Its tasks restart."}{" "}
@@ -157,14 +158,13 @@ function RunNow(
 }
 
 const isOff = (spec: ServiceSpec) =>
-  isStopped(spec) || forced(spec).Mode?.Replicated?.Replicas === 0;
+  isStopped(spec) || withRun(spec).Mode?.Replicated?.Replicas === 0;
 
 /** A service with swarm-cronjob's labels has no replicas before its first run. */
-function forced(spec: ServiceSpec): ServiceSpec {
+function withRun(spec: ServiceSpec): ServiceSpec {
   const Replicas = Number(spec.Labels?.[`${CRONJOB}.replicas`] ?? 1);
   return {
-    ...spec,
+    ...forced(spec),
     ...(isCronjob(spec) && spec.Mode?.Replicated ? { Mode: { Replicated: { Replicas } } } : {}),
-    TaskTemplate: { ...spec.TaskTemplate, ForceUpdate: (spec.TaskTemplate?.ForceUpdate ?? 0) + 1 },
   };
 }

@@ -22,7 +22,7 @@ import type { FullService, ServiceAction } from "./service_changes.tsx";
 import { Running, UpdateWord } from "./services.tsx";
 import type { ServiceRow } from "../../src/api/ui/rows.ts";
 import type { ServiceSpec } from "../../src/model/service_spec.ts";
-import { STOPPED } from "../../src/model/stopped.ts";
+import { whySpared } from "../stack_upkeep.ts";
 
 /**
  * The actions that the `maintainer` role may perform. All other actions need the `deployer` role.
@@ -75,10 +75,12 @@ export function Service({ id, asked }: { id: string; asked: string }) {
             {service.mode === "replicated" && <Ask id={id} action="scale">Scale…</Ask>}
             <Ask id={id} action="restart">Restart…</Ask>
             <Ask id={id} action="rollback" disabled={!service.canRollBack}>Roll back…</Ask>
-            {service.mode === "replicated" && service.replicas > 0 && (
+            {(service.mode === "global"
+              ? !service.stopped
+              : service.mode === "replicated" && service.replicas > 0) && (
               <Ask id={id} action="stop">Stop…</Ask>
             )}
-            {service.replicas === 0 && STOPPED in service.labels && (
+            {!whySpared("start", service, store.count(service.id)) && (
               <Ask id={id} action="start">Start…</Ask>
             )}
             {may("remove") && <Ask id={id} action="remove">Remove…</Ask>}

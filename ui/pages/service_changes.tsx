@@ -3,7 +3,7 @@ import { useUpdates } from "../parts/updates.tsx";
 import { MAJOR_ADVICE } from "../../src/features/updates/model/outdated.ts";
 import type { ServiceRow } from "../../src/api/ui/rows.ts";
 import type { ServiceSpec } from "../../src/model/service_spec.ts";
-import { resumedSpec, stoppedSpec } from "../../src/model/stopped.ts";
+import { resumedSpec } from "../../src/model/stopped.ts";
 import { mayDeploy, send } from "../api.ts";
 import { draftImages } from "../editor/draft_images.ts";
 import { useApps } from "../parts/app_facts.tsx";
@@ -17,6 +17,9 @@ import { withoutValue } from "../../src/model/hidden_values.ts";
 import { fieldsOf, withFields } from "../spec_fields.ts";
 import type { SpecFields } from "../spec_fields.ts";
 import { restartsInPlace } from "../../src/model/kept_containers.ts";
+import { operate } from "../operate.ts";
+import type { Upkeep } from "../stack_upkeep.ts";
+import { forced } from "../../src/model/service.ts";
 
 /** A service as returned by Docker's API. */
 export interface FullService {
@@ -63,6 +66,9 @@ async function update({ service, full }: Props, spec: ServiceSpec, more = ""): P
   return (answer?.Warnings ?? []).filter((text) => !shown.includes(text));
 }
 
+const upkeep = async ({ service }: Props, action: Upkeep): Promise<string[]> =>
+  (await operate(send, action, [service.id])).filter((text) => text !== service.updateWarning);
+
 function Scale(props: Props) {
   const { service, full, running, onClose } = props;
   const [text, setText] = useState(String(service.replicas));
@@ -105,14 +111,14 @@ function scaled(spec: ServiceSpec, replicas: number): ServiceSpec {
 }
 
 function Stop(props: Props) {
-  const { service, full, running, onClose } = props;
+  const { service, running, onClose } = props;
   return (
     <Dialog
       title={`Stop ${service.name}`}
       confirm="Stop"
       danger
       onClose={onClose}
-      onConfirm={() => update(props, stoppedSpec(full.Spec) ?? full.Spec)}
+      onConfirm={() => upkeep(props, "stop")}
     >
       <p class="plan">
         {running} {noun(running)}{" "}
@@ -126,36 +132,32 @@ function Stop(props: Props) {
 function Start(props: Props) {
   const { service, full, onClose } = props;
   const next = resumedSpec(full.Spec);
-  const replicas = next?.Mode?.Replicated?.Replicas ?? 0;
+  const replicas = next?.Mode?.Replicated?.Replicas;
   return (
     <Dialog
       title={`Start ${service.name}`}
       confirm="Start"
-      missing={next ? "" : "It is not stopped."}
       onClose={onClose}
-      onConfirm={() => update(props, next!)}
+      onConfirm={() => upkeep(props, "start")}
     >
-      <p class="plan">{replicas} {noun(replicas)} will start, as before the stop.</p>
+      <p class="plan">
+        {replicas === undefined ? "Its tasks" : `${replicas} ${noun(replicas)}`}{" "}
+        will start, as before the stop.
+      </p>
     </Dialog>
   );
 }
 
-/** The same spec, marked so that all tasks are replaced. */
-export function forced(spec: ServiceSpec): ServiceSpec {
-  const template = spec.TaskTemplate ?? {};
-  return { ...spec, TaskTemplate: { ...template, ForceUpdate: (template.ForceUpdate ?? 0) + 1 } };
-}
-
 function Restart(props: Props) {
   const { service, full, running, onClose } = props;
-  const next = forced(full.Spec);
   const isInPlace = restartsInPlace(full.Spec);
   return (
     <Dialog
       title={`Restart ${service.name}`}
       confirm="Restart"
       onClose={onClose}
-      onConfirm={() => update(props, next, isInPlace ? "&order=stop-first" : "")}
+      onConfirm={() =>
+        service.mode.endsWith("job") ? update(props, forced(full.Spec)) : upkeep(props, "restart")}
     >
       <p class="plan">
         All {running} {noun(running)} will{" "}

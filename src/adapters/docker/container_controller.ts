@@ -3,7 +3,7 @@ import { exitSentence, TemporaryError } from "../../core/task/controller.ts";
 import type { Controller, Exit, TaskFacts } from "../../core/task/controller.ts";
 import { followsCompose } from "../../model/compose_labels.ts";
 import { timeMs } from "../../model/meta.ts";
-import type { Task } from "../../model/task.ts";
+import type { StopGrace, Task } from "../../model/task.ts";
 import { writtenSources } from "../../model/task_data.ts";
 import { keepsUnhealthy } from "../../model/task_health.ts";
 import { checkComposeWriters } from "./compose_check.ts";
@@ -211,8 +211,8 @@ export class ContainerController implements Controller {
     }
   }
 
-  async shutdown(signal: AbortSignal, maxGraceMs = Infinity): Promise<void> {
-    await stopContainer(this.#container, this.#hooks, signal, maxGraceMs);
+  async shutdown(signal: AbortSignal, maxGraceMs = Infinity, grace?: StopGrace): Promise<void> {
+    await stopContainer(this.#container, this.#hooks, signal, maxGraceMs, grace);
     if (maxGraceMs < Infinity) return;
     await this.#container.spareVolumes().catch(() => {});
     const kept = this.#task.Kept && await this.#container.inspect(signal);

@@ -2,7 +2,7 @@
 import { NS_PER_MS } from "../../base/duration.ts";
 import { messageOf } from "../../base/errors.ts";
 import { taskName } from "../../model/task.ts";
-import type { Task } from "../../model/task.ts";
+import type { StopGrace, Task } from "../../model/task.ts";
 import type { ContainerHooks } from "./container_hooks.ts";
 import { engineCall, tolerateGone } from "./engine.ts";
 import { hookLimitMs } from "./hooks.ts";
@@ -21,9 +21,11 @@ export async function stopContainer(
   hooks: ContainerHooks,
   signal: AbortSignal,
   maxGraceMs = Infinity,
+  asked?: StopGrace,
 ): Promise<void> {
   const { task, parts } = container;
-  const stepMs = Math.min(graceMs(task), maxGraceMs);
+  const ownMs = asked?.Ms ?? graceMs(task);
+  const stepMs = Math.min(ownMs, maxGraceMs);
   await container.talk(() => endPreStart(parts.engine, task, stepMs, signal));
   const found = await container.inspect(signal);
   if (!found && container.id !== undefined) {
@@ -31,7 +33,7 @@ export async function stopContainer(
   }
   if (!found || !(found.State.Running || found.State.Restarting)) return;
   // A deadline protects data that fails over to another node, so it leaves no time for hooks.
-  if (maxGraceMs === Infinity) {
+  if (maxGraceMs === Infinity && !asked?.Kills) {
     await hooks.runOnce("pre_stop", signal).catch((error: unknown) => {
       signal.throwIfAborted();
       hooks.failed.pre_stop = messageOf(error);
@@ -42,16 +44,21 @@ export async function stopContainer(
       });
     });
   }
-  const grace = Math.min(graceMs(task), Math.floor(maxGraceMs / 1000) * 1000);
+  const grace = Math.min(ownMs, Math.floor(maxGraceMs / 1000) * 1000);
   const path = `/containers/${found.Id}/stop?t=${Math.ceil(grace / 1000)}`;
   // A stop with a long grace period bypasses the concurrency limit. It may take minutes or hours,
   // and must not block the stops of other tasks. A stop with a deadline must not wait for them.
-  const isDirect = grace > DEFAULT_GRACE_MS || maxGraceMs < Infinity;
+  const isDirect = grace > DEFAULT_GRACE_MS || maxGraceMs < Infinity || asked?.Kills;
   const stop = async (): Promise<void> => {
     signal.throwIfAborted();
     container.forgetInspection();
     container.stoppedRun = found.State.StartedAt;
     const bounded = AbortSignal.any([signal, AbortSignal.timeout(grace + STOP_MARGIN_MS)]);
+    // The stop waits for the end, and reports a failure.
+    const kill = `/containers/${found.Id}/kill`;
+    if (asked?.Kills) {
+      await engineCall(parts.engine, "POST", kill, { signal: bounded }).catch(() => {});
+    }
     await tolerateGone(engineCall(parts.engine, "POST", path, { signal: bounded }));
   };
   await container.talk(() => isDirect ? stop() : parts.stopping.run(stop));

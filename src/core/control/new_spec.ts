@@ -1,8 +1,8 @@
 import { FleetError } from "../../base/errors.ts";
 import { timeText } from "../../model/meta.ts";
-import { keepScaled } from "../../model/scaling.ts";
 import { workingSchedule } from "../../model/schedule.ts";
 import {
+  forced,
   isJobMode,
   isMeshed,
   isPaused,
@@ -17,10 +17,13 @@ import type { ControlContext } from "./context.ts";
 import { makeRoom, settleFeatures } from "./feature.ts";
 import { checkPublishedPorts, endpointWithPorts } from "./published_ports.ts";
 import { withCheckedDomains } from "../../model/checked_labels.ts";
-import { keepStopped } from "../../model/stopped.ts";
+import { isStopped, rolledBack, withStop } from "../../model/stopped.ts";
 import { checkNetworkSettings } from "./network_settings.ts";
 import { keepsContainers, managersKeep } from "../../model/kept_containers.ts";
 import type { View } from "../../model/view.ts";
+import { managerBelow } from "../../model/levels.ts";
+
+const RESTART_LEVEL = 5;
 
 type SpecContext = Pick<ControlContext, "tx" | "nowMs" | "trace" | "newId">;
 
@@ -32,7 +35,7 @@ type SpecContext = Pick<ControlContext, "tx" | "nowMs" | "trace" | "newId">;
  * paused update by changing the tasks, or by submitting the service with no change at all.
  *
  * While an update is paused, the service's current spec is known to be bad. It is therefore not
- * saved as the rollback target.
+ * saved as the rollback target. A stop, a start and a restart leave the target alone.
  * @param order overrides the service's update order (start-first or stop-first) for this update
  * @returns warnings about the service's domains
  */
@@ -67,8 +70,16 @@ export function storeNewSpec(
     return warnings;
   }
   const resumed = isPaused(service) && makesSameTasks(service.Spec, spec);
-  const keepsTarget = (isPaused(service) || isSame) &&
-    (resumed || service.PreviousSpec !== undefined);
+  const isBad = isPaused(service) && !service.UpdateStatus?.IsRestart;
+  const rollsBack = spec.UpdateConfig?.FailureAction === "rollback";
+  const isRestart = order !== undefined && isSameSpec(forced(service.Spec), spec) ||
+    resumed && !isBad;
+  const IsRestart = isRestart && (rollsBack || !isBad) &&
+    !managerBelow(tx, "kernel", RESTART_LEVEL);
+  // Without the mark, a failed restart would roll back to the kept target.
+  const isUpkeep = isRestart && (IsRestart || !rollsBack) || onlyStopsOrStarts(service.Spec, spec);
+  const keepsTarget = resumed ||
+    (isBad || isSame || isUpkeep) && service.PreviousSpec !== undefined;
   tx.update("service", {
     ...next,
     ...(keepsTarget ? {} : {
@@ -82,6 +93,7 @@ export function storeNewSpec(
         StartedAt: timeText(nowMs),
         Message: "update in progress",
         ...(order === undefined ? {} : { Order: order }),
+        ...(IsRestart && { IsRestart }),
       },
     }),
     ...(isJobMode(modeOf(spec)) && startsRun(service.Spec, spec)
@@ -96,18 +108,23 @@ export function storeNewSpec(
   return warnings;
 }
 
-const forced = ({ TaskTemplate }: ServiceSpec): number => TaskTemplate?.ForceUpdate ?? 0;
+const onlyStopsOrStarts = (before: ServiceSpec, spec: ServiceSpec): boolean =>
+  isStopped(before) !== isStopped(spec) && isSameSpec(withStop(before), withStop(spec));
+
+const forcings = ({ TaskTemplate }: ServiceSpec): number => TaskTemplate?.ForceUpdate ?? 0;
 
 /** A forced update that asks to stop first is a restart. Any other one asks for new containers. */
-function restartsField(
+export function restartsField(
   view: View,
   { Spec: before, RestartsFrom }: Service,
   spec: ServiceSpec,
   order: UpdateOrder | undefined,
 ): Pick<Service, "RestartsFrom"> {
-  if (forced(before) === forced(spec)) return RestartsFrom === undefined ? {} : { RestartsFrom };
+  if (forcings(before) === forcings(spec)) {
+    return RestartsFrom === undefined ? {} : { RestartsFrom };
+  }
   const isRestart = order === "stop-first" && keepsContainers(spec) && managersKeep(view);
-  return isRestart ? { RestartsFrom: Math.min(RestartsFrom ?? Infinity, forced(before)) } : {};
+  return isRestart ? { RestartsFrom: Math.min(RestartsFrom ?? Infinity, forcings(before)) } : {};
 }
 
 /**
@@ -115,7 +132,7 @@ function restartsField(
  * only a forced update starts a run.
  */
 function startsRun(before: ServiceSpec, spec: ServiceSpec): boolean {
-  return forced(before) !== forced(spec) || !(workingSchedule(spec) ?? workingSchedule(before));
+  return forcings(before) !== forcings(spec) || !(workingSchedule(spec) ?? workingSchedule(before));
 }
 
 /** Whether storing `spec` leaves the state of an unfinished rollout untouched. */
@@ -143,7 +160,7 @@ export function rollBackService(
   tx.update("service", {
     ...rest,
     ...(trace === undefined ? {} : { Trace: trace }),
-    Spec: keepStopped(keepScaled(service.PreviousSpec, service.Spec), service.Spec),
+    Spec: rolledBack(service.PreviousSpec, service.Spec),
     PreviousSpec: service.Spec,
     // The rollout only counts failures of tasks with the newest spec version, so the rollback needs
     // a new version number.

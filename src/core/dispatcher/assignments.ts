@@ -123,6 +123,7 @@ export function changesAssignments(before: Task, after: Task): boolean {
   return !isOnNode(before.Status.State) || !isOnNode(after.Status.State) ||
     before.NodeID !== after.NodeID ||
     before.DesiredState !== after.DesiredState || before.Spec !== after.Spec ||
+    after.StopGrace !== before.StopGrace ||
     before.NetworksAttachments !== undefined || after.NetworksAttachments !== undefined;
 }
 
@@ -191,7 +192,9 @@ function sameForNode(a: Assignment, b: Assignment): boolean {
 
 function sameTask(a: Task, b: Task): boolean {
   if (a.DesiredState !== b.DesiredState || !sameValue(a.Spec, b.Spec)) return false;
-  if (a.Status.RevivedAt !== b.Status.RevivedAt) return false;
+  if (a.Status.RevivedAt !== b.Status.RevivedAt || !sameValue(a.StopGrace, b.StopGrace)) {
+    return false;
+  }
   // Compare addresses only for a standalone container, which can get a new address each time it
   // starts. A service's task keeps its addresses.
   return !a.Spec.NetworkAttachmentSpec || sameValue(a.NetworksAttachments, b.NetworksAttachments);

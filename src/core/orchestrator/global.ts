@@ -11,6 +11,7 @@ import type { Slot } from "./slots.ts";
 import { createWaiting, isInUse, superviseSlot } from "./supervise.ts";
 import type { SlotState } from "./supervise.ts";
 import { planUpdate } from "./update.ts";
+import { isStopped } from "../../model/stopped.ts";
 
 /**
  * Keeps one task of a global service on every active node that meets the constraints. A paused node
@@ -26,12 +27,13 @@ export function reconcileGlobal(draft: Draft): void {
   const constraints = constraintsOf(service);
   const stays = clusterOf(view)?.Web?.ServiceID === service.ID;
   const slots = new Map(slotsOf(draft.tasks(), nodeKey).map((slot) => [slot.key, slot]));
+  const isOff = isStopped(service.Spec);
   const updatable: SlotState[] = [];
   for (const slot of slots.values()) {
-    const node = view.get("node", slot.key);
+    const node = isOff ? undefined : view.get("node", slot.key);
     if (!node || !belongsOn(node, constraints, stays)) stopOrRemove(draft, slot, node);
   }
-  for (const node of sortedNodes(draft)) {
+  for (const node of isOff ? [] : sortedNodes(draft)) {
     if (!belongsOn(node, constraints, stays) || node.Status.State === "down") continue;
     const slot = slots.get(node.ID) ?? { key: node.ID, tasks: [] };
     const state = superviseSlot(draft, slot, { global: true, isLost: () => false });
@@ -64,7 +66,7 @@ export function sortedNodes(draft: Draft): Node[] {
 
 /**
  * Ends the tasks of a slot whose node must no longer run the service. If the node was removed from
- * the cluster (`node` is undefined), the tasks are removed too. Otherwise they are only stopped.
+ * the cluster or the service is stopped (`node` is undefined), the tasks are removed too. Otherwise they are only stopped.
  */
 export function stopOrRemove(draft: Draft, slot: Slot, node: Node | undefined): void {
   for (const task of node ? slot.tasks : occupantsOf(slot)) {

@@ -18,6 +18,8 @@ import { belongsOn, constraintsOf } from "./global.ts";
 import { getsTasks, stateOf } from "./service_state.ts";
 import { isGone, isLive, isWanted, slotsOf } from "./slots.ts";
 import { isStranded } from "./stranded.ts";
+import { isStoppedAtEngine } from "../../model/engine_stop.ts";
+import { isOfVersion } from "./restart.ts";
 
 /** The service's tasks that occupy a node which is up. */
 export const presentTasks = (view: View, serviceId: string): Task[] =>
@@ -44,7 +46,11 @@ export function replicaReadiness(view: View, service: Service, sinceMs = 0): Rea
   const { tasks, hasOldTasks } = stateOf(view, service, false, firstRunMs(service));
   const own = tasks.filter((task) => counts(view, service, task));
   const slots = slotsOf(own, ({ Slot, NodeID }) => String(Slot ?? NodeID));
-  const isRenewed = slots.some(({ tasks }) => !tasks.some(isWanted)) && getsTasks(view, service);
+  // The orchestrator shuts a task down together with its decision, but a new spec can change that.
+  const isDecided = (task: Task): boolean =>
+    isOfVersion(service, task) && task.Status.State !== "shutdown";
+  const isRenewed = slots.some(({ tasks }) => !tasks.some(isWanted) && !isDecided(tasks[0]!)) &&
+    getsTasks(view, service);
   const all = slots.map(({ tasks }): Readiness => {
     const task = tasks.find(isWanted) ?? tasks[0]!;
     const isReplaced = isWanted(task) ? isStranded(view, service, task) : isRenewed;
@@ -73,7 +79,8 @@ function counts(view: View, service: Service, task: Task): boolean {
 function lastingRefusal(task: Task, slot: readonly Task[], sinceMs: number): Task | undefined {
   if (!isWanted(task)) return wasRefused(task) ? task : undefined;
   const tried = slot.filter(({ Status: { State }, CreatedAt }) =>
-    (State === "running" || isTerminal(State)) && timeMs(CreatedAt) >= sinceMs
+    (State === "running" || isTerminal(State) && State !== "shutdown") &&
+    timeMs(CreatedAt) >= sinceMs
   ).slice(0, 2);
   return tried.length === 2 && tried.every(wasRefused) ? tried[0] : undefined;
 }
@@ -83,6 +90,7 @@ function stateOfTask(task: Task, slot: readonly Task[]): ReadinessState {
   const { Status, DesiredState } = task;
   if (Status.State === "complete" && DesiredState !== "running") return "finished";
   if (!isWanted(task)) return isTerminal(Status.State) ? "failed" : "starting";
+  if (isStoppedAtEngine(task)) return "stopped";
   // The leader has yet to decide on a successor.
   if (isTerminal(Status.State) || Status.Message === DOWN.exited) return "starting";
   if (Status.State === "running") {

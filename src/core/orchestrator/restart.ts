@@ -151,5 +151,6 @@ export function restartDelayMs(service: Service, inARow: number): number {
  */
 export function stopDeadlineMs(task: Task): number {
   const graceNs = task.Spec.ContainerSpec?.StopGracePeriod ?? DEFAULT_STOP_GRACE_NS;
-  return timeMs(task.UpdatedAt) + graceNs / NS_PER_MS + OLD_TASK_TIMEOUT_MS;
+  return timeMs(task.UpdatedAt) + Math.max(graceNs / NS_PER_MS, task.StopGrace?.Ms ?? 0) +
+    OLD_TASK_TIMEOUT_MS;
 }

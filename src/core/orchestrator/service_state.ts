@@ -14,6 +14,7 @@ import { isUp, startedMs, withKnownEnd } from "../../model/task_restarts.ts";
 import { withoutLoop } from "../../model/clean_exits.ts";
 import { isOnlyCreated } from "../../model/kept_containers.ts";
 import { isStoppedAtEngine } from "../../model/engine_stop.ts";
+import { isStopped } from "../../model/stopped.ts";
 
 export interface ServiceState {
   /** The tasks of the current spec and run, without those on nodes that are down. */
@@ -72,7 +73,7 @@ function runsSince(
   );
   // A scheduled service rests after a run, whatever its result.
   const ended = (Schedule ? lastTasks : finishedTasks)(Spec, tasks);
-  const count = modeOf(Spec) === "global" ? 1 : replicasOf(Spec);
+  const count = modeOf(Spec) === "global" ? Number(!isStopped(Spec)) : replicasOf(Spec);
   if (running.length < wanted.length || running.length + ended.length + stopped < count) {
     return undefined;
   }

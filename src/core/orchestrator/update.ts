@@ -7,7 +7,6 @@ import { restartPolicyOf } from "../../model/defaults.ts";
 import { timeMs, timeText } from "../../model/meta.ts";
 import { withFreePorts } from "../../model/free_ports.ts";
 import { sharedPorts } from "../../model/port_clashes.ts";
-import { keepScaled } from "../../model/scaling.ts";
 import { isRollingOut } from "../../model/service.ts";
 import type { Service, UpdateStatus } from "../../model/service.ts";
 import type { UpdateConfig } from "../../model/service_spec.ts";
@@ -21,7 +20,7 @@ import { advance, attemptedAtMs, isAhead, isUnderWay, stageOf } from "./rollout.
 import type { Pace, Stage, StageRules } from "./rollout.ts";
 import type { SlotState } from "./supervise.ts";
 import { isScheduledRestart } from "./runs.ts";
-import { keepStopped } from "../../model/stopped.ts";
+import { rolledBack } from "../../model/stopped.ts";
 import { isUp } from "../../model/task_restarts.ts";
 
 type Config = Required<UpdateConfig>;
@@ -171,7 +170,10 @@ function stopRollout(draft: Draft, action: string, { ID }: Task): void {
       State: "rollback_paused",
       Message: `rollback paused ${because}`,
     });
-  } else if (action === "rollback" && service.PreviousSpec && !isScheduledRestart(service)) {
+  } else if (
+    action === "rollback" && service.PreviousSpec && !isScheduledRestart(service) &&
+    !service.UpdateStatus?.IsRestart
+  ) {
     const others = [...draft.situation.view.all("service")].filter(({ ID }) => ID !== service.ID);
     const lost = sharedPorts(service.PreviousSpec, others).find(({ apartBy }) => !apartBy);
     const taken = lost
@@ -196,7 +198,7 @@ function rollBack(draft: Draft, spec: Service["Spec"], message: string): void {
   const domains = isServed ? domainsIfValid(() => freeDomains(view, spec, rest.ID)) : [];
   draft.changeService({
     ...rest,
-    Spec: keepStopped(keepScaled(spec, rest.Spec), rest.Spec),
+    Spec: rolledBack(spec, rest.Spec),
     // Use a new version, so that failures during the rollback are counted separately from earlier
     // failures of the same spec.
     SpecVersion: { Index: Math.max(rest.SpecVersion?.Index ?? 0, previous?.Index ?? 0) + 1 },

@@ -1,7 +1,7 @@
 import { followsCompose } from "../../model/compose_labels.ts";
 import { dependenciesOf, isOptional } from "../../model/dependencies.ts";
 import type { Condition } from "../../model/dependencies.ts";
-import { isJobMode, isPaused, modeOf, replicasOf } from "../../model/service.ts";
+import { isJobMode, isPaused, modeOf } from "../../model/service.ts";
 import type { Service } from "../../model/service.ts";
 import type { TaskSpec } from "../../model/service_spec.ts";
 import { significant } from "../../model/significant_spec.ts";
@@ -14,6 +14,7 @@ import type { Wait } from "../../model/wait.ts";
 import { isDown } from "../../model/task_restarts.ts";
 import { isOnlyRestarted } from "./revival.ts";
 import { isOnlyCreated, isPutAway } from "../../model/kept_containers.ts";
+import { wantsNoTasks } from "../../model/stopped.ts";
 
 /**
  * Returns why a service's tasks must not start yet; undefined if they may.
@@ -37,7 +38,7 @@ export function waitsFor(view: View, serviceId: string | undefined): Wait | unde
   for (const { name, condition } of dependencies) {
     const other = view.byName("service", name);
     // The service has run before, so don't wait for a setup job that was removed or scaled to 0.
-    if (ranBefore && (!other || hasNoReplicas(other))) continue;
+    if (ranBefore && (!other || wantsNoTasks(other.Spec))) continue;
     const mayFail = isOptional(service.Spec, name) ||
       isRestart && condition === "service_completed_successfully";
     if (mayFail && isGivenUp(view, other, condition)) continue;
@@ -64,13 +65,9 @@ export const waitsForServices = (unmet: readonly Unmet[]): Wait => ({
   Services: unmet.map(({ name }) => name),
 });
 
-function hasNoReplicas({ Spec }: Service): boolean {
-  return modeOf(Spec) === "replicated" && replicasOf(Spec) === 0;
-}
-
 /** Whether Docker Compose would stop waiting for a dependency that is not required. */
 function isGivenUp(view: View, service: Service | undefined, condition: Condition): boolean {
-  if (!service || hasNoReplicas(service)) return true;
+  if (!service || wantsNoTasks(service.Spec)) return true;
   const tasks = tasksOf(view, service)
     .filter((task) => isCurrent(service, task) && hasSpecOf(service, task));
   // An earlier failure does not count once the service is updated, or started again.

@@ -2,6 +2,7 @@ import { restartsWith } from "../../model/dependencies.ts";
 import { workingSchedule } from "../../model/schedule.ts";
 import { resumes, runsAtMostOnce } from "../../model/task_endings.ts";
 import type { ServicePlan, StackPlan } from "./plan.ts";
+import { forced } from "../../model/service.ts";
 
 /**
  * Also restarts the services that Docker Compose would start although they have not changed: those
@@ -41,12 +42,11 @@ function restartReason(
 
 function restarted(service: ServicePlan, reason: string): ServicePlan {
   const { spec, changes, current } = service;
-  const ForceUpdate = (spec.TaskTemplate?.ForceUpdate ?? 0) + 1;
   return {
     ...service,
     step: "update",
     isRestart: true,
-    spec: { ...spec, TaskTemplate: { ...spec.TaskTemplate, ForceUpdate } },
+    spec: forced(spec),
     changes: [...changes, { field: "restart", before: "", after: reason, replaces: true }],
     replaces: current?.tasks ?? 0,
   };

@@ -1,4 +1,4 @@
-import type { ContainerStatus, Fault, HookOutput, Task } from "../../model/task.ts";
+import type { ContainerStatus, Fault, HookOutput, StopGrace, Task } from "../../model/task.ts";
 import type { NodeDescription } from "../../model/node.ts";
 import type { PortConfig } from "../../model/service_spec.ts";
 import type { PoorHealth } from "../../model/task_health.ts";
@@ -79,8 +79,9 @@ export interface Controller {
   /**
    * Asks the program to stop, and kills it after its grace period. Does nothing if the program is
    * not running. `maxGraceMs` shortens the grace period, also that of a stop in progress.
+   * `grace` replaces it.
    */
-  shutdown(signal: AbortSignal, maxGraceMs?: number): Promise<void>;
+  shutdown(signal: AbortSignal, maxGraceMs?: number, grace?: StopGrace): Promise<void>;
   /**
    * Starts an ended program again, and waits like `start`. Fails unless each folder in `births`
    * still has that birth time. A program that a person has started passes the same checks.

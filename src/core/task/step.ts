@@ -79,8 +79,8 @@ export async function step(
   if (isTerminal(state)) return undefined;
 
   if (compareStates(task.DesiredState, "shutdown") >= 0) {
-    if (state === "running") await options.drain?.(task, status, signal);
-    await controller.shutdown(signal);
+    if (state === "running" && !task.StopGrace?.Kills) await options.drain?.(task, status, signal);
+    await controller.shutdown(signal, undefined, task.StopGrace);
     const hasFacts = compareStates(state, task.CreateOnly ? "ready" : "starting") >= 0;
     return next("shutdown", "shutdown", hasFacts ? await factsOf(controller) : {});
   }

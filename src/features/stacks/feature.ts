@@ -4,11 +4,11 @@ import type { Feature } from "../feature.ts";
 import { noteEdit } from "./core/edits.ts";
 import { endJudging } from "./core/job.ts";
 import { methods } from "./core/methods.ts";
-import { deploymentNews } from "./core/news.ts";
+import { deploymentNews, removalNews } from "./core/news.ts";
 import { stackOf } from "./core/old_versions.ts";
 import { failedDeployments } from "./core/problems.ts";
 import { stackRestorer } from "./core/revival.ts";
-import { stackReconcilers } from "./leader/loops.ts";
+import { operationReconciler, stackReconcilers } from "./leader/loops.ts";
 import { keptParts } from "./model/parts.ts";
 import { Deployment, Edit, Stack, Version } from "./model/stack.ts";
 import { equipmentText, STACK_CALLS } from "./model/stack_calls.ts";
@@ -21,11 +21,19 @@ import { findImage } from "./adapters/find_image.ts";
 import { deploymentJobs } from "./core/running_jobs.ts";
 import { maybeMoveHome } from "./core/home.ts";
 import { doubtOriginals } from "./core/project_folder.ts";
+import { Operation } from "./model/operation.ts";
+import { operationRoutes } from "./routes/operation_routes.ts";
 
 export const stacks: Feature<Pick<Host, "engine" | "tasks">> = {
   name: "stacks",
   level: 5,
-  tables: { stack: Stack, version: Version, deployment: Deployment, edit: Edit },
+  tables: {
+    stack: Stack,
+    version: Version,
+    deployment: Deployment,
+    edit: Edit,
+    operation: Operation,
+  },
   methods,
   jobs: deploymentJobs,
   audited: { stack: "name" },
@@ -43,9 +51,9 @@ export const stacks: Feature<Pick<Host, "engine" | "tasks">> = {
       Stack === stackOf(object) && Files.some(({ ID }) => ID === object.ID)
     ),
   lastProblems: failedDeployments,
-  news: { deployment: deploymentNews },
-  reconcilers: stackReconcilers,
-  routes: stackRoutes,
+  news: { deployment: deploymentNews, operation: removalNews },
+  reconcilers: (random) => [...stackReconcilers(), operationReconciler(random)],
+  routes: [...stackRoutes, ...operationRoutes],
   open: ({ engine, tasks }) => ({ engine, tasks }),
   nodeCalls: ({ engine, tasks }) =>
     serveCalls(STACK_CALLS, {

@@ -2,7 +2,7 @@ import { sleep } from "../../base/clock.ts";
 import { messageOf } from "../../base/errors.ts";
 import { InterruptedError, TemporaryError } from "../../core/task/controller.ts";
 import type { Controller, Executor, Exit, TaskFacts } from "../../core/task/controller.ts";
-import type { Task } from "../../model/task.ts";
+import type { StopGrace, Task } from "../../model/task.ts";
 import { dataNames } from "../../model/task_data.ts";
 import { wrappedExecutor } from "./wrapped_executor.ts";
 import type { Runtime } from "../runtime.ts";
@@ -143,8 +143,8 @@ class Guard implements Controller {
     return this.#inner.prepare(signal, report);
   }
 
-  shutdown(signal: AbortSignal, maxGraceMs?: number): Promise<void> {
-    return this.#inner.shutdown(signal, maxGraceMs);
+  shutdown(signal: AbortSignal, maxGraceMs?: number, grace?: StopGrace): Promise<void> {
+    return this.#inner.shutdown(signal, maxGraceMs, grace);
   }
 
   async remove(signal: AbortSignal): Promise<void> {

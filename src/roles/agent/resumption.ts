@@ -118,7 +118,7 @@ export class Resumption {
         return inner.resume!(signal, births);
       },
       wait: (signal, runs) => this.#wait(task, inner, signal, runs),
-      shutdown: (signal, maxGraceMs) => inner.shutdown(signal, maxGraceMs),
+      shutdown: (signal, maxGraceMs, grace) => inner.shutdown(signal, maxGraceMs, grace),
       remove: (signal) => inner.remove(signal),
       facts: () => inner.facts(),
     };

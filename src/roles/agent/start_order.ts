@@ -62,7 +62,7 @@ export class StartOrder {
       },
       ...(inner.resume && { resume: (signal, births) => inner.resume!(signal, births) }),
       wait: (signal, runs) => inner.wait(signal, runs),
-      shutdown: (signal, maxGraceMs) => inner.shutdown(signal, maxGraceMs),
+      shutdown: (signal, maxGraceMs, grace) => inner.shutdown(signal, maxGraceMs, grace),
       remove: (signal) => inner.remove(signal),
       facts: () => inner.facts(),
     };

@@ -87,7 +87,9 @@ export class TaskManager {
    * not interrupt the task's preparation.
    */
   update(task: Task): void {
-    const wasStopping = this.#shallStop;
+    // A stop begins again with another grace period.
+    const wasStopping = this.#shallStop &&
+      (task.StopGrace ?? this.#task.StopGrace)?.Ms === this.#task.StopGrace?.Ms;
     this.#task = task;
     this.#changed = true;
     if (this.#shallStop && !wasStopping) this.#interrupt.abort(MUST_STOP);
@@ -117,7 +119,7 @@ export class TaskManager {
     for (let delayMs = RETRY_MS;; delayMs = Math.min(2 * delayMs, LAST_REMOVAL_RETRY_MS)) {
       const beganMs = clock.monotonic();
       try {
-        await this.#controller.shutdown(signal);
+        await this.#controller.shutdown(signal, undefined, this.#task.StopGrace);
         await this.#controller.remove(signal);
         return;
       } catch (error) {

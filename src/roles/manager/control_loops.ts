@@ -24,7 +24,7 @@ import type { MeasuredRuntime } from "../runtime.ts";
 
 /** What a feature adds to the control loops. */
 export interface LoopFeature extends StoredFeature {
-  reconcilers?(): readonly Reconciler[];
+  reconcilers?(random: Random): readonly Reconciler[];
 }
 
 export interface ControlLoopsOptions extends MeasuredRuntime {
@@ -48,7 +48,7 @@ export function startControlLoops(group: Group, options: ControlLoopsOptions): v
     schedulerReconciler(),
     reaperReconciler(random),
     supersededReconciler(),
-    ...features.flatMap((feature) => feature.reconcilers?.() ?? []),
+    ...features.flatMap((feature) => feature.reconcilers?.(random) ?? []),
     enforcerReconciler(random),
     auditReconciler(),
     networkKeysReconciler(random),

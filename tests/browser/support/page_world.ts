@@ -27,6 +27,8 @@ import { cuttablePort } from "./cuttable_port.ts";
 import { levelsOf } from "../../../src/model/levels.ts";
 import { FEATURES } from "../../../src/wiring/features.ts";
 import { logins } from "../../../src/features/accounts/routes/log_in.ts";
+import { advanceOperations } from "../../../src/features/stacks/core/operations/records.ts";
+import { isStopped } from "../../../src/model/stopped.ts";
 
 export interface WorldOptions {
   readonly nodes?: readonly string[];
@@ -154,7 +156,9 @@ export async function pageWorld(
       );
       const wanted = new Set<string>();
       for (const service of [...tx.all("service")]) {
-        const replicas = service.Spec.Mode?.Replicated?.Replicas ?? ready.length;
+        const replicas = isStopped(service.Spec)
+          ? 0
+          : service.Spec.Mode?.Replicated?.Replicas ?? ready.length;
         for (let slot = 1; slot <= replicas; slot++) {
           const now = [...tx.tasksOfService(service.ID)].find((task) =>
             task.Slot === slot && task.DesiredState === "running" &&
@@ -218,6 +222,11 @@ export async function pageWorld(
     api: (user, person) => async (request) => {
       const response = await made.appOf(user, person)(request);
       if (request.method !== "GET") converge();
+      // Each request that follows an operation finds it a step further.
+      if (request.url.includes("/fleet/operations")) {
+        write((tx) => advanceOperations({ tx, newId: () => crypto.randomUUID() }));
+        converge();
+      }
       return response;
     },
     logins: logins(made.passwords, new OpenIdProvider()),

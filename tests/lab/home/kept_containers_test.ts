@@ -124,6 +124,31 @@ Deno.test("kept containers", async (t) => {
     });
 
     await t.step(
+      "a refused start fails, and down gives the app its time before the database ends",
+      async () => {
+        const cwd = `${PROJECTS}/shop`;
+        const save = "sleep 3; wget -qO /out/saved http://db/hostname; exit";
+        const db = { ...idleService(), command: "httpd -f -h /etc", user: "nobody" };
+        const app = {
+          ...{ ...idleService("./out:/out"), depends_on: ["db"], stop_grace_period: "1s" },
+          command: ["sh", "-c", `trap '${save}' TERM; sleep 100000 & wait`],
+        };
+        await h1.writeProject(cwd, { services: { db: { ...db, stop_signal: "SIGKILL" }, app } });
+        await h1.sh(
+          `fleet compose up -d
+        docker exec -u 0 shop-db-1 sed -i /nobody/d /etc/passwd; fleet compose stop db`,
+          { cwd },
+        );
+        const { code, stderr } = await h1.try("fleet compose start db", { cwd });
+        assert.match(`${code} ${stderr}`, /^1 .*shop-db-1 does not start: .*nobody/s);
+        await h1.sh(
+          "docker rm -f shop-db-1; fleet compose start --wait; fleet down -t 30; test -s out/saved",
+          { cwd },
+        );
+      },
+    );
+
+    await t.step(
       "a command that starts an owner returns when its member has followed",
       async () => {
         const cwd = `${PROJECTS}/downloads`;

@@ -31,6 +31,10 @@ import { api } from "../cluster_api.ts";
 import { FakeImages } from "./fake_images.ts";
 import { findProjects } from "../../../src/features/stacks/adapters/compose_projects.ts";
 import { FakeEngine } from "../../support/fake_engine.ts";
+import {
+  advanceOperations,
+  openOperations,
+} from "../../../src/features/stacks/core/operations/records.ts";
 
 export type Files = Readonly<Record<string, string>>;
 
@@ -167,6 +171,10 @@ export class World implements AsyncDisposable {
       const context = { tx, nowMs: tx.nowMs, newId, managers: [] } as unknown as ControlContext;
       return performAudited(context, method, args, { actor, via: "node1" });
     });
+    while (openOperations(this.store).length > 0) {
+      await Promise.resolve();
+      this.change((tx) => advanceOperations({ tx, newId }));
+    }
     if (/^(stack|service)\./.test(method)) {
       for (const name of this.change(settle)) if (!this.disk.has(name)) this.put(name);
     }

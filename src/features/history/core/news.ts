@@ -33,6 +33,7 @@ export function newsOf(changes: readonly Applied[], view: View, nowMs: number): 
       op === "create" && table === "audit" ? [[object.ObjectID, object.Actor] as const] : []
     ),
   );
+  const isBegun = changes.some(({ table }) => table === "deployment");
   const takenDown = new Map<string, News>();
   const ofServices = changes.flatMap((change): News[] => {
     // A daily one-off container would displace the deployments. Its failure is news of its task.
@@ -41,7 +42,7 @@ export function newsOf(changes: readonly Applied[], view: View, nowMs: number): 
     const [app, Author] = [appOf(Spec), authors.get(ID)];
     const own = { At: timeText(nowMs), Apps: [app], ...(Author && { Author }) };
     const whole = ofStacks.get(app);
-    if (whole?.Kind === "taken-down") takenDown.set(app, { ...whole, ...own });
+    if (whole?.Kind === "taken-down" && isBegun) takenDown.set(app, { ...whole, ...own });
     // A deployment's own entry names its services.
     const what = ofUpdate(change) ?? (whole ? undefined : ofSpec(change, Author));
     return what ? [{ ...own, Service: Spec.Name ?? "", ...what }] : [];

@@ -188,7 +188,7 @@ function decide(draft: Draft, schedule: Schedule, status: ScheduleStatus, dueMs:
   const before = schedule.overlap === "both" ? status.Runs : replaceOpenRuns(status.Runs, now);
   const started = isJobMode(modeOf(service.Spec))
     ? nextIteration(service, now)
-    : restartedOnSchedule(service, replicas);
+    : restartedOnSchedule(draft.situation.view, service, replicas);
   store(started.service, [...before, {
     Due: timeText(dueMs),
     State: "running",

@@ -1,6 +1,6 @@
 import { restartPolicyOf } from "../../../model/defaults.ts";
 import { workingSchedule } from "../../../model/schedule.ts";
-import { isPaused, isRollingOut, modeOf, replicasOf } from "../../../model/service.ts";
+import { forced, isPaused, isRollingOut, modeOf, replicasOf } from "../../../model/service.ts";
 import type { Service } from "../../../model/service.ts";
 import type { ServiceMode } from "../../../model/service_spec.ts";
 import { isTerminal } from "../../../model/task_state.ts";
@@ -14,31 +14,37 @@ import {
 import { isLive, nodeKey, slotKey, slotsOf } from "../../../core/orchestrator/slots.ts";
 import type { Slot } from "../../../core/orchestrator/slots.ts";
 import { isUp } from "../../../model/task_restarts.ts";
+import { restartsInPlace } from "../../../model/kept_containers.ts";
+import { restartsField } from "../../../core/control/new_spec.ts";
+import type { View } from "../../../model/view.ts";
 
 /**
- * Starts a scheduled run of a service that is not a job. All of its tasks are replaced, as in a
- * forced update. The returned `index` is the new spec version.
+ * Starts a scheduled run of a service that is not a job. A server keeps its containers as in any
+ * restart, and a program that ends gets new ones. The returned `index` is the new spec version.
  *
  * An existing `PreviousSpec` is kept, so that a rollback still undoes the last real update.
  */
 export function restartedOnSchedule(
+  view: View,
   service: Service,
   replicas: number,
 ): { service: Service; index: number } {
-  const { UpdateStatus: _, Trace: __, ...rest } = service;
+  const { UpdateStatus: _, Trace: __, RestartsFrom: ___, ...rest } = service;
   const { Spec } = service;
   const index = Math.max(service.SpecVersion?.Index ?? 0, service.PreviousSpecVersion?.Index ?? 0) +
     1;
   const mode: ServiceMode = modeOf(Spec) === "global"
     ? { Global: {} }
     : { Replicated: { Replicas: replicas } };
-  const forced = (Spec.TaskTemplate?.ForceUpdate ?? 0) + 1;
+  const next = { ...forced(Spec), Mode: mode };
+  const isInPlace = restartsInPlace(Spec) && restartPolicyOf(Spec).Condition === "any";
   const keepsTarget = service.PreviousSpec !== undefined;
   return {
     index,
     service: {
       ...rest,
-      Spec: { ...Spec, Mode: mode, TaskTemplate: { ...Spec.TaskTemplate, ForceUpdate: forced } },
+      Spec: next,
+      ...restartsField(view, service, next, isInPlace ? "stop-first" : undefined),
       SpecVersion: { Index: index },
       ...(keepsTarget ? {} : {
         PreviousSpec: Spec,

@@ -12,6 +12,7 @@ import type { View } from "../../../model/view.ts";
 import type { Deployment } from "../model/stack.ts";
 import { MAX_SENTENCE_CHARS } from "./keep_version.ts";
 import { isAboutFit, lacksNodeForGood, lacksNodeOfGlobal } from "./placement.ts";
+import { wantsNoTasks } from "../../../model/stopped.ts";
 
 /** If so many nodes refuse a slot without a fault of their own, its spec is at fault. */
 const MAX_REFUSALS = 4;
@@ -82,7 +83,7 @@ function deadDependency(
     const other = view.byName("service", name);
     if (!other) return `it waits for ${name}, which does not exist: deploy that service too`;
     if (other.Schedule || other.Hold) continue;
-    if (other.Spec.Mode?.Replicated?.Replicas === 0) {
+    if (wantsNoTasks(other.Spec)) {
       return `it waits for ${name}, which has no replicas: start it, or take it out of depends_on`;
     }
     const isOutside = !Services.some(({ ID }) => ID === other.ID);

@@ -10,6 +10,7 @@ import { isTerminal } from "../../../model/task_state.ts";
 import { Deployment } from "../model/stack.ts";
 import { withoutDataAdvice } from "./emptied_data.ts";
 import { judge } from "./judge.ts";
+import { giveUp, openOperations } from "./operations/records.ts";
 
 /** @returns when to call again, even if nothing changes */
 export function advance(tx: Transaction, id: string): number | undefined {
@@ -31,6 +32,7 @@ export function advance(tx: Transaction, id: string): number | undefined {
  */
 export function endJudging(tx: Transaction): void {
   const Reason = "the cluster was restored from a backup that has no result of this deployment";
+  for (const one of openOperations(tx)) giveUp(tx, one, "the cluster was restored from a backup");
   for (const job of [...tx.all("deployment")]) {
     if (job.Step !== "judge" && job.Step !== "watch") continue;
     const verdict = job.Result === "deploying" && { Result: "cancelled", Reason } as const;
@@ -55,7 +57,7 @@ function release(tx: Transaction, { Services }: Deployment): void {
   }
 }
 
-/** Waits for the tasks of the removed services, and then removes the networks. */
+/** Waits until the services are removed and their tasks have ended, and then removes the networks. */
 function stop(tx: Transaction, job: Deployment): Deployment {
   const { Stack, Services, Networks = [] } = job;
   const busy = Services.flatMap(({ ID }) => [...tx.tasksOfService(ID)])
@@ -65,7 +67,7 @@ function stop(tx: Transaction, job: Deployment): Deployment {
   const lost = busy.filter(({ Status }) => Status.State === "down")
     .map((node) => `node ${nodeName(node)} is down: it stops its tasks when it is back`);
   const Warnings = [...new Set([...job.Warnings ?? [], ...lost])];
-  if (lost.length < busy.length) {
+  if (lost.length < busy.length || Services.some(({ ID }) => tx.get("service", ID))) {
     const open = { ...job, ...(Warnings.length > 0 && { Warnings }) };
     const Reason = `tasks of ${Stack} have not stopped: see "fleet stack ps ${Stack}"`;
     return tx.nowMs < timeMs(job.Until)

@@ -1,6 +1,6 @@
 /** The one verdict on a deployment, whoever has started it and whether or not a client waits. */
 import { isEvicted, wasRefused } from "../../../model/task.ts";
-import { awaitedBy, dependenciesOf, isOptional } from "../../../model/dependencies.ts";
+import { awaitedBy, isOptional } from "../../../model/dependencies.ts";
 import { timeMs, timeText } from "../../../model/meta.ts";
 import { isJobMode, isRollingOut, modeOf } from "../../../model/service.ts";
 import type { Service } from "../../../model/service.ts";
@@ -16,6 +16,7 @@ import type { ServiceState } from "../../../core/orchestrator/service_state.ts";
 import { causeOf, keepsFindings } from "../model/deployment_findings.ts";
 import { findingOf } from "../model/sight.ts";
 import { startedMs, withCrashes } from "../../../model/task_restarts.ts";
+import { needsOf } from "./operations/verdict.ts";
 
 /** Tasks must run for this long, unless the service has a monitor time. */
 const STABLE_MS = 5_000;
@@ -64,7 +65,7 @@ export function judge(
     return { next: { ...before, Step: "done" }, wakeAtMs: untilMs };
   }
   const loops = hopelessLoops(view, before);
-  const needs = needsOf(view, before);
+  const needs = needsOf(view, before.Services);
   const looks = withDependents(
     before.Services.map((one) => lookAt(view, before, one, { loops, needs }, nowMs)),
   );
@@ -230,16 +231,6 @@ function crashOf(
   const seconds = Math.round((timeMs(crash.Status.Timestamp) - startedMs(crash)) / 1000);
   return `a task has ended ${Math.max(0, seconds)} s after its start`;
 }
-
-/** How the deployment's other services depend on each service, by its name. */
-const needsOf = (view: View, { Services }: Deployment) =>
-  Map.groupBy(
-    Services.flatMap(({ ID }) => {
-      const spec = view.get("service", ID)?.Spec ?? {};
-      return dependenciesOf(spec).map((one) => ({ ...one, required: !isOptional(spec, one.name) }));
-    }),
-    ({ name }) => name,
-  );
 
 /** A service fails with one that it waits for. Dependencies come first in the list. */
 function withDependents(looks: readonly Look[]): Look[] {

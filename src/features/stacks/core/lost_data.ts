@@ -11,6 +11,7 @@ import type { LostData } from "../model/lost_data.ts";
 import { withMounts } from "./mounts.ts";
 import type { Need } from "./needed_data.ts";
 import { isBeingRestored } from "../../../core/data/reservation.ts";
+import { forced } from "../../../model/service.ts";
 
 export interface Loss extends LostData {
   readonly nodeId: string;
@@ -79,6 +80,5 @@ export function startingEmpty(
   );
   const next = withSpec(one, spec, observed);
   if (!next.current || next.changes.some(({ replaces }) => replaces)) return next;
-  const ForceUpdate = (spec.TaskTemplate?.ForceUpdate ?? 0) + 1;
-  return withSpec(one, { ...spec, TaskTemplate: { ...spec.TaskTemplate, ForceUpdate } }, observed);
+  return withSpec(one, forced(spec), observed);
 }

@@ -33,6 +33,9 @@ import { cancelling } from "../../../core/control/jobs.ts";
 import type { CancelMethod } from "../../../core/control/jobs.ts";
 import type { DeploymentOrder } from "../model/order.ts";
 import { storeOriginals } from "./originals.ts";
+import { beginOperation, giveUp, OPERATIONS_LEVEL } from "./operations/records.ts";
+import { stopLimitMs } from "./operations/progress.ts";
+import type { NewOperation, Operation } from "../model/operation.ts";
 
 /** Time for the tasks to stop, in addition to their grace period. */
 const STOP_MARGIN_MS = 120_000;
@@ -69,9 +72,18 @@ interface Methods {
   };
   "stack.attach": { args: { name: string; id: string; client: string }; result: OneOffService };
   "stack.one-off": { args: { id: string; step: Step }; result: null };
-  /** Removes services, and their networks once the tasks have stopped. */
+  "stack.operate": { args: NewOperation; result: Operation };
+  /**
+   * Removes services, and their networks once the tasks have stopped. Without `turns`, all services
+   * go in this entry of the log.
+   */
   "stack.down": {
-    args: { name: string; services: readonly string[]; networks: readonly string[] };
+    args: {
+      name: string;
+      services: readonly string[];
+      networks: readonly string[];
+      turns?: NewOperation;
+    };
     result: { deployment: Deployment };
   };
   /** Records where the folders of a stack are after its way back to Docker Compose. */
@@ -155,14 +167,20 @@ export const methods: Handlers<keyof Methods> = {
     takeStep(tx, id, step);
     return null;
   },
-  "stack.down"(context, { name, services, networks }, asker) {
+  "stack.operate"(context, wish) {
+    checkManagersKnow(context.tx, "stacks", "ordered stops and starts", OPERATIONS_LEVEL);
+    return beginOperation(context, context.newId(), wish);
+  },
+  "stack.down"(context, { name, services, networks, turns }, asker) {
     const { tx } = context;
     const going = withOneOffs(tx, name).filter(({ ID }) => services.includes(ID));
     const graces = going.map(({ Spec }) => Spec.TaskTemplate?.ContainerSpec?.StopGracePeriod ?? 0);
-    const TimeoutMs = Math.round(Math.max(0, ...graces) / 1e6) + STOP_MARGIN_MS;
+    const TimeoutMs = turns
+      ? going.reduce((sum, { Spec }) => sum + stopLimitMs(Spec.TaskTemplate, turns.GraceSeconds), 0)
+      : Math.round(Math.max(0, ...graces) / 1e6) + STOP_MARGIN_MS;
     const removals = going.map(({ ID: id }): Write => ({ method: "service.remove", args: { id } }));
-    write(context, { name, writes: removals }, asker);
-    for (const service of going) noteRemoval(tx, service);
+    write(context, { name, writes: turns ? [] : removals }, asker);
+    for (const service of turns ? [] : going) noteRemoval(tx, service);
     const Services = going.map(({ ID, Spec: { Name = "" } }): Progress => (
       { ID, Name, Changed: true, Spec: 0, State: "waiting" }
     ));
@@ -171,10 +189,13 @@ export const methods: Handlers<keyof Methods> = {
     const open = last?.Step === "stop" ? last : undefined;
     const job = {
       ...newJob(tx, name, { TimeoutMs: Math.max(TimeoutMs, open?.TimeoutMs ?? 0) }),
-      Services: [...open?.Services ?? [], ...Services],
+      Services: [...open?.Services.filter(({ ID }) => !services.includes(ID)) ?? [], ...Services],
+      ...(turns?.Warnings[0] && { Warnings: turns.Warnings }),
       Networks: [...new Set([...open?.Networks ?? [], ...networks])],
     };
-    return { deployment: start(tx, { ID: recordId(name, "down"), ...job, Step: "stop" }) };
+    const deployment = start(tx, { ID: recordId(name, "down"), ...job, Step: "stop" });
+    if (turns) beginOperation(context, deployment.ID, turns);
+    return { deployment };
   },
   "stack.eject"({ tx }, folders) {
     checkManagersDeploy(tx);
@@ -243,6 +264,10 @@ function start(tx: Transaction, job: Job, Data: readonly StackData[] = []): Depl
   if (last && last.Step !== "done") {
     const Result = last.Result === "deploying" ? "replaced" : last.Result;
     tx.update("deployment", { ...last, Step: "done", Result });
+  }
+  const removal = job.Step !== "stop" && tx.get("operation", recordId(job.Stack, "down"));
+  if (removal && removal.Result === "running") {
+    giveUp(tx, removal, `${job.Stack} was deployed meanwhile`);
   }
   storeStack(tx, job.Stack, { Data, Current: job.ID });
   const same = tx.get("deployment", job.ID);

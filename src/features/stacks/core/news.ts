@@ -16,3 +16,9 @@ export function deploymentNews({ object, previous }: Applied<"deployment">, view
   const verdict = { Result, ...(Result === "failed" && Reason && { Reason }) };
   return [{ At, Kind: "deployed", Apps: [Stack], Author, Number, Services, ...verdict }];
 }
+
+/** The later removals of a `down` belong to the entry that its deployment has made. */
+export function removalNews({ object }: Applied<"operation">, view: View): News[] {
+  const down = view.get("deployment", object.ID);
+  return down ? [{ At: down.UpdatedAt, Kind: "taken-down", Apps: [down.Stack] }] : [];
+}

@@ -14,6 +14,7 @@ import type { ServiceFiles } from "../model/request.ts";
 import { stackOf } from "./old_versions.ts";
 import type { Write } from "./writes.ts";
 import { originalFiles } from "../../../core/stack/original_files.ts";
+import { forced } from "../../../model/service.ts";
 
 /** By the names of services. */
 export type StackOriginals = Readonly<Record<string, Originals>>;
@@ -69,12 +70,11 @@ export function backToOriginals(view: View, plan: ServicePlan, all: StackOrigina
   const isHere = [...view.tasksOfService(service.ID)]
     .some(({ Plain, Kept, NodeID }) => Plain && Kept && NodeID === wanted.NodeID);
   if (!isHere || includesAll(originalsOn(wanted.NodeID, had), files)) return plan;
-  const ForceUpdate = (spec.TaskTemplate?.ForceUpdate ?? 0) + 1;
   const after = "mounted from the project's folder";
   return {
     ...plan,
     step: "update",
-    spec: { ...spec, TaskTemplate: { ...spec.TaskTemplate, ForceUpdate } },
+    spec: forced(spec),
     changes: [...changes, { field: "files", before: "", after, replaces: true }],
     replaces: current?.tasks ?? 0,
   };

@@ -10,6 +10,7 @@ import { finishedTasks } from "../../../model/task_endings.ts";
 import { isTerminal } from "../../../model/task_state.ts";
 import type { View } from "../../../model/view.ts";
 import type { DeployRequest } from "../model/request.ts";
+import { forced } from "../../../model/service.ts";
 
 export function finishedOf(
   view: View,
@@ -53,8 +54,6 @@ export function repeatReason(
 /** Whether the only change since `before` starts the service's ended tasks again. */
 export function isRepeated(view: View, before: Service): boolean {
   const { ID, Spec } = before;
-  const ForceUpdate = (Spec.TaskTemplate?.ForceUpdate ?? 0) + 1;
-  const forced = { ...Spec, TaskTemplate: { ...Spec.TaskTemplate, ForceUpdate } };
-  return isSameSpec(forced, view.get("service", ID)?.Spec ?? {}) &&
+  return isSameSpec(forced(Spec), view.get("service", ID)?.Spec ?? {}) &&
     [...view.tasksOfService(ID)].every(({ Status }) => isTerminal(Status.State));
 }

@@ -12,6 +12,7 @@ import { stackService } from "../../../model/compose_labels.ts";
 import { isStopped, resumedSpec, withStop } from "../../../model/stopped.ts";
 import type { Selection } from "../model/request.ts";
 import { unknownService } from "../model/request.ts";
+import { forced } from "../../../model/service.ts";
 
 /** @throws FleetError invalid for a service that the file lacks */
 export function selected(
@@ -45,16 +46,8 @@ export function selected(
       const isForced = service.current &&
         (named.includes(service.name) ? ForceRecreate : selection.RecreateDeps);
       const scaled = (spec: typeof service.spec) => ({
-        ...spec,
+        ...isForced ? forced(spec) : spec,
         ...(Replicas === undefined ? {} : { Mode: { Replicated: { Replicas } } }),
-        ...(isForced
-          ? {
-            TaskTemplate: {
-              ...spec.TaskTemplate,
-              ForceUpdate: (spec.TaskTemplate?.ForceUpdate ?? 0) + 1,
-            },
-          }
-          : {}),
       });
       const beginsAlone = NoDeps && Start !== false && !runs(service.name);
       const alone = (spec: typeof service.spec) =>

@@ -29,7 +29,7 @@ export function silenceOf(view: View, { Services }: Deployment): Silence | undef
   const pulls = NodeIDs.flatMap((id) => [...view.tasksOfNode(id)]).filter(isPreparing);
   const lastMs = [...due, ...pulls].reduce((last, task) => {
     const graceNs = isStopping(task) ? task.Spec.ContainerSpec?.StopGracePeriod ?? 0 : 0;
-    return Math.max(last, timeMs(task.UpdatedAt) + graceNs / NS_PER_MS);
+    return Math.max(last, timeMs(task.UpdatedAt) + (task.StopGrace?.Ms ?? graceNs / NS_PER_MS));
   }, 0);
   return { NodeIDs, Since: timeText(lastMs) };
 }

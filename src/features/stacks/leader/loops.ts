@@ -9,6 +9,9 @@ import { isKeptConfig } from "../../../model/stack_version.ts";
 import { isOneOff } from "../../../model/one_off.ts";
 import { expire } from "../core/one_offs.ts";
 import { homeReconciler } from "./homes.ts";
+import { advanceOperations } from "../core/operations/records.ts";
+import { newId } from "../../../base/ids.ts";
+import type { Random } from "../../../base/random.ts";
 
 const openJobs = (view: View): string[] =>
   [...view.all("deployment")].filter(({ Step }) => Step !== "done").map(({ ID }) => ID).sort();
@@ -71,3 +74,16 @@ export const stackReconcilers = (): Reconciler[] => [{
     return { changes: tx.changes() };
   },
 }, homeReconciler];
+
+/** All operations have one key, because two of them can change the same service. */
+export const operationReconciler = (random: Random): Reconciler => ({
+  name: "operations",
+  tables: ["operation", "service", "task", "node"],
+  allKeys: (view) => view.count("operation") > 0 ? ["all"] : [],
+  keysOf: (_, view) => view.count("operation") > 0 ? ["all"] : [],
+  reconcile(view, _, nowMs) {
+    const tx = new Transaction(view, nowMs);
+    const wakeAtMs = advanceOperations({ tx, newId: () => newId(random) });
+    return { changes: tx.changes(), ...(wakeAtMs < Infinity && { wakeAtMs }) };
+  },
+});

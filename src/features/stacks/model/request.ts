@@ -9,6 +9,7 @@ import { RunRequest } from "./one_off.ts";
 import type { ConfigReference, SecretReference } from "../../../model/container_spec.ts";
 import type { ServiceSpec } from "../../../model/service_spec.ts";
 import type { Finding } from "./finding.ts";
+import { stopFields } from "./operation.ts";
 
 /** The source of a bind mount, as `ProjectPath` describes it. */
 const FoundPath = obj({
@@ -173,7 +174,10 @@ export interface ServiceFiles {
   readonly Edited: readonly string[];
 }
 
-export function withFiles(spec: ServiceSpec, { Secrets, Configs }: ServiceFiles): ServiceSpec {
+export function withFiles(
+  spec: ServiceSpec,
+  { Secrets, Configs }: Pick<ServiceFiles, "Secrets" | "Configs">,
+): ServiceSpec {
   const task = spec.TaskTemplate;
   const ContainerSpec = { ...task?.ContainerSpec, Secrets, Configs };
   return { ...spec, TaskTemplate: { ...task, ContainerSpec } };
@@ -195,6 +199,7 @@ export const DownRequest = obj({
   External: opt(list(str)),
   /** If it is given, all other volumes stay. */
   Only: opt(list(str)),
+  ...stopFields,
 });
 export type DownRequest = Infer<typeof DownRequest>;
 

@@ -61,6 +61,7 @@ import { sendMovedFiles } from "./moved_files.ts";
 import { mayMountHosts } from "../../../api/access/service_change.ts";
 import { rulesOf } from "../../../core/stack/rules.ts";
 import { withOrigin } from "../core/project_folder.ts";
+import { readAs } from "./read_as.ts";
 
 /** The maximum length of a compose file, in characters. Compose files are handwritten and small. */
 const MAX_FILE_CHARS = 1024 * 1024;
@@ -389,20 +390,6 @@ function needsOf({ Run, Selection }: DeployRequest): Needs | undefined {
   if (Run) return { services: [Run.Service], noDeps: true };
   const { Services: services = [], NoDeps: noDeps } = Selection ?? {};
   return services.length > 0 ? { services, noDeps } : undefined;
-}
-
-/** Reads the cluster. A person's rights count only if a majority of the managers confirms them. */
-export async function readAs<T>(
-  { own, person }: RouteParts,
-  read: (view: View) => T,
-  signal: AbortSignal,
-): Promise<T> {
-  const { value, stale } = await own.read(read, signal);
-  if (!stale || !person || person.role === "administrator") return value;
-  throw new FleetError(
-    "unavailable",
-    `no majority of managers confirms what ${person.name} may change: try again, or use a manager's socket`,
-  );
 }
 
 /** @throws FleetError conflict if somebody has deployed a version since the person opened the file */

@@ -8,13 +8,14 @@ import { spareParts } from "../core/keep_version.ts";
 import { writesOf } from "../core/writes.ts";
 import type { PlannedFile } from "../core/writes.ts";
 import type { DeployRequest, FilesAnswer } from "../model/request.ts";
-import { quickPlan, readAs, together } from "./deploy.ts";
+import { quickPlan, together } from "./deploy.ts";
 import { rehearse } from "./rehearsal.ts";
 import { checkChange } from "../../../api/access/changes.ts";
 import { withFiles } from "../model/request.ts";
 import { withEditedCopies } from "../core/originals.ts";
 import { mayMountHosts } from "../../../api/access/service_change.ts";
 import { sendMovedFiles } from "./moved_files.ts";
+import { readAs } from "./read_as.ts";
 
 /** @throws FleetError conflict if the stack comes from another folder; forbidden */
 export async function storeEditedFiles(

@@ -10,7 +10,8 @@ import { withOneOffs } from "../core/data_list.ts";
 import { planEject, refuseEject } from "../core/eject_plan.ts";
 import { refuseBehind } from "../core/older_images.ts";
 import type { EjectPlan, EjectRequest, Homecoming } from "../model/eject.ts";
-import { quickPlan, readAs } from "./deploy.ts";
+import { quickPlan } from "./deploy.ts";
+import { readAs } from "./read_as.ts";
 
 const ASK_TIMEOUT_MS = 30_000;
 

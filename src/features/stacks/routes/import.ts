@@ -14,9 +14,10 @@ import { currentVersion } from "../core/history.ts";
 import { bounded, bytesOf } from "../core/keep_version.ts";
 import { checkManagersDeploy } from "../core/methods.ts";
 import type { Write } from "../core/writes.ts";
-import { commit, readAs, together } from "./deploy.ts";
+import { commit, together } from "./deploy.ts";
 import { checkSize, rehearse } from "./rehearsal.ts";
 import { writtenFile } from "./written_file.ts";
+import { readAs } from "./read_as.ts";
 
 /** A larger file names its configs as external, which leaves room in the log's entry. */
 const MAX_INLINE_BYTES = 256 * 1024;

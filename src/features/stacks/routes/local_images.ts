@@ -17,6 +17,7 @@ import type { DeployRequest } from "../model/request.ts";
 import type { Draft } from "./draft.ts";
 import { digestOf } from "./image_sources.ts";
 import type { EngineImage, ImageSources } from "./image_sources.ts";
+import { forced } from "../../../model/service.ts";
 
 export type ImageHistory = Pick<Draft, "observed" | "ran" | "earlier">;
 
@@ -230,9 +231,4 @@ export function withPolicy(spec: ServiceSpec, policy: "missing" | "never"): Serv
 function withImage(spec: ServiceSpec, Image: string): ServiceSpec {
   const task = spec.TaskTemplate;
   return { ...spec, TaskTemplate: { ...task, ContainerSpec: { ...task?.ContainerSpec, Image } } };
-}
-
-function forced(spec: ServiceSpec): ServiceSpec {
-  const task = spec.TaskTemplate;
-  return { ...spec, TaskTemplate: { ...task, ForceUpdate: (task?.ForceUpdate ?? 0) + 1 } };
 }

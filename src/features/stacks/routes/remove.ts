@@ -11,11 +11,20 @@ import { dataOfServices } from "../core/own_data.ts";
 import type { Write } from "../core/writes.ts";
 import type { DownAnswer, DownRequest, Removal } from "../model/request.ts";
 import type { Deployment } from "../model/stack.ts";
-import { readAs, together } from "./deploy.ts";
+import { together } from "./deploy.ts";
 import { nextRecord } from "./follow.ts";
 import { rehearse } from "./rehearsal.ts";
 import { ownVolumes, removeVolumes } from "./remove_volumes.ts";
 import { currentDeployment } from "../model/revival.ts";
+import { readAs } from "./read_as.ts";
+import { carryOut, planned } from "./operations.ts";
+import { failureOf } from "../model/operation.ts";
+import type { NewOperation } from "../model/operation.ts";
+import { managersOperate } from "../core/operations/records.ts";
+import { stopsBeforeRemoval } from "../core/operations/step.ts";
+import { recordId } from "../model/stack.ts";
+import type { Service } from "../../../model/service.ts";
+import type { View } from "../../../model/view.ts";
 
 /** A verdict that is this late will not come. */
 const LATE_MS = 120_000;
@@ -29,11 +38,11 @@ const KINDS = ["service", "secret", "config", "network"] as const;
 export async function takeDown(
   parts: RouteParts,
   name: string,
-  { Services: keys = [], Volumes, External = [], Only }: DownRequest,
+  { Services: keys = [], Volumes, External = [], Only, ...how }: DownRequest,
   signal: AbortSignal,
 ): Promise<DownAnswer> {
   const { own } = parts;
-  const { going, ...args } = await readAs(parts, (view) => {
+  const { going, stop, ...args } = await readAs(parts, (view) => {
     checkManagersDeploy(view);
     const all = withOneOffs(view, name);
     const chosen = keys.length === 0 ? all : keys.map((key) => {
@@ -52,7 +61,8 @@ export async function takeDown(
       ...networks.map((id): Write => ({ method: "network.remove", args: { id } })),
     ], parts.person);
     if (forbidden.length > 0) throw together(forbidden);
-    return { name, services, networks, going: chosen.map(({ Spec }) => Spec) };
+    const order = orderOf(view, parts, name, chosen, how);
+    return { name, services, networks, ...order, going: chosen.map(({ Spec }) => Spec) };
   }, signal);
   const names = going.map(({ Name = "" }) => Name);
   const volumes = !Volumes
@@ -63,6 +73,8 @@ export async function takeDown(
   // The records must know which data is filled, to notice later that it was emptied.
   const question = (await kept()).map(({ Name, NodeID }) => ({ name: Name, nodeIds: [NodeID] }));
   await (await nodesData(own, signal)).refresh(question);
+  const stopped = stop && await carryOut(parts, stop, signal);
+  if (stopped?.Result === "failed") throw new FleetError("conflict", failureOf(stopped));
   const isEmpty = args.services.length + args.networks.length === 0;
   let job = isEmpty ? undefined : (await own.call("stack.down", args, signal)).deployment;
   let Removals: Removal[] = [];
@@ -73,6 +85,26 @@ export async function takeDown(
     }
   }
   return { ...(job && { Deployment: job }), Kept: await kept(), Removals };
+}
+
+/** Services that need no order go at once. While a manager is older, they are stopped first. */
+function orderOf(
+  view: View,
+  parts: RouteParts,
+  stack: string,
+  chosen: readonly Service[],
+  how: Pick<DownRequest, "GraceSeconds" | "AsCompose">,
+): { readonly turns?: NewOperation; readonly stop?: NewOperation } {
+  const plan = (Kind: "down" | "stop", services: readonly Service[]): NewOperation =>
+    planned(view, parts, { ...how, Kind, Services: services.map(({ ID }) => ({ ID })) });
+  const turns = plan("down", chosen);
+  const needsOrder = turns.Services.some(({ Needs }) => Needs.length > 0) ||
+    how.GraceSeconds !== undefined || chosen.some((one) => stopsBeforeRemoval(turns, one)) ||
+    view.get("operation", recordId(stack, "down"))?.Result === "running";
+  if (!needsOrder) return {};
+  return managersOperate(view)
+    ? { turns }
+    : { stop: plan("stop", chosen.filter(({ Spec }) => Spec.Mode?.Replicated)) };
 }
 
 /** Waits for this `down`, or for an earlier one whose tasks still stop. The leader limits its time. */

@@ -71,8 +71,8 @@ export class CopyGuard {
           ? { ...exit, interrupted: true, byPerson: false, reason: REWRITE }
           : exit;
       },
-      shutdown: async (signal, maxGraceMs) => {
-        await inner.shutdown(signal, maxGraceMs);
+      shutdown: async (signal, maxGraceMs, grace) => {
+        await inner.shutdown(signal, maxGraceMs, grace);
         this.#tasks.delete(task);
       },
       remove: (signal) => (this.#tasks.delete(task), inner.remove(signal)),

@@ -180,8 +180,8 @@ export class DataGuard implements AgentData {
         await this.#ended(task, signal);
         return exit;
       },
-      shutdown: async (signal, maxGraceMs) => {
-        await inner.shutdown(signal, maxGraceMs);
+      shutdown: async (signal, maxGraceMs, grace) => {
+        await inner.shutdown(signal, maxGraceMs, grace);
         await this.#ended(task, signal);
       },
       remove: (signal) => inner.remove(signal),

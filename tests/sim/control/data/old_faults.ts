@@ -37,7 +37,7 @@ export const OLD_FAULTS: Readonly<Record<string, OldFault>> = {
   "a restart starts first": {
     file: "src/core/orchestrator/rollout.ts",
     replace: ["!isWished || pace.isSetByPerson", "true"],
-    also: { file: "cli/everyday/restart.ts", replace: ["hostPorts || isUnsafe", "hostPorts"] },
+    also: { file: "src/model/restart.ts", replace: ["hostPorts || isUnsafe", "hostPorts"] },
     options: { ...PLAIN, steps: ["restart"] },
     failure: /^rule 1: .* both write to \S+$/,
   },

@@ -1,5 +1,5 @@
 /** What the simulated person does to services, and to the objects that services use. */
-import { restartedSpec, restartOrder } from "../../../../cli/everyday/restart.ts";
+import { restartedSpec, restartOrder } from "../../../../src/model/restart.ts";
 import type { ControlArgs } from "../../../../src/core/control/methods.ts";
 import type { Service } from "../../../../src/model/service.ts";
 import type { ServiceSpec } from "../../../../src/model/service_spec.ts";
