@@ -157,7 +157,10 @@ test("old files are deleted only with consent, after the stop, and if the backup
   await node.sh(
     "cp -r ../repository ../whole; find ../repository/data -size +100k -exec shred -n 1 -x {} +",
   );
-  await assert.rejects(node.step("replace", consented), { kind: "unavailable" });
+  await assert.rejects(node.step("replace", consented), {
+    kind: "invalid",
+    message: /damaged|lost data/,
+  });
   await node.sh("cp -rT ../whole ../repository");
   await node.step("complete", consented);
   assert.equal(await node.print("db"), damaged);

@@ -48,10 +48,8 @@ export async function checkFiles(
       ...(depth === "packs" && { until: PACKS_ARE_CHECKED }),
     },
   ).then(() => undefined, (error: unknown) => error);
-  for (const ID of indexes.length > 0 ? await reader.list("index") : []) {
-    const file = { Kind: "index", ID, Flaw: "changed" } as const;
-    if (indexes.some((id) => ID.startsWith(id)) && !await reader.isSound(file)) reader.note(file);
-  }
+  const all = indexes.length > 0 ? await reader.list("index") : [];
+  await reader.verify("index", all.filter((id) => indexes.some((named) => id.startsWith(named))));
   return { failure, isComplete: !failure || (hasEnded && !hasSkipped), sizes };
 }
 

@@ -24,8 +24,11 @@ const PACK_BYTES = 16 * 2 ** 20;
 /** Apps come first in messages. */
 const OWNERS = ["stack", "volume", "cluster", "other"];
 
-const changedMeanwhile = (): FleetError =>
-  new FleetError("unavailable", "old backups were removed during the check: try again");
+/** The error of a check without a verdict. Damage that no later run confirms is none. */
+const unexplained = (failure?: unknown): unknown =>
+  failure && kindOf(failure) !== "corrupt"
+    ? failure
+    : new FleetError("unavailable", "the repository changed during the check: try again");
 
 /** @throws FleetError if the repository cannot be opened, or the check has no verdict */
 export async function inspectRepository(
@@ -63,10 +66,7 @@ async function lacksOwnKey(
     ]);
   } catch (error) {
     // restic gives up at the first key that it cannot parse.
-    for (const ID of await reader.list("key")) {
-      const file = { Kind: "key", ID, Flaw: "changed" } as const;
-      if (!await reader.isSound(file)) reader.note(file);
-    }
+    await reader.verify("key", await reader.list("key"));
     if (kindOf(error) === "unauthorized" || reader.bad.size > 0) return true;
     throw error;
   }
@@ -78,7 +78,7 @@ async function inspect(
   lacksKey: boolean,
 ): Promise<Omit<RepositoryCheck, "ID">> {
   const { at, known, access, expected } = request;
-  const indexes = await reader.list("index");
+  const [indexes, locks] = [await reader.list("index"), await reader.list("lock")];
   const listed = await reader.snapshots().catch(() => undefined);
   const round = await roundOf(reader, request);
   const share = round ? [`--read-data-subset=${round.Done}/${round.Shares}`] : [];
@@ -87,10 +87,15 @@ async function inspect(
   const ReadAt = round && round.Done === round.Shares ? round.StartedAt : known?.ReadAt;
   const result = { CheckedAt: at, ...(Round && { Round }), ...(ReadAt && { ReadAt }) };
 
+  // A bad lock stops backups. One that was still being written is complete or gone by now.
+  await reader.verify("lock", locks);
   // A changed pack stays bad until it is gone, or its share is read again.
   for (const file of known?.Damage?.Files ?? []) {
     const isRead = round && isInShare(file.ID, round);
-    if (file.Kind === "pack" && file.Flaw === "changed" && !isRead) reader.note(file);
+    if (file.Kind !== "pack" || file.Flaw !== "changed" || isRead) continue;
+    // With a limit, a repair reads no share. The pack may have been copied back.
+    const isAsked = request.isAfterRepair && request.dailyBytes !== undefined;
+    if (!isAsked || !await reader.isSound(file)) reader.bad.set(shortId(file.ID), file);
   }
   const ids = new Set(listed?.map(({ id }) => shortId(id)));
   const backups = withExpected(ownedBackups(listed ?? [], access), expected);
@@ -98,24 +103,20 @@ async function inspect(
   if (!failure && !lacksKey && reader.bad.size === 0 && isListed) return result;
 
   const present = await reader.list("snapshot");
-  for (const ID of present.filter((id) => !ids.has(shortId(id)))) {
-    const file = { Kind: "snapshot", ID, Flaw: "changed" } as const;
-    if (!await reader.isSound(file)) reader.note(file);
-  }
-  if (round && !isComplete) await readPacks(reader, round);
+  await reader.verify("snapshot", present.filter((id) => !ids.has(shortId(id))));
   await withFullIds(reader);
+  if (!isComplete && reader.bad.size === 0) throw unexplained(failure);
+  if (round && !isComplete) await readPacks(reader, round);
   const needsSearch = failure || reader.bad.size > 0;
   const broken = needsSearch ? await damagedAmong(reader, [...ids]) : new Set<string>();
   const Files = await withFullIds(reader);
 
   // Without a lock, the removal of old backups looks like damage.
   const [indexesNow, idsNow] = [await reader.list("index"), await reader.list("snapshot")];
-  if (!new Set(indexes).isSubsetOf(new Set(indexesNow))) throw changedMeanwhile();
+  if (!new Set(indexes).isSubsetOf(new Set(indexesNow))) throw unexplained();
   const removed = ids.difference(new Set(idsNow.map(shortId)));
   const damaged = broken.difference(removed);
-  if ((failure || !listed) && damaged.size + Files.length === 0) {
-    throw failure && removed.size === 0 ? failure : changedMeanwhile();
-  }
+  if ((failure || !listed) && damaged.size + Files.length === 0) throw unexplained(failure);
   const found = damageOf(
     backups.filter(({ ID }) => !removed.has(ID)),
     (id) => damaged.has(id) || !ids.has(id),
@@ -123,7 +124,9 @@ async function inspect(
   );
   if (found.Snapshots.length + Files.length === 0 && !lacksKey) return result;
   const before = new Set(known?.Damage?.IsRepaired ? known.Damage.Snapshots : []);
-  const isRepaired = Files.length === 0 && !lacksKey &&
+  // A repair knows only the changed files that fit into the record.
+  const hadMore = known?.Damage?.Files[MAX_DAMAGED.files - 1]?.Flaw === "changed";
+  const isRepaired = Files.length === 0 && !lacksKey && !hadMore &&
     (request.isAfterRepair || damaged.isSubsetOf(before));
   const flags = { ...(lacksKey && { LacksKey: true }), ...(isRepaired && { IsRepaired: true }) };
   return { ...result, Damage: { Files, ...found, ...flags } };
@@ -150,21 +153,19 @@ async function roundOf(
 
 /** Reads a share pack by pack, after damage has ended `restic check` early. */
 async function readPacks(reader: Reader, round: ReadRound): Promise<void> {
-  for (const ID of await reader.list("pack")) {
-    if (!isInShare(ID, round) || reader.bad.has(shortId(ID))) continue;
-    const file = { Kind: "pack", ID, Flaw: "changed" } as const;
-    if (!await reader.isSound(file)) reader.note(file);
-  }
+  const share = (await reader.list("pack")).filter((id) => isInShare(id, round));
+  await reader.verify("pack", share.filter((id) => !reader.bad.has(shortId(id))));
 }
 
-/** The bad files. Drops those that are gone and that no index names. Changed files come first. */
+/** The bad files. Drops those that the repository's lists contradict. Changed files come first. */
 async function withFullIds(reader: Reader): Promise<BadFile[]> {
   for (const [kind, files] of Map.groupBy(reader.bad.values(), ({ Kind }) => Kind)) {
     const full = new Map((await reader.list(kind)).map((id) => [shortId(id), id]));
     for (const file of files) {
       const [short, ID] = [shortId(file.ID), full.get(shortId(file.ID))];
-      if (ID) reader.bad.set(short, { ...file, ID });
-      else if (kind !== "pack" || file.Flaw !== "missing") reader.bad.delete(short);
+      const isBad = file.Flaw === "missing" ? kind === "pack" && !ID : ID !== undefined;
+      if (isBad) reader.bad.set(short, { ...file, ID: ID ?? file.ID });
+      else reader.bad.delete(short);
     }
   }
   return [...reader.bad.values()].sort((a, b) => a.Flaw.localeCompare(b.Flaw))

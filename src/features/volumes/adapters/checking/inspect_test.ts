@@ -43,6 +43,7 @@ const contentsOf = (folder: string): string[] =>
 function harm(how: string, path: string, at: number = sizeOf(path) >> 1): void {
   const bytes = Deno.readFileSync(path);
   Deno.removeSync(path);
+  if (how === "emptied") Deno.writeTextFileSync(path, "");
   if (how === "cut") Deno.writeFileSync(path, bytes.subarray(0, at));
   if (how === "changed") Deno.writeFileSync(path, bytes.with(at, bytes[at]! ^ 0x80));
 }
@@ -135,9 +136,9 @@ test("after any damage, each backup that a round of checks calls good restores b
       "config": having("config"),
     };
     for (const [kind, paths] of Object.entries(kinds)) {
-      for (const how of ["removed", "cut", "changed"]) {
+      for (const how of ["removed", "emptied", "cut", "changed"]) {
         if (!Deno.env.has("FLEET_FUZZ_SEED") && !USUAL.test(`${how} ${kind}`)) continue;
-        await t.step(`seed ${SEED}: a ${how} ${kind}`, async ({ name }) => {
+        await t.step(`seed ${SEED}: ${how} ${kind}`, async ({ name }) => {
           for (const path of [url, cache]) {
             await discardTree(path);
             cpSync(`${path}.whole`, path, { recursive: true });
@@ -217,6 +218,15 @@ test("the shares of a round read every pack, and a changed pack stays known unti
     ]);
     harm("changed", photo!);
     assert.equal((await it.inspect({ read: "all" })).Damage, undefined);
+  }));
+
+test("a repair removes a lock that cannot be read", () =>
+  withBackups(async (world) => {
+    const { url, ...it } = await shop(world);
+    await Deno.mkdir(`${url}/locks`, { recursive: true });
+    await Deno.writeFile(`${url}/locks/${"a".repeat(64)}`, bytesOf("lock", 100));
+    assert.deepEqual((await it.inspect()).Damage?.Files.map(({ Kind }) => Kind), ["lock"]);
+    assert.equal((await it.repair()).Damage, undefined);
   }));
 
 test("a check writes nothing, not even a lock, and a server's passing error is no damage", () =>

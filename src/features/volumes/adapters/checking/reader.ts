@@ -9,7 +9,9 @@ const FAILED_LOAD = /^Load\(<(data|index|snapshot|key|lock)\/([0-9a-f]+)>.*?\) (
 const ABSENT = /no such file|does not exist(?! in our records)|NoSuchKey|\b404\b/i;
 /** No further try mends these errors, unlike those of a network. */
 const SPOILED =
-  /ciphertext verification failed|invalid data|wrong data|hash does not match|is too (short|small)|input\/output error|structure needs cleaning|bad message|slice bounds out of range|unexpected end of JSON|invalid character|illegal base64/i;
+  /ciphertext verification failed|invalid data|wrong data|hash does not match|is too (short|small)|slice bounds out of range|unexpected end of JSON|invalid character|illegal base64/i;
+/** These count only for a file of the repository, because the disk of a restore can fail too. */
+const BAD_DISK = /input\/output error|structure needs cleaning|bad message/;
 const UNINDEXED = /\b(blob|id|tree) \S+ not found|not found in (the )?(index|repository)/;
 const LISTS = { pack: "packs", index: "index", snapshot: "snapshots", key: "keys", lock: "locks" };
 
@@ -27,7 +29,7 @@ interface Run {
   readonly output?: WritableStream<Uint8Array>;
   /** Ends restic at such a line of its output, with success. */
   readonly until?: RegExp;
-  /** Ends restic at its first complaint about damage. */
+  /** Ends restic at the first file that damage keeps it from restoring. */
   readonly isStrict?: boolean;
 }
 
@@ -42,6 +44,7 @@ export function unlessDamaged(error: unknown): false {
 export class Reader {
   /** The bad files that restic has named, by their short ids. Their ids can be short too. */
   readonly bad: Map<string, BadFile> = new Map();
+  readonly #failed = new Set<string>();
   readonly #restic: Restic;
   readonly #signal: AbortSignal;
   readonly #flags: readonly string[];
@@ -65,7 +68,8 @@ export class Reader {
       run.onError?.(line);
       const isLost = this.#isLost(line);
       isDamaged ||= isLost || SPOILED.test(line) || UNINDEXED.test(line);
-      if (isLost && line.includes("retrying") || isDamaged && isStrict) stop.abort();
+      const isVain = isLost && line.includes("retrying");
+      if (isVain || (isStrict && isDamaged && line.startsWith("ignoring error"))) stop.abort();
     };
     const onLine = (line: string): void => {
       run.onLine?.(line);
@@ -88,7 +92,11 @@ export class Reader {
     if (ID === undefined) return false;
     const Kind = type === "data" ? "pack" : type as BadFile["Kind"];
     if (ABSENT.test(line)) this.note({ Kind, ID, Flaw: "missing" });
-    else if (SPOILED.test(line)) this.note({ Kind, ID, Flaw: "changed" });
+    else if (SPOILED.test(line) || BAD_DISK.test(line)) {
+      // restic's second try bypasses a damaged copy in its cache.
+      if (this.#failed.has(ID)) this.note({ Kind, ID, Flaw: "changed" });
+      this.#failed.add(ID);
+    }
     return this.bad.has(shortId(ID));
   }
 
@@ -106,6 +114,13 @@ export class Reader {
   /** The snapshots that can be read. */
   async snapshots(): Promise<Listed[]> {
     return await this.json<Listed[] | null>("snapshots") ?? [];
+  }
+
+  /** Reads these files, and notes the bad ones. */
+  async verify(Kind: BadFile["Kind"], ids: readonly string[]): Promise<void> {
+    for (const ID of ids) {
+      if (!await this.isSound({ Kind, ID })) this.note({ Kind, ID, Flaw: "changed" });
+    }
   }
 
   /** Reads one file. A pack's name is the checksum of its bytes, and restic checks the others. */

@@ -64,9 +64,12 @@ export async function readSnapshot(
     readonly onLine?: (line: string) => void;
   },
 ): Promise<void> {
-  await new Reader(restic, signal).command(args, { ...run, isStrict: true }).catch(
-    (error: unknown) => {
+  const reader = new Reader(restic, signal);
+  await reader.command(args, { ...run, isStrict: true }).catch(
+    async (error: unknown) => {
       if (kindOf(error) !== "corrupt") throw error;
+      // All files are missing from a disk that was unplugged.
+      await reader.command(["cat", "config"]);
       throw new FleetError(
         "invalid",
         `data of this backup is damaged in the repository: ${READ_ALL} names the newest whole backup`,
