@@ -24,7 +24,7 @@ async function up(world: World, ...Services: string[]) {
 
 async function down(world: World) {
   await world.ask(`${SHOP}/down`);
-  await world.pass(3);
+  await world.pass(6);
 }
 
 Deno.test("fleet up keeps an update's image after the database has run alone", async () => {

@@ -13,6 +13,7 @@ import { nodeRemoval } from "../../src/model/node_removal.ts";
 import { withStop } from "../../src/model/stopped.ts";
 import { isTerminal } from "../../src/model/task_state.ts";
 import { SHOP, shopFile, stackDataWorld } from "./stack_data_world.ts";
+import { advanceOperations } from "../../src/features/stacks/core/operations/records.ts";
 
 const once = (image: string) => ({ image, deploy: { restart_policy: { condition: "none" } } });
 const SERVERS = ["shop_app", "shop_db", "shop_web"];
@@ -65,6 +66,7 @@ async function shopWithJobs() {
           started.push(task.ServiceAnnotations!.Name!);
         }
       }
+      write((tx) => advanceOperations({ tx, newId: () => `entry${++ids}` }));
       await clock.advance(200);
     }
     write((tx) =>

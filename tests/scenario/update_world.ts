@@ -23,6 +23,7 @@ import { ManualClock } from "../support/manual_clock.ts";
 import { api } from "./cluster_api.ts";
 import { JobWatch } from "../../src/roles/manager/job_watch.ts";
 import { recordStalls } from "../../src/features/jobs/leader/record_stalls.ts";
+import { advanceOperations } from "../../src/features/stacks/core/operations/records.ts";
 
 /** Each version of the app is a digit. 2 and 3 work, 5 never listens, 7 answers 500, and 8 and 9 crash. */
 export const digest = (version: number): string => `sha256:${String(version).repeat(64)}`;
@@ -213,6 +214,7 @@ async function updateWorld() {
           write((tx) => orchestrate(situation, id).changes.forEach((change) => tx.perform(change)));
         }
         write((tx) => [...tx.all("task")].forEach((task) => runTask(tx, task)));
+        write((tx) => advanceOperations({ tx, newId: () => `entry${++ids}` }));
         write((tx) => [...tx.all("deployment")].forEach(({ ID }) => advance(tx, ID)));
         const app = store.byName("service", "shop_app");
         if (app && !isClosed(app) && serving("shop_app") && serving("shop_db")) {

@@ -173,7 +173,15 @@ export class World implements AsyncDisposable {
     });
     while (openOperations(this.store).length > 0) {
       await Promise.resolve();
-      this.change((tx) => advanceOperations({ tx, newId }));
+      this.change((tx) => {
+        for (const one of openOperations(tx)) {
+          tx.update("operation", {
+            ...one,
+            Services: one.Services.map(({ Goal: _, ...rest }) => rest),
+          });
+        }
+        advanceOperations({ tx, newId });
+      });
     }
     if (/^(stack|service)\./.test(method)) {
       for (const name of this.change(settle)) if (!this.disk.has(name)) this.put(name);

@@ -75,6 +75,7 @@ export const REASONS: Readonly<Record<string, readonly string[]>> = {
   ],
   "changes services with their own methods; tests/sim/control/stacks simulates the rest": [
     "stack.write",
+    "stack.operate",
     "stack.cancel",
     "stack.conclude",
   ],

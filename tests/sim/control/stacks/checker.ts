@@ -45,6 +45,8 @@ function* brokenRules(view: View): Iterable<string> {
 
 /** A stack has the services of its current version's file, and none after `down`. */
 function* differences(view: View, { ID, Current = "", Data }: Stack): Iterable<string> {
+  // A `down` removes its services in turns.
+  if (Current === `${ID}.down` && view.get("deployment", Current)?.Result !== "converged") return;
   const { File = '{"services": {}}' } = view.get("version", Current) ?? {};
   const { services } = JSON.parse(File) as { services: Record<string, { image: string }> };
   const wanted = Object.entries(services).map(([key, { image }]) => `${ID}_${key} ${image}`).sort();
