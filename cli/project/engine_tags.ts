@@ -42,17 +42,17 @@ export function tagUses(
 
 /**
  * Changes nothing. No tag moves back, because other projects may use it.
- * @throws FleetError conflict if a tag has a newer image than its service
+ * @throws FleetError conflict if a tag has an image that may be newer than that of its service
  */
 export async function checkTags(context: Context, uses: readonly TagUse[]): Promise<void> {
   for (const use of uses) {
     const { service, tag } = use;
     const [tagged, ran] = await Promise.all([find(context, tag), findRan(context, use)]);
-    if (!tagged || !ran || haveSameContent(tagged, ran) || !isNewer(tagged, ran)) continue;
+    if (!tagged || !ran || haveSameContent(tagged, ran) || isNewer(ran, tagged)) continue;
     const id = ran.Id.replace("sha256:", "").slice(0, 12);
     throw new FleetError(
       "conflict",
-      `Docker Compose would start a newer ${tag} than ${service} has run, so the stack stays: update it with "fleet up" first, or move the tag back for all projects with "docker tag ${id} ${tag}"`,
+      `Docker Compose would start another ${tag} than ${service} has run, so the stack stays: update it with "fleet up" first, or move the tag back for all projects with "docker tag ${id} ${tag}"`,
     );
   }
 }
@@ -66,26 +66,29 @@ export async function advanceTags(context: Context, uses: readonly TagUse[]): Pr
   for (const use of uses.filter(({ image }) => image.includes("@"))) {
     const tagged = await find(context, use.tag);
     let ran = await findRan(context, use);
+    let said = "";
     for (const name of namesOf(use)) {
       if (ran) break;
       const variables = { DOCKER_HOST: client.host, DOCKER_CONTEXT: "" };
-      const output = (text: string) => void env.stderr.write(text);
+      const output = (text: string) => void (said += text);
       await env.runProgram("docker", ["pull", "-q", name], { variables, output });
       ran = await find(context, name);
     }
+    if (!ran) env.stderr.write(said);
     if (tagged && !ran) {
       throw new FleetError(
         "unavailable",
         `${use.image} cannot be pulled, and Docker Compose would start another image on its data, so the stack stays: mend that, or run "docker rmi ${use.tag}" to get the newest image`,
       );
     }
-    if (!ran || tagged && (haveSameContent(tagged, ran) || isNewer(tagged, ran))) continue;
+    if (!ran || tagged && (haveSameContent(tagged, ran) || !isNewer(ran, tagged))) continue;
     const [, repo, tag] = /^(.+):(.+)$/.exec(use.tag)!;
     await client.post(`/images/${ran.Id}/tag`, { query: { repo, tag } });
   }
   await checkTags(context, uses);
 }
 
+/** Builds that add no file have the date of their base, so equal dates tell nothing. */
 const isNewer = (a: EngineImage, b: EngineImage): boolean =>
   Date.parse(a.Created) > Date.parse(b.Created);
 

@@ -13,7 +13,10 @@ async function tagAfter(before: number | undefined, canPull = true) {
     },
     post: (path: string) => engine.set("app:1", Number(path.split("/")[2])),
   };
-  const env = { runProgram: (_: string, args: string[]) => canPull && engine.set(args.at(-1)!, 2) };
+  const env = {
+    stderr: { write() {} },
+    runProgram: (_: string, args: string[]) => canPull && engine.set(args.at(-1)!, 2),
+  };
   await advanceTags({ client, env } as never, [{
     service: "shop_web",
     tag: "app:1",
@@ -24,7 +27,7 @@ async function tagAfter(before: number | undefined, canPull = true) {
 
 Deno.test("Docker Compose gets the image that the stack has run, and no tag moves back", async () => {
   for (const before of [undefined, 1, 2]) assert.equal(await tagAfter(before), 2);
-  await assert.rejects(tagAfter(3), /a newer app:1 than shop_web has run.*"docker tag 2 app:1"/);
+  await assert.rejects(tagAfter(3), /another app:1 than shop_web has run.*"docker tag 2 app:1"/);
   assert.equal(await tagAfter(4), 4, "an unchanged build is no newer image");
   assert.equal(await tagAfter(undefined, false), undefined);
   await assert.rejects(tagAfter(1, false), /would start another image on its data/);

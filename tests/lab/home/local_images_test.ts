@@ -135,7 +135,7 @@ done`)).trim();
         await moveTag(h3, "left", 2);
         const at = await files("2");
         const { stderr } = await h1.try("fleet eject --yes", at);
-        assert.match(stderr, /would start a newer .*left:latest than left_a/);
+        assert.match(stderr, /would start another .*left:latest than left_a/);
         await h1.sh(`${/"(docker tag .*)"/.exec(stderr)![1]}; fleet eject --yes`, at);
         const versions =
           "for s in a b c; do docker compose exec $s sh -c 'echo $MARK$VERSION'; done";
