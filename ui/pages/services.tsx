@@ -47,7 +47,6 @@ export function Services() {
               ...USAGE_HEAD,
               "Image",
               "Ports",
-              "App",
               "Changed",
             ]}
           >
@@ -69,7 +68,6 @@ export function Services() {
                   {service.ports.length > MAX_PORTS &&
                     `and ${service.ports.length - MAX_PORTS} more`}
                 </td>
-                <td>{service.stack && <a href={`#/stack/${service.stack}`}>{service.stack}</a>}</td>
                 <td class="number">{ago(service.updated)} ago</td>
               </tr>
             ))}
