@@ -187,6 +187,7 @@ Deno.test("the dashboard and the metrics show the state of a running cluster", a
       await t.step("a compose file is compared with the running stack", async () => {
         await open(page, "#/stacks/new");
         await page.fill("input[placeholder=shop]", "shop");
+        await page.uncheck("text=Follow Docker Compose");
         await page.setInputFiles("input[type=file]", {
           name: "compose.yaml",
           mimeType: "application/yaml",

@@ -151,7 +151,7 @@ async function backUpAndRestore(page: Page, host: LabHost): Promise<void> {
   await look(page, "set-up");
   await submit(page, { Place: `${host.layout.folder}/backups` });
   await page.click("tr:has-text('notes/data') a:has-text('Backups')");
-  await page.click("text=Schedule…");
+  await page.click("button:text('Schedule…')");
   await submit(page, { Schedule: "0 3 29 2 *", Daily: "7" });
   await page.waitForSelector("dd:text('7 daily')");
   await page.click("text=Back up now…");
