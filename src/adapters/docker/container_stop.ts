@@ -56,7 +56,8 @@ export async function stopContainer(
     const bounded = AbortSignal.any([signal, AbortSignal.timeout(grace + STOP_MARGIN_MS)]);
     // The stop waits for the end, and reports a failure.
     const kill = `/containers/${found.Id}/kill`;
-    if (asked?.Kills) {
+    // Even with no time, a stop sends its signal first, at which a database begins to write.
+    if (asked?.Kills || maxGraceMs === 0) {
       await engineCall(parts.engine, "POST", kill, { signal: bounded }).catch(() => {});
     }
     await tolerateGone(engineCall(parts.engine, "POST", path, { signal: bounded }));

@@ -83,6 +83,7 @@ export function started(view: View, service: Service, sinceMs: number): Verdict 
       if (one.State === "blocked") {
         return verdict("failed", `${one.name} does not start: ${one.Reason}`);
       }
+      if (one.State === "stopped") return verdict("met", `${one.name} is ${one.Reason}`);
       return hasStarted(one) ? verdict("met", crashLine(one)) : verdict("waiting", one.Reason);
     }),
   );
