@@ -4,6 +4,7 @@ import { StartError } from "../../../src/core/task/controller.ts";
 import type { Operation } from "../../../src/features/stacks/model/operation.ts";
 import { operate } from "../../../ui/operate.ts";
 import { LiveWorld } from "./live_world.ts";
+import { newsOf } from "../../../src/features/history/core/news.ts";
 
 const APP = { image: "app:1", restart: "unless-stopped" };
 const shop = (web: object = {}, db: object = {}) => (
@@ -159,6 +160,14 @@ Deno.test("a new leader continues a stop, and a start ends it", async () => {
   for (const line of ["start", "stop -d", "start"]) await fleet(world, `${line} shop_db shop_web`);
   await world.sim.pass(400);
   assert.deepEqual([world.containers().length, world.sim.store.count("operation")], [2, 0]);
+});
+
+Deno.test("the history has one entry for all turns of a down", async () => {
+  await using world = await LiveWorld.start(shop());
+  const [{ store }, kinds] = [world.sim, [] as string[]];
+  store.onApply((changes) => kinds.push(...newsOf(changes, store, 0).map(({ Kind }) => Kind)));
+  await compose(world, "down");
+  assert.deepEqual(kinds, ["taken-down"]);
 });
 
 Deno.test("a deployment ends a down before its next turn", async () => {

@@ -33,7 +33,8 @@ export function newsOf(changes: readonly Applied[], view: View, nowMs: number): 
       op === "create" && table === "audit" ? [[object.ObjectID, object.Actor] as const] : []
     ),
   );
-  const isBegun = changes.some(({ table }) => table === "deployment");
+  // With a count of 0, the news only continues an earlier entry.
+  const downs = ofObjects.filter(({ Kind, Count }) => Kind === "taken-down" && Count !== 0);
   const takenDown = new Map<string, News>();
   const ofServices = changes.flatMap((change): News[] => {
     // A daily one-off container would displace the deployments. Its failure is news of its task.
@@ -42,7 +43,8 @@ export function newsOf(changes: readonly Applied[], view: View, nowMs: number): 
     const [app, Author] = [appOf(Spec), authors.get(ID)];
     const own = { At: timeText(nowMs), Apps: [app], ...(Author && { Author }) };
     const whole = ofStacks.get(app);
-    if (whole?.Kind === "taken-down" && isBegun) takenDown.set(app, { ...whole, ...own });
+    const down = whole?.Kind === "taken-down" && downs.find(({ Apps }) => Apps[0] === app);
+    if (down) takenDown.set(app, { ...down, ...own });
     // A deployment's own entry names its services.
     const what = ofUpdate(change) ?? (whole ? undefined : ofSpec(change, Author));
     return what ? [{ ...own, Service: Spec.Name ?? "", ...what }] : [];

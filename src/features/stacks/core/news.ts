@@ -20,5 +20,5 @@ export function deploymentNews({ object, previous }: Applied<"deployment">, view
 /** The later removals of a `down` belong to the entry that its deployment has made. */
 export function removalNews({ object }: Applied<"operation">, view: View): News[] {
   const down = object.Result !== "failed" && view.get("deployment", object.ID);
-  return down ? [{ At: down.UpdatedAt, Kind: "taken-down", Apps: [down.Stack] }] : [];
+  return down ? [{ At: down.UpdatedAt, Kind: "taken-down", Apps: [down.Stack], Count: 0 }] : [];
 }
