@@ -16,6 +16,7 @@ import { plainVolumes } from "../../src/model/plain_volumes.ts";
 import { makeTask } from "../support/make_task.ts";
 import { SHOP, shopFile, stackDataWorld } from "./stack_data_world.ts";
 import { reservationOf } from "../../src/core/data/reservation.ts";
+import { until } from "../support/until.ts";
 
 const HOUR_MS = 3_600_000;
 const DORA: Person = { id: "dora", name: "dora", role: "deployer", stacks: ["shop"] };
@@ -480,4 +481,23 @@ Deno.test("a backup names the writable mounts that it cannot take", async () => 
   await world.deploy(JSON.stringify(file));
   await world.ask(`${SHOP}/backup`, {});
   assert.deepEqual(world.state().GoodBackup!.Elsewhere, ["/srv/dns", "/srv/films", "shop_nas"]);
+});
+
+Deno.test("only an administrator's restore writes a project, and it ends although that fails", async () => {
+  for (const person of [DORA, undefined]) {
+    using world = await stackDataWorld();
+    const Folder = { Path: "/srv/shop", Home: "/root", Origin: { IsTrusted: true } };
+    world.write((tx) => tx.update("version", { ...tx.get("version", "shop.1")!, Folder }));
+    await world.ask(`${SHOP}/backup`, {});
+    world.fail("h1 project-write");
+    await world.ask(`${SHOP}/restore`, {}, person);
+    await until("the restore has ended", async () => {
+      await world.clock.advance(1_000);
+      return world.state().Job === undefined;
+    });
+    const { Problem, ProjectNote = "" } = world.state().LastRestore!;
+    assert.equal(Problem, undefined);
+    assert.equal(world.requests.has("project-write"), !person);
+    assert.match(ProjectNote, person ? /^$/ : /not written: the disk is full/);
+  }
 });

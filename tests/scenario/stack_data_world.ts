@@ -23,6 +23,7 @@ import { fakeSeal } from "../support/fake_seal.ts";
 import { JobWatch } from "../../src/roles/manager/job_watch.ts";
 import { recordStalls } from "../../src/features/jobs/leader/record_stalls.ts";
 import { RepositoryChecks } from "../../src/features/volumes/leader/checks.ts";
+import { readProject } from "../../src/core/stack/pasted_project.ts";
 
 export const SHOP = "/fleet/stacks/shop";
 
@@ -82,6 +83,7 @@ export async function stackDataWorld(beforeCall: () => void = () => {}) {
       }
       if (call === "data-replace") return disk.answer(query, node);
       if (call === "data-untouched") return disk.isUntouched(query, node);
+      if (what === "project-write") return { written: [] };
       if (what === "update-image") return [];
       if (what === "backup-fetch") return 10;
       if (what === "backup-stacks") return backups.map(({ text: _, ...one }) => one).reverse();
@@ -169,7 +171,15 @@ export async function stackDataWorld(beforeCall: () => void = () => {}) {
     leading = new AbortController();
     const jobWatch = new JobWatch({ store, clock });
     const work = new VolumeWork({
-      ...{ store, clock, logger: silentLogger, seal: fakeSeal, jobWatch },
+      ...{
+        store,
+        clock,
+        logger: silentLogger,
+        seal: fakeSeal,
+        jobWatch,
+        readProject,
+        nodeId: "node1",
+      },
       ask: (nodeId, path, signal) => Promise.resolve(answer(nodeId, path, signal)),
       perform: (method, args) => backend.call(method, args),
     });

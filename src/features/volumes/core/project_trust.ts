@@ -17,7 +17,7 @@ export const isOnNoNode = ({ Folder, Author }: Version): boolean =>
 
 /**
  * Whether the version's paths and contents are all from people who may write to the hosts.
- * @param paths what a restore would write in the folder. A version before level 5 needs them.
+ * @param paths what a restore would write in the folder. Without them, only `Origin` gives trust.
  */
 export function isTrusted(
   view: View,
@@ -32,11 +32,11 @@ export function isTrusted(
     const isDeployed = Files.every(({ ID, Spec }) =>
       !Spec || Parts?.Files.some((one) => one.ID === ID)
     );
-    return Origin.IsTrusted && (isDeployed || isOfAdministrators(view, stack, []));
+    if (!Origin.IsTrusted || isDeployed) return Origin.IsTrusted;
   }
-  // The history may no longer have the version that has brought a path in.
+  // The cluster may no longer know the person who has brought a file in.
   return paths !== undefined && !paths.some((path) => SETTINGS.test(path)) &&
-    isOfAdministrators(view, stack, [Author, ...authorsOf(view, stack)]);
+    isOfAdministrators(view, stack, Origin ? [] : [Author, ...authorsOf(view, stack)]);
 }
 
 /** The folder for the version that a restore adds. Its new author must not make it trusted. */
