@@ -5,7 +5,7 @@ import { realClock } from "../../../src/adapters/host/real_clock.ts";
 import { resultLines } from "../../../src/base/http/result_lines.ts";
 import { readProject } from "../../../src/core/stack/pasted_project.ts";
 import { ProjectFolders } from "../../../src/features/volumes/adapters/project_folders.ts";
-import { returnProject } from "../../../src/features/volumes/core/project_return.ts";
+import { returnProject } from "../../../src/features/volumes/model/project_return.ts";
 import { restoredFolder } from "../../../src/features/volumes/core/project_trust.ts";
 import { stateOf } from "../../../src/features/volumes/core/stack_state.ts";
 import { lacksOf } from "../../../src/features/volumes/leader/backup_lacks.ts";
@@ -14,6 +14,7 @@ import { BACKUP_CALLS } from "../../../src/features/volumes/model/backup_calls.t
 import type { StackState } from "../../../src/features/volumes/model/stack_backup.ts";
 import { decodeArgs } from "../../../src/model/node_call.ts";
 import { type Files, World } from "./world.ts";
+import { planProject } from "../../../src/features/volumes/core/project_plan.ts";
 
 const { signal } = new AbortController();
 const app = (settings: string, rest = ""): string =>
@@ -56,9 +57,11 @@ async function restore(
         decodeArgs(BACKUP_CALLS["project-write"], new URL(`http://h1/${path}`).searchParams),
       )
     );
+  const wish = { stack: "shop", state, managerId: "node1", isRecovery: true };
   const { note = "" } = await returnProject(
-    { link: { ask, clock: realClock }, read: readProject, look: (at) => at(world.store), signal },
-    { stack: "shop", state, managerId: "node1", isRecovery: true },
+    { link: { ask, clock: realClock }, signal },
+    state.Version,
+    async (version) => planProject(world.store, wish, (await readProject("shop", version)).file),
   );
   return note;
 }

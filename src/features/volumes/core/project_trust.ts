@@ -4,16 +4,13 @@ import type { View } from "../../../model/view.ts";
 import { isOfAdministrators } from "../../accounts/model/user.ts";
 import { authorsOf } from "../../stacks/model/revival.ts";
 import { ORIGIN_LEVEL } from "../../stacks/model/stack.ts";
-import type { Source, Version } from "../../stacks/model/stack.ts";
+import type { Source } from "../../stacks/model/stack.ts";
 import type { StackState } from "../model/stack_backup.ts";
+import { isOnNoNode } from "../model/project_return.ts";
 
 /** The machine and its users' shells act on new files at such paths. */
 const SETTINGS =
   /^\/(etc|usr|var\/(spool|lib\/(dpkg|cloud|polkit-1)))\/|^\/(root|home\/[^/]+)($|\/\.(?!env$))|\/\.git(\/|$)/;
-
-/** Whether the project is on a laptop or in Git. Before level 5, only the author shows a repository. */
-export const isOnNoNode = ({ Folder, Author }: Version): boolean =>
-  Folder?.Origin ? Folder.Origin.Node === "" : Author.startsWith("repo ");
 
 /**
  * Whether the version's paths and contents are all from people who may write to the hosts.

@@ -9,7 +9,7 @@ import { taggedImage } from "../../../model/tagged_image.ts";
 import { cleanPath, isDataName, isFolder, writtenSources } from "../../../model/task_data.ts";
 import { heldName, isFromEngine } from "../../images/model/engine_copy.ts";
 import { STACK_CALLS } from "../../stacks/model/stack_calls.ts";
-import { isOnNoNode } from "../core/project_trust.ts";
+import { isOnNoNode } from "../model/project_return.ts";
 import { PROJECT_LEVEL } from "../model/project_folder.ts";
 import type { Lack } from "../model/project_folder.ts";
 import type { StackPart, StackState } from "../model/stack_backup.ts";

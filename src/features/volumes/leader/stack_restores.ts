@@ -26,9 +26,11 @@ import type { JobRun } from "./job_run.ts";
 import { restoreParts } from "./restoring.ts";
 import { managerBelow } from "../../../model/levels.ts";
 import { storedSentence } from "../core/control/volumes.ts";
-import type { ReturnedProject } from "../core/project_return.ts";
+import type { ReturnedProject } from "../model/project_return.ts";
 import { restoredFolder } from "../core/project_trust.ts";
 import { PROJECT_LEVEL } from "../model/project_folder.ts";
+import { NO_NEEDS } from "../../../core/stack/unread_files.ts";
+import { returnProject } from "../model/project_return.ts";
 
 /** @throws FleetError if the restore failed before it has changed anything */
 export function restoreStack(run: JobRun, name: string, job: StackJob): Promise<void> {
@@ -104,12 +106,13 @@ async function writeProject(
   state: StackState,
 ): Promise<ReturnedProject> {
   const { readProject: read, nodeId: managerId } = run.work.options;
-  if (job.Plain || !state.Version?.Folder || !read || !managerId) return {};
-  const { returnProject } = await import("../core/project_return.ts");
-  return await returnProject(
-    { link: run, read, look: (at) => at(run.store), signal: run.signal },
-    { stack, state, managerId, isRecovery: false },
-  );
+  if (job.Plain || !read || !managerId) return {};
+  return await returnProject({ link: run, signal: run.signal }, state.Version, async (version) => {
+    // The code for YAML loads only when it is needed, to save memory.
+    const { planProject } = await import("../core/project_plan.ts");
+    const { file } = await read(stack, version, NO_NEEDS);
+    return planProject(run.store, { stack, state, managerId, isRecovery: false }, file);
+  });
 }
 
 async function startServices(

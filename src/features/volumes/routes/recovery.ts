@@ -30,6 +30,8 @@ import { stackBackups } from "./stack_data.ts";
 import type { View } from "../../../model/view.ts";
 import { currentVersions } from "../../stacks/model/parts.ts";
 import { stateOf } from "../core/stack_state.ts";
+import { NO_NEEDS } from "../../../core/stack/unread_files.ts";
+import { returnProject } from "../model/project_return.ts";
 
 /** How many of the newest states are tried. Any node can add one that does not open. */
 const MAX_TRIED = 5;
@@ -106,7 +108,7 @@ export const recoveryRoutes: readonly Route[] = [
   route("POST /fleet/repository/projects", "Write the missing files of all projects again", {
     async serve(c, { backend, reader }) {
       const { signal } = c.req.raw;
-      const { returnProject } = await import("../core/project_return.ts");
+      const { planProject } = await import("../core/project_plan.ts");
       const { readProject: read } = reader ?? await import("../../../core/stack/pasted_project.ts");
       const look = async <T>(at: (view: View) => T) => (await backend.read(at, signal)).value;
       const [link, managerId] = [nodeLink(backend), backend.localState().nodeId];
@@ -114,8 +116,13 @@ export const recoveryRoutes: readonly Route[] = [
       for (const stack of await look((view) => [...currentVersions(view).keys()].sort())) {
         const state = await look((view) => stateOf(view, stack));
         const { note: Note, hasFailed: HasFailed = false } = await returnProject(
-          { link, read, look, signal },
-          { stack, state, managerId, isRecovery: true },
+          { link, signal },
+          state.Version,
+          async (version) => {
+            const { file } = await read(stack, version, NO_NEEDS);
+            const wish = { stack, state, managerId, isRecovery: true };
+            return await look((view) => planProject(view, wish, file));
+          },
         );
         if (Note) answer.push({ Stack: stack, Note, HasFailed });
       }
