@@ -108,6 +108,7 @@ export function* checkProblems(view: View, nowMs: number): Iterable<Check> {
       : `${
         Math.floor(100 * (Round ? Round.Done / Round.Shares : 0))
       } % of their data was read back`;
-    yield fine("cluster", `backups were last checked ${ago(CheckedAt)}; ${read}`);
-  }
+    const newest = savedMs > timeMs(CheckedAt) ? ", but not yet the newest one" : "";
+    yield fine("cluster", `backups were last checked ${ago(CheckedAt)}${newest}; ${read}`);
+  } else if (!CheckedAt && savedMs > 0) yield fine("cluster", "backups are not checked yet");
 }

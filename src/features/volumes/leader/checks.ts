@@ -118,8 +118,12 @@ export class RepositoryChecks {
     const { DailyBytes } = this.#stored() ?? {};
     if (request?.Kind === "read") return void await this.#inspect(run, { read: "all" });
     if (!request) {
-      const isDue = nextReadMs(currentCheck(run.store)?.Round, DailyBytes) <= run.clock.now();
-      return void await this.#inspect(run, { read: isDue ? "share" : "nothing" });
+      const nowMs = run.clock.now();
+      const isDue = (): boolean => nextReadMs(currentCheck(run.store)?.Round, DailyBytes) <= nowMs;
+      await this.#inspect(run, { read: isDue() ? "share" : "nothing" });
+      // A node reports new damage before it reads its share.
+      if (isDue()) await this.#inspect(run, { read: "share" });
+      return;
     }
     // Known damage is mended first, because reading all data can take hours.
     const wasRepaired = currentCheck(run.store)?.Damage?.IsRepaired && request.Kind === "forget";

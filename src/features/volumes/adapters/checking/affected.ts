@@ -8,6 +8,7 @@ const CUT = /^pack ([0-9a-f]+): unexpected file size: got (\d+)/;
 const CHANGED = /^(?:Pack ID does not match, want|pack) ([0-9a-f]+)(?:, got| contains \d+ errors)/;
 const BAD_INDEX = /error loading index ([0-9a-f]+)/;
 const PACKS_ARE_CHECKED = /^check snapshots, trees/;
+const FROM_INDEX = /^some pack files are missing/;
 const HIT = /^ \.\.\. (in|which belongs to) snapshot ([0-9a-f]{8})/;
 /** The ids for one run of restic. */
 const MAX_IDS = 5_000;
@@ -107,13 +108,18 @@ async function usersOf(
     if (how === "in" && !isTree && snapshots.includes(id)) users.add(id);
     isUnread ||= how === "which belongs to";
   };
+  // restic 0.12.0 passes over a missing pack without a word.
+  let isSkipped = kind === "--pack" && ids.some((id) => reader.bad.get(id)?.Flaw === "missing");
+  const onError = (line: string): void => void (isSkipped &&= !FROM_INDEX.test(line));
   for (const some of batches(snapshots)) {
     const among = some.map((id) => `--snapshot=${id}`);
     for (const batch of batches(ids)) {
-      await reader.command(["find", ...among, kind, ...batch], { onLine });
+      await reader.command(["find", ...among, kind, ...batch], { onLine, onError });
     }
   }
-  if (isUnread) throw new FleetError("unavailable", "restic could not search all snapshots");
+  if (isUnread || isSkipped) {
+    throw new FleetError("unavailable", "restic could not search all snapshots");
+  }
   return users;
 }
 

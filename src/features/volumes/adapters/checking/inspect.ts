@@ -1,7 +1,9 @@
 /** One check of the backup repository. */
 import { FleetError, kindOf } from "../../../../base/errors.ts";
+import { isOlder } from "../../../../base/versions.ts";
 import { timeMs } from "../../../../model/meta.ts";
 import { isInShare, nextShare } from "../../core/read_rounds.ts";
+import { NEWER_RESTIC, RESTIC } from "../../model/backup_repository.ts";
 import type { RepositoryAccess } from "../../model/backup_repository.ts";
 import type { Inspection } from "../../model/check_calls.ts";
 import { MAX_DAMAGED } from "../../model/repository_check.ts";
@@ -37,6 +39,10 @@ export async function inspectRepository(
   signal: AbortSignal,
 ): Promise<RepositoryCheck> {
   const { access, read, dailyBytes, known } = request;
+  // It would overlook cut packs.
+  if (isOlder(await node.restic(access).version(signal), RESTIC.oldest)) {
+    throw new FleetError("invalid", `its restic is too old to check backups: ${NEWER_RESTIC}`);
+  }
   const cache = await Deno.makeTempDir({ dir: node.folder, prefix: "check-" });
   const spares = dailyBytes !== undefined && read === "nothing" && !known?.Damage;
   try {
@@ -78,7 +84,7 @@ async function inspect(
   lacksKey: boolean,
 ): Promise<Omit<RepositoryCheck, "ID">> {
   const { at, known, access, expected } = request;
-  const [indexes, locks] = [await reader.list("index"), await reader.list("lock")];
+  const [indexes, locks] = await Promise.all([reader.list("index"), reader.list("lock")]);
   const listed = await reader.snapshots().catch(() => undefined);
   const round = await roundOf(reader, request);
   const share = round ? [`--read-data-subset=${round.Done}/${round.Shares}`] : [];
@@ -104,15 +110,15 @@ async function inspect(
 
   const present = await reader.list("snapshot");
   await reader.verify("snapshot", present.filter((id) => !ids.has(shortId(id))));
-  await withFullIds(reader);
+  let Files = await withFullIds(reader);
   if (!isComplete && reader.bad.size === 0) throw unexplained(failure);
   if (round && !isComplete) await readPacks(reader, round);
   const needsSearch = failure || reader.bad.size > 0;
   const broken = needsSearch ? await damagedAmong(reader, [...ids]) : new Set<string>();
-  const Files = await withFullIds(reader);
+  if (reader.bad.size > Files.length) Files = await withFullIds(reader);
 
   // Without a lock, the removal of old backups looks like damage.
-  const [indexesNow, idsNow] = [await reader.list("index"), await reader.list("snapshot")];
+  const [indexesNow, idsNow] = await Promise.all([reader.list("index"), reader.list("snapshot")]);
   if (!new Set(indexes).isSubsetOf(new Set(indexesNow))) throw unexplained();
   const removed = ids.difference(new Set(idsNow.map(shortId)));
   const damaged = broken.difference(removed);
@@ -145,6 +151,8 @@ async function roundOf(
   };
   // This tells the reader of cut packs, whose errors look like those of a network.
   await checkFiles(reader, "packs");
+  // New damage is reported at once. The leader then asks for the share again.
+  if (reader.bad.size > 0 && !known?.Damage) return undefined;
   const isCounted = await reader.command(["stats", "--json", "--mode", "raw-data"], { onLine })
     .catch(unlessDamaged);
   if (!isCounted) Bytes ||= (await reader.list("pack")).length * PACK_BYTES;

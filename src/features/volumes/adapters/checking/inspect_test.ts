@@ -151,7 +151,7 @@ test("after any damage, each backup that a round of checks calls good restores b
           harm(how, path, sizeOf(path) - 1 - back);
           if (kind === "config" || kind === "nodes' key") return await assert.rejects(it.inspect());
 
-          const check = await it.inspect();
+          const check = await it.inspect().then((first) => first.ReadAt ? first : it.inspect());
           assert.equal(check.ReadAt, check.CheckedAt);
           assert.equal(check.Damage?.LacksKey ?? false, kind === "person's key");
           for (const one of made) {
@@ -191,7 +191,7 @@ test("a plan names the newest whole backup, and a repair keeps backups for the n
     await it.restores(made[0]!);
     // The missing pack must not hide the changed one.
     harm("changed", third!);
-    const flaws = (await it.inspect()).Damage?.Files.map(({ Flaw }) => Flaw);
+    const flaws = (await it.inspect({ read: "all" })).Damage?.Files.map(({ Flaw }) => Flaw);
     assert.deepEqual(flaws, ["changed", "cut", "missing"]);
     const damaged = (await it.repair()).Damage!.Snapshots;
     await forgetDamaged(world.backups, { access, damaged, given: [] }, signal);
