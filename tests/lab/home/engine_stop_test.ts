@@ -134,7 +134,7 @@ Deno.test("a stop at the engine", async (t) => {
       holdsThrough(async () => {
         await desk(`fleet volume repository /srv/backups; fleet volume backup ${cwd}/db`);
         await isShown("db", true);
-        await desk(`fleet volume restore --yes ${cwd}/db 2>&1`);
+        await desk(`fleet volume restore --yes ${cwd}/db`);
       }));
 
     await t.step(
@@ -142,12 +142,26 @@ Deno.test("a stop at the engine", async (t) => {
       () =>
         holdsThrough(async () => {
           const old = await sh(`docker ps -aqf name=${DB}`);
-          await desk("fleet stack move shop h2 2>&1");
+          await sh("docker kill shop-slow-1");
+          await isShown("slow", true);
+          assert.match(
+            await desk("fleet stack move shop h2 2>&1"),
+            /shop_db: moves to h2, and stays stopped/,
+          );
+          await soon("docker ps -af name=shop-slow-1 | grep Created", h2);
+          await isShown("slow", true);
           home = h2;
           await h1.try(`docker start ${old}`);
           await soon(`! ${runs(old)}`, h1);
         }),
     );
+
+    await t.step("the container of an ended task is killed", async () => {
+      await desk("fleet stop db");
+      assert.equal(await sh(`docker start ${DB} >&2; timeout 60 docker wait ${DB}`), "137");
+      await desk("fleet start db");
+      await serves();
+    });
 
     await t.step("stop and start work without a manager", async () => {
       await h1.labHost.stop("agent");

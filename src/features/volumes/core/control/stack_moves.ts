@@ -28,6 +28,7 @@ import { servicesOfProject } from "../../../../model/relations.ts";
 import { routerAdvice } from "../../../../model/publishing.ts";
 import { originalsOn } from "../../../../model/originals.ts";
 import type { View } from "../../../../model/view.ts";
+import { isStoppedAtEngine } from "../../../../model/engine_stop.ts";
 
 /**
  * Starts one move for each node that has data, unless any of them is refused. Data that belongs to
@@ -121,7 +122,10 @@ export function tryStackMove(
   const free = servicesOf(tx, stack).filter(({ Spec }) => !projectOf(Spec))
     .map(({ Spec }) => Spec.Name!).filter((name) => !users.includes(name));
   for (const name of [...followers].filter((name) => tx.byName("service", name)).sort()) {
-    Lines.push(`service ${name}: stops for the last changes, and starts on ${there}`);
+    Lines.push(
+      stoppedLine(tx, name, there) ??
+        `service ${name}: stops for the last changes, and starts on ${there}`,
+    );
   }
   const rest = restOfProject(context, { stack, target, Moves, users });
   if (Moves.length === 0 && rest.Project) maybeMoveHome(tx, stack, to);
@@ -154,6 +158,12 @@ function copiesAdvice(view: View, name: string, to: string): string[] {
   return [`service ${name}: gets the deployed copy of ${list}; "fleet up" sends later edits`];
 }
 
+function stoppedLine(view: View, name: string, there: string): string | undefined {
+  const tasks = [...view.tasksOfService(view.byName("service", name)!.ID)];
+  if (!tasks.some(isStoppedAtEngine)) return undefined;
+  return `service ${name}: moves to ${there}, and stays stopped until: fleet start ${name}`;
+}
+
 interface Begun extends Pick<StackMoveAnswer, "Moves"> {
   readonly stack: string;
   readonly target: Node;
@@ -179,7 +189,8 @@ function restOfProject(
     if (why === undefined) {
       Followers.push(Name);
       const use = usesMachine ? ", and then uses that machine" : "";
-      Lines.push(`service ${Name}: starts on ${nodeName(target)}${use}`);
+      const there = nodeName(target);
+      Lines.push(stoppedLine(after, Name, there) ?? `service ${Name}: starts on ${there}${use}`);
     } else if (usesMachine && isAllowedOn(service, target)) {
       // The other services may reach it only on their own machine.
       Warnings.push(`service ${Name} stays behind, because ${why}`);
