@@ -40,7 +40,7 @@ interface CompileOptions {
 }
 
 /** Builds a self-extracting executable that reports `version` as its version. */
-export async function compileAs(version: string, output: string): Promise<void> {
+async function compileAs(version: string, output: string): Promise<void> {
   await packBundle({ deno: Deno.execPath(), arch: Deno.build.arch, output, version });
 }
 

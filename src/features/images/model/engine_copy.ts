@@ -33,3 +33,7 @@ export function heldName(image: string): string {
   const { name } = storedAs(`${image}@sha256:${"0".repeat(64)}`)!;
   return `${IMAGE_REGISTRY}/${name}:held-${image.slice(image.lastIndexOf(":") + 1).slice(0, 120)}`;
 }
+
+/** The digests of a stored image's manifests; undefined if the cluster lacks the image. */
+export const storedManifests = (view: View, digest: string): readonly string[] | undefined =>
+  [...view.all("image")].find(({ Digest }) => Digest === digest)?.Manifests;

@@ -20,6 +20,9 @@ export interface Revival {
 export const storedStack = (view: View, stack: string): Stack | undefined =>
   view.get("stack", stack);
 
+/** With the stacks that are down. */
+export const stackNames = (view: View): string[] => Array.from(view.all("stack"), ({ ID }) => ID);
+
 export const listedData = (view: View): Stack["Data"] =>
   [...view.all("stack")].flatMap(({ Data }) => Data);
 

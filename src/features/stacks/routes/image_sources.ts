@@ -10,6 +10,7 @@ import { isPullLimit, pullLimitError } from "../../../model/pull_limit.ts";
 import { loginInHeader } from "../../../model/registry_login.ts";
 import type { ServiceSpec } from "../../../model/service_spec.ts";
 import { taggedImage } from "../../../model/tagged_image.ts";
+import { storedManifests } from "../../images/model/engine_copy.ts";
 import type { DeployRequest } from "../model/request.ts";
 
 const PULL_TIMEOUT_MS = 30 * 60_000;
@@ -113,9 +114,7 @@ export class ImageSources {
   async isRebuildOf(id: string, digest: string): Promise<boolean> {
     const manifests = await this.#manifestsOf(id);
     if (!manifests?.length) return false;
-    const { value: stored } = await this.#parts.own.read((view) =>
-      [...view.all("image")].find(({ Digest }) => Digest === digest)?.Manifests
-    );
+    const { value: stored } = await this.#parts.own.read((view) => storedManifests(view, digest));
     const old = stored ?? (await this.isOnlyNode() ? await this.#manifestsOf(digest) : undefined);
     return old !== undefined && manifests.every((one) => one === digest || old.includes(one));
   }

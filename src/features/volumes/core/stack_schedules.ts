@@ -1,4 +1,5 @@
 /** When stacks are backed up, and what people are told if they are not. */
+import { stackNames } from "../../stacks/model/revival.ts";
 import { nameOfNode } from "../../../core/data/reasons.ts";
 import { lateness, leftBehind, nextBackupMs } from "../../../core/data/backup_state.ts";
 import { nodesOf } from "../../../core/problems/absent_nodes.ts";
@@ -158,7 +159,7 @@ export function stackEvent({ object, previous }: Applied<"backup">): ChangeEvent
 
 /** Sorted by name, with the stacks that are down. */
 export function stackStatuses(view: View, nowMs: number): StackDataStatus[] {
-  const names = new Set([...runningStacks(view), ...Array.from(view.all("stack"), ({ ID }) => ID)]);
+  const names = new Set([...runningStacks(view), ...stackNames(view)]);
   return [...names].sort().map((stack) => stackStatus(view, stack, nowMs));
 }
 

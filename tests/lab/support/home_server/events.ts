@@ -53,13 +53,6 @@ export async function freezeEngine({ labHost }: HomeHost): Promise<End> {
   return () => Promise.resolve(labHost.signal("dockerd", "SIGCONT"));
 }
 
-/** Every access to the layout "network share" waits. */
-export async function hangShare(host: HomeHost): Promise<End> {
-  const signal = async (name: string) => void await host.sh(`kill -${name} $(cat /run/nas.pid)`);
-  await signal("STOP");
-  return () => signal("CONT");
-}
-
 /** Each `fsync` of the running agent and of dockerd takes `delayMs` longer. */
 export async function slowFsyncs(host: HomeHost, delayMs = 2_000): Promise<End> {
   const { folder } = host.labHost.layout;

@@ -5,7 +5,7 @@ import { DATA, HOME, PROJECTS, SHARE } from "./folders.ts";
 import type { HomeHost } from "./home_host.ts";
 import { idleService, loadToolsImage, TOOLS_IMAGE } from "./images.ts";
 
-export const LIBRARY_FILES = 20_000;
+const LIBRARY_FILES = 20_000;
 /** Btrfs needs 114 MiB. */
 const SMALL_DISK_MIB = 128;
 const MEDIA = `${DATA}/media`;
@@ -117,7 +117,7 @@ const SPECS = {
     ...inData("archive"),
     services: { app: idleService("./data:/data", `${SHARE}/archive:/archive`) },
     data: ["data", `${SHARE}/archive`],
-    // Without caches, every access needs the server, which `hangShare` stops.
+    // Without caches, every access needs the server.
     mounts: `mkdir -p "$host/nas"
       setsid -f sh -c 'echo $$ >/run/nas.pid; exec "$@"' sh \\
         bindfs -f -o attr_timeout=0,entry_timeout=0 "$host/nas" ${SHARE} >"$host/nas.log" 2>&1

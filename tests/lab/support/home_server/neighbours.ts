@@ -5,7 +5,7 @@ import { idleService } from "./images.ts";
 import { nameServer, plugIn, ROUTER } from "./other_machine.ts";
 
 /** The project that stays under Docker Compose. It serves "wiki" on its port. */
-export const WIKI = { folder: `${PROJECTS}/wiki`, port: 8090 } as const;
+const WIKI = { folder: `${PROJECTS}/wiki`, port: 8090 } as const;
 /** `daemon.json` for the neighbour "engine dns". */
 export const ENGINE_DNS = { dns: [ROUTER.address] };
 const CRON_JOBS = `${HOME}/cron.daily`;
