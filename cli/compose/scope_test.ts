@@ -264,7 +264,7 @@ Deno.test("up fails at a wait for health without a check, and stops nothing that
     const result = await typing(cluster)("up -d", `services: {db: {${db}}, ${others}}`);
     assert.deepEqual([db, result.code, stopped(cluster).sort()], [db, code, held], result.err);
     assert.equal(/work_db has no healthcheck/.test(result.err), code === 1);
-    assert.equal(/Stack work converged/.test(result.err), code === 0);
+    assert.equal(/Stack work (started|converged)/.test(result.err), code === 0);
   }
 });
 

@@ -18,10 +18,10 @@ import type { Verdict } from "../../src/features/stacks/model/operation.ts";
 export async function untilStarted(
   context: VerbContext,
   deployment: Deployment,
-  flags: { readonly wait?: boolean; readonly quiet?: boolean; readonly isPartial?: boolean },
+  flags: Readonly<Partial<Record<"detach" | "noStart" | "wait" | "quiet" | "isPartial", boolean>>>,
   interrupted?: AbortSignal,
 ): Promise<number> {
-  const { wait, quiet, isPartial } = flags;
+  const { detach, noStart, wait, quiet, isPartial } = flags;
   if (!interrupted) {
     const farewell = () => [goesOn({ Kind: "deployment", Stack: deployment.Stack })];
     return await leavable(
@@ -46,6 +46,13 @@ export async function untilStarted(
     const lines = isDone ? linesOf(all, "met") : [];
     return lines.length > 0 ? { code: EXIT.ok, lines } : undefined;
   };
+  // A manager of 0.4.0 gives no verdicts, and without a change the deployment's own comes at once.
+  const isEarly = detach && !noStart && !needsVerdict && Services.some(({ Changed }) => Changed);
+  const firstOutcome = (all: readonly Verdict[]): Outcome | undefined =>
+    outcomeOf(all) ??
+      (isEarly && all.length > 0 && all.every(({ Result }) => Result === "met")
+        ? { code: EXIT.ok, lines: quiet || isPartial ? [] : [`Stack ${name} started`] }
+        : undefined);
   const decided = new AbortController();
   const signal = AbortSignal.any([decided.signal, interrupted]);
   const lines: string[] = [];
@@ -68,8 +75,8 @@ export async function untilStarted(
     },
   );
   const waits = [
-    verdictsOn(context, question, (all) => !!outcomeOf(all)).then((all) =>
-      outcomeOf(all) ?? judged
+    verdictsOn(context, question, (all) => !!firstOutcome(all)).then((all) =>
+      firstOutcome(all) ?? judged
     ),
     judged,
   ];
