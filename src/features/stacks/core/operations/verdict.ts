@@ -119,7 +119,8 @@ export function followed(view: View, owner: Service, sinceMs: number): Verdict {
   const all: Verdict[] = [];
   for (const name of names) {
     const member = view.byName("service", name);
-    if (!member) continue;
+    // A member without a task has nothing to restart. Its own deployment judges its first start.
+    if (!member || [...view.tasksOfService(member.ID)].length === 0) continue;
     for (const next of memberNames(member.Spec)) names.add(next);
     const one = described(view, member, readinessOf(view, member, sinceMs));
     const awaited = awaitedStates(view, one);
