@@ -57,3 +57,12 @@ Deno.test("while the lead changes, a follower repeats its question for up to two
   await never.clock.advance(2_100);
   assert.deepEqual(await own, OWN);
 });
+
+Deno.test("a question to the leader that ignores its signal holds nobody beyond two seconds", async () => {
+  const { clock, group } = asker([() => new Promise(() => {}), answer(LEADERS)]);
+  const views: GroupView[] = [];
+  void group.view().then((view) => views.push(view));
+  await clock.advance(2_100);
+  assert.deepEqual(views, [OWN]);
+  assert.deepEqual(await group.view(), LEADERS);
+});
