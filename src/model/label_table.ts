@@ -1,5 +1,6 @@
 /**
- * All labels of fleet. A test compares the table with the code and with docs/reference/labels.md.
+ * All labels of fleet. A test compares the table with the code, docs/reference/labels.md and
+ * src/FORMATS.md.
  */
 import { isOwnLabel, otherSpelling } from "./own_labels.ts";
 import { isSettingLabel, SETTING_PREFIX } from "./container_settings.ts";

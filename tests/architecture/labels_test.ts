@@ -56,9 +56,11 @@ Deno.test("the table has every label of the code, and no other", () => {
 });
 
 Deno.test("the reference puts each label on the objects of the table", async () => {
-  const lines = (await Deno.readTextFile(fromRoot("docs/reference/labels.md"))).split("\n");
-  for (const { name, on } of KNOWN_LABELS.filter(({ on }) => on.length > 0)) {
-    const rows = lines.map((line) => line.split(" | "))
+  for (const { name, on, isWritten } of KNOWN_LABELS.filter(({ on }) => on.length > 0)) {
+    const page = isWritten ? "src/FORMATS.md" : "docs/reference/labels.md";
+    const rows = (await Deno.readTextFile(fromRoot(page))).split("\n").map((line) =>
+      line.split(" | ")
+    )
       .filter(([first, second]) => second && first!.includes(`\`${name}\``));
     assert.deepEqual(rows.map(([, second]) => second), [on.join(", ")], name);
   }

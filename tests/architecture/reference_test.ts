@@ -78,8 +78,8 @@ const LIMITS: readonly (readonly [code: string, words: string])[] = [
 ];
 
 /** The cells of all table rows in a section and its sub-sections. */
-function rows(heading: string): string[][] {
-  const [, section = ""] = PAGE.split(`\n${heading}\n`);
+function rows(heading: string, page: string = PAGE): string[][] {
+  const [, section = ""] = page.split(`\n${heading}\n`);
   const end = new RegExp(`^#{1,${heading.indexOf(" ")}} `, "m").exec(section)?.index;
   return section.slice(0, end).split("\n").filter((line) => /^\| [^-]/.test(line))
     .map((line) => line.slice(2, -2).split(" | ").map((cell) => cell.trim()));
@@ -99,14 +99,16 @@ async function sources(): Promise<string[]> {
     .map((file) => Deno.readTextFile(fromRoot(file))));
 }
 
-Deno.test("the reference names every label that fleet reads or writes", async () => {
+Deno.test("the reference names every label that people set, and the formats all others", async () => {
   const found = new Set<string>();
   for (const text of await sources()) {
     for (const [, own, other] of text.matchAll(/= "(fleet\.[a-z.]+)"|"(io\.fleet\.[a-z.-]+)"/g)) {
       found.add((own ?? other)!.replace(/\.$/, ""));
     }
   }
-  const named = rows("# Labels").flatMap(([label]) => codes(label))
+  const formats = await Deno.readTextFile(fromRoot("src/FORMATS.md"));
+  const named = [...rows("# Labels"), ...rows("## Labels that fleet writes", formats)]
+    .flatMap(([label]) => codes(label))
     .map((label) => label.replace(/\.[A-Z]+$/, ""));
   assert.deepEqual([...new Set(named)].sort(), [...found].sort());
 });
