@@ -1,6 +1,6 @@
 # Builds fleet for both architectures, installs it on both, signs the checksums and publishes all files
 # of scripts/release.ts. Runs for tags such as v0.2.0. CONTRIBUTING.md has the steps.
-# Actions are pinned by hash, because they see the signing key or the files that it signs.
+# Actions are pinned by hash, also in the called workflows: any job of a run can replace the files that it signs.
 name: release
 on:
   push:
@@ -58,10 +58,10 @@ jobs:
         env:
           RELEASE_KEY: ${{ secrets.RELEASE_KEY }}
         run: |
-          umask 077
-          printf '%s\n' "$RELEASE_KEY" > "$RUNNER_TEMP/key.pem"
+          (umask 077 && printf '%s\n' "$RELEASE_KEY" > "$RUNNER_TEMP/key.pem")
+          unset RELEASE_KEY
           openssl pkey -in "$RUNNER_TEMP/key.pem" -pubout -out "$RUNNER_TEMP/public.pem"
-          deno run -A scripts/release.ts --output release \
+          deno run --frozen -A scripts/release.ts --output release \
             --releases "https://github.com/$GITHUB_REPOSITORY/releases/download" \
             --executable x86_64=built/fleet-linux-x86_64 \
             --executable aarch64=built/fleet-linux-aarch64 \

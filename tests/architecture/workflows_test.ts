@@ -8,7 +8,11 @@ interface Job {
   steps?: { uses?: string }[];
 }
 
-const jobs: Record<string, Job> = parse(sourceText(".github/workflows/release.yml")).jobs;
+const jobsOf = (path: string): Record<string, Job> => parse(sourceText(path)).jobs;
+const jobs = jobsOf(".github/workflows/release.yml");
+
+const actionsOf = ({ uses, steps = [] }: Job): string[] =>
+  uses ? Object.values(jobsOf(uses)).flatMap(actionsOf) : steps.flatMap((one) => one.uses ?? []);
 
 Deno.test("a release is published only after its tests and its installation", () => {
   assert.deepEqual(
@@ -17,10 +21,8 @@ Deno.test("a release is published only after its tests and its installation", ()
   );
 });
 
-Deno.test("the jobs that build and sign a release pin their actions by hash", () => {
-  const actions = Object.values(jobs).flatMap(({ steps = [] }) =>
-    steps.flatMap((one) => one.uses ?? [])
-  );
+Deno.test("all jobs of a release pin their actions by hash", () => {
+  const actions = Object.values(jobs).flatMap(actionsOf);
   assert.notEqual(actions.length, 0);
   assert.deepEqual(actions.filter((action) => !/@[0-9a-f]{40}$/.test(action)), []);
 });
