@@ -91,7 +91,7 @@ export class LocalData {
     const data = isFolder(name)
       ? { name, folder: name, createdAt: "", labels: {}, isBound: true }
       : await this.#engine.find(name, signal);
-    if (!data?.isBound) return data;
+    if (!data?.isBound) return data && { ...data, folder: await behindLink(data.folder) };
     const refuse = (why: string) => new FleetError("invalid", `${dataTitle(name)} ${why}`);
     await silentMounts.check([data.folder]);
     const mounts = readMounts();
@@ -267,6 +267,10 @@ export class LocalData {
     );
   }
 }
+
+/** People move a volume to another disk, and leave a link in the place of its `_data`. */
+const behindLink = (folder: string): Promise<string> =>
+  Deno.readLink(folder).then(async () => (await resolvePath(folder)).path, () => folder);
 
 const SHARED = { isShared: true, isEmpty: false };
 

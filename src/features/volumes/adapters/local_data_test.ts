@@ -36,3 +36,14 @@ Deno.test("only a container that writes to the data keeps it from being replaced
   const described = await local.describe([paths.link, folder], signal);
   assert.deepEqual(described.map(({ path }) => path), [folder, undefined]);
 });
+
+Deno.test("the data of a volume whose folder is a link is behind that link", async () => {
+  await using cleanup = new AsyncDisposableStack();
+  const root = await Deno.realPath(await Deno.makeTempDir());
+  cleanup.defer(() => Deno.remove(root, { recursive: true }));
+  await Deno.mkdir(`${root}/moved`);
+  await Deno.symlink("moved", `${root}/_data`);
+  const engine = { find: (name: string) => ({ name, folder: `${root}/_data`, isBound: false }) };
+  const local = new LocalData(engine as unknown as EngineVolumes, "/agent");
+  assert.equal((await local.find("db", signal)).folder, `${root}/moved`);
+});

@@ -1,4 +1,4 @@
-import { dirname } from "node:path";
+import { dirname, relative, resolve } from "node:path";
 import { FleetError } from "../../../base/errors.ts";
 
 /** A line of `/proc/self/mountinfo`. */
@@ -40,9 +40,11 @@ const isWithin = (path: string, folder: string): boolean =>
 export function parseMounts(text: string): MountPoint[] {
   return text.split("\n").filter((line) => line !== "").map((line) => {
     const fields = line.split(" ");
-    const path = fields[4]!.replace(/\\([0-7]{3})/g, (_, n) => String.fromCharCode(parseInt(n, 8)));
+    const [root = "", path = ""] = fields.slice(3, 5).map((field) =>
+      field.replace(/\\([0-7]{3})/g, (_, n) => String.fromCharCode(parseInt(n, 8)))
+    );
     const [type = "", source = ""] = fields.slice(fields.indexOf("-", 6) + 1);
-    return { id: fields[0]!, path, type, source, device: fields[2]!, root: fields[3]! };
+    return { id: fields[0]!, path, type, source, device: fields[2]!, root };
   });
 }
 
@@ -64,6 +66,17 @@ export const boundFrom = (
   mounts.find((other) =>
     other.device === device && other.root !== undefined && other.root !== root &&
     isWithin(root, other.root)
+  );
+
+/** The paths at which `mounts` show the file or folder that another name space has as a mount. */
+export const pathsOf = (
+  mounts: readonly MountPoint[],
+  { device, root = "/" }: MountPoint,
+): string[] =>
+  mounts.flatMap(({ root: top = "/", ...mount }) =>
+    mount.device === device && isWithin(root, top)
+      ? resolve(mount.path, relative(top, root.replace(/\/\/deleted$/, "")))
+      : []
   );
 
 export const mountsInside = (mounts: readonly MountPoint[], folder: string): MountPoint[] =>
@@ -103,12 +116,14 @@ export interface Resolved {
 
 /**
  * Follows a path's symbolic links, but never touches a network file system, or one that `isAvoided`.
+ * @param root where the `/` of a container's path is
  * @throws FleetError timeout if a file system hangs; invalid for a loop of links
  */
 export async function resolvePath(
   given: string,
   known = readMounts(),
   isAvoided: (type: string) => boolean = isNetworkType,
+  root: string = "",
 ): Promise<Resolved> {
   let mounts = known;
   let path = "/";
@@ -124,7 +139,7 @@ export async function resolvePath(
     }
     const link = isAvoided(mountOf(mounts, next).type)
       ? undefined
-      : await touching(next, () => Deno.readLink(next).catch(() => undefined));
+      : await touching(root + next, () => Deno.readLink(root + next).catch(() => undefined));
     if (link === undefined) path = next;
     else if (++links > MAX_LINKS) throw new FleetError("invalid", `${given} is a loop of links`);
     else {
