@@ -185,3 +185,13 @@ Deno.test("nothing is checked while a manager is older", async () => {
   await assert.rejects(world.ask(`${REPOSITORY}/repair`, {}), /upgrade it first/);
   assert.deepEqual([world.asked, world.store.count("check")], [[], 0]);
 });
+
+Deno.test("a failed check names an older node, which may be the only one with the disk", async () => {
+  using world = await checkedWorld();
+  world.change("node2", ({ Description }) => (
+    { Description: { ...Description, Levels: { ...Description!.Levels, volumes: 4 } } }
+  ));
+  for (const node of ["h1", "h3"]) world.fail(`${node} backup-inspect`);
+  await world.backUp();
+  assert.match(world.said(), /h2 needs an upgrade to check backups/);
+});

@@ -162,7 +162,8 @@ export class RepositoryChecks {
       known: currentCheck(store),
       expected: expectedBackups(store),
     };
-    const nodes = nodesForBackups(store).filter((node) => knowsCall(node, INSPECT))
+    const ready = nodesForBackups(store);
+    const nodes = ready.filter((node) => knowsCall(node, INSPECT))
       .sort((a, b) => Number(b.Role === "manager") - Number(a.Role === "manager"));
     const problems: string[] = [];
     for (const node of nodes.slice(0, MAX_NODES)) {
@@ -176,10 +177,9 @@ export class RepositoryChecks {
       await perform("repository.checked", { createdAt, check });
       return { ...opening, node, damage: check.Damage };
     }
-    throw new FleetError(
-      "unavailable",
-      problems.join("; ") || "no node is ready, upgraded and has restic",
-    );
+    const older = ready.find((node) => !knowsCall(node, INSPECT));
+    if (older) problems.push(`${nodeName(older)} needs an upgrade to check backups`);
+    throw new FleetError("unavailable", problems.join("; ") || "no ready node has restic");
   }
 }
 
