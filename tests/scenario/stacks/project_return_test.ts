@@ -85,6 +85,15 @@ const PROJECTS: Record<string, readonly [Files, string?]> = {
     { "a.yml": app("", "name: other"), "b.yml": app("user: '5'") },
     "up -p shop -f a.yml -f b.yml",
   ],
+  "an override in a folder": [{
+    "compose.yaml": app("env_file: .env"),
+    "prod/compose.yaml": app("user: '5'"),
+    ".env": "COMPOSE_FILE=compose.yaml:prod/compose.yaml",
+  }],
+  "an override of the same name from elsewhere": [
+    { "compose.yaml": app("hostname: a"), "../prod/compose.yaml": app("user: '5'") },
+    "up -f compose.yaml -f ../prod/compose.yaml",
+  ],
   "a profile": [{ "compose.yaml": app("profiles: [x]") }, "up --profile x"],
   "its variables as env_file": [{
     "compose.yaml": app("env_file: .env"),
@@ -126,6 +135,26 @@ for (const [name, [files, line]] of Object.entries(PROJECTS)) {
     }
   });
 }
+
+Deno.test("the named command deploys a project whose compose file is in a folder", async () => {
+  const files = { "docker/compose.yaml": app("volumes: ['./a:/a:ro']"), a: "a" };
+  await using world = await deployed(files, "up --project-directory . -f docker/compose.yaml");
+  lose(world);
+  const [, line] = (await restore(world)).split("for fleet ");
+  assert.match(await world.fleet(line!), /shop_app is unchanged/);
+});
+
+Deno.test("the mounts of a merged text keep their meaning", async () => {
+  await using world = await deployed({
+    "compose.yaml": app("env_file: ../env, volumes: ['./a #$$:/a:ro', './data:/data:z']"),
+    "../env": "A=0o7\nB=yes\nC=1:20\nD=010\nE=2020-01-01",
+    "a #$": "a",
+  });
+  lose(world);
+  world.write({ "data/rows": "restored" });
+  await restore(world);
+  assert.match(await world.fleet("up"), /shop_app is unchanged/);
+});
 
 Deno.test("files come back as they were, private if they can have passwords, and replace none", async () => {
   await using world = await deployed();

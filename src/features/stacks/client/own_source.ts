@@ -19,6 +19,7 @@ export async function ownSource(
   read: ReadStack,
   file: StackFile,
   warn: (line: string) => void,
+  absolute: (path: string) => string,
 ): Promise<Omit<PastedSource, "Folder">> {
   const { texts: [first, ...more], folder, home, usage, profiles } = read;
   const shown = usage.shown(file, read.inactive ?? []);
@@ -26,7 +27,7 @@ export async function ownSource(
   try {
     const nameOf = (path: string) =>
       path.startsWith(`${folder}/`) ? path.slice(folder.length + 1) : path;
-    const Overrides = more.map(({ name }) => nameOf(name).split("/").at(-1)!);
+    const Overrides = more.map(({ name }) => nameOf(absolute(name)).replace(/^\/(.*\/)?/, ""));
     const files = new Map([...shown.files].map(([path, text]) => [nameOf(path), text]));
     const variables = new Map(shown.variables);
     if (profiles.length > 0) variables.set("COMPOSE_PROFILES", [...new Set(profiles)].join(","));

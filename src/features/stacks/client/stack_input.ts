@@ -94,8 +94,8 @@ export async function readStackInput(
   const { checkout } = context.env;
   const paths = await readPaths(context.env, file, read);
   const isSent = checkout !== undefined || rulesOf(file) === "compose";
-  const { Overrides, ...source } = await ownSource(stack, read, file, warn);
   const absolute = (path: string) => absolutePath(path, { folder: context.env.cwd(), home });
+  const { Overrides, ...source } = await ownSource(stack, read, file, warn, absolute);
   const first = absolute(read.texts[0]!.name);
   const firstName = first.slice(
     (first.startsWith(`${folder}/`) ? folder.length : first.lastIndexOf("/")) + 1,

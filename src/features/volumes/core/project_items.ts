@@ -5,6 +5,7 @@ import { DEFAULT_FILES, OVERRIDE_FILES } from "../../../core/stack/file_names.ts
 import { nameOf, normalName } from "../../../core/stack/naming.ts";
 import { asWritten } from "../../../core/stack/pasted.ts";
 import { absolutePath } from "../../../core/stack/paths.ts";
+import { withRelativeSources } from "../../../core/stack/relative_sources.ts";
 import { rulesOf } from "../../../core/stack/rules.ts";
 import { withComposeRules } from "../../../core/stack/rules_line.ts";
 import type { StackFile } from "../../../core/stack/stack_file.ts";
@@ -45,7 +46,11 @@ export function projectItems(project: Project): { items: ProjectItem[]; command:
   const { version: { Project, Overrides = [] }, Folder, file } = project;
   const first = Folder.Origin?.File ?? "compose.yaml";
   const objects = objectsOf(project);
-  const { dotEnv, command } = settingsOf(project, [first, ...Overrides], objects.variables);
+  // An override from another folder has kept only its last name, which can be the first file's.
+  const apart = (name: string): string =>
+    name === first && Overrides.includes(name) ? `override.${name}` : name;
+  const names = [first, ...Overrides.map(apart)];
+  const { dotEnv, command } = settingsOf(project, names, objects.variables);
   const mounted = Object.values(file.services).flatMap(({ volumes = [] }) => volumes)
     .filter(({ source }) => !Folder.Paths?.some(({ Source }) => Source === source));
   const item = (name: string, text: string, role: ProjectItem["role"]): ProjectItem => {
@@ -62,7 +67,7 @@ export function projectItems(project: Project): { items: ProjectItem[]; command:
     ...mountsOf(project),
     ...objects.items,
     ...(Project?.Files ?? []).map(({ Name, Value = "", Secret }) =>
-      item(Name, Value, Overrides.includes(Name) ? "compose" : Secret ? "secret" : "named")
+      item(apart(Name), Value, Overrides.includes(Name) ? "compose" : Secret ? "secret" : "named")
     ),
     ...dotEnv === undefined ? [] : [item(".env", dotEnv, hasGuess ? "compose" : "variables")],
     item(first, composeText(project), "compose"),
@@ -70,14 +75,10 @@ export function projectItems(project: Project): { items: ProjectItem[]; command:
   return { items, command };
 }
 
-/** A merged text has whole paths, which would no longer count as the project's own. */
 function composeText({ version: { File, Project }, Folder, file }: Project): string {
   if (File.length > MAX_PARSED_CHARS) return File;
   const text = rulesOf(file) === "compose" ? withComposeRules(File, false) : File;
-  return Project ? text : text.replace(/(?<=^ +source: )\/.*$/gm, (source) => {
-    const { Relative } = Folder.Paths?.find(({ Source }) => Source === source) ?? {};
-    return Relative ?? source;
-  });
+  return Project ? text : withRelativeSources(text, Folder.Paths ?? []);
 }
 
 /** Outer folders come first. A restart may have given the services newer copies than the version's. */
@@ -140,7 +141,11 @@ function settingsOf(
   const isNamed = normalName(file.name ?? Folder.Path.split("/").at(-1)!) === stack;
   const wanted = new Map([...variables, ...ofSecrets]);
   if (!isNamed) wanted.set("COMPOSE_PROJECT_NAME", stack);
-  if (!isFound) wanted.set("COMPOSE_FILE", names.join(":"));
+  // No variable can name a project's folder that lies above its compose file.
+  const flags = first.includes("/")
+    ? ` --project-directory .${names.map((name) => ` -f ${shellWord(name)}`).join("")}`
+    : "";
+  if (!isFound && !flags) wanted.set("COMPOSE_FILE", names.join(":"));
   const inFile = kept !== undefined
     ? parseDotEnv(".env", kept, (name) => variables.get(name), () => {}, { rules: "compose" })
     : isShared
@@ -153,6 +158,6 @@ function settingsOf(
   return {
     dotEnv: kept === undefined && (isShared || lines.length > 0) ? lines.join("") : undefined,
     command: inShell.join("") +
-      (rulesOf(file) === "compose" ? "fleet up" : `fleet stack deploy ${stack}`),
+      (rulesOf(file) === "compose" ? `fleet up${flags}` : `fleet stack deploy ${stack}`),
   };
 }
