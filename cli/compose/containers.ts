@@ -1,8 +1,8 @@
 /** Shows the tasks of a project as Docker Compose shows containers: one for each replica. */
-import { FleetError } from "../../src/base/errors.ts";
+import { FleetError, kindOf } from "../../src/base/errors.ts";
 import type { ApiService, ApiTask } from "../../src/client/api_types.ts";
 import type { ApiClient } from "../../src/client/client.ts";
-import { filtersText } from "../../src/client/query.ts";
+import { filtersText, segment } from "../../src/client/query.ts";
 import { IMAGE_LABEL } from "../../src/core/stack/naming.ts";
 import { CONTAINER_NAME_LABEL, stackService } from "../../src/model/compose_labels.ts";
 import { taggedImage } from "../../src/model/tagged_image.ts";
@@ -14,6 +14,9 @@ import type { FleetCommand } from "../fleet_command.ts";
 import { parseUint } from "../spec/values.ts";
 import type { Project, ProjectService } from "./project.ts";
 import { hasContainer, isOnlyCreated, keepsContainers } from "../../src/model/kept_containers.ts";
+import { NS_PER_MS } from "../../src/base/duration.ts";
+import { DEFAULT_STOP_GRACE_NS } from "../../src/model/defaults.ts";
+import type { VerbContext } from "../verb.ts";
 
 export interface Container extends ProjectService {
   /** Such as `shop-db-1`. */
@@ -167,4 +170,15 @@ export function hasEnded(
   const own = containers.filter((one) => one.key === key);
   return !isStopped(service.Spec) && !service.Schedule && own.length > 0 &&
     own.every(({ state }) => state === "exited");
+}
+
+export const graceMs = ({ Spec }: ApiService): number =>
+  (Spec.TaskTemplate?.ContainerSpec?.StopGracePeriod ?? DEFAULT_STOP_GRACE_NS) / NS_PER_MS;
+
+/** Sends a signal to a container on any node. One that has ended meanwhile is no failure. */
+export async function signalContainer({ client }: VerbContext, id: string, signal: string) {
+  await client.post(`/containers/${segment(id)}/kill`, { query: { signal } }).catch((error) => {
+    if (kindOf(error) === "conflict") return;
+    throw error;
+  });
 }

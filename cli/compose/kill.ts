@@ -1,6 +1,6 @@
 import { defineVerb } from "../verb.ts";
-import { isRunning, listContainers } from "./containers.ts";
-import { signalContainer, stopServices } from "./lifecycle.ts";
+import { isRunning, listContainers, signalContainer } from "./containers.ts";
+import { stopServices } from "./lifecycle.ts";
 import { openProject } from "./project.ts";
 import { warnOfCopies } from "./reload.ts";
 

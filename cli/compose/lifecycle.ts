@@ -1,15 +1,11 @@
 /** Has the leader stop and start a project's services, and reports that as Docker Compose does. */
-import { NS_PER_MS } from "../../src/base/duration.ts";
-import { FleetError, kindOf } from "../../src/base/errors.ts";
-import type { ApiService } from "../../src/client/api_types.ts";
-import { segment } from "../../src/client/query.ts";
-import { DEFAULT_STOP_GRACE_NS } from "../../src/model/defaults.ts";
+import { FleetError } from "../../src/base/errors.ts";
 import { isStopped } from "../../src/model/stopped.ts";
 import type { FleetCommand } from "../fleet_command.ts";
 import type { ProjectFlags } from "../project/project_flags.ts";
 import { parseUint } from "../spec/values.ts";
 import type { VerbContext } from "../verb.ts";
-import { hasEnded, listContainers } from "./containers.ts";
+import { graceMs, hasEnded, listContainers } from "./containers.ts";
 import type { Container } from "./containers.ts";
 import type { Project } from "./project.ts";
 import { untilServed } from "../project/addresses.ts";
@@ -25,9 +21,6 @@ export const addTimeoutFlag = <F>(command: FleetCommand<F>) =>
     parseUint,
   );
 
-export const graceMs = ({ Spec }: ApiService): number =>
-  (Spec.TaskTemplate?.ContainerSpec?.StopGracePeriod ?? DEFAULT_STOP_GRACE_NS) / NS_PER_MS;
-
 /** @throws FleetError invalid, because a deployment would kill a container earlier than the person wants */
 export function checkTimeout({ services }: Pick<Project, "services">, seconds = 0): void {
   const short = services.find(({ service }) => graceMs(service) < seconds * 1000);
@@ -39,14 +32,6 @@ export function checkTimeout({ services }: Pick<Project, "services">, seconds = 
     } s after which a node kills ${short.key}: ` +
       `leave it out, or first deploy "stop_grace_period: ${seconds}s"`,
   );
-}
-
-/** Sends a signal to a container on any node. One that has ended meanwhile is no failure. */
-export async function signalContainer({ client }: VerbContext, id: string, signal: string) {
-  await client.post(`/containers/${segment(id)}/kill`, { query: { signal } }).catch((error) => {
-    if (kindOf(error) === "conflict") return;
-    throw error;
-  });
 }
 
 /** The part of a request that makes it Compose's. */

@@ -11,13 +11,13 @@ import { addUpFlags, up } from "../project/up.ts";
 import { putService } from "../service/shared.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
 import { Attachment } from "./attachment.ts";
-import { addTimeoutFlag, checkTimeout, graceMs, startServices } from "./lifecycle.ts";
+import { addTimeoutFlag, checkTimeout, startServices } from "./lifecycle.ts";
 import { findProject, isQuiet, projectFlags, withDependencies } from "./project.ts";
 import type { Project } from "./project.ts";
 import { untilStarted } from "./until_started.ts";
 import { createUnused } from "./unused.ts";
 import { linesOf, verdictsOn } from "../jobs/readiness.ts";
-import { containersOf } from "./containers.ts";
+import { containersOf, graceMs } from "./containers.ts";
 import { isOnlyCreated } from "../../src/model/kept_containers.ts";
 import { DEFAULT_TIMEOUT_MS } from "../../src/features/stacks/model/stack.ts";
 

@@ -10,17 +10,20 @@ import { FleetError } from "../../src/base/errors.ts";
 import { isKeptConfig } from "../../src/model/stack_version.ts";
 import { ApiError, ConnectError } from "../../src/client/client.ts";
 import { confirmOnTerminal } from "../confirm.ts";
-import { EXIT } from "../exit_codes.ts";
+import { EXIT, InterruptedError } from "../exit_codes.ts";
 import { filtersText, segment } from "../../src/client/query.ts";
 import { interruptible } from "../interruptible.ts";
 import { errorLine } from "../several.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
 import { stackFilter } from "../../src/features/stacks/client/stack_filter.ts";
+import { followsCompose } from "../../src/model/compose_labels.ts";
+import { dependencyGroups } from "../../src/model/dependencies.ts";
+import { followJob } from "../jobs/follow.ts";
+import { removeServices } from "../project/remove_services.ts";
+import { isTerminal } from "../../src/model/task_state.ts";
 
 const POLL_MS = 300;
 const DEFAULT_TIMEOUT_NS = 120 * 1e9;
-/** States in which a task has released its resources on the node. */
-const ENDED = ["complete", "shutdown", "failed", "rejected", "orphaned", "remove"];
 
 export const verb = defineVerb({
   define: (command) =>
@@ -34,12 +37,13 @@ export const verb = defineVerb({
       stacks.join(", ")
     } with all services, networks, secrets and configs of it?`;
     await confirmOnTerminal(context.env, question, flags.yes);
+    const timeoutMs = (flags.timeout ?? DEFAULT_TIMEOUT_NS) / 1e6;
     const removed: string[] = [];
     for (const stack of stacks) {
+      if (!flags.detach) await maybeTakeDown(context, stack, timeoutMs);
       if (await removeStack(context, stack)) removed.push(stack);
     }
     if (!flags.detach) {
-      const timeoutMs = (flags.timeout ?? DEFAULT_TIMEOUT_NS) / 1e6;
       for (const stack of removed) {
         if (!await waitUntilGone(context, stack, timeoutMs)) break;
       }
@@ -47,6 +51,30 @@ export const verb = defineVerb({
     return removed.length < stacks.length ? EXIT.failed : EXIT.ok;
   },
 });
+
+/** Under Compose's rules, an app ends before its database. If that fails, the rest goes at once. */
+async function maybeTakeDown(
+  context: VerbContext,
+  stack: string,
+  timeoutMs: number,
+): Promise<void> {
+  const { client, env, warn } = context;
+  const query = { filters: filtersText([], stackFilter(stack)) };
+  const all = await client.get<ApiService[]>("/services", { query });
+  if (dependencyGroups(all.filter(({ Spec }) => followsCompose(Spec.Labels))).length < 2) return;
+  const [untilMs, late] = [env.now() + timeoutMs, new FleetError("conflict", "--timeout is over")];
+  await removeServices(context, stack, {}, (_, job) =>
+    followJob(context, {
+      ...job,
+      poll: (signal) => env.now() < untilMs ? job.poll(signal) : Promise.reject(late),
+    })).catch((error) => {
+      if (!(error instanceof InterruptedError)) {
+        return warn(`Not stopped in order: ${errorLine(error)}`);
+      }
+      warn(`The secrets, configs and history of ${stack} stay: repeat the command.`);
+      throw error;
+    });
+}
 
 async function removeStack(context: VerbContext, stack: string): Promise<boolean> {
   const { client } = context;
@@ -108,7 +136,7 @@ async function waitUntilGone(
         client.get<ApiTask[]>("/tasks", { query, signal }),
         client.get<ApiNetwork[]>("/networks", { query, signal }),
       ]);
-      const live = tasks.filter((task) => !ENDED.includes(task.Status.State));
+      const live = tasks.filter((task) => !isTerminal(task.Status.State));
       const left = networks.filter(({ Scope }) => Scope === "swarm");
       if (live.length === 0 && left.length === 0) return true;
       if (env.now() >= until) {

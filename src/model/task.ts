@@ -197,6 +197,11 @@ export const Task = obj({
   Joins: opt(list(Join)),
   /** Internal: the scheduler's mark on an owner whose members need another node. */
   Regroup: opt(bool),
+  /**
+   * Internal: the task ends, and its slot gets the next one. `start` runs a stopped replica again, and
+   * `data` ends a task ahead of its dependencies; see `stop_order.ts`. Needs level 5.
+   */
+  Renew: opt(oneOf(["start", "data"])),
   /** Internal: the project's files that the container mounts in place. Needs level 5. */
   Originals: opt(Originals),
   /** The source of a pending task's `Status.Err`. Absent while a manager lacks level 3. */

@@ -3,6 +3,9 @@ import assert from "node:assert/strict";
 import { DEPENDS_LABEL } from "../../src/model/dependencies.ts";
 import { HEALTH_MESSAGES } from "../../src/model/task_health.ts";
 import { DataCluster } from "../support/data_cluster.ts";
+import { whenUnused } from "../../src/features/volumes/model/job_link.ts";
+import type { JobLink } from "../../src/features/volumes/model/job_link.ts";
+import { AsyncTime } from "../sim/control/async_time.ts";
 
 const needs = (name: string) => ({ Labels: { [DEPENDS_LABEL]: `${name}=service_healthy` } });
 
@@ -48,6 +51,27 @@ Deno.test("after a move, each service waits until its dependency is healthy", as
   cluster.report(database(cluster).ID, { State: "running", Message: "started" });
   await cluster.run();
   assert.deepEqual(places(cluster), ["n2", "n2", "n2"]);
+});
+
+Deno.test("a job leaves the data alone while an app ends, and a cancel spares the database", async () => {
+  const [cluster, clock] = [await shop(), new AsyncTime()];
+  const before = database(cluster);
+  const { id } = cluster.perform("volume.move", { name: "common", to: "n2" });
+  cluster.perform("volume.progress", { id, move: { Phase: "switch" } });
+  cluster.settle();
+  const link: Partial<JobLink> = {
+    ...{ store: cluster.store, clock, signal: new AbortController().signal },
+    limits: { attempts: 1, retryMs: 0, stopMs: 1_000 },
+  };
+  const pass = whenUnused(
+    link as JobLink,
+    { nodeId: "n1", names: ["rows"] },
+    () => Promise.resolve(),
+  );
+  await Promise.all([assert.rejects(pass, /web.1 does not stop/), clock.pass(60_000)]);
+  cluster.perform("volume.cancel", { name: "common" });
+  await cluster.run();
+  assert.deepEqual([places(cluster), database(cluster)], [["n1", "n1", "n1"], before]);
 });
 
 Deno.test("a dependency that is unhealthy, fails or is stopped holds up nothing", async () => {

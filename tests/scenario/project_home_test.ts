@@ -130,6 +130,44 @@ Deno.test("a service runs until the new node has its image, also if another one 
   for (const name of ["s_web", "s_vpn"]) assert.deepEqual(project.places(name), ["n2", "n3"]);
 });
 
+for (
+  const [outcome, result, node] of [["succeeds", {}, "n3"], ["fails", {
+    Problem: "the disk is full",
+  }, "n2"], ["meets a refusal", {}, "n2,n3"]] as const
+) {
+  Deno.test(`a move that ${outcome} ends apps before their database, and starts each once after it`, async () => {
+    const services = {
+      db: SHOP["db"]!,
+      api: "volumes: [b:/d], depends_on: [db]",
+      web: "depends_on: [api]",
+    };
+    const project = await new Project().up(
+      { ...services, fixed: `depends_on: [db], ${on("n2")}` },
+      "n2",
+    );
+    const events: string[] = [];
+    project.store.onApply((changes) => {
+      for (const { table, object, previous } of changes) {
+        if (table !== "task" || !previous) continue;
+        const [ran, runs] = [previous, object].map(({ Status }) => Status.State === "running");
+        if (ran !== runs) events.push(`${runs ? "+" : "-"}${object.ServiceAnnotations!.Name}`);
+      }
+    });
+    if (outcome === "meets a refusal") {
+      project.work = (task) =>
+        task.NodeID === "n3" && task.ServiceAnnotations!.Name === "s_web" ? "rejected" : "runs";
+    }
+    for (const { ID: id } of project.perform("stack.move", { name: "s", to: "n3" }).Moves) {
+      project.perform("volume.progress", { id, move: { Phase: "switch" } });
+      await project.run();
+    }
+    assert.deepEqual(events.splice(0), ["-s_web", "-s_api", "-s_db"]);
+    await project.finishMoves(result);
+    assert.equal(await project.nodes(services), node);
+    assert.deepEqual(events, ["+s_db", "+s_api", "+s_web"]);
+  });
+}
+
 Deno.test("a move that fails takes no service along", async () => {
   const project = await new Project().up(SHOP, "n2");
   project.perform("stack.move", { name: "s", to: "n3" });

@@ -191,7 +191,9 @@ export class TestCluster {
     };
     for (const id of [...this.#enforce].sort()) {
       this.#enforce.delete(id);
-      take(enforce(situation, id));
+      const outcome = enforce(situation, id);
+      if (outcome.wakeAtMs !== undefined) this.#enforce.add(id);
+      take(outcome);
     }
     for (const name of homeReconciler.allKeys(this.store)) {
       const { changes } = homeReconciler.reconcile(this.store, name, this.nowMs);

@@ -24,7 +24,6 @@ import { StackJobs } from "../parts/stack_jobs.tsx";
 import { Icon } from "../parts/icon.tsx";
 import { hasTerminal } from "../parts/task_table.tsx";
 import { store } from "../store.ts";
-import { operate } from "../operate.ts";
 
 /**
  * The page that lists all apps. If the `asked` prop is `new`, the page shows the editor for a new
@@ -263,9 +262,6 @@ function Remove({ stack: { name, services } }: { stack: StackRow }) {
       danger
       onClose={() => backTo(`#/stack/${name}`)}
       onConfirm={async () => {
-        // The stop only gives the order, so a service that refuses it is removed all the same.
-        const ids = services.filter(({ mode }) => !mode.endsWith("job")).map(({ id }) => id);
-        await operate(send, "stop", ids).catch(() => {});
         await send("DELETE", `/api/fleet/stacks/${name}`);
         location.hash = "#/stacks";
       }}

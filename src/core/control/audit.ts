@@ -50,6 +50,14 @@ export function performNoted<M extends ControlMethod>(
   return result;
 }
 
+/** Records a change of an object that no control method has made. */
+export const auditAction = (
+  context: ControlContext,
+  action: string,
+  id: string,
+  asker: Asker,
+): void => note(context, action, subjectOf(context.tx, action, { id }), asker);
+
 /**
  * Writes an audit log entry for a refused request. The request can be a control call or another
  * operation, such as a stack deployment.

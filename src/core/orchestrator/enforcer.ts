@@ -13,7 +13,10 @@ import { outcomeOf } from "./outcome.ts";
 import type { Outcome, Situation } from "./outcome.ts";
 import { isOfVersion } from "./restart.ts";
 import { isWanted } from "./slots.ts";
+import { managerBelow } from "../../model/levels.ts";
+import { StopOrder, TURN_POLL_MS } from "../data/stop_order.ts";
 
+const RENEW_LEVEL = 5;
 const WRONG_DATA = "not started, because its data on this node is missing, replaced or outdated";
 
 /**
@@ -28,12 +31,11 @@ const WRONG_DATA = "not started, because its data on this node is missing, repla
 export function enforce(situation: Situation, nodeId: string): Outcome {
   const { view, nowMs } = situation;
   const node = view.get("node", nodeId);
-  const leaving = leavingWithData(view, nodeId);
-  const changes = [...leaving].map((task) =>
-    rejected(task, nowMs, mustLeaveData(view, task) ? DATA_MOVES : WRONG_DATA)
-  );
-  if (!node || (node.Spec.Availability ?? "active") !== "active") return outcomeOf(changes);
-  if (node.Status.State === "down") return outcomeOf(changes);
+  const { leaving, changes, wakeAtMs } = evictions(situation, nodeId);
+  if (!node || (node.Spec.Availability ?? "active") !== "active") {
+    return outcomeOf(changes, wakeAtMs);
+  }
+  if (node.Status.State === "down") return outcomeOf(changes, wakeAtMs);
   const tasks = [...view.tasksOfNode(nodeId)]
     .filter((task) => isWanted(task) && isOnNode(task.Status.State) && !leaving.has(task))
     .sort((a, b) =>
@@ -48,7 +50,33 @@ export function enforce(situation: Situation, nodeId: string): Outcome {
     if (constraintsHold(view, task, node) && (shares || left.take(task))) continue;
     changes.push(rejected(task, nowMs));
   }
-  return outcomeOf(changes);
+  return outcomeOf(changes, wakeAtMs);
+}
+
+/** A rejected task counts as ended at once, so a task whose end is awaited gets a mark instead. */
+function evictions(
+  { view, nowMs }: Situation,
+  nodeId: string,
+): { leaving: ReadonlySet<Task>; changes: Change[]; wakeAtMs: number } {
+  const leaving = new Set(leavingWithData(view, nodeId));
+  const changes: Change[] = [];
+  let wakeAtMs = Infinity;
+  if (leaving.size === 0) return { leaving, changes, wakeAtMs };
+  const order = managerBelow(view, "kernel", RENEW_LEVEL) ? undefined : new StopOrder(view);
+  for (const task of [...view.tasksOfNode(nodeId)].filter(isWanted)) {
+    const turn = order?.turnOf(task);
+    if (turn === "later") wakeAtMs = nowMs + TURN_POLL_MS;
+    else if (turn === "ahead" && !task.Renew) {
+      // Without `Relocate`, the successor of a task without data would prefer this node.
+      const follows = !leaving.has(task) && !view.get("service", task.ServiceID!)!.Hold &&
+        { Relocate: { At: timeText(nowMs) } };
+      changes.push({ op: "update", table: "task", object: { ...task, ...follows, Renew: "data" } });
+    } else if (!turn && leaving.has(task)) {
+      changes.push(rejected(task, nowMs, mustLeaveData(view, task) ? DATA_MOVES : WRONG_DATA));
+    }
+    if (turn) leaving.add(task);
+  }
+  return { leaving, changes, wakeAtMs };
 }
 
 /**

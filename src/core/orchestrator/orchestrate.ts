@@ -13,6 +13,8 @@ import type { Secret } from "../../model/secret.ts";
 import type { FileKind } from "../../model/file_versions.ts";
 import type { View } from "../../model/view.ts";
 import type { Task } from "../../model/task.ts";
+import { StopOrder, TURN_POLL_MS } from "../data/stop_order.ts";
+import { isWanted } from "./slots.ts";
 
 /** What a feature does in each pass over a service, before and after its tasks are decided. */
 export interface OrchestratorFeature extends StoredFeature {
@@ -67,9 +69,11 @@ function removeAll(
   stays: (task: Task) => boolean = () => false,
 ): Outcome {
   const draft = new Draft(situation, serviceId);
+  const order = new StopOrder(situation.view);
   for (const task of [...draft.tasks()]) {
     if (draft.isFull) break;
-    if (!stays(task)) draft.raise(task, "remove");
+    if (isWanted(task) && order.turnOf(task) === "later") draft.wakeAt(draft.nowMs + TURN_POLL_MS);
+    else if (!stays(task)) draft.raise(task, "remove");
   }
   return draft.outcome();
 }

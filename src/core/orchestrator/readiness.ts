@@ -53,7 +53,9 @@ export function replicaReadiness(view: View, service: Service, sinceMs = 0): Rea
     getsTasks(view, service);
   const all = slots.map(({ tasks }): Readiness => {
     const task = tasks.find(isWanted) ?? tasks[0]!;
-    const isReplaced = isWanted(task) ? isStranded(view, service, task) : isRenewed;
+    const isReplaced = isWanted(task)
+      ? isStranded(view, service, task)
+      : isRenewed || task.Renew === "start";
     const refusal = isReplaced ? undefined : lastingRefusal(task, tasks, sinceMs);
     const State = isReplaced ? "starting" : refusal ? "blocked" : stateOfTask(task, tasks);
     const cause = refusal ?? (State === "restarting" && !task.RunningAt && tasks[1] || task);

@@ -65,7 +65,7 @@ function isLostOnly(service: Service, task: Task, downSince: string): boolean {
 
 /** Whether the task still has its addresses, and its data is the one that its slot must use. */
 function mayGoOn(view: View, service: Service, task: Task): boolean {
-  if (task.Regroup || losesAddress(view, task)) return false;
+  if (task.Regroup || task.Renew || losesAddress(view, task)) return false;
   if (task.NetworksAttachments?.some(({ NetworkID }) => !view.get("network", NetworkID))) {
     return false;
   }

@@ -18,7 +18,7 @@ import { isLive } from "./slots.ts";
 
 /** Whether the task has lost its place, like a task on a lost node. */
 export function isStranded(view: View, service: Service, task: Task): boolean {
-  if (task.Regroup || losesAddress(view, task)) return true;
+  if (task.Regroup || task.Renew || losesAddress(view, task)) return true;
   // A service behind a VPN must not keep its own network while its update waits.
   const isBehind = borrowsNetwork(service.Spec.TaskTemplate);
   if (isBehind && !borrowsNetwork(task.Spec) && !isTerminal(task.Status.State)) return true;

@@ -87,7 +87,8 @@ export function superviseSlot(
   }
   // An owner that has ended runs again on its members' node, because they need its volumes there.
   const [newest] = slot.tasks;
-  if (newest?.Regroup && newest.DesiredState === "shutdown") over.push(newest);
+  const runsAgain = newest?.Regroup || newest?.Renew === "start";
+  if (runsAgain && newest.DesiredState === "shutdown") over.push(newest);
   const last = over[0];
   if (last && live.length === 0 && restsUntilDue(draft, last)) {
     return { key: slot.key, tasks: slot.tasks, live, idle: "until restart" };
@@ -118,7 +119,7 @@ export function superviseSlot(
  */
 function inheritedStop({ service, situation: { view } }: Draft, last: Task): Partial<Task> {
   const InheritedStop = stopOf(last);
-  const isKept = InheritedStop && !hasOldSpec(service, last) &&
+  const isKept = InheritedStop && last.Renew !== "start" && !hasOldSpec(service, last) &&
     (isEvicted(last) || isStranded(view, service, last));
   return isKept ? { InheritedStop } : {};
 }

@@ -20,6 +20,7 @@ import { awaitedNodes, nodesOf } from "./absent_nodes.ts";
 import { withCrashes } from "../../model/task_restarts.ts";
 import { isTerminal } from "../../model/task_state.ts";
 import { isClosed } from "../../model/service.ts";
+import { projectSwitches } from "../data/stop_order.ts";
 
 /** A longer wait for a node is an error. */
 export const PENDING_MS = 5_000;
@@ -140,7 +141,9 @@ function waitsForStart(view: View, task: Task, nowMs: number): boolean {
 
 /** A move, a backup or a restore stops tasks by plan. A job without progress has its own problem. */
 function waitsForJob(view: View, task: Task): boolean {
-  return waitOf(task)?.Kind === "data-busy" && dataNames(task).some((name) => {
+  if (waitOf(task)?.Kind !== "data-busy") return false;
+  const service = view.get("service", task.ServiceID ?? "");
+  return service && projectSwitches(view, service).length > 0 || dataNames(task).some((name) => {
     const volume = view.get("volume", name);
     return reservationOf(volume) !== undefined && volume?.Job?.Problem === undefined;
   });

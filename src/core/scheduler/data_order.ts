@@ -9,6 +9,7 @@ import { isTerminal } from "../../model/task_state.ts";
 import type { View } from "../../model/view.ts";
 import type { Wait } from "../../model/wait.ts";
 import { hasRunAsIs, lackOf, tasksOf, waitsForServices } from "./dependencies.ts";
+import { projectSwitches } from "../data/stop_order.ts";
 
 /**
  * Why a task with data must let its dependencies start first. Its service has run, so it waits only
@@ -17,10 +18,14 @@ import { hasRunAsIs, lackOf, tasksOf, waitsForServices } from "./dependencies.ts
  */
 export function waitsInOrder(view: View, task: Task): Wait | undefined {
   const service = view.get("service", task.ServiceID ?? "");
+  if (service && projectSwitches(view, service).length > 0) {
+    return { Kind: "data-busy", Problem: "waiting for the move of its project" };
+  }
   if (!service || task.DesiredState !== "running" || task.NotBefore !== undefined) return undefined;
   const dependencies = dependenciesOf(service.Spec)
     .filter(({ condition }) => condition !== "service_completed_successfully");
-  if (dependencies.length === 0 || dataNames(task).length === 0) return undefined;
+  const wasAhead = view.get("task", task.Replaces ?? "")?.Renew === "data";
+  if (dependencies.length === 0 || dataNames(task).length === 0 && !wasAhead) return undefined;
   const known = new Map<string, readonly Task[]>([[service.Spec.Name!, []]]);
   const unmet = dependencies.flatMap(({ name, condition }) => {
     const tasks = soundTasks(view, name, known);

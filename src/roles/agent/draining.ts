@@ -89,7 +89,8 @@ export class Draining {
     const limitMs = drainMs(task);
     // Skip draining while the task's volume is being moved, backed up or restored: no other task
     // can take over, so draining would only lengthen the outage.
-    if (!isBalanced(task) || limitMs === 0 || task.Status.Err === DATA_MOVES) return;
+    const isForData = task.Status.Err === DATA_MOVES || task.Renew === "data";
+    if (!isBalanced(task) || limitMs === 0 || isForData) return;
     const { clock, logger, isServed } = this.#options;
     const { Labels } = task.ServiceAnnotations ?? {};
     // The same holds for a service's last task, which Compose would stop at once.

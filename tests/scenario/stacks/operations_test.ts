@@ -5,6 +5,8 @@ import type { Operation } from "../../../src/features/stacks/model/operation.ts"
 import { operate } from "../../../ui/operate.ts";
 import { LiveWorld } from "./live_world.ts";
 import { newsOf } from "../../../src/features/history/core/news.ts";
+import type { ControlContext } from "../../../src/core/control/context.ts";
+import { stackRestorer } from "../../../src/features/stacks/core/revival.ts";
 
 const APP = { image: "app:1", restart: "unless-stopped" };
 const shop = (web: object = {}, db: object = {}) => (
@@ -33,12 +35,8 @@ const SURFACES: Record<string, (world: LiveWorld, kind: Kind) => Promise<unknown
     fleet(world, kind === "down" ? "down -p shop" : `${kind} shop_db shop_web`),
   "fleet compose": compose,
   async "the dashboard"(world, kind) {
-    await operate(
-      world.send,
-      kind === "down" ? "stop" : kind,
-      ["db", "web"].map((key) => world.service(key).ID),
-    );
-    if (kind === "down") await world.send("DELETE", "/api/fleet/stacks/shop");
+    if (kind === "down") return await world.send("DELETE", "/api/fleet/stacks/shop");
+    await operate(world.send, kind, ["db", "web"].map((key) => world.service(key).ID));
   },
 };
 
@@ -93,6 +91,53 @@ for (const [surface, ask] of Object.entries(SURFACES)) {
     assert.equal(world.containers().length, 2);
   });
 }
+
+for (const [surface, ask] of Object.entries(SURFACES)) {
+  Deno.test(`${surface}: a start leaves the replicas alone that run`, async () => {
+    await using world = await LiveWorld.start(shop({ restart: "no", deploy: { replicas: 3 } }));
+    const [{ executor }, containers] = [world.sim.nodes[0]!, world.containers()];
+    const [first, second] = world.sim.store.tasksOfService(world.service("web").ID);
+    executor.end(first!.ID, { code: 143, interrupted: true, byPerson: true });
+    executor.end(second!.ID, { code: 1 });
+    await world.sim.pass(20);
+    await ask(world, "start");
+    assert.deepEqual(world.containers(), containers);
+    await world.sim.pass(60);
+    assert.deepEqual(world.events, ["run web", "run web"]);
+  });
+}
+
+Deno.test("stack rm has the order of a down", async () => {
+  await using world = await LiveWorld.start(shop());
+  await fleet(world, "stack rm shop");
+  assert.deepEqual([world.events, world.sim.store.count("version")], [STOPS, 0]);
+});
+
+Deno.test("a restore has the order of a stop, also under a new leader", async () => {
+  await using world = await LiveWorld.start(shop());
+  const { sim } = world;
+  await sim.passWhile(
+    sim.managers.write((tx) => stackRestorer.stop({ tx } as ControlContext, "shop")),
+  );
+  await sim.passWhile(sim.managers.elect(true));
+  await sim.pass(60);
+  assert.deepEqual(world.events, STOPS);
+});
+
+Deno.test("starts that wait hold up no stop and no down, and end with it", async () => {
+  for (const line of ["stop", "down"]) {
+    await using world = await LiveWorld.start(shop({}, { healthcheck: { test: "ok" } }));
+    world.sim.programs["app:1"] = () => ({ stop: 3, health: "starting" });
+    await compose(world, "restart");
+    const Services = [{ ID: "shop_db", Goal: "healthy" }];
+    const start = () => world.send("POST", "/fleet/operations", { Kind: "start", Services });
+    for (let i = 0; i < 100; i++) await start();
+    await assert.rejects(start(), /100 stops and starts/);
+    await compose(world, line);
+    assert.deepEqual(world.events.slice(-4), STOPS);
+    assert.ok([...world.sim.store.all("operation")].every(({ Result }) => Result !== "running"));
+  }
+});
 
 Deno.test("the order holds beside a manager of 0.4.0, and through one", async () => {
   for (const isOld of [false, true]) {
@@ -238,16 +283,18 @@ Deno.test("a restart ends when the services in its network have followed, and na
   );
 });
 
-Deno.test("a scheduled restart keeps the container", async () => {
-  await using world = await LiveWorld.start({
-    web: { ...APP, deploy: { labels: { "fleet.schedule": "0 * * * *" } } },
-  });
-  const containers = world.containers();
-  await world.sim.pass(3_700, () => world.service("web").Schedule!.Runs[0]?.State === "complete");
-  assert.deepEqual([world.events, world.containers()], [
-    ["stop web", "end web", "run web"],
-    containers,
-  ]);
+Deno.test("restarts on one schedule have the order of a restart, and keep the containers", async () => {
+  const hourly = { deploy: { labels: { "fleet.schedule": "0 * * * *" } } };
+  for (const [first, last] of [["db", "web"], ["web", "db"]] as const) {
+    await using world = await LiveWorld.start({
+      [first]: { ...APP, ...hourly },
+      [last]: { ...APP, ...hourly, depends_on: [first] },
+    });
+    const containers = world.containers();
+    await world.sim.pass(3_700, () => world.service(last).Schedule!.Runs[0]?.State === "complete");
+    const events = [first, last].flatMap((key) => [`stop ${key}`, `end ${key}`, `run ${key}`]);
+    assert.deepEqual([world.events, world.containers()], [events, containers]);
+  }
 });
 
 Deno.test("a wait after work on data takes no program that ends at once for running", async () => {

@@ -10,10 +10,13 @@ import type { Draft } from "../../../core/orchestrator/draft.ts";
 import {
   iterationOf,
   noted,
+  openRestart,
   replaceOpenRuns,
   trimmedRuns,
 } from "../../../core/orchestrator/runs.ts";
 import { restartedOnSchedule } from "./scheduled_restart.ts";
+import { restartPolicyOf } from "../../../model/defaults.ts";
+import { awaitedServices } from "../../../model/dependencies.ts";
 
 /** Missed runs are counted up to this number. */
 const MAX_MISSED = 1_000;
@@ -27,6 +30,8 @@ const PUNCTUAL_MS = 5_000;
  * grow without bound.
  */
 const MAX_OPEN = 50;
+/** How long a run waits for the scheduled restarts of its dependencies, and how often it asks. */
+const [MAX_TURN_MS, TURN_POLL_MS] = [300_000, 1_000];
 
 /**
  * Starts the due run of a scheduled service, and records runs that were missed or skipped.
@@ -42,13 +47,34 @@ export function keepSchedule(draft: Draft): void {
   const status = statusOf(draft, schedule);
   const afterMs = timeMs(status.After);
   const dueMs = latestDue(schedule, afterMs, nowMs);
-  if (dueMs === undefined) {
+  const waits = dueMs !== undefined && awaitsTurn(draft, schedule, dueMs);
+  if (waits) draft.wakeAt(nowMs + TURN_POLL_MS);
+  if (dueMs === undefined || waits) {
     if (status !== service.Schedule) draft.changeService({ ...service, Schedule: status });
   } else {
     const runs = withMissed(schedule, status.Runs, afterMs, dueMs);
     decide(draft, schedule, { ...status, After: timeText(dueMs), Runs: runs }, dueMs);
   }
   draft.wakeAt(schedule.rule.next(dueMs ?? afterMs) ?? Infinity);
+}
+
+/** As in `fleet restart`, a dependency restarts first. The wait ends well before the run is missed. */
+function awaitsTurn(
+  { service, nowMs, situation: { view } }: Draft,
+  own: Schedule,
+  dueMs: number,
+): boolean {
+  const needs = awaitedServices(service.Spec);
+  if (needs.length === 0) return false;
+  const roomMs = Math.min(own.lateMs, (own.rule.next(dueMs) ?? Infinity) - dueMs);
+  if (nowMs + TURN_POLL_MS > dueMs + Math.min(MAX_TURN_MS, roomMs / 2)) return false;
+  return needs.some(({ name }) => {
+    const other = view.byName("service", name);
+    if (!other?.Schedule || isJobMode(modeOf(other.Spec))) return false;
+    const nextMs = ownSchedule(view, other)?.rule.next(timeMs(other.Schedule.After)) ?? Infinity;
+    return restartPolicyOf(other.Spec).Condition === "any" &&
+      (nextMs <= nowMs || openRestart(other) !== undefined);
+  });
 }
 
 /**

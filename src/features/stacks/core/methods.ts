@@ -33,9 +33,10 @@ import { cancelling } from "../../../core/control/jobs.ts";
 import type { CancelMethod } from "../../../core/control/jobs.ts";
 import type { DeploymentOrder } from "../model/order.ts";
 import { storeOriginals } from "./originals.ts";
-import { beginOperation, giveUp, OPERATIONS_LEVEL } from "./operations/records.ts";
+import { beginOperation, giveUp } from "./operations/records.ts";
 import { stopLimitMs } from "./operations/progress.ts";
 import type { NewOperation, Operation } from "../model/operation.ts";
+import { OPERATIONS_LEVEL } from "./operations/step.ts";
 
 /** Time for the tasks to stop, in addition to their grace period. */
 const STOP_MARGIN_MS = 120_000;

@@ -15,8 +15,13 @@ import type { Service } from "../../../model/service.ts";
 import { checkNotHeld } from "../../../model/stack_hold.ts";
 import type { View } from "../../../model/view.ts";
 import { graceMs } from "../core/operations/progress.ts";
-import { managersOperate, OPERATIONS_LEVEL } from "../core/operations/records.ts";
-import { step, withWarnings, writeFor } from "../core/operations/step.ts";
+import {
+  managersOperate,
+  OPERATIONS_LEVEL,
+  step,
+  withWarnings,
+  writeFor,
+} from "../core/operations/step.ts";
 import { isStop } from "../model/operation.ts";
 import type { NewOperation, Operation, OperationRequest, Target } from "../model/operation.ts";
 import { updateFor } from "../model/operation_spec.ts";
@@ -171,7 +176,12 @@ export async function carryOut(
       maxWaitMs: POLL_MS,
     }, signal);
     record = taken.next;
-    for (const { args: { id } } of taken.writes) {
+    // Replicas are among the changes if the last manager has just been upgraded.
+    const ids = [
+      ...taken.writes.map(({ args }) => args.id),
+      ...taken.renewed.map(({ ServiceID }) => ServiceID),
+    ];
+    for (const id of new Set(ids)) {
       const warnings = await change(
         backend,
         record,

@@ -20,11 +20,11 @@ import { readAs } from "./read_as.ts";
 import { carryOut, planned } from "./operations.ts";
 import { failureOf } from "../model/operation.ts";
 import type { NewOperation } from "../model/operation.ts";
-import { managersOperate } from "../core/operations/records.ts";
-import { stopsBeforeRemoval } from "../core/operations/step.ts";
+import { managersOperate, stopsBeforeRemoval } from "../core/operations/step.ts";
 import { recordId } from "../model/stack.ts";
 import type { Service } from "../../../model/service.ts";
 import type { View } from "../../../model/view.ts";
+import { dependencyGroups } from "../../../model/dependencies.ts";
 
 /** A verdict that is this late will not come. */
 const LATE_MS = 120_000;
@@ -143,6 +143,13 @@ export async function removeStack(parts: RouteParts, name: string, signal: Abort
     signal,
   );
   if (found.length === 0) throw new FleetError("not-found", `nothing found in stack: ${name}`);
+  const { value: services } = await backend.read((view) => withOneOffs(view, name), signal);
+  if (dependencyGroups(services).length > 1) {
+    // This only gives the order. The removals below meet the same refusals, and report them.
+    await takeDown(parts, name, {}, signal)
+      .then(({ Deployment }) => untilStopped(parts.own, name, Deployment, signal))
+      .catch(() => signal.throwIfAborted());
+  }
   const refusals: string[] = [];
   for (const [kind, id] of found) {
     await backend.call(`${kind}.remove`, { id }, signal).catch((error) => {

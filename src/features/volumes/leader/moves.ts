@@ -17,6 +17,8 @@ import { noteFailure } from "./work.ts";
 import type { Passed, Transferred, VolumeWork } from "./work.ts";
 import { jobOfMove } from "../model/job_progress.ts";
 import { inProjectOn, sendEdit } from "../model/left_files.ts";
+import { dependenciesOf } from "../../../model/dependencies.ts";
+import { servicesOfProject } from "../../../model/relations.ts";
 
 /**
  * Maximum number of concurrent moves in the cluster. Further moves wait in the store, without a
@@ -332,9 +334,19 @@ export class VolumeMoves {
    * @throws FleetError if the target cannot get one, because the move would stop the app for good
    */
   async #fetchImages(running: Running): Promise<void> {
-    const { names, move: { From, To }, signal, work } = running;
+    const { names, move: { From, To, Stack = "" }, signal, work } = running;
     const tasks = names.flatMap((name) => this.#tasksWith(name, From));
-    const byImage = Map.groupBy(tasks, ({ Spec }) => Spec.ContainerSpec?.Image ?? "");
+    const { store } = work.options;
+    // These stop ahead of their dependencies. Without its image, such a task returns to its node.
+    const followers = servicesOfProject(store, Stack).filter(({ Spec }) =>
+      dependenciesOf(Spec).length > 0
+    )
+      .flatMap(({ ID }) => [...store.tasksOfService(ID)])
+      .filter(({ NodeID, Status }) => NodeID === From && Status.State === "running");
+    const byImage = Map.groupBy(
+      [...tasks, ...followers],
+      ({ Spec }) => Spec.ContainerSpec?.Image ?? "",
+    );
     const limit = AbortSignal.any([signal, AbortSignal.timeout(IMAGE_TIMEOUT_MS)]);
     for (const [image, [task]] of [...byImage].slice(0, MAX_IMAGES)) {
       const { ContainerSpec: spec } = task!.Spec;
@@ -349,6 +361,7 @@ export class VolumeMoves {
         );
       } catch (error) {
         signal.throwIfAborted();
+        if (!tasks.includes(task!)) continue;
         // The call asks for the node's own platform, and the task for another.
         if (settingsOf(spec).platform) continue;
         const [node, service] = [

@@ -13,6 +13,8 @@ import { slotName } from "../../../model/task.ts";
 import { dataNames } from "../../../model/task_data.ts";
 import { isTerminal } from "../../../model/task_state.ts";
 import type { View } from "../../../model/view.ts";
+import { DEFAULT_STOP_GRACE_NS } from "../../../model/defaults.ts";
+import { awaitedServices } from "../../../model/dependencies.ts";
 
 export const POLL_MS = 100;
 
@@ -59,6 +61,12 @@ export const callWithRetries = <C extends NodeCall>(
 
 const graceMs = ({ Spec }: Task): number => (Spec.ContainerSpec?.StopGracePeriod ?? 0) / NS_PER_MS;
 
+const stackOf = ({ ServiceAnnotations }: Task): string | undefined =>
+  ServiceAnnotations?.Labels?.["com.docker.stack.namespace"];
+
+const mayRun = (view: View, { Status, NodeID = "" }: Task): boolean =>
+  !isTerminal(Status.State) && view.get("node", NodeID)?.Status.State !== "down";
+
 /** Repeats `act` while it fails with `conflict`, until the data's tasks have had time to stop. */
 export function whenUnused<T>(
   { store, clock, limits, signal }: JobLink,
@@ -68,11 +76,26 @@ export function whenUnused<T>(
   const users = [...store.tasksOfNode(nodeId)].filter((task) =>
     dataNames(task).some((name) => names.includes(name))
   );
-  return retry(act, {
+  const stacks = new Set(users.map(stackOf));
+  const dependents = [...store.all("service")].filter(({ Spec }) =>
+    awaitedServices(Spec).length > 0
+  )
+    .flatMap(({ ID }) => [...store.tasksOfService(ID)])
+    .filter((task) => stacks.has(stackOf(task)) && mayRun(store, task));
+  const turnsMs = new Map(dependents.map((task) => [task.ServiceID, graceMs(task)])).values()
+    .reduce((sum, ms) => sum + (ms || DEFAULT_STOP_GRACE_NS / NS_PER_MS), 0);
+  // A user that waits for its turn can be between a crash and its next start, and so look stopped.
+  const inTurn = async (): Promise<T> => {
+    const ahead = dependents.flatMap(({ ID }) => store.get("task", ID) ?? [])
+      .find((task) => task.Renew === "data" && mayRun(store, task));
+    if (!ahead) return await act();
+    throw new FleetError("conflict", `task ${slotName(ahead)} does not stop: see fleet doctor`);
+  };
+  return retry(inTurn, {
     clock,
     signal,
     isWorthRetry: (error) => kindOf(error) === "conflict",
-    limit: { ms: limits.stopMs + Math.max(0, ...users.map(graceMs)) },
+    limit: { ms: limits.stopMs + turnsMs + Math.max(0, ...users.map(graceMs)) },
     pauseMs: POLL_MS,
   });
 }
@@ -87,11 +110,7 @@ export async function whenStackStopped(
   stopMore?: () => Promise<boolean>,
 ): Promise<void> {
   const live = () =>
-    [...store.all("task")].filter(({ ServiceAnnotations, Status, NodeID = "" }) =>
-      ServiceAnnotations?.Labels?.["com.docker.stack.namespace"] === stack &&
-      !isTerminal(Status.State) &&
-      store.get("node", NodeID)?.Status.State !== "down"
-    );
+    [...store.all("task")].filter((task) => stackOf(task) === stack && mayRun(store, task));
   // Services may stop one after the other.
   const graces = new Map(live().map((task) => [task.ServiceID, graceMs(task)]));
   const giveUpMs = graces.values().reduce((sum, ms) => sum + ms, clock.monotonic() + limits.stopMs);

@@ -1,12 +1,11 @@
 /** Stores operations and their steps. All their state is in the store, so any leader continues them. */
 import { FleetError } from "../../../../base/errors.ts";
-import { performAudited, performNoted } from "../../../../core/control/audit.ts";
+import { auditAction, performAudited, performNoted } from "../../../../core/control/audit.ts";
 import type { ControlContext } from "../../../../core/control/context.ts";
 import { presentTasks } from "../../../../core/orchestrator/readiness.ts";
 import { isWanted } from "../../../../core/orchestrator/slots.ts";
 import { Transaction } from "../../../../core/store/transaction.ts";
 import { canonical } from "../../../../model/json.ts";
-import { managerBelow } from "../../../../model/levels.ts";
 import { timeMs } from "../../../../model/meta.ts";
 import type { View } from "../../../../model/view.ts";
 import { failureOf, isStop, Operation } from "../../model/operation.ts";
@@ -14,16 +13,12 @@ import type { NewOperation, Target } from "../../model/operation.ts";
 import { noteRemoval } from "../edits.ts";
 import { step, withWarnings } from "./step.ts";
 
-export const OPERATIONS_LEVEL = 5;
 /** An ended operation stays this long, for a client that has lost its connection. */
 const KEPT_MS = 300_000;
-/** Of one person's operations. The oldest ended one makes room. */
+/** Of one person's operations. The oldest ended one makes room, or else for a stop the oldest start. */
 const MAX_OPERATIONS = 100;
 
 type Context = Pick<ControlContext, "tx" | "newId" | "trace">;
-
-export const managersOperate = (view: View): boolean =>
-  !managerBelow(view, "stacks", OPERATIONS_LEVEL);
 
 export const openOperations = (view: View): Operation[] =>
   [...view.all("operation")].filter(({ Result }) => Result === "running").sort(oldestFirst);
@@ -51,7 +46,7 @@ export function beginOperation(context: Context, ID: string, wish: NewOperation)
     });
     for (const one of earlier) if (one.State === "working") setGrace(tx, wish, one);
   } else {
-    makeRoom(tx, wish.Actor);
+    makeRoom(tx, wish);
     tx.create("operation", { ...wish, ID });
   }
   const ids = new Set(wish.Kind === "wait" ? [] : wish.Services.map(({ ID }) => ID));
@@ -65,11 +60,12 @@ export function beginOperation(context: Context, ID: string, wish: NewOperation)
   return tx.get("operation", ID)!;
 }
 
-function makeRoom(tx: Transaction, actor: string): void {
+function makeRoom(tx: Transaction, { Actor: actor, Kind }: NewOperation): void {
   const own = [...tx.all("operation")].filter(({ Actor }) => Actor === actor).sort(oldestFirst);
   if (own.length < MAX_OPERATIONS) return;
-  const ended = own.find(({ Result }) => Result !== "running");
-  if (ended) return void tx.remove("operation", ended.ID);
+  const spare = own.find(({ Result }) => Result !== "running") ??
+    own.find((other) => isStop({ Kind }) && !isStop(other));
+  if (spare) return void tx.remove("operation", spare.ID);
   throw new FleetError(
     "conflict",
     `${actor} has ${own.length} stops and starts under way: wait for one of them`,
@@ -102,11 +98,15 @@ function takeStep(given: Context, before: Operation): number {
   const { tx } = given;
   // Changes of services need no keys, random bytes or members of the group.
   const context = { ...given, nowMs: tx.nowMs } as ControlContext;
-  const { next, writes, wakeAtMs } = step(tx, before, tx.nowMs);
+  const { next, writes, renewed, wakeAtMs } = step(tx, before, tx.nowMs);
   const asker = { actor: before.Actor, via: before.Via };
   next.Services.forEach((one, at) => {
     if (one.State === "working" && before.Services[at]!.State === "queued") setGrace(tx, next, one);
   });
+  for (const task of renewed) {
+    tx.update("task", { ...task, Renew: "start" });
+    auditAction(context, "task.start", task.ID, asker);
+  }
   const warnings = writes.flatMap(({ method, args }) => {
     if (method === "service.update") return performAudited(context, method, args, asker).warnings;
     noteRemoval(tx, tx.get("service", args.id)!);

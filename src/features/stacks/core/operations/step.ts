@@ -12,6 +12,14 @@ import { updateFor } from "../../model/operation_spec.ts";
 import type { Write } from "../../model/order.ts";
 import { lostNodes, startProgress, stopProgress } from "./progress.ts";
 import { needsOf } from "./verdict.ts";
+import { managerBelow } from "../../../../model/levels.ts";
+import type { Task } from "../../../../model/task.ts";
+import { runsAtMostOnce } from "../../../../model/task_endings.ts";
+
+export const OPERATIONS_LEVEL = 5;
+
+export const managersOperate = (view: View): boolean =>
+  !managerBelow(view, "stacks", OPERATIONS_LEVEL);
 
 /** The changes of one step share an entry of the log. */
 const [MAX_WRITES, MAX_WRITTEN_CHARS] = [32, 200_000];
@@ -24,6 +32,8 @@ type ServiceWrite = Extract<Write, { method: "service.update" | "service.remove"
 interface Step<T> {
   readonly next: T;
   readonly writes: readonly ServiceWrite[];
+  /** The replicas that start while the others of their service run on. */
+  readonly renewed: readonly Task[];
   /** When time alone can change the result. */
   readonly wakeAtMs: number;
 }
@@ -45,6 +55,7 @@ export function step<T extends NewOperation>(view: View, before: T, nowMs: numbe
       ? [{ method: "service.remove", args: { id } }]
       : []
   );
+  const renewed: Task[] = [];
   let chars = 0;
   for (const one of has("failed") ? [] : due(before, Services)) {
     if (writes.length >= MAX_WRITES || chars >= MAX_WRITTEN_CHARS) break;
@@ -57,15 +68,17 @@ export function step<T extends NewOperation>(view: View, before: T, nowMs: numbe
       };
       break;
     }
-    const write = service && writeFor(view, before, one, service);
+    const resting = service && before.Kind === "start" ? restingReplicas(view, one, service) : [];
+    renewed.push(...resting);
+    const write = resting.length === 0 && service && writeFor(view, before, one, service);
     if (write) writes.push(write);
-    chars += JSON.stringify(write ?? "").length;
+    chars += JSON.stringify(write || resting).length;
     if (isStop(before)) warnings.push(...lostNodes(view, one.ID));
     Services[at] = {
       ...one,
       State: "working",
       Since: timeText(nowMs),
-      ...(write && { Changed: true }),
+      ...((write || resting[0]) && { Changed: true }),
     };
   }
   // A wait names all its troubles, and a stop sees the end of the containers that it has told to stop.
@@ -74,7 +87,7 @@ export function step<T extends NewOperation>(view: View, before: T, nowMs: numbe
     : has("working") || has("queued");
   const Result = goesOn ? "running" : has("failed") ? "failed" : "done";
   const told = goesOn && !isOrdered(before) ? [] : warnings;
-  return { next: withWarnings({ ...before, Services, Result }, told), writes, wakeAtMs };
+  return { next: withWarnings({ ...before, Services, Result }, told), writes, renewed, wakeAtMs };
 }
 
 /** A start needs no turns, because the scheduler holds each task back until its dependencies are ready. */
@@ -125,6 +138,19 @@ function due(operation: NewOperation, all: readonly Target[]): Target[] {
   const free = queued.filter(({ Name }) => !needed.has(Name));
   const isCircle = free.length + working.length === 0;
   return isCircle ? queued : free;
+}
+
+/** The stopped and ended replicas of a service that has others. Empty if its spec must change. */
+function restingReplicas(view: View, { Files, NodeID }: Target, service: Service): Task[] {
+  const { Spec, Schedule } = service;
+  if (Files || NodeID || isJobMode(modeOf(Spec)) || runsAtMostOnce(Spec)) return [];
+  if (service.Hold || !managersOperate(view)) return [];
+  const all = replicaReadiness(view, service);
+  const resting = all.filter(({ State }) =>
+    State === "stopped" || !Schedule && (State === "finished" || State === "failed")
+  ).flatMap(({ Task = "" }) => view.get("task", Task) ?? []);
+  const fits = JSON.stringify(resting).length <= MAX_WRITTEN_CHARS;
+  return resting.length < all.length && fits ? resting : [];
 }
 
 /** The tasks of a removed service are soon forgotten, and with them the failure of a hook. */
