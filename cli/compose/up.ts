@@ -2,7 +2,7 @@ import { FleetError } from "../../src/base/errors.ts";
 import { builtImage, localImage } from "../../src/core/stack/naming.ts";
 import { storedImage } from "../../src/features/stacks/client/build.ts";
 import type { BuildFlags } from "../../src/features/stacks/client/build.ts";
-import { engineImage } from "../../src/features/stacks/client/existing_image.ts";
+import { engineImage, ownBuild } from "../../src/features/stacks/client/existing_image.ts";
 import { unknownService } from "../../src/features/stacks/model/request.ts";
 import { taggedImage } from "../../src/model/tagged_image.ts";
 import { EXIT } from "../exit_codes.ts";
@@ -175,7 +175,7 @@ async function keep(context: VerbContext, project: Project, { noStart, scale = [
 /** As Compose does, builds only missing images, so that `up` runs what `build` has made. */
 async function buildFlags(
   { client }: VerbContext,
-  { name, file }: Project,
+  { name, file, services: current }: Project,
   wanted: readonly string[],
   { build, noBuild, pull }: Flags,
 ): Promise<Pick<BuildFlags, "builds"> & { build: boolean; noBuild: boolean }> {
@@ -184,7 +184,11 @@ async function buildFlags(
   const needed = Object.keys(services)
     .filter((key) => services[key]!.build && wanted.some((one) => imageOf(one) === imageOf(key)));
   for (const key of noBuild ? needed : []) {
-    if (await storedImage(client, imageOf(key))) continue;
+    const now = current.find((one) => one.key === key)?.service.Spec.TaskTemplate?.ContainerSpec
+      ?.Image;
+    const running = now?.startsWith(`${imageOf(key)}@`) ? now : undefined;
+    const own = await ownBuild(client, name, services, { key, running });
+    if (own && await storedImage(client, own)) continue;
     if (await engineImage(client, localImage(name, key, services[key]!))) continue;
     if (services[key]!.image !== undefined) return { build: false, noBuild: true };
     throw new FleetError("not-found", `${key} has no image yet: run "fleet compose build"`);

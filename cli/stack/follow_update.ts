@@ -3,7 +3,12 @@ import { printableLine } from "../../src/base/printable.ts";
 import { stackPath, updateSource } from "../../src/features/stacks/client/deployments.ts";
 import type { Deployment } from "../../src/features/stacks/model/stack.ts";
 import { findingText, withResult } from "../../src/features/stacks/model/finding.ts";
-import { KEPT_DAYS, resultText, stepText } from "../../src/features/updates/model/update.ts";
+import {
+  KEPT_DAYS,
+  newFilesText,
+  resultText,
+  stepText,
+} from "../../src/features/updates/model/update.ts";
 import type { UpdateResult, UpdateStatus } from "../../src/features/updates/model/update.ts";
 import { offer } from "../confirm.ts";
 import { EXIT } from "../exit_codes.ts";
@@ -117,6 +122,7 @@ async function showResult(
       }data before: fleet stack rollback --data ${stack}`,
     );
   }
+  if (result.NewFiles?.length) warn(printableLine(`New files: ${newFilesText(result)}`));
   if (Outcome === "undone" && HadData) {
     warn("fleet volume ls shows what is set aside of the failed version's data");
   }

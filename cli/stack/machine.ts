@@ -11,6 +11,7 @@ import type { Node } from "../../src/model/node.ts";
 import { registryOf } from "../../src/model/registry_login.ts";
 import { registryAuth } from "../registry_auth.ts";
 import type { VerbContext } from "../verb.ts";
+import { onDisk } from "../../src/features/stacks/client/on_disk.ts";
 
 export async function thisMachine(
   context: VerbContext,
@@ -56,5 +57,5 @@ export async function thisMachine(
     const found = await env.examinePath?.(folder, true).catch(() => undefined);
     if (found && found.state !== "filled") Gone.push(folder);
   }
-  return { ...Folder, Logins, Gone, Node: here.ID };
+  return { ...Folder, Logins, Gone, Node: here.ID, OnDisk: await onDisk(env, input) };
 }

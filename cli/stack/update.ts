@@ -5,6 +5,7 @@ import { stackDetails, stackPath } from "../../src/features/stacks/client/deploy
 import {
   DEFAULT_MIN_AGE_MS,
   minuteText,
+  newFilesText,
   resultText,
   stepText,
 } from "../../src/features/updates/model/update.ts";
@@ -124,6 +125,7 @@ async function printStatus(context: VerbContext, stack: string): Promise<void> {
     "Checkpoint": Checkpoint?.StoppedAt &&
       `of ${minuteText(Checkpoint.StoppedAt)}, kept until ${minuteText(Checkpoint.Until)}`,
     "Last update": Last && `${minuteText(Last.At)}: ${resultText(Last)}`,
+    "New files": Last && newFilesText(Last),
     "Its log": Last?.Failure?.Log,
   };
   for (const [name, text] of Object.entries(rows)) {

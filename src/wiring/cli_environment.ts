@@ -46,6 +46,7 @@ export function cliEnvironment(build: BuildInfo): CliEnvironment {
         path,
         packs ? Deno.readFile : undefined,
       ),
+    accessOf: async (path) => (await import("../adapters/host/project_files.ts")).accessOf(path),
     createFolder: (path) => Deno.mkdir(path, { recursive: true }),
     isMachine: (hostname, address) =>
       Deno.hostname() === hostname &&

@@ -84,7 +84,8 @@ for (const { commit, version, level } of SAMPLES) {
         items.map(({ role, packed }) => `${role} ${atob(packed)}`).join(""),
         /^secret .*\nhush\nvariables .*\nWORD=second\n[^]*compose [^]*WORD: \$WORD/,
       );
-      assert(isTrusted(api().store, "shop", State, items.map(({ path }) => path)));
+      // This cluster does not know who has made the first version.
+      assert(!isTrusted(api().store, "shop", State, items.map(({ path }) => path)));
       const { Snapshot } = Parts.find(({ Name }) => Name === "shop_db")!;
       assert.equal(await restored("shop_db", Snapshot), "stack\n");
     });

@@ -160,7 +160,7 @@ async function updateWorld() {
   }
 
   const world = {
-    ...{ clock, store, write },
+    ...{ clock, store, write, appOf },
     data: { schema: 1, rows: 0 },
     acknowledged: 0,
     disk: new FakeDisk(),

@@ -4,6 +4,9 @@ import { clusterOf } from "../../src/model/view.ts";
 import { currentDeployment } from "../../src/features/stacks/model/revival.ts";
 import { resultText } from "../../src/features/updates/model/update.ts";
 import { shopFile, withShop } from "./update_world.ts";
+import { VIEWER_HEADER } from "../../src/api/sight/hide.ts";
+import { updateNews } from "../../src/features/updates/core/news.ts";
+import type { Person } from "../../src/model/person.ts";
 
 const UNDO = "/fleet/stacks/shop/update/undo";
 
@@ -36,11 +39,43 @@ Deno.test("neither an undo nor a rollback repeats an import, also with a checkpo
   }
 });
 
-Deno.test("an undo needs no consent on a full disk, and says that nothing was kept", async () => {
+Deno.test("an undo gives no consent to delete files, and goes on once there is room", async () => {
   using world = await updatedTo(9);
   world.disk.kept = "nothing";
+  await world.pass(300, () => world.state()!.Job?.Problem);
+  assert(world.problems().some(({ Kind }) => Kind === "update-stuck"));
+  world.disk.kept = "changes";
   assert.equal(await world.ended(), "undone");
-  assert.match(resultText(world.state()!.Last!), /were not kept/);
+  assert.match(resultText(world.state()!.Last!), /that differed are set aside/);
+});
+
+Deno.test("only people who may read the data see the names of the files that an undo sets aside", async () => {
+  const volumes = ["media:/media", "/srv/films:/films"];
+  using world = await withShop(shopFile("app:latest", { volumes }));
+  world.write((tx) =>
+    tx.create("volume", { ...tx.get("volume", "shop_media")!, ID: "/srv/films" })
+  );
+  world.disk.added = { count: 2, names: ["divorce.pdf"] };
+  world.push(9);
+  await world.ask("/fleet/stacks/shop/update");
+  assert.equal(await world.ended(), "undone");
+  for (const told of [world.problems(), updateNews({ object: world.state() } as never)]) {
+    assert.doesNotMatch(JSON.stringify(told), /divorce/);
+    assert.match(JSON.stringify(told), /2 new files of volume shop_db are set aside/);
+  }
+  const namesFor = async (rights?: Pick<Person, "role" | "stacks">, headers = {}) => {
+    const app = world.appOf("eve", rights && { id: "eve", name: "eve", ...rights });
+    const text = await (await app(new Request("http://h1/fleet/updates", { headers }))).text();
+    assert.match(text, /undone/);
+    return text.split("divorce").length - 1;
+  };
+  assert.equal(await namesFor(), 3);
+  assert.equal(await namesFor({ role: "administrator" }), 3);
+  assert.equal(await namesFor({ role: "deployer", stacks: ["shop"] }), 2);
+  assert.equal(await namesFor({ role: "deployer", stacks: ["blog"] }), 0);
+  assert.equal(await namesFor({ role: "maintainer" }), 0);
+  assert.equal(await namesFor({ role: "viewer" }), 0);
+  assert.equal(await namesFor(undefined, { [VIEWER_HEADER]: "1" }), 0);
 });
 
 Deno.test("the dry run of a safe update warns if its checkpoint lacks room", async () => {

@@ -8,6 +8,7 @@ export class FakeDisk {
   kept: PartResult["kept"] = "whole";
   /** The backup repository that the last request has named. */
   repository: string | undefined;
+  added: PartResult["added"];
   /** The job and name of each part between the steps `complete` and `replace`. */
   readonly #untouched = new Set<string>();
 
@@ -18,7 +19,7 @@ export class FakeDisk {
 
   answer(query: URLSearchParams, node = ""): PartResult[] {
     const { step, request } = decodeArgs(BACKUP_CALLS["data-replace"], query);
-    const { kept } = this;
+    const { kept, added } = this;
     this.repository = request.repository;
     if (step === "drop") return [];
     if (kept === "nothing" && step !== "plan" && !request.mayOverwrite) {
@@ -29,6 +30,12 @@ export class FakeDisk {
       if (step === "replace") this.#untouched.delete(key);
     }
     const room = kept !== "whole" && { room: { needed: 3e9, free: 1e9 } };
-    return request.parts.map(({ name }) => ({ name, bytes: 10, kept, ...room }));
+    return request.parts.map(({ name }) => ({
+      name,
+      bytes: 10,
+      kept,
+      ...room,
+      ...(added && { added }),
+    }));
   }
 }

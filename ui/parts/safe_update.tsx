@@ -4,6 +4,7 @@ import type { ServiceUpdates } from "../../src/features/updates/model/outdated.t
 import { findingsText, withResult } from "../../src/features/stacks/model/finding.ts";
 import {
   DEFAULT_MIN_AGE_MS,
+  newFilesText,
   resultText,
   stepText,
 } from "../../src/features/updates/model/update.ts";
@@ -91,6 +92,7 @@ function Card({ status, updates }: { status: UpdateStatus; updates: readonly Ser
             : <span class="soft">none known</span>,
           ...(Last && !Job &&
             { "Last update": <span class={Last.Failure ? "wrong" : ""}>{result}</span> }),
+          ...(Last?.NewFiles?.[0] && !Job && { "New files": newFilesText(Last) }),
           ...(seen.length > 0 && !Job && { Observed: findingsText(seen) }),
           ...(Last?.Failure?.Log && !Job && { "Its log ends": <code>{Last.Failure.Log}</code> }),
           ...(isKept && { Checkpoint: `kept until ${dateTime(Date.parse(Checkpoint.Until))}` }),

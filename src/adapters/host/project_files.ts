@@ -27,6 +27,15 @@ export async function statInTime(path: string): Promise<Deno.FileInfo> {
   return await Promise.race([Deno.stat(path), late]).finally(() => clearTimeout(timer));
 }
 
+/** A link to a file has none, because the folders above its target may be what protects it. */
+export async function accessOf(
+  path: string,
+): Promise<{ Mode: number; Uid: number; Gid: number } | undefined> {
+  const info = await statInTime(path).catch(() => undefined);
+  if (!info || !info.isDirectory && !(await Deno.lstat(path)).isFile) return undefined;
+  return { Mode: info.mode! & 0o777, Uid: info.uid!, Gid: info.gid! };
+}
+
 /**
  * Examines a file or folder, and packs it with `read` if that is given. Links inside a folder stay
  * links, as in a bind mount, so nothing outside the folder is read.

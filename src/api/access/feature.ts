@@ -17,7 +17,8 @@ export interface AccessFeature extends StoredFeature {
   readonly specChecks?: readonly SpecCheck[];
   /** Methods that everybody may call with the `id` of their own account. */
   readonly ownMethods?: readonly ControlMethod[];
-  imageDigest?(view: View, name: string, reference: string): string | undefined;
+  /** With `stack`, other stacks' builds do not count. */
+  imageDigest?(view: View, name: string, reference: string, stack?: string): string | undefined;
   hasTokens?(view: View): boolean;
   recordTokenUse?(backend: Backend, use: { id: string; token: string }): Promise<unknown>;
 }

@@ -15,7 +15,7 @@ import { changedJson } from "../long_lists.ts";
 /** Marks requests of read-only sessions, which have no account. It can only hide more. */
 export const VIEWER_HEADER = "fleet-viewer";
 
-const WITH_SPECS = /^\/(services|tasks|fleet\/repos)(\/[^/]+)?$/;
+const WITH_VALUES = /^\/(services|tasks|fleet\/repos|fleet\/updates)(\/[^/]+)?$/;
 /** The engine's events have a container's labels as their attributes. */
 const LABEL_FIELDS = ["Labels", "Attributes"];
 /** The commands of hooks, health checks and `docker exec` can have passwords. */
@@ -43,7 +43,7 @@ export async function withinSight(
   if (path === "/events") {
     return new Response(response.body?.pipeThrough(events(logins)), { headers });
   }
-  if (!WITH_SPECS.test(path)) return response;
+  if (!WITH_VALUES.test(path)) return response;
   const env = role === "viewer" &&
     (await backend.read((view) => clusterOf(view)?.Policy?.ViewerEnv)).value === "names";
   return new Response(await changedJson(response, (json) => hidden(json, { logins, env })), {
@@ -84,7 +84,7 @@ function hidden(json: string, hides: { logins: boolean; env: boolean }): string 
     if (typeof value !== "object" || value === null) return value;
     if (field === "ContainerSpec" && Array.isArray(value.Env)) return withoutSecretVariables(value);
     if (!hides.logins) return value;
-    if (field === "HookOutput") return undefined;
+    if (field === "HookOutput" || field === "NewFiles") return undefined;
     if (LABEL_FIELDS.includes(field)) return withoutLogins(value);
     if (PLAN_FIELDS.includes(field) && Array.isArray(value)) {
       return value.map((line) => planLine(line, hides.env));

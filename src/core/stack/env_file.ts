@@ -9,7 +9,7 @@ const BAD_NAME = "the start of this line is not a variable name: write NAME=valu
 const BAD_LINE = "this line is not written as NAME=value";
 
 /** Drops a byte order mark, and converts a file whose lines end in CR alone. */
-function withLineFeeds(text: string): string {
+export function withLineFeeds(text: string): string {
   const bare = text.replace(/^\uFEFF/, "");
   return bare.trimEnd().includes("\n") ? bare : bare.replace(/\r\n?/g, "\n");
 }
@@ -157,7 +157,7 @@ const LINE_END = /\s*?(#.*)?(\n|$)/y;
  * after a backslash is normally escaped and does not close the value. However, a single quote
  * always closes the value if only a comment or the end of the line follows, as in `'C:\'`.
  */
-function closingQuote(text: string, from: number, quote: string): number {
+export function closingQuote(text: string, from: number, quote: string): number {
   const endsLine = (at: number) => {
     LINE_END.lastIndex = at;
     return LINE_END.test(text);

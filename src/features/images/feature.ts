@@ -9,10 +9,11 @@ import { imageRoutes } from "./routes/images.ts";
 import { registryRoutes } from "./routes/registries.ts";
 import { checkImages } from "./routes/rights.ts";
 import { findImage, ownImages } from "./core/catalogue.ts";
+import { builtFor } from "./core/builds.ts";
 
 export const images: Feature<OwnImages> = {
   name: "images",
-  level: 1,
+  level: 5,
   tables: { image: Image },
   methods,
   routes: [...imageRoutes, ...registryRoutes],
@@ -30,5 +31,8 @@ export const images: Feature<OwnImages> = {
   ownImages,
   afterLoss: keepOnly,
   useChecks: [checkImages],
-  imageDigest: (view, name, reference) => findImage(view, name, reference)?.Digest,
+  imageDigest: (view, name, reference, stack) =>
+    stack !== undefined && builtFor(view, { name, reference })?.has(stack) === false
+      ? undefined
+      : findImage(view, name, reference)?.Digest,
 };

@@ -29,7 +29,8 @@ Deno.test("a project comes back, and its data is read and written in the right p
     const isWhole = async () => (await h1.try(READ, { cwd })).stdout === "row\nsite\nhush\nfirst\n";
     const checkProject = async () => {
       await until("the app has all its files", isWhole, 120_000, 1000);
-      assert.equal(await sh("stat -c %a .env key"), "600\n600\n");
+      assert.equal(await sh("stat -c %a .env key"), "640\n644\n");
+      assert.equal(await sh("cat .env"), "WORD=first # mine\n");
       assert.match(await sh("fleet up"), /Service notes_app is unchanged/);
       await sh("fleet restart app");
       assert(await isWhole());
@@ -39,7 +40,8 @@ Deno.test("a project comes back, and its data is read and written in the right p
     await quickRepository(repository, PASSWORD);
     await h1.writeProject(cwd, { services: { app }, secrets: { key: { file: "key" } } });
     const said = await sh(`mkdir conf ${rows}; echo row >${rows}/rows; echo site >conf/site
-      echo hush >key; echo WORD=first >.env; echo x >${HOME}/tls.key; echo ${PASSWORD} >${HOME}/password
+      echo hush >key; echo 'WORD=first # mine' >.env; chmod 640 .env; chmod 644 key
+      echo x >${HOME}/tls.key; echo ${PASSWORD} >${HOME}/password
       fleet up; fleet volume repository ${access}; fleet stack backup notes`);
     assert.match(said, /Not in the backup: \S+tls.key \(mounted read-only\)/);
 
@@ -72,7 +74,8 @@ Deno.test("a project comes back, and its data is read and written in the right p
     });
 
     await t.step("so does a recovery, on a machine without the old disk", async () => {
-      await sh("chmod 644 key; fleet down; fleet up; fleet stack backup notes");
+      await sh("fleet down; fleet up; fleet stack backup notes");
+      assert(await isWhole());
       await h1.sh(`fleet leave --force; rm -r ${cwd}; umount ${DATA}`);
       assert.match(await h1.sh(`fleet restore --yes ${access}`), /are back in/);
       await checkProject();

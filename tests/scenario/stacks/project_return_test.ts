@@ -6,14 +6,14 @@ import { resultLines } from "../../../src/base/http/result_lines.ts";
 import { readProject } from "../../../src/core/stack/pasted_project.ts";
 import { ProjectFolders } from "../../../src/features/volumes/adapters/project_folders.ts";
 import { returnProject } from "../../../src/features/volumes/model/project_return.ts";
-import { restoredFolder } from "../../../src/features/volumes/core/project_trust.ts";
+import { isTrusted, restoredFolder } from "../../../src/features/volumes/core/project_trust.ts";
 import { stateOf } from "../../../src/features/volumes/core/stack_state.ts";
 import { lacksOf } from "../../../src/features/volumes/leader/backup_lacks.ts";
 import type { JobRun } from "../../../src/features/volumes/leader/job_run.ts";
 import { BACKUP_CALLS } from "../../../src/features/volumes/model/backup_calls.ts";
 import type { StackState } from "../../../src/features/volumes/model/stack_backup.ts";
 import { decodeArgs } from "../../../src/model/node_call.ts";
-import { type Files, World } from "./world.ts";
+import { type Files, STACK, World } from "./world.ts";
 import { planProject } from "../../../src/features/volumes/core/project_plan.ts";
 
 const { signal } = new AbortController();
@@ -24,7 +24,7 @@ const SHOP = {
     'environment: ["A=$A"], env_file: app.env, volumes: ["./conf:/conf:ro"], secrets: [key], configs: [site]',
     "secrets: {key: {file: secrets/key}}\nconfigs: {site: {file: site.ini}}\n",
   ),
-  ".env": 'A="it\'s \\$5"\n',
+  ".env": '# Prices\n\nexport A="it\'s \\$5" # net\n',
   "app.env": "B=2\n",
   "conf/sites/a.conf": "long\n".repeat(120_000),
   "secrets/key": "hush",
@@ -67,11 +67,11 @@ async function restore(
 }
 
 /** Makes the versions those of 0.3.0 or 0.4.0. */
-const makeOld = (world: World, Author: string) =>
+const makeOld = (world: World, Author: string, Output = "") =>
   world.change((tx) => {
     for (const version of [...tx.all("version")]) {
       const { Origin: _, ...Folder } = version.Folder!;
-      tx.update("version", { ...version, Folder, Author });
+      tx.update("version", { ...version, Folder, Author, Output });
     }
   });
 
@@ -156,7 +156,7 @@ Deno.test("the mounts of a merged text keep their meaning", async () => {
   assert.match(await world.fleet("up"), /shop_app is unchanged/);
 });
 
-Deno.test("files come back as they were, private if they can have passwords, and replace none", async () => {
+Deno.test("files come back as they were, and replace none", async () => {
   await using world = await deployed();
   lose(world);
   world.write({ "site.ini": "mine" });
@@ -164,12 +164,80 @@ Deno.test("files come back as they were, private if they can have passwords, and
   for (const [name, then] of Object.entries({ ...SHOP, "site.ini": "mine" })) {
     assert.equal(text(world, name), then);
   }
-  for (const name of ["secrets/key", ".env", "app.env", "compose.yaml"]) {
-    assert.equal(Deno.statSync(`${world.root}/shop/${name}`).mode! & 0o777, 0o600, name);
-  }
   world.write({ "conf/b.conf": "b" });
   lose(world, "shop/conf/sites");
   assert.equal(await restore(world), "");
+});
+
+const modeOf = ({ root }: World, name: string): number =>
+  Deno.statSync(`${root}/shop/${name}`).mode! & 0o777;
+
+Deno.test("files and folders get their owners and modes back, and no more readers than they had", async () => {
+  await using world = await deployed();
+  const modes = { secrets: 0o700, "secrets/key": 0o444, ".env": 0o640, "site.ini": 0o600 };
+  const [key, uid] = [`${world.root}/shop/secrets/key`, Deno.uid() || 1234];
+  Deno.chmodSync(world.root, 0o755);
+  for (const [name, mode] of Object.entries(modes)) {
+    Deno.chmodSync(`${world.root}/shop/${name}`, mode);
+  }
+  Deno.chownSync(key, uid, null);
+  await world.fleet("up");
+  lose(world);
+  assert.doesNotMatch(await restore(world), /only their owner/);
+  for (const [name, mode] of Object.entries(modes)) assert.equal(modeOf(world, name), mode, name);
+  assert.equal(Deno.statSync(key).uid, uid);
+  lose(world, "shop/secrets/key");
+  Deno.chmodSync(`${world.root}/shop/secrets`, 0o755);
+  assert.match(await restore(world), /only their owner/);
+  assert.equal(modeOf(world, "secrets/key"), 0o400);
+  makeOld(world, "root (uid 0)");
+  lose(world);
+  assert.match(await restore(world), /only their owner/);
+  for (const name of ["secrets/key", ".env", "app.env", "compose.yaml"]) {
+    assert.equal(modeOf(world, name), 0o600, name);
+  }
+});
+
+Deno.test(".env keeps its comments through an edit, and names the values that no version has", async () => {
+  await using world = await deployed({
+    "compose.yaml": app(
+      'environment: ["A=$A", "B=$B"], secrets: [key]',
+      "secrets: {key: {environment: KEY}}",
+    ),
+    ".env": '# remark\nA=one # first\nB=${A}s\nKEY=hush\nSPARE="sword\n# fish"\n# end\n',
+  });
+  assert.doesNotMatch(JSON.stringify(world.versions()), /hush|sword|fish/);
+  const rest = "KEY=hush\n# Not in the backup: SPARE=\n# end\n";
+  lose(world);
+  await restore(world);
+  assert.equal(text(world, ".env"), `# remark\nA=one # first\nB=\${A}s\n${rest}`);
+  for (
+    const path of ["", "/versions", "/versions/1", "/versions/1/record", "/versions/1/project"]
+  ) {
+    assert.doesNotMatch(JSON.stringify(await world.ask("GET", STACK + path)), /remark/);
+  }
+  const Variables = [{ Name: "A", Value: "two", Secret: true }, { Name: "B" }];
+  await world.deploy({ ...await world.editor(), Project: { Variables, Files: [] } });
+  lose(world);
+  await restore(world);
+  assert.equal(text(world, ".env"), `# remark\nA=two # first\nB=ones\n${rest}`);
+  assert.equal(modeOf(world, ".env"), 0o600);
+});
+
+Deno.test("a value from the shell does not come back in a file that all can read", async () => {
+  for (const dotEnv of ["A=example\n", "# none\n"]) {
+    await using world = await deployed({
+      "compose.yaml": app('environment: ["A=$A"]'),
+      ".env": dotEnv,
+    });
+    await world.fleet("up", { variables: { A: "hush" } });
+    lose(world);
+    await restore(world);
+    assert.deepEqual([text(world, ".env").endsWith("A=hush\n"), modeOf(world, ".env")], [
+      true,
+      0o600,
+    ]);
+  }
 });
 
 Deno.test("a partly rebuilt folder takes no files from an app, and a restore completes it", async () => {
@@ -191,6 +259,14 @@ Deno.test("a restore writes no file of a deployer to a path of the host", async 
     ["dora", (world) => edit(world, "root")],
     ["root", (world) => edit(world, "dora")],
     ["dora", (world) => makeOld(world, "dora (token a (uid 0)")],
+    // The history has dropped the deployer's version, and has only an administrator's edit of it.
+    ["dora", async (world) => {
+      await edit(world, "root");
+      makeOld(world, "root (uid 0)");
+      world.change((tx) => tx.remove("version", "shop.1"));
+    }],
+    // An administrator has restored it with 0.4.0.
+    ["dora", (world) => makeOld(world, "root (uid 0)", "Version 1, from backup 1234abcd.\n")],
   ];
   for (const [as, then] of cases) {
     await using world = await deployed(files, "up", as);
@@ -198,12 +274,32 @@ Deno.test("a restore writes no file of a deployer to a path of the host", async 
     lose(world);
     assert.match(await restore(world), /may not write to their old paths/);
     assert(!existsSync(`${world.root}/shop`));
-    assert(existsSync(`${spare(world, world.versions().length)}/shop/compose.yaml`));
+    assert(existsSync(`${spare(world, world.versions().at(-1)!.Number)}/shop/compose.yaml`));
     assert.equal(Deno.statSync(`${world.root}/spare`).mode! & 0o777, 0o700);
     assert.equal(
       restoredFolder(world.store, "shop", stateOf(world.store, "shop"))!.Origin!.IsTrusted,
       false,
     );
+  }
+});
+
+Deno.test("an administrator's edit does not vouch for a config that a deployer has replaced", async () => {
+  await using world = await deployed();
+  const mayWrite = () =>
+    isTrusted(world.store, "shop", stateOf(world.store, "shop"), ["/etc/site.ini"]);
+  const edit = async (user: number) => {
+    const { File, Project } = await world.editor();
+    await world.deploy({
+      Project,
+      File: File.replace(/(user: '.', )?image/, `user: '${user}', image`),
+    });
+  };
+  await edit(1);
+  assert(mayWrite());
+  await world.rotate("config", "shop_site", "other", "dora");
+  for (const user of [2, 3]) {
+    await edit(user);
+    assert(!mayWrite());
   }
 });
 

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { dirname } from "node:path";
 import { runCli } from "../../../cli/main.ts";
 import { FakeEnvironment } from "../../../cli/testing/fake_environment.ts";
-import { examinePath } from "../../../src/adapters/host/project_files.ts";
+import { accessOf, examinePath } from "../../../src/adapters/host/project_files.ts";
 import type { Backend } from "../../../src/api/backend.ts";
 import { FleetError } from "../../../src/base/errors.ts";
 import { answerConnection } from "../../../src/base/http/answer.ts";
@@ -69,6 +69,7 @@ class InFolder extends FakeEnvironment {
   override exists = (path: string) => Deno.stat(path).then(() => true, () => false);
   examinePath = (path: string, packs: boolean) =>
     examinePath(path, packs ? Deno.readFile : undefined);
+  accessOf = accessOf;
   createFolder = (path: string) => Deno.mkdir(path, { recursive: true });
 }
 

@@ -136,16 +136,24 @@ export const isCurrent = ({ ExpiresAt }: { readonly ExpiresAt: string }, nowMs: 
   timeMs(ExpiresAt) > nowMs;
 
 /**
- * Whether only administrators can change the stack, and all of these `authors` are administrators.
+ * Whether only administrators can change the stack, and have made all of these `versions`.
  * Versions before level 5 know their author only by the name in the audit log.
  */
-export function isOfAdministrators(view: View, stack: string, authors: readonly string[]): boolean {
-  const users = [...view.all("user")].map(({ Spec }) => Spec);
-  const isAdministrator = (author: string): boolean =>
-    /^[^()]+ \(uid \d+\)( via dashboard)?$/.test(author) ||
-    users.some(({ Name, Role }) => Role === "administrator" && author.startsWith(`${Name} (`));
-  return authors.every(isAdministrator) &&
-    users.every(({ Role, Stacks }) =>
+export function isOfAdministrators(
+  view: View,
+  stack: string,
+  versions: readonly { readonly Author: string; readonly Time: string }[],
+): boolean {
+  const users = [...view.all("user")];
+  return versions.every(({ Author, Time }) =>
+    /^[^()]+ \(uid \d+\)( via dashboard)?$/.test(Author) ||
+    // A later account of the same name can be another person's.
+    users.some(({ Spec: { Name, Role }, CreatedAt }) =>
+      Role === "administrator" && Author.startsWith(`${Name} (`) &&
+      timeMs(CreatedAt) <= timeMs(Time)
+    )
+  ) &&
+    users.every(({ Spec: { Role, Stacks } }) =>
       Role === "administrator" || Role === "viewer" ||
       Stacks && !coversStack({ stacks: Stacks }, stack)
     );

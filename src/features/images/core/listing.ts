@@ -61,6 +61,7 @@ function listed(
       return node ? [nodeName(node)] : [];
     }).sort(),
     Services: [...services].sort(),
+    ...(image.Builds && { Builds: image.Builds }),
   };
 }
 

@@ -3,10 +3,13 @@ import type { PushedImage } from "../model/image.ts";
 import type { RegistryLogin } from "../../../model/registry_login.ts";
 import { placeImage, putImage, removeImage } from "./control.ts";
 import { logIn, logOut } from "./registries.ts";
+import { type BuildNote, recordBuild } from "./builds.ts";
 
 interface Methods {
   /** Records an image that a node has stored. */
   "image.put": { args: { image: PushedImage; nodeId: string }; result: { id: string } };
+  /** Records which project has built an image. */
+  "image.built": { args: BuildNote; result: null };
   /** Records whether a node has all files of an image. */
   "image.place": { args: { id: string; nodeId: string; isThere: boolean }; result: null };
   /**
@@ -24,6 +27,7 @@ declare module "../../../core/control/methods.ts" {
 
 export const methods: Handlers<keyof Methods> = {
   "image.put": putImage,
+  "image.built": recordBuild,
   "image.place": placeImage,
   "image.remove": removeImage,
   "registry.login": logIn,

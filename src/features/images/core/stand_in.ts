@@ -1,6 +1,7 @@
 import { clusterImage, clusterReference } from "../../../model/cluster_image.ts";
 import type { ServiceSpec } from "../../../model/service_spec.ts";
 import type { View } from "../../../model/view.ts";
+import { builtFor } from "./builds.ts";
 
 type Labels = Readonly<Record<string, string>> | undefined;
 
@@ -17,12 +18,14 @@ export const pushedAs = (image: string): ReturnType<typeof clusterImage> =>
  * nor a replacement for a public image.
  */
 export function mayStandIn(view: View, image: string, labels: Labels): boolean {
+  const own = stackOf(labels);
+  if (own !== "" && builtFor(view, pushedAs(image))?.has(own) === false) return false;
   const name = pushedAs(image)?.name;
   return name !== undefined && [...view.all("service")].every(({ Spec, PreviousSpec }) => {
     const images = [imageOf(Spec), imageOf(PreviousSpec)];
     if (images.some((one) => one.startsWith(`${image}@`))) return false;
     const stack = stackOf(Spec.Labels);
-    if (stack === "" || stack === stackOf(labels)) return true;
+    if (stack === "" || stack === own) return true;
     return !clusterReference(image).startsWith(`${clusterReference(stack)}/`) &&
       !images.some((one) => clusterImage(one)?.name === name);
   });

@@ -9,6 +9,9 @@ export const IMAGE_FILES = "images/sha256";
 export const Blob = obj({ Digest: str, Size: int });
 export type Blob = Infer<typeof Blob>;
 
+/** A project has built the image. `Tags` has the tags under which this is its last build. */
+const Build = obj({ Stack: str, Tags: list(str) });
+
 /**
  * An image that the cluster stores: one manifest of one repository. An index (an image for several
  * platforms) lists the digests of its manifests, each of which is an image of its own.
@@ -34,6 +37,8 @@ export const Image = obj({
    * another image.
    */
   PushedOn: opt(str),
+  /** Only for services with `image:`, whose name other projects can have too. Needs level 5. */
+  Builds: opt(list(Build)),
 });
 export type Image = Infer<typeof Image>;
 
@@ -83,4 +88,5 @@ export interface ListedImage {
   readonly Nodes: readonly string[];
   /** Names of the services that use the image or can roll back to it. */
   readonly Services: readonly string[];
+  readonly Builds?: readonly Infer<typeof Build>[];
 }

@@ -11,6 +11,10 @@ import { read } from "../../../api/routes/read.ts";
 import { route } from "../../../api/routes/route.ts";
 import type { Route } from "../../../api/routes/route.ts";
 import { IMAGE_CALLS } from "../model/image_calls.ts";
+import { checkStackName } from "../../../core/stack/naming.ts";
+import { clusterImage } from "../../../model/cluster_image.ts";
+import { obj, str } from "../../../model/json.ts";
+import { managersKnowBuilds } from "../core/builds.ts";
 
 /**
  * Images younger than this are not pruned. A deployment stores its images before it creates its
@@ -44,6 +48,19 @@ export const imageRoutes: readonly Route[] = [
       const tag = value.tag === undefined ? {} : { tag: value.tag };
       const args = { id: value.image.ID, ...tag, force: query.force };
       await backend.call("image.remove", args, c.req.raw.signal);
+      return c.body(null, 204);
+    },
+  }),
+  route("POST /fleet/images/built", "Record which project has built a stored image", {
+    body: [obj({ Stack: str, Image: str }), "build"],
+    async serve(c, { unaudited, body: { Stack: stack, Image } }) {
+      checkStackName(stack);
+      const { value: [{ image }, isKnown] } = await unaudited.read((view) =>
+        [lookUpImage(view, Image), managersKnowBuilds(view)] as const
+      );
+      const tag = clusterImage(Image.split("@", 1)[0]!)?.reference ?? "latest";
+      const note = { stack, name: image.Name, tag, digest: image.Digest };
+      if (isKnown) await unaudited.call("image.built", note, c.req.raw.signal);
       return c.body(null, 204);
     },
   }),

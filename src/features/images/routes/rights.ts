@@ -11,6 +11,7 @@ import {
 import { coversStack } from "../../../model/person.ts";
 import type { Person } from "../../../model/person.ts";
 import { isEngineTag } from "../model/engine_copy.ts";
+import { builtFor } from "../core/builds.ts";
 
 /** Many host names lead to the loopback address, so the port identifies the cluster's registry. */
 const REGISTRY = new RegExp(`^[^/]+:0*${IMAGE_REGISTRY.split(":")[1]}/`);
@@ -36,8 +37,13 @@ export function checkImages(
   if (person.stacks === undefined) return;
   const had = new Set(imagesOf(before).map((image) => clusterImage(image)?.name ?? image));
   for (const image of new Set(imagesOf(spec))) {
-    if (had.has(clusterImage(image)?.name ?? image)) continue;
-    if (!UNNAMED.test(image) && isFree(view, person, stackOf(spec.Labels), image)) continue;
+    if (before && imagesOf(before).includes(image)) continue;
+    const builders = builtFor(view, storedAs(image));
+    const isAllowed = builders
+      ? [...builders].some((stack) => coversStack(person, stack))
+      : had.has(clusterImage(image)?.name ?? image) ||
+        !UNNAMED.test(image) && isFree(view, person, stackOf(spec.Labels), image);
+    if (isAllowed) continue;
     throw new FleetError(
       "forbidden",
       `the image ${image} may belong to another stack: give the name and tag of an image of your own, or ask an administrator`,

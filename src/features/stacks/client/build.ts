@@ -16,13 +16,13 @@ import type { BuildContext } from "./build_context.ts";
 import { platformsToBuild } from "./build_platforms.ts";
 import { cacheArguments, canReuseBuilds } from "./earlier_build.ts";
 import type { FileContext } from "./file_context.ts";
-import { engineImage, insteadOfForeign, laterImage } from "./existing_image.ts";
+import { engineImage, hasLaterLocal, laterImage, ownBuild, sharesName } from "./existing_image.ts";
 import type { ImageNames } from "./existing_image.ts";
 import { noteBuild, storeBuild, tagImage } from "./store_build.ts";
 import { withBuildTag } from "../../images/model/build_tag.ts";
 import { BuildLog } from "../../../core/stack/build_log.ts";
 import type { ApiService } from "../../../client/api_types.ts";
-import { ApiError } from "../../../client/client.ts";
+import { ApiError, ignoreMissing } from "../../../client/client.ts";
 import type { ApiClient } from "../../../client/client.ts";
 import { filtersText } from "../../../client/query.ts";
 import { stackFilter } from "./stack_filter.ts";
@@ -133,17 +133,25 @@ export async function buildImages(
   const found = new Map<string, BuiltImages[string]>();
   const note = (name: string, image: BuiltImages[string]) =>
     found.set(namesOf(name).stored, image).set(stackService(stack, name), image);
+  const claim = async (name: string, stored: string): Promise<BuiltImages[string]> => {
+    const image = await describe(context.client, stored);
+    const body = { Stack: stack, Image: `${namesOf(name).stored}@${image.Descriptor.digest}` };
+    // A manager of 0.4.0 lacks the route.
+    if (sharesName(all[name]!)) {
+      await context.client.post("/fleet/images/built", { body }).catch(ignoreMissing);
+    }
+    return image;
+  };
   const builder = await chooseBuilder(context, flags.buildOn);
   try {
     const missing: string[] = [];
     for (const name of wanted) {
       const when = flags.builds?.(name) ?? "always";
-      const isShared = all[name]!.image !== undefined && !clusterImage(all[name]!.image!);
-      const services = isShared
-        ? Object.keys(all).map((key) => stackService(stack, key))
-        : undefined;
-      const image = when !== "always" &&
-        await existingImage(context.client, builder, namesOf(name), { when, say, services });
+      const names = namesOf(name);
+      const image = when !== "always" && await existingImage(context.client, builder, names, {
+        ...{ when, say, claim: (stored: string) => claim(name, stored) },
+        own: await ownBuild(context.client, stack, all, { key: name, running: names.running }),
+      });
       if (image) note(name, image);
       else missing.push(name);
     }
@@ -186,7 +194,7 @@ export async function buildImages(
         cache,
       }).finally(() => noteBuild(builder, built, performance.now() - beganMs));
       const stored = await storeBuild(builder, built, { running, compares: reuses, say });
-      note(name, await describe(context.client, stored));
+      note(name, await claim(name, stored));
       if (!givesNames && isName && hasBuildx && all[name]!.image) {
         siblings[local.replace(/:latest$/, "")] = `docker-image://${image}`;
       }
@@ -203,28 +211,27 @@ async function existingImage(
   client: ApiClient,
   builder: Builder,
   names: ImageNames,
-  { when, say, services }: {
+  { when, say, own, claim }: {
     readonly when: string;
     readonly say: (line: string) => void;
-    /** The project's services, if other projects can have the same name for an image. */
-    readonly services: readonly string[] | undefined;
+    /** The result of {@link ownBuild}. */
+    readonly own: string | undefined;
+    readonly claim: (stored: string) => Promise<BuiltImages[string]>;
   },
 ): Promise<BuiltImages[string] | undefined> {
   const { local, running } = names;
-  const stored = await storedImage(client, names.stored);
-  if (stored) {
-    const { digest } = stored.Descriptor;
-    const later =
-      (services && await insteadOfForeign(client, builder, names, { digest, services })) ??
-        await laterImage(builder, names);
-    if (later === "running") return await storedImage(client, running!);
+  const stored = own === undefined ? undefined : await storedImage(client, own);
+  if (own !== names.stored) {
+    if (!await hasLaterLocal(builder, local, stored && own)) return stored;
+  } else if (stored) {
+    const later = await laterImage(builder, names);
     if (later === "removed" && when === "missing" && !running) return undefined;
     if (later !== "local") return stored;
   } else if (!await engineImage(builder.client, local)) return undefined;
   const built = withBuildTag(names.stored, crypto.randomUUID().slice(0, 8));
   await tagImage(builder.client, local, built);
   const compares = await canReuseBuilds(builder.client);
-  return await describe(client, await storeBuild(builder, built, { running, compares, say }));
+  return await claim(await storeBuild(builder, built, { running, compares, say }));
 }
 
 /** Keeps the secrets and arguments of a build out of its recorded output. */

@@ -1,9 +1,15 @@
 /** Which image a service with `build:` runs if nobody asks for a build. */
-import { ApiError, ignoreMissing } from "../../../client/client.ts";
+import { ApiError } from "../../../client/client.ts";
 import type { ApiClient } from "../../../client/client.ts";
 import type { ListedImage } from "../../images/model/image.ts";
 import { earlierBuild, sameInCluster } from "./earlier_build.ts";
 import type { Builder } from "./engines.ts";
+import { FleetError } from "../../../base/errors.ts";
+import { builtImage } from "../../../core/stack/naming.ts";
+import type { ServiceEntry } from "../../../core/stack/stack_file.ts";
+import { clusterImage } from "../../../model/cluster_image.ts";
+import { stackService } from "../../../model/compose_labels.ts";
+import { taggedImage } from "../../../model/tagged_image.ts";
 
 export interface EngineImage {
   readonly Id: string;
@@ -48,34 +54,55 @@ export async function laterImage(
   return isRetagged && await sameInCluster(builder, stored) ? "local" : "stored";
 }
 
+/** Whether other projects can store their builds under the same name. */
+export const sharesName = ({ image }: ServiceEntry): boolean =>
+  image !== undefined && !clusterImage(image);
+
 /**
- * All projects with the same `image:` store their builds under one tag. As with Docker Compose, they
- * share an image only through the engine. Undefined if the stored image counts for this project.
- * @param services the names of the project's services in the cluster
+ * The stored image that counts for a service: its tag, unless that has another project's build. It is
+ * then the project's own last build, if there is one.
  */
-export async function insteadOfForeign(
+export async function ownBuild(
   cluster: ApiClient,
-  builder: Pick<Builder, "client" | "agent">,
-  { stored, local, running }: ImageNames,
-  { digest, services }: { readonly digest: string; readonly services: readonly string[] },
-): Promise<"local" | "running" | "removed" | undefined> {
-  if (running?.endsWith(digest)) return undefined;
+  stack: string,
+  services: Readonly<Record<string, ServiceEntry>>,
+  { key, running }: { readonly key: string; readonly running?: string | undefined },
+): Promise<string | undefined> {
+  const stored = taggedImage(builtImage(stack, key, services[key]!));
+  if (!sharesName(services[key]!)) return stored;
+  const tag = clusterImage(stored)?.reference ?? "";
   const all = (await cluster.get<ListedImage[]>("/fleet/images"))
     .filter(({ Name }) => stored.startsWith(`${Name}:`));
-  const isOwn = ({ Services }: ListedImage): boolean =>
-    Services.some((one) => services.includes(one));
-  const used = all.find(({ Digest, Services }) => Digest === digest && Services.length > 0);
-  // An image that nothing has run yet is the next build of a project that has had this name.
-  if (used ? isOwn(used) : all.some(isOwn)) return undefined;
-  let own: EngineImage | undefined;
-  try {
-    own = await builder.client.get<EngineImage>(`/images/${local}/json`).catch(ignoreMissing);
-  } catch (error) {
-    // A deployer may neither ask the engine nor build.
-    if (error instanceof ApiError) return undefined;
-    throw error;
-  }
-  if (!running) return own ? used && "local" : "removed";
-  const { created } = await earlierBuild(builder.agent, running) ?? {};
-  return isAfter(own?.Created, created) ? "local" : "running";
+  const last = all.find(({ Builds }) =>
+    Builds?.some(({ Stack, Tags }) => Stack === stack && Tags.includes(tag))
+  );
+  const tagged = all.find(({ Tags }) => Tags.includes(tag));
+  if (!tagged || tagged === last) return stored;
+  // Only its services tell whose a push or a build of 0.4.0 is.
+  const isOwn = Object.keys(services).some((one) =>
+    tagged.Services.includes(stackService(stack, one))
+  );
+  if (tagged.Builds ? isOwn && !last : isOwn || tagged.Services.length === 0) return stored;
+  return last ? `${stored}@${last.Digest}` : running;
+}
+
+/**
+ * Whether the engine has a later image than the project's `own`. As with Docker Compose, projects
+ * share an image only in this way.
+ * @throws FleetError forbidden if the project has no image, and the person cannot build one
+ */
+export async function hasLaterLocal(
+  { client, agent }: Pick<Builder, "client" | "agent">,
+  local: string,
+  own: string | undefined,
+): Promise<boolean> {
+  const found = await client.get<EngineImage>(`/images/${local}/json`).catch((error) => {
+    if (!(error instanceof ApiError)) throw error;
+    if (own || error.status !== 403) return undefined;
+    throw new FleetError(
+      "forbidden",
+      `the cluster has ${local} only from another stack: ask an administrator to run fleet compose build`,
+    );
+  });
+  return !!found && (!own || isAfter(found.Created, (await earlierBuild(agent, own))?.created));
 }

@@ -1,15 +1,15 @@
 import assert from "node:assert/strict";
 import { connect } from "../../../client/client.ts";
-import { insteadOfForeign } from "./existing_image.ts";
+import { hasLaterLocal, ownBuild } from "./existing_image.ts";
 
 const Name = "127.0.0.1:2378/app";
 
-/** The tag has the image `new`. `engine` is the year of the engine's image, or a status. */
-function choice(users: string[], engine: number, runs = false) {
+/** The tag has the image `new` of 0.4.0. `engine` is the year of the engine's image, or a status. */
+async function choice(users: string[], engine: number, runs = false) {
   const answers: Record<string, unknown> = {
     "/fleet/images": [
-      { Name, Digest: "new", Services: users },
-      { Name, Digest: "old", Services: runs ? ["shop_web"] : [] },
+      { Name, Digest: "new", Tags: ["latest"], Services: users },
+      { Name, Digest: "old", Tags: [], Services: runs ? ["shop_web"] : [] },
     ],
     "/v2/app/manifests/old": { config: { digest: "c" } },
     "/v2/app/blobs/c": { created: "2025", rootfs: {} },
@@ -20,16 +20,17 @@ function choice(users: string[], engine: number, runs = false) {
     return Promise.resolve(Response.json(answer || {}, { status: answer ? 200 : engine }));
   });
   const stored = `${Name}:latest`;
-  const names = { stored, local: "app", running: runs ? `${stored}@old` : undefined };
-  return insteadOfForeign(client, { client, agent: client }, names, {
-    digest: "new",
-    services: ["shop_web"],
-  });
+  const running = runs ? `${stored}@old` : undefined;
+  const own = await ownBuild(client, "shop", { web: { image: "app" } }, { key: "web", running });
+  if (own === stored) return undefined;
+  if (await hasLaterLocal({ client, agent: client }, "app", own)) return "local";
+  return own ? "running" : "removed";
 }
 
 Deno.test("another project's build comes only through the engine", async () => {
   assert.equal(await choice(["blog_web"], 404), "removed");
-  assert.equal(await choice([], 404), "removed");
+  await assert.rejects(choice(["blog_web"], 403), /only from another stack/);
+  assert.equal(await choice(["blog_web"], 403, true), "running");
   assert.equal(await choice(["blog_web"], 2024), "local");
   assert.equal(await choice(["blog_web"], 404, true), "running");
   assert.equal(await choice(["blog_web"], 2024, true), "running");

@@ -1,4 +1,5 @@
 import type { FoundPath } from "../../../core/stack/project_paths.ts";
+import type { PathAccess } from "../model/stack.ts";
 
 /** The part of a machine that a stack's files and variables come from. */
 export interface FileEnvironment {
@@ -12,6 +13,8 @@ export interface FileEnvironment {
   exists(path: string): Promise<boolean>;
   /** Examines the source of a bind mount, and packs its content if asked to. */
   readonly examinePath?: (path: string, packs: boolean) => Promise<FoundPath>;
+  /** Undefined for a link to a file, a pipe, and a path that cannot be examined. */
+  readonly accessOf?: (path: string) => Promise<Omit<PathAccess, "Path"> | undefined>;
   /** The root of a Git checkout, which only a manager has, and only until the next commit. */
   readonly checkout?: string;
   readonly stdin: { readAll(): Promise<Uint8Array> };

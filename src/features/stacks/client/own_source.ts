@@ -20,7 +20,7 @@ export async function ownSource(
   file: StackFile,
   warn: (line: string) => void,
   absolute: (path: string) => string,
-): Promise<Omit<PastedSource, "Folder">> {
+): Promise<Omit<PastedSource, "Folder"> & { readonly isMerged?: true }> {
   const { texts: [first, ...more], folder, home, usage, profiles } = read;
   const shown = usage.shown(file, read.inactive ?? []);
   const hasValues = Object.values(file.secrets).some(({ content }) => content !== undefined);
@@ -67,5 +67,5 @@ export async function ownSource(
       "The cluster keeps the merged file with its variables filled in, because a secret has its value in the file, a build requires a variable, or a file is outside the project's folder.",
     );
   }
-  return { File: wholeText(stack, file, read.unread) };
+  return { File: wholeText(stack, file, read.unread), isMerged: true };
 }

@@ -36,6 +36,8 @@ export interface StackInput {
   readonly unsent: readonly ProjectPath[];
   /** The absolute paths of the compose files, none for standard input, and of the variables' file. */
   readonly paths: { readonly compose: readonly string[]; readonly variables: string };
+  /** Whether the request has one merged text in place of the person's own. */
+  readonly isMerged: boolean;
   /** Whether a program of a `provider` has run, with the project's variables. */
   readonly hasProviders: boolean;
   /** Reads the same files again, and repeats no warning. */
@@ -95,7 +97,13 @@ export async function readStackInput(
   const paths = await readPaths(context.env, file, read);
   const isSent = checkout !== undefined || rulesOf(file) === "compose";
   const absolute = (path: string) => absolutePath(path, { folder: context.env.cwd(), home });
-  const { Overrides, ...source } = await ownSource(stack, read, file, warn, absolute);
+  const { Overrides, isMerged = false, ...source } = await ownSource(
+    stack,
+    read,
+    file,
+    warn,
+    absolute,
+  );
   const first = absolute(read.texts[0]!.name);
   const firstName = first.slice(
     (first.startsWith(`${folder}/`) ? folder.length : first.lastIndexOf("/")) + 1,
@@ -112,7 +120,7 @@ export async function readStackInput(
     absolute(name)
   );
   return {
-    ...{ request, file, desired, lookup, inactive, unsent: isSent ? [] : paths },
+    ...{ request, file, desired, lookup, inactive, isMerged, unsent: isSent ? [] : paths },
     paths: {
       compose: flags.composeFile?.includes("-") ? [] : compose,
       variables: absolute(flags.envFile?.at(-1) ?? `${folder}/.env`),

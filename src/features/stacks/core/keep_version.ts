@@ -68,7 +68,11 @@ export function keepVersion(
   ) {
     // The same files can come from a new machine, or from a person who vouches for them.
     const Origin = version.Folder?.Origin;
-    if (Origin?.IsTrusted && Origin.Node && !sameValue(Origin, newest.Folder!.Origin)) {
+    const known = newest.Folder?.Origin;
+    if (
+      Origin?.IsTrusted && (Origin.Node || !known && Origin.Node !== "") &&
+      !sameValue(Origin, known)
+    ) {
       tx.update("version", { ...newest, Folder: version.Folder! });
     }
     return newest.Number;

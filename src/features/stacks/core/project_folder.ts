@@ -13,20 +13,32 @@ import type { Source, Version } from "../model/stack.ts";
 export function withOrigin<S extends Source>(
   view: View,
   source: S,
-  { sent, rules, IsTrusted }: {
+  { sent, base, rules, IsTrusted }: {
     readonly sent: DeployRequest["Folder"];
+    readonly base: Version | undefined;
     readonly rules: Rules;
     readonly IsTrusted: boolean;
   },
 ): S {
   const { Folder } = source;
-  if (!Folder || !sent && IsTrusted || managerBelow(view, "stacks", ORIGIN_LEVEL)) return source;
+  if (!Folder || !Folder.Origin && managerBelow(view, "stacks", ORIGIN_LEVEL)) return source;
+  if (!sent && IsTrusted) {
+    const HasOtherFiles = base?.Parts?.Files
+      .some(({ Kind, Name, ID }) => (view.byName(Kind, Name)?.ID ?? ID) !== ID);
+    return Folder.Origin && HasOtherFiles
+      ? { ...source, Folder: { ...Folder, Origin: { ...Folder.Origin, HasOtherFiles } } }
+      : source;
+  }
   // By Swarm's rules, a client does not always look for its node.
   const Node = sent?.Checkout || sent?.File === "-"
     ? ""
     : sent?.Node ?? (rules === "compose" ? "" : undefined);
   const place = sent
-    ? { ...(Node !== undefined && { Node }), ...(sent.File && { File: sent.File }) }
+    ? {
+      ...(Node !== undefined && { Node }),
+      ...(sent.File && { File: sent.File }),
+      ...(sent.OnDisk && IsTrusted && { OnDisk: sent.OnDisk }),
+    }
     : Folder.Origin;
   return { ...source, Folder: { ...Folder, Origin: { ...place, IsTrusted } } };
 }
@@ -47,7 +59,7 @@ export function vanishedFiles(
   );
 }
 
-/** A recovery writes the files of secrets for their owner alone, so containers keep their copies. */
+/** A recovery may write the files of secrets for their owner alone, so containers keep their copies. */
 export function doubtOriginals(tx: Transaction): void {
   for (const { Originals, ...service } of [...tx.all("service")]) {
     if (!Originals) continue;

@@ -3,7 +3,7 @@ import { FleetError } from "../../../base/errors.ts";
 import { bool, int, list, map, obj, oneOf, opt, str, uint } from "../../../model/json.ts";
 import type { Infer } from "../../../model/json.ts";
 import { StackProject } from "../../../model/stack_project.ts";
-import { Goal, PathState } from "./stack.ts";
+import { Goal, OnDisk, PathState } from "./stack.ts";
 import type { Deployment, DeploymentResult, Stack } from "./stack.ts";
 import { RunRequest } from "./one_off.ts";
 import type { ConfigReference, SecretReference } from "../../../model/container_spec.ts";
@@ -37,6 +37,7 @@ const Folder = obj({
   File: opt(str),
   /** The id of the node that has the folder, if it is on one. */
   Node: opt(str),
+  OnDisk: opt(OnDisk),
   /** The root of the Git checkout, if the folder is in one. */
   Checkout: opt(str),
   /** Without it, mounts name paths on the nodes. */

@@ -30,9 +30,6 @@ export const versionInUse = (view: View, stack: string): Version | undefined =>
   [...view.all("version")].filter(({ Stack, Aborted }) => Stack === stack && Aborted === undefined)
     .sort((a, b) => b.Number - a.Number)[0];
 
-export const authorsOf = (view: View, stack: string): string[] =>
-  [...view.all("version")].filter(({ Stack }) => Stack === stack).map(({ Author }) => Author);
-
 export const currentDeployment = (view: View, stack: string): Deployment | undefined =>
   view.get("deployment", view.get("stack", stack)?.Current ?? "");
 

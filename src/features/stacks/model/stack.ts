@@ -1,5 +1,5 @@
 /** The stored objects of a stack. DESIGN.md says which of them changes when. */
-import { bool, int, list, map, obj, oneOf, opt, str } from "../../../model/json.ts";
+import { bool, int, list, map, obj, oneOf, opt, str, uint } from "../../../model/json.ts";
 import type { Infer } from "../../../model/json.ts";
 import { metaFields } from "../../../model/meta.ts";
 import { ServiceSpec } from "../../../model/service_spec.ts";
@@ -52,6 +52,18 @@ const KeptPath = obj({
   Parts: list(str),
 });
 
+/** The owner and the mode of a project's file, or of a folder above it. */
+export const PathAccess = obj({ Path: str, Mode: uint, Uid: uint, Gid: uint });
+export type PathAccess = Infer<typeof PathAccess>;
+
+/** How the files were on their node. No answer of the API has this. */
+export const OnDisk = obj({
+  Access: list(PathAccess),
+  /** `.env` with its comments, and with only the values that the version has anyway. */
+  DotEnv: opt(str),
+});
+export type OnDisk = Infer<typeof OnDisk>;
+
 /** What a restore must know to write a project's folder again. */
 const FolderOrigin = obj({
   /** The id of the node with the folder. Empty if no node has it, and absent if that is unknown. */
@@ -60,6 +72,9 @@ const FolderOrigin = obj({
   File: opt(str),
   /** Whether all of the path and the files are from people who may write to the hosts. */
   IsTrusted: bool,
+  /** Set if an edit has taken over a secret or config that somebody had replaced. */
+  HasOtherFiles: opt(bool),
+  OnDisk: opt(OnDisk),
 });
 export type FolderOrigin = Infer<typeof FolderOrigin>;
 export const ORIGIN_LEVEL = 5;

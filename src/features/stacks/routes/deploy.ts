@@ -341,7 +341,7 @@ async function planner(
     });
     const version = await look((view) =>
       withOrigin(view, content, {
-        ...{ sent: Folder, rules: rulesOf(read.file) },
+        ...{ sent: Folder, base, rules: rulesOf(read.file) },
         IsTrusted: mayMountHosts(view, person),
       })
     );

@@ -172,7 +172,9 @@ function observe(view: View, wish: Wish, files: readonly PlannedFile[]): Observe
     })),
     networks: new Set(networks.map(({ Spec }) => Spec.Name ?? "")),
     pushed: (name, tag) =>
-      accessFeatures(view).map((one) => one.imageDigest?.(view, name, tag)).find(Boolean),
+      accessFeatures(view).map((one) => one.imageDigest?.(view, name, tag, wish.stack)).find(
+        Boolean,
+      ),
     engineNetworks: new Set([...reportedNetworks(view), ...wish.localNetworks]),
     networkNames: new Map(networks.map(({ ID, Spec }) => [ID, Spec.Name ?? ID])),
     files: new Map(files.map(({ kind, name, step }) => [`${kind} ${name}`, step])),

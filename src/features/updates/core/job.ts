@@ -304,9 +304,9 @@ export function end(
   context: ControlContext,
   stack: string,
   job: Job,
-  { Outcome, Failure, Cancelled, Note, Findings }: Pick<
+  { Outcome, Failure, Cancelled, Note, NewFiles, Findings }: Pick<
     StoredResult,
-    "Findings" | "Note" | "Outcome" | "Failure" | "Cancelled"
+    "Findings" | "Note" | "NewFiles" | "Outcome" | "Failure" | "Cancelled"
   >,
 ): void {
   const { tx, nowMs } = context;
@@ -320,6 +320,7 @@ export function end(
     ...uncoveredField(tx, job.Before.Uncovered),
     ...(Cancelled && { Cancelled }),
     ...(Note && { Note: sentence(Note) }),
+    ...(NewFiles && { NewFiles: NewFiles.map((one) => ({ ...one, Names: sentence(one.Names) })) }),
     ...(Findings && { Findings }),
     ...(job.Before.Services.length === 0 && { WasDown: true }),
     ...(StackVersion && { StackVersion }),

@@ -23,13 +23,15 @@ import type { Wish } from "../model/wish.ts";
 import { checkpointsOf, hold, put, servicesOf } from "./records.ts";
 import { beginScheduled } from "./schedule.ts";
 import { hasLevel4 } from "./way_back.ts";
+import { managerBelow } from "../../../model/levels.ts";
+import type { UndoneNote } from "../../volumes/model/kept_words.ts";
 
 /** What the leader has done or found. Each belongs to one step of a job. */
 export type Progress =
   | { readonly kind: "prepared"; readonly old: OldVersion }
   | { readonly kind: "passed"; readonly findings: readonly Finding[] }
   | { readonly kind: "some-stopped" | "saved" | "interrupted" }
-  | { readonly kind: "restored"; readonly Note?: string }
+  | { readonly kind: "restored" } & UndoneNote
   | { readonly kind: "given-up" | "untouched"; readonly failure: Failure }
   | {
     readonly kind: "rejected" | "left";
@@ -144,6 +146,8 @@ function advance(context: ControlContext, name: string, job: Job, progress: Prog
         ...(progress.Note &&
           (hasLevel4(tx) ? { Note: progress.Note } : job.Failure &&
             { Failure: { ...job.Failure, Reason: `${progress.Note}; ${job.Failure.Reason}` } })),
+        ...(progress.NewFiles && !managerBelow(tx, "updates", 5) &&
+          { NewFiles: progress.NewFiles }),
         Outcome: job.IsRollback ? "rolled-back" : "undone",
       });
   }

@@ -19,20 +19,20 @@ export const hasLevel4 = (view: View): boolean => !managerBelow(view, "updates",
 export const checkpointShares = (
   { Parts, At: version }: Checkpoint,
   at: string,
-  mayOverwrite = false,
+  ifFull: Pick<NodeShare["request"], "mayOverwrite" | "isUndo"> = {},
 ): NodeShare[] =>
   nodeShares(Parts.map((part) => ({ ...part, version })), {
     at,
     source: "checkpoint",
-    mayOverwrite,
+    ...ifFull,
   });
 
-/** No visitor has written to a failed version's data, so its undo needs no consent. */
+/** An undo deletes nothing, because others than the failed version can have written to its data. */
 export const sharesOfJob = (job: Job, nowMs: number): NodeShare[] =>
   checkpointShares(
     job.Before,
     job.StartedAt ?? job.ClosedAt ?? timeText(nowMs),
-    !job.IsRollback || job.Overwrite,
+    job.IsRollback ? { mayOverwrite: job.Overwrite === true } : { isUndo: true },
   );
 
 /** Adds what the services have done since `known`, which the removal of their tasks has erased. */

@@ -122,8 +122,10 @@ const UpdateResult = obj({
   StackVersion: opt(int),
   /** How long the entrances were closed. */
   ClosedMs: opt(int),
-  /** After a way back: the new files, and data that is not set aside whole. Needs level 4. */
+  /** After a way back: the number of new files, and data that is not set aside whole. Needs level 4. */
   Note: opt(str),
+  /** The first names of these files, only for people who may read the data. Needs level 5. */
+  NewFiles: opt(list(obj({ Data: str, Names: str }))),
   /** After a trial: the result of each service that has changed or failed. Needs level 4. */
   Findings: opt(list(Finding)),
 });
@@ -199,6 +201,9 @@ export function stepText({ Step, HasData, IsRollback }: NonNullable<UpdateStatus
     undo: `Going back to the old version${HasData ? " and its checkpoint" : ""}`,
   }[Step];
 }
+
+export const newFilesText = ({ NewFiles = [] }: UpdateResult): string =>
+  NewFiles.map(({ Data, Names }) => `${Names} (${Data})`).join("; ");
 
 export function resultText(result: UpdateResult): string {
   const { Outcome, Failure, HadData, WasDown, ClosedMs, Uncovered, Note, NotBack } = result;

@@ -10,7 +10,7 @@ import { FleetError } from "../../../base/errors.ts";
 import { checkStackName } from "../../../core/stack/naming.ts";
 import { bool, list, obj, opt, str, uint } from "../../../model/json.ts";
 import { timeText } from "../../../model/meta.ts";
-import type { Person } from "../../../model/person.ts";
+import { coversStack, type Person } from "../../../model/person.ts";
 import type { ServiceSpec } from "../../../model/service_spec.ts";
 import type { View } from "../../../model/view.ts";
 import { checkCheckpointRoom } from "../../volumes/model/checkpoint_room.ts";
@@ -24,7 +24,7 @@ import { planRollback } from "../core/rollback_plan.ts";
 import { checkpointShares } from "../core/way_back.ts";
 import { changeText, updateText } from "../model/outdated.ts";
 import { UpdateSettings } from "../model/update.ts";
-import type { UpdateAnswer } from "../model/update.ts";
+import type { UpdateAnswer, UpdateStatus } from "../model/update.ts";
 import { checkOwnData } from "../../../api/access/feature.ts";
 import { withPlaces } from "./places.ts";
 
@@ -54,13 +54,32 @@ function allowed(view: View, person: Person | undefined, spec: ServiceSpec): Ser
     : authorised(view, person, "service.create", { spec }).spec;
 }
 
+/** The names of files are a part of the data. */
+function shownTo(view: View, person: Person | undefined, status: UpdateStatus): UpdateStatus {
+  const { Stack, Last } = status;
+  if (!Last?.NewFiles || !person || person.role === "administrator") return status;
+  const NewFiles = Last.NewFiles.filter(({ Data }) => {
+    try {
+      checkOwnData(view, person, Stack, [Data]);
+      return person.role === "deployer" && coversStack(person, Stack);
+    } catch {
+      return false;
+    }
+  });
+  return { ...status, Last: { ...Last, NewFiles } };
+}
+
 /** The guard has checked the person's rights to the stack for all routes that change it. */
 export const updateRoutes: readonly Route[] = [
   route("GET /fleet/updates", "List the settings and results of the stacks' safe updates", {
     right: "see",
     dashboard: "read-only",
-    serve: (c, { backend }) =>
-      read(c, backend, (view) => [...view.all("update")].map((one) => statusOf(view, one))),
+    serve: (c, { backend, person }) =>
+      read(
+        c,
+        backend,
+        (view) => [...view.all("update")].map((one) => shownTo(view, person, statusOf(view, one))),
+      ),
   }),
   route("POST /fleet/stacks/:stack/update", "Take the newer images of a stack's tags, safely", {
     right: "deploy",

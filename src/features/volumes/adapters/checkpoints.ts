@@ -46,6 +46,7 @@ import { piecesOf } from "./aside.ts";
 import { refuseHostWrites } from "./host_writers.ts";
 import { HashSet } from "./replace/hash_set.ts";
 import { stampsOf } from "./replace/survey.ts";
+import { withPlaces } from "../model/replacement.ts";
 
 /** The second pass catches up with the changes during the first, which can take hours. */
 const LIVE_PASSES = 2;
@@ -195,7 +196,7 @@ export class Checkpoints {
     }, signal);
     return all.map((name) =>
       results.find((one) => one.name === name) ?? earlierResult(own, name, request.at)
-    ).map((result) => withPlace(own, result, request.at));
+    ).map((result) => withAside(own, result, request));
   }
 
   /** The way back for a leader below level 4, which can give no consent. */
@@ -297,11 +298,15 @@ const isGone = (name: string): FleetError =>
 const readStamps = (entry: Entry): Promise<HashSet> =>
   Deno.readFile(stampsFileOf(entry)).then((bytes) => new HashSet(bytes)).catch(() => new HashSet());
 
-function withPlace(own: string, result: PartResult, at: string): PartResult {
-  const { name, added } = result;
-  if (!added) return result;
-  const place = Object.values(piecesOf(folderOf(own, name, at))).filter(exists).join(" and ");
-  return place ? { ...result, added: { ...added, place } } : result;
+function withAside(
+  own: string,
+  result: PartResult,
+  { at, isUndo }: Pick<ReplaceRequest, "at" | "isUndo">,
+): PartResult {
+  // The data's own disk has kept nothing, but the engine's disk has the files.
+  const kept = isUndo && result.kept === "nothing" ? "changes" : result.kept;
+  const trees = Object.values(piecesOf(folderOf(own, result.name, at))).filter(exists);
+  return withPlaces({ ...result, kept }, trees);
 }
 
 function copyingOf(own: string, data: readonly Outermost[], at: string): Copying[] {

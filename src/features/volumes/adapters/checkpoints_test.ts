@@ -4,7 +4,7 @@ import type { EngineApi } from "../../../adapters/docker/engine.ts";
 import { disk } from "../../../adapters/health/machine.ts";
 import { must } from "../../../adapters/lab_hosts/process.ts";
 import { silentLogger } from "../../../base/log.ts";
-import { listAside } from "./aside.ts";
+import { type Aside, listAside } from "./aside.ts";
 import { Checkpoints } from "./checkpoints.ts";
 import { namesIn } from "./folders.ts";
 import { NodeVolumes } from "./node_volumes.ts";
@@ -142,6 +142,7 @@ test("a link that has become a folder leads no write out of the copy, and a sing
 const undo = (checkpoints: Checkpoints, { names, at }: { names: string[]; at: string }) =>
   checkpoints.replace("replace", {
     at: "2026-01-05T00:00:00.000Z",
+    isUndo: true,
     parts: names.map((name) => ({ name, version: at })),
   }, signal);
 
@@ -163,18 +164,38 @@ for (const [fs, mount] of [[undefined, ""], ["xfs", ""], [undefined, "tmpfs"]] a
     await sh(`cd disk/data; cp -p a ../a; echo two >a; touch -r ../a a; chown 0 film
       rm sub/link; ln -f twin1 twin2; for i in 1 2 3 4 5 6; do echo >up$i; done`);
     const failed = await sh("cd disk/data; grep -r . | sort");
-    const { Note } = undoneNote(await undo(world.boot(), wish));
+    const { Note, NewFiles } = undoneNote(await undo(world.boot(), wish));
     assert.deepEqual([await world.list(), await inodes()], before);
     const { path } = aside().find(({ name, kind }) => name === wish.names[0] && !kind)!;
     assert.equal(await sh(`cd '${path}'; grep -r . | sort`), failed);
-    assert.equal(
-      Note,
-      `new files of folder ${
-        wish.names[0]
-      } (up1, up2, up3, up4, up5 and 1 more) are set aside in ${path}`,
-    );
+    assert.equal(Note, `6 new files of folder ${wish.names[0]} are set aside in ${path}`);
+    assert.equal(NewFiles![0]!.Names, "up1, up2, up3, up4, up5 and 1 more");
   });
 }
+
+test("an undo on a full disk moves new and changed files to the engine's disk, or waits for room", async () => {
+  await using world = await node();
+  const { sh, aside } = world;
+  await sh(`mount -t tmpfs -o size=40m none engine; mv disk/data .
+    mount -t tmpfs -o size=10m none disk; mv data disk; head -c 6M /dev/urandom >disk/data/table`);
+  const [checkpoints, wish, before] = [world.boot(), world.wish(), await world.list()];
+  await checkpoints.copy(wish, signal);
+  await checkpoints.finish(wish, signal);
+  await sh(`fallocate -l 30M engine/filler; cd disk/data; echo row >>table; echo edit >a
+    mkdir up; echo photo >"up/$(printf '\\344')"; ln -s a up/link`);
+  const SUMS = "find a table up -type f -exec md5sum {} + -o -print | sort";
+  const failed = await sh(`cd disk/data; ${SUMS}`);
+  await assert.rejects(undo(checkpoints, wish), /make room on it, or in \S+fleet-volumes$/);
+  assert.equal(await sh(`rm engine/filler; cd disk/data; ${SUMS}`), failed);
+  const { Note } = undoneNote(await undo(checkpoints, wish));
+  assert.deepEqual(await world.list(), before);
+  assert.equal(undoneNote(await undo(world.boot(), wish)).Note, Note);
+  await checkpoints.drop(wish, signal);
+  const [{ path, kind }, ...others] = aside() as [Aside];
+  assert.deepEqual([await sh(`cd '${path}'; ${SUMS}`), kind, others], [failed, "changes", []]);
+  assert.match(Note!, /^only the files of .* that differed are set aside; 1 new file of/);
+  assert(Note!.endsWith(`is set aside in ${path}`), Note);
+});
 
 /** The agent's own children do not count, so a grandchild holds the file. */
 async function hostWriter(path: string): Promise<AsyncDisposable> {

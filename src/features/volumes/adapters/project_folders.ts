@@ -16,6 +16,7 @@ import { MAX_RECORD_CHARS } from "../model/stack_backup.ts";
 import { hasEntries } from "./folders.ts";
 import { foldersAbove } from "./reading/byte_paths.ts";
 import { silentMounts } from "./silent_mounts.ts";
+import type { PathAccess } from "../../stacks/model/stack.ts";
 
 /** The orders that can arrive at one time. */
 const MAX_ORDERS = 8;
@@ -57,7 +58,7 @@ export class ProjectFolders {
   }
 
   async #write(
-    { stack, version, folder, items, completes, inPlace }: ProjectOrder,
+    { stack, version, folder, items, access, completes, inPlace }: ProjectOrder,
   ): Promise<WrittenProject> {
     checkStackName(stack);
     const paths = [folder, ...items.map(({ path }) => path)];
@@ -74,21 +75,26 @@ export class ProjectFolders {
       hasProject ? vacant.has(path) && completes.includes(role) : vacant.has(path) || isOwn(path)
     );
     const written = new Set<string>();
+    const then = new Map(access.map((one) => [one.Path, one]));
     let spare: string | undefined;
+    let hasPrivateSecrets = false;
     for (const item of wanted) {
       const { path, role } = item;
       // A mount of the whole folder has brought the person's own compose file.
       if (role === "compose" && await hasComposeFile(folder, items)) continue;
-      if (inPlace && isOwn(path) && await this.#isAllowed(path) && await add(path, item)) {
-        if (vacant.has(path)) written.add(path);
+      if (inPlace && isOwn(path) && await this.#isAllowed(path) && await add(path, item, then)) {
+        if (!vacant.has(path)) continue;
+        written.add(path);
+        hasPrivateSecrets ||= role === "secret" &&
+          ((await Deno.lstat(path)).mode! & 0o777) !== then.get(path)?.Mode;
       } else if (vacant.has(path)) {
         await Deno.mkdir(dirname(this.#spare), { recursive: true });
         await Deno.mkdir(this.#spare, { recursive: true, mode: 0o700 });
         spare = `${await Deno.realPath(this.#spare)}/${stack}.${version}`;
-        await add(spare + path, item);
+        await add(spare + path, item, new Map(access.map((one) => [spare + one.Path, one])));
       }
     }
-    return { written: [...written], ...(spare && { spare }) };
+    return { written: [...written], hasPrivateSecrets, ...(spare && { spare }) };
   }
 }
 
@@ -125,22 +131,40 @@ async function hasComposeFile(folder: string, items: readonly ProjectItem[]): Pr
   return false;
 }
 
-/** New files and folders belong to the owner of the nearest folder. False if a link is in the way. */
-async function add(path: string, item: ProjectItem): Promise<boolean> {
+const ownerOf = ({ Uid: uid, Gid: gid }: PathAccess): Pick<PackedEntry, "uid" | "gid"> => ({
+  uid,
+  gid,
+});
+const barsOthers = (mode: number): boolean => (mode & 0o001) === 0;
+
+/**
+ * Files and folders that `then` lacks belong to the owner of the nearest folder.
+ * @returns false if a link is in the way
+ */
+async function add(
+  path: string,
+  item: ProjectItem,
+  then: ReadonlyMap<string, PathAccess>,
+): Promise<boolean> {
   let owner = { uid: 0, gid: 0 };
+  let [wasBarred, isBarred] = [false, false];
   for (const folder of foldersAbove(path).toReversed()) {
-    const info = await infoOf(folder);
-    if (info) owner = { uid: info.uid!, gid: info.gid! };
-    else {addEntry(folder, {
-        path: "",
-        kind: "folder",
-        mode: 0o755,
-        bytes: new Uint8Array(),
-        ...owner,
-      });}
+    const [info, known] = [await infoOf(folder), then.get(folder)];
+    // The sticky bit is not kept, so no new folder may be writable for all.
+    const mode = (known?.Mode ?? 0o755) & 0o775;
+    owner = info ? { uid: info.uid!, gid: info.gid! } : known ? ownerOf(known) : owner;
+    if (!info) {
+      addEntry(folder, { path: "", kind: "folder", mode, bytes: new Uint8Array(), ...owner });
+    }
+    wasBarred ||= barsOthers(mode);
+    isBarred ||= barsOthers(info?.mode ?? mode);
   }
+  const known = then.get(path);
   for (const entry of entriesOf(item)) {
-    const owned = item.role === "mount" ? entry : { ...entry, ...owner };
+    // A file with passwords that only a folder has protected must now protect itself.
+    const mask = wasBarred && !isBarred ? entry.mode | 0o700 : 0o777;
+    const facts = known ? { ...ownerOf(known), mode: known.Mode & mask } : owner;
+    const owned = item.role === "mount" ? entry : { ...entry, ...facts };
     if (!addEntry(cleanPath(`${path}/${entry.path}`), owned)) return false;
     await giveTurn();
   }

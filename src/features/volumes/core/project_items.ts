@@ -12,9 +12,10 @@ import type { StackFile } from "../../../core/stack/stack_file.ts";
 import { stackService } from "../../../model/compose_labels.ts";
 import { pack, packedMounts } from "../../../model/packed_files.ts";
 import { cleanPath, overlaps } from "../../../model/task_data.ts";
-import type { Version } from "../../stacks/model/stack.ts";
+import type { PathAccess, Version } from "../../stacks/model/stack.ts";
 import type { ProjectItem } from "../model/project_folder.ts";
 import type { StackState } from "../model/stack_backup.ts";
+import { withValues } from "../../../core/stack/env_layout.ts";
 
 /** A stack that came from a folder. `file` is its version as a deployment reads it. */
 export interface Project {
@@ -42,7 +43,9 @@ function packed(
 }
 
 /** The items in the order of writing, and the command that deploys them as the same stack. */
-export function projectItems(project: Project): { items: ProjectItem[]; command: string } {
+export function projectItems(
+  project: Project,
+): { items: ProjectItem[]; access: PathAccess[]; command: string } {
   const { version: { Project, Overrides = [] }, Folder, file } = project;
   const first = Folder.Origin?.File ?? "compose.yaml";
   const objects = objectsOf(project);
@@ -50,7 +53,7 @@ export function projectItems(project: Project): { items: ProjectItem[]; command:
   const apart = (name: string): string =>
     name === first && Overrides.includes(name) ? `override.${name}` : name;
   const names = [first, ...Overrides.map(apart)];
-  const { dotEnv, command } = settingsOf(project, names, objects.variables);
+  const { dotEnv, hasMore, command } = settingsOf(project, names, objects.variables);
   const mounted = Object.values(file.services).flatMap(({ volumes = [] }) => volumes)
     .filter(({ source }) => !Folder.Paths?.some(({ Source }) => Source === source));
   const item = (name: string, text: string, role: ProjectItem["role"]): ProjectItem => {
@@ -63,16 +66,24 @@ export function projectItems(project: Project): { items: ProjectItem[]; command:
   };
   // A `.env` with the guessed name of the compose file is of use only together with that file.
   const hasGuess = !Folder.Origin?.File && dotEnv?.includes("COMPOSE_FILE=");
+  const files = Project?.Files.filter(({ Name }) => Name !== ".env" || dotEnv === undefined) ?? [];
   const items = [
     ...mountsOf(project),
     ...objects.items,
-    ...(Project?.Files ?? []).map(({ Name, Value = "", Secret }) =>
+    ...files.map(({ Name, Value = "", Secret }) =>
       item(apart(Name), Value, Overrides.includes(Name) ? "compose" : Secret ? "secret" : "named")
     ),
     ...dotEnv === undefined ? [] : [item(".env", dotEnv, hasGuess ? "compose" : "variables")],
     item(first, composeText(project), "compose"),
   ];
-  return { items, command };
+  // A shell or the dashboard can have given a file values that its readers of then must not see.
+  const closed = [
+    ...hasMore || Project?.Variables.some(({ Secret }) => Secret) ? [".env"] : [],
+    ...Project?.Files.flatMap(({ Name, Secret }) => Secret ? Name : []) ?? [],
+  ].map((name) => pathIn(project, `./${name}`));
+  const access = (Folder.Origin?.OnDisk?.Access ?? [])
+    .map((one) => closed.includes(one.Path) ? { ...one, Mode: PRIVATE } : one);
+  return { items, access, command };
 }
 
 function composeText({ version: { File, Project }, Folder, file }: Project): string {
@@ -127,7 +138,7 @@ function settingsOf(
   project: Project,
   names: readonly string[],
   ofSecrets: ReadonlyMap<string, string>,
-): { dotEnv: string | undefined; command: string } {
+): { dotEnv: string | undefined; hasMore: boolean; command: string } {
   const { stack, version: { Project }, Folder, file } = project;
   const variables = new Map(Project?.Variables.map(({ Name, Value = "" }) => [Name, Value]));
   const kept = Project?.Files.find(({ Name }) => Name === ".env")?.Value;
@@ -154,9 +165,16 @@ function settingsOf(
   // The command is printed, so it has no value that can be a password.
   const inShell = [...wanted].filter(([name, value]) => inFile.get(name) !== value)
     .map(([name, value]) => `${name}=${name.startsWith("COMPOSE_") ? shellWord(value) : "…"} `);
-  const lines = [...inFile].map(([name, value]) => `${name}=${quoted(value)}\n`);
+  const layout = Folder.Origin?.OnDisk?.DotEnv;
+  const then = withValues(layout ?? "", inFile, {
+    rules: rulesOf(file),
+    mark: "# Not in the backup: ",
+  });
+  const added = [...inFile].filter(([name]) => !then.names.has(name));
+  const text = then.text + added.map(([name, value]) => `${name}=${quoted(value)}\n`).join("");
   return {
-    dotEnv: kept === undefined && (isShared || lines.length > 0) ? lines.join("") : undefined,
+    dotEnv: (kept === undefined ? isShared || text : kept === "" && layout) ? text : undefined,
+    hasMore: added.some(([name]) => !name.startsWith("COMPOSE_")),
     command: inShell.join("") +
       (rulesOf(file) === "compose" ? `fleet up${flags}` : `fleet stack deploy ${stack}`),
   };

@@ -40,7 +40,7 @@ export function planProject(
   const known = [...view.all("node")]
     .find((node) => Origin?.Node ? node.ID === Origin.Node : nodeName(node) === began);
   const NodeID = known?.Status.State === "ready" ? known.ID : managerId;
-  const { items, command } = projectItems(project);
+  const { items, access, command } = projectItems(project);
   // Only its own restore writes into data. Other files there would count as data that has survived.
   const data = [
     ...state.Services.flatMap(({ TaskTemplate }) => writtenSources(TaskTemplate)),
@@ -57,7 +57,7 @@ export function planProject(
   );
   const named = ["mount", "named", "secret"] as const;
   const order: ProjectOrder = {
-    ...{ stack, folder, version: version.Number },
+    ...{ stack, folder, access, version: version.Number },
     items: items.filter(({ path }) => !data.some((name) => isWithin(path, name))),
     // The variables may have come from a shell, and people delete the files of Swarm's secrets.
     completes: isRecovery ? [...named, "variables"] : project.Folder.Paths ? named : [],

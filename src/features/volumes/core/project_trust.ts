@@ -2,9 +2,9 @@
 import { managerBelow } from "../../../model/levels.ts";
 import type { View } from "../../../model/view.ts";
 import { isOfAdministrators } from "../../accounts/model/user.ts";
-import { authorsOf } from "../../stacks/model/revival.ts";
+import { storedVersion } from "../../stacks/model/revival.ts";
 import { ORIGIN_LEVEL } from "../../stacks/model/stack.ts";
-import type { Source } from "../../stacks/model/stack.ts";
+import type { Source, Version } from "../../stacks/model/stack.ts";
 import type { StackState } from "../model/stack_backup.ts";
 import { isOnNoNode } from "../model/project_return.ts";
 
@@ -23,17 +23,36 @@ export function isTrusted(
   paths?: readonly string[],
 ): boolean {
   if (!version?.Folder) return false;
-  const { Folder: { Origin }, Author, Parts } = version;
+  const { Folder: { Origin }, Parts } = version;
   if (Origin) {
     // A secret or config can be replaced without a new version.
-    const isDeployed = Files.every(({ ID, Spec }) =>
-      !Spec || Parts?.Files.some((one) => one.ID === ID)
-    );
+    const isDeployed = !Origin.HasOtherFiles &&
+      Files.every(({ ID, Spec }) => !Spec || Parts?.Files.some((one) => one.ID === ID));
     if (!Origin.IsTrusted || isDeployed) return Origin.IsTrusted;
   }
+  const unproven = Origin ? [] : lineageOf(view, version);
+  if (!unproven) return false;
   // The cluster may no longer know the person who has brought a file in.
   return paths !== undefined && !paths.some((path) => SETTINGS.test(path)) &&
-    isOfAdministrators(view, stack, Origin ? [] : [Author, ...authorsOf(view, stack)]);
+    isOfAdministrators(view, stack, unproven);
+}
+
+/** The only mark of a restore that 0.3.0 and 0.4.0 have stored in a version. */
+const RESTORED = /^Version \d+, from backup /;
+
+/**
+ * A version and all that it can stem from by edits and rollbacks. Undefined if the cluster has
+ * forgotten one of them.
+ */
+function lineageOf(view: View, { Stack, Number, Time }: Version): Version[] | undefined {
+  if (storedVersion(view, Stack, Number)?.Time !== Time) return undefined;
+  const all: Version[] = [];
+  for (let number = 1; number <= Number; number++) {
+    const earlier = storedVersion(view, Stack, number);
+    if (!earlier) return undefined;
+    all.push(earlier);
+  }
+  return all.some(({ Output }) => RESTORED.test(Output)) ? undefined : all;
 }
 
 /** The folder for the version that a restore adds. Its new author must not make it trusted. */

@@ -79,23 +79,31 @@ export function keptNote(results: readonly PartResult[]): { readonly Note?: stri
   return unusual.length === 0 ? {} : { Note: [...unusual, ...rest].join("; ") };
 }
 
-/** A note has 1,000 characters for all parts. */
 const MAX_NAME_CHARS = 50;
 
-/** Also names the new files, because another program than the failed version may have made them. */
-export function undoneNote(results: readonly PartResult[]): { readonly Note?: string } {
-  const news = results.flatMap(({ name, kept, added }) => {
-    if (!added) return [];
-    const { count, names, place } = added;
+export interface UndoneNote {
+  readonly Note?: string;
+  /** Apart from the note, which goes to viewers and to the channels of notifications. */
+  readonly NewFiles?: readonly { readonly Data: string; readonly Names: string }[];
+}
+
+/** Also tells of the new files, because another program than the failed version may have made them. */
+export function undoneNote(results: readonly PartResult[]): UndoneNote {
+  const all = results.flatMap(({ name, kept, added }) => added ? { name, kept, ...added } : []);
+  if (all.length === 0) return keptNote(results);
+  const news = all.map(({ name, kept, count, place }) => {
+    const [files, are] = count === 1 ? ["file", "is"] : ["files", "are"];
+    const fate = kept === "nothing" ? "deleted" : `set aside${place ? ` in ${place}` : ""}`;
+    return `${count} new ${files} of ${dataTitle(name)} ${are} ${fate}`;
+  });
+  const NewFiles = all.map(({ name: Data, count, names }) => {
     const shown = names.map((one) =>
       one.length > MAX_NAME_CHARS ? `…${one.slice(-MAX_NAME_CHARS)}` : one
     );
     const more = count > names.length ? ` and ${count - names.length} more` : "";
-    const fate = kept === "nothing" ? "deleted" : `set aside${place ? ` in ${place}` : ""}`;
-    return `new files of ${dataTitle(name)} (${shown.join(", ")}${more}) are ${fate}`;
+    return { Data, Names: shown.join(", ") + more };
   });
-  const Note = [keptNote(results).Note ?? [], news].flat().join("; ");
-  return Note ? { Note } : {};
+  return { Note: [keptNote(results).Note ?? [], news].flat().join("; "), NewFiles };
 }
 
 export const lacksConsent = (overwrites: string): FleetError =>

@@ -1,6 +1,7 @@
 /** What a manager asks of a node to write a project's folder again, and what a backup lacks for it. */
 import { bool, list, obj, oneOf, opt, str, uint } from "../../../model/json.ts";
 import type { Infer } from "../../../model/json.ts";
+import { PathAccess } from "../../stacks/model/stack.ts";
 
 export const PROJECT_LEVEL = 5;
 
@@ -10,7 +11,7 @@ const ProjectItem = obj({
   path: str,
   /** In the form of `packed_files.ts`, as base64. */
   packed: str,
-  /** Compose finds `compose` and `variables` by itself. Only a `mount` has its owners of then. */
+  /** Compose finds `compose` and `variables` by itself. A `mount` has its owners in `packed`. */
   role: oneOf(["mount", "named", "secret", "variables", "compose"]),
 });
 export type ProjectItem = Infer<typeof ProjectItem>;
@@ -21,6 +22,8 @@ export const ProjectOrder = obj({
   folder: str,
   /** The first compose file is the last item, so a folder with that file is complete. */
   items: list(ProjectItem),
+  /** The owners and modes of then, as far as they are known. */
+  access: list(PathAccess),
   /** The roles that a folder gets although it has a compose file. */
   completes: list(ProjectItem.entries.role),
   /** Without it, all files go to the spare folder. */
@@ -33,6 +36,8 @@ export const WrittenProject = obj({
   written: list(str),
   /** The folder with the missing items that must not be written to their paths. */
   spare: opt(str),
+  /** Set if a secret's file may have fewer readers than it had. */
+  hasPrivateSecrets: opt(bool),
 });
 export type WrittenProject = Infer<typeof WrittenProject>;
 

@@ -84,15 +84,15 @@ async function send(
 }
 
 function noteOf(
-  { folder, items }: ProjectOrder,
-  { written, spare }: WrittenProject,
+  { folder }: ProjectOrder,
+  { written, spare, hasPrivateSecrets }: WrittenProject,
   { node, command }: { readonly node: string; readonly command: string },
 ): string {
-  const hasSecrets = items.some(({ role, path }) => role === "secret" && written.includes(path));
   return [
     written.length > 0 &&
     `the project's missing files are back in ${folder} on ${node}, for ${command}`,
-    hasSecrets && "only their owner can read the files of secrets",
+    hasPrivateSecrets &&
+    "only their owner can read the files of secrets: let the containers' users read them before fleet down or eject",
     spare &&
     `files that fleet may not write to their old paths are in ${spare} on ${node}: check them, and copy them there`,
   ].filter(Boolean).join("; ");

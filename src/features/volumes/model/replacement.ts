@@ -32,6 +32,8 @@ export const ReplaceRequest = obj({
   repository: opt(str),
   /** Consent to delete the files that differ, on a disk without room to set them aside. */
   mayOverwrite: opt(bool),
+  /** Nobody can be asked, so such files go to the engine's disk. A node below level 5 waits for room. */
+  isUndo: opt(bool),
   /** Set after the loss of all machines. The node need not have the mounts of the lost one. */
   isNewMachine: opt(bool),
 });
@@ -62,6 +64,13 @@ export const PartResult = obj({
   added: opt(obj({ count: uint, names: list(str), place: opt(str) })),
 });
 export type PartResult = Infer<typeof PartResult>;
+
+/** Adds trees in which the part's new files are set aside. */
+export function withPlaces(result: PartResult, trees: readonly string[]): PartResult {
+  const { added } = result;
+  if (!added || trees.length === 0) return result;
+  return { ...result, added: { ...added, place: [added.place ?? [], trees].flat().join(" and ") } };
+}
 
 const sizeText = (bytes: number): string =>
   bytes < 1e9 ? `${Math.round(bytes / 1e6)} MB` : gigabytes(bytes);

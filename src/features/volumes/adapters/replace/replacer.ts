@@ -1,7 +1,7 @@
 /** The one way in which a node replaces data. `DESIGN.md` beside this file has its steps and rules. */
 import { FleetError } from "../../../../base/errors.ts";
 import { overlaps } from "../../../../model/task_data.ts";
-import { roomText } from "../../model/replacement.ts";
+import { roomText, withPlaces } from "../../model/replacement.ts";
 import type { PartResult, ReplaceStep } from "../../model/replacement.ts";
 import type { EngineVolumes, LocalVolume } from "../engine_volumes.ts";
 import type { LocalData } from "../local_data.ts";
@@ -26,6 +26,7 @@ import { findTargets } from "./targets.ts";
 import type { Targets } from "./targets.ts";
 import { areUntouched } from "./unchanged.ts";
 import { forgetUntouched, isStillUntouched, noteUntouched } from "./untouched.ts";
+import { evacuate } from "./evacuate.ts";
 
 /** Staged data that no leader has asked for in this time is deleted. */
 const MAX_IDLE_MS = 24 * 3_600_000;
@@ -35,6 +36,8 @@ export interface Replacement {
   readonly at: string;
   readonly names: readonly string[];
   readonly mayOverwrite?: boolean | undefined;
+  /** Files without room on their own disk are set aside on the engine's. */
+  readonly isUndo?: boolean | undefined;
   /** The address of the backup repository. */
   readonly repository?: string | undefined;
   /** Further paths that stay as they are. */
@@ -151,7 +154,7 @@ export class Replacer {
     for (const { path } of layout.targets) await removeOldStaging(path);
     const plan = await planAreas(layout.areas, { own, source, reads: true, mayOverwrite, signal });
     const lost = plan.plans.find(({ kept }) => kept === "nothing");
-    if (lost && !mayOverwrite) {
+    if (lost && !mayOverwrite && !job.isUndo) {
       throw new FleetError(
         "invalid",
         `keeping the present files of ${titlesOf([lost])} aside ${
@@ -201,22 +204,30 @@ export class Replacer {
   ): Promise<PartResult[]> {
     const { at, names, stamps } = job;
     const found = stamps && await survey(staging.plans.map(({ area }) => area), stamps, signal);
+    const full = staging.plans.filter(({ kept }) => kept === "nothing");
+    const overwritten = job.isUndo ? [] : full;
+    const evacuated = job.isUndo && full.length > 0
+      ? await evacuate({ own, record: staging.record }, full, signal)
+      : [];
     const results = planned.map((result): PartResult => {
       const added = found?.added.get(result.name);
-      return { ...(added && { added }), ...result };
+      const trees = evacuated.flatMap(({ area, tree }) => area.name === result.name ? tree : []);
+      return withPlaces({ ...(added && { added }), ...result }, trees);
     });
     // Fetching can take long. Meanwhile the job may have been cancelled, and a task started.
     const check = () => this.#checkUnused([...names, ...Object.values(newLinks)], signal);
     const outcomes = (isDone: boolean): Receipt[] =>
       results.map((result) => outcomeReceipt(own, { at, result, isDone }));
-    const overwritten = staging.plans.filter(({ kept }) => kept === "nothing");
-    if (overwritten.length > 0) {
+    if (full.length > 0) {
       await check();
       forgetUntouched(own, job);
       const note = () => outcomes(false).forEach(({ path, value }) => writeNote(path, value));
       // On the engine's own disk, only the deletion may give room for the note.
       await Promise.try(note).catch(() => {});
       for (const { area, selection } of overwritten) await moveOut(area, selection.staying);
+      for (const { area, saved } of evacuated) {
+        await moveOut(area, { size: 0, has: (path) => !saved.has(path) });
+      }
       note();
       await staging.fetch("cleared", signal);
     }

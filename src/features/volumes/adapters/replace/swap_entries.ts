@@ -31,7 +31,7 @@ function namesOf({ holes }: Tree): (folder: OpenFolder | undefined, path: string
  */
 export async function moveOut(
   area: Tree,
-  staying: HashSet,
+  staying: Pick<HashSet, "has" | "size">,
   old?: { readonly path: string; readonly folders: Folders; readonly copies?: string | undefined },
 ): Promise<void> {
   const [namesIn, pace] = [namesOf(area), pacer()];

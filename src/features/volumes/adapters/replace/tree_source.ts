@@ -23,7 +23,7 @@ export function treeSource(trees: Pick<Source, "origins" | "isMovable" | "lacks"
       return target + inner.slice(link.length);
     },
     list: (from, take, signal) => listTree(from, { signal }, take),
-    write,
+    write: copyPaths,
     async archive(from, to, signal) {
       if (!Deno.lstatSync(from).isDirectory) return await to.close();
       const args = ["-cf", "-", "--hard-dereference", "-C", from, "."];
@@ -37,7 +37,11 @@ export function treeSource(trees: Pick<Source, "origins" | "isMovable" | "lacks"
 }
 
 /** One run of `cp` keeps the hard links between its paths, and clones files where it can. */
-async function write(paths: readonly string[], root: string, signal: AbortSignal): Promise<void> {
+export async function copyPaths(
+  paths: readonly string[],
+  root: string,
+  signal: AbortSignal,
+): Promise<void> {
   const [program, ...args] = await copyListCommand(root);
   const cp = new MeasuredCommand(program!, {
     ...{ args, cwd: "/", env: { LC_ALL: "C" }, stdin: "piped", stderr: "piped", signal },
