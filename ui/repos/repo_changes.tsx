@@ -3,7 +3,6 @@ import { repoNameIn } from "../../src/features/repos/model/repo_state.ts";
 import { send } from "../api.ts";
 import { Dialog, Warnings } from "../parts/basics.tsx";
 import { Check, Field, useForm } from "../parts/field.tsx";
-import { runsUnderCompose, useStacks } from "../stack_rows.ts";
 
 const API = "/api/fleet/repos";
 
@@ -48,7 +47,6 @@ export function AddRepo({ onClose }: { onClose: () => void }) {
     isCompose: true,
   });
   const Name = repoNameIn(texts.URL.trim());
-  const hasSwarmApps = useStacks().some((one) => one.services[0] && !runsUnderCompose(one));
   const add = () =>
     send<void>("POST", API, {
       Name,
@@ -56,7 +54,7 @@ export function AddRepo({ onClose }: { onClose: () => void }) {
       Prune,
       ...filled({ ...texts, Path: texts.Path.replace(/^(\.?\/)+|\/+$/g, "") }),
       ...loginOf(texts.URL, login),
-      ...(isCompose ? { Rules: "compose" } : {}),
+      ...(isCompose ? { NewRules: "compose" } : {}),
     });
   return (
     <Dialog
@@ -77,12 +75,7 @@ export function AddRepo({ onClose }: { onClose: () => void }) {
       </div>
       <Check label="Wait for approval before each change" {...field("Approve")} />
       <Check label="Remove apps and services that leave the repository" {...field("Prune")} />
-      <Check label="Follow Docker Compose where it differs from Swarm" {...field("isCompose")} />
-      {isCompose && hasSwarmApps && (
-        <p class="soft">
-          This also changes the repository's apps that run under Swarm's rules now.
-        </p>
-      )}
+      <Check label="Follow Docker Compose in new apps" {...field("isCompose")} />
       <p class="plan">
         Each folder with a compose file becomes an app of that name. {Approve
           ? "Nothing changes before you approve it."

@@ -9,7 +9,7 @@ import { repoRoutes } from "./routes/repos.ts";
 
 export const repos: Feature<OwnRepos> = {
   name: "repos",
-  level: 2,
+  level: 5,
   problems,
   figures,
   tables: { repo: Repo },

@@ -62,8 +62,9 @@ export function createRepo(
 /** @throws FleetError unavailable if a manager would drop a setting */
 export function checkSettingsKnown(
   view: View,
-  { Tag, ReportURL, Paused, Rules }: Pick<RepoSpec, "Tag" | "ReportURL" | "Paused" | "Rules">,
+  { Tag, ReportURL, Paused, Rules, NewRules }: Partial<RepoSpec>,
 ): void {
+  if (NewRules) checkManagersKnow(view, "repos", "Compose's rules for a repository's new apps", 5);
   if (Rules) checkManagersKnow(view, "repos", "repositories with --rules", 2);
   if (Tag || ReportURL || Paused) {
     checkManagersKnow(view, "repos", "--tag, --report-url and paused repositories", 2);

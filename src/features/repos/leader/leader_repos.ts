@@ -233,6 +233,7 @@ class Follower {
           ...job,
           stack,
           rules: repo.Spec.Rules,
+          newRules: repo.Spec.NewRules,
           prune: false,
           all: false,
         }, false)

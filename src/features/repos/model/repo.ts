@@ -21,6 +21,8 @@ export const RepoSpec = obj({
   Prune: opt(bool),
   /** The rules for files that name none. If absent, a running stack keeps its rules. */
   Rules: opt(oneOf(["compose", "swarm"])),
+  /** Like `Rules`, but only for stacks that have never run. */
+  NewRules: opt(oneOf(["compose"])),
   /** Whether a person must approve each change. */
   Approve: opt(bool),
   /** The kind of Git hosting service to which fleet reports the status of each commit. */

@@ -35,6 +35,8 @@ const RepoBody = obj({
   Path: opt(str),
   Prune: opt(bool),
   Rules: opt(oneOf(["compose", "swarm"])),
+  /** Like `Rules`, but only for stacks that have never run. */
+  NewRules: opt(oneOf(["compose"])),
   Approve: opt(bool),
   Report: opt(oneOf(FORGES)),
   /** Whether to create a secret that authenticates webhooks from the Git server. */

@@ -6,6 +6,7 @@ import { RepoFiles } from "../adapters/repo_files.ts";
 import { FleetError, kindOf, messageOf } from "../../../base/errors.ts";
 import { withoutValues } from "../../../core/stack/without_values.ts";
 import type { FoundStacks, Repo, RepoAccess } from "../model/repo.ts";
+import { rulesFor } from "../core/rules.ts";
 import { shortCommit } from "../model/repo_state.ts";
 import { passes } from "../leader/tools.ts";
 import type { RepoJob, RepoTools } from "../leader/tools.ts";
@@ -157,7 +158,7 @@ export class OwnRepos implements RepoTools {
     let File = "";
     let isQuoting = false;
     try {
-      const rules = job.rules ?? (await stackDetails(client, stack.name)).Rules;
+      const rules = job.rules ?? rulesFor(await stackDetails(client, stack.name), job.newRules);
       const place = { root, stack, rules, ageKey: access.secrets.AgeKey };
       const read = await fileReader.run({ name: access.id, signal }, "readRepoStack", place);
       File = read.aborted;

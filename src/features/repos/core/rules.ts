@@ -1,0 +1,13 @@
+import type { StackDetails, StackVersion } from "../../stacks/model/request.ts";
+import type { RepoSpec } from "../model/repo.ts";
+
+type Known = Pick<StackDetails, "Rules" | "Services" | "Data"> & {
+  readonly Versions: readonly Pick<StackVersion, "Result">[];
+};
+
+/** A stack that has run keeps its rules, also while it is down, because they decide where its data is. */
+export function rulesFor(stack: Known, newRules: RepoSpec["NewRules"]): StackDetails["Rules"] {
+  const hasRun = stack.Services.length + stack.Data.length > 0 ||
+    stack.Versions.some(({ Result = "converged" }) => Result === "converged");
+  return hasRun ? stack.Rules : newRules ?? stack.Rules;
+}

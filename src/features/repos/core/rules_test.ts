@@ -1,0 +1,14 @@
+import assert from "node:assert/strict";
+import { rulesFor } from "./rules.ts";
+
+const UNKNOWN = { Rules: "swarm", Services: [], Data: [], Versions: [] } as const;
+
+Deno.test("the rules for new stacks change no stack that has run", () => {
+  const rules = (more: object): string => rulesFor({ ...UNKNOWN, ...more }, "compose");
+  assert.equal(rulesFor(UNKNOWN, undefined), "swarm");
+  assert.equal(rules({}), "compose");
+  assert.equal(rules({ Versions: [{ Result: "aborted" }, { Result: "failed" }] }), "compose");
+  assert.equal(rules({ Services: ["shop_web"] }), "swarm");
+  assert.equal(rules({ Versions: [{ Result: "converged" }] }), "swarm");
+  assert.equal(rules({ Data: [{ Source: "rows" }] }), "swarm");
+});
