@@ -1,17 +1,25 @@
 /** Stop, start and restart of all services of a stack. */
-import type { ServiceRow } from "../src/api/ui/rows.ts";
-import type { ReplicaCount } from "../src/model/service_status.ts";
+import type { ServiceCount, ServiceRow } from "../src/api/ui/rows.ts";
 
 export const UPKEEP = { start: "Start", restart: "Restart", stop: "Stop" } as const;
 export type Upkeep = keyof typeof UPKEEP;
 
-/** Why the action leaves this service alone; undefined if it applies. */
+/**
+ * Why the action leaves this service alone; undefined if it applies.
+ * @param repeats whether a start also runs a service again that has finished with 0
+ */
 export function whySpared(
   action: Upkeep,
   { mode, stopped, scheduled }: Pick<ServiceRow, "mode" | "stopped" | "scheduled">,
-  { wanted, finished, stopped: atEngine }: ReplicaCount,
+  { wanted, finished, stopped: atEngine, running, readiness }: ServiceCount,
+  repeats = false,
 ): string | undefined {
-  if (action === "start") return stopped || atEngine ? undefined : "is not stopped";
+  if (action === "start") {
+    if (stopped || atEngine) return undefined;
+    if (scheduled || mode.endsWith("job") || running > 0) return "is not stopped";
+    if (readiness === "finished") return repeats ? undefined : "has finished, and stays as it is";
+    return readiness === "failed" || readiness === "blocked" ? undefined : "is not stopped";
+  }
   if (stopped) return "stays stopped";
   if (scheduled && (action === "restart" || mode.endsWith("job"))) return "keeps its schedule";
   if (mode.endsWith("job")) return "is a job, and stays as it is";
@@ -19,3 +27,7 @@ export function whySpared(
   if (!scheduled && finished > 0 && finished >= wanted) return "has finished, and stays as it is";
   return action === "restart" && wanted === 0 ? "has no replicas" : undefined;
 }
+
+/** An app's Start repeats no migration, unless the app has only finished services. */
+export const haveAllFinished = (counts: readonly ServiceCount[]): boolean =>
+  counts.every(({ readiness }) => readiness === "finished");

@@ -80,7 +80,7 @@ export function Service({ id, asked }: { id: string; asked: string }) {
               : service.mode === "replicated" && service.replicas > 0) && (
               <Ask id={id} action="stop">Stop…</Ask>
             )}
-            {!whySpared("start", service, store.count(service.id)) && (
+            {!whySpared("start", service, store.count(service.id), true) && (
               <Ask id={id} action="start">Start…</Ask>
             )}
             {may("remove") && <Ask id={id} action="remove">Remove…</Ask>}

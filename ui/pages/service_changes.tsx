@@ -142,7 +142,7 @@ function Start(props: Props) {
     >
       <p class="plan">
         {replicas === undefined ? "Its tasks" : `${replicas} ${noun(replicas)}`}{" "}
-        will start, as before the stop.
+        will start{next ? ", as before the stop" : " again"}.
       </p>
     </Dialog>
   );

@@ -3,13 +3,13 @@ import { send } from "../api.ts";
 import { backTo } from "../hooks.ts";
 import { Dialog, Warnings } from "../parts/basics.tsx";
 import type { StackRow } from "../stack_rows.ts";
-import { UPKEEP, whySpared } from "../stack_upkeep.ts";
+import { haveAllFinished, UPKEEP, whySpared } from "../stack_upkeep.ts";
 import type { Upkeep } from "../stack_upkeep.ts";
 import { store } from "../store.ts";
 import { operate } from "../operate.ts";
 
 const EFFECTS: Readonly<Record<Upkeep, string>> = {
-  start: "Each service gets the replicas that it had before the stop.",
+  start: "Each service gets the replicas that it had before.",
   restart: "One service restarts after the other, as its update settings say. Volumes stay.",
   stop: "Settings and volumes stay. Deployments leave the services stopped until you start them.",
 };
@@ -18,9 +18,12 @@ const EFFECTS: Readonly<Record<Upkeep, string>> = {
 export function StackChange({ stack, action }: { stack: StackRow; action: Upkeep }) {
   // A second try after a failure must not restart a service twice.
   const [done, setDone] = useState<ReadonlySet<string>>(new Set());
+  const repeats = haveAllFinished(stack.services.map(({ id }) => store.count(id)));
   const plan = stack.services.map((service) => ({
     ...service,
-    spared: done.has(service.id) ? "is done" : whySpared(action, service, store.count(service.id)),
+    spared: done.has(service.id)
+      ? "is done"
+      : whySpared(action, service, store.count(service.id), repeats),
   }));
   const chosen = plan.filter(({ spared }) => !spared);
   const run = async () => {

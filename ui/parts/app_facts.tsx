@@ -27,7 +27,7 @@ import { useLoaded } from "../hooks.ts";
 import { isStuck, jobText, useJobs } from "../jobs.ts";
 import { useProblems } from "../problems.ts";
 import { currentFile, useStacks } from "../stack_rows.ts";
-import { UPKEEP, whySpared } from "../stack_upkeep.ts";
+import { haveAllFinished, UPKEEP, whySpared } from "../stack_upkeep.ts";
 import type { Upkeep } from "../stack_upkeep.ts";
 import { store } from "../store.ts";
 import { Dot } from "./basics.tsx";
@@ -143,8 +143,11 @@ export function AppActions(
   { app: { name, path, services, volumes, updates, kept }, quiet }: { app: App; quiet?: boolean },
 ) {
   const look = quiet ? "button quiet" : "button";
+  const repeats = haveAllFinished(services.map(({ id }) => store.count(id)));
   const actions = (Object.keys(UPKEEP) as Upkeep[]).filter((action) =>
-    services.some((one) => mayMaintain(one.stack) && !whySpared(action, one, store.count(one.id)))
+    services.some((one) =>
+      mayMaintain(one.stack) && !whySpared(action, one, store.count(one.id), repeats)
+    )
   );
   // The stack's own page has these beside its data.
   const hasData = quiet && path.startsWith("stack/") && volumes.length > 0;
