@@ -3,7 +3,7 @@ import type { Container } from "./containers.ts";
 
 export interface Exit {
   readonly container: Container;
-  /** Undefined if the program has failed and runs again, because its node then has no code. */
+  /** Undefined if the program has failed and runs again under 0.4.0, which keeps no code. */
   readonly code: number | undefined;
   readonly restarts: boolean;
 }
@@ -26,13 +26,13 @@ export class Exits {
     return containers.toSorted((a, b) => timeOf(a) - timeOf(b)).flatMap((container): Exit[] => {
       const { task, state, exitCode } = container;
       if (!task) return [];
-      const { Count = 0, Err } = task.Status.Restarts ?? {};
+      const { Count = 0, Err, ExitCode } = task.Status.Restarts ?? {};
       const isDown = state === "exited" ||
         state === "restarting" && task.Status.State === "running";
       const count = Count + (isDown ? 1 : 0);
       const known = before.get(task.ID) ?? (Date.parse(task.CreatedAt) < this.#sinceMs ? Count : 0);
       this.#counts.set(task.ID, count);
-      const code = isDown ? exitCode : Err === undefined ? 0 : undefined;
+      const code = isDown ? exitCode : Err === undefined ? 0 : ExitCode;
       return Array.from(
         { length: Math.max(0, count - known) },
         (_, i) => ({ container, code, restarts: state !== "exited" || known + i < Count }),

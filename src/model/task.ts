@@ -50,6 +50,8 @@ export const Restarts = obj({
   At: str,
   RanMs: int,
   Err: opt(str),
+  /** Absent if it was 0, or if the node or a manager has 0.4.0. */
+  ExitCode: opt(int),
 });
 export type Restarts = Infer<typeof Restarts>;
 

@@ -55,6 +55,7 @@ export function afterRun(
     At: timeText(nowMs),
     RanMs,
     ...(isSuccess(exit) ? {} : { Err: exitSentence(exit) }),
+    ...(exit.code !== 0 && { ExitCode: exit.code }),
   };
 }
 
