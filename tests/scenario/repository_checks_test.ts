@@ -1,10 +1,15 @@
 /** When the leader checks and repairs the backup repository, and what people then see. */
 import assert from "node:assert/strict";
+import { FleetError } from "../../src/base/errors.ts";
 import { checkProblems } from "../../src/features/volumes/core/checks.ts";
 import { DAY_MS, nextReadMs, nextShare } from "../../src/features/volumes/core/read_rounds.ts";
 import { stackProblems } from "../../src/features/volumes/core/stack_schedules.ts";
 import type { Inspection } from "../../src/features/volumes/model/check_calls.ts";
-import type { Damage, ReadRound } from "../../src/features/volumes/model/repository_check.ts";
+import type {
+  Damage,
+  Inventory,
+  ReadRound,
+} from "../../src/features/volumes/model/repository_check.ts";
 import { timeMs, timeText } from "../../src/model/meta.ts";
 import { clusterOf } from "../../src/model/view.ts";
 import { SHOP, stackDataWorld } from "./stack_data_world.ts";
@@ -14,7 +19,7 @@ const REPOSITORY = "/fleet/repository";
 
 async function checkedWorld() {
   const world = await stackDataWorld();
-  const disk: { ID: string; Damage?: Damage } = { ID: "first" };
+  const disk: { ID: string; Damage?: Damage; Inventory?: Inventory } = { ID: "first" };
   const asked: Inspection[] = [];
   world.answers.set("backup-inspect", (request) => {
     const { at, read, known, isAfterRepair } = request as Inspection;
@@ -157,6 +162,57 @@ Deno.test("a repair and backups take turns, also under a new leader", async () =
   await world.ask(`${REPOSITORY}/repair`, { Forget: true });
   await world.clock.advance(5_000);
   assert.deepEqual(given(), [lost]);
+});
+
+Deno.test("checks expect each backup that they have seen, unless fleet may have removed it", async () => {
+  using world = await checkedWorld();
+  const expected = () => world.asked.at(-1)!.known?.Inventory?.flatMap(({ Backups }) => Backups);
+  world.disk.Inventory = [{ Of: "stack", Name: "shop", Backups: ["new", "old"] }];
+  await world.backUp();
+  world.answers.set("backup-tidy", () => ["old"]);
+  await world.backUp();
+  assert.deepEqual(expected(), ["new"]);
+
+  // A check that began before the removal misses the backup, or still lists it.
+  const release = world.hold("h1 backup-inspect");
+  await world.ask(`${REPOSITORY}/check`, {});
+  await world.backUp();
+  const inspect = world.answers.get("backup-inspect")!;
+  world.answers.set("backup-inspect", (request) => {
+    world.answers.set("backup-inspect", inspect);
+    return {
+      ...inspect(request) as object,
+      Damage: { Files: [], Snapshots: ["old"], Affected: [] },
+    };
+  });
+  await release();
+  assert.deepEqual(expected(), ["new"]);
+  assert.doesNotMatch(world.said(), /backup-damage/);
+  const again = world.hold("h1 backup-inspect");
+  await world.ask(`${REPOSITORY}/check`, {});
+  await world.backUp();
+  await again();
+  await world.clock.advance(5_000);
+  assert.deepEqual(expected(), ["new"]);
+
+  // A node of 0.4.0 names no removed backups, and neither does a failure.
+  world.answers.delete("backup-tidy");
+  await world.backUp();
+  assert.deepEqual(expected(), []);
+  for (const node of ["h2", "h3"]) world.fail(`${node} backup-tidy`);
+  await world.backUp();
+  assert.deepEqual(expected(), []);
+});
+
+Deno.test("all data is read once after a restore has met damage that the structure hides", async () => {
+  using world = await checkedWorld();
+  await world.backUp();
+  const error = new FleetError("invalid", "damaged", { facts: { isUnread: true } });
+  world.before.set("h2 stage", () => Promise.reject(error));
+  await world.ask(`${SHOP}/restore`, {});
+  await world.clock.advance(5_000);
+  await world.backUp();
+  assert.deepEqual(world.asked.map(({ read }) => read), ["share", "nothing", "all", "nothing"]);
 });
 
 Deno.test("no worker gets the person's password, and a failed check is a problem until a retry", async () => {

@@ -146,7 +146,7 @@ export class NodeBackups {
   }
 
   /** See {@link Snapshots.tidy}. */
-  tidy(backup: Backup, tidying: Tidying, caller: AbortSignal): Promise<void> {
+  tidy(backup: Backup, tidying: Tidying, caller: AbortSignal): Promise<string[]> {
     const step = (signal: AbortSignal) =>
       backup.stack !== undefined
         ? this.#snapshots(backup.access).tidyStack(backup.stack, tidying, signal)

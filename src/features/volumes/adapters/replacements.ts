@@ -50,6 +50,6 @@ export async function replaceStep(
     return await snapshotSource(restic(access), new Map(ids), signal);
   };
   const labelsOf = (name: string) => parts.find((part) => part.name === name)?.labels;
-  const job = { at, names, mayOverwrite, repository, source, labelsOf };
+  const job = { at, names, mayOverwrite, repository, source, labelsOf, compares: true };
   return await received.restore(step, job, caller);
 }

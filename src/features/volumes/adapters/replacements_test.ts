@@ -136,6 +136,27 @@ for (const source of SOURCES) {
   });
 }
 
+test("a restore and its way back leave unchanged files alone, and no file that only looks so", async () => {
+  await using node = await replacingNode(`mkdir disk; truncate -s 128M ../image
+    mkfs.btrfs -q ../image; mount -o loop ../image disk; cd disk; mkdir media
+    for f in film early late; do echo a >media/$f; done; ln media/film seeded`);
+  const print = () => node.sh("cd disk/media; echo $(cat early late) $(stat -c '%i %h' film)");
+  const spoil = (name: string) =>
+    node.sh(`cd disk/media; touch -r ${name} ../time; echo b >${name}; touch -r ../time ${name}`);
+  const [saved, request] = [await print(), await node.repository("disk/media")];
+  await spoil("early");
+  // Only files that have settled are compared ahead.
+  const now = Date.now;
+  Date.now = () => now() + 60_000;
+  await node.step("stage", request).finally(() => Date.now = now);
+  await spoil("late");
+  const spoiled = await print();
+  await node.step("replace", request);
+  assert.equal(await print(), saved);
+  await node.step("replace", node.from("aside", ["disk/media"], request.at));
+  assert.equal(await print(), spoiled);
+});
+
 test("a move brings the backup repository along, because its source does not keep it", async () => {
   await using node = await replacingNode("mkdir share");
   const repository = `${node.disk}/share/backups`;

@@ -7,7 +7,12 @@ import type { Snapshot } from "../model/snapshot.ts";
 import type { StackBackup } from "../model/stack_backup.ts";
 import { keptForLosses, lossesIn, lossFields } from "../core/losses.ts";
 import type { Loss, SavedData } from "../core/losses.ts";
-import { ensureReserve, pruneRepository, releaseReserve } from "./full_repository.ts";
+import {
+  ensureReserve,
+  forgetSnapshots,
+  pruneRepository,
+  releaseReserve,
+} from "./full_repository.ts";
 import { keptBackups } from "./keep_rules.ts";
 import type { Restic } from "./restic.ts";
 import {
@@ -123,13 +128,14 @@ export class Snapshots {
 
   /**
    * Removes old snapshots of the data, and with `prune` also the data that no snapshot needs. A
-   * snapshot of several names goes only if the rules keep it for none of them.
+   * snapshot of several names goes only if the rules keep it for none of them. Returns the
+   * short ids of the removed snapshots.
    */
   async tidy(
     { data, node }: { data: readonly Pick<Part, "name" | "slots">[]; node: string | undefined },
     { keep, hosts, ownHistory = false, ...pruning }: Tidying,
     signal: AbortSignal,
-  ): Promise<void> {
+  ): Promise<string[]> {
     await this.clearLocks(hosts, Date.now(), signal);
     const { sound: all, waste } = sortOut(await this.#find([WHOLE, SET, PASS, VOID], signal));
     const isOurs = ({ tags }: Listed) => isOfCluster(tags, this.#access);
@@ -159,7 +165,7 @@ export class Snapshots {
     const old = [...surplus].filter(([each, count]) =>
       count === partsOf(each).length && !pinned.has(shortId(each.id))
     );
-    await this.#forget([...waste, ...passes, ...old.map(([each]) => each)], pruning, signal);
+    return await this.#forget([...waste, ...passes, ...old.map(([each]) => each)], pruning, signal);
   }
 
   /** Removes a stack's old backups as wholes, and what its failed backups have left. */
@@ -167,7 +173,7 @@ export class Snapshots {
     stack: string,
     { keep, hosts, ...pruning }: Tidying,
     signal: AbortSignal,
-  ): Promise<void> {
+  ): Promise<string[]> {
     await this.clearLocks(hosts, Date.now(), signal);
     const all = (await this.#find([STACK + stack], signal))
       .filter(({ tags }) => isOfCluster(tags, this.#access));
@@ -182,21 +188,25 @@ export class Snapshots {
     const needed = new Set(
       records.flatMap(({ id, tags }) => [shortId(id), ...valuesOf(tags, HAS)]),
     );
-    await this.#forget(all.filter(({ id }) => !needed.has(shortId(id))), pruning, signal);
+    return await this.#forget(all.filter(({ id }) => !needed.has(shortId(id))), pruning, signal);
   }
 
   async #forget(
     snapshots: readonly Listed[],
     { prune, isFull }: Pick<Tidying, "prune" | "isFull">,
     signal: AbortSignal,
-  ): Promise<void> {
+  ): Promise<string[]> {
     if (isFull) await releaseReserve(this.#access.url, signal);
     const ids = snapshots.map(({ id }) => id);
     while (ids.length > 0) {
-      await this.#restic.command(["forget", ...ids.splice(0, MAX_FORGOTTEN)], { signal });
+      await forgetSnapshots(this.#restic, {
+        url: this.#access.url,
+        ids: ids.splice(0, MAX_FORGOTTEN),
+      }, signal);
     }
     if (prune) await pruneRepository(this.#restic, this.#access.url, signal);
     if (prune || !isFull) await ensureReserve(this.#access.url, signal);
+    return snapshots.map(({ id }) => shortId(id));
   }
 
   /**

@@ -65,7 +65,7 @@ export class StackRecords {
     let text = "";
     const onLine = (line: string) => void (text.length <= MAX_RECORD_CHARS && (text += line));
     // Without `--quiet`, old versions print notes on their cache before the file.
-    const args = ["dump", "--quiet", snapshot, `/${FILE}`];
+    const args = ["dump", snapshot, `/${FILE}`, "--quiet"] as const;
     if (offset === 0) await checkRestorable(this.#open(access), [snapshot], signal);
     await readSnapshot(this.#open(access), args, { signal, onLine });
     const end = offset + ANSWER_CHARS;

@@ -48,8 +48,15 @@ import { FleetError } from "../../../base/errors.ts";
 import { dataTitle } from "../../../model/task_data.ts";
 import { reservationOf } from "../../../core/data/reservation.ts";
 import { busyWith } from "../../../model/job.ts";
-import { cancelCheck, endCheck, limitChecks, recordCheck, requestCheck } from "./control/checks.ts";
-import type { RepositoryCheck } from "../model/repository_check.ts";
+import {
+  cancelCheck,
+  endCheck,
+  limitChecks,
+  recordCheck,
+  recordInventory,
+  requestCheck,
+} from "./control/checks.ts";
+import type { Inventory, RepositoryCheck } from "../model/repository_check.ts";
 
 interface Methods {
   /** Records which volumes and folders a node has. */
@@ -180,6 +187,7 @@ interface Methods {
   "repository.limit-checks": { args: { bytes?: number | undefined }; result: null };
   /** Records what a node has found in the repository that was set at `createdAt`. */
   "repository.checked": { args: { createdAt: string; check: RepositoryCheck }; result: null };
+  "repository.inventory": { args: { id: string; inventory: Inventory }; result: null };
   /** Records the end of the check or repair that began at `at`. */
   "repository.check-ended": {
     args: { at: string; request?: string | undefined; problem?: string | undefined };
@@ -314,6 +322,7 @@ export const methods: Handlers<keyof Methods> = {
   "repository.cancel-check": cancelCheck,
   "repository.limit-checks": limitChecks,
   "repository.checked": recordCheck,
+  "repository.inventory": recordInventory,
   "repository.check-ended": endCheck,
   "volume.plan-backups": planBackups,
   "volume.start-job": startJob,

@@ -10,8 +10,9 @@ import { clusterOf } from "../../../model/view.ts";
 import type { Volume } from "../../../model/volume.ts";
 import { BACKUP_CALLS } from "../model/backup_calls.ts";
 import type { JobKind, VolumeJob } from "../../../model/volume_backup.ts";
-import { callWithRetries, retrying } from "../model/job_link.ts";
+import { retrying } from "../model/job_link.ts";
 import { followDisk } from "./follow_disk.ts";
+import { removingBackups } from "./inventory.ts";
 import type { JobRun } from "./job_run.ts";
 import { hostsOf, jobRun, RETRY_MS } from "./job_run.ts";
 import { backUpStack } from "./stack_backups.ts";
@@ -62,6 +63,7 @@ export class VolumeBackups {
    */
   #tidying: AbortController | undefined;
   #isHeld = false;
+  #hasMetDamage = false;
 
   readonly #saveState: (job?: CallWatch) => Promise<void> | undefined;
 
@@ -118,6 +120,13 @@ export class VolumeBackups {
       this.#isHeld = false;
       this.#next(this.#leading);
     }
+  }
+
+  /** Whether a restore has failed at damaged data since the last call. */
+  takeSuspicion(): boolean {
+    const hasMetDamage = this.#hasMetDamage;
+    this.#hasMetDamage = false;
+    return hasMetDamage;
   }
 
   async #startDue(): Promise<void> {
@@ -185,6 +194,7 @@ export class VolumeBackups {
       const Problem = messageOf(error);
       logger.log("warn", `a ${kind} of a volume failed`, { volume: name, error: Problem });
       const reason = factsOf(error)?.isUnread ? "unread" : undefined;
+      this.#hasMetDamage ||= kind === "restore" && reason !== undefined;
       await perform("volume.job-ended", { name, id, result: { Problem }, reason });
     }
   }
@@ -207,6 +217,7 @@ export class VolumeBackups {
       if (store.get("backup", name)?.Job?.Replacing) throw error;
       const Problem = messageOf(error);
       logger.log("warn", "a backup or restore of a stack failed", { stack: name, error: Problem });
+      this.#hasMetDamage ||= !!factsOf(error)?.isUnread;
       await perform("stack.job-ended", { name, id, result: { Problem } });
     }
   }
@@ -232,19 +243,26 @@ export class VolumeBackups {
       (!damage &&
         clock.now() - timeMs(repository.PrunedAt ?? repository.CreatedAt) > PRUNE_EVERY_MS);
     const hosts = hostsOf(store);
+    const link = { ...run, signal };
+    const remove = (args: typeof request): Promise<void> =>
+      retrying(
+        link,
+        nodeId,
+        () =>
+          removingBackups(
+            run,
+            () => callNode(link, nodeId, BACKUP_CALLS["backup-tidy"], args, link),
+          ),
+      );
     try {
       // The rules of other stacks may have changed since their last backups.
       for (const stack of request.isFull ? backedUp(store) : []) {
         const { Keep: keep } = planOf(store, stack) ?? {};
         if (!keep || stack === request.stack) continue;
         const other = { access: request.access, stack, keep, hosts, isFull: true };
-        await callWithRetries({ ...run, signal }, nodeId, BACKUP_CALLS["backup-tidy"], other);
+        await remove(other);
       }
-      await callWithRetries({ ...run, signal }, nodeId, BACKUP_CALLS["backup-tidy"], {
-        ...request,
-        prune,
-        hosts,
-      });
+      await remove({ ...request, prune, hosts });
       if (prune) await perform("repository.pruned", {});
     } catch (error) {
       if (!tidying.signal.aborted) return `old snapshots stay: ${messageOf(error)}`;

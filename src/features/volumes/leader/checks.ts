@@ -13,9 +13,11 @@ import { repositoryAccess } from "../core/restore_shares.ts";
 import { CHECK_CALLS } from "../model/check_calls.ts";
 import type { Inspection } from "../model/check_calls.ts";
 import { callWithRetries } from "../model/job_link.ts";
-import { CHECKS, currentCheck } from "../model/repository_check.ts";
-import type { Checks, Damage } from "../model/repository_check.ts";
+import { checkOf, CHECKS, currentCheck } from "../model/repository_check.ts";
+import type { Checks, Damage, RepositoryCheck } from "../model/repository_check.ts";
+import type { VolumeBackups } from "./backups.ts";
 import { followDisk } from "./follow_disk.ts";
+import { removingBackups } from "./inventory.ts";
 import { jobRun, RETRY_MS } from "./job_run.ts";
 import type { JobRun } from "./job_run.ts";
 import { noteFailure } from "./work.ts";
@@ -29,28 +31,30 @@ const REST = { afterMs: 30_000, factor: 4, mostMs: 60 * 60_000 };
 const MAX_NODES = 5;
 const INSPECT = CHECK_CALLS["backup-inspect"];
 
-/** Runs `work` while no backup runs and no job starts. */
-type Alone = (work: () => Promise<unknown>, signal: AbortSignal) => Promise<void>;
+type Jobs = Pick<VolumeBackups, "alone" | "takeSuspicion">;
 
 export class RepositoryChecks {
   readonly #work: VolumeWork;
-  readonly #alone: Alone;
+  readonly #jobs: Jobs;
   #leading: AbortSignal = AbortSignal.abort();
   #running: { readonly subject: string; readonly control: AbortController } | undefined;
+  /** Whether no backup has run since the present inspection began. */
+  #isQuiet = false;
   /** Times of the monotonic clock. */
   #wakeMs = Infinity;
   #restMs = -Infinity;
   #cancel: () => void = () => {};
 
-  constructor(work: VolumeWork, alone: Alone) {
+  constructor(work: VolumeWork, jobs: Jobs) {
     this.#work = work;
-    this.#alone = alone;
+    this.#jobs = jobs;
   }
 
   start(signal: AbortSignal): void {
     const { store } = this.#work.options;
     this.#leading = signal;
     const unsubscribe = store.onApply(() => {
+      if (this.#running) this.#isQuiet &&= backupsSinceMs(store) === Infinity;
       if (this.#running?.subject !== this.#subject()) this.#running?.control.abort();
       if (clusterOf(store)?.BackupRepository) this.#wakeIn(this.#stored()?.Request ? 0 : SETTLE_MS);
     }, ["volume", "backup", "check", "cluster"]);
@@ -116,11 +120,14 @@ export class RepositoryChecks {
   async #do(run: JobRun, request: Checks["Request"]): Promise<void> {
     await followDisk(this.#work, undefined, run.signal);
     const { DailyBytes } = this.#stored() ?? {};
+    const isSuspect = this.#jobs.takeSuspicion() && DailyBytes === undefined;
     if (request?.Kind === "read") return void await this.#inspect(run, { read: "all" });
     if (!request) {
       const nowMs = run.clock.now();
       const isDue = (): boolean => nextReadMs(currentCheck(run.store)?.Round, DailyBytes) <= nowMs;
-      await this.#inspect(run, { read: isDue() ? "share" : "nothing" });
+      const { damage } = await this.#inspect(run, { read: isDue() ? "share" : "nothing" });
+      // A restore has met a changed byte, whose share may be weeks away.
+      if (isSuspect && !damage) await this.#inspect(run, { read: "all" });
       // A node reports new damage before it reads its share.
       if (isDue()) await this.#inspect(run, { read: "share" });
       return;
@@ -132,8 +139,15 @@ export class RepositoryChecks {
     if (!found.damage?.IsRepaired) return;
     const { node, access, damage: { Snapshots: damaged } } = found;
     const args = { access, damaged, given: request.Forget ?? [] };
-    await this.#alone(
-      () => callWithRetries(run, node.ID, CHECK_CALLS["backup-forget"], args),
+    await this.#jobs.alone(
+      () =>
+        removingBackups(
+          run,
+          () =>
+            callWithRetries(run, node.ID, CHECK_CALLS["backup-forget"], args).then(() =>
+              args.given
+            ),
+        ),
       run.signal,
     );
     await this.#inspect(run, { read: "nothing" });
@@ -143,7 +157,7 @@ export class RepositoryChecks {
     const found = await this.#inspect(run, { read });
     const { node, damage, ...opening } = found;
     if (!damage || damage.IsRepaired) return found;
-    await this.#alone(
+    await this.#jobs.alone(
       () => callWithRetries(run, node.ID, CHECK_CALLS["backup-repair"], { ...opening, damage }),
       run.signal,
     );
@@ -166,6 +180,7 @@ export class RepositoryChecks {
     const nodes = ready.filter((node) => knowsCall(node, INSPECT))
       .sort((a, b) => Number(b.Role === "manager") - Number(a.Role === "manager"));
     const problems: string[] = [];
+    this.#isQuiet = backupsSinceMs(store) === Infinity;
     for (const node of nodes.slice(0, MAX_NODES)) {
       const opening = { access, ...(password && node.Role === "manager" && { password }) };
       // Each attempt reads the data again.
@@ -174,7 +189,15 @@ export class RepositoryChecks {
         .catch((error: unknown) => void problems.push(`${nodeName(node)}: ${messageOf(error)}`));
       run.signal.throwIfAborted();
       if (!check) continue;
-      await perform("repository.checked", { createdAt, check });
+      // A backup may have removed old ones meanwhile.
+      const { Inventory: _, ...verdict } = check;
+      const removed = idsIn(args.known).difference(idsIn(checkOf(store, args.known?.ID)));
+      // Each repetition needs another such removal, and a check ends after a day.
+      const isNews = (id: string): boolean => !args.known?.Damage?.Snapshots.includes(id);
+      if (check.Damage?.Snapshots.some((id) => removed.has(id) && isNews(id))) {
+        return await this.#inspect(run, how);
+      }
+      await perform("repository.checked", { createdAt, check: this.#isQuiet ? check : verdict });
       return { ...opening, node, damage: check.Damage };
     }
     const older = ready.find((node) => !knowsCall(node, INSPECT));
@@ -182,6 +205,9 @@ export class RepositoryChecks {
     throw new FleetError("unavailable", problems.join("; ") || "no ready node has restic");
   }
 }
+
+const idsIn = (check: RepositoryCheck | undefined): Set<string> =>
+  new Set(check?.Inventory?.flatMap(({ Backups }) => Backups));
 
 interface Found extends Pick<Inspection, "access" | "password"> {
   readonly node: Node;

@@ -28,7 +28,7 @@ export function leadVolumes(
   const backups = new VolumeBackups(work, (job) => state?.saveChanges(job));
   backups.start(signal);
   // Like the state's backups, checks need a real repository.
-  if (source) new RepositoryChecks(work, backups.alone.bind(backups)).start(signal);
+  if (source) new RepositoryChecks(work, backups).start(signal);
   new AsideSearch(work).start(signal);
   new TakeOvers(work, leader).start(signal);
   leader.onHeartbeat((nodeId, { volumes }) => {

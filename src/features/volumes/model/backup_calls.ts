@@ -145,7 +145,8 @@ export const BACKUP_CALLS = callTable("volumes", {
       isFull: flag,
       hosts: texts,
     }),
-    answer: noAnswer,
+    /** The short ids of the removed snapshots. Nodes before 0.5.0 do not tell them. */
+    answer: maybe(list(str)),
   },
   /** `sets` adds the snapshots of several names, which older versions misread. */
   "backup-list": {

@@ -57,6 +57,10 @@ const ReadRound = obj({
 });
 export type ReadRound = Infer<typeof ReadRound>;
 
+/** The short ids of each owner's backups. */
+const Inventory = list(obj({ ...BackupOwner.entries, Backups: list(str) }));
+export type Inventory = Infer<typeof Inventory>;
+
 export const RepositoryCheck = obj({
   /** restic's id of the repository. */
   ID: str,
@@ -66,6 +70,8 @@ export const RepositoryCheck = obj({
   ReadAt: opt(str),
   Round: opt(ReadRound),
   Damage: opt(Damage),
+  /** The backups of data that a check has seen, and that fleet has not removed since. */
+  Inventory: opt(Inventory),
 });
 export type RepositoryCheck = Infer<typeof RepositoryCheck>;
 

@@ -110,6 +110,7 @@ export const REASONS: Readonly<Record<string, readonly string[]>> = {
     "repository.cancel-check",
     "repository.limit-checks",
     "repository.checked",
+    "repository.inventory",
     "repository.check-ended",
   ],
   "stores only the time of the weekly prune": ["repository.pruned"],

@@ -93,7 +93,8 @@ async function withBrokenTrees(reader: Reader, ids: readonly string[]): Promise<
   ];
 }
 
-async function usersOf(
+/** Those of the snapshots whose files need one of these packs or blobs. */
+export async function usersOf(
   reader: Reader,
   snapshots: readonly string[],
   kind: "--pack" | "--blob",

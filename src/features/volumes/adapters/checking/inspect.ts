@@ -1,7 +1,6 @@
 /** One check of the backup repository. */
 import { FleetError, kindOf } from "../../../../base/errors.ts";
 import { isOlder } from "../../../../base/versions.ts";
-import { timeMs } from "../../../../model/meta.ts";
 import { isInShare, nextShare } from "../../core/read_rounds.ts";
 import { NEWER_RESTIC, RESTIC } from "../../model/backup_repository.ts";
 import type { RepositoryAccess } from "../../model/backup_repository.ts";
@@ -11,6 +10,7 @@ import type { BadFile, Damage, ReadRound, RepositoryCheck } from "../../model/re
 import { discardTree } from "../folders.ts";
 import type { Restic } from "../restic.ts";
 import { checkFiles, damagedAmong } from "./affected.ts";
+import { inventoryOf, withGone } from "./inventory.ts";
 import { ownedBackups, ownerKey } from "./owned_backups.ts";
 import type { OwnedBackup } from "./owned_backups.ts";
 import { Reader, shortId, unlessDamaged } from "./reader.ts";
@@ -83,7 +83,7 @@ async function inspect(
   request: Inspection,
   lacksKey: boolean,
 ): Promise<Omit<RepositoryCheck, "ID">> {
-  const { at, known, access, expected } = request;
+  const { at, known, access } = request;
   const [indexes, locks] = await Promise.all([reader.list("index"), reader.list("lock")]);
   const listed = await reader.snapshots().catch(() => undefined);
   const round = await roundOf(reader, request);
@@ -91,7 +91,14 @@ async function inspect(
   const { failure, isComplete } = await checkFiles(reader, share);
   const Round = round ?? known?.Round;
   const ReadAt = round && round.Done === round.Shares ? round.StartedAt : known?.ReadAt;
-  const result = { CheckedAt: at, ...(Round && { Round }), ...(ReadAt && { ReadAt }) };
+  const ids = new Set(listed?.map(({ id }) => shortId(id)));
+  const backups = withGone(ownedBackups(listed ?? [], access), request);
+  const result = {
+    CheckedAt: at,
+    Inventory: inventoryOf(backups),
+    ...(Round && { Round }),
+    ...(ReadAt && { ReadAt }),
+  };
 
   // A bad lock stops backups. One that was still being written is complete or gone by now.
   await reader.verify("lock", locks);
@@ -103,8 +110,6 @@ async function inspect(
     const isAsked = request.isAfterRepair && request.dailyBytes !== undefined;
     if (!isAsked || !await reader.isSound(file)) reader.bad.set(shortId(file.ID), file);
   }
-  const ids = new Set(listed?.map(({ id }) => shortId(id)));
-  const backups = withExpected(ownedBackups(listed ?? [], access), expected);
   const isListed = listed && backups.every(({ needs }) => needs.every((id) => ids.has(id)));
   if (!failure && !lacksKey && reader.bad.size === 0 && isListed) return result;
 
@@ -178,17 +183,6 @@ async function withFullIds(reader: Reader): Promise<BadFile[]> {
   }
   return [...reader.bad.values()].sort((a, b) => a.Flaw.localeCompare(b.Flaw))
     .slice(0, MAX_DAMAGED.files);
-}
-
-/** Adds the expected backups that are gone. Keep rules never remove an owner's newest one. */
-function withExpected(found: OwnedBackup[], expected: Inspection["expected"]): OwnedBackup[] {
-  const gone = expected.filter((one) =>
-    !found.some((other) =>
-      other.ID === one.ID ||
-      (ownerKey(other) === ownerKey(one) && timeMs(other.Time) > timeMs(one.Time))
-    )
-  );
-  return [...gone.map((one) => ({ ...one, needs: [one.ID] })), ...found];
 }
 
 function damageOf(

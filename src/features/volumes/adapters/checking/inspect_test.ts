@@ -21,7 +21,8 @@ const { test } = needing("restic");
 const signal = new AbortController().signal;
 const SEED = Deno.env.get("FLEET_FUZZ_SEED") ?? "1";
 /** Each case takes seconds. The other tests have the packs of photos. */
-const USUAL = /cut pack of trees|changed index|cut snapshot|removed person's|nodes'|config/;
+const USUAL =
+  /cut pack of trees|changed index|cut snapshot|removed older|removed person's|nodes'|config/;
 const PASSWORD = "the person's password";
 
 const bytesOf = (name: string, outputLength: number) =>
@@ -114,7 +115,7 @@ async function shop({ backups, data, folder, ...world }: World, remote?: Reposit
       );
       return await inspect({ read: "nothing", isAfterRepair: true });
     },
-    forgetChecks: () => void (known = undefined),
+    remember: (check?: RepositoryCheck) => void (known = check),
   };
 }
 
@@ -122,6 +123,7 @@ test("after any damage, each backup that a round of checks calls good restores b
   withBackups(async (world) => {
     const { url, access, made, files, ...it } = await shop(world);
     await it.fill(3);
+    const sound = await it.inspect({ read: "nothing" });
     const [photos, cache] = [it.photos(), `${world.backups.folder}/cache`];
     for (const path of [url, cache]) cpSync(path, `${path}.whole`, { recursive: true });
     const having = (text: string) => [...files].filter((path) => path.startsWith(`${url}/${text}`));
@@ -131,6 +133,7 @@ test("after any damage, each backup that a round of checks calls good restores b
       "pack of trees or of a record": having("data").filter((path) => !photos.includes(path)),
       "index": having("index"),
       "snapshot": having("snapshots"),
+      "older record": having(`snapshots/${made[1]!.ID}`),
       "person's key": having("keys").filter((path) => !nodesKey.includes(path)),
       "nodes' key": nodesKey,
       "config": having("config"),
@@ -144,7 +147,7 @@ test("after any damage, each backup that a round of checks calls good restores b
             cpSync(`${path}.whole`, path, { recursive: true });
           }
           made.length = 3;
-          it.forgetChecks();
+          it.remember(sound);
           const path = paths[below(name, paths.length)]!;
           // The beginning of a key has only remarks, such as a host name.
           const back = below(`${name} at`, kind.endsWith("key") ? 150 : sizeOf(path));
@@ -155,13 +158,10 @@ test("after any damage, each backup that a round of checks calls good restores b
           assert.equal(check.ReadAt, check.CheckedAt);
           assert.equal(check.Damage?.LacksKey ?? false, kind === "person's key");
           for (const one of made) {
-            // An older backup without its record is in no list any more.
-            const isGone = path.includes(`/snapshots/${one.ID}`) && one !== made.at(-1);
-            if (!isGone && !backupCheck(check, one).Damaged) await it.restores(one);
+            if (!backupCheck(check, one).Damaged) await it.restores(one);
             else if (how === "removed") await assert.rejects(it.restores(one));
           }
-          assert.ok(check.Damage || (kind === "snapshot" && how === "removed"));
-          if (!check.Damage) return;
+          assert.ok(check.Damage);
 
           const { Damage: left } = await it.repair();
           assert.ok(!left || (left.IsRepaired && kind !== "index"), JSON.stringify(left));
@@ -170,6 +170,7 @@ test("after any damage, each backup that a round of checks calls good restores b
           assert.ok(!damaged.includes(made.at(-1)!.ID));
           if (damaged.length === 0) return;
           await forgetDamaged(world.backups, { access, damaged, given: damaged }, signal);
+          it.remember();
           assert.equal((await it.inspect({ read: "nothing" })).Damage, undefined);
         });
       }
@@ -199,13 +200,27 @@ test("a plan names the newest whole backup, and a repair keeps backups for the n
     await it.restores(made[2]!);
   }));
 
+test("a restore that meets a changed byte names the newest backup without that data", () =>
+  withBackups(async (world) => {
+    const { made, ...it } = await shop(world);
+    await it.fill(3);
+    harm("changed", it.photos()[1]!);
+    await assert.rejects(it.restores(made[2]!), {
+      kind: "invalid",
+      message: new RegExp(`backup ${made[2]!.ID}, and the newest whole one is ${made[0]!.ID} of `),
+    });
+  }));
+
 test("the shares of a round read every pack, and a changed pack stays known until it is sound", () =>
   withBackups(async (world) => {
     const { made, ...it } = await shop(world);
     await it.fill(1);
     const [photo] = it.photos();
     harm("changed", photo!);
-    await assert.rejects(it.restores(made[0]!), { kind: "invalid", message: /check --all/ });
+    await assert.rejects(it.restores(made[0]!), {
+      kind: "invalid",
+      message: /there is no whole one/,
+    });
     const round = [];
     for (let n = 0; n < 3; n++) round.push(await it.inspect({ dailyBytes: 15_000 }));
     assert.deepEqual(round.map(({ ReadAt }) => ReadAt), [

@@ -5,6 +5,7 @@ import type { RepositoryAccess } from "../../model/backup_repository.ts";
 import type { Inspection } from "../../model/check_calls.ts";
 import type { BadFile, Damage } from "../../model/repository_check.ts";
 import { discardTree } from "../folders.ts";
+import { releaseReserve } from "../full_repository.ts";
 import { silentMounts } from "../silent_mounts.ts";
 import { isOfCluster } from "../snapshot_tags.ts";
 import type { CheckingNode } from "./inspect.ts";
@@ -37,6 +38,8 @@ export async function repairRepository(
   const cwd = await Deno.makeTempDir({ dir: node.folder, prefix: "repair-" });
   const run = (...args: string[]) => restic.command([...args, "--no-cache"], { cwd, signal });
   try {
+    // No backup frees a damaged repository, and the new index needs room.
+    await releaseReserve(access.url, signal);
     const salvages = !isOlder(await restic.version(signal), SALVAGING);
     const packs = files.filter(({ Kind }) => Kind === "pack");
     const left = await setAside(

@@ -1,15 +1,17 @@
 /** Lets the restore of a damaged backup fail early, with the name of a whole one. */
-import { FleetError, kindOf } from "../../../../base/errors.ts";
+import { FleetError } from "../../../../base/errors.ts";
 import { READ_ALL, REPAIR, wholeText } from "../../model/damage_words.ts";
 import type { Restic } from "../restic.ts";
 import { clusterOfTags, partsOf } from "../snapshot_tags.ts";
-import { checkFiles, damagedAmong } from "./affected.ts";
+import { checkFiles, damagedAmong, usersOf } from "./affected.ts";
 import { ownedBackups, ownerKey } from "./owned_backups.ts";
-import { Reader, shortId } from "./reader.ts";
+import { Reader, shortId, unlessDamaged } from "./reader.ts";
 import { kinship } from "../../../../model/volume_backup.ts";
 
 /** The backups that are searched at once for a whole one. */
 const SEARCHED = 10;
+const BAD_BLOB = /\bblob (?:<data\/)?([0-9a-f]{8})/;
+const BAD_FILE = /^ignoring error for (\/.*?): (?:StreamPack: )?ciphertext/;
 
 /**
  * Checks that the repository has all files of these snapshots, and reads no data. The node's cache
@@ -27,9 +29,19 @@ export async function checkRestorable(
   if (refusal) throw new FleetError("invalid", refusal, { facts: { isUnread: true } });
 }
 
-async function refusalOf(reader: Reader, wanted: readonly string[]): Promise<string | undefined> {
+/** `blob` is a piece of data that restic has found changed. */
+async function refusalOf(
+  reader: Reader,
+  wanted: readonly string[],
+  blob?: string,
+): Promise<string | undefined> {
   const { sizes } = await checkFiles(reader, "packs");
-  const [id] = await damagedAmong(reader, wanted, sizes);
+  const damagedOf = async (ids: readonly string[]): Promise<Set<string>> => {
+    const damaged = await damagedAmong(reader, ids, sizes);
+    const rest = ids.filter((id) => !damaged.has(id));
+    return blob ? damaged.union(await usersOf(reader, rest, "--blob", [blob])) : damaged;
+  };
+  const [id] = await damagedOf(wanted);
   if (id === undefined) return undefined;
   if (reader.bad.values().some(({ Kind }) => Kind === "index")) {
     return `the index of the backup repository is damaged: run ${REPAIR}, and try again`;
@@ -46,7 +58,7 @@ async function refusalOf(reader: Reader, wanted: readonly string[]): Promise<str
   let whole;
   while (!whole && others.length > 0) {
     const some = others.splice(0, SEARCHED);
-    const damaged = await damagedAmong(reader, some.flatMap(({ needs }) => needs), sizes);
+    const damaged = await damagedOf(some.flatMap(({ needs }) => needs));
     whole = some.find(({ needs }) => !needs.some((id) => damaged.has(id)));
   }
   return `the repository has lost data of backup ${own?.ID ?? id}, and ${wholeText(whole)}: ${
@@ -57,7 +69,7 @@ async function refusalOf(reader: Reader, wanted: readonly string[]): Promise<str
 /** Runs a command that reads a snapshot, and ends it at the first damage. @throws FleetError invalid */
 export async function readSnapshot(
   restic: Restic,
-  args: readonly string[],
+  args: readonly [command: string, snapshot: string, ...more: string[]],
   { signal, ...run }: {
     readonly signal: AbortSignal;
     readonly output?: WritableStream<Uint8Array>;
@@ -65,16 +77,26 @@ export async function readSnapshot(
   },
 ): Promise<void> {
   const reader = new Reader(restic, signal);
-  await reader.command(args, { ...run, isStrict: true }).catch(
-    async (error: unknown) => {
-      if (kindOf(error) !== "corrupt") throw error;
-      // All files are missing from a disk that was unplugged.
-      await reader.command(["cat", "config"]);
-      throw new FleetError(
-        "invalid",
-        `data of this backup is damaged in the repository: ${READ_ALL} names the newest whole backup`,
-        { facts: { isUnread: true } },
-      );
-    },
+  const [, snapshot] = args;
+  let [blob, file]: (string | undefined)[] = [];
+  const onError = (line: string): void => {
+    blob ??= BAD_BLOB.exec(line)?.[1];
+    file ??= BAD_FILE.exec(line)?.[1];
+  };
+  if (await reader.command(args, { ...run, onError, isStrict: true }).catch(unlessDamaged)) return;
+  // All files are missing from a disk that was unplugged.
+  await reader.command(["cat", "config"]);
+  // Some versions' `restore` names only the file, and their `dump` names the blob.
+  if (file && !blob) {
+    await reader.command(["dump", snapshot, file], { onError, output: new WritableStream() })
+      .catch(() => {});
+  }
+  const refusal = await refusalOf(reader, [shortId(snapshot)], blob)
+    .catch(() => signal.throwIfAborted());
+  throw new FleetError(
+    "invalid",
+    refusal ||
+      `data of this backup is damaged in the repository: ${READ_ALL} names the newest whole backup`,
+    { facts: { isUnread: true } },
   );
 }

@@ -44,6 +44,8 @@ export interface Replacement {
   readonly spared?: readonly string[];
   /** Set for a checkpoint, whose unchanged files stay on every disk. See `survey.ts`. */
   readonly stamps?: readonly HashSet[];
+  /** Set for a restore, whose unchanged files stay too. See `same_files.ts`. */
+  readonly compares?: boolean;
   source(signal: AbortSignal): Source | Promise<Source>;
   /** The labels for a volume that the engine lacks. */
   labelsOf?(name: string): LocalVolume["labels"] | undefined;
@@ -107,6 +109,7 @@ export class Replacer {
     let continues = false;
     try {
       await begun.staging.fetch(step === "stage" ? "running" : "stopped", signal);
+      if (step === "stage" && job.compares) await begun.staging.compareAhead(signal);
       if (step === "complete") noteUntouched(own, job);
       if (step === "replace") return await this.#replace(own, job, begun, results, signal);
       continues = true;
@@ -231,7 +234,8 @@ export class Replacer {
       note();
       await staging.fetch("cleared", signal);
     }
-    const exchanges = await staging.exchanges(signal, found);
+    const unchanged = job.compares ? await staging.unchanged(signal) : found?.unchanged;
+    const exchanges = await staging.exchanges(signal, unchanged);
     await check();
     const labels = new Map<string, LocalVolume["labels"]>();
     for (const { name, path, parents } of targets) {

@@ -105,10 +105,10 @@ async function leastBytes(
 
 async function restore(
   restic: Restic,
-  what: readonly string[],
+  what: readonly [snapshot: string, ...flags: string[]],
   signal: AbortSignal,
 ): Promise<void> {
-  const args = ["restore", ...what];
+  const args = ["restore", ...what] as const;
   await readSnapshot(restic, [...args, "--sparse"], { signal }).catch((error) => {
     // restic before 0.15 has no `--sparse`. Restore without it; holes in files then take up space.
     if (!messageOf(error).includes("unknown flag")) throw error;

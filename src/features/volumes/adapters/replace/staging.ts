@@ -3,15 +3,17 @@ import { dirname } from "node:path";
 import { FleetError, messageOf } from "../../../../base/errors.ts";
 import { exists } from "../folders.ts";
 import { DISK_FULL } from "../space.ts";
+import type { Area } from "./areas.ts";
 import { foldersOf } from "./entries.ts";
+import { HashSet } from "./hash_set.ts";
 import { addWork } from "./journal.ts";
 import { titlesOf } from "./plan.ts";
 import type { AreaPlan } from "./plan.ts";
 import { newWorkPath, placeFor } from "./places.ts";
 import { below, bytePath, textPath } from "../reading/byte_paths.ts";
+import { sameFiles, stampsOfSame } from "./same_files.ts";
 import { isAbsent } from "./selection.ts";
 import type { Source } from "./source.ts";
-import type { Survey } from "./survey.ts";
 import type { Exchange } from "./swaps.ts";
 
 /**
@@ -29,11 +31,17 @@ interface Zone {
   isFetched: boolean;
 }
 
+type Unchanged = ReadonlyMap<Area, HashSet | undefined>;
+
+const treeOf = ({ area, isMoved }: AreaPlan, work: string): string =>
+  isMoved ? area.from : `${work}/new${area.from}`;
+
 export class Staging {
   readonly record: string;
   readonly plans: readonly AreaPlan[];
   readonly source: Source;
   readonly #zones: readonly Zone[];
+  #stamps: HashSet | undefined;
 
   constructor(record: string, plans: readonly AreaPlan[], source: Source) {
     [this.record, this.plans, this.source] = [record, plans, source];
@@ -75,13 +83,35 @@ export class Staging {
     }
   }
 
+  /** Each area that is fetched whole, with a twin whose `from` is the fetched tree. */
+  #fetched(): Map<Area, Area> {
+    return new Map(
+      this.#zones.flatMap(({ plans, work, isFetched }) =>
+        plans.filter(({ kept }) => isFetched && kept === "whole")
+          .map((plan) => [plan.area, { ...plan.area, from: treeOf(plan, work) }] as const)
+      ),
+    );
+  }
+
+  /** Does the reading of {@link unchanged} ahead, which shortens the app's pause. */
+  async compareAhead(signal: AbortSignal): Promise<void> {
+    this.#stamps ??= await stampsOfSame([...this.#fetched().values()], signal);
+  }
+
+  /** The present files that are equal to the fetched ones. */
+  async unchanged(signal: AbortSignal): Promise<Unchanged> {
+    const areas = this.#fetched();
+    const same = await sameFiles([...areas.values()], this.#stamps ?? new HashSet(), signal);
+    return new Map(areas.keys().map((area, i) => [area, same[i]]));
+  }
+
   /** @throws FleetError unavailable unless all chosen data has arrived */
-  async exchanges(signal: AbortSignal, survey?: Survey): Promise<Exchange[]> {
+  async exchanges(signal: AbortSignal, unchanged?: Unchanged): Promise<Exchange[]> {
     const exchanges: Exchange[] = [];
     for (const [i, plan] of this.plans.entries()) {
       const { area, isMoved, selection: { wanted, partial, staying } } = plan;
       const { work } = this.#zones.find(({ plans }) => plans.includes(plan))!;
-      const tree = isMoved ? area.from : `${work}/new${area.from}`;
+      const tree = treeOf(plan, work);
       // Links in the source must not lead out of the fetched files.
       const lacks = (path: string) =>
         !textPath(path).includes("\ufffd") && !exists(tree + textPath(path));
@@ -95,7 +125,7 @@ export class Staging {
         ? undefined
         : { ...await foldersOf(tree, { holes: area.holes, signal }), ...partial };
       const staged = isMoved ? { taken: tree, staged: `${work}/taken-${i}` } : { staged: tree };
-      const same = plan.kept === "whole" ? survey?.unchanged.get(area) : undefined;
+      const same = plan.kept === "whole" ? unchanged?.get(area) : undefined;
       exchanges.push({
         area,
         work,

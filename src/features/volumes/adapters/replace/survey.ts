@@ -18,7 +18,7 @@ export interface Survey {
   readonly added: ReadonlyMap<string, { count: number; names: string[] }>;
 }
 
-const stampOf = (root: string, { stamp, path }: Entry): string => `${stamp} ${root}${path}`;
+export const stampOf = (root: string, { stamp, path }: Entry): string => `${stamp} ${root}${path}`;
 
 /** A file that later has the same stamp has not changed; `../listings.ts` has the reasons. */
 export async function stampsOf(path: string, signal: AbortSignal): Promise<HashSet> {

@@ -5,14 +5,14 @@ import { findCluster } from "../../../../core/control/lookup.ts";
 import { checkManagersKnow } from "../../../../core/control/manager_versions.ts";
 import type { ControlArgs } from "../../../../core/control/methods.ts";
 import type { Transaction } from "../../../../core/store/transaction.ts";
-import { CHECK_LEVEL, CHECKS, currentCheck } from "../../model/repository_check.ts";
+import { CHECK_LEVEL, checkOf, CHECKS, currentCheck } from "../../model/repository_check.ts";
 import type { Checks } from "../../model/repository_check.ts";
 import { noRepository } from "./volume_backups.ts";
 import type { View } from "../../../../model/view.ts";
 
 /** Disks that are used in turn keep their records. */
 const MAX_REPOSITORIES = 7;
-const MAX_RECORD_CHARS = 120_000;
+const MAX_RECORD_CHARS = 140_000;
 const MAX_PROBLEM_CHARS = 2_000;
 
 export const checkManagersKnowChecks = (view: View): void =>
@@ -53,9 +53,23 @@ export function cancelCheck({ tx }: Pick<ControlContext, "tx">): null {
   return change(tx, ({ Request: _, ...old }) => ({ ...old, Answer }));
 }
 
-/** A request does not outlast a restore of the cluster. */
+/** Neither a request nor an inventory outlasts a restore of the cluster. */
 export function dropCheck(tx: Transaction): void {
   if (tx.get("check", CHECKS)?.Request) cancelCheck({ tx });
+  for (const { ID: id } of tx.get("check", CHECKS)?.Repositories ?? []) {
+    recordInventory({ tx }, { id, inventory: [] });
+  }
+}
+
+export function recordInventory(
+  { tx }: Pick<ControlContext, "tx">,
+  { id, inventory: Inventory }: ControlArgs<"repository.inventory">,
+): null {
+  const old = tx.get("check", CHECKS);
+  if (!old) return null;
+  const Repositories = old.Repositories.map((one) => one.ID === id ? { ...one, Inventory } : one);
+  tx.update("check", { ...old, Repositories });
+  return null;
 }
 
 export const limitChecks = (
@@ -67,7 +81,7 @@ export const limitChecks = (
     ({ DailyBytes: _, ...old }) => bytes === undefined ? old : { ...old, DailyBytes: bytes },
   );
 
-/** @throws FleetError invalid */
+/** A check without an inventory keeps the stored one. @throws FleetError invalid */
 export function recordCheck(
   { tx }: ControlContext,
   { createdAt, check }: ControlArgs<"repository.checked">,
@@ -81,9 +95,10 @@ export function recordCheck(
   if (repository?.CreatedAt === createdAt && repository.ID !== check.ID) {
     tx.update("cluster", { ...cluster, BackupRepository: { ...repository, ID: check.ID } });
   }
+  const Inventory = check.Inventory ?? checkOf(tx, check.ID)?.Inventory ?? [];
   return change(tx, ({ Failure: _, ...old }) => ({
     ...old,
-    Repositories: [check, ...old.Repositories.filter(({ ID }) => ID !== check.ID)]
+    Repositories: [{ ...check, Inventory }, ...old.Repositories.filter(({ ID }) => ID !== check.ID)]
       .slice(0, MAX_REPOSITORIES),
   }));
 }
