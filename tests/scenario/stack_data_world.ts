@@ -187,7 +187,7 @@ export async function stackDataWorld(beforeCall: () => void = () => {}) {
     const jobs = new VolumeBackups(work);
     for (const part of [jobs, new VolumeMoves(work)]) part.start(leading.signal);
     if (answers.has("backup-inspect")) {
-      new RepositoryChecks(work, jobs.alone.bind(jobs)).start(leading.signal);
+      new RepositoryChecks(work, jobs).start(leading.signal);
     }
     await clock.settle();
   };

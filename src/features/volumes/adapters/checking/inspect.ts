@@ -106,6 +106,7 @@ async function inspect(
   for (const file of known?.Damage?.Files ?? []) {
     const isRead = round && isInShare(file.ID, round);
     if (file.Kind !== "pack" || file.Flaw !== "changed" || isRead) continue;
+    if (reader.bad.get(shortId(file.ID))?.Flaw === "missing") continue;
     // With a limit, a repair reads no share. The pack may have been copied back.
     const isAsked = request.isAfterRepair && request.dailyBytes !== undefined;
     if (!isAsked || !await reader.isSound(file)) reader.bad.set(shortId(file.ID), file);

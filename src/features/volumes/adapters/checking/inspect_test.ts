@@ -231,6 +231,11 @@ test("the shares of a round read every pack, and a changed pack stays known unti
     assert.deepEqual((await it.inspect({ read: "nothing" })).Damage?.Affected, [
       { Of: "stack", Name: "shop", Count: 1, Backups: [made[0]!.ID] },
     ]);
+    // A repair can ask a person to delete the file.
+    Deno.renameSync(photo!, `${world.folder}/pack`);
+    assert.equal((await it.inspect({ read: "nothing" })).Damage?.Files[0]?.Flaw, "missing");
+    Deno.renameSync(`${world.folder}/pack`, photo!);
+    it.remember(round[2]);
     harm("changed", photo!);
     assert.equal((await it.inspect({ read: "all" })).Damage, undefined);
   }));
