@@ -7,6 +7,8 @@ const OPENING = /^<?(config|key)\b/;
 /** The words of Linux, of restic's REST server, of MinIO, and of other storages with a quota. */
 const NO_ROOM =
   /no space left on device|quota.?exceeded|insufficient storage|minimum free d\w+ threshold|storage cap exceeded/i;
+/** OpenSSH has no word for a full disk or quota, and restic 0.14 does not find out. */
+const SFTP_REFUSAL = /: Write\b.*\(SSH_FX_FAILURE\)/;
 /** A write to the repository, and not to restic's cache, its temporary files or restored data. */
 const SAVING =
   /^Save\(<|unable to create lock|sftp: no space|\/(data\/\w\w|index|keys|locks|snapshots)\/[0-9a-f]{64}-tmp-/;
@@ -32,7 +34,8 @@ export class ResticErrors {
   add(line: string, elapsedMs: number): void {
     this.firstIgnored ??= IGNORED.exec(line)?.[1]?.slice(0, MAX_CHARS);
     const [, file = "", reason] = RETRY.exec(line) ?? [];
-    const isFull = NO_ROOM.test(line) && SAVING.test(line) && !IGNORED.test(line);
+    const isFull = (NO_ROOM.test(line) || SFTP_REFUSAL.test(line)) && SAVING.test(line) &&
+      !IGNORED.test(line);
     this.isFull ||= isFull;
     if (reason === undefined) this.text = `${this.text}${plain(line)}\n`.slice(-MAX_CHARS);
     else if (isFull) this.hopeless ??= reason.slice(0, MAX_CHARS);

@@ -29,6 +29,9 @@ Deno.test("only a failed write to the repository makes it full, and ends the ret
     "Save(<data/1a2b>) returned error, retrying after 1s: unexpected HTTP response (507): 507 Insufficient Storage",
   );
   assert.ok(remote.isFull && remote.hopeless);
+  const sftp =
+    'Save(<data/1a2b>) returned error, retrying after 1s: Write: sftp: "Failure" (SSH_FX_FAILURE)';
+  assert.ok(after(0, sftp).isFull);
   const local =
     "Fatal: unable to save snapshot: write /tmp/restic-temp-pack-1: no space left on device";
   assert.equal(after(0, local).isFull, false);
