@@ -37,6 +37,8 @@ export interface PastedProject {
   readonly notes: readonly string[];
   /** The sources of the bind mounts that need a place, and that no client has examined. */
   readonly paths: readonly ProjectPath[];
+  /** The services that are left out because of their profiles. */
+  readonly inactive?: readonly string[] | undefined;
   /** The text to store. It has no value of a secret. */
   readonly kept: string;
 }
@@ -51,7 +53,7 @@ export async function readProject(
   needs?: Needs,
 ): Promise<PastedProject> {
   const { File: text, Project: project, Folder } = source;
-  const { file, remarks, notes } = project
+  const { file, remarks, notes, inactive } = project
     ? await loadProject(stack, { ...source, Project: project, needs })
     : await loadPasted(stack, text, { needs }).then((read) => ({
       ...read,
@@ -81,6 +83,7 @@ export async function readProject(
   return {
     file: { ...file, services },
     notes,
+    ...(inactive && { inactive }),
     paths: pastedPaths(file, remarks, project ?? { Variables: [], Files: [] }, isNew)
       .map((path) => ({ ...path, source: real(path.source) })),
     kept: project && hasEntries(project) ? text : await withoutSecretValues(stack, text),
@@ -114,6 +117,7 @@ async function loadProject(stack: string, source: Wanted & { Project: StackProje
   return {
     file,
     remarks: whole.remarks,
+    inactive: whole.inactive,
     notes: notesOf(whole.remarks).map((note) => known.has(note) ? note : withoutValues(note))
       .map(asWritten),
   };

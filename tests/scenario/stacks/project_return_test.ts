@@ -358,7 +358,7 @@ Deno.test("a backup names the mounts, build sources and images that it lacks", a
   });
   await world.fleet("up");
   const state = stateOf(world.store, "shop");
-  const File = `${app("build: .")}  saved: {build: data}\n`;
+  const File = `${app("build: .")}  saved: {build: data}\n  tool: {image: a, profiles: [x]}\n`;
   for (const place of ["nowhere", "here"]) {
     const ask = async () => resultLines(async () => place);
     const run = { store: world.store, clock: realClock, ask, work: { options: { readProject } } };
@@ -369,6 +369,7 @@ Deno.test("a backup names the mounts, build sources and images that it lacks", a
     assert.deepEqual(lacks.map(({ Name }) => Name), [
       key,
       "shop_app",
+      "shop_tool",
       ...place === "here" ? ["postgres:17"] : [],
     ]);
   }

@@ -41,12 +41,14 @@ export async function lacksOf(
   for (const image of new Set(tasks.flatMap((task) => task?.ContainerSpec?.Image ?? []))) {
     if (await isLocal(run, image, parts[0]!.NodeID)) images.push(image.split("@")[0]!);
   }
-  const builds = (await buildsOf(run, stack, state)).filter(({ path }) => !isSaved(path));
+  const unsaved = (await sourcesOf(run, stack, state)).filter(({ path }) => !isSaved(path));
   const as = (Kind: Lack["Kind"], names: readonly string[]): Lack[] =>
     [...new Set(names)].sort().slice(0, MAX_LACKS).map((Name) => ({ Kind, Name }));
   return [
     ...as("mount", mounts),
-    ...as("build", builds.map(({ service }) => service)),
+    ...(["build", "profile"] as const).flatMap((Kind) =>
+      as(Kind, unsaved.filter((one) => one.Kind === Kind).map(({ Name }) => Name))
+    ),
     ...as("image", images),
   ];
 }
@@ -60,20 +62,24 @@ async function isLocal(run: JobRun, image: string, nodeId: string): Promise<bool
     "here";
 }
 
-async function buildsOf(
+/** The folders with files that only builds and inactive services read. No version has those. */
+async function sourcesOf(
   { work }: JobRun,
   stack: string,
   { Version: version }: StackState,
-): Promise<{ service: string; path: string }[]> {
+): Promise<(Lack & { path: string })[]> {
   const Folder = version?.Folder;
   if (!Folder || isOnNoNode(version)) return [];
   // Most stacks need no reader's process for this.
-  if (!JSON.stringify([version.File, version.Project?.Files]).includes("build")) return [];
+  if (!/build|profiles/.test(JSON.stringify([version.File, version.Project?.Files]))) return [];
   const { pathIn } = await import("../core/project_items.ts");
   const read = await work.options.readProject?.(stack, version, NO_NEEDS).catch(() => {});
+  const of = (Kind: Lack["Kind"], key: string, path: string) => ({
+    Kind,
+    Name: stackService(stack, key),
+    path: pathIn({ Folder }, path),
+  });
   return Object.entries(read?.file.services ?? {}).flatMap(([key, { build }]) =>
-    build && isFolder(build.context)
-      ? { service: stackService(stack, key), path: pathIn({ Folder }, build.context) }
-      : []
-  );
+    build && isFolder(build.context) ? of("build", key, build.context) : []
+  ).concat(read?.inactive?.map((key) => of("profile", key, ".")) ?? []);
 }
