@@ -12,8 +12,12 @@ export interface Places {
  */
 export function absolutePath(path: string, { folder, home }: Places): string {
   const given = withSlashes(path);
-  if (given === "~" || given.startsWith("~/")) return clean(`${home}${given.slice(1)}`);
-  return clean(given.startsWith("/") || DRIVE.test(given) ? given : `${folder}/${given}`);
+  if (given === "~" || given.startsWith("~/")) {
+    return clean(`${home}${given.slice(1)}`);
+  }
+  return clean(
+    given.startsWith("/") || DRIVE.test(given) ? given : `${folder}/${given}`,
+  );
 }
 
 export function folderOf(path: string): string {

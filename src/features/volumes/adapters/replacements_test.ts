@@ -7,8 +7,16 @@ import type { PartResult } from "../model/replacement.ts";
 import { keyOf, writeNote } from "./own_folder.ts";
 import { marker } from "./receiving.ts";
 import { OpenFolder } from "./replace/open_folder.ts";
+import { Restic } from "./restic.ts";
+import { tagsOf } from "./snapshot_tags.ts";
 
-const { test } = needing("mount rights", "rsync", "restic", "python3", "mkfs.btrfs");
+const { test } = needing(
+  "mount rights",
+  "rsync",
+  "restic",
+  "python3",
+  "mkfs.btrfs",
+);
 const { signal } = new AbortController();
 const SOURCES = ["repository", "checkpoint"] as const;
 const keptOf = (results: PartResult[]) => results.map(({ kept }) => kept);
@@ -32,11 +40,21 @@ const NAMES = [
   "btrfs/sub",
   "btrfs/app",
 ];
-const FILLED = ["plain/db", "mounted", "outer", "outer/child", "fast", "btrfs/sub", "btrfs/app/db"];
+const FILLED = [
+  "plain/db",
+  "mounted",
+  "outer",
+  "outer/child",
+  "fast",
+  "btrfs/sub",
+  "btrfs/app/db",
+];
 
 for (const source of SOURCES) {
   test(`a ${source} comes back exactly into the same folders, and so does the data that it sets aside`, async () => {
-    await using node = await replacingNode([LAYOUTS, ...FILLED.map(addOddities)].join("\n"));
+    await using node = await replacingNode(
+      [LAYOUTS, ...FILLED.map(addOddities)].join("\n"),
+    );
     const print = () => node.print(...NAMES, "fast");
     const identity = () =>
       node.sh(`stat -c '%n %d %i' ${FILLED.join(" ")} plain/db/odd/deep/er
@@ -47,14 +65,20 @@ for (const source of SOURCES) {
       await node[source](...NAMES),
     ];
     await node.sh(
-      [...FILLED.map(damageOddities), "echo bad >file; mv films/film films/moved"].join("\n"),
+      [
+        ...FILLED.map(damageOddities),
+        "echo bad >file; mv films/film films/moved",
+      ].join("\n"),
     );
     const damaged = await print();
     await node.step("stage", request);
     assert.equal(await print(), damaged);
     const results = await node.step("replace", request);
     assert.deepEqual([await print(), await identity()], [saved, folders]);
-    assert.equal(await node.sh(`find ${FILLED.join(" ")} -name '.fleet-*'`), "");
+    assert.equal(
+      await node.sh(`find ${FILLED.join(" ")} -name '.fleet-*'`),
+      "",
+    );
     node.restart();
     assert.deepEqual(await node.step("replace", request), results);
     await node.step("replace", node.from("aside", NAMES, request.at));
@@ -90,27 +114,45 @@ for (const source of SOURCES) {
       "saved saved newer newer newer\n",
     );
     for (const text of [Warnings.join(), Note!]) {
-      assert.match(text, /locked, which is read-only.*films, of which no file.*db, which is read/);
+      assert.match(
+        text,
+        /locked, which is read-only.*films, of which no file.*db, which is read/,
+      );
     }
   });
 
   test(`on a disk that is 60 % full, a ${source} needs room only for what differs`, async () => {
-    await using node = await replacingNode(`mount -o remount,size=64m ../engine; mkdir library db
+    await using node = await replacingNode(
+      `mount -o remount,size=64m ../engine; mkdir library db
       ${addOddities("library")}; ${
-      random(12, "library/film")
-    }; echo a >library/late; echo rows >db/f`);
+        random(12, "library/film")
+      }; echo a >library/late; echo rows >db/f`,
+    );
     const [saved, request] = [
       await node.print("library", "db"),
       await node[source]("library", "db"),
     ];
-    await node.sh(`${damageOddities("library")}; echo new >library/photo; echo bad >db/f`);
-    assert.deepEqual(keptOf(await node.step("plan", request)), ["changes", "whole"]);
+    await node.sh(
+      `${damageOddities("library")}; echo new >library/photo; echo bad >db/f`,
+    );
+    assert.deepEqual(keptOf(await node.step("plan", request)), [
+      "changes",
+      "whole",
+    ]);
     await node.step("stage", request);
-    await node.sh("cd library; touch -r late ../time; echo b >late; touch -r ../time late");
-    assert.deepEqual(keptOf(await node.step("replace", request)), ["changes", "whole"]);
+    await node.sh(
+      "cd library; touch -r late ../time; echo b >late; touch -r ../time late",
+    );
+    assert.deepEqual(keptOf(await node.step("replace", request)), [
+      "changes",
+      "whole",
+    ]);
     assert.equal(await node.print("library", "db"), saved);
     const { path } = node.aside().find(({ kind }) => kind === "changes")!;
-    assert.equal(await node.sh(`cd ${path}; cat photo late; ls`), "new\nb\nlate\nodd\nphoto\n");
+    assert.equal(
+      await node.sh(`cd ${path}; cat photo late; ls`),
+      "new\nb\nlate\nodd\nphoto\n",
+    );
     await assert.rejects(
       node.step("plan", node.from("aside", ["library"], request.at)),
       /has only the files/,
@@ -120,13 +162,22 @@ for (const source of SOURCES) {
 
 for (const source of SOURCES) {
   test(`a ${source} leaves the backup repository inside the data as it is`, async () => {
-    await using node = await replacingNode(`mkdir -p share/backups/snapshots offsite/snapshots
-      echo saved >share/rows; ln -s share/backups linked`);
+    await using node = await replacingNode(
+      `mkdir -p share/backups/snapshots offsite/snapshots
+      echo saved >share/rows; ln -s share/backups linked`,
+    );
     const request = await node[source]("share", "offsite");
-    await node.sh("echo bad >share/rows; touch share/backups/snapshots/new offsite/snapshots/new");
-    await node.step("replace", { ...request, repository: `${node.disk}/linked` });
+    await node.sh(
+      "echo bad >share/rows; touch share/backups/snapshots/new offsite/snapshots/new",
+    );
+    await node.step("replace", {
+      ...request,
+      repository: `${node.disk}/linked`,
+    });
     assert.equal(
-      await node.sh("cat share/rows; find . -name new ! -path '*/.fleet-work-*'"),
+      await node.sh(
+        "cat share/rows; find . -name new ! -path '*/.fleet-work-*'",
+      ),
       "saved\n./share/backups/snapshots/new\n",
     );
     await node.sh("touch offsite/snapshots/newer");
@@ -142,7 +193,9 @@ test("a restore and its way back leave unchanged files alone, and no file that o
     for f in film early late; do echo a >media/$f; done; ln media/film seeded`);
   const print = () => node.sh("cd disk/media; echo $(cat early late) $(stat -c '%i %h' film)");
   const spoil = (name: string) =>
-    node.sh(`cd disk/media; touch -r ${name} ../time; echo b >${name}; touch -r ../time ${name}`);
+    node.sh(
+      `cd disk/media; touch -r ${name} ../time; echo b >${name}; touch -r ../time ${name}`,
+    );
   const [saved, request] = [await print(), await node.repository("disk/media")];
   await spoil("early");
   // Only files that have settled are compared ahead.
@@ -162,15 +215,24 @@ test("a move brings the backup repository along, because its source does not kee
   const repository = `${node.disk}/share/backups`;
   const arrived = `${node.own}/incoming/${keyOf(node.own, `${node.disk}/share`)}/next`;
   await node.sh(`mkdir -p '${arrived}/backups/snapshots'`);
-  await node.step("replace", { ...node.from("incoming", ["share"], ""), repository });
+  await node.step("replace", {
+    ...node.from("incoming", ["share"], ""),
+    repository,
+  });
   assert.equal(await node.sh("ls share/backups"), "snapshots\n");
 });
 
 test("old files are deleted only with consent, after the stop, and if the backup can be read", async () => {
   await using node = await replacingNode(`mkdir db; ${random(12, "db/table")}`);
-  const [saved, request] = [await node.print("db"), await node.repository("db")];
+  const [saved, request] = [
+    await node.print("db"),
+    await node.repository("db"),
+  ];
   await node.sh(random(12, "db/table"));
-  const [damaged, consented] = [await node.print("db"), { ...request, mayOverwrite: true }];
+  const [damaged, consented] = [await node.print("db"), {
+    ...request,
+    mayOverwrite: true,
+  }];
   await assert.rejects(
     node.step("stage", request),
     /needs 13 MB, and its disk has 8 MB free: .*--overwrite/,
@@ -201,15 +263,23 @@ test("a lack of room names the set-aside data that takes it", async () => {
   await node.step("replace", request);
   await node.sh(random(6, "db/table"));
   const hint = /has 4 MB free \(set-aside data takes 10 MB: see fleet volume prune\)/;
-  await assert.rejects(node.step("stage", { ...request, at: new Date().toISOString() }), hint);
+  await assert.rejects(
+    node.step("stage", { ...request, at: new Date().toISOString() }),
+    hint,
+  );
   await assert.rejects(node.checkpoint("db"), hint);
 });
 
 test("lost folders come back with the owners and modes of their parents, and staged data goes", async () => {
-  await using node = await replacingNode(`mkdir -p home/apps/data; ${random(9, "home/apps/data/f")}
-    chown -R 1000:1000 home; chmod 700 home`);
+  await using node = await replacingNode(
+    `mkdir -p home/apps/data; ${random(9, "home/apps/data/f")}
+    chown -R 1000:1000 home; chmod 700 home`,
+  );
   const owners = () => node.sh("stat -c '%u %g %a' home home/apps home/apps/data/f");
-  const [saved, request] = [await owners(), await node.repository("home/apps/data")];
+  const [saved, request] = [
+    await owners(),
+    await node.repository("home/apps/data"),
+  ];
   await node.sh("rm -r home");
   for (
     const end of [
@@ -227,10 +297,15 @@ test("lost folders come back with the owners and modes of their parents, and sta
 });
 
 test("the room for a checkpoint is checked without making it", async () => {
-  await using node = await replacingNode(`mkdir small large; ${random(1, "small/f")}
-    ${random(12, "large/f")}`);
+  await using node = await replacingNode(
+    `mkdir small large; ${random(1, "small/f")}
+    ${random(12, "large/f")}`,
+  );
   const check = (name: string) =>
-    node.checkpoints().checkRoom({ stack: "shop", names: [`${node.disk}/${name}`] }, signal);
+    node.checkpoints().checkRoom({
+      stack: "shop",
+      names: [`${node.disk}/${name}`],
+    }, signal);
   await check("small");
   await assert.rejects(check("large"), {
     kind: "invalid",
@@ -243,12 +318,17 @@ test("an immutable folder is refused before anything changes", async () => {
   await using node = await replacingNode("mkdir data; echo saved >data/f");
   const request = await node.repository("data");
   await node.sh("chattr +i data");
-  await assert.rejects(node.step("plan", request), /data is immutable: mount the disk/);
+  await assert.rejects(
+    node.step("plan", request),
+    /data is immutable: mount the disk/,
+  );
 });
 
 test("checkpoints and old data lie outside a project's folder, where no build takes them", async () => {
-  await using node = await replacingNode(`mkdir -p apps/shop/web/data; cd apps/shop
-    echo rows >web/data/f; touch compose.yaml web/Dockerfile`);
+  await using node = await replacingNode(
+    `mkdir -p apps/shop/web/data; cd apps/shop
+    echo rows >web/data/f; touch compose.yaml web/Dockerfile`,
+  );
   const holders = () => node.sh("find . -name '.fleet-work-*' -printf '%h\\n' | sort -u");
   const request = await node.checkpoint("apps/shop/web/data");
   assert.equal(await holders(), "./apps\n");
@@ -256,17 +336,25 @@ test("checkpoints and old data lie outside a project's folder, where no build ta
   await node.step("replace", request);
   assert.equal(await holders(), "./apps\n");
   await node.sh("rm -r apps/shop");
-  await node.step("replace", node.from("aside", ["apps/shop/web/data"], request.at));
+  await node.step(
+    "replace",
+    node.from("aside", ["apps/shop/web/data"], request.at),
+  );
   assert.equal(await node.sh("cat apps/shop/web/data/f"), "bad\n");
 });
 
 test("a link and a mount that were added after the backup stay", async () => {
-  await using node = await replacingNode("mkdir -p data/db; echo rows >data/db/f");
+  await using node = await replacingNode(
+    "mkdir -p data/db; echo rows >data/db/f",
+  );
   const request = await node.repository("data", "data/db");
   await node.sh(`mv data/db fast; ln -s ../fast data/db; echo bad >fast/f
     mkdir data/films; mount -t tmpfs none data/films; echo film >data/films/f`);
   await node.step("replace", request);
-  assert.equal(await node.sh("readlink data/db; cat fast/f data/films/f"), "../fast\nrows\nfilm\n");
+  assert.equal(
+    await node.sh("readlink data/db; cat fast/f data/films/f"),
+    "../fast\nrows\nfilm\n",
+  );
 });
 
 test("the next agent finishes a swap that was interrupted at any rename, and no task starts before", async () => {
@@ -277,7 +365,9 @@ test("the next agent finishes a swap that was interrupted at any rename, and no 
   const [saved, { move }] = [await node.print("data"), OpenFolder.prototype];
   for (let allowed = 0;; allowed++) {
     const request = await node.checkpoint("data");
-    await node.sh("echo bad >data/f; echo bad >data/child/g; mv data/sub data/other");
+    await node.sh(
+      "echo bad >data/f; echo bad >data/child/g; mv data/sub data/other",
+    );
     let left = allowed;
     OpenFolder.prototype.move = function (...args) {
       return left-- > 0 ? move.apply(this, args) : Promise.reject(new Error("power cut"));
@@ -287,7 +377,10 @@ test("the next agent finishes a swap that was interrupted at any rename, and no 
     );
     if (left >= 0) return assert.ok(allowed > 8);
     assert.throws(
-      () => node.volumes().received.replacer.swaps.checkWhole([`${node.disk}/data/sub`]),
+      () =>
+        node.volumes().received.replacer.swaps.checkWhole([
+          `${node.disk}/data/sub`,
+        ]),
       /power cut/,
     );
     node.restart();
@@ -295,14 +388,20 @@ test("the next agent finishes a swap that was interrupted at any rename, and no 
     assert.equal(await node.print("data"), saved);
     const { "": top, "/child": child } = node.aside().at(-1)!.pieces!;
     assert.equal(
-      await node.sh(`cat '${top}/f' '${top}/other/f' '${child}/g' '${top}/same'`),
+      await node.sh(
+        `cat '${top}/f' '${top}/other/f' '${child}/g' '${top}/same'`,
+      ),
       "bad\nsaved\nbad\nsaved\n",
     );
   }
 });
 
 /** Lets the method of `OpenFolder` run so many times, and then fails it. */
-async function cutShort(name: "move" | "removeFile", times: number, work: () => Promise<unknown>) {
+async function cutShort(
+  name: "move" | "removeFile",
+  times: number,
+  work: () => Promise<unknown>,
+) {
   const real = OpenFolder.prototype[name];
   const cut = function (this: OpenFolder, ...args: unknown[]) {
     if (times-- <= 0) throw new Error("power cut");
@@ -314,15 +413,23 @@ async function cutShort(name: "move" | "removeFile", times: number, work: () => 
 }
 
 test("a new restore takes the place of a swap whose disk is lost, and no task starts between", async () => {
-  await using node = await replacingNode(`mkdir -p data/child; mount -t tmpfs none data/child
-    for f in a b child/a child/b; do echo saved >data/$f; done`);
-  const [saved, first] = [await node.sh("cat data/a data/child/b"), await node.repository("data")];
+  await using node = await replacingNode(
+    `mkdir -p data/child; mount -t tmpfs none data/child
+    for f in a b child/a child/b; do echo saved >data/$f; done`,
+  );
+  const [saved, first] = [
+    await node.sh("cat data/a data/child/b"),
+    await node.repository("data"),
+  ];
   const check = () => node.volumes().received.checkWhole([`${node.disk}/data`], signal);
   await node.sh("echo newer >data/a");
   await cutShort("move", 1, () => node.step("replace", first));
   await node.sh("umount data/child; mount -t tmpfs none data/child");
   node.restart();
-  await assert.rejects(node.step("replace", first), /child is missing: mount its disk/);
+  await assert.rejects(
+    node.step("replace", first),
+    /child is missing: mount its disk/,
+  );
   const second = { ...first, at: new Date().toISOString() };
   await node.step("plan", second);
   await assert.rejects(check(), /child is missing/);
@@ -343,13 +450,19 @@ test("a node says that data is untouched only between the step complete and the 
     await using node = await replacingNode(`mkdir db; ${fill}`);
     const request = { ...await node.repository("db"), mayOverwrite: true };
     const isUntouched = (at = request.at) =>
-      node.volumes().received.isUntouched({ at, names: [`${node.disk}/db`] }, signal);
+      node.volumes().received.isUntouched(
+        { at, names: [`${node.disk}/db`] },
+        signal,
+      );
     await node.sh(fill);
     await node.step("stage", request);
     assert.equal(await isUntouched(), false);
     await node.step("complete", request);
     node.restart();
-    assert.deepEqual([await isUntouched(), await isUntouched("2000")], [true, false]);
+    assert.deepEqual([await isUntouched(), await isUntouched("2000")], [
+      true,
+      false,
+    ]);
     if (change === "all") await node.step("replace", request);
     else {
       await cutShort(
@@ -367,7 +480,9 @@ test("a node says that data is untouched only between the step complete and the 
 });
 
 test("no task starts on data whose old files are deleted in part", async () => {
-  await using node = await replacingNode(`mkdir db; ${random(6, "db/a")}; ${random(6, "db/b")}`);
+  await using node = await replacingNode(
+    `mkdir db; ${random(6, "db/a")}; ${random(6, "db/b")}`,
+  );
   const request = { ...await node.repository("db"), mayOverwrite: true };
   const check = () => node.volumes().received.checkWhole([`${node.disk}/db`], signal);
   await node.sh(`${random(6, "db/a")}; ${random(6, "db/b")}`);
@@ -390,36 +505,93 @@ test("a swap of 0.3.0 that cannot finish keeps tasks and restores from its data"
   await using node = await replacingNode("mkdir data; echo rows >data/f");
   const [path, request] = [`${node.disk}/data`, await node.repository("data")];
   const [staged, parked] = [`${path}/.fleet-new`, `${path}/.fleet-old`];
-  writeNote(`${node.own}/swaps/a`, { path, staged, parked, isMountPoint: true });
-  await assert.rejects(node.volumes().received.checkWhole([path], signal), /mount its disk/);
+  writeNote(`${node.own}/swaps/a`, {
+    path,
+    staged,
+    parked,
+    isMountPoint: true,
+  });
+  await assert.rejects(
+    node.volumes().received.checkWhole([path], signal),
+    /mount its disk/,
+  );
   await assert.rejects(node.step("stage", request), /mount its disk/);
 });
 
 for (const isCleared of [false, true]) {
   test(`a swap of 0.3.0 in a mount point is finished ${isCleared ? "after" : "before"} the old entries are out`, async () => {
-    await using node = await replacingNode(`mkdir data; mount -t tmpfs none data; cd data
-      mkdir -p .fleet-old/a .fleet-new/d ${isCleared ? ".fleet-old/b c" : "b .fleet-new/c"}`);
+    await using node = await replacingNode(
+      `mkdir data; mount -t tmpfs none data; cd data
+      mkdir -p .fleet-old/a .fleet-new/d ${isCleared ? ".fleet-old/b c" : "b .fleet-new/c"}`,
+    );
     const path = `${node.disk}/data`;
     const [staged, parked] = [`${path}/.fleet-new`, `${path}/.fleet-old`];
-    writeNote(`${node.own}/swaps/a`, { path, staged, parked, isMountPoint: true, isCleared });
+    writeNote(`${node.own}/swaps/a`, {
+      path,
+      staged,
+      parked,
+      isMountPoint: true,
+      isCleared,
+    });
     await node.volumes().received.recover(signal);
-    assert.equal(await node.sh("cd data; echo * .fleet*/*"), "c d .fleet-old/a .fleet-old/b\n");
+    assert.equal(
+      await node.sh("cd data; echo * .fleet*/*"),
+      "c d .fleet-old/a .fleet-old/b\n",
+    );
   });
 }
 
 test("a restore that 0.3.0 has begun replaces only the data that is not in place yet", async () => {
-  await using node = await replacingNode(`mkdir -p done/inner behind open; ln -s ../behind done/link
-    for part in done/inner behind open; do echo saved >$part/f; done`);
-  const request = await node.repository("done", "done/inner", "done/link", "open");
+  await using node = await replacingNode(
+    `mkdir -p done/inner behind open; ln -s ../behind done/link
+    for part in done/inner behind open; do echo saved >$part/f; done`,
+  );
+  const request = await node.repository(
+    "done",
+    "done/inner",
+    "done/link",
+    "open",
+  );
   await node.sh("echo bad >behind/f; echo bad >open/f");
   const adopted = (name: string) =>
-    marker(`${node.own}/incoming/${keyOf(node.own, `${node.disk}/${name}`)}`, "adopted");
+    marker(
+      `${node.own}/incoming/${keyOf(node.own, `${node.disk}/${name}`)}`,
+      "adopted",
+    );
   writeNote(adopted("done"), request.at);
   writeNote(adopted("open"), "the time of an earlier job");
   assert.equal((await node.step("replace", request)).length, 4);
-  assert.equal(await node.sh("cat done/inner/f behind/f open/f"), "saved\n".repeat(3));
+  assert.equal(
+    await node.sh("cat done/inner/f behind/f open/f"),
+    "saved\n".repeat(3),
+  );
   assert.deepEqual(
     node.aside().map(({ name }) => name),
     [`${node.disk}/done/link`, `${node.disk}/open`],
   );
+});
+
+test("a backup that has only the link to a volume's files is refused in its plan", async () => {
+  await using node = await replacingNode(
+    "mkdir moved; echo rows >moved/f; ln -s moved _data",
+  );
+  const request = await node.repository("_data");
+  const [access, name] = [request.access!, `${node.disk}/_data`];
+  const tags = tagsOf({ access, stack: "shop" }, [{
+    name,
+    path: name,
+    slots: [],
+    parents: [],
+  }], false);
+  const { snapshot_id } = await new Restic(access, `${node.disk}/cache`)
+    .json<{ snapshot_id: string }>([
+      "backup",
+      ...tags.map((tag) => `--tag=${tag}`),
+      name,
+    ], { signal });
+  const old = {
+    ...node.from("repository", ["_data"], snapshot_id.slice(0, 8)),
+    access,
+  };
+  await assert.rejects(node.step("plan", old), /only a link was saved/);
 });

@@ -1,5 +1,6 @@
 /** Chooses what to fetch of an area's new data. */
 import { FleetError } from "../../../../base/errors.ts";
+import { dataTitle } from "../../../../model/task_data.ts";
 import { LOST_AND_FOUND } from "../folders.ts";
 import type { Area } from "./areas.ts";
 import { folderFacts } from "./entries.ts";
@@ -34,14 +35,21 @@ interface Selecting {
   readonly signal: AbortSignal;
 }
 
-/** @throws FleetError invalid if the new data has a file in the place of a mount */
+/** @throws FleetError invalid if the new data is a link, or has a file in the place of a mount */
 export async function select(
   area: Area,
   source: Source,
   { counted, stays, signal }: Selecting,
 ): Promise<Selection> {
-  const [wanted, partial, staying]: [string[], Folders, HashSet] = [[], {}, new HashSet()];
-  const [holes, isMounted] = [area.holes.map(bytePath), isMountPoint(area.path)];
+  const [wanted, partial, staying]: [string[], Folders, HashSet] = [
+    [],
+    {},
+    new HashSet(),
+  ];
+  const [holes, isMounted] = [
+    area.holes.map(bytePath),
+    isMountPoint(area.path),
+  ];
   const open: { folder: Entry; firstWanted: number }[] = [];
   const close = () => {
     const { folder: { path }, firstWanted } = open.pop()!;
@@ -49,14 +57,19 @@ export async function select(
   };
   const leaveOut = () => open.forEach(({ folder }) => partial[folder.path] ??= folderFacts(folder));
   let bytes = 0;
+  let isLink = false;
   let misfit: string | undefined;
   await source.list(area.from, (entry) => {
     const { path, type } = entry;
+    isLink ||= type === "other" && path + area.inner === "";
     while (open.length > 0 && !below(open.at(-1)!.folder.path, path)) close();
     const hole = holes.find((hole) => below(hole, path) !== undefined);
     if (hole !== undefined) return hole === `/${LOST_AND_FOUND}` || leaveOut();
-    if (type === "folder") open.push({ folder: entry, firstWanted: wanted.length });
-    else if ((isMounted && path === "") || holes.some((hole) => below(path, hole))) misfit = path;
+    if (type === "folder") {
+      open.push({ folder: entry, firstWanted: wanted.length });
+    } else if (
+      (isMounted && path === "") || holes.some((hole) => below(path, hole))
+    ) misfit = path;
     else if (stays?.(entry)) {
       staying.add(path);
       return leaveOut();
@@ -64,6 +77,15 @@ export async function select(
     bytes += newBytes(entry, counted);
   }, signal);
   while (open.length > 0) close();
+  // Before 0.5.0, a backup did not follow a link in the place of a volume's folder.
+  if (isLink) {
+    throw new FleetError(
+      "invalid",
+      `only a link was saved of ${
+        dataTitle(area.name)
+      }, and none of its files: choose a newer backup`,
+    );
+  }
   if (misfit === undefined) return { wanted, bytes, partial, staying };
   throw new FleetError(
     "invalid",
