@@ -52,7 +52,8 @@ async function areHandedOver(
   ports: readonly UsedPort[],
   signal: AbortSignal,
 ): Promise<boolean> {
-  const [held, users] = await Promise.all([holders(engine, signal), portUsers(ports)]);
+  // In this order, the proxy of a container that stops meanwhile is not taken for a program.
+  const [held, users] = [await holders(engine, signal), await portUsers(ports)];
   return ports.every(({ protocol, port }) => {
     const holder = held.get(`${protocol}/${port}`);
     if (holder) return holder.isTask;

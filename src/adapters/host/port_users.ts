@@ -40,15 +40,9 @@ export async function portUsers(
     const asked = ports.filter((one) => one.protocol === protocol);
     if (asked.length === 0) continue;
     const wanted = portFinder(asked.map((one) => ({ ...one, published: one.port })));
-    const texts = await Promise.all(
-      [protocol, `${protocol}6`].map((name) =>
-        Deno.readTextFile(`/proc/self/net/${name}`).catch(() => "")
-      ),
-    );
-    const state = protocol === "tcp" ? LISTEN : BOUND;
     const inodes = new Map<string, number>();
-    for (const { local, port, state: is, inode } of texts.flatMap(parseSockets)) {
-      const entry = is === state ? wanted(protocol, port) : undefined;
+    for (const { local, port, inode } of await listeners(protocol)) {
+      const entry = wanted(protocol, port);
       if (!entry || !covers(local, entry.addresses)) continue;
       // The kernel's own sockets, such as WireGuard's, have no inode.
       if (inode === "0") found.set(`${protocol}/${port}`, "another program");
@@ -58,7 +52,11 @@ export async function portUsers(
     // The agent relays each published port itself. A search of all processes for each audit would
     // take longer with each container.
     const mine = own === Deno.pid ? ownSockets() : new Set<string>();
-    const owners = await ownersOf(new Set(inodes.keys()).difference(mine));
+    const others = new Set(inodes.keys()).difference(mine);
+    const owners = await ownersOf(others);
+    // A socket can close during the search, as when a port passes between the mesh and the engine.
+    const open = others.size > 0 ? (await listeners(protocol)).map(({ inode }) => inode) : [];
+    for (const inode of others.difference(new Set(open))) inodes.delete(inode);
     for (const [inode, port] of inodes) {
       const isOwn = mine.has(inode);
       if (isOwn && (protocol === "udp" || isMesh(port))) continue;
@@ -69,6 +67,16 @@ export async function portUsers(
     }
   }
   return found;
+}
+
+async function listeners(protocol: "tcp" | "udp"): Promise<ReturnType<typeof parseSockets>> {
+  const texts = await Promise.all(
+    [protocol, `${protocol}6`].map((name) =>
+      Deno.readTextFile(`/proc/self/net/${name}`).catch(() => "")
+    ),
+  );
+  const wanted = protocol === "tcp" ? LISTEN : BOUND;
+  return texts.flatMap(parseSockets).filter(({ state }) => state === wanted);
 }
 
 /** Whether a socket, with its address as the kernel prints it, listens at one of `addresses`. */

@@ -36,3 +36,21 @@ Deno.test("UDP: programs of the machine are named, and the agent's own sockets a
   assert.deepEqual([...found.keys()], [`udp/${port}`]);
   socket.close();
 });
+
+Deno.test("a socket that closes during the search has no user", async () => {
+  const listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
+  let isOpen = true;
+  const asked = {
+    protocol: "tcp" as const,
+    port: (listener.addr as Deno.NetAddr).port,
+    // The search compares the addresses after it has read the kernel's list.
+    addresses: Object.assign(["127.0.0.1"], {
+      includes(): boolean {
+        if (isOpen) listener.close();
+        isOpen = false;
+        return true;
+      },
+    }),
+  };
+  assert.equal((await portUsers([asked])).size, 0);
+});

@@ -96,9 +96,14 @@ export class TakenPorts {
     if (asked !== this.#known || again) {
       this.#found = await this.#find(published);
       const ofTasks = this.#found.length > 0 ? await this.#ofTasks() : new Set();
+      // The listener may have been a task that has stopped between the two questions.
+      const isOfProgram = ({ protocol, port }: Listener): boolean =>
+        !ofTasks.has(`${protocol}/${port}`);
+      if ((asked !== this.#known || this.#passing.size > 0) && this.#found.some(isOfProgram)) {
+        this.#found = await this.#find(published);
+      }
       this.#passing = new Set(
-        this.#found.filter(({ protocol, port }) => ofTasks.has(`${protocol}/${port}`))
-          .map(({ key }) => key),
+        this.#found.filter((one) => !isOfProgram(one)).map(({ key }) => key),
       );
       this.#known = asked;
     }

@@ -38,7 +38,7 @@ Deno.test("a port becomes free at the next audit after the program has ended", a
   assert.equal((await taken.look([port(8080)], false)).free.length, 0);
   users.clear();
   assert.equal((await taken.look([port(8080)], false)).free.length, 0);
-  assert.equal(looks, 1);
+  assert.equal(looks, 2, "only the first check asks, and confirms its finding");
   assert.equal((await taken.look([port(8080)], true)).free.length, 1);
 });
 
@@ -100,4 +100,14 @@ Deno.test("a program at one address of a shared port takes only that address", a
   const servers = ["127.0.0.1", "127.0.0.2"].map((one) => ({ ...port(53), addresses: [one] }));
   const { free, problems } = await taken.look(servers, false);
   assert.deepEqual([free, problems.size], [[servers[1]], 1]);
+});
+
+Deno.test("a task that stops during the check is not taken for a program", async () => {
+  const users = new Map([["tcp/8080", "docker-proxy (pid 9)"]]);
+  const taken = new TakenPorts(() => Promise.resolve(new Map(users)), () => {
+    users.clear();
+    return Promise.resolve(new Set());
+  });
+  const { free, problems } = await taken.look([port(8080)], false);
+  assert.deepEqual([free.length, problems.size], [1, 0]);
 });
