@@ -63,15 +63,15 @@ Deno.test("one refusal, or one refusing node, fails nothing", async () => {
   assert((await run(world, file({ web: { ...APP, deploy: { replicas: 2 } } }))).ok);
 });
 
-Deno.test("the same file succeeds once any one node has the port free", async () => {
-  for (const free of ["n1", "n2"]) {
-    await using world = await StackWorld.start(2);
-    const refusing = refuse(world, "beforePrepare", { NodeOnly: true });
-    await failsSoon(world, file({ web: APP }), /not found/);
-    await failsSoon(world, file({ web: APP }), /not found/);
-    refusing.delete(free);
-    assert.equal((await run(world, file({ web: APP }))).reason, "");
-  }
+Deno.test("the same file succeeds once the project's node has the port free", async () => {
+  await using world = await StackWorld.start(2);
+  const refusing = refuse(world, "beforePrepare", { NodeOnly: true });
+  await failsSoon(world, file({ web: APP }), /not found/);
+  const home = world.managers.truth.get("stack", "shop")!.Home!.NodeID;
+  refusing.delete(home === "n1" ? "n2" : "n1");
+  await failsSoon(world, file({ web: APP }), /not found/);
+  refusing.clear();
+  assert.equal((await run(world, file({ web: APP }))).reason, "");
 });
 
 Deno.test("the same file tries a refused service at once, however long its back-off is", async () => {

@@ -175,14 +175,26 @@ Deno.test("a move that fails takes no service along", async () => {
   assert.equal(await project.nodes(SHOP), "n2");
 });
 
-Deno.test("a service that the new node refuses runs again, and is then left alone", async () => {
-  const project = await new Project().up({ web: "" }, "n2");
-  project.work = ({ NodeID }) => NodeID === "n3" ? "rejected" : "runs";
-  project.perform("stack.move", { name: "s", to: "n3" });
-  assert.equal(await project.nodes({ web: "" }), "n2");
-  const before = project.running();
-  await project.advance(3_600_000);
-  assert.deepEqual(project.running(), before);
+Deno.test("a start that its home refuses is tried there again, also after a move", async () => {
+  for (const first of ["n3", "n2"]) {
+    const project = new Project();
+    project.work = ({ NodeID }) => NodeID === "n3" ? "rejected" : "runs";
+    await project.up(FREE, first);
+    if (first !== "n3") project.perform("stack.move", { name: "s", to: "n3" });
+    await project.run();
+    project.work = () => "runs";
+    await project.advance(600_000);
+    assert.equal(await project.nodes(FREE), "n3");
+    assert.equal(project.running().length, Object.keys(FREE).length);
+  }
+});
+
+Deno.test("after the loss of its node, a refused service takes any other", async () => {
+  const project = await new Project().up({ web: "", cache: "" }, "n2");
+  project.work = ({ NodeID, ServiceAnnotations }) =>
+    NodeID === "n1" && ServiceAnnotations?.Name === "s_web" ? "rejected" : "runs";
+  project.lose("n2");
+  assert.equal(await project.nodes({ web: "" }), "n3");
 });
 
 Deno.test("single volumes go to one node, and the project follows the last", async () => {

@@ -35,51 +35,81 @@ export function firstNode(
   infos: readonly NodeInfo[],
   trial: Trial,
 ): NodeInfo | undefined {
-  const { view } = trial;
-  const service = view.get("service", task.ServiceID ?? "");
-  const project = projectOf(service?.Spec);
   if (infos.length < 2 || task.Spec.Placement?.Preferences?.length) return undefined;
-  if (!project && task.Slot! > 1) return undefined;
-  const { others, names } = bundleOf(view, task);
-  const stack = stackOf(task);
-  if (!project && (names.length === 0 || (others.length === 0 && stack === undefined))) return;
+  const project = projectOf(trial.view.get("service", task.ServiceID ?? "")?.Spec);
+  return project ? projectNode(project, task, infos, trial) : spreadNode(task, infos, trial);
+}
+
+/** The first of the service's own nodes that has what its file asks for, or else one for the project. */
+function projectNode(
+  project: string,
+  task: Task,
+  infos: readonly NodeInfo[],
+  trial: Trial,
+): NodeInfo | undefined {
   const needs = bundleNeeds(task, trial);
-  const own = new Set(needs.map(({ task }) => task.ServiceID));
-  const services = stack === undefined || project && others.length === 0
-    ? []
-    : [...view.all("service")].filter(({ Spec }) => Spec.Labels?.[STACK_LABEL] === stack);
-  // The stack's other services could take the room of a service that waits for its dependencies.
-  const rest = services.filter(({ ID, Spec }) => !own.has(ID) && reserves(Spec))
-    .sort((a, b) => a.Spec.Name! < b.Spec.Name! ? -1 : 1).slice(0, MAX_NEIGHBOURS)
-    .flatMap((service) => replicas(view, service))
-    .map((task): Need => ({ task, filters: needOf(task, trial).filters.filter((f) => f.dynamic) }));
-  const wishes = project
-    ? [task.PreferredNodeID, homeNode(view, project)?.ID, lastNode(view, service!)]
-    : [];
-  // Mostly the first wish holds, and no other node needs a trial.
-  const wishId = wishes.find(Boolean);
-  const [wished] = fitting(
-    infos.filter(({ node }) => node.ID === wishId),
-    [...needs, ...rest],
-    trial,
-  );
-  if (wished && rankOf(needs, trial)(wished) === 0) return wished;
+  const rest = bundleOf(trial.view, task).others.length > 0 ? restOfStack(task, needs, trial) : [];
+  const ids = [task.PreferredNodeID ?? [], ownNodes(trial.view, task)].flat();
+  // Mostly the first one suits, and no other node needs a trial.
+  const first = infos.filter(({ node }) => node.ID === ids[0]);
+  const [usual] = fitting(first, [...needs, ...rest], trial);
+  if (usual && rankOf(needs, trial)(usual) === 0) return usual;
+  const best = roomiest(unflawed(fitting(infos, needs, trial), needs, trial), needs, rest, trial);
+  const byId = new Map(best.map((info) => [info.node.ID, info]));
+  const isBest = (id: string): boolean => byId.has(id);
+  return byId.get(ids.find(isBest) ?? nodesFor(project, infos, trial).find(isBest) ?? "");
+}
+
+/** The ids of the project's home and of the service's last node. None outside a project. */
+function ownNodes(view: View, { ServiceID = "" }: Task): string[] {
+  const service = view.get("service", ServiceID);
+  const project = projectOf(service?.Spec);
+  return project ? [homeNode(view, project)?.ID ?? [], lastNode(view, service!) ?? []].flat() : [];
+}
+
+/** Outside a project, the bundles of a stack take turns. */
+function spreadNode(task: Task, infos: readonly NodeInfo[], trial: Trial): NodeInfo | undefined {
+  if (task.Slot! > 1) return undefined;
+  const { others, names } = bundleOf(trial.view, task);
+  const stack = stackOf(task);
+  if (names.length === 0 || (others.length === 0 && stack === undefined)) return undefined;
+  const needs = bundleNeeds(task, trial);
   const suited = unflawed(fitting(infos, needs, trial), needs, trial);
-  const roomy = rest.length > 0 ? fitting(suited, [...needs, ...rest], trial) : [];
-  const best = roomy.length > 0 ? roomy : suited;
-  if (project) {
-    const byId = new Map(best.map((info) => [info.node.ID, info]));
-    const firstOf = (ids: readonly (string | undefined)[]): NodeInfo | undefined =>
-      byId.get(ids.find((id) => byId.has(id ?? "")) ?? "");
-    return firstOf(wishes) ?? firstOf(nodesFor(project, infos, trial));
-  }
-  const used = suited.find((info) => [...own].some((id) => info.countOf(id ?? "") > 0));
+  const used = suited.find((info) => needs.some(({ task }) => info.countOf(task.ServiceID!) > 0));
+  if (used) return used;
   const first = needs.map(({ task }) => task.ServiceAnnotations?.Name ?? "").sort()[0]!;
   const turn =
-    services.filter(({ Spec }) =>
+    stackServices(trial.view, stack).filter(({ Spec }) =>
       Spec.Name! < first && commonMounts(Spec.TaskTemplate).some(({ writes }) => writes)
     ).length;
-  return used ?? inTurn(best, stack, turn % MAX_TURNS);
+  const best = roomiest(suited, needs, restOfStack(task, needs, trial), trial);
+  return inTurn(best, stack, turn % MAX_TURNS);
+}
+
+const stackServices = (view: View, stack: string | undefined): Service[] =>
+  stack === undefined
+    ? []
+    : [...view.all("service")].filter(({ Spec }) => Spec.Labels?.[STACK_LABEL] === stack);
+
+/** The stack's other services could take the room of a service that waits for its dependencies. */
+function restOfStack(task: Task, needs: readonly Need[], trial: Trial): Need[] {
+  const own = new Set(needs.map(({ task }) => task.ServiceID));
+  return stackServices(trial.view, stackOf(task))
+    .filter(({ ID, Spec }) => !own.has(ID) && reserves(Spec))
+    .sort((a, b) => a.Spec.Name! < b.Spec.Name! ? -1 : 1).slice(0, MAX_NEIGHBOURS)
+    .flatMap((service) => replicas(trial.view, service))
+    .map((task): Need => ({ task, filters: needOf(task, trial).filters.filter((f) => f.dynamic) }));
+}
+
+/** The nodes that have room for `rest` too, or else all. */
+function roomiest(
+  infos: readonly NodeInfo[],
+  needs: readonly Need[],
+  rest: readonly Need[],
+  trial: Trial,
+): readonly NodeInfo[] {
+  const roomy = rest.length > 0 ? fitting(infos, [...needs, ...rest], trial) : [];
+  return roomy.length > 0 ? roomy : infos;
 }
 
 /** The results of {@link nodesFor} in one pass, so that all tasks of a project get the same. */
@@ -154,20 +184,24 @@ export function fitting(
   return infos.filter((info) => !refusalOn(info, needs, (task) => ids.has(task.ServiceID), trial));
 }
 
-/** Counts what speaks against a node: abandoned data, many failures, and ports that programs have. */
+/**
+ * Counts what speaks against a node: abandoned data, many failures, and ports that programs have.
+ * The last two send no service of a project away, unless it has just lost its node.
+ */
 export function flawsOf(needs: readonly Need[], trial: Trial): (info: NodeInfo) => number {
   const { view, claims, nowMs } = trial;
   const volumes = needs.flatMap(({ task }) => dataOf(view, task))
     .flatMap(({ name }) => claims.get(name) ?? []);
-  const hasRunOn = ({ ServiceID = "" }: Task, { node }: NodeInfo): boolean =>
-    [...view.tasksOfService(ServiceID)].some((one) => one.NodeID === node.ID && one.RunningAt);
+  const own = new Set(needs.flatMap(({ task }) => {
+    const ids = ownNodes(view, task);
+    return view.get("node", ids.at(-1) ?? "")?.Status.State === "down" ? [] : ids;
+  }));
+  const refuses = (info: NodeInfo, task: Task): boolean | undefined =>
+    info.failuresOf(versionKey(task), nowMs) >= MANY_FAILURES ||
+    task.ServiceAnnotations?.Labels?.[AVOID_LABEL]?.split(",").includes(info.node.ID);
   return (info) =>
     volumes.filter((volume) => isLeft(volume, info.node.ID)).length +
-    needs.filter(({ task }) =>
-      info.failuresOf(versionKey(task), nowMs) >= MANY_FAILURES ||
-      task.ServiceAnnotations?.Labels?.[AVOID_LABEL]?.split(",").includes(info.node.ID) &&
-        !hasRunOn(task, info)
-    ).length;
+    (own.has(info.node.ID) ? 0 : needs.filter(({ task }) => refuses(info, task)).length);
 }
 
 /** 0 is best. Only a manager's socket shows the cluster. */

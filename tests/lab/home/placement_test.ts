@@ -4,13 +4,13 @@ import { until } from "../../support/until.ts";
 import { PROJECTS, withHomeServer } from "../support/home_server/home_server.ts";
 import { idleService } from "../support/home_server/images.ts";
 
-Deno.test("a project begins where it can run", async (t) => {
+Deno.test("a project stays on one node", async (t) => {
   await withHomeServer("home-place", { hosts: 2 }, async (server) => {
     await server.form();
     const [h1, h2] = [server.host("h1"), server.host("h2")];
 
     await t.step(
-      "the plan says that a taken port sends a service and its data elsewhere",
+      "a taken port fails the start at home, until a constraint names another node",
       async () => {
         const cwd = `${PROJECTS}/site`;
         await h1.sh("docker run -d --init --network host busybox:latest httpd -f -p 8080");
@@ -18,10 +18,18 @@ Deno.test("a project begins where it can run", async (t) => {
         const web = { ...idleService("pages:/data"), ports: ["8080:80"] };
         await h1.writeProject(cwd, { services: { web }, volumes: { pages: {} } });
         const plan = await h1.sh("fleet up --dry-run 2>&1", { cwd });
-        assert.match(plan, /gets new data on h2: volume site_pages/);
-        const warning = /starts on another node, because on h1, .*httpd.* has port 8080\/tcp/;
-        assert.match(plan, warning);
-        assert.match(await h1.sh("fleet up 2>&1", { cwd }), warning);
+        assert.match(plan, /gets new data on h1: volume site_pages/);
+        assert.doesNotMatch(plan, /another node/);
+        const { code, stderr } = await h1.try("fleet up", { cwd });
+        assert.equal(code, 1);
+        assert.match(stderr, /port 8080\/tcp of service site_web is in use by .*httpd/);
+        assert.equal(await h2.sh("docker ps -aq"), "");
+        const deploy = { placement: { constraints: ["node.hostname==h2"] } };
+        await h1.writeProject(cwd, {
+          services: { web: { ...web, deploy } },
+          volumes: { pages: {} },
+        });
+        await h1.sh("fleet up", { cwd });
         assert.match(await h2.sh("docker ps --format '{{.Names}}'"), /^site-web-1/m);
       },
     );

@@ -90,9 +90,9 @@ export class FirstNodes {
         return user ? `on ${nodeName(info.node)}, ${user} has port ${text}` : [];
       }).slice(0, 1);
     const homeId = homeNode(this.#trial.view, projectOf(spec))?.ID;
-    if (able.some((info) => info.node.ID === homeId && clashOn(info).length === 0)) {
-      return undefined;
-    }
+    const home = able.find(({ node }) => node.ID === homeId);
+    // A program's port fails the start at home, as under Compose.
+    if (home && !ports.some((port) => this.#serviceAt(home, port))) return undefined;
     const clashes = able.flatMap(clashOn);
     if (clashes.length === 0 || clashes.length === able.length) return undefined;
     const named = clashes.sort().slice(0, MAX_NAMED_NODES).join("; ");

@@ -47,7 +47,7 @@ const isMisfit = (task: Task): boolean => isAboutFit(waitOf(task));
 
 /**
  * One refusal can pass, and another node may accept the task. The scheduler returns to a node only
- * if it has no other, and does not return at all for a while if the node lacks a path or a variant.
+ * if it is the project's or the only one, and not for a while if the node lacks a path or a variant.
  */
 function lastRefusal(slot: readonly Task[]): Task | undefined {
   if (slot.some(({ RunningAt }) => RunningAt)) return undefined;
