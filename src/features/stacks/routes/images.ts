@@ -92,23 +92,30 @@ export class Images {
    * and so does Git, because a commit often comes before its image.
    * @throws FleetError conflict if no node has the service's new image, or can get it
    */
-  async #require({ name, spec, asItRuns }: ServicePlan, image: string): Promise<void> {
+  async #require({ spec, asItRuns }: ServicePlan, image: string): Promise<void> {
     const { DryRun, Pull = !DryRun, Resolve, Repo } = this.#request;
     const sources = this.#sources;
-    if (!follows(spec) || asItRuns || Repo || clusterImage(image)) return;
+    const wanted = imageOf(spec);
+    if (!follows(spec) || Repo || clusterImage(image)) return;
+    if (asItRuns && imageOf(asItRuns) === wanted) return;
     if (Resolve === "never" && !forbidsPulls(this.#request)) return;
     if (DryRun && !Pull && !this.#request.Takeover) return;
-    if (await sources.inspect(image) || await sources.inspect(imageOf(spec))) return;
-    let failure: PullFailure | undefined;
+    // In containerd's store, an image whose tag has moved has only its id, which is its digest.
+    if (await sources.inspect(wanted) || await sources.inspect(wanted.split("@").at(-1)!)) return;
+    let [failure, isListed]: [PullFailure | undefined, boolean] = [undefined, false];
     if (settingsOf(spec.TaskTemplate?.ContainerSpec).pull_policy !== "never") {
-      // A lookup costs less than a pull, and only a pull on the only node has the last word.
-      const hasTried = sources.pulled(image) && await sources.isOnlyNode();
-      if (!hasTried && await sources.ofRegistry(image).then(() => true, () => false)) return;
-      if (!Pull) return void this.lacking.add(image);
-      ({ failure } = await sources.pull(image, spec));
+      const lookUp = (): Promise<boolean> =>
+        sources.ofRegistry(image).then(() => true, () => false);
+      if (!Pull && DryRun && await lookUp()) return;
+      if (!Pull) return void this.lacking.add(image.split("@", 1)[0]!);
+      // A registry can list an image and still refuse it, so only a pull tells.
+      ({ failure } = await (sources.pulled(wanted) ?? sources.pulled(image) ??
+        sources.pull(wanted, spec)));
       if (failure === undefined) return;
+      isListed = await lookUp();
     }
-    await checkOtherSources(this.#parts.own, { service: name, image, failure }, this.#signal);
+    const missing = { spec, image, failure, isListed };
+    await checkOtherSources(this.#parts.own, missing, this.#signal);
   }
 
   /** Undefined if the request will be repeated with a pull. Empty if the digest stays unknown. */

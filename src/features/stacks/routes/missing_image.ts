@@ -7,6 +7,14 @@ import { nodeLevel } from "../../../model/levels.ts";
 import { pullProblem } from "../../../model/pull_problem.ts";
 import type { PullProblem } from "../../../model/pull_problem.ts";
 import { registryOf } from "../../../model/registry_login.ts";
+import { isAvailable } from "../../../core/scheduler/filters.ts";
+import { isAllowedOn, lastNode } from "../../../core/scheduler/project_home.ts";
+import { nodeName } from "../../../model/node.ts";
+import type { Node } from "../../../model/node.ts";
+import { homeNode, projectOf } from "../../../model/project_home.ts";
+import type { ServiceSpec } from "../../../model/service_spec.ts";
+import type { View } from "../../../model/view.ts";
+import { imageOf } from "../core/missing.ts";
 import { STACK_CALLS } from "../model/stack_calls.ts";
 import type { PullFailure } from "./image_sources.ts";
 
@@ -14,15 +22,17 @@ const MAX_ASKED_NODES = 32;
 const CALL = STACK_CALLS["find-image"];
 
 interface Missing {
-  readonly service: string;
+  readonly spec: ServiceSpec;
   readonly image: string;
   /** Undefined if `pull_policy` forbids a pull. */
   readonly failure: PullFailure | undefined;
+  /** Whether the registry has answered the lookup of the image. */
+  readonly isListed: boolean;
 }
 
 /**
- * Asks the other nodes for an image that this node cannot get. A node that is ready and gives no
- * answer may have it.
+ * Asks the service's other possible nodes for an image that this node cannot get. A node that is
+ * ready and gives no answer may have it.
  * @throws FleetError conflict
  */
 export async function checkOtherSources(
@@ -30,37 +40,50 @@ export async function checkOtherSources(
   missing: Missing,
   signal: AbortSignal,
 ): Promise<void> {
-  const { image, failure } = missing;
+  const { spec, failure, isListed } = missing;
   const problem = failure === undefined ? "never" : pullProblem(failure);
   // A silent engine may come back, and a task's pull makes its node free some space.
   const mayPass = !failure?.status || failure.message.includes("no space left on device");
   if (problem === "other" && mayPass) return;
   const { nodeId } = backend.localState();
-  const { value: nodes } = await backend.read(
-    (view) =>
-      [...view.all("node")].filter(({ ID, Status }) => ID !== nodeId && Status.State !== "down"),
+  const { value: { home, all } } = await backend.read(
+    (view) => ({ home: fixedNode(view, spec), all: [...view.all("node")] }),
     signal,
   );
+  // The scheduler takes a service away from a node for which its image has no variant.
+  const nodes = (home && problem !== "platform" ? [home] : all)
+    .filter(({ ID, Status }) => ID !== nodeId && Status.State !== "down");
   if (nodes.length > MAX_ASKED_NODES) return;
+  const isOfThisNode = problem === "unreachable" || problem === "platform";
+  // Another node's lookup proves no more than this node's.
+  const asksRegistry = problem !== "never" && (isOfThisNode || !isListed);
   const hopes = await Promise.all(nodes.map(async (node) => {
     if (nodeLevel(node, CALL.feature) < CALL.level) return true;
-    const args = { image, asksRegistry: problem !== "never" };
+    const args = { image: imageOf(spec), asksRegistry };
     const found = await callNode(nodeLink(backend), node.ID, CALL, args, { signal })
       .catch(() => "here");
     // That node has asked without a login.
-    return found === "refused"
-      ? problem === "unreachable" || problem === "other"
-      : found !== "nowhere";
+    return found === "refused" ? isOfThisNode : found !== "nowhere";
   }));
   signal.throwIfAborted();
-  if (!hopes.includes(true)) throw new FleetError("conflict", sentence(missing, problem));
+  if (!hopes.includes(true)) throw new FleetError("conflict", sentence(missing, problem, home));
+}
+
+/** The project's home, if the service runs there, and stays there although the cluster has others. */
+function fixedNode(view: View, Spec: ServiceSpec): Node | undefined {
+  const [node, service] = [homeNode(view, projectOf(Spec)), view.byName("service", Spec.Name!)];
+  const stays = node && service && view.count("node") > 1 && isAvailable({ node }) &&
+    lastNode(view, service) === node.ID && isAllowedOn({ ...service, Spec }, node);
+  return stays ? node : undefined;
 }
 
 function sentence(
-  { service, image, failure }: Missing,
+  { spec, image, failure }: Missing,
   problem: PullProblem,
+  home: Node | undefined,
 ): string {
   const registry = registryOf(image);
+  const absent = home ? `is not on ${nodeName(home)}` : "is on no node";
   const [cause, way] = {
     "not-found": ["does not exist", "correct its name or tag"],
     "unauthorized": [
@@ -68,12 +91,12 @@ function sentence(
       `correct its name, or run fleet registry login ${registry}`,
     ],
     "unreachable": [
-      `is on no node, and ${registry} cannot be reached (${failure?.message})`,
+      `${absent}, and ${registry} cannot be reached (${failure?.message})`,
       "check its name and the network",
     ],
     "platform": ["has no variant for this machine", "choose another tag, or set platform:"],
-    "never": ["is on no node, and pull_policy or --pull is never", "build or pull it first"],
+    "never": [`${absent}, and pull_policy or --pull is never`, "build or pull it first"],
     "other": [`cannot be pulled (${failure?.message})`, "mend that, or try again later"],
   }[problem];
-  return `image ${image} of service ${service} ${cause}, so nothing was changed: ${way}`;
+  return `image ${image} of service ${spec.Name} ${cause}, so nothing was changed: ${way}`;
 }
