@@ -52,7 +52,7 @@ export async function checkTags(context: Context, uses: readonly TagUse[]): Prom
     const id = ran.Id.replace("sha256:", "").slice(0, 12);
     throw new FleetError(
       "conflict",
-      `Docker Compose would start another ${tag} than ${service} has run, so the stack stays: update it with "fleet up" first, or move the tag back for all projects with "docker tag ${id} ${tag}"`,
+      `Docker Compose would start another ${tag} than ${service} has run, so the stack stays: update it with "fleet up" or "fleet stack update" first, or move the tag back for all projects with "docker tag ${id} ${tag}"`,
     );
   }
 }

@@ -37,6 +37,7 @@ export async function createContainer(
   const image = await container.talk(() =>
     images.ensure(wanted, spec?.PullOptions?.RegistryAuth, signal, report, settings)
   );
+  await images.maybeMoveTag(task, image, signal);
   await container.talk(async () => await parts.nodeNetworks?.ensure(task, signal));
   const networks = await parts.networks(task, signal);
   await container.talk(() => checkFirstPorts(engine, task, signal));

@@ -17,6 +17,9 @@ import {
 } from "./engine.ts";
 import type { EngineApi } from "./engine.ts";
 import { clusterImage, clusterReference, copyOf } from "../../model/cluster_image.ts";
+import { composeImages } from "../../model/container_name.ts";
+import type { Task } from "../../model/task.ts";
+import { settingsOf } from "../../model/container_settings.ts";
 import type { ContainerSettings } from "../../model/container_settings.ts";
 import { StartError } from "../../core/task/controller.ts";
 import { sampling } from "../host/progress.ts";
@@ -96,6 +99,16 @@ interface Attempt {
   finishedAt: number;
 }
 
+/** A task's file names `tag`, and the task is pinned to `digest`. */
+export interface TagRequest {
+  readonly tag: string;
+  readonly digest: string;
+  /** The engine's name for the pinned image. */
+  readonly found: string;
+  readonly project: string | undefined;
+  readonly auth: string | undefined;
+}
+
 /** Gives access to the cluster's registry logins and to the images that the cluster stores. */
 export interface ImageSources {
   /** The cluster's login for the registry of an image. */
@@ -114,6 +127,8 @@ export interface ImageSources {
   pulled?(name: string): void;
   /** Whether `pulled` was called with this name, and no person has pulled it since. */
   owns?(name: string): boolean;
+  /** Gives the tag to the pinned image, if no other container can get that image by it. Never throws. */
+  maybeMoveTag?(request: TagRequest, signal: AbortSignal): Promise<void>;
   /** Called when a pull has failed because the engine's disk is full. */
   noSpace?(): void;
   /** Called when the cluster's copy has failed, before the pull from the image's registry. */
@@ -311,12 +326,22 @@ export class Images {
     return found && await this.#checked(copy, found);
   }
 
+  /** Compose's pull moves the file's tag, but a pull by digest does not. `found` is from `ensure`. */
+  async maybeMoveTag(task: Task, found: string, signal: AbortSignal): Promise<void> {
+    const spec = task.Spec.ContainerSpec;
+    const [tag = "", digest] = spec?.Image?.split("@") ?? [];
+    if (!digest || clusterImage(tag) || settingsOf(spec).pull_policy === "never") return;
+    if (!composeImages(task).map(taggedImage).includes(tag)) return;
+    const project = task.ServiceAnnotations?.Labels?.["com.docker.stack.namespace"];
+    const auth = spec?.PullOptions?.RegistryAuth;
+    await this.#sources.maybeMoveTag?.({ tag, digest, found, project, auth }, signal);
+  }
+
   /**
    * Returns the image name to use when creating a container. `found` is the image's local name, as
    * returned by `ensure`.
    *
-   * The first of `written` that names this very image wins. A missing tag is created, but none is
-   * moved, because other stacks and people's own containers may use it.
+   * The first of `written` that names this very image wins. A missing tag is created.
    *
    * Otherwise, if `found` differs from `image`, the result is the `name:tag` part of `image`, and
    * the tag is created if it is missing. If that tag already belongs to a different image, the

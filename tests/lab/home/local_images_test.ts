@@ -94,30 +94,23 @@ done`)).trim();
         await h1.sh(`curl -fs http://${registry}/v2/sent/tags/list | grep '"1"'`);
       });
 
-      await t.step("each kind of refused pull leaves the app alone", async () => {
-        const program = await Deno.readTextFile(
-          new URL("../support/refusing_registry.ts", import.meta.url),
-        );
-        await h2.write(`${PROJECTS}/registry.ts`, program);
-        await h2.sh(
-          `setsid -f ${Deno.execPath()} run -N ${PROJECTS}/registry.ts ${h2.address} </dev/null >/dev/null 2>&1`,
-        );
-        await until(
-          "it answers",
-          async () => (await h1.try(`curl http://${registryOf(h2)}`)).code === 0,
-        );
-        await h1.sh("fleet up -d", await project("kept", { a: { ...LASTS, image: "busybox" } }));
-        const before = await ids("kept");
-        const wrong: string[] = [];
-        for (const [name, { advice }] of Object.entries(REFUSALS)) {
-          const at = await project("kept", {
-            a: { ...LASTS, image: `${registryOf(h2)}/team/${name}` },
-          });
-          const { stderr } = await h1.try("fleet up -d", at);
-          if (!advice.test(stderr) || !stderr.includes("nothing was changed")) wrong.push(stderr);
-        }
-        assert.deepEqual(wrong, []);
-        assert.equal(await ids("kept"), before);
+      await t.step("an update keeps the image's name, and changes no other app", async () => {
+        const image = `${registry}/app:shared`;
+        const a = { ...LASTS, image };
+        const [one, two] = [await project("one", { a }), await project("two", { a })];
+        const runs = async (name: string) =>
+          (await h1.sh(`docker exec ${name}-a-1 sh -c 'echo $VERSION'
+docker ps -f name=${name}-a-1 --format {{.Image}}`)).trim().split("\n");
+        await moveTag(h3, "shared", 1);
+        for (const at of [one, two]) await h1.sh("fleet up -d", at);
+        await moveTag(h3, "shared", 2);
+        await h1.sh("fleet up -d --pull always", one);
+        assert.deepEqual(await runs("one"), ["2", image]);
+        assert.doesNotMatch(await h1.sh("fleet up -d", two), /Updating/);
+        await h1.sh("fleet stack rollback -y one; fleet up -d", one);
+        assert.equal((await runs("one"))[0], "1");
+        await h1.sh(`docker pull ${image}; fleet up -d`, two);
+        assert.deepEqual(await runs("two"), ["2", image]);
       });
 
       await t.step("eject starts the images that the stack has run", async () => {
@@ -154,6 +147,38 @@ done`)).trim();
         }
         await build(image, "2");
         assert.doesNotMatch(await h1.sh("fleet up -d", at), /Updating/);
+      });
+
+      await t.step("each kind of refused pull leaves the app alone", async () => {
+        const program = await Deno.readTextFile(
+          new URL("../support/refusing_registry.ts", import.meta.url),
+        );
+        await h2.write(`${PROJECTS}/registry.ts`, program);
+        await h2.sh(
+          `setsid -f ${Deno.execPath()} run -N ${PROJECTS}/registry.ts ${h2.address} </dev/null >/dev/null 2>&1`,
+        );
+        await until(
+          "it answers",
+          async () => (await h1.try(`curl http://${registryOf(h2)}`)).code === 0,
+        );
+        await h1.sh("fleet up -d", await project("kept", { a: { ...LASTS, image: "busybox" } }));
+        const before = await ids("kept");
+        const wrong: string[] = [];
+        for (const [name, { advice }] of Object.entries(REFUSALS)) {
+          const at = await project("kept", {
+            a: { ...LASTS, image: `${registryOf(h2)}/team/${name}` },
+          });
+          const { stderr } = await h1.try("fleet up -d", at);
+          if (!advice.test(stderr) || !stderr.includes("nothing was changed")) wrong.push(stderr);
+        }
+        assert.deepEqual(wrong, []);
+        await h2.sh(`docker tag busybox ${h3.address}:1/away`);
+        const away = await project("kept", { a: { ...LASTS, image: `${h3.address}:1/away` } });
+        assert.match(
+          (await h1.try("fleet up -d", away)).stderr,
+          /is not on h1.*nothing was changed/,
+        );
+        assert.equal(await ids("kept"), before);
       });
 
       await t.step("only an image that no node has or can get is refused", async () => {

@@ -18,6 +18,10 @@ export class FakeImages {
   /** The id of the image of each service's container. */
   running: string | undefined;
   isStopped = false;
+  /** The image to which the node has moved its tag for a task. */
+  moved: string | undefined;
+  /** The registry lists its images, and refuses their pulls with these words. */
+  refusal: string | undefined;
   /** Reproducible builds all have one date. */
   hasOneDate = false;
   /** containerd's store gives every image a digest, which it finds only under the image's tags. */
@@ -70,7 +74,7 @@ export class FakeImages {
     const { pathname, searchParams } = new URL(target, "http://engine");
     const [, kind, name = ""] = /\/(images|distribution)\/(.+)\/json$/.exec(pathname) ?? [];
     const wanted = kind === "distribution" ? name : searchParams.get("fromImage");
-    const message = wanted && this.failure(wanted);
+    const message = wanted && (this.failure(wanted) ?? (kind ? undefined : this.refusal));
     if (message) return Response.json({ message }, { status: 500 });
     if (kind === "distribution") {
       return Response.json({ Descriptor: { digest: this.#served(name).Id } });

@@ -44,6 +44,35 @@ Deno.test("fleet up does not go back to an older image of the engine", async () 
   await assertUnchanged(world);
 });
 
+Deno.test("a tag that has moved for another task changes no image, until it is pulled", async () => {
+  await using world = await running();
+  const old = world.container("web").Image;
+  const newer = world.images.moved = world.images.push(TAG);
+  world.images.pull(TAG);
+  await assertUnchanged(world);
+  await world.fleet("down");
+  world.write({ "compose.yaml": `services: {web: {image: "${TAG}"}, added: {image: "${TAG}"}}` });
+  await world.fleet("up");
+  for (const name of ["web", "added"]) assert.equal(world.container(name).Image, old);
+  world.images.moved = undefined;
+  await world.fleet("up");
+  assert.equal(world.container("web").Image, newer);
+});
+
+Deno.test("an image that its registry lists and refuses changes nothing on two nodes", async () => {
+  await using world = await running();
+  world.change((tx) => tx.create("node", { ...tx.get("node", "node1")!, ID: "node2" }));
+  world.images.push(TAG);
+  world.images.refusal = "the image is not signed";
+  for (const answer of ["registry", "refused"] as const) {
+    world.otherImage = answer;
+    for (const keys of [TAG, "app:2", "app:2, scale: 2"]) {
+      world.write({ "compose.yaml": `services: {web: {image: ${keys}}}` });
+      assert.match(await world.refused("up --pull always"), /not signed.*nothing was changed/);
+    }
+  }
+});
+
 for (const usesContainerd of [false, true]) {
   const store = usesContainerd ? "containerd's store" : "the classic store";
   Deno.test(`with ${store}, the cluster keeps and runs each image of docker build`, async () => {

@@ -104,6 +104,7 @@ export class World implements AsyncDisposable {
     publicImages: {
       lookUp: () => Promise.resolve(undefined),
       share: () => Promise.resolve(false),
+      isMovedTag: (tag, id) => this.images.moved === `${tag}@${id}`,
       keep: (id, as) => this.#keep(id, as),
     },
     backend: {
@@ -143,7 +144,10 @@ export class World implements AsyncDisposable {
   }
 
   #answer({ pathname, searchParams }: URL): unknown {
-    if (pathname === "/find-image") return this.otherImage;
+    if (pathname === "/find-image") {
+      const isKnown = this.otherImage === "here" || searchParams.get("asksRegistry") === "true";
+      return isKnown ? this.otherImage : "nowhere";
+    }
     if (pathname === "/volume-remove") return this.disk.delete(searchParams.get("name")!);
     if (pathname === "/data-aside") return { Aside: this.aside };
     if (pathname === "/data-users") return this.users;

@@ -25,12 +25,19 @@ export class SavedMap<Value> {
   }
 
   set(key: string, value: Value): void {
+    this.save(key, value).catch(() => {});
+  }
+
+  /** Like {@link set}, and resolves once the file has the entry. */
+  save(key: string, value: Value): Promise<void> {
     this.#entries.delete(key);
     this.#entries.set(key, value);
     if (this.#entries.size > MAX_ENTRIES) {
       this.#entries = new Map([...this.#entries].slice(-MAX_ENTRIES));
     }
-    this.#writing = this.#writing.then(() => this.#write()).catch(() => {});
+    const written = this.#writing.then(() => this.#write());
+    this.#writing = written.catch(() => {});
+    return written;
   }
 
   /** Resolves when all entries have been written to the file. */

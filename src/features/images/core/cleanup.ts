@@ -25,7 +25,7 @@ const KEEP_MS = 24 * 3_600_000;
 const EVENT_DELAY_MS = 5_000;
 
 /** Expands an image name to its full form: `nginx` becomes `docker.io/library/nginx:latest`. */
-function fullName(image: string): string {
+export function fullName(image: string): string {
   const whole = taggedImage(image);
   const { registry, name } = repositoryOf(whole);
   return `${registry}/${name}${whole.slice(whole.lastIndexOf(whole.includes("@") ? "@" : ":"))}`;

@@ -66,9 +66,13 @@ export class ImageCleanup {
     this.#builds = new SavedMap(`${dataDir}/images/builds.json`);
   }
 
-  start(cluster: NodeImages): void {
+  /** `onPull` gets the name of each image that the engine pulls. */
+  start(cluster: NodeImages, onPull: (name: string) => void): void {
     this.#cluster = cluster;
-    const record = (name: string) => this.#allPulls.set(name, Date.now());
+    const record = (name: string): void => {
+      this.#allPulls.set(name, Date.now());
+      onPull(name);
+    };
     this.#group.go("pulls", (signal) => followPulls(this.#engine, record, signal));
     this.#group.go("disk", (signal) => this.#watchDisk(signal));
     this.#cleanAfter(CLEAN_EVERY_MS);

@@ -2,6 +2,8 @@ import { serveCalls } from "../../../roles/exchange/node_calls.ts";
 import { BlobStore } from "../adapters/blob_store.ts";
 import { ClassicStore } from "../adapters/classic_store.ts";
 import { openEngineImage } from "../adapters/engine_images.ts";
+import { MovedTags } from "../adapters/moved_tags.ts";
+import type { TagRequest } from "../../../adapters/docker/images.ts";
 import { packInProcess } from "../adapters/pack_process.ts";
 import { serveLoopback } from "../adapters/loopback.ts";
 import type { LoopbackRegistry } from "../adapters/loopback.ts";
@@ -15,8 +17,8 @@ import { parseHostPort } from "../../../base/addresses.ts";
 import { abortable } from "../../../base/abortable.ts";
 import { isImageReference } from "../../../model/image_reference.ts";
 import { LOOKUP_MS } from "../../../model/pinned_image.ts";
-import { registryOf } from "../../../model/registry_login.ts";
-import { FleetError, kindOf } from "../../../base/errors.ts";
+import { loginInHeader, registryOf } from "../../../model/registry_login.ts";
+import { FleetError, kindOf, messageOf } from "../../../base/errors.ts";
 import { NodeImages } from "../node/node_images.ts";
 import { ImageCleanup } from "./image_cleanup.ts";
 import { ownCommand } from "../../../wiring/own_command.ts";
@@ -39,6 +41,8 @@ import { helperProgram, isHelperName } from "../model/logins.ts";
  * waiting for that login.
  */
 const HELPER_TIMEOUT_MS = 20_000;
+/** A container waits no longer for its image's name, because the registry may be out of reach. */
+const MOVE_TAG_MS = 5_000;
 /** Such a registry is another one on each node. */
 const LOOPBACK = /^(localhost|127\.|\[::1\])/;
 /** Time limit for getting a new copy of a damaged file. */
@@ -53,6 +57,7 @@ export class OwnImages {
   readonly cluster: NodeImages;
   readonly #cleanup: ImageCleanup;
   readonly #classic: ClassicStore;
+  readonly #tags: MovedTags;
   readonly #local: LocalImages;
   readonly #host: Host;
   readonly #closed = new AbortController();
@@ -69,6 +74,7 @@ export class OwnImages {
       (digest) => void this.#replace(digest),
     );
     this.#cleanup = new ImageCleanup(dataDir, engine, this.files, logger);
+    this.#tags = new MovedTags(engine, `${dataDir}/images/moved_tags.json`);
     const pack = packInProcess(ownCommand());
     this.#classic = new ClassicStore(`${dataDir}/images/layers.json`, pack);
     this.#local = {
@@ -99,7 +105,7 @@ export class OwnImages {
     const app = registryApp({ files: this.files, cluster, local: this.#local });
     const { port } = parseHostPort(IMAGE_REGISTRY, 0);
     this.#registry = await serveLoopback(port, (request) => app.fetch(request), this.#host.logger);
-    this.#cleanup.start(cluster);
+    this.#cleanup.start(cluster, (name) => this.#tags.notePull(name));
   }
 
   async close(): Promise<void> {
@@ -108,6 +114,7 @@ export class OwnImages {
     await this.#registry?.close();
     await this.files.close();
     await this.#classic.close();
+    await this.#tags.close();
   }
 
   /**
@@ -124,6 +131,22 @@ export class OwnImages {
 
   owns(name: string): boolean {
     return this.#cleanup.owns(name);
+  }
+
+  async maybeMoveTag(request: TagRequest, signal: AbortSignal): Promise<void> {
+    const [{ engine, logger }, { tag, auth }] = [this.#host, request];
+    const limit = AbortSignal.any([signal, AbortSignal.timeout(MOVE_TAG_MS)]);
+    const open = async (): ReturnType<typeof openPublic> => {
+      const login = loginInHeader(auth) ?? loginInHeader((await this.login(tag, limit))?.auth);
+      return await openPublic(engine, tag, login, limit);
+    };
+    await abortable(this.#tags.maybeMove(request, open, limit), limit).catch((error: unknown) =>
+      logger.log("debug", "a tag keeps its image", { tag, error: messageOf(error) })
+    );
+  }
+
+  isMovedTag(tag: string, id: string): boolean {
+    return this.#tags.has(tag, id);
   }
 
   copyFailed(image: string, reason: string): void {

@@ -129,6 +129,11 @@ export class ImageSources {
       (found.Manifests ?? []).filter(({ Kind }) => Kind === "image").map(({ ID }) => ID);
   }
 
+  /** Whether only a task's update has given the tag this image, and no pull or build. */
+  isMovedTag(tag: string, { Id }: EngineImage): boolean {
+    return this.#parts.publicImages?.isMovedTag(tag, Id) ?? false;
+  }
+
   async isOnlyNode(): Promise<boolean> {
     return (await this.#parts.own.read((view) => view.count("node"))).value === 1;
   }

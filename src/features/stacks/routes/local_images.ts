@@ -78,9 +78,15 @@ export async function withLocalImage(service: ServicePlan, choice: Choice): Prom
     return service;
   }
   const local = { tag, image };
-  // A deployment pulls by digest, which leaves the engine's tag behind. Also after `down`, that
+  // A deployment pulls by digest, which can leave the engine's tag behind. Also after `down`, that
   // older image must not start on the newer one's data.
   const last = running.split("@", 1)[0] === tag ? running : choice.ran.get(service.name) ?? "";
+  // Another stack's update, or one that was undone, is no request for this image.
+  if (sources.isMovedTag(tag, image)) {
+    if (running === tag) return unchanged;
+    const own = [last, ...choice.ran.values()].find((one) => one.startsWith(`${tag}@`));
+    if (own) return pin(own.split("@")[1]!);
+  }
   if (running === tag) {
     if (!await differsFromContainer(local, service, choice)) return unchanged;
   } else if (last.startsWith(`${tag}@`)) {

@@ -66,14 +66,6 @@ export const INTENDED: readonly (Known & { readonly reason: string })[] = [
         isEdited(d, "secret.txt") && had(d, "secret")),
   },
   {
-    name: "an image from up --pull always has its digest in its name",
-    reason: "A node moves no tag: the next up of another app would run a new version on its data.",
-    example: "add web moving-tag; compose up -d; move-tag; compose up -d --pull always",
-    explains: (d) =>
-      d.aspect === "field" && d.detail === "Config.Image" && d.fleet.endsWith("@sha256:ID") &&
-      had(d, "moving-tag") && d.script.some((step) => hasFlag({ step }, "--pull")),
-  },
-  {
     name: "a new restart policy replaces no container",
     reason: "The cluster holds the policy, and the container has none that could be out of date.",
     example: "add web; compose up -d; add web always; compose up -d",
