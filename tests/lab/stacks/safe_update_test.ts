@@ -35,6 +35,8 @@ Deno.test("an update keeps every acknowledged row, whether it works or not", asy
       console.log(said);
       assert.match(said, /shop: the new version works and serves/);
       assert.deepEqual(await shop.serving(), whole(2));
+      const images = await lab.docker("h2", "ps", "-f", "name=shop-app", "--format", "{{.Image}}");
+      assert.match(images, /\/\w+:\w+\s*$/, "the image has the file's name");
       await until("the domain", async () => / 200 /.test((await lab.host("h2").exec(curl)).stdout));
     });
 
