@@ -319,3 +319,18 @@ Deno.test("a build that differs only in its attestation replaces nothing", async
     assert.equal(world.container("web").Image, `${TAG}@${changed}`);
   }
 });
+
+Deno.test("a plan is made again if its service changes while the engine is asked", async () => {
+  await using world = await running();
+  const { images } = world;
+  const answer = images.answer.bind(images);
+  images.answer = (target) => {
+    if (target.includes("/images/")) {
+      images.answer = answer;
+      world.change((tx) => tx.update("service", { ...tx.byName("service", "shop_web")! }));
+    }
+    return answer(target);
+  };
+  const File = (await world.editor()).File.replace(TAG, "app:2");
+  assert.deepEqual((await world.ask("POST", "/fleet/stacks/shop/plan", { File })).Missing, []);
+});

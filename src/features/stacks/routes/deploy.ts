@@ -167,7 +167,14 @@ export async function quickPlan(
   request: DeployRequest,
   signal: AbortSignal,
 ): Promise<Omit<Planned, "args">> {
-  return await (await planner(parts, stack, request, signal, true))();
+  const plan = await planner(parts, stack, request, signal, true);
+  for (let attempt = 1;; attempt++) {
+    try {
+      return await plan();
+    } catch (error) {
+      if (kindOf(error) !== "out-of-sequence" || attempt === MAX_ATTEMPTS) throw error;
+    }
+  }
 }
 
 /** One error with all refusals of the first kind. */
