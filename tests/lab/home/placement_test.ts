@@ -21,7 +21,7 @@ Deno.test("a project stays on one node", async (t) => {
         assert.match(plan, /gets new data on h1: volume site_pages/);
         assert.doesNotMatch(plan, /another node/);
         const { code, stderr } = await h1.try("fleet up", { cwd });
-        assert.equal(code, 1);
+        assert.equal(code, 3);
         assert.match(stderr, /port 8080\/tcp of service site_web is in use by .*httpd/);
         assert.equal(await h2.sh("docker ps -aq"), "");
         const deploy = { placement: { constraints: ["node.hostname==h2"] } };
