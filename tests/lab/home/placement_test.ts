@@ -10,10 +10,12 @@ Deno.test("a project stays on one node", async (t) => {
     const [h1, h2] = [server.host("h1"), server.host("h2")];
 
     await t.step(
-      "a taken port fails the start at home, until a constraint names another node",
+      "a taken port fails the start at home, and sends no service elsewhere",
       async () => {
         const cwd = `${PROJECTS}/site`;
-        await h1.sh("docker run -d --init --network host busybox:latest httpd -f -p 8080");
+        await h1.sh(
+          "docker run -d --name taker --init --network host busybox:latest httpd -f -p 8080",
+        );
         await until("httpd listens", async () => await h1.sh("ss -Hltn sport = :8080") !== "");
         const web = { ...idleService("pages:/data"), ports: ["8080:80"] };
         await h1.writeProject(cwd, { services: { web }, volumes: { pages: {} } });
@@ -24,13 +26,8 @@ Deno.test("a project stays on one node", async (t) => {
         assert.equal(code, 3);
         assert.match(stderr, /port 8080\/tcp of service site_web is in use by .*httpd/);
         assert.equal(await h2.sh("docker ps -aq"), "");
-        const deploy = { placement: { constraints: ["node.hostname==h2"] } };
-        await h1.writeProject(cwd, {
-          services: { web: { ...web, deploy } },
-          volumes: { pages: {} },
-        });
-        await h1.sh("fleet up", { cwd });
-        assert.match(await h2.sh("docker ps --format '{{.Names}}'"), /^site-web-1/m);
+        await h1.sh("docker rm -f taker; fleet up", { cwd });
+        assert.match(await h1.sh("docker ps --format '{{.Names}}'"), /^site-web-1/m);
       },
     );
 
