@@ -7,6 +7,7 @@ import { followsCompose } from "./compose_labels.ts";
 import { isOneOff } from "./one_off.ts";
 import type { Task } from "./task.ts";
 import { workingSchedule } from "./schedule.ts";
+import { writtenSources } from "./task_data.ts";
 import { mayFinish } from "./task_endings.ts";
 
 /** A job, a scheduled run and a one-off container must end, because something waits for that. */
@@ -15,6 +16,10 @@ export function holdsStops({ ServiceAnnotations, JobIteration, Spec }: Task): bo
   return followsCompose(spec.Labels) && !JobIteration && !isOneOff(spec) &&
     !(mayFinish(spec) && workingSchedule(spec));
 }
+
+/** Whether the engine must refuse a person's start of the container while that endangers its data. */
+export const barsStarts = (task: Task): boolean =>
+  holdsStops(task) && writtenSources(task.Spec).length > 0;
 
 /** Whether a task that should run is stopped at its engine. */
 export const isStoppedAtEngine = (

@@ -84,7 +84,7 @@ export async function runAgent(options: AgentOptions, env: CliEnvironment): Prom
   figures.measureEngine(engine);
   const local: Local = { figures, tracer: await tracerOf(build) };
   const needs = (): Promise<Needs> => levelsNeeded(node, local);
-  const upgrader = agentUpgrader(options, build, logger, needs, () => {
+  const upgrader = agentUpgrader(options, build, { engine, logger }, needs, () => {
     const end = () => stopped.resolve(0);
     setTimeout(end, ANNOUNCE_TIMEOUT_MS);
     void local.announceRestart?.().then(end, end);

@@ -1,5 +1,7 @@
 import type { AgentOptions } from "../model/agent_options.ts";
 import type { BuildInfo } from "../../cli/environment.ts";
+import type { EngineApi } from "../adapters/docker/engine.ts";
+import { liftAllBars } from "../adapters/docker/start_bar.ts";
 import { Upgrader } from "../adapters/upgrade/upgrader.ts";
 import type { Logger } from "../base/log.ts";
 import type { FleetNode } from "../roles/node/fleet_node.ts";
@@ -20,7 +22,7 @@ const TRIAL_MS = 60_000;
 export function agentUpgrader(
   options: AgentOptions,
   build: BuildInfo,
-  logger: Logger,
+  { engine, logger }: { readonly engine: EngineApi; readonly logger: Logger },
   needs: () => Promise<Needs>,
   stop: () => void,
 ): Upgrader {
@@ -33,6 +35,7 @@ export function agentUpgrader(
     variable: (name) => Deno.env.get(name),
     logger,
     needs,
+    prepareGoingBack: () => liftAllBars(engine),
     stop,
   });
 }

@@ -15,6 +15,9 @@ export interface FakeProgram {
   state: "created" | "running" | "ended";
   exit: Exit;
   starts: number;
+  /** Whether the engine refuses a start by hand, and whether it has refused one. */
+  isBarred?: boolean;
+  isStartAsked?: boolean;
   /** The `RevivedAt` of the task for which the program was last prepared. */
   life?: string | undefined;
   /** Tells the controller that waits for the program's end. */
@@ -72,6 +75,8 @@ export class FakeExecutor implements AgentExecutor {
   /** Starts an ended program again, as `docker start` does. */
   startByHand(taskId: string): void {
     const program = this.programs.get(taskId)!;
+    program.isStartAsked = !!program.isBarred;
+    if (program.isBarred) return;
     program.state = "running";
     // The count is also the process id, which a first run lacks.
     program.starts = Math.max(2, program.starts + 1);
@@ -151,6 +156,7 @@ class FakeController implements Controller {
     this.node.mustBeUp();
     program.state = "running";
     program.starts++;
+    program.isBarred = program.isStartAsked = false;
     this.node.onRun(this.task);
     await this.node.afterStart(this.task, signal);
   }
@@ -187,6 +193,11 @@ class FakeController implements Controller {
     this.node.remove(this.task.ID);
   }
 
+  async allowStart(_signal: AbortSignal, isAllowed: boolean): Promise<boolean> {
+    if (this.#program && this.#program.state !== "running") this.#program.isBarred = !isAllowed;
+    return isAllowed;
+  }
+
   async facts(): Promise<TaskFacts> {
     const program = this.#program;
     if (!program) return {};
@@ -194,7 +205,10 @@ class FakeController implements Controller {
     // A first run has no process id, which keeps the statuses of most tests short.
     const isRestarted = program.state === "running" && program.starts > 1;
     const process = isRestarted ? { PID: program.starts } : {};
-    return { container: { ContainerID, ExitCode: program.exit.code, ...process } };
+    return {
+      container: { ContainerID, ExitCode: program.exit.code, ...process },
+      ...(program.isStartAsked && { isStartAsked: true }),
+    };
   }
 
   get #program(): FakeProgram | undefined {

@@ -23,7 +23,8 @@ import { hasEnded, healthOf } from "./inspection.ts";
 import type { Inspection } from "./inspection.ts";
 import { TaskContainer } from "./task_container.ts";
 import { checkBirths } from "./volume_check.ts";
-import { holdsStops } from "../../model/engine_stop.ts";
+import { addBar, isBarred, liftBar } from "./start_bar.ts";
+import { barsStarts, holdsStops } from "../../model/engine_stop.ts";
 
 /**
  * Runs one task as one container. Each step first checks what exists already, so that a task
@@ -93,7 +94,7 @@ export class ContainerController implements Controller {
       if (this.#task.Publishing) await this.#parts.networks(this.#task, signal);
       if (writtenSources(this.#task.Spec).length > 0) await this.#container.stopStrays(signal);
       await this.#hooks.runOnce("pre_start", signal);
-      await this.#launch(signal);
+      await this.#launch(before, signal);
     } else if (hasEnded(before)) {
       // The container has already started and ended: `wait` reports how it ended.
       return;
@@ -104,7 +105,8 @@ export class ContainerController implements Controller {
     await this.#untilServing(signal, runs);
   }
 
-  async #launch(signal: AbortSignal): Promise<void> {
+  async #launch(found: Inspection | undefined, signal: AbortSignal): Promise<void> {
+    if (found && isBarred(found)) await this.allowStart(signal, true);
     const { aliases, names } = this.#parts;
     await aliases?.beforeStart(this.#task, this.#container.id!).catch((error: unknown) => {
       throw new TemporaryError(messageOf(error));
@@ -195,7 +197,7 @@ export class ContainerController implements Controller {
     await this.#container.talk(() => connectMissing(engine, this.#task, found, endpoints));
     this.#hooks.reset();
     // As under Compose, `docker start` runs no hook.
-    if (hasEnded(found)) await this.#launch(signal);
+    if (hasEnded(found)) await this.#launch(found, signal);
     else this.#hooks.skip("post_start");
     try {
       await this.#untilServing(signal, runs);
@@ -217,6 +219,23 @@ export class ContainerController implements Controller {
     await this.#container.spareVolumes().catch(() => {});
     const kept = this.#task.Kept && await this.#container.inspect(signal);
     if (kept) await this.#parts.standInFiles?.(this.#task, this.#parts.node(), kept);
+  }
+
+  async allowStart(signal: AbortSignal, isAllowed: boolean): Promise<boolean> {
+    if (!isAllowed && !barsStarts(this.#task)) return true;
+    const found = await this.#container.inspect(signal);
+    if (!found || !hasEnded(found) || (isAllowed && !isBarred(found))) return true;
+    this.#container.isFresh = false;
+    try {
+      if (isBarred(found) === isAllowed) {
+        const change = isAllowed ? liftBar : addBar;
+        await this.#container.talk(() => change(this.#parts.engine, found.Id));
+      }
+    } finally {
+      // Neither a bar nor a refused start makes an event.
+      this.#container.forgetInspection();
+    }
+    return isAllowed;
   }
 
   wait(signal: AbortSignal, runs?: (facts: TaskFacts) => void): Promise<Exit> {

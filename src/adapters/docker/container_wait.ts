@@ -10,6 +10,7 @@ import { unhealthySentence } from "./container_text.ts";
 import { endedBy, engineBegan } from "./ending.ts";
 import { hasEnded, healthOf } from "./inspection.ts";
 import type { Inspection } from "./inspection.ts";
+import { hasRefusedStart } from "./start_bar.ts";
 import type { TaskContainer } from "./task_container.ts";
 import { holdsStops } from "../../model/engine_stop.ts";
 
@@ -131,6 +132,7 @@ export class ContainerWait {
       ...facts,
       startedMs: Status === "created" ? 0 : timeMs(StartedAt),
       engineBeganMs: this.#engine?.beganMs,
+      ...(hasRefusedStart(container) && { isStartAsked: true }),
       isReplaced: strays.hadStray(task.ID, timeMs(FinishedAt)),
     };
   }

@@ -23,6 +23,7 @@ import { containerRoot, describeEngine, labelsFiles } from "./description.ts";
 import type { EngineInfo } from "./description.ts";
 import { engineCall, engineFind, engineGet, tolerateGone } from "./engine.ts";
 import type { EngineApi } from "./engine.ts";
+import { followEvents } from "./event_stream.ts";
 import { ContainerEvents } from "./events.ts";
 import { Images } from "./images.ts";
 import type { ImageSources } from "./images.ts";
@@ -210,6 +211,11 @@ export class DockerExecutor implements Executor {
 
   watchStarts(wake: () => void): () => void {
     return this.#events.watchStarts(wake);
+  }
+
+  watchNeighbours(wake: () => void, signal: AbortSignal): Promise<void> {
+    const filters = { type: ["container"], event: ["start", "die"] };
+    return followEvents(this.#options.engine, filters, { onEvent: wake, onGap: () => {} }, signal);
   }
 
   async removeUnknown(taskId: string, signal: AbortSignal): Promise<void> {

@@ -20,6 +20,8 @@ export interface UpgraderOptions {
   readonly needs: () => Promise<Needs>;
   /** Shuts this process down properly. */
   readonly stop: () => void;
+  /** Undoes what an older version could not undo. */
+  readonly prepareGoingBack?: () => Promise<void>;
 }
 
 export interface UpgradeRequest extends Partial<ReleaseRequest> {
@@ -126,6 +128,7 @@ export class Upgrader {
         this.#busy = false;
         return outcome;
       }
+      if (isOlder(to, version)) await this.#options.prepareGoingBack?.();
       await swap(executable, staged, to, dataDir);
       logger.log("info", `upgrading from ${version} to ${to}`);
       this.#arrangeStart(executable);

@@ -52,6 +52,8 @@ export interface TaskFacts {
   readonly engineBeganMs?: number | undefined;
   /** Another program has started a copy of the container since its end. */
   readonly isReplaced?: boolean;
+  /** The engine has refused a person's start since the container's last run. */
+  readonly isStartAsked?: boolean;
 }
 
 /**
@@ -87,6 +89,11 @@ export interface Controller {
    * still has that birth time. A program that a person has started passes the same checks.
    */
   resume?(signal: AbortSignal, births: Readonly<Record<string, string>>): Promise<void>;
+  /**
+   * Tells the engine whether a person may start the stopped container. Each wrapper that checks starts
+   * adds its own verdict. `start` and `resume` need no such permission. Returns false after a ban.
+   */
+  allowStart?(signal: AbortSignal, isAllowed: boolean): Promise<boolean> | undefined;
   /** Removes everything that the task left on the node, if anything. */
   remove(signal: AbortSignal): Promise<void>;
   facts(): Promise<TaskFacts>;
@@ -108,6 +115,8 @@ export interface Executor {
    * that ends the watch.
    */
   watchStarts?(wake: () => void): () => void;
+  /** Calls `wake` when any container of the engine starts or ends, until the signal aborts. */
+  watchNeighbours?(wake: () => void, signal: AbortSignal): Promise<void>;
   /** Removes the leftover resources of a task that no longer exists in the cluster. */
   removeUnknown(taskId: string, signal: AbortSignal): Promise<void>;
 }

@@ -21,10 +21,10 @@ export const stoppedStatus = (
 });
 
 export const wasStartedSince = (stoppedAt: string, facts: TaskFacts): boolean =>
-  !!facts.container?.PID || (facts.startedMs ?? 0) > timeMs(stoppedAt);
+  !!facts.container?.PID || !!facts.isStartAsked || (facts.startedMs ?? 0) > timeMs(stoppedAt);
 
 /**
- * - `started`: the container runs, and has passed no check yet.
+ * - `started`: a person has started the container or tried to, and it has passed no check yet.
  * - `over`: the rules for an ended program apply again.
  * - `pruned`: the stop holds, and needs a new container.
  */
@@ -37,7 +37,7 @@ export function endOfStop(
   facts: TaskFacts,
   nowMs: number,
 ): StopEnd | undefined {
-  if (facts.container?.PID) return "started";
+  if (facts.container?.PID || facts.isStartAsked) return "started";
   if (!facts.container) return nowMs - timeMs(stoppedAt) < REPLACING_MS ? "over" : "pruned";
   const resumes = ownLabel(task.ServiceAnnotations?.Labels, RESUME_LABEL) === "always" &&
     (facts.engineBeganMs ?? 0) > timeMs(stoppedAt);

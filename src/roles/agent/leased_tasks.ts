@@ -152,6 +152,10 @@ class Guard implements Controller {
     this.#all.delete(this.#taskId);
   }
 
+  allowStart(signal: AbortSignal, isAllowed: boolean): Promise<boolean> | undefined {
+    return this.#inner.allowStart?.(signal, isAllowed && !this.#parts.banOf(this.#names));
+  }
+
   facts(): Promise<TaskFacts> {
     return this.#inner.facts();
   }

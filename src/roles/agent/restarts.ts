@@ -29,7 +29,7 @@ import type { NodeLeases } from "./node_leases.ts";
 import type { WaitingTask } from "./resumption.ts";
 import { untilStopEnds } from "./stopped_task.ts";
 import type { DownTask } from "./stopped_task.ts";
-import { holdsStops } from "../../model/engine_stop.ts";
+import { barsStarts, holdsStops } from "../../model/engine_stop.ts";
 
 /** How often a task that is down looks for a person's `docker start`, and for a manager. */
 const LOOK_MS = 1_000;
@@ -37,7 +37,7 @@ const STOPPED = 'a person has stopped its container: "docker start" runs it agai
 const SPENT = 'its restart policy allows no other run: "docker start" runs it again';
 
 interface Parts extends Runtime {
-  readonly executor: Pick<Executor, "watchStarts">;
+  readonly executor: Pick<Executor, "watchStarts" | "watchNeighbours">;
   readonly leases: Pick<NodeLeases, "covers" | "veto"> | undefined;
   /** Whether the leader answers now, and the node has its assignments. */
   readonly hasManager: () => Promise<boolean>;
@@ -139,6 +139,7 @@ export class Restarts {
         return { exit: attempt.kind === "failed" ? failure : exit };
       }
       hold = attempt.reason;
+      if (barsStarts(task)) await own.controller.allowStart?.(signal, true)?.catch(() => {});
       if (attempt.kind === "failed") {
         // A failed start gets the back-off of a crash, and uses up no attempt of the policy.
         const now = { Restarts: restarts, Timestamp: timeText(clock.now()) };

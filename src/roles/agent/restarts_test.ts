@@ -53,6 +53,8 @@ async function nodeWith(tasks: Task[], more: Assignment[] = [], hasOldManagers =
             if (flawed.has(task.ID)) throw new HeldError({ Kind: "data-writer", Problem: "flaw" });
             await resume(signal, births);
           };
+          const allow = controller.allowStart!.bind(controller);
+          controller.allowStart = (signal, is) => allow(signal, is && !flawed.has(task.ID));
           return controller;
         },
       },
@@ -135,6 +137,8 @@ for (const isAlone of [false, true]) {
     await (isAlone ? node.managerReturns() : node.clock.advance(100));
     const { State, Message, Err, Restarts } = node.managers.statuses.get("web")!;
     assert.deepEqual([State, Message, Err, Restarts?.Count], ["running", "started", undefined, 12]);
+    await node.crash("web", { code: 7 });
+    assert.equal(node.status("web").Restarts?.ExitCode, 7);
   });
 
   Deno.test(`the back-off counts from the program's end, as the engine's does, ${how}`, async () => {
@@ -200,6 +204,24 @@ for (const isAlone of [false, true]) {
     await node.clock.advance(3_000);
     assert.deepEqual([node.executor.running(), graces], [[], [0]]);
     assert.equal(node.status("db").StoppedAt, undefined);
+  });
+
+  Deno.test(`the engine refuses a start by hand while the data has a flaw, ${how}`, async () => {
+    const anchor: Assignment = { kind: "anchor", id: "db", births: {} };
+    await using node = await nodeWith([compose("db", {}, "rows")], [anchor]);
+    if (isAlone) await node.loseManagers();
+    for (const isAsked of [true, false]) {
+      await node.crash("db", STOP, 1_000);
+      node.flawed.add("db");
+      await node.clock.advance(5_000);
+      if (isAsked) node.executor.startByHand("db");
+      assert.deepEqual(node.executor.running(), []);
+      node.flawed.clear();
+      await node.clock.advance(3_000);
+      assert.deepEqual(node.executor.running(), isAsked ? ["db"] : []);
+    }
+    node.executor.startByHand("db");
+    assert.deepEqual(node.executor.running(), ["db"]);
   });
 
   Deno.test(`data that fails the node's check gets no restart, ${how}`, async () => {
@@ -309,4 +331,15 @@ Deno.test("without a manager, a member joins the new namespaces of its owner", a
   await node.clock.advance(1_000);
   assert.deepEqual(node.executor.running(), ["client", "vpn"]);
   assert.equal(node.executor.programs.get("client")!.starts, 2);
+});
+
+Deno.test("the engine refuses to start an ended task with data, and one without its lease", async () => {
+  const ended = compose("ended", {}, "rows");
+  await using node = await nodeWith([ended, compose("db", {}, "leased")]);
+  node.managers.current.change([{ ...ended, DesiredState: "shutdown" }]);
+  await node.crash("db", STOP, 1_000);
+  await node.loseManagers();
+  await node.clock.advance(60_000);
+  for (const id of ["ended", "db"]) node.executor.startByHand(id);
+  assert.deepEqual(node.executor.running(), []);
 });

@@ -121,6 +121,7 @@ export class Resumption {
       shutdown: (signal, maxGraceMs, grace) => inner.shutdown(signal, maxGraceMs, grace),
       remove: (signal) => inner.remove(signal),
       facts: () => inner.facts(),
+      allowStart: (signal, isAllowed) => inner.allowStart?.(signal, isAllowed),
     };
   }
 
@@ -161,6 +162,7 @@ export class Resumption {
       this.#note(task, reason);
       if (reason !== undefined) {
         this.#refused.add(task.ID);
+        await inner.allowStart?.(signal, true)?.catch(() => {});
         continue;
       }
       this.#refused.delete(task.ID);

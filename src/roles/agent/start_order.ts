@@ -65,6 +65,7 @@ export class StartOrder {
       shutdown: (signal, maxGraceMs, grace) => inner.shutdown(signal, maxGraceMs, grace),
       remove: (signal) => inner.remove(signal),
       facts: () => inner.facts(),
+      allowStart: (signal, isAllowed) => inner.allowStart?.(signal, isAllowed),
     };
   }
 

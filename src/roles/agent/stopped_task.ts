@@ -4,6 +4,7 @@ import type { Clock } from "../../base/clock.ts";
 import type { Controller, Executor, Exit } from "../../core/task/controller.ts";
 import { endOfStop, stoppedStatus } from "../../core/task/stopped.ts";
 import type { StopEnd } from "../../core/task/stopped.ts";
+import { barsStarts } from "../../model/engine_stop.ts";
 import { timeText } from "../../model/meta.ts";
 import type { Task, TaskStatus } from "../../model/task.ts";
 
@@ -11,6 +12,8 @@ import type { Task, TaskStatus } from "../../model/task.ts";
 const LOOK_MS = 1_000;
 /** The pause before a failed preparation is repeated. */
 const PREPARE_MS = 5_000;
+/** The pause between two checks of sound data. Data that forbids a start is checked at each look. */
+const CHECK_MS = 5_000;
 
 /** A task whose program has ended. */
 export interface DownTask {
@@ -24,17 +27,32 @@ export interface DownTask {
 export async function untilStopEnds(
   own: DownTask,
   exit: Exit,
-  { clock, executor }: { readonly clock: Clock; readonly executor: Pick<Executor, "watchStarts"> },
+  { clock, executor }: {
+    readonly clock: Clock;
+    readonly executor: Pick<Executor, "watchStarts" | "watchNeighbours">;
+  },
   signal: AbortSignal,
 ): Promise<StopEnd> {
-  const { status } = own.now();
+  const { task, status } = own.now();
   const at = status.StoppedAt ?? timeText(exit.endedMs ?? clock.now());
   // A reboot takes the files that `docker start` must mount, and secrets need a manager.
   let prepareMs = status.StoppedAt ? 0 : Infinity;
   const rest = new Rest();
   const unwatch = executor.watchStarts?.(() => rest.wake());
+  const [isGuarded, over] = [barsStarts(task), new AbortController()];
+  let checkMs = status.StoppedAt ? 0 : clock.monotonic() + CHECK_MS;
+  const watching = isGuarded && executor.watchNeighbours?.(() => {
+    checkMs = 0;
+    rest.wake();
+  }, over.signal);
   try {
     for (let isFirst = true;; isFirst = false) {
+      if (isGuarded && clock.monotonic() >= checkMs) {
+        checkMs = clock.monotonic() + CHECK_MS;
+        if (await own.controller.allowStart?.(signal, true)?.catch(() => {}) === false) {
+          checkMs = Math.min(checkMs, clock.monotonic() + LOOK_MS);
+        }
+      }
       const facts = await own.controller.facts().catch(() => undefined);
       signal.throwIfAborted();
       const end = facts && endOfStop(own.now().task, at, facts, clock.now());
@@ -46,9 +64,12 @@ export async function untilStopEnds(
         prepareMs = await own.controller.prepare(signal)
           .then(() => Infinity, () => clock.monotonic() + PREPARE_MS);
       }
-      await rest.take(clock, LOOK_MS, signal);
+      // An event during this look must not wait for the next one.
+      if (!isGuarded || checkMs > 0) await rest.take(clock, LOOK_MS, signal);
     }
   } finally {
     unwatch?.();
+    over.abort();
+    await watching;
   }
 }

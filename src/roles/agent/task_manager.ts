@@ -11,6 +11,7 @@ import type { AfterExit } from "../../core/task/step.ts";
 import type { Restarts } from "./restarts.ts";
 import type { DownTask } from "./stopped_task.ts";
 import { isLaterLife } from "../../model/kept_containers.ts";
+import { barsStarts } from "../../model/engine_stop.ts";
 import { timeText } from "../../model/meta.ts";
 
 /** Pause before a failed step is repeated. */
@@ -154,12 +155,15 @@ export class TaskManager {
           ...(drain ? { drain } : {}),
           ...(untilFree ? { untilFree } : {}),
         });
+        // The managers give the data away as soon as they know of the end.
+        if (next && isTerminal(next.State) && barsStarts(task)) await this.#bar(signal);
         if (next !== undefined) this.#report(next);
         else await this.#idle();
       } catch (error) {
         if (this.#closed) return;
         if (signal.aborted) continue;
         if (error instanceof HeldError) {
+          if (barsStarts(task)) await this.#bar(signal);
           this.#add({ ...this.#status, Err: error.message, Fault: { Wait: error.wait } });
         }
         const level = error instanceof TemporaryError ? "debug" : "warn";
@@ -177,6 +181,13 @@ export class TaskManager {
         this.#interrupt = new AbortController();
       }
     }
+  }
+
+  /** A failure holds nothing up, because a container that starts in spite of it is killed. */
+  async #bar(signal: AbortSignal): Promise<void> {
+    await this.#controller.allowStart?.(signal, false)?.catch((error: unknown) =>
+      this.#options.logger.log("debug", "cannot forbid docker start", { error: messageOf(error) })
+    );
   }
 
   #beginLife(): void {

@@ -67,6 +67,11 @@ Deno.test("a stop at the engine", async (t) => {
       await soon(`docker start ${DB}`);
       await serves();
     };
+    const isRefused = async () => {
+      const before = await starts();
+      assert.match((await home.try(`docker start ${DB}`)).stderr, /fleet-forbids-this-start/);
+      assert.equal(await starts(), before);
+    };
     const restartEngine = async () => {
       await home.labHost.stop("dockerd");
       await home.labHost.startEngine();
@@ -121,10 +126,10 @@ Deno.test("a stop at the engine", async (t) => {
       await isShown("db", true);
     });
 
-    await t.step("a start beside a second writer is ended, and follows later", async () => {
-      await sh(`docker run -d --init --name other -v ${cwd}/db:${DATA} busybox sleep 999
-        docker start ${DB}`);
-      assert.equal(await sh(`timeout 60 docker wait ${DB}`), "137");
+    await t.step("a start beside a second writer is refused, and follows later", async () => {
+      await sh(`docker run -d --init --name other -v ${cwd}/db:${DATA} busybox sleep 999`);
+      await soon(`docker inspect ${DB} | grep fleet-forbids`);
+      await isRefused();
       await soon("fleet ps | grep 'container other writes'");
       await sh("docker rm -f other");
       await serves();
@@ -151,14 +156,13 @@ Deno.test("a stop at the engine", async (t) => {
           await soon("docker ps -af name=shop-slow-1 | grep Created", h2);
           await isShown("slow", true);
           home = h2;
-          await h1.try(`docker start ${old}`);
-          await soon(`! ${runs(old)}`, h1);
+          assert.notEqual((await h1.try(`docker start ${old}`)).code, 0);
         }),
     );
 
-    await t.step("the container of an ended task is killed", async () => {
+    await t.step("the container of an ended task does not start", async () => {
       await desk("fleet stop db");
-      assert.equal(await sh(`docker start ${DB} >&2; timeout 60 docker wait ${DB}`), "137");
+      await isRefused();
       await desk("fleet start db");
       await serves();
     });

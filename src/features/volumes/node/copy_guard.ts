@@ -77,6 +77,7 @@ export class CopyGuard {
       },
       remove: (signal) => (this.#tasks.delete(task), inner.remove(signal)),
       facts: () => inner.facts(),
+      allowStart: (signal, isAllowed) => inner.allowStart?.(signal, isAllowed),
     };
   }
 

@@ -186,6 +186,11 @@ export class DataGuard implements AgentData {
       },
       remove: (signal) => inner.remove(signal),
       facts: () => inner.facts(),
+      allowStart: async (signal, isAllowed) => {
+        const passes = isAllowed && !await this.#waitOf(task, "starting", signal) &&
+          !waitsForDouble(task, this.#running);
+        return await inner.allowStart?.(signal, passes) ?? true;
+      },
     };
   }
 
@@ -209,10 +214,7 @@ export class DataGuard implements AgentData {
     const isOfThePast = compareStates(task.Status.State, step) > 0;
     let wait: Wait | undefined;
     try {
-      // The engine would hang with the mount, and keep its turn from other tasks.
-      await this.#ports.checkMounts?.(dataNames(task).filter(isFolder));
-      wait = await this.#lacking(task, signal) ?? await this.#unmounted(task, signal) ??
-        (step === "starting" ? await this.#shared(task, signal) : undefined);
+      wait = await this.#waitOf(task, step, signal);
       if (!wait) await this.#ensureFolders(task, step);
       if (!wait && !isOfThePast) return;
       // An agent that has started anew can find the container.
@@ -224,6 +226,17 @@ export class DataGuard implements AgentData {
     }
     if (wait && !isOfThePast) throw new HeldError(wait);
     throw new InterruptedError(wait?.Problem ?? "its container is gone");
+  }
+
+  async #waitOf(
+    task: Task,
+    step: "preparing" | "starting",
+    signal: AbortSignal,
+  ): Promise<Wait | undefined> {
+    // The engine would hang with the mount, and keep its turn from other tasks.
+    await this.#ports.checkMounts?.(dataNames(task).filter(isFolder));
+    return await this.#lacking(task, signal) ?? await this.#unmounted(task, signal) ??
+      (step === "starting" ? await this.#shared(task, signal) : undefined);
   }
 
   async #ensureFolders(task: Task, step: "preparing" | "starting"): Promise<void> {

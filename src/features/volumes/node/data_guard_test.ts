@@ -300,6 +300,10 @@ Deno.test("a container that a person has started again gets the check of any sta
   await task.prepare(never);
   await task.start(never);
   await task.shutdown(never);
+  for (const writers of [[{ container: "other", data: "rows" }], []]) {
+    node.writers = writers;
+    assert.equal(await task.allowStart!(never, true), writers.length === 0);
+  }
   for (const id of node.executor.programs.keys()) node.executor.startByHand(id);
   node.writers = [{ container: "other", data: "rows" }];
   await assert.rejects(task.resume!(never, {}), isHeld(/other writes to volume rows/));
