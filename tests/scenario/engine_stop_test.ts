@@ -1,5 +1,7 @@
 /** What the managers make of a stop at the engine, with real agents in virtual time. */
 import assert from "node:assert/strict";
+import { readinessOf } from "../../src/core/orchestrator/readiness.ts";
+import { Transaction } from "../../src/core/store/transaction.ts";
 import { isLive } from "../../src/core/orchestrator/slots.ts";
 import { serviceChecks } from "../../src/core/problems/services.ts";
 import { isStoppedAtEngine } from "../../src/model/engine_stop.ts";
@@ -72,4 +74,13 @@ Deno.test("a prune and a drain give a stopped container, and an updater's remova
   engine(world).startByHand(task(world).ID);
   await world.pass(5);
   assert.equal(task(world).Status.Message, "started");
+});
+
+Deno.test("a program that has ended at once is not called restarting before its node says so", async () => {
+  await using world = await StackWorld.start();
+  await world.follow(await world.deploy(file({ restart: "no" }), UP));
+  const [tx, ran] = [new Transaction(world.store, world.time.now()), task(world)];
+  const ContainerStatus = { ContainerID: "c", PID: 0, ExitCode: 3 };
+  tx.update("task", { ...ran, Status: { ...ran.Status, ContainerStatus } });
+  assert.equal(readinessOf(tx, service(world)).State, "starting");
 });

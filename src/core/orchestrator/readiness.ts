@@ -97,7 +97,9 @@ function stateOfTask(task: Task, slot: readonly Task[]): ReadinessState {
   if (isTerminal(Status.State) || Status.Message === DOWN.exited) return "starting";
   if (Status.State === "running") {
     const health = poorHealth(Status);
-    if (health === "down") return "restarting";
+    // The first report of a program that has ended at once does not tell whether it runs again.
+    const isUntold = Status.Message === DOWN.restarting && !Status.Restarts && !Status.Err;
+    if (health === "down") return isUntold ? "starting" : "restarting";
     return health === "starting" ? "checking" : health ?? "running";
   }
   if (waitOf(task)) return waitsForPerson(task) ? "blocked" : "waiting";
