@@ -163,6 +163,10 @@ export class FakeEngine implements EngineApi {
       return new Response(null, { status: 204 });
     }],
     [/^GET \/networks\/bridge$/, () => Response.json({ Created: this.#began.toISOString() })],
+    [/^POST \/networks\/([^/]+)\/disconnect$/, ([network], _, { body }) => {
+      delete this.#find((body as { Container: string }).Container).networks[network!];
+      return new Response();
+    }],
     [/^POST \/networks\/([^/]+)\/connect$/, ([network], _, { body }) => {
       const { Container, EndpointConfig } = body as {
         Container: string;

@@ -23,7 +23,7 @@ import { hasEnded, healthOf } from "./inspection.ts";
 import type { Inspection } from "./inspection.ts";
 import { TaskContainer } from "./task_container.ts";
 import { checkBirths } from "./volume_check.ts";
-import { addBar, isBarred, liftBar } from "./start_bar.ts";
+import { addBar, isBarred, liftBar, takesBar } from "./start_bar.ts";
 import { barsStarts, holdsStops } from "../../model/engine_stop.ts";
 
 /**
@@ -224,7 +224,7 @@ export class ContainerController implements Controller {
   async allowStart(signal: AbortSignal, isAllowed: boolean): Promise<boolean> {
     if (!isAllowed && !barsStarts(this.#task)) return true;
     const found = await this.#container.inspect(signal);
-    if (!found || !hasEnded(found) || (isAllowed && !isBarred(found))) return true;
+    if (!found || !hasEnded(found) || !(isAllowed ? isBarred : takesBar)(found)) return true;
     this.#container.isFresh = false;
     try {
       if (isBarred(found) === isAllowed) {

@@ -7,6 +7,7 @@ import { silentLogger } from "../../base/log.ts";
 import { TemporaryError } from "../../core/task/controller.ts";
 import type { TaskFacts } from "../../core/task/controller.ts";
 import { settingLabels } from "../../model/container_settings.ts";
+import { RULES_LABEL } from "../../model/compose_labels.ts";
 import { HIDDEN } from "../../model/hidden_values.ts";
 import { exitOf } from "./container_facts.ts";
 import { EngineError } from "./engine.ts";
@@ -341,4 +342,25 @@ Deno.test("a revived task starts its container again, but not without the paths 
   await revived.start(signal);
   const { container } = await revived.facts();
   assert.deepEqual([container!.ContainerID, container!.PID! > 0], [ContainerID, true]);
+});
+
+Deno.test("a start lifts the bar, and a container without networks gets none", async () => {
+  const engine = new FakeEngine();
+  const { signal } = new AbortController();
+  await controllerOn(engine).prepare(signal);
+  const [container] = engine.containers.values();
+  const controller = controllerOn(engine, {
+    ...task,
+    ServiceAnnotations: { ...task.ServiceAnnotations, Labels: { [RULES_LABEL]: "compose" } },
+    Spec: { ContainerSpec: { Mounts: [{ Type: "volume", Source: "rows", Target: "/d" }] } },
+  });
+  const networks = (): string[] => Object.keys(container!.networks);
+  await controller.allowStart!(signal, false);
+  assert.match(networks().join(), /^front,middle,back,fleet-forbids/);
+  await controller.start(signal);
+  assert.deepEqual(networks(), ["front", "middle", "back"]);
+  await controller.shutdown(signal);
+  for (const name of networks()) delete container!.networks[name];
+  await controller.allowStart!(signal, false);
+  assert.deepEqual(networks(), []);
 });

@@ -15,6 +15,10 @@ const TIMEOUT_MS = 30_000;
 export const isBarred = ({ NetworkSettings }: Inspection | ListedContainer): boolean =>
   !!NetworkSettings?.Networks?.[BAR];
 
+/** A container in the network of another one has no list of networks, and the engine panics at a bar. */
+export const takesBar = ({ NetworkSettings }: Inspection): boolean =>
+  Object.keys(NetworkSettings.Networks ?? {}).length > 0;
+
 /** Whether the bar has refused a start since the container's last run. */
 export const hasRefusedStart = ({ State }: Inspection): boolean => !!State.Error?.includes(BAR);
 
