@@ -11,7 +11,10 @@ const NO_ROOM =
 const SFTP_REFUSAL = /: Write\b.*\(SSH_FX_FAILURE\)/;
 /** A write to the repository, and not to restic's cache, its temporary files or restored data. */
 const SAVING =
-  /^Save\(<|unable to create lock|sftp: no space|\/(data\/\w\w|index|keys|locks|snapshots)\/[0-9a-f]{64}-tmp-/;
+  /^Save\(<|unable to create lock|sftp: no space|(?<![0-9a-f]{64})\/(data\/\w\w|index|keys|locks|snapshots)\/[0-9a-f]{64}(-tmp-|:)/;
+/** Old versions end many errors with Go's stack, which would hide the reason. */
+const STACK_FRAME =
+  /^(\t\S+\.(go|s):\d+|(github\.com\/|golang\.org\/|gopkg\.in\/|main\.|runtime\.)\S+)$/;
 /** A failure to open the repository gets a second try, unless the first took this long. */
 const SECOND_TRY_MS = 5_000;
 
@@ -32,6 +35,7 @@ export class ResticErrors {
 
   /** `elapsedMs` is the time since restic's start. */
   add(line: string, elapsedMs: number): void {
+    if (STACK_FRAME.test(line)) return;
     this.firstIgnored ??= IGNORED.exec(line)?.[1]?.slice(0, MAX_CHARS);
     const [, file = "", reason] = RETRY.exec(line) ?? [];
     const isFull = (NO_ROOM.test(line) || SFTP_REFUSAL.test(line)) && SAVING.test(line) &&
