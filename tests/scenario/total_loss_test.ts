@@ -2,7 +2,11 @@
 import assert from "node:assert/strict";
 import { doubtVolumes } from "../../src/features/volumes/core/control/volume_backups.ts";
 import { slotsOn } from "../../src/features/volumes/core/holdings.ts";
-import { planRecovery, unsavedPaths } from "../../src/features/volumes/core/recovery_plan.ts";
+import {
+  formerMounts,
+  planRecovery,
+  unsavedPaths,
+} from "../../src/features/volumes/core/recovery_plan.ts";
 import { beginAfterLoss } from "../../src/features/volumes/core/total_loss.ts";
 import type { PlannedRestore, Snapshot } from "../../src/features/volumes/model/snapshot.ts";
 import { timeText } from "../../src/model/meta.ts";
@@ -224,4 +228,19 @@ Deno.test("services that need another machine or a path of the host are named", 
     "service web needs an active node with node.hostname==n2",
   ]);
   assert.deepEqual([...unsavedPaths(cluster.store)], [["/srv/media", ["web"]]]);
+});
+
+Deno.test("a recovery knows the disks that held the lost folders, also those of a worker", async () => {
+  const cluster = new Cluster();
+  cluster.create("a", ["/srv/tank/a"], { where: "!=n1" });
+  await cluster.run();
+  cluster.backUp("/srv/tank/a", "n2");
+  cluster.write((tx) => {
+    const volume = tx.get("volume", "/srv/tank/a")!;
+    const Traits = { Path: volume.ID, Mounts: ["/srv/tank", "/mnt/behind"] };
+    tx.update("volume", { ...volume, Places: volume.Places.map((one) => ({ ...one, Traits })) });
+  });
+  await cluster.loseAll();
+  cluster.join("n3");
+  assert.deepEqual(formerMounts(cluster.store, cluster.plan().Restores[0]!), ["/srv/tank"]);
 });

@@ -137,7 +137,7 @@ function withWaysOut(wait: Wait, view: View, task: Task, blocked: Blocked, nowMs
       found.kind === "aside" && found.nodeId === blocked.nodeId ||
       found.kind === "older" && found.toId === blocked.nodeId;
     if (bare && writesThere) {
-      const Text = `if its disk is lost, mount a new one at ${bare} and ${way.Text}`;
+      const Text = `mount a new disk at ${bare} and ${way.Text}`;
       return [{ ...way, Needs: `mount a disk at ${bare}`, Text }];
     }
     if (way.Stack === undefined || way.Needs) return [way];

@@ -61,7 +61,7 @@ Deno.test("a project comes back, and its data is read and written in the right p
 
     await t.step("no restore writes beneath the mount point", async () => {
       await sh(`fleet down; mkdir /run/disk; mount --bind ${DATA} /run/disk; umount ${DATA}`);
-      assert.match(await refusal("fleet up"), /is not mounted: mount it .* mount a new one/);
+      assert.match(await refusal("fleet up"), /is not mounted: mount it .* mount a new disk/);
       for (const line of ["stack restore --yes notes", `volume restore --yes ${rows}`]) {
         assert.match(await refusal(`fleet ${line}`), /is not mounted, and would later hide/);
       }
@@ -77,7 +77,10 @@ Deno.test("a project comes back, and its data is read and written in the right p
       await sh("fleet down; fleet up; fleet stack backup notes");
       assert(await isWhole());
       await h1.sh(`fleet leave --force; rm -r ${cwd}; umount ${DATA}`);
-      assert.match(await h1.sh(`fleet restore --yes ${access}`), /are back in/);
+      assert.match(
+        await h1.sh(`fleet restore --yes ${access} 2>&1`),
+        /had a disk at \S+tank, and h1 has none.*are back in/s,
+      );
       await checkProject();
     });
   }));

@@ -74,7 +74,10 @@ export class LocalData {
       if (!volume) found.push({ name, ...SHARED });
       else if (state) found.push({ name, ...state, ...projectOf(volume), ...marksOf(volume) });
       // The volumes of an engine on another machine cannot be seen, so they count as filled.
-      else if (!volume.isBound) found.push({ name, isShared: false, isEmpty: isHere(volume) });
+      // A link that leads nowhere is missing data, as when its disk is not mounted.
+      else if (!volume.isBound && await behindLink(volume.folder) === volume.folder) {
+        found.push({ name, isShared: false, isEmpty: isHere(volume) });
+      }
     }
     for (const name of folders.filter((name) => isFolder(name) && isDataName(name))) {
       const state = await stateOf(name, true, around);

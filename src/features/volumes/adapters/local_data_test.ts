@@ -43,7 +43,10 @@ Deno.test("the data of a volume whose folder is a link is behind that link", asy
   cleanup.defer(() => Deno.remove(root, { recursive: true }));
   await Deno.mkdir(`${root}/moved`);
   await Deno.symlink("moved", `${root}/_data`);
-  const engine = { find: (name: string) => ({ name, folder: `${root}/_data`, isBound: false }) };
+  const volume = { name: "db", folder: `${root}/_data`, isBound: false };
+  const engine = { find: () => volume, all: () => [{ name: "db", volume }] };
   const local = new LocalData(engine as unknown as EngineVolumes, "/agent");
   assert.equal((await local.find("db", signal)).folder, `${root}/moved`);
+  await Deno.remove(`${root}/moved`);
+  assert.deepEqual(await local.describe([], signal), []);
 });

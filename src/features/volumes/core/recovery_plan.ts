@@ -17,7 +17,7 @@ import type { PlannedRestore, Snapshot } from "../model/snapshot.ts";
 import type { StackBackup } from "../model/stack_backup.ts";
 import { planRestores } from "./restore_plan.ts";
 import { isBeingRestored, reservationOf } from "../../../core/data/reservation.ts";
-import { placeOn } from "../../../core/data/home.ts";
+import { nameOfPlace } from "../../../core/data/reasons.ts";
 
 /** Plans the restores of awaited data. Data that is back is never restored again. */
 export function planRecovery(
@@ -36,16 +36,7 @@ export function planRecovery(
     const Parts = restore.Parts.filter(({ Name, Slots }) =>
       idle.get(Name)?.some((data) => isFilledBy(data, Slots, restore.Node))
     );
-    const bare = Parts.flatMap(({ Name }) =>
-      placeOn(view.get("volume", Name), restore.NodeID)?.Unmounted ?? []
-    ).map((mount) =>
-      `the lost machine had a disk at ${mount}, and this one has none: a disk that you mount there later hides the restored data`
-    );
-    const Warnings = [
-      ...restore.Warnings,
-      ...bare,
-      ...otherVersions(view, restore, usable, backups),
-    ];
+    const Warnings = [...restore.Warnings, ...otherVersions(view, restore, usable, backups)];
     return Parts.length > 0 ? [{ ...restore, Parts, Warnings }] : [];
   });
   const left = [...idle].flatMap(([name, all]) =>
@@ -84,6 +75,17 @@ export function planRecovery(
         ),
     ],
   };
+}
+
+/** The mount points that held a restore's folders on the lost machines, unless a link led there. */
+export function formerMounts(view: View, { Node, Parts }: PlannedRestore): string[] {
+  const mounts = Parts.flatMap(({ Name, Slots }) => {
+    const { Places = [], Awaited = [] } = view.get("volume", Name) ?? {};
+    const lost = Awaited.find((data) => isFilledBy(data, Slots, Node));
+    return Places.filter((place) => nameOfPlace(view, place) === lost?.Node)
+      .flatMap(({ Traits }) => Traits?.Mounts ?? []).filter((mount) => overlaps(mount, Name));
+  });
+  return [...new Set(mounts)].filter(isDataName);
 }
 
 /** Warns of stacks that start with another version than the one that has written the restored data. */

@@ -11,7 +11,7 @@ import { bool, labels, obj, opt, str } from "../../../model/json.ts";
 import type { Infer } from "../../../model/json.ts";
 import { nodeName } from "../../../model/node.ts";
 import { nodesWithVolumes } from "../core/listing.ts";
-import { planRecovery, unsavedPaths } from "../core/recovery_plan.ts";
+import { formerMounts, planRecovery, unsavedPaths } from "../core/recovery_plan.ts";
 import { beginAfterLoss, readdress } from "../core/total_loss.ts";
 import type { Salvage } from "../core/total_loss.ts";
 import { BACKUP_CALLS, STATE_CALLS } from "../model/backup_calls.ts";
@@ -24,6 +24,7 @@ import type {
   RecoveryPlan,
   StateSnapshot,
 } from "../model/recovery.ts";
+import type { PlannedRestore } from "../model/snapshot.ts";
 import { snapshotsOf } from "./repository.ts";
 import { roomForRecovery, withRoom } from "./room.ts";
 import { stackBackups } from "./stack_data.ts";
@@ -98,9 +99,11 @@ export const recoveryRoutes: readonly Route[] = [
       const { value } = await backend.read((view) => planRecovery(view, snapshots, backups));
       const Lost = [...value.Lost, ...await missingPaths(backend, signal)];
       // A restore without room stays in the plan, so that its failure is counted.
-      const Restores = (await withRoom(backend, value.Restores, signal)).map(({ restore }) =>
-        restore
-      );
+      const Restores: PlannedRestore[] = [];
+      for (const { restore } of await withRoom(backend, value.Restores, signal)) {
+        const Warnings = [...restore.Warnings, ...await missingDisks(backend, restore, signal)];
+        Restores.push({ ...restore, Warnings });
+      }
       const plan: RecoveryPlan = { ...value, Restores, Lost };
       return c.json(plan);
     },
@@ -236,4 +239,27 @@ async function missingPaths(backend: Backend, caller: AbortSignal): Promise<stri
         shellWord(path)
       }, which no backup has: copy it to this machine, and the tasks start within 5 minutes`
     );
+}
+
+/** Asks the node, because it has not yet reported on data that it never had. */
+async function missingDisks(
+  backend: Backend,
+  restore: PlannedRestore,
+  caller: AbortSignal,
+): Promise<string[]> {
+  const { value: folders } = await backend.read((view) =>
+    formerMounts(view, restore).slice(0, MAX_PATHS)
+  );
+  if (folders.length === 0) return [];
+  const signal = AbortSignal.any([caller, AbortSignal.timeout(PATHS_MS)]);
+  const found = await callNode(nodeLink(backend), restore.NodeID, DATA_CALLS.data, { folders }, {
+    signal,
+  }).catch(() => undefined);
+  const isBare = (mount: string): boolean | undefined =>
+    found?.every(({ name, isShared, path, traits }) =>
+      name !== mount || !(isShared || path || traits?.Mounts.includes(mount))
+    );
+  return folders.filter(isBare).map((mount) =>
+    `the lost machine had a disk at ${mount}, and ${restore.Node} has none: a disk that you mount there later hides the restored data`
+  );
 }
