@@ -25,7 +25,8 @@ function repository(stack: string | undefined, keep: KeepRules) {
   let [nowMs, count] = [Date.parse("2027-01-01T03:00:00Z"), 0];
   const restic = {
     json: (args: string[]) => stored.filter(({ tags }) => tags.some((tag) => args.includes(tag))),
-    command: (args: string[]) => stored = stored.filter(({ id }) => !args.includes(id)),
+    command: (args: string[]) =>
+      Promise.resolve(stored = stored.filter(({ id }) => !args.includes(id))),
   };
   const snapshots = new Snapshots(restic as unknown as Restic, access);
   const add = (tags: string[]) => {
