@@ -31,9 +31,11 @@ import { replicasOf } from "../../src/model/service.ts";
 import { followJob } from "./follow.ts";
 import { isEvicted } from "../../src/model/task.ts";
 import { waitsForPerson } from "../../src/model/data_waits.ts";
+import { runPool } from "../../src/base/worker_pool.ts";
 
 /** How long a start may take, and how long it may show an error. */
 const [START_MS, AILING_MS] = [600_000, 20_000];
+const KILLS_AT_ONCE = 32;
 
 const tooOld = (what: string): FleetError =>
   new FleetError(
@@ -72,6 +74,12 @@ export async function operateByUpdates(
   });
   const Services: Target[] = [];
   const record = { Kind, Actor: "", Via: "", Result: "done", Warnings: [], Services } as const;
+  if (Kills && plan.length > 1) {
+    const kill = ({ target }: typeof plan[number]) =>
+      operateByUpdates(context, { ...request, Services: [target] }, show);
+    await runPool(plan, { limit: KILLS_AT_ONCE }, kill);
+    return record;
+  }
   // Services that start may need each other.
   for (const turn of Kind === "start" ? [plan] : plan.map((one) => [one])) {
     for (const { service, update } of turn) {

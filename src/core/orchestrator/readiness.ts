@@ -59,7 +59,7 @@ export function replicaReadiness(view: View, service: Service, sinceMs = 0): Rea
     const refusal = isReplaced ? undefined : lastingRefusal(task, tasks, sinceMs);
     const State = isReplaced ? "starting" : refusal ? "blocked" : stateOfTask(task, tasks);
     const cause = refusal ?? (State === "restarting" && !task.RunningAt && tasks[1] || task);
-    const Reason = errorWithRestarts(cause.Status);
+    const Reason = task.Renew ? undefined : errorWithRestarts(cause.Status);
     return { State, Task: task.ID, ...(Reason && { Reason }) };
   });
   if (slots.length >= replicasOf(Spec) && !hasOldTasks) return all;

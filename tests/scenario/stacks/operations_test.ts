@@ -151,6 +151,10 @@ Deno.test("the order holds beside a manager of 0.4.0, and through one", async ()
     ));
     world.isOld = isOld;
     await assert.rejects(compose(world, "down -t 30"), /fleet upgrade --all/);
+    await compose(world, "kill");
+    assert.deepEqual(world.containers(), []);
+    await compose(world, "start");
+    world.events.length = 0;
     await walk(world, compose);
     assert.equal(world.sim.store.count("operation"), 0);
   }
