@@ -56,7 +56,12 @@ Deno.test("the engine has its own time after the leader's lookups have timed out
       signal!.throwIfAborted();
       const status = headers?.["x-registry-auth"] === "cluster" ? 200 : 401;
       return Response.json({ Descriptor: { digest: DIGEST } }, { status });
-    }, { lookUp: async () => void pass(5_000), share: async () => false, keep: async () => "" });
+    }, {
+      lookUp: async () => void pass(5_000),
+      share: async () => false,
+      keep: async () => "",
+      isMovedTag: () => false,
+    });
     const given = btoa(JSON.stringify({ username: "ann", password: "expired" }));
     const logins = { given, ofCluster: async () => "cluster" };
     const found = await distribution(engine, "app:1", logins, new AbortController().signal);

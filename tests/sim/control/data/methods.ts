@@ -46,6 +46,7 @@ export const REASONS: Readonly<Record<string, readonly string[]>> = {
   "writes only to the audit log": ["terminal.open", "access.refuse"],
   "changes only where images come from; failing pulls are simulated": [
     "image.put",
+    "image.built",
     "image.place",
     "image.remove",
     "registry.login",
