@@ -552,7 +552,8 @@ Deno.test("judge: a port that is taken on every node fails the deployment at onc
       if (taken.has(id)) throw new StartError("port 80 is in use on this node", { NodeOnly: true });
     };
   }
-  assert((await run(world, web("app:1"), UP)).ok, "one node is enough");
+  const free = web("app:1", { placement: { max_replicas_per_node: 1 } });
+  assert((await run(world, free, UP)).ok, "one node is enough, if the file allows any");
   await world.follow((await world.client.down("shop"))!);
   taken.add("n2");
   const { ok, seconds } = await run(world, web("app:2"), UP);

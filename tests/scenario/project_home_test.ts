@@ -130,11 +130,13 @@ Deno.test("a service runs until the new node has its image, also if another one 
   for (const name of ["s_web", "s_vpn"]) assert.deepEqual(project.places(name), ["n2", "n3"]);
 });
 
-for (
-  const [outcome, result, node] of [["succeeds", {}, "n3"], ["fails", {
-    Problem: "the disk is full",
-  }, "n2"], ["meets a refusal", {}, "n2,n3"]] as const
-) {
+const MOVES = [
+  ["succeeds", {}, "n3"],
+  ["fails", { Problem: "the disk is full" }, "n2"],
+  ["meets a refusal", {}, "n3"],
+] as const;
+
+for (const [outcome, result, node] of MOVES) {
   Deno.test(`a move that ${outcome} ends apps before their database, and starts each once after it`, async () => {
     const services = {
       db: SHOP["db"]!,
@@ -164,6 +166,12 @@ for (
     assert.deepEqual(events.splice(0), ["-s_web", "-s_api", "-s_db"]);
     await project.finishMoves(result);
     assert.equal(await project.nodes(services), node);
+    if (outcome === "meets a refusal") {
+      assert.deepEqual(events, ["+s_db", "+s_api"]);
+      project.work = () => "runs";
+      await project.advance(600_000);
+      assert.equal(await project.nodes(services), node);
+    }
     assert.deepEqual(events, ["+s_db", "+s_api", "+s_web"]);
   });
 }
