@@ -14,11 +14,11 @@ Deno.test("a call advances with its own processes and loops, and not with those 
       if (Math.min(told.works, told.loops) >= PERIODS) over.abort();
     }, PERIOD_MS);
   await Promise.all([
-    // Only the child of `timeout` works.
-    call(
-      "works",
-      () => new MeasuredCommand("timeout", { args: ["30", "wc", "/dev/zero"], signal }).output(),
-    ),
+    // Only the shell's child works.
+    call("works", () => {
+      const args = ["-c", "setpriv --pdeathsig KILL wc /dev/zero & wait"];
+      return new MeasuredCommand("sh", { args, signal }).output();
+    }),
     call(
       "hangs",
       () => new MeasuredCommand("tail", { args: ["-f", "/dev/null"], signal }).output(),
