@@ -53,6 +53,7 @@ export async function operateByUpdates(
   const all = await context.client.get<ApiService[]>("/services");
   const groups = dependencyGroups(
     request.Services.flatMap(({ ID }) => all.filter((one) => one.ID === ID)),
+    (name) => all.find(({ Spec }) => Spec.Name === name),
   );
   const stop = Kind === "stop";
   const services = (stop ? groups.reverse() : groups).flat().map((service) => ({

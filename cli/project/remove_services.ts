@@ -41,7 +41,8 @@ export async function removeServices(
   const going = all.filter(({ Spec }) =>
     names.length === 0 || names.some((key) => stackService(stack, key) === Spec.Name)
   );
-  const needsOrder = body.GraceSeconds || dependencyGroups(going).length > 1;
+  const find = (name: string) => all.find(({ Spec }) => Spec.Name === name);
+  const needsOrder = body.GraceSeconds || dependencyGroups(going, find).length > 1;
   if (needsOrder && await isOlderManager(context)) {
     await (await import("../jobs/older_manager.ts")).stopBeforeDown(context, path, going, body);
   }

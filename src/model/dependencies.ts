@@ -60,21 +60,47 @@ export const awaitedServices = (spec: ServiceSpec): { readonly name: string }[] 
   ...ownerNames(spec.TaskTemplate).map((name) => ({ name })),
 ];
 
+type Find = (name: string) => { readonly Spec: ServiceSpec } | undefined;
+
+/**
+ * The names of the services that these can wait for, also through the services that `find` returns.
+ * An app can need its database only through a migration, which has long ended.
+ */
+export function awaitedThrough(specs: readonly ServiceSpec[], find: Find): Set<string> {
+  const names = new Set(specs.flatMap(awaitedServices).map(({ name }) => name));
+  for (const name of names) {
+    for (const next of awaitedServices(find(name)?.Spec ?? {})) names.add(next.name);
+  }
+  return names;
+}
+
+/** For each service, the names of those among them that it waits for, also through others. */
+export function needsAmong<T extends { readonly Spec: ServiceSpec }>(
+  services: readonly T[],
+  find: Find,
+): Map<T, string[]> {
+  const names = new Set(services.map(({ Spec }) => Spec.Name));
+  const other: Find = (name) => names.has(name) ? undefined : find(name);
+  return new Map(services.map((one) => [
+    one,
+    [...awaitedThrough([one.Spec], other)].filter((name) => names.has(name)),
+  ]));
+}
+
 /** The names of the services that a pending task waits for, by `depends_on` or to share with them. */
 export const awaitedBy = (task: Task): readonly string[] => waitOf(task)?.Services ?? [];
 
 /** Groups the services so that each depends only on those of earlier groups. A circle comes last. */
 export function dependencyGroups<T extends { readonly Spec: ServiceSpec }>(
   services: readonly T[],
+  find: Find = () => undefined,
 ): T[][] {
   const open = new Map(
-    services.map((one) => [one.Spec.Name, { one, needs: awaitedServices(one.Spec) }]),
+    [...needsAmong(services, find)].map(([one, needs]) => [one.Spec.Name, { one, needs }]),
   );
   const groups: T[][] = [];
   while (open.size > 0) {
-    const free = [...open.values()].filter(({ needs }) =>
-      !needs.some(({ name }) => open.has(name))
-    );
+    const free = [...open.values()].filter(({ needs }) => !needs.some((name) => open.has(name)));
     const group = (free.length > 0 ? free : [...open.values()]).map(({ one }) => one);
     for (const { Spec } of group) open.delete(Spec.Name);
     groups.push(group);

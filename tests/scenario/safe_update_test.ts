@@ -69,6 +69,17 @@ Deno.test("an app stops before its database, and nobody changes the stack or its
   ) await assert.rejects(change, /shop is being updated|has no checkpoint/);
 });
 
+Deno.test("an app also stops before a database that it needs through a finished migration", async () => {
+  const file = JSON.parse(shopFile("app:latest", { depends_on: ["import"] }));
+  file.services.import = { image: "db:1", restart: "no", depends_on: ["db"] };
+  using world = await withShop(JSON.stringify(file));
+  await update(world, 2);
+  await atStep(world, "stop");
+  const holds = ["shop_app", "shop_db"].map((name) => world.store.byName("service", name)!.Hold);
+  assert.deepEqual(holds, ["stopped", "closed"]);
+  assert.equal(await world.ended(), "updated");
+});
+
 Deno.test("an undone update is one problem with the log, until the next version", async () => {
   using world = await withShop();
   await update(world, 9);

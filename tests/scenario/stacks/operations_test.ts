@@ -107,6 +107,36 @@ for (const [surface, ask] of Object.entries(SURFACES)) {
   });
 }
 
+/** `app` needs `db` only through a migration, and comes first by its name. */
+async function withMigration(more: object = {}): Promise<LiveWorld> {
+  const world = await LiveWorld.start({ db: APP });
+  world.sim.programs["migrate:1"] = () => ({ ends: 1, code: 0 });
+  await world.deploy({
+    app: {
+      ...{ ...APP, ...more },
+      depends_on: { migrate: { condition: "service_completed_successfully" } },
+    },
+    db: { ...APP, ...more },
+    migrate: { image: "migrate:1", depends_on: ["db"] },
+  });
+  return world;
+}
+const RESTARTS_OF_APP = EVENTS.restart.map((event) => event.replace("web", "app"));
+
+Deno.test("the order holds through a service that the operation leaves out", async () => {
+  for (const isOld of [false, true]) {
+    await using world = await withMigration();
+    world.isOld = isOld;
+    await compose(world, "restart app db");
+    assert.deepEqual(world.events.splice(0), RESTARTS_OF_APP);
+    await fleet(world, "stop shop_app shop_db");
+    assert.deepEqual(world.events, ["stop app", "end app", "stop db", "end db"]);
+  }
+  await using world = await withMigration({ deploy: { labels: { "fleet.schedule": "@hourly" } } });
+  await world.sim.pass(3_700, () => world.events.length === RESTARTS_OF_APP.length);
+  assert.deepEqual(world.events, RESTARTS_OF_APP);
+});
+
 Deno.test("stack rm has the order of a down", async () => {
   await using world = await LiveWorld.start(shop());
   await fleet(world, "stack rm shop");

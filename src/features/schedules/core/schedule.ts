@@ -16,7 +16,7 @@ import {
 } from "../../../core/orchestrator/runs.ts";
 import { restartedOnSchedule } from "./scheduled_restart.ts";
 import { restartPolicyOf } from "../../../model/defaults.ts";
-import { awaitedServices } from "../../../model/dependencies.ts";
+import { awaitedThrough } from "../../../model/dependencies.ts";
 
 /** Missed runs are counted up to this number. */
 const MAX_MISSED = 1_000;
@@ -64,11 +64,11 @@ function awaitsTurn(
   own: Schedule,
   dueMs: number,
 ): boolean {
-  const needs = awaitedServices(service.Spec);
-  if (needs.length === 0) return false;
+  const needs = awaitedThrough([service.Spec], (name) => view.byName("service", name));
+  if (needs.size === 0) return false;
   const roomMs = Math.min(own.lateMs, (own.rule.next(dueMs) ?? Infinity) - dueMs);
   if (nowMs + TURN_POLL_MS > dueMs + Math.min(MAX_TURN_MS, roomMs / 2)) return false;
-  return needs.some(({ name }) => {
+  return [...needs].some((name) => {
     const other = view.byName("service", name);
     if (!other?.Schedule || isJobMode(modeOf(other.Spec))) return false;
     const nextMs = ownSchedule(view, other)?.rule.next(timeMs(other.Schedule.After)) ?? Infinity;

@@ -49,7 +49,7 @@ export type OperationRequest = Infer<typeof OperationRequest>;
 const Target = obj({
   ...targetFields,
   Name: str,
-  /** The services of this operation that it depends on. */
+  /** The services of this operation that it depends on, also through others. */
   Needs: list(str),
   State: oneOf(["queued", "working", "done", "failed"]),
   /** When its turn came. */

@@ -7,7 +7,7 @@ import type { RouteParts } from "../../../api/routes/parts.ts";
 import { FleetError, kindOf } from "../../../base/errors.ts";
 import { checkManagersKnow } from "../../../core/control/manager_versions.ts";
 import { presentTasks } from "../../../core/orchestrator/readiness.ts";
-import { awaitedServices, dependencyGroups } from "../../../model/dependencies.ts";
+import { dependencyGroups, needsAmong } from "../../../model/dependencies.ts";
 import { nodeLevel } from "../../../model/levels.ts";
 import { timeText } from "../../../model/meta.ts";
 import { isJobMode, modeOf } from "../../../model/service.ts";
@@ -57,16 +57,15 @@ export async function operate(
 export function planned(view: View, parts: RouteParts, request: Request): NewOperation {
   const { Services: asked, GraceSeconds: _, Kills: __, ...options } = request;
   const targets = new Map(asked.map((one) => [lookUp(view, "service", one.ID), one]));
-  const names = new Set([...targets.keys()].map(({ Spec }) => Spec.Name));
-  const groups = dependencyGroups([...targets.keys()]);
+  const find = (name: string) => view.byName("service", name);
+  const groups = dependencyGroups([...targets.keys()], find);
   const services = (isStop(request) ? groups.reverse() : groups).flat();
   const operation: NewOperation = {
     ...{ ...options, Actor: parts.actor, Via: parts.own.localState().nodeId },
     ...{ Result: "running", Services: [], ...graceFor(view, parts, request, services) },
   };
-  const Services = services.map((service): Target => {
+  const Services = [...needsAmong(services, find)].map(([service, Needs]): Target => {
     const { ID, Spec } = service;
-    const Needs = awaitedServices(Spec).map(({ name }) => name).filter((name) => names.has(name));
     const target: Target = {
       ...targets.get(service),
       ID,

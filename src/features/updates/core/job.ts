@@ -9,7 +9,7 @@ import { checkManagersKnow } from "../../../core/control/manager_versions.ts";
 import type { ControlArgs } from "../../../core/control/methods.ts";
 import { perform } from "../../../core/control/perform.ts";
 import { Transaction } from "../../../core/store/transaction.ts";
-import { awaitedServices } from "../../../model/dependencies.ts";
+import { awaitedThrough } from "../../../model/dependencies.ts";
 import { timeMs, timeText } from "../../../model/meta.ts";
 import { failedIn } from "../../../model/past_task.ts";
 import type { Service } from "../../../model/service.ts";
@@ -187,8 +187,11 @@ export function nextToStop(view: View, stack: string): Service[] {
   const services = servicesOf(view, stack);
   const open = services.filter(({ Hold }) => Hold !== "stopped");
   const running = services.filter((one) => liveTasks(view, one).length > 0);
-  const needed = running.flatMap(({ Spec }) => awaitedServices(Spec)).map(({ name }) => name);
-  const free = open.filter(({ Spec }) => !needed.includes(Spec.Name!));
+  const needed = awaitedThrough(
+    running.map(({ Spec }) => Spec),
+    (name) => view.byName("service", name),
+  );
+  const free = open.filter(({ Spec }) => !needed.has(Spec.Name!));
   const isCircle = free.length === 0 && !running.some(({ Hold }) => Hold === "stopped");
   return isCircle ? open : free;
 }
