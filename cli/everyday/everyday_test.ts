@@ -70,6 +70,20 @@ Deno.test("a list has the running tasks of jobs, but not their ended ones", asyn
   deepStrictEqual(await idsOf("--all"), [first!.ID, second!.ID].sort());
 });
 
+Deno.test("a task in another container's network does not show its node's address", async () => {
+  const addressWith = async (Labels: object) => {
+    const Spec = { ContainerSpec: { Image: "app:1", Labels } };
+    const tasks = [{ ...TASKS[0]!, NetworksAttachments: [], Spec }];
+    await using agent = new FakeAgent((request) =>
+      request.path === "/tasks" ? tasks : answerFixture(request)
+    );
+    const { out } = await runFleet(["list", "--format", "{{.Address}}"], { host: agent.host });
+    return out.trim();
+  };
+  strictEqual(/^[\d.]+/.test(await addressWith({})), true);
+  strictEqual(await addressWith({ "io.fleet.network-mode": "service:vpn" }), "");
+});
+
 Deno.test("environment values that look like secrets are masked", () => {
   strictEqual(masked("DB_PASSWORD=hunter2"), "DB_PASSWORD=***");
   strictEqual(masked("API_KEY="), "API_KEY=***");

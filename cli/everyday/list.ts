@@ -15,6 +15,7 @@ import { fullName } from "./short_names.ts";
 import { poorHealth } from "../../src/model/task_health.ts";
 import { errorWithRestarts, shownState } from "../../src/model/task_restarts.ts";
 import { portTexts } from "../../src/model/port_addresses.ts";
+import { sharesOf } from "../../src/model/sharing.ts";
 
 const SHAPE = {
   headers: {
@@ -108,7 +109,10 @@ function rowOf(
 function addressOf(task: ApiTask, node: ApiNode | undefined): string {
   const addresses = (task.NetworksAttachments ?? []).flatMap(({ Addresses }) => Addresses ?? [])
     .map((address) => address.replace(/\/\d+$/, ""));
-  return addresses.join(",") || (node?.Status.Addr ?? "");
+  // A container in the network of another one is not reached at the node's address.
+  const hasJoined = sharesOf(task.Spec.ContainerSpec)
+    .some(({ key, kind }) => key === "network_mode" && kind !== "mode");
+  return addresses.join(",") || (hasJoined ? "" : node?.Status.Addr ?? "");
 }
 
 /**
