@@ -14,7 +14,8 @@ import type { Wait } from "../../model/wait.ts";
 import { isDown } from "../../model/task_restarts.ts";
 import { isOnlyRestarted } from "./revival.ts";
 import { isOnlyCreated, isPutAway } from "../../model/kept_containers.ts";
-import { wantsNoTasks } from "../../model/stopped.ts";
+import { isStopped, wantsNoTasks } from "../../model/stopped.ts";
+import { isStoppedAtEngine } from "../../model/engine_stop.ts";
 
 /**
  * Returns why a service's tasks must not start yet; undefined if they may.
@@ -49,8 +50,24 @@ export function waitsFor(view: View, serviceId: string | undefined): Wait | unde
       : (ranBefore ? undefined : lackOf(other, tasksOf(view, other), condition)) ??
         (keepsOrder ? lackOfStart(view, other, condition) : undefined);
     if (why !== undefined) unmet.push({ name, why });
+    else if (other && keepsOrder && condition === "service_completed_successfully") {
+      const isNew = ({ name }: Unmet) => ![...dependencies, ...unmet].some((d) => d.name === name);
+      unmet.push(...startingBehind(view, other).filter(isNew));
+    }
   }
   return unmet.length > 0 ? waitsForServices(unmet) : undefined;
+}
+
+/** The starting dependencies of a finished migration, which no longer holds an app back for them. */
+function startingBehind(view: View, migration: Service): Unmet[] {
+  return dependenciesOf(migration.Spec).flatMap(({ name, condition }) => {
+    const other = view.byName("service", name);
+    if (!other || wantsNoTasks(other.Spec) || condition === "service_completed_successfully") {
+      return [];
+    }
+    const why = lackOfStart(view, other, condition);
+    return why === undefined ? [] : { name, why };
+  });
 }
 
 /** A service that was stopped begins anew: it waits again, and must complete again. */
@@ -91,6 +108,7 @@ function lackOfStart(view: View, service: Service, condition: Condition): string
   // A task without a node may need a port or room that only its dependent's update frees.
   const isOnItsWay = (task: Task) =>
     !isTerminal(task.Status.State) && task.DesiredState !== "shutdown" &&
+    !isStoppedAtEngine(task) &&
     ["dependency", "data-busy", undefined].includes(waitOf(task)?.Kind) &&
     view.get("node", task.NodeID ?? "")?.Status.State !== "down";
   // The orchestrator may not have seen the spec yet.
@@ -160,7 +178,8 @@ export function lackOf(
   if (met) return undefined;
   const furthest = tasks.map(({ Status }) => Status.State).filter((state) => !isTerminal(state))
     .sort(compareStates).at(-1);
-  return tasks.find(isSick)?.Status.Message ?? furthest ?? "no task yet";
+  return tasks.find(isSick)?.Status.Message ?? furthest ??
+    (isStopped(service.Spec) ? "stopped" : "no task yet");
 }
 
 /** A program that ends at once and is restarted has started, although no manager may see it up. */

@@ -108,7 +108,7 @@ for (const [surface, ask] of Object.entries(SURFACES)) {
 }
 
 /** `app` needs `db` only through a migration, and comes first by its name. */
-async function withMigration(more: object = {}): Promise<LiveWorld> {
+async function withMigration(more: object = {}, condition = "service_started"): Promise<LiveWorld> {
   const world = await LiveWorld.start({ db: APP });
   world.sim.programs["migrate:1"] = () => ({ ends: 1, code: 0 });
   await world.deploy({
@@ -117,7 +117,7 @@ async function withMigration(more: object = {}): Promise<LiveWorld> {
       depends_on: { migrate: { condition: "service_completed_successfully" } },
     },
     db: { ...APP, ...more },
-    migrate: { image: "migrate:1", depends_on: ["db"] },
+    migrate: { image: "migrate:1", depends_on: { db: { condition } } },
   });
   return world;
 }
@@ -135,6 +135,31 @@ Deno.test("the order holds through a service that the operation leaves out", asy
   await using world = await withMigration({ deploy: { labels: { "fleet.schedule": "@hourly" } } });
   await world.sim.pass(3_700, () => world.events.length === RESTARTS_OF_APP.length);
   assert.deepEqual(world.events, RESTARTS_OF_APP);
+});
+
+Deno.test("a start waits for a database that it needs through a finished migration", async () => {
+  await using world = await withMigration({ healthcheck: { test: "ok" } }, "service_healthy");
+  await fleet(world, "stop shop_app shop_db");
+  world.events.length = 0;
+  world.sim.programs["app:1"] = () => ({ health: "starting" });
+  await fleet(world, "start -d shop_app shop_db");
+  await world.sim.pass(20);
+  assert.deepEqual(world.events, ["run db"]);
+});
+
+Deno.test("a restart does not wait for a dependency that is stopped at its engine", async () => {
+  await using world = await LiveWorld.start(shop());
+  const [db] = world.sim.store.tasksOfService(world.service("db").ID);
+  world.sim.nodes[0]!.executor.end(db!.ID, { code: 143, interrupted: true, byPerson: true });
+  await world.sim.pass(20);
+  await compose(world, "restart web");
+  assert.deepEqual(world.events, ["stop web", "end web", "run web"]);
+});
+
+Deno.test("a start says that its dependency is stopped", async () => {
+  await using world = await LiveWorld.start(shop());
+  await compose(world, "stop");
+  await assert.rejects(fleet(world, "start shop_web"), /waiting for shop_db \(stopped\)/);
 });
 
 Deno.test("stack rm has the order of a down", async () => {
