@@ -56,7 +56,9 @@ export async function stopServices(
   project: Chosen,
   seconds?: number | "kill",
 ): Promise<void> {
-  const done = saying(context, await listContainers(context.client, project), "Stopped");
+  const containers = await listContainers(context.client, project);
+  const done = (one: Target): void =>
+    saying(context, containers, one.MayRunOn ? "Stopping" : "Stopped")(one);
   const Services = project.services.map(({ service: { ID } }) => ({ ID }));
   const how = seconds === "kill" ? { ...asCompose(), Kills: true } : asCompose(seconds);
   await operate(context, { Kind: "stop", Services, ...how }, { done });

@@ -19,8 +19,10 @@ export const verb = defineVerb({
     const idle = services.filter(({ Spec }) => !stoppedSpec(Spec)).map(({ ID }) => ID);
     await operate(context, { Kind: "stop", Services: services.map(({ ID }) => ({ ID })) }, {
       detach,
-      done: ({ ID, Name }) =>
-        context.print(`${Name} ${idle.includes(ID) ? "was already stopped" : "stopped"}`),
+      done({ ID, Name, MayRunOn }) {
+        const end = idle.includes(ID) ? "was already stopped" : "stopped";
+        context.print(`${Name} ${MayRunOn ? "is stopping" : end}`);
+      },
     }).catch(ignoreInterrupt);
   },
 });

@@ -162,6 +162,18 @@ Deno.test("a start says that its dependency is stopped", async () => {
   await assert.rejects(fleet(world, "start shop_web"), /waiting for shop_db \(stopped\)/);
 });
 
+Deno.test("a stop calls no container stopped whose node is down", async () => {
+  for (const line of ["stop shop_web", "compose -p shop stop"]) {
+    await using world = await LiveWorld.start({ web: { ...APP, deploy: { mode: "global" } } }, 2);
+    world.sim.nodes[1]!.connected = false;
+    await world.sim.pass(60);
+    const said = await fleet(world, line);
+    assert.match(said, /node n2 is down: it stops its tasks when it is back/);
+    assert.match(said, /stopping/i);
+    assert.doesNotMatch(said, /stopped/i);
+  }
+});
+
 Deno.test("stack rm has the order of a down", async () => {
   await using world = await LiveWorld.start(shop());
   await fleet(world, "stack rm shop");

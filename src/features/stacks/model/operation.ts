@@ -56,6 +56,8 @@ const Target = obj({
   Since: opt(str),
   /** Whether the operation has changed it. */
   Changed: opt(bool),
+  /** Whether a node that is down may still run it after its stop. */
+  MayRunOn: opt(bool),
   /** What it waits for, or why it has failed. */
   Reason: opt(str),
   /** With `Files` or `NodeID`: the version of the spec for which the person's rights were checked. */

@@ -119,11 +119,17 @@ function judged(
       ? stopProgress({ view, isPast }, operation, one)
       : startProgress({ view, isPast }, operation, one, { needs: needs.get(one.Name), progressMs });
     const { Reason: _, ...rest } = one;
-    if (isStop(operation)) warnings.push(...lostNodes(view, one.ID));
+    const lost = isStop(operation) ? lostNodes(view, one.ID) : [];
+    warnings.push(...lost);
     if (Result === "met") warnings.push(...Lines.slice(0, MAX_WARNINGS));
     const Reason = Lines[0]?.slice(0, MAX_REASONS_CHARS / operation.Services.length);
     const State = Result === "met" ? "done" : Result === "waiting" ? "working" : "failed";
-    return { ...rest, State, ...(Reason && { Reason }) };
+    return {
+      ...rest,
+      State,
+      ...(Reason && { Reason }),
+      ...(lost.length > 0 && { MayRunOn: true }),
+    };
   });
   return { Services, warnings, wakeAtMs };
 }
