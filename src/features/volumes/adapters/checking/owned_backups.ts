@@ -32,9 +32,11 @@ function ownersOf(snapshot: Listed, access: RepositoryAccess | undefined): Backu
 /** Newest first, with an entry for each owner. With `access`, other clusters' backups are `other`. */
 export function ownedBackups(all: readonly Listed[], access?: RepositoryAccess): OwnedBackup[] {
   const failed = new Set(all.flatMap((one) => one.tags?.includes(tag.VOID) ? one.hostname : []));
+  const times = new Map(all.map(({ id, time }) => [shortId(id), time]));
   return all.flatMap((snapshot) => {
-    const [ID, Time] = [shortId(snapshot.id), snapshot.time];
-    const needs = [ID, ...tag.valuesOf(snapshot.tags, tag.HAS)];
+    const [ID, parts] = [shortId(snapshot.id), tag.valuesOf(snapshot.tags, tag.HAS)];
+    // A stack's record is written after its data.
+    const [needs, Time] = [[ID, ...parts], times.get(parts[0] ?? ID) ?? snapshot.time];
     const owners = failed.has(ID) ? [] : ownersOf(snapshot, access);
     return owners.map((owner) => ({ ...owner, ID, Time, needs }));
   }).sort((a, b) => timeMs(b.Time) - timeMs(a.Time));
