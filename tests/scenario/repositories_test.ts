@@ -21,11 +21,11 @@ async function withDisks() {
       );
     }
   }
-  const choose = async (disk: string) => {
+  const choose = async (disk: string, url = "/usb") => {
     await world.clock.advance(1_000);
     const key = { id: plug(disk), password: `nodes of ${disk}`, repository: `id of ${disk}` };
     await world.backend.call("repository.set", {
-      url: "/usb",
+      url,
       password: `secret of ${disk}`,
       env: { AWS_KEY: "k" },
       key,
@@ -74,6 +74,13 @@ Deno.test("backups and lists use the known disk that is in place, with its own p
     ]),
     /(secret|nodes) of/,
   );
+});
+
+Deno.test("disks take turns also if the shell has added a slash to one's folder", async () => {
+  using world = await withDisks();
+  await world.choose("b", "/usb/");
+  world.plug("a");
+  assert.equal(await world.backUp(), undefined);
 });
 
 Deno.test("backups are not up to date in another repository", async () => {

@@ -14,10 +14,13 @@ export const MAX_ASKED = 5;
 export const knownRepositories = (cluster: Cluster | undefined): BackupRepository[] =>
   [cluster?.BackupRepository ?? [], cluster?.FormerRepositories ?? []].flat();
 
+/** A shell completes a folder's name with a slash. */
+const placeOf = (url = ""): string => shownUrl(url).replace(/\/$/, "");
+
 /** The present repository, and then the others that were at its address. */
 export function disksInTurn(cluster: Cluster | undefined): BackupRepository[] {
-  const url = shownUrl(cluster?.BackupRepository?.URL ?? "");
-  return knownRepositories(cluster).filter(({ URL }) => shownUrl(URL) === url);
+  const place = placeOf(cluster?.BackupRepository?.URL);
+  return knownRepositories(cluster).filter(({ URL }) => placeOf(URL) === place);
 }
 
 interface Asked {
