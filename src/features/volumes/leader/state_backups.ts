@@ -109,6 +109,10 @@ export class StateBackups {
     if (change.table === "backup" && change.previous?.Job?.Replacing && !change.object.Job) {
       [this.#isBehind, this.#earliestMs] = [true, -Infinity];
     }
+    if (endsJob(change) && this.#repository()?.OldKeys?.length) {
+      this.#earliestMs = -Infinity;
+      this.#plan(DELAY_MS.soon);
+    }
     const urgency = urgencyOf(change);
     if (urgency === "never") return;
     this.#isBehind ||= urgency === "soon";
@@ -264,3 +268,6 @@ export class StateBackups {
 }
 
 const mayUseRepository = (volume: Volume): boolean => !volume.Move && !!reservationOf(volume);
+
+const endsJob = ({ table, previous, object }: Applied): boolean =>
+  table === "volume" && !!previous && mayUseRepository(previous) && !mayUseRepository(object);

@@ -145,3 +145,23 @@ Deno.test("the old password's keys go only after a state with the new password",
   assert.deepEqual(saved.slice(1), ["n1, new for nodes, new", "old keys removed"]);
   assert.deepEqual(repository().OldKeys, []);
 });
+
+Deno.test("old keys that a running job has kept go when the job ends", async () => {
+  const { cluster, saved, pass } = world();
+  await pass(1);
+  const Job = { ID: "job", Kind: "backup", NodeID: "n1", Phase: "run", StartedAt: "" };
+  cluster.write((tx) => tx.create("volume", { ID: "db", Places: [], Copies: [], Job } as never));
+  const createdAt = clusterOf(cluster.store)!.BackupRepository!.CreatedAt;
+  cluster.perform("repository.password", {
+    ...{ createdAt, password: "new", ownKey: "p2", oldKeys: ["p1"] },
+    key: { id: "k2", password: "new for nodes" },
+  });
+  await pass(2);
+  assert.deepEqual(saved.slice(1), ["n1, new for nodes, new"]);
+  cluster.write((tx) => {
+    const { Job: _, ...volume } = tx.get("volume", "db")!;
+    tx.update("volume", volume);
+  });
+  await pass(1);
+  assert.equal(saved.at(-1), "old keys removed");
+});
