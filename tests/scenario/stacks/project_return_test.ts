@@ -12,6 +12,7 @@ import { lacksOf } from "../../../src/features/volumes/leader/backup_lacks.ts";
 import type { JobRun } from "../../../src/features/volumes/leader/job_run.ts";
 import { BACKUP_CALLS } from "../../../src/features/volumes/model/backup_calls.ts";
 import type { StackState } from "../../../src/features/volumes/model/stack_backup.ts";
+import { IMAGE_REGISTRY } from "../../../src/model/cluster_image.ts";
 import { decodeArgs } from "../../../src/model/node_call.ts";
 import { type Files, STACK, World } from "./world.ts";
 import { planProject } from "../../../src/features/volumes/core/project_plan.ts";
@@ -349,6 +350,7 @@ Deno.test("a backup names the mounts, build sources and images that it lacks", a
     "./a:/a:ro",
     "./data:/data",
     "./data/b:/b:ro",
+    "./films:/films:ro",
   ];
   world.write({
     "compose.yaml": app(`volumes: ${JSON.stringify(mounts)}`),
@@ -356,9 +358,13 @@ Deno.test("a backup names the mounts, build sources and images that it lacks", a
     a: "a",
     "data/b": "b",
   });
+  // People fill such a folder after the deployment.
+  Deno.mkdirSync(`${world.root}/shop/films`);
   await world.fleet("up");
   const state = stateOf(world.store, "shop");
-  const File = `${app("build: .")}  saved: {build: data}\n  tool: {image: a, profiles: [x]}\n`;
+  // A merged text has only the image of a build.
+  const File = `${app("build: .")}  saved: {build: data}\n  tool: {image: a, profiles: [x]}\n` +
+    `  merged: {image: "${IMAGE_REGISTRY}/shop/merged"}\n`;
   for (const place of ["nowhere", "here"]) {
     const ask = async () => resultLines(async () => place);
     const run = { store: world.store, clock: realClock, ask, work: { options: { readProject } } };
@@ -368,7 +374,9 @@ Deno.test("a backup names the mounts, build sources and images that it lacks", a
     });
     assert.deepEqual(lacks.map(({ Name }) => Name), [
       key,
+      `${world.root}/shop/films`,
       "shop_app",
+      "shop_merged",
       "shop_tool",
       ...place === "here" ? ["postgres:17"] : [],
     ]);

@@ -2,7 +2,7 @@
 import { liesIn } from "../../../core/data/real_paths.ts";
 import { NO_NEEDS } from "../../../core/stack/unread_files.ts";
 import { callNode } from "../../../model/call_node.ts";
-import { clusterImage, storedAs } from "../../../model/cluster_image.ts";
+import { clusterImage, IMAGE_REGISTRY, storedAs } from "../../../model/cluster_image.ts";
 import { stackService } from "../../../model/compose_labels.ts";
 import { managerBelow } from "../../../model/levels.ts";
 import { taggedImage } from "../../../model/tagged_image.ts";
@@ -32,8 +32,7 @@ export async function lacksOf(
   const isSaved = (path: string): boolean =>
     parts.some(({ Name, NodeID }) => liesIn(run.store, path, Name, NodeID));
   const tasks = state.Services.map(({ TaskTemplate }) => TaskTemplate);
-  const empty = state.Version?.Folder?.Paths?.filter(({ State }) => State === "empty") ?? [];
-  const known = [...named, ...tasks.flatMap(writtenSources), ...empty.map(({ Source }) => Source)];
+  const known = [...named, ...tasks.flatMap(writtenSources)];
   const mounts = tasks.flatMap((task) => task?.ContainerSpec?.Mounts ?? [])
     .flatMap(({ Source = "", ReadOnly }) => ReadOnly && isFolder(Source) ? cleanPath(Source) : [])
     .filter((path) => isDataName(path) && !known.includes(path) && !isSaved(path));
@@ -71,7 +70,8 @@ async function sourcesOf(
   const Folder = version?.Folder;
   if (!Folder || isOnNoNode(version)) return [];
   // Most stacks need no reader's process for this.
-  if (!/build|profiles/.test(JSON.stringify([version.File, version.Project?.Files]))) return [];
+  const text = JSON.stringify([version.File, version.Project?.Files]);
+  if (!["build", "profiles", IMAGE_REGISTRY].some((word) => text.includes(word))) return [];
   const { pathIn } = await import("../core/project_items.ts");
   const read = await work.options.readProject?.(stack, version, NO_NEEDS).catch(() => {});
   const of = (Kind: Lack["Kind"], key: string, path: string) => ({
@@ -79,7 +79,9 @@ async function sourcesOf(
     Name: stackService(stack, key),
     path: pathIn({ Folder }, path),
   });
-  return Object.entries(read?.file.services ?? {}).flatMap(([key, { build }]) =>
-    build && isFolder(build.context) ? of("build", key, build.context) : []
-  ).concat(read?.inactive?.map((key) => of("profile", key, ".")) ?? []);
+  return Object.entries(read?.file.services ?? {}).flatMap(([key, { build, image = "" }]) => {
+    // A merged text has only the image of a build.
+    if (!build) return clusterImage(image) ? of("build", key, ".") : [];
+    return isFolder(build.context) ? of("build", key, build.context) : [];
+  }).concat(read?.inactive?.map((key) => of("profile", key, ".")) ?? []);
 }
