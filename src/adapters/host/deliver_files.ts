@@ -172,7 +172,9 @@ function write(name: string, { kind, mode, uid, gid, bytes }: PackedEntry, syncs
   }
   const fresh = `${dirname(name)}/${UNFINISHED}`;
   if (infoOf(fresh)) Deno.removeSync(fresh);
-  if (kind === "link") Deno.symlinkSync(new TextDecoder().decode(bytes), fresh);
-  else finish(fs.openSync(fresh, "wx", 0o600));
+  if (kind === "link") {
+    Deno.symlinkSync(new TextDecoder().decode(bytes), fresh);
+    fs.lchownSync(fresh, uid, gid);
+  } else finish(fs.openSync(fresh, "wx", 0o600));
   Deno.renameSync(fresh, name);
 }

@@ -27,6 +27,7 @@ Deno.test("a folder arrives as it was packed, and its links are not followed", (
     const entries = [TOP, entry("file", "a", "1"), {
       ...entry("link", "b", "../outside"),
       mode: 0o777,
+      uid: Deno.uid() || 1234,
     }];
     await deliverFiles(`${folder}/x`, entries);
     const { packed } = await examinePath(`${folder}/x`, Deno.readFile);
