@@ -4,6 +4,7 @@
  * with {@link PACKED_PREFIX}.
  */
 import { concatBytes } from "../base/concat_bytes.ts";
+import { digestOf } from "../base/digest.ts";
 import { FleetError } from "../base/errors.ts";
 import type { ContainerSpec } from "./container_spec.ts";
 
@@ -60,6 +61,10 @@ export function pack(entries: readonly PackedEntry[]): Uint8Array {
   const head = new TextEncoder().encode(`${JSON.stringify(rows)}\n`);
   return concatBytes([head, ...entries.map(({ bytes }) => bytes)]);
 }
+
+/** Equal for equal names and contents, whatever the owners and modes. */
+export const contentDigest = (entries: readonly PackedEntry[]): Promise<string> =>
+  digestOf(pack(entries.map((one) => ({ ...one, mode: 0, uid: 0, gid: 0 }))).slice());
 
 const damaged = () =>
   new FleetError("invalid", "the project's packed files are damaged: deploy the stack again");

@@ -44,6 +44,11 @@ Deno.test("a project comes back, and its data is read and written in the right p
       echo x >${HOME}/tls.key; echo ${PASSWORD} >${HOME}/password
       fleet up; fleet volume repository ${access}; fleet stack backup notes`);
     assert.match(said, /Not in the backup: \S+tls.key \(mounted read-only\)/);
+    assert.doesNotMatch(said, /the edits/);
+    assert.match(
+      await sh("echo new >conf/more; fleet stack backup notes; rm conf/more"),
+      /the edits of \S+conf \(fleet up stores them\)/,
+    );
 
     await t.step(
       "neither a backup nor a checkpoint takes a folder that the app does not have",

@@ -4,11 +4,15 @@ import { existsSync } from "node:fs";
 import { realClock } from "../../../src/adapters/host/real_clock.ts";
 import { resultLines } from "../../../src/base/http/result_lines.ts";
 import { readProject } from "../../../src/core/stack/pasted_project.ts";
-import { ProjectFolders } from "../../../src/features/volumes/adapters/project_folders.ts";
+import {
+  isEdited,
+  ProjectFolders,
+} from "../../../src/features/volumes/adapters/project_folders.ts";
 import { returnProject } from "../../../src/features/volumes/model/project_return.ts";
 import { isTrusted, restoredFolder } from "../../../src/features/volumes/core/project_trust.ts";
 import { stateOf } from "../../../src/features/volumes/core/stack_state.ts";
 import { lacksOf } from "../../../src/features/volumes/leader/backup_lacks.ts";
+import { editedOriginals } from "../../../src/features/volumes/leader/edited_originals.ts";
 import type { JobRun } from "../../../src/features/volumes/leader/job_run.ts";
 import { BACKUP_CALLS } from "../../../src/features/volumes/model/backup_calls.ts";
 import type { StackState } from "../../../src/features/volumes/model/stack_backup.ts";
@@ -381,4 +385,28 @@ Deno.test("a backup names the mounts, build sources and images that it lacks", a
       ...place === "here" ? ["postgres:17"] : [],
     ]);
   }
+});
+
+Deno.test("a backup names the files that were edited in place since their copies were made", async () => {
+  await using world = await deployed();
+  const ask = async (_: string, path: string) =>
+    resultLines(() => {
+      const query = new URL(`http://h1/${path}`).searchParams;
+      const args = decodeArgs(BACKUP_CALLS["project-edited"], query);
+      return isEdited(args.path, args.digest);
+    });
+  const edits = async () => {
+    const run = { store: world.store, clock: realClock, ask } as unknown as JobRun;
+    const paths = await editedOriginals(run, stateOf(world.store, "shop"));
+    return paths.map((path) => path.replace(`${world.root}/shop/`, "")).sort();
+  };
+  world.write(SHOP);
+  assert.deepEqual(await edits(), []);
+  world.write({ "conf/new.conf": "new", "secrets/key": "renewed", "site.ini": "[new]" });
+  assert.deepEqual(await edits(), ["conf", "secrets/key", "site.ini"]);
+  await world.fleet("up");
+  assert.deepEqual(await edits(), []);
+  world.write({ "conf/film": "x".repeat(5 << 20) });
+  lose(world, "shop/site.ini");
+  assert.deepEqual(await edits(), ["conf"]);
 });

@@ -1,13 +1,14 @@
 /** Writes the missing files of a project. It replaces nothing, and writes through no link. */
 import { dirname } from "node:path";
 import { addEntry } from "../../../adapters/host/deliver_files.ts";
+import { examinePath } from "../../../adapters/host/project_files.ts";
 import { giveTurn } from "../../../base/abortable.ts";
 import { FleetError } from "../../../base/errors.ts";
 import { maybeJson } from "../../../base/parse_json.ts";
 import { DEFAULT_FILES } from "../../../core/stack/file_names.ts";
 import { checkStackName } from "../../../core/stack/naming.ts";
 import { decode } from "../../../model/json.ts";
-import { MIB, unpack } from "../../../model/packed_files.ts";
+import { contentDigest, MIB, unpack } from "../../../model/packed_files.ts";
 import type { PackedEntry } from "../../../model/packed_files.ts";
 import { cleanPath, isDataName, isInside } from "../../../model/task_data.ts";
 import { ProjectOrder } from "../model/project_folder.ts";
@@ -96,6 +97,13 @@ export class ProjectFolders {
     }
     return { written: [...written], hasPrivateSecrets, ...(spare && { spare }) };
   }
+}
+
+/** Whether a path has contents that its copy lacks. One that is missing or empty has none. */
+export async function isEdited(path: string, copyDigest: string): Promise<boolean> {
+  const { state, packed } = await examinePath(path, Deno.readFile);
+  return state === "filled" &&
+    (!packed || await contentDigest(unpack(Uint8Array.fromBase64(packed))) !== copyDigest);
 }
 
 const infoOf = (path: string): Promise<Deno.FileInfo | undefined> =>

@@ -13,6 +13,7 @@ import { isOnNoNode } from "../model/project_return.ts";
 import { PROJECT_LEVEL } from "../model/project_folder.ts";
 import type { Lack } from "../model/project_folder.ts";
 import type { StackPart, StackState } from "../model/stack_backup.ts";
+import { editedOriginals } from "./edited_originals.ts";
 import type { JobRun } from "./job_run.ts";
 
 /** Of each kind. A result must fit in one entry of the log. */
@@ -45,6 +46,7 @@ export async function lacksOf(
     [...new Set(names)].sort().slice(0, MAX_LACKS).map((Name) => ({ Kind, Name }));
   return [
     ...as("mount", mounts),
+    ...as("edit", (await editedOriginals(run, state)).filter((path) => !isSaved(path))),
     ...(["build", "profile"] as const).flatMap((Kind) =>
       as(Kind, unsaved.filter((one) => one.Kind === Kind).map(({ Name }) => Name))
     ),

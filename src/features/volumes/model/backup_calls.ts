@@ -190,7 +190,13 @@ export const BACKUP_CALLS = callTable("volumes", {
     answer: noAnswer,
   },
   "backup-stacks": { level: 3, ...long, args: obj({ access }), answer: list(StackBackup) },
-  /** Answers the last piece with the record's snapshot. */
+  /** Whether a project's file or folder has other contents than its copy, whose digest this is. */
+  "project-edited": {
+    level: PROJECT_LEVEL,
+    timeoutMs: 30_000,
+    args: obj({ path: str, digest: str }),
+    answer: bool,
+  },
   /** The pieces make up a `ProjectOrder`. Only the answer to the last one counts. */
   "project-write": {
     level: PROJECT_LEVEL,
@@ -198,6 +204,7 @@ export const BACKUP_CALLS = callTable("volumes", {
     args: obj({ stack: str, offset: uint, text: str, isLast: bool }),
     answer: WrittenProject,
   },
+  /** Answers the last piece with the record's snapshot. */
   "backup-record": { level: 3, ...long, args: obj({ ...subject, piece }), answer: str },
   "backup-recall": {
     level: 3,

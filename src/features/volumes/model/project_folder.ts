@@ -42,13 +42,14 @@ export const WrittenProject = obj({
 export type WrittenProject = Infer<typeof WrittenProject>;
 
 /** Something that an app needs, and that is neither its data nor a part of its version. */
-export const Lack = obj({ Kind: oneOf(["mount", "build", "image", "profile"]), Name: str });
+export const Lack = obj({ Kind: oneOf(["mount", "edit", "build", "image", "profile"]), Name: str });
 export type Lack = Infer<typeof Lack>;
 
 export const lacksText = (lacks: readonly Lack[]): string =>
   lacks.map(({ Kind, Name }) =>
     ({
       mount: `${Name} (mounted read-only)`,
+      edit: `the edits of ${Name} (fleet up stores them)`,
       build: `the build sources of ${Name}`,
       image: `the image ${Name} (no registry is known to have it)`,
       profile: `any files and variables of ${Name} (its profile is off)`,

@@ -22,7 +22,7 @@ import { forgetDamaged, repairRepository } from "../adapters/checking/repair.ts"
 import { CHECK_CALLS } from "../model/check_calls.ts";
 import { STACKS_FOLDER } from "../../../model/bind_settings.ts";
 import { overlaps } from "../../../model/task_data.ts";
-import { ProjectFolders } from "../adapters/project_folders.ts";
+import { isEdited, ProjectFolders } from "../adapters/project_folders.ts";
 
 const LOCATE_MS = 30_000;
 
@@ -114,6 +114,7 @@ export class OwnBackups {
       },
       "moment-pass": ({ id, step }) => this.#moments.pass(id, step),
       "backup-stacks": ({ access }, { signal }) => backups.stacks(access, signal),
+      "project-edited": ({ path, digest }) => isEdited(path, digest),
       "project-write": async (piece) => {
         const answer = await this.#projects.receive(piece);
         // In a recovery, the app starts on its copies before the files are back.
