@@ -11,6 +11,7 @@ const SPEED_TEST = "tests/bench/speed_test.ts";
 const LARGE_FOLDERS = [
   "src/adapters",
   "src/core",
+  "src/features/volumes",
   "src/features",
   "src/roles",
   "tests/scenario",
