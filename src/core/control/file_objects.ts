@@ -47,7 +47,7 @@ export function checkData(
   const data = given ?? "";
   const bytes = Math.floor(data.length * 3 / 4) -
     (data.endsWith("==") ? 2 : data.endsWith("=") ? 1 : 0);
-  if (bytes < MAX_BYTES[kind] && !/^[A-Za-z0-9+/]*={0,2}$/.test(data)) {
+  if (bytes < MAX_BYTES[kind] && !isBase64(data)) {
     throw new FleetError("invalid", `${kind} data must be base64`);
   }
   if (bytes < 1 || bytes >= MAX_BYTES[kind]) {
@@ -56,6 +56,16 @@ export function checkData(
       `${kind} data must be larger than 0 and less than ${MAX_BYTES[kind]} bytes`,
     );
   }
+}
+
+/** The pattern also admits odd padding, but would stall a manager for a stack of large secrets. */
+function isBase64(data: string): boolean {
+  try {
+    if (Uint8Array.fromBase64(data).toBase64() === data) return true;
+  } catch {
+    // The pattern decides.
+  }
+  return /^[A-Za-z0-9+/]*={0,2}$/.test(data);
 }
 
 /**
