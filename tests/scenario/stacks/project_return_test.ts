@@ -18,9 +18,12 @@ import { BACKUP_CALLS } from "../../../src/features/volumes/model/backup_calls.t
 import type { StackState } from "../../../src/features/volumes/model/stack_backup.ts";
 import { IMAGE_REGISTRY } from "../../../src/model/cluster_image.ts";
 import { decodeArgs } from "../../../src/model/node_call.ts";
+import { needing } from "../../support/needs.ts";
 import { type Files, STACK, World } from "./world.ts";
 import { planProject } from "../../../src/features/volumes/core/project_plan.ts";
 
+/** The files in the spare folder belong to root. */
+const asRoot = needing("root");
 const { signal } = new AbortController();
 const app = (settings: string, rest = ""): string =>
   `# Mine\nservices:\n  app: {image: "postgres:17", ${settings}}\n${rest}`;
@@ -255,7 +258,7 @@ Deno.test("a partly rebuilt folder takes no files from an app, and a restore com
   assert.match(await world.fleet("up"), /Updating service shop_app/);
 });
 
-Deno.test("a restore writes no file of a deployer to a path of the host", async () => {
+asRoot.test("a restore writes no file of a deployer to a path of the host", async () => {
   const files = { "compose.yaml": app("") };
   const edit = async (world: World, as: string) =>
     world.deploy({ ...await world.editor(), File: `${app("user: '5'")}` }, as);
@@ -308,7 +311,7 @@ Deno.test("an administrator's edit does not vouch for a config that a deployer h
   }
 });
 
-Deno.test("a project's files follow no link, and do not leave its folder", async () => {
+asRoot.test("a project's files follow no link, and do not leave its folder", async () => {
   await using world = await deployed();
   const [{ root }, state] = [world, stateOf(world.store, "shop")];
   const { Project, File } = state.Version!;
