@@ -2,7 +2,6 @@
 import assert from "node:assert/strict";
 import { quickRepository } from "../../../support/quick_repository.ts";
 import { until } from "../../../support/until.ts";
-import { HOME } from "../../support/home_server/folders.ts";
 import { type HomeServer, withHomeServer } from "../../support/home_server/home_server.ts";
 import { LAYOUTS } from "../../support/home_server/layouts.ts";
 import { interrupt, type Step } from "./interruptions.ts";
@@ -83,7 +82,7 @@ export async function checkContract(
       }
       console.log(await h3.sh(line));
       for (const [subject, saved] of prints) await subject.expect(h3, saved);
-      assert.equal(await h3.sh(`stat -c %u ${HOME}/apps`), "1000\n");
+      for (const subject of prints.keys()) await subject.expectOwnHome(h3);
     });
   }).finally(() => Deno.remove(nas, { recursive: true }));
 }
@@ -91,7 +90,7 @@ export async function checkContract(
 /** The apps have moved to h2, and h1 takes over when h2 is lost. */
 async function failOver(server: HomeServer, prints: Prints, steps: readonly Step[]): Promise<void> {
   const [h1, h2] = [server.host("h1"), server.host("h2")];
-  assert.equal(await h2.sh(`stat -c %u ${HOME}/apps`), "1000\n");
+  for (const subject of prints.keys()) await subject.expectOwnHome(h2);
   const names = [...prints.keys()].flatMap(({ names }) => names);
   for (const name of names) await h1.sh(`fleet volume update --copies 2 ${name}`);
   await until(

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { basename, resolve } from "node:path";
 import { addOddities, damageOddities, printTrees } from "../../../support/tree_print.ts";
 import { until } from "../../../support/until.ts";
-import { DATA, PROJECTS } from "../../support/home_server/folders.ts";
+import { DATA, HOME, PROJECTS } from "../../support/home_server/folders.ts";
 import type { HomeHost } from "../../support/home_server/home_host.ts";
 import { idleService } from "../../support/home_server/images.ts";
 import { type Layout, LAYOUTS } from "../../support/home_server/layouts.ts";
@@ -111,6 +111,12 @@ export class Subject {
       `docker ps -q -f label=com.docker.stack.namespace=${this.stack} ${filter}`,
     );
     return ids.split("\n").filter((id) => id !== "");
+  }
+
+  /** If data lies in the user's home, the folder that fleet has made above it is the user's. */
+  async expectOwnHome(host: HomeHost): Promise<void> {
+    if (!this.#sources.some((path) => path.startsWith(`${HOME}/apps/`))) return;
+    assert.equal(await host.sh(`stat -c %u ${HOME}/apps`), "1000\n");
   }
 
   /** Checks that the app runs on this host, with exactly this data. */
