@@ -22,11 +22,10 @@ const KILL = "9";
  * - `itself`: the program exited on its own.
  * - `restart`: `docker restart` or `docker stop`, so a start may follow at once.
  * - `kill`: `docker kill`.
- * - `engine`: a shutdown of the engine.
+ * - `engine`: a shutdown or a crash of the engine.
  *
- * An engine shutdown also wipes the history, so any container that ended before the engine last
- * started is reported as `engine`. Its own signals never count as a person's, because it stops
- * listening before it sends them.
+ * The engine's own signals never count as a person's. A shutdown wipes the history that has them.
+ * After a crash, the next engine stops the containers as `docker stop` does, but before it begins.
  */
 export async function endedBy(
   engine: EngineApi,
@@ -53,15 +52,15 @@ export async function endedBy(
   const stopSignal = (Config.StopSignal ?? "").toUpperCase().replace(/^SIG/, "");
   const mayEnd = (number: string) =>
     !NO_END.has(number) || [number, NO_END.get(number)].includes(stopSignal);
-  if (events.some(({ Action }) => Action === "die")) {
-    const [first] = events.flatMap(({ Action, Actor }) => {
-      const number = Actor?.Attributes?.["signal"] ?? "";
-      return Action === "kill" && mayEnd(number) ? [number] : [];
-    });
-    return first === undefined ? "itself" : first === KILL ? "kill" : "restart";
-  }
+  const [first] = events.flatMap(({ Action, Actor }) => {
+    const number = Actor?.Attributes?.["signal"] ?? "";
+    return Action === "kill" && mayEnd(number) ? [number] : [];
+  });
+  const isRemembered = events.some(({ Action }) => Action === "die");
+  if (isRemembered && first === undefined) return "itself";
   const begun = await engineBegan(engine, signal);
-  if (begun === undefined || timeMs(State.FinishedAt) <= begun) return "engine";
+  if (begun === undefined ? !isRemembered : timeMs(State.FinishedAt) <= begun) return "engine";
+  if (isRemembered) return first === KILL ? "kill" : "restart";
   return await isMarkedStopped(engine, Id, signal) ? "kill" : "itself";
 }
 

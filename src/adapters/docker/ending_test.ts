@@ -4,7 +4,11 @@ import { endedBy } from "./ending.ts";
 import type { Inspection } from "./inspection.ts";
 
 /** Returns the result of `endedBy` for a container that received these signals. */
-async function endOf(signals: readonly number[], StopSignal?: string): Promise<string> {
+async function endOf(
+  signals: readonly number[],
+  StopSignal?: string,
+  FinishedAt = "2027-01-01T10:05:00Z",
+) {
   const events = [
     ...signals.map((signal) => ({
       Action: "kill",
@@ -14,9 +18,18 @@ async function endOf(signals: readonly number[], StopSignal?: string): Promise<s
   ];
   const engine = {
     socket: "",
-    request: () => Promise.resolve(new Response(events.map((e) => JSON.stringify(e)).join("\n"))),
+    request: (_method: string, path: string) =>
+      Promise.resolve(
+        path === "/networks/bridge"
+          ? Response.json({ Created: "2027-01-01T10:00:00Z" })
+          : new Response(events.map((e) => JSON.stringify(e)).join("\n")),
+      ),
   } as unknown as EngineApi;
-  const container = { Id: "c1", Config: { StopSignal }, State: {} } as unknown as Inspection;
+  const container = {
+    Id: "c1",
+    Config: { StopSignal },
+    State: { FinishedAt },
+  } as unknown as Inspection;
   return await endedBy(engine, container, AbortSignal.timeout(5_000));
 }
 
@@ -33,4 +46,10 @@ Deno.test("docker stop and docker restart are recognised whatever stop signal th
   assert.equal(await endOf([10], "SIGUSR1"), "restart");
   assert.equal(await endOf([28], "SIGWINCH"), "restart");
   for (const name of ["HUP", "sighup", "1"]) assert.equal(await endOf([1], name), "restart", name);
+});
+
+Deno.test("the signals with which an engine cleans up after its crash are no person's", async () => {
+  for (const signals of [[15], [15, 9], [9]]) {
+    assert.equal(await endOf(signals, undefined, "2027-01-01T09:59:59Z"), "engine");
+  }
 });

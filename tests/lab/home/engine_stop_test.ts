@@ -107,6 +107,13 @@ Deno.test("a stop at the engine", async (t) => {
       await soon(runs("shop-slow-1"));
     });
 
+    await t.step("neither is its crash, after which it stops the containers itself", async () => {
+      await h1.labHost.stop("dockerd", "SIGKILL");
+      await h1.labHost.startEngine();
+      await soon(`${runs(DB)} && ${runs("shop-slow-1")}`);
+      await serves();
+    });
+
     await t.step("a restart of the engine and a reboot end it only with always", async () => {
       for (const event of [restartEngine, () => reboot(h1)]) {
         await holdsThrough(async () => {
