@@ -56,6 +56,11 @@ async function walk(t: Deno.TestContext, server: HomeServer, old: string, nas: s
   }));
   const token = (await h1.sh(`${old} join-token -q worker`)).trim();
   await h2.sh(`${old} join --token ${token} ${h1.address}:2377`);
+  // The leader of 0.3.0 can still judge a deployment after its `up` has returned.
+  for (const stack of STACKS) {
+    const plan = () => h1.try(`${old} stack move --dry-run ${stack} h2 2>&1`);
+    await until(`${stack} is deployed`, async () => !/being deployed/.test((await plan()).stdout));
+  }
   await Promise.all([
     h1.sh(`${old} stack backup full; ${old} volume backup volume_two`),
     h1.sh(`${old} stack move move h2; ${old} stack move worker h2`),
