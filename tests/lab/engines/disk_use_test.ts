@@ -127,16 +127,17 @@ for (const suite of ["sid", "bookworm"] as const) {
         const steps = async () => {
           type Usage = { BuildCache: { Description: string }[] };
           const { BuildCache } = await lab.get<Usage>("h1", "/system/df");
-          return BuildCache.filter(({ Description }) => Description.includes("urandom")).length;
+          return BuildCache.filter(({ Description }) => Description.includes("urandom"));
         };
-        assert.equal(await steps(), 4);
+        assert.equal((await steps()).length, 4);
         const noted = await shell(host, 'cat "$0/images/builds.json"', dataDir);
         const builds = Object.values<BuildTime>(JSON.parse(noted));
         const engine = new Engine(host.layout.engineSocket);
         const nowMs = Date.now() + 25 * 3_600_000;
         await cleanBuildCache(engine, { builds, nowMs }, AbortSignal.timeout(60_000))
           .finally(() => engine.close());
-        assert.equal(await steps(), 1);
+        const left = await steps();
+        assert.equal(left.length, 1, `${JSON.stringify(left)} is left after the builds ${noted}`);
       });
 
       await t.step("and only fleet's image that neither up nor a rollback needs", async () => {
