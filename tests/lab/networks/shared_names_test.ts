@@ -116,13 +116,20 @@ Deno.test("stacks keep their names and ports", async (t) => {
       const at = async (address: string, host = h1) =>
         (await host.exec(["curl", "-s", "-m", "2", "--noproxy", "*", `http://${address}:8099`]))
           .stdout;
-      const publish = (port: string) => up("shop", shared({ ports: [`${port}:80`] }));
+      const publish = (port: string, more = {}) =>
+        up("shop", shared({ ports: [`${port}:80`], ...more }));
       for (const address of ["127.0.0.2", "127.0.0.1"]) {
         assert.match(await publish(`${address}:2378`), /^1 [^]*cluster's images/);
       }
       assert.match(await publish("127.0.0.2:8099"), /^0 /);
       await until("the port", async () => await at("127.0.0.2") === "shop\n");
-      await publish("127.0.0.1:8099");
+      // The engine publishes the ports of a plain container, and the mesh those of replicas.
+      assert.match(await publish("127.0.0.1:8099"), /^3 [^]*8099\/tcp .* is in use by httpd/);
+      assert.equal(await at("127.0.0.1"), "host\n");
+      const replicas = { deploy: { ...server("").deploy, replicas: 2 } };
+      assert.match(await publish("127.0.0.2:8099", replicas), /^0 /);
+      await until("the port of the replicas", async () => await at("127.0.0.2") === "shop\n");
+      await publish("127.0.0.1:8099", replicas);
       await until("the port on h2", async () => await at("127.0.0.1", h2) === "shop\n");
       await until("the old address is closed", async () => await at("127.0.0.2") === "");
       assert.equal(await at("127.0.0.1"), "host\n");
