@@ -24,8 +24,9 @@ const KILL = "9";
  * - `kill`: `docker kill`.
  * - `engine`: a shutdown or a crash of the engine.
  *
- * The engine's own signals never count as a person's. A shutdown wipes the history that has them.
- * After a crash, the next engine stops the containers as `docker stop` does, but before it begins.
+ * The engine's own signals must not count as a person's. At a shutdown, it stops listening before it
+ * sends them, and its history is lost. After a crash, the next engine stops the containers as
+ * `docker stop` does, so only the time tells them apart: they end before {@link engineBegan}.
  */
 export async function endedBy(
   engine: EngineApi,
