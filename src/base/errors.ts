@@ -35,6 +35,8 @@ export type Suspect = "clock";
 /** What code needs to know beyond a failure's kind. Nodes of 0.2.0 and older send no facts. */
 export interface ErrorFacts {
   readonly suspect?: Suspect | undefined;
+  /** The manager does not lead and has proposed nothing, so the next leader can get the write. */
+  readonly isNotLeader?: boolean;
   /** This manager's disk has no space for the log. */
   readonly isLogFull?: boolean;
   /** A database is damaged, and not merely of a newer format. */

@@ -1,4 +1,7 @@
-/** Encodes errors for Error and GoAway frames as JSON: `{k: kind, m: message, s?: suspect}`. */
+/**
+ * Encodes errors for Error and GoAway frames as JSON:
+ * `{k: kind, m: message, s?: suspect, n?: isNotLeader}`.
+ */
 import { type ErrorKind, FleetError } from "../../base/errors.ts";
 import { parseJson } from "../../base/parse_json.ts";
 import { MAX_CONTROL_BYTES } from "./frame.ts";
@@ -24,7 +27,8 @@ const decoder = new TextDecoder();
 
 export function encodeError(error: FleetError): Uint8Array {
   const m = error.message.slice(0, MAX_SENTENCE_CHARS);
-  return encoder.encode(JSON.stringify({ k: error.kind, m, s: error.facts?.suspect }));
+  const { suspect: s, isNotLeader: n } = error.facts ?? {};
+  return encoder.encode(JSON.stringify({ k: error.kind, m, s, n }));
 }
 
 /** Decodes an error from a peer. Never throws: a malformed payload yields an `internal` error. */
@@ -36,7 +40,7 @@ export function decodeError(payload: Uint8Array): FleetError {
       if (typeof k === "string" && Object.hasOwn(KINDS, k) && typeof m === "string") {
         const suspect = "s" in value && value.s === "clock" ? value.s : undefined;
         return new FleetError(k as ErrorKind, m.slice(0, MAX_SENTENCE_CHARS), {
-          facts: { suspect },
+          facts: { suspect, ...("n" in value && value.n === true && { isNotLeader: true }) },
         });
       }
     }

@@ -1,15 +1,23 @@
 import { abortable } from "../../base/abortable.ts";
+import { sleep } from "../../base/clock.ts";
 import type { Clock } from "../../base/clock.ts";
-import { FleetError, kindOf } from "../../base/errors.ts";
+import { factsOf, FleetError, kindOf } from "../../base/errors.ts";
 import type { RpcCaller, RpcDialer } from "../../model/rpc.ts";
 import { unknownOutcome } from "./unknown_outcome.ts";
 
 /** How long a call waits for a leader; an election usually takes less. */
 const LEADER_WAIT_MS = 3_000;
 const LEADER_POLL_MS = 50;
+/** The pause before a call is sent again that a former leader has refused. */
+const RETRY_MS = 250;
 
 const LEADER_GONE = "the leader was replaced or lost while the change was on its way";
 const LEADER_SILENT = "the leader did not answer in time";
+
+/** The refusal of a write that has changed nothing, because this manager does not lead. */
+export function notLeader(sentence: string = "this manager does not lead"): FleetError {
+  return new FleetError("unavailable", sentence, { facts: { isNotLeader: true } });
+}
 
 export interface LeaderCallsOptions {
   readonly dialer: RpcDialer;
@@ -52,6 +60,23 @@ export class LeaderCalls {
     here: () => Promise<T>,
     signal?: AbortSignal,
   ): Promise<T | unknown> {
+    for (let leftMs = LEADER_WAIT_MS;; leftMs -= RETRY_MS) {
+      try {
+        return await this.#callOnce(route, body, here, signal);
+      } catch (error) {
+        // A leader steps down without telling its followers.
+        if (leftMs <= 0 || !factsOf(error)?.isNotLeader) throw error;
+      }
+      await sleep(this.#options.clock, RETRY_MS, signal);
+    }
+  }
+
+  async #callOnce(
+    route: string,
+    body: unknown,
+    here: () => Promise<unknown>,
+    signal: AbortSignal | undefined,
+  ): Promise<unknown> {
     const leader = await this.#awaitLeader(signal);
     if (leader === "here") return await here();
     const connection = await this.#connect(leader, signal);

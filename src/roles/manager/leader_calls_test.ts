@@ -127,3 +127,19 @@ Deno.test("leader calls: without a leader they wait as long as an election takes
   await clock.advance(100);
   await cancelled;
 });
+
+Deno.test("leader calls: only the refusal of a former leader is retried, and not for ever", async () => {
+  for (const isNotLeader of [true, false]) {
+    const { calls, clock } = setUp(() => "here");
+    const error = new FleetError("unavailable", "refused", { facts: { isNotLeader } });
+    let attempts = 0;
+    const refuse = () => {
+      attempts++;
+      return Promise.reject(error);
+    };
+    const failed = rejects(calls.call("control", {}, refuse), error);
+    for (let i = 0; i < 40; i++) await clock.advance(100);
+    await failed;
+    strictEqual(attempts > 1, isNotLeader);
+  }
+});

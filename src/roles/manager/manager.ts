@@ -23,7 +23,7 @@ import type { ExternalCa } from "./external_ca.ts";
 import { GroupAsker, MEMBERS_ROUTE } from "./group_view.ts";
 import type { GroupView } from "./group_view.ts";
 import { Lead } from "./lead.ts";
-import { LeaderCalls } from "./leader_calls.ts";
+import { LeaderCalls, notLeader } from "./leader_calls.ts";
 import type { LeaderWork } from "./leader_work.ts";
 import { MemberMemory } from "./member_memory.ts";
 import type { MemoryRecordStorage } from "./member_memory.ts";
@@ -408,9 +408,7 @@ export class Manager {
     signal?: AbortSignal,
     extras?: ContextExtras,
   ): Promise<T> {
-    if (!this.runner.leading) {
-      return Promise.reject(new FleetError("unavailable", this.noLeaderSentence()));
-    }
+    if (!this.runner.leading) return Promise.reject(notLeader(this.noLeaderSentence()));
     const write = () =>
       this.writer.write((tx) => run(new WriteContext(tx, this.#options, this, extras)), signal);
     return this.#isReady ? write() : this.#ready.then(write);

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { decodeError, encodeError } from "../../adapters/rpc/wire_error.ts";
 import { silentLogger } from "../../base/log.ts";
 import { SeededRandom } from "../../base/random.ts";
 import { ManualClock } from "../../../tests/support/manual_clock.ts";
@@ -20,6 +21,8 @@ class Managers {
   readonly away = new Set<string>();
   /** Members that hang: they are also in `away`, but their connections stay open. */
   readonly hung = new Set<string>();
+  /** Members that receive messages, but whose own are lost. */
+  readonly mute = new Set<string>();
   /** Message types that are dropped, whichever managers they travel between. */
   readonly lost = new Set<Message["type"]>();
   readonly #inboxes = new Map<string, RaftInbox>();
@@ -77,7 +80,7 @@ class Managers {
 
   #deliver(message: Message): void {
     if (this.away.has(message.from) || this.away.has(message.to)) return;
-    if (this.lost.has(message.type)) return;
+    if (this.lost.has(message.type) || this.mute.has(message.from)) return;
     this.#inboxes.get(message.to)?.receive(message);
   }
 
@@ -97,7 +100,8 @@ class Managers {
       ) => {
         if (!this.away.has(to) && !this.away.has(from)) {
           if (route === "raft.members") return Promise.resolve(this.all.get(to)!.ownView());
-          return this.all.get(to)!.control.performHere(body.method, body.args);
+          return this.all.get(to)!.control.performHere(body.method, body.args)
+            .catch((error) => Promise.reject(decodeError(encodeError(error))));
         }
         return new Promise((_, reject) => {
           for (const ended of [closed.signal, ...(signal ? [signal] : [])]) {
@@ -287,4 +291,18 @@ Deno.test("a write without a quorum is refused with the names of the missing man
     kind: "unavailable",
     message: /quorum is lost until .*; check .*"fleet recover" says what to do/,
   });
+});
+
+Deno.test("a write that reaches a leader after it has stepped down goes to the next leader", async () => {
+  await using managers = await Managers.start(2);
+  await managers.clock.advance(4_000);
+  const old = managers.leader();
+  const [follower] = managers.others(old) as [Manager];
+  // The leader hears nothing, as when its follower is busy for a second.
+  managers.mute.add(follower.nodeId);
+  for (let i = 0; i < 100 && old.runner.leading; i++) await managers.clock.advance(50);
+  managers.mute.clear();
+  assert.deepEqual([old.runner.leading, follower.leader().nodeId], [false, old.nodeId]);
+  const { id } = await managers.settled(follower.control.call("config.create", config("one")));
+  assert.deepEqual([...managers.leader().store.all("config")].map(({ ID }) => ID), [id]);
 });

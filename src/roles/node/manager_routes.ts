@@ -17,6 +17,7 @@ import {
 import type { IssueRequest } from "../manager/certificate_authority.ts";
 import type { Caller } from "../manager/control_calls.ts";
 import { decodeExpiredRequest, nodeOfExpired } from "../manager/expired_renewal.ts";
+import { notLeader } from "../manager/leader_calls.ts";
 import type { Manager } from "../manager/manager.ts";
 import { registerExchangeRoutes } from "../exchange/routes.ts";
 import { assertManager } from "./admission.ts";
@@ -172,7 +173,7 @@ async function joinRaft(manager: Manager, body: unknown, context: RpcContext): P
     throw new FleetError("invalid", "addr: expected the address this manager listens on");
   }
   const { nodeId } = context.peer;
-  if (!manager.runner.leading) throw new FleetError("unavailable", "this manager does not lead");
+  if (!manager.runner.leading) throw notLeader();
   const taken = manager.members().find((member) =>
     member.addr === addr && member.nodeId !== nodeId
   );
@@ -222,7 +223,7 @@ function endMembership({ runner }: Manager, id: string): Promise<void> {
  * when it rejoins.
  */
 async function releaseName(manager: Manager, nodeId: string): Promise<void> {
-  if (!manager.runner.leading) throw new FleetError("unavailable", "this manager does not lead");
+  if (!manager.runner.leading) throw notLeader();
   await manager.write(({ tx, nowMs }) => {
     const node = tx.get("node", nodeId);
     if (!node || forgetFailedJoin(tx, node, nowMs)) return;
@@ -247,7 +248,7 @@ const left = ({ Status }: Node) => ({
 });
 
 async function leaveRaft(manager: Manager, nodeId: string): Promise<void> {
-  if (!manager.runner.leading) throw new FleetError("unavailable", "this manager does not lead");
+  if (!manager.runner.leading) throw notLeader();
   await endMembership(manager, nodeId);
   await manager.write(({ tx, nowMs }) => {
     const node = tx.get("node", nodeId);

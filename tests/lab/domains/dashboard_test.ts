@@ -118,10 +118,10 @@ Deno.test("fleet ui enable serves the dashboard on all managers", async (t) => {
               ...["-H", `Authorization: Bearer ${token}`, "-H", "Content-Type: application/json"],
               `https://${origin}/api/configs/create`,
             );
-            return stdout + stderr;
+            return `${origin}: ${stdout}${stderr}`;
           };
-          assert.match(await send(8 << 20), / 201 over 2$/, origin);
-          assert.match(await send(20 << 20), /longer than 8388608 bytes.*\s4\d\d over 2$/s, origin);
+          assert.match(await send(8 << 20), / 201 over 2$/);
+          assert.match(await send(20 << 20), /longer than 8388608 bytes.*\s4\d\d over 2$/s);
         }
       },
     );
