@@ -356,6 +356,7 @@ export const answerMore: Answer = (request) => {
   const { method, path, query } = request;
   const known = ROUTES[`${method} ${path}`];
   if (known !== undefined) return known;
+  if (/^\/fleet\/\w+\/nope\b/.test(path)) return refusal(404, "nope not found");
   if (path === "/events") return new Response(`${JSON.stringify(EVENT)}\n`);
   if (path === "/fleet/backup") return new Response(new Uint8Array(2_345));
   if (/^\/fleet\/(self|nodes\/[^/]+)\//.test(path)) return ofNode(path, query);

@@ -149,7 +149,9 @@ export function connect(
     if (options.signal) keepAbortable(response);
     if (response.headers.get(STALE_HEADER) === "true") onStale();
     if (response.ok) return response;
-    throw new ApiError(response.status, await errorText(response));
+    const text = await errorText(response);
+    const isUnknown = text === UNKNOWN_ROUTE && path.startsWith("/fleet/");
+    throw new ApiError(response.status, isUnknown ? unknownRouteText(method, path) : text);
   }
 
   async function answerText(method: string, path: string, options: RequestOptions = {}) {
@@ -249,6 +251,12 @@ function queryText(query: Query | undefined): string {
   );
   return given.length === 0 ? "" : `?${new URLSearchParams(given)}`;
 }
+
+/** In Docker's API, only these words tell a missing route from a missing object. */
+const UNKNOWN_ROUTE = "page not found";
+
+const unknownRouteText = (method: string, path: string): string =>
+  `the agent has no route ${method} ${path}: if it is older than this command, run fleet upgrade --all`;
 
 async function errorText(response: Response): Promise<string> {
   const text = await response.text();

@@ -35,3 +35,18 @@ Deno.test("an abort ends a stream of which the caller keeps only the body", asyn
   client.close();
   assert.equal(result, "aborted");
 });
+
+Deno.test("an agent that lacks one of fleet's routes needs an upgrade", async () => {
+  await using agent = new FakeAgent(({ path }) =>
+    path === "/fleet/volumes/db"
+      ? Response.json({ message: "no volume db" }, { status: 404 })
+      : undefined
+  );
+  const client = connect(agent.host);
+  await assert.rejects(client.post("/fleet/repository/check"), {
+    status: 404,
+    message: /no route POST \/fleet\/repository\/check: .* fleet upgrade --all$/,
+  });
+  await assert.rejects(client.get("/fleet/volumes/db"), { message: "no volume db" });
+  client.close();
+});
