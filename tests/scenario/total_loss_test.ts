@@ -1,5 +1,8 @@
 /** A cluster comes back on a new machine after the loss of all others. */
 import assert from "node:assert/strict";
+import { backupTrouble, goodBackup } from "../../src/core/data/backup_state.ts";
+import { STACK_LABEL } from "../../src/core/stack/naming.ts";
+import { stackStatus } from "../../src/features/volumes/core/stack_schedules.ts";
 import { doubtVolumes } from "../../src/features/volumes/core/control/volume_backups.ts";
 import { slotsOn } from "../../src/features/volumes/core/holdings.ts";
 import {
@@ -244,3 +247,27 @@ Deno.test("a recovery knows the disks that held the lost folders, also those of 
   cluster.join("n3");
   assert.deepEqual(formerMounts(cluster.store, cluster.plan().Restores[0]!), ["/srv/tank"]);
 });
+
+for (const Stack of [undefined, "shop"]) {
+  Deno.test(`a recovered cluster knows the newest backup of a ${Stack ? "stack" : "volume"}`, async () => {
+    const cluster = new Cluster();
+    cluster.create("shop_db", ["data"], { Labels: { [STACK_LABEL]: "shop" } });
+    await cluster.run();
+    for (const Moment of ["aaaaaaaa", "bbbbbbbb"]) {
+      cluster.backUp("data", cluster.places("shop_db")[0]!);
+      if (Stack) cluster.snapshots[0] = { ...cluster.snapshots[0]!, Stack, Moment };
+      cluster.nowMs += 1_000;
+    }
+    await cluster.loseAll();
+    await cluster.recover();
+    const volume = () => cluster.store.get("volume", "data")!;
+    const status = () => stackStatus(cluster.store, "shop", cluster.nowMs);
+    const trouble = () =>
+      Stack ? status().Problem : backupTrouble(cluster.store, volume(), cluster.nowMs);
+    assert.equal(goodBackup(volume())?.Snapshot, cluster.snapshots[0]!.ID);
+    assert.equal(status().GoodBackup?.Backup, Stack && "bbbbbbbb");
+    assert.equal(trouble(), undefined);
+    cluster.perform("repository.set", { url: "/usb", password: "another password", env: {} });
+    assert.match(trouble()!, /no backup since the repository was changed/);
+  });
+}

@@ -87,5 +87,10 @@ Deno.test("a project comes back, and its data is read and written in the right p
         /had a disk at \S+tank, and h1 has none.*are back in/s,
       );
       await checkProject();
+      assert.match(await sh("fleet doctor || true"), /backups of stacks are up to date/);
+      assert.match(
+        await sh(`fleet volume repository ${access}-2; fleet doctor || true`),
+        /notes.*no backup since the repository was changed/,
+      );
     });
   }));

@@ -19,6 +19,7 @@ import { disksInTurn } from "../model/known_repositories.ts";
 import type { RepositoryAccess } from "../model/backup_repository.ts";
 import type { Snapshot } from "../model/snapshot.ts";
 import { isWanted, ownPlaces } from "./holdings.ts";
+import { noteNewestBackups } from "./recovered_backups.ts";
 import { isOwn } from "./restore_sources.ts";
 
 export interface Salvage {
@@ -49,6 +50,7 @@ export function readdress(tx: Transaction, { url, env }: RepositoryAccess): void
  * `nodeId` keeps its name and labels, so that the services that are pinned to it can run.
  */
 export function beginAfterLoss(tx: Transaction, nodeId: string, salvage: Salvage): void {
+  noteNewestBackups(tx, salvage.snapshots);
   const byName = Map.groupBy(salvage.snapshots, ({ Volume }) => Volume);
   const awaited = new Map(
     [...tx.all("volume")].map((each) => [each.ID, lostData(tx, each, byName.get(each.ID) ?? [])]),

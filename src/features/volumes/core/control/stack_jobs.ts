@@ -49,7 +49,7 @@ export const checkManagersKnowStacks = (view: View): void =>
   checkManagersKnow(view, "volumes", "the data of whole stacks", STACK_LEVEL);
 
 /** Changes a stack's record. `undefined` removes a field. */
-function put(tx: Transaction, ID: string, fields: Fields): void {
+export function putStackBackups(tx: Transaction, ID: string, fields: Fields): void {
   const old = tx.get("backup", ID);
   const all = Object.entries({ ...old, ID, ...fields }).filter(([, value]) => value !== undefined);
   tx[old ? "update" : "create"]("backup", Object.fromEntries(all) as StackBackups);
@@ -75,7 +75,10 @@ export function planStackBackups(
   const next = isNever && name !== ALL_STACKS
     ? { Since: timeText(nowMs), ...merged, Schedule: NEVER }
     : merged;
-  put(tx, name, { ...(plan && { Plan: next }), Exclude: Exclude.length > 0 ? Exclude : undefined });
+  putStackBackups(tx, name, {
+    ...(plan && { Plan: next }),
+    Exclude: Exclude.length > 0 ? Exclude : undefined,
+  });
   return null;
 }
 
@@ -127,12 +130,12 @@ export function startStackBackup(
   } catch (error) {
     if (!scheduled) throw error;
     const LastBackup = { ID, At: StartedAt, Problem: sentence(messageOf(error)) };
-    put(tx, name, { TriedAt: StartedAt, LastBackup });
+    putStackBackups(tx, name, { TriedAt: StartedAt, LastBackup });
     return { id: ID };
   }
   const LeftOut = [...new Set(all.map((one) => one.name))].filter((one) => !isSaved(one));
   const job = { ID, Kind: "backup", StartedAt, Author: asker?.actor ?? "", Phase: "wait" } as const;
-  put(tx, name, { TriedAt: StartedAt });
+  putStackBackups(tx, name, { TriedAt: StartedAt });
   storeJob(context, name, { ...job, Parts, LeftOut, ...(scheduled && { Scheduled: true }) });
   return { id: ID };
 }
@@ -176,7 +179,7 @@ export function startStackRestore(
   const open = tx.get("backup", name)?.Job;
   if (open?.Problem !== undefined) {
     release(tx, open.ID);
-    put(tx, name, { Job: undefined });
+    putStackBackups(tx, name, { Job: undefined });
     restorerOf(tx).takeDown(context, name);
   }
   checkStackFree(tx, name, "restore");
@@ -205,7 +208,7 @@ function storeJob(
   job: StackJob,
   stopped: readonly Pick<StackPart, "Name" | "NodeID">[] = [],
 ): void {
-  put(tx, Stack, { Job: job });
+  putStackBackups(tx, Stack, { Job: job });
   const { ID, Kind, StartedAt, Phase } = job;
   const claim = { parts: job.Parts, stopped, restores: Kind === "restore" };
   reserve(tx, { ID, Kind, Stack, StartedAt, ...(Phase === "wait" && { Waits: true }) }, claim);
@@ -268,7 +271,7 @@ export function endStackJob(
   const lost = saved.find((part) => hasVanished(tx.get("volume", part.Name), part, job));
   const Problem = result.Problem ??
     (lost && `${dataTitle(lost.Name)} disappeared while it was saved`);
-  put(tx, name, { Job: undefined });
+  putStackBackups(tx, name, { Job: undefined });
   if (job.Replacing) restorerOf(tx).takeDown(context, name);
   else if (job.Past) restorerOf(tx).resume(context, name, job.Past);
   const StackVersion = revival
@@ -293,13 +296,13 @@ export function endStackJob(
     }
   }
   release(tx, id);
-  if (job.Kind === "restore") put(tx, name, { LastRestore: whole });
+  if (job.Kind === "restore") putStackBackups(tx, name, { LastRestore: whole });
   else {
     const Filled = namesOf(
       saved.filter(({ Name, NodeID }) => placeOn(tx.get("volume", Name), NodeID)?.Filled),
     );
     const good = Problem === undefined && { GoodBackup: whole, Filled };
-    put(tx, name, { LastBackup: whole, ...good });
+    putStackBackups(tx, name, { LastBackup: whole, ...good });
   }
   return null;
 }
@@ -325,11 +328,11 @@ const restorerOf = (view: View) =>
 export function dropStackJobs(tx: Transaction): void {
   for (const { ID, Job } of [...tx.all("backup")]) {
     if (Job?.Past) restorerOf(tx).release(tx, ID);
-    if (Job) put(tx, ID, { Job: undefined });
+    if (Job) putStackBackups(tx, ID, { Job: undefined });
     if (!Job?.Replacing) continue;
     restorerOf(tx).drop(tx, ID);
     const Problem =
       `the cluster was saved while this restore replaced the data, so the services are removed: run fleet stack restore ${ID}`;
-    put(tx, ID, { LastRestore: { ID: Job.ID, At: timeText(tx.nowMs), Problem } });
+    putStackBackups(tx, ID, { LastRestore: { ID: Job.ID, At: timeText(tx.nowMs), Problem } });
   }
 }

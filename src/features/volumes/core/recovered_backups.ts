@@ -1,0 +1,46 @@
+/**
+ * A backup saves the cluster's state before it stores its own result. So a recovered cluster must
+ * learn of its newest backups from the repository.
+ */
+import { goodBackup } from "../../../core/data/backup_state.ts";
+import { nameOfPlace } from "../../../core/data/reasons.ts";
+import type { Transaction } from "../../../core/store/transaction.ts";
+import { timeMs, timeText } from "../../../model/meta.ts";
+import type { JobResult } from "../../../model/volume_backup.ts";
+import type { Snapshot } from "../model/snapshot.ts";
+import type { StackResult } from "../model/stack_backup.ts";
+import { putStackBackups } from "./control/stack_jobs.ts";
+import { withBackupResult } from "./control/volume_job_ends.ts";
+
+/** @param snapshots newest first */
+export function noteNewestBackups(tx: Transaction, snapshots: readonly Snapshot[]): void {
+  for (const [newest] of Map.groupBy(snapshots, ({ Volume }) => Volume).values()) {
+    noteOfVolume(tx, newest!);
+  }
+  for (const [stack, own] of Map.groupBy(snapshots, ({ Stack }) => Stack)) {
+    if (stack) noteOfStack(tx, stack, own.filter(({ Moment }) => Moment === own[0]!.Moment));
+  }
+}
+
+/** Lists have whole seconds, and a backup must not seem older than the choice of its repository. */
+const endOfSecond = (time: string): string => timeText(timeMs(time) + 999);
+
+function noteOfVolume(tx: Transaction, { ID, Volume, Node, Time, Stack }: Snapshot): void {
+  const At = endOfSecond(Time);
+  const volume = tx.get("volume", Volume);
+  const place = volume?.Places.find((one) => nameOfPlace(tx, one) === Node);
+  if (!volume || !place || goodBackup(volume)?.Snapshot?.startsWith(ID)) return;
+  if (timeMs(At) <= timeMs(volume.LastBackup?.At)) return;
+  const result: JobResult = { ID, NodeID: place.NodeID, At, Snapshot: ID, ...(Stack && { Stack }) };
+  tx.update("volume", withBackupResult(tx, volume, result));
+}
+
+function noteOfStack(tx: Transaction, stack: string, parts: readonly Snapshot[]): void {
+  const { Moment: ID, Time } = parts[0]!;
+  const At = endOfSecond(Time);
+  const { LastBackup, GoodBackup } = tx.get("backup", stack) ?? {};
+  if (!ID || GoodBackup?.Backup === ID || timeMs(At) <= timeMs(LastBackup?.At)) return;
+  const Names = [...new Set(parts.map(({ Volume }) => Volume))].sort();
+  const result: StackResult = { ID, At, Backup: ID, Names };
+  putStackBackups(tx, stack, { LastBackup: result, GoodBackup: result });
+}
