@@ -39,10 +39,35 @@ const CONTEXT = "the backup";
  */
 const MAX_CONTENT_BYTES = 2 * 1024 * 1024 * 1024;
 
+const MAX_KEPT_KEYS = 32;
+
+/**
+ * Keeps derived keys, for a passphrase that stays in memory anyway. The files that are sealed with
+ * one keyring share a salt, and each has its own nonce.
+ */
+export class Keyring {
+  readonly salt: Uint8Array = new Uint8Array(randomBytes(SALT_BYTES));
+  readonly #keys = new Map<string, Uint8Array>();
+
+  async keyOf(passphrase: string, salt: Uint8Array, cost: Cost): Promise<Uint8Array> {
+    const name = [cost.logN, cost.r, cost.p, salt.toHex(), passphrase].join();
+    const kept = this.#keys.get(name);
+    if (kept) return kept;
+    const key = await deriveKey(passphrase, salt, cost);
+    if (this.#keys.size >= MAX_KEPT_KEYS) this.#keys.clear();
+    this.#keys.set(name, key);
+    return key;
+  }
+}
+
 /** Compresses and encrypts `content`. */
-export async function sealBackup(content: Uint8Array, passphrase: string): Promise<Uint8Array> {
-  const salt = new Uint8Array(randomBytes(SALT_BYTES));
-  const body = seal(await keyOf(passphrase, salt, COST), await compress(content), CONTEXT);
+export async function sealBackup(
+  content: Uint8Array,
+  passphrase: string,
+  keyring: Keyring = new Keyring(),
+): Promise<Uint8Array> {
+  const { salt } = keyring;
+  const body = seal(await keyring.keyOf(passphrase, salt, COST), await compress(content), CONTEXT);
   const head = [Buffer.from(`${MAGIC}2`), Uint8Array.of(COST.logN, COST.r, COST.p), salt];
   return new Uint8Array(Buffer.concat([...head, body]));
 }
@@ -52,9 +77,13 @@ export async function sealBackup(content: Uint8Array, passphrase: string): Promi
  * too new
  * @throws FleetError unauthorized if the passphrase is wrong or the rest of the file is damaged
  */
-export async function openBackup(file: Uint8Array, passphrase: string): Promise<Uint8Array> {
+export async function openBackup(
+  file: Uint8Array,
+  passphrase: string,
+  keyring: Keyring = new Keyring(),
+): Promise<Uint8Array> {
   const { cost, at } = headOf(file);
-  const key = await keyOf(passphrase, file.subarray(at, at + SALT_BYTES), cost);
+  const key = await keyring.keyOf(passphrase, file.subarray(at, at + SALT_BYTES), cost);
   let packed: Uint8Array;
   try {
     packed = open(key, file.subarray(at + SALT_BYTES), CONTEXT);
@@ -92,7 +121,7 @@ function headOf(file: Uint8Array): { readonly cost: Cost; readonly at: number } 
   return { cost: { logN, r, p }, at: MAGIC_BYTES + COST_BYTES };
 }
 
-async function keyOf(
+async function deriveKey(
   passphrase: string,
   salt: Uint8Array,
   { logN, r, p }: Cost,

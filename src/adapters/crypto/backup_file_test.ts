@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { openBackup, sealBackup } from "./backup_file.ts";
+import { Keyring, openBackup, sealBackup } from "./backup_file.ts";
 
 const content = new TextEncoder().encode("state ".repeat(1000));
 
@@ -41,4 +41,16 @@ Deno.test("a changed byte, a truncated file and a file of another kind are detec
     /cannot be opened/,
   );
   await assert.rejects(openBackup(new Uint8Array(3), "correct horse"), /not a fleet backup/);
+});
+
+Deno.test("a keyring derives a key once, and its files need the passphrase but no keyring", async () => {
+  const [keyring, content] = [new Keyring(), Uint8Array.of(1, 2, 3)];
+  const first = await sealBackup(content, "the passphrase", keyring);
+  const second = await sealBackup(content, "the passphrase", keyring);
+  assert.notDeepEqual(first, second);
+  assert.deepEqual(await openBackup(second, "the passphrase"), content);
+  await assert.rejects(openBackup(second, "another one", keyring), { kind: "unauthorized" });
+  const keyOf = (salt: number) => keyring.keyOf("a", Uint8Array.of(salt), { logN: 1, r: 1, p: 1 });
+  assert.equal(await keyOf(1), await keyOf(1));
+  assert.notDeepEqual(await keyOf(1), await keyOf(2));
 });

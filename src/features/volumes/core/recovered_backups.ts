@@ -1,6 +1,6 @@
 /**
- * A backup saves the cluster's state before it stores its own result. So a recovered cluster must
- * learn of its newest backups from the repository.
+ * The cluster's saved state can be older than the results of the last backups. So a recovered
+ * cluster learns of its newest backups from the repository.
  */
 import { goodBackup } from "../../../core/data/backup_state.ts";
 import { nameOfPlace } from "../../../core/data/reasons.ts";
