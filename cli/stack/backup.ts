@@ -102,9 +102,20 @@ async function stacksWithData(context: VerbContext): Promise<string[]> {
   const services = await context.client
     .get<{ Spec: { Labels?: Record<string, string> } }[]>("/services");
   const names = new Set(services.flatMap(({ Spec }) => Spec.Labels?.[STACK_LABEL] ?? []));
-  const all = await Promise.all([...names].sort().map((name) => dataStatus(context, name)));
-  const found = all.filter(({ Data }) => Data.some(({ Excluded }) => !Excluded));
-  if (found.length > 0) return found.map(({ Name }) => Name);
+  // Older managers lack this list, and no backup needs it.
+  const known = await context.client.get<{ Name: string }[]>("/fleet/stacks").catch(() => []);
+  const all = await Promise.all(
+    [...new Set([...names, ...known.map(({ Name }) => Name)])].sort()
+      .map((name) => dataStatus(context, name)),
+  );
+  const found = all.filter(({ Data }) => Data.some(({ Excluded }) => !Excluded))
+    .map(({ Name }) => Name);
+  const { running, down } = Object.groupBy(found, (name) => names.has(name) ? "running" : "down");
+  if (down) {
+    const command = `fleet stack backup ${down.join(" ")}`;
+    context.warn(`warning: --all skips stacks that are down: to save their data, run ${command}`);
+  }
+  if (running) return running;
   throw new FleetError("not-found", "no running stack has volumes or folders");
 }
 

@@ -1,3 +1,4 @@
+import assert from "node:assert/strict";
 import { runCli } from "../main.ts";
 import { FakeAgent } from "../testing/fake_agent.ts";
 import { FakeEnvironment } from "../testing/fake_environment.ts";
@@ -54,4 +55,21 @@ Deno.test("the output about a stack's data matches the golden file", async () =>
     text += code === 0 ? "\n" : `[exit ${code}]\n\n`;
   }
   assertGolden("stack_data.txt", text);
+});
+
+Deno.test("a backup of all stacks names those with data that it skips", async () => {
+  const answers: Readonly<Record<string, unknown>> = {
+    ...ANSWERS,
+    "/services": [{ Spec: { Labels: { "com.docker.stack.namespace": "shop" } } }],
+    "/fleet/stacks": ["shop", "notes", "site"].map((Name) => ({ Name })),
+    "notes/data": { ...STATUS, Name: "notes" },
+    "site/data": { Name: "site", Data: [] },
+  };
+  await using agent = new FakeAgent((request) =>
+    answers[request.path.replace("/fleet/stacks/", "")] ?? answerMore(request)
+  );
+  const env = new FakeEnvironment({ variables: { HOME: "/home/ann", FLEET_HOST: agent.host } });
+  assert.equal(await runCli(["stack", "backup", "--all", "-d"], env), 0);
+  assert.equal(env.out.text, "shop\n");
+  assert.match(env.err.text, /skips stacks that are down: .* fleet stack backup notes\n$/);
 });
