@@ -133,7 +133,7 @@ export class Restic {
     }
     const { code } = await child.status;
     ended();
-    const { text, hopeless, firstIgnored, isFull } = await wrong;
+    const { text, hopeless, firstIgnored, isFull, isReadOnly } = await wrong;
     signal.throwIfAborted();
     for (const line of text.split("\n")) {
       const [, id] = UNREAD_SNAPSHOT.exec(line) ?? [];
@@ -150,6 +150,14 @@ export class Restic {
           shownUrl(url)
         } is full: make room there, or keep fewer backups with the --keep-… flags`,
         { facts: { isRepositoryFull: true } },
+      );
+    }
+    if (isReadOnly) {
+      throw new FleetError(
+        "invalid",
+        `the repository at ${
+          shownUrl(url)
+        } is on a read-only file system: check its disk, and mount it for writing`,
       );
     }
     if (NO_BUCKET.test(hopeless ?? "")) throw this.#failure(NO_REPOSITORY, text, undefined);

@@ -12,6 +12,8 @@ const SFTP_REFUSAL = /: Write\b.*\(SSH_FX_FAILURE\)/;
 /** A write to the repository, and not to restic's cache, its temporary files or restored data. */
 const SAVING =
   /^Save\(<|unable to create lock|sftp: no space|(?<![0-9a-f]{64})\/(data\/\w\w|index|keys|locks|snapshots)\/[0-9a-f]{64}(-tmp-|:)/;
+/** Linux makes a disk read-only after errors. Every command that writes begins with its lock. */
+const READ_ONLY = /^Save\(<lock\/.*: read-only file system/;
 /** Old versions end many errors with Go's stack, which would hide the reason. */
 const STACK_FRAME =
   /^(\t\S+\.(go|s):\d+|(github\.com\/|golang\.org\/|gopkg\.in\/|main\.|runtime\.)\S+)$/;
@@ -31,6 +33,7 @@ export class ResticErrors {
   firstIgnored: string | undefined;
   /** Whether the repository had no room for a file. */
   isFull = false;
+  isReadOnly = false;
   #hasFailed = false;
 
   /** `elapsedMs` is the time since restic's start. */
@@ -41,8 +44,9 @@ export class ResticErrors {
     const isFull = (NO_ROOM.test(line) || SFTP_REFUSAL.test(line)) && SAVING.test(line) &&
       !IGNORED.test(line);
     this.isFull ||= isFull;
+    this.isReadOnly ||= READ_ONLY.test(line);
     if (reason === undefined) this.text = `${this.text}${plain(line)}\n`.slice(-MAX_CHARS);
-    else if (isFull) this.hopeless ??= reason.slice(0, MAX_CHARS);
+    else if (isFull || this.isReadOnly) this.hopeless ??= reason.slice(0, MAX_CHARS);
     else if (OPENING.test(file)) {
       if (this.#hasFailed || elapsedMs > SECOND_TRY_MS) {
         this.hopeless ??= reason.slice(0, MAX_CHARS);

@@ -122,3 +122,14 @@ Deno.test("a missing bucket is a missing repository, although restic 0.18 retrie
     await assert.rejects(restic.command(["cat", "config"], { signal }), { kind: "not-found" });
   });
 });
+
+Deno.test("a repository on a read-only disk fails at once, although restic retries", async () => {
+  const line =
+    "Save(<lock/1a2b>) returned error, retrying after 1s: open /nas/locks/1a2b-tmp-1: read-only file system";
+  await withStandIn(`echo '${line}' >&2; exec sleep 60`, async (restic) => {
+    await assert.rejects(restic.command(["backup"], { signal: AbortSignal.timeout(10_000) }), {
+      kind: "invalid",
+      message: /repository at \/nas is on a read-only/,
+    });
+  });
+});
