@@ -164,6 +164,18 @@ Deno.test("the mounts of a merged text keep their meaning", async () => {
   assert.match(await world.fleet("up"), /shop_app is unchanged/);
 });
 
+Deno.test("a merged text does not begin to create a folder that was there at first", async () => {
+  await using world = await deployed({
+    "compose.yaml": app("env_file: ../env, volumes: ['./data:/data', './b #$$:/b:z,rslave']"),
+    "../env": "A=1",
+    "data/rows": "old",
+    "b #$/rows": "old",
+  });
+  lose(world, "shop/compose.yaml");
+  await restore(world);
+  assert.match(await world.fleet("up"), /shop_app is unchanged/);
+});
+
 Deno.test("files come back as they were, and replace none", async () => {
   await using world = await deployed();
   lose(world);
