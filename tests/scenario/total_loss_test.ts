@@ -6,6 +6,7 @@ import { stackStatus } from "../../src/features/volumes/core/stack_schedules.ts"
 import { doubtVolumes } from "../../src/features/volumes/core/control/volume_backups.ts";
 import { slotsOn } from "../../src/features/volumes/core/holdings.ts";
 import {
+  formerLinks,
   formerMounts,
   planRecovery,
   unsavedPaths,
@@ -233,20 +234,27 @@ Deno.test("services that need another machine or a path of the host are named", 
   assert.deepEqual([...unsavedPaths(cluster.store)], [["/srv/media", ["web"]]]);
 });
 
-Deno.test("a recovery knows the disks that held the lost folders, also those of a worker", async () => {
-  const cluster = new Cluster();
-  cluster.create("a", ["/srv/tank/a"], { where: "!=n1" });
-  await cluster.run();
-  cluster.backUp("/srv/tank/a", "n2");
-  cluster.write((tx) => {
-    const volume = tx.get("volume", "/srv/tank/a")!;
-    const Traits = { Path: volume.ID, Mounts: ["/srv/tank", "/mnt/behind"] };
-    tx.update("volume", { ...volume, Places: volume.Places.map((one) => ({ ...one, Traits })) });
+for (const Name of ["/srv/tank/a", "/home/ann/link"]) {
+  const Path = "/srv/tank/a";
+  Deno.test(`a recovery knows the disk and the link of a worker's lost folder ${Name}`, async () => {
+    const cluster = new Cluster();
+    cluster.create("a", [Name], { where: "!=n1" });
+    await cluster.run();
+    cluster.backUp(Name, "n2");
+    cluster.write((tx) => {
+      const volume = tx.get("volume", Name)!;
+      const Traits = { Path, Mounts: ["/srv/tank", "/mnt/behind"] };
+      tx.update("volume", { ...volume, Places: volume.Places.map((one) => ({ ...one, Traits })) });
+    });
+    await cluster.loseAll();
+    cluster.join("n3");
+    assert.deepEqual(formerMounts(cluster.store, cluster.plan().Restores[0]!), ["/srv/tank"]);
+    assert.deepEqual(
+      formerLinks(cluster.store, cluster.plan().Restores[0]!),
+      Name === Path ? [] : [{ Name, Path }],
+    );
   });
-  await cluster.loseAll();
-  cluster.join("n3");
-  assert.deepEqual(formerMounts(cluster.store, cluster.plan().Restores[0]!), ["/srv/tank"]);
-});
+}
 
 for (const Stack of [undefined, "shop"]) {
   Deno.test(`a recovered cluster knows the newest backup of a ${Stack ? "stack" : "volume"}`, async () => {

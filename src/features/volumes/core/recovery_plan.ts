@@ -7,8 +7,9 @@ import { matches, parseConstraints } from "../../../model/constraint.ts";
 import { timeMs } from "../../../model/meta.ts";
 import { replicasOf } from "../../../model/service.ts";
 import type { ServiceSpec } from "../../../model/service_spec.ts";
-import { cleanPath, dataTitle, isDataName, overlaps } from "../../../model/task_data.ts";
+import { cleanPath, dataTitle, isDataName, isFolder, overlaps } from "../../../model/task_data.ts";
 import type { View } from "../../../model/view.ts";
+import type { DataTraits } from "../../../model/volume.ts";
 import { isReplica } from "../../../model/volume_backup.ts";
 import type { AwaitedData } from "../../../model/volume_backup.ts";
 import { versionInUse } from "../../stacks/model/revival.ts";
@@ -77,15 +78,31 @@ export function planRecovery(
   };
 }
 
-/** The mount points that held a restore's folders on the lost machines, unless a link led there. */
-export function formerMounts(view: View, { Node, Parts }: PlannedRestore): string[] {
-  const mounts = Parts.flatMap(({ Name, Slots }) => {
+/** Where a restore's folders were on the lost machines. */
+function formerFolders(
+  view: View,
+  { Node, Parts }: PlannedRestore,
+): (DataTraits & { Name: string })[] {
+  return Parts.filter(({ Name }) => isFolder(Name)).flatMap(({ Name, Slots }) => {
     const { Places = [], Awaited = [] } = view.get("volume", Name) ?? {};
     const lost = Awaited.find((data) => isFilledBy(data, Slots, Node));
     return Places.filter((place) => nameOfPlace(view, place) === lost?.Node)
-      .flatMap(({ Traits }) => Traits?.Mounts ?? []).filter((mount) => overlaps(mount, Name));
+      .flatMap(({ Traits }) => Traits ? { ...Traits, Name } : []);
   });
+}
+
+/** The mount points that held a restore's folders on the lost machines. */
+export function formerMounts(view: View, restore: PlannedRestore): string[] {
+  const mounts = formerFolders(view, restore)
+    .flatMap(({ Path, Mounts }) => Mounts.filter((mount) => overlaps(mount, Path)));
   return [...new Set(mounts)].filter(isDataName);
+}
+
+/** The restore's folders that a link led to on the lost machines, each with its real path. */
+export function formerLinks(view: View, restore: PlannedRestore): { Name: string; Path: string }[] {
+  return formerFolders(view, restore).flatMap(({ Name, Path }) =>
+    Name === Path ? [] : { Name, Path }
+  );
 }
 
 /** Warns of stacks that start with another version than the one that has written the restored data. */

@@ -11,7 +11,7 @@ import { bool, labels, obj, opt, str } from "../../../model/json.ts";
 import type { Infer } from "../../../model/json.ts";
 import { nodeName } from "../../../model/node.ts";
 import { nodesWithVolumes } from "../core/listing.ts";
-import { formerMounts, planRecovery, unsavedPaths } from "../core/recovery_plan.ts";
+import { formerLinks, formerMounts, planRecovery, unsavedPaths } from "../core/recovery_plan.ts";
 import { beginAfterLoss, readdress } from "../core/total_loss.ts";
 import type { Salvage } from "../core/total_loss.ts";
 import { BACKUP_CALLS, STATE_CALLS } from "../model/backup_calls.ts";
@@ -247,9 +247,11 @@ async function missingDisks(
   restore: PlannedRestore,
   caller: AbortSignal,
 ): Promise<string[]> {
-  const { value: folders } = await backend.read((view) =>
-    formerMounts(view, restore).slice(0, MAX_PATHS)
-  );
+  const { value: { mounts, links } } = await backend.read((view) => ({
+    mounts: formerMounts(view, restore).slice(0, MAX_PATHS / 2),
+    links: formerLinks(view, restore).slice(0, MAX_PATHS / 2),
+  }));
+  const folders = [...mounts, ...links.map(({ Name }) => Name)];
   if (folders.length === 0) return [];
   const signal = AbortSignal.any([caller, AbortSignal.timeout(PATHS_MS)]);
   const found = await callNode(nodeLink(backend), restore.NodeID, DATA_CALLS.data, { folders }, {
@@ -259,7 +261,15 @@ async function missingDisks(
     found?.every(({ name, isShared, path, traits }) =>
       name !== mount || !(isShared || path || traits?.Mounts.includes(mount))
     );
-  return folders.filter(isBare).map((mount) =>
-    `the lost machine had a disk at ${mount}, and ${restore.Node} has none: a disk that you mount there later hides the restored data`
+  const unlinked = links.filter(({ Name }) =>
+    !found?.some(({ name, path }) => name === Name && path)
   );
+  return [
+    ...unlinked.map(({ Name, Path }) =>
+      `on the lost machine, a link led from ${Name} to ${Path}: without that link on ${restore.Node}, the data comes back to ${Name} itself`
+    ),
+    ...mounts.filter(isBare).map((mount) =>
+      `the lost machine had a disk at ${mount}, and ${restore.Node} has none: a disk that you mount there later hides what is restored there`
+    ),
+  ];
 }
