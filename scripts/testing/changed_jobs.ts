@@ -45,8 +45,12 @@ export async function changedPlan(revision?: string): Promise<Plan> {
     jobs: [
       ...jobOn("types", ["check", "--quiet"], types),
       ...plainTestJobs(tests, "affected tests"),
-      ...jobOn("format", ["fmt", "--check"], formatted),
-      ...jobOn("lint", ["lint", "--quiet"], present.filter((file) => LINTED.test(file))),
+      ...jobOn("format", ["fmt", "--config=deno.json", "--check"], formatted),
+      ...jobOn(
+        "lint",
+        ["lint", "--config=deno.json", "--quiet"],
+        present.filter((file) => LINTED.test(file)),
+      ),
     ],
     before: compared,
     after: [
