@@ -425,3 +425,29 @@ Deno.test("a backup names the files that were edited in place since their copies
   lose(world, "shop/site.ini");
   assert.deepEqual(await edits(), ["conf"]);
 });
+
+Deno.test("a project that was deployed through a link keeps the folder that $PWD named", async () => {
+  await using world = new World();
+  world.write({
+    "compose.yaml": app("volumes: ['${PWD}/a:/a', '$PWD/b:/b'], command: [echo, $$PWD]"),
+    "a/rows": "old",
+    "b/rows": "old",
+  });
+  Deno.symlinkSync("shop", `${world.root}/link`);
+  await world.fleet("up", { variables: { PWD: `${world.root}/link` } });
+  lose(world, "shop/compose.yaml");
+  await restore(world);
+  const variables = { PWD: `${world.root}/shop` };
+  assert.match(await world.fleet("up", { variables }), /shop_app is unchanged/);
+});
+
+Deno.test("a backup names the files that it has only as one merged text", async () => {
+  await using world = await deployed(PROJECTS["a merged text"]![0]);
+  const ask = async () => resultLines(async () => "nowhere");
+  const run = { store: world.store, clock: realClock, ask, work: { options: {} } };
+  const lacks = await lacksOf(run as unknown as JobRun, {
+    ...{ stack: "shop", state: stateOf(world.store, "shop"), named: [] },
+    parts: [{ Name: "shop_data", NodeID: "node1", Slots: [] }],
+  });
+  assert.deepEqual(lacks, [{ Kind: "merged", Name: `${world.root}/shop` }]);
+});

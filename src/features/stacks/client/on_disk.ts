@@ -35,10 +35,11 @@ export async function onDisk(
   }
   const bytes = paths.variables === dotEnv && Access.some(({ Path }) => Path === dotEnv) &&
     await env.readFile(dotEnv).catch(() => undefined);
-  if (!bytes || bytes.length > MAX_DOT_ENV_BYTES) return { Access };
+  const form = isMerged && { IsMerged: true };
+  if (!bytes || bytes.length > MAX_DOT_ENV_BYTES) return { Access, ...form };
   const values = new Map(Project?.Variables.map(({ Name, Value = "" }) => [Name, Value]));
   const { text: DotEnv } = withValues(fileText(dotEnv, bytes), values, { rules: rulesOf(file) });
   // The shell's value takes the place of the file's, and is not for the file's readers.
   const hasShells = DotEnv.matchAll(/^(\w+)=/gm).some(([, name]) => env.variable(name!));
-  return { Access: Access.filter(({ Path }) => !hasShells || Path !== dotEnv), DotEnv };
+  return { Access: Access.filter(({ Path }) => !hasShells || Path !== dotEnv), DotEnv, ...form };
 }

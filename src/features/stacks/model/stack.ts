@@ -61,6 +61,8 @@ export const OnDisk = obj({
   Access: list(PathAccess),
   /** `.env` with its comments, and with only the values that the version has anyway. */
   DotEnv: opt(str),
+  /** Set if the version has one merged text in place of these files. */
+  IsMerged: opt(bool),
 });
 export type OnDisk = Infer<typeof OnDisk>;
 

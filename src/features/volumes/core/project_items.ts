@@ -30,6 +30,10 @@ const [PRIVATE, PUBLIC] = [0o600, 0o644];
 /** The manager parses a compose file to take its line for the rules out, so a long one keeps it. */
 const MAX_PARSED_CHARS = 64 * 1024;
 
+const PWD_OR_DOLLAR = /\$(\$|PWD\b|\{PWD(:?[-?][^{}]*)?\})/g;
+/** Such a path means the same in YAML with and without quotes. */
+const PLAIN_PATH = /^[\p{L}\p{N}/._ @+()-]+$/u;
+
 export const pathIn = ({ Folder }: Pick<Project, "Folder">, path: string): string =>
   cleanPath(absolutePath(asWritten(path), { folder: Folder.Path, home: Folder.Home }));
 
@@ -61,8 +65,9 @@ export function projectItems(
     // An edit in the cluster has added such a file, with the mode of `pasted_files.ts`.
     const isMounted = role === "named" &&
       mounted.some(({ source }) => source && overlaps(source, path));
+    const isCompose = names.includes(name);
     const mode = !isMounted ? PRIVATE : text.startsWith("#!") ? 0o755 : PUBLIC;
-    return { path, role, packed: packed(text, mode) };
+    return { path, role, packed: packed(isCompose ? withFormerPwd(project, text) : text, mode) };
   };
   // A `.env` with the guessed name of the compose file is of use only together with that file.
   const hasGuess = !Folder.Origin?.File && dotEnv?.includes("COMPOSE_FILE=");
@@ -90,6 +95,16 @@ function composeText({ version: { File, Project }, Folder, file }: Project): str
   if (File.length > MAX_PARSED_CHARS) return File;
   const text = rulesOf(file) === "compose" ? withComposeRules(File, false) : File;
   return Project ? text : withRelativeSources(text, Folder.Paths ?? []);
+}
+
+/**
+ * A shell sets `PWD`, whatever `.env` says. If the project was deployed through a link, `$PWD/data`
+ * would now name another, empty folder. So the text gets the path of then.
+ */
+function withFormerPwd({ version: { Project }, Folder }: Project, text: string): string {
+  const pwd = Project?.Variables.find(({ Name }) => Name === "PWD")?.Value;
+  if (!pwd || pwd === Folder.Path || !PLAIN_PATH.test(pwd)) return text;
+  return text.replace(PWD_OR_DOLLAR, (found) => found === "$$" ? found : pwd);
 }
 
 /** Outer folders come first. A restart may have given the services newer copies than the version's. */

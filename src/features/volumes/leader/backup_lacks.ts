@@ -42,11 +42,13 @@ export async function lacksOf(
     if (await isLocal(run, image, parts[0]!.NodeID)) images.push(image.split("@")[0]!);
   }
   const unsaved = (await sourcesOf(run, stack, state)).filter(({ path }) => !isSaved(path));
+  const { Path: folder = "", Origin } = state.Version?.Folder ?? {};
   const as = (Kind: Lack["Kind"], names: readonly string[]): Lack[] =>
     [...new Set(names)].sort().slice(0, MAX_LACKS).map((Name) => ({ Kind, Name }));
   return [
     ...as("mount", mounts),
     ...as("edit", (await editedOriginals(run, state)).filter((path) => !isSaved(path))),
+    ...as("merged", Origin?.OnDisk?.IsMerged && !isSaved(folder) ? [folder] : []),
     ...(["build", "profile"] as const).flatMap((Kind) =>
       as(Kind, unsaved.filter((one) => one.Kind === Kind).map(({ Name }) => Name))
     ),

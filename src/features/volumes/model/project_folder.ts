@@ -42,7 +42,10 @@ export const WrittenProject = obj({
 export type WrittenProject = Infer<typeof WrittenProject>;
 
 /** Something that an app needs, and that is neither its data nor a part of its version. */
-export const Lack = obj({ Kind: oneOf(["mount", "edit", "build", "image", "profile"]), Name: str });
+export const Lack = obj({
+  Kind: oneOf(["mount", "edit", "merged", "build", "image", "profile"]),
+  Name: str,
+});
 export type Lack = Infer<typeof Lack>;
 
 export const lacksText = (lacks: readonly Lack[]): string =>
@@ -50,6 +53,7 @@ export const lacksText = (lacks: readonly Lack[]): string =>
     ({
       mount: `${Name} (mounted read-only)`,
       edit: `the edits of ${Name} (fleet up stores them)`,
+      merged: `the compose and env files of ${Name} (a restore writes one merged file)`,
       build: `the build sources of ${Name}`,
       image: `the image ${Name} (no registry is known to have it)`,
       profile: `any files and variables of ${Name} (its profile is off)`,
