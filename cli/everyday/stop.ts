@@ -2,7 +2,6 @@ import { defineVerb } from "../verb.ts";
 import { chosenServices } from "./services.ts";
 import { stoppedSpec } from "../../src/model/stopped.ts";
 import { operate } from "../jobs/operate.ts";
-import { ignoreInterrupt } from "../jobs/follow.ts";
 
 export const verb = defineVerb({
   define: (command) =>
@@ -23,6 +22,6 @@ export const verb = defineVerb({
         const end = idle.includes(ID) ? "was already stopped" : "stopped";
         context.print(`${Name} ${MayRunOn ? "is stopping" : end}`);
       },
-    }).catch(ignoreInterrupt);
+    });
   },
 });

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
+import { runCli } from "../main.ts";
 import { FakeAgent } from "../testing/fake_agent.ts";
-import { runFleet } from "../testing/fake_environment.ts";
+import { FakeEnvironment, runFleet } from "../testing/fake_environment.ts";
 
 Deno.test("through an older manager, stop waits for the tasks to end, also if the last update is paused", async () => {
   const serviceWith = (Replicas: number) => ({
@@ -32,4 +33,15 @@ Deno.test("the name of an app is refused with its services and its own commands"
   const { code, err } = await runFleet(["stop", "shop"], { host: agent.host });
   assert.equal(code, 1);
   assert.match(err, /that is an app.*\(shop_db, shop_web\).*"fleet compose -p shop"/);
+});
+
+Deno.test("a stop that Ctrl-C has interrupted is no success, because the service may still write", async () => {
+  await using agent = new FakeAgent(({ method, path }) => {
+    if (!path.startsWith("/fleet/operations")) return [{ ID: "s1", Spec: { Name: "db" } }];
+    if (method === "GET") env.interrupt();
+    return { ID: "o", Version: { Index: 1 }, Result: "running", Services: [], Warnings: [] };
+  });
+  const env = new FakeEnvironment({ variables: { FLEET_HOST: agent.host } });
+  assert.equal(await runCli(["stop", "db"], env), 130);
+  assert.equal(env.err.text, "The stop continues in the background.\n");
 });
