@@ -21,7 +21,8 @@ import type { View } from "../../model/view.ts";
 import { ownAndComingTasks } from "../data/location/coming_tasks.ts";
 import { whyRuledOut } from "../data/location/ruled_out.ts";
 import { nextTaskOf, STACK_LABEL } from "../data/location/task_data.ts";
-import { filtersOfNeeds, sayOfNode } from "./filters.ts";
+import { sayOfNode } from "./filter.ts";
+import { filtersOfNeeds } from "./filters.ts";
 import { NodeInfo } from "./node_info.ts";
 import { folderTies, recordsAround } from "../data/location/project_folders.ts";
 

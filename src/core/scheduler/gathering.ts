@@ -16,7 +16,7 @@ import { firstTaskOf } from "../data/location/project_data.ts";
 import { foundData } from "../data/location/whereabouts.ts";
 import { Claims } from "./claims.ts";
 import { isLive } from "./common_node.ts";
-import { sayOfNode } from "./filters.ts";
+import { sayOfNode } from "./filter.ts";
 import { bundleNeeds } from "./first_node.ts";
 import { isOn, refusalOn } from "./needs.ts";
 import type { Need } from "./needs.ts";

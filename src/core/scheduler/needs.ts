@@ -8,7 +8,7 @@ import type { Whereabouts } from "../data/location/whereabouts.ts";
 import type { View } from "../../model/view.ts";
 import type { Claims } from "./claims.ts";
 import { filtersFor } from "./filters.ts";
-import type { Filter, Refusal } from "./filters.ts";
+import type { Filter, Refusal } from "./filter.ts";
 import type { NodeInfo } from "./node_info.ts";
 
 /** The cluster, with what the current pass has placed. */

@@ -31,7 +31,7 @@ import type { CommonNode } from "./common_node.ts";
 import { placeWithData } from "./data.ts";
 import type { Later } from "./data.ts";
 import { waitsForServices } from "./dependencies.ts";
-import type { Filter } from "./filters.ts";
+import type { Filter } from "./filter.ts";
 import { PlacementGroup } from "./group.ts";
 import type { Placed } from "./group.ts";
 import { bindingData, dataFilter } from "./needs.ts";
