@@ -1,5 +1,5 @@
 /** Notices what the hooks of containers have printed, which is in no log. */
-import { printableLine } from "../../src/base/printable.ts";
+import { printable, printableLine } from "../../src/base/printable.ts";
 import type { Container } from "./containers.ts";
 import { logName } from "./log_printer.ts";
 
@@ -25,7 +25,7 @@ export class HookLines {
         const key = `${ID} ${moment} ${text}`;
         this.#known.add(key);
         if (before.has(key) || Date.parse(Status?.Timestamp ?? "") < this.#sinceMs) return [];
-        return text.split(/\r?\n/).map((line) => printableLine(prefix + line));
+        return text.split(/\r?\n/).map((line) => printableLine(prefix) + printable(line));
       });
     });
   }

@@ -12,7 +12,7 @@ const web = (second: number, HookOutput: ApiTask["HookOutput"]) =>
 Deno.test("an attached up shows each hook's output once, and none of an earlier start", () => {
   const lines = new HookLines(5_000, true);
   assert.deepEqual(lines.take(web(1, { post_start: "old" })), []);
-  const stopped = web(9, { post_start: "old", pre_stop: "flushing\ndone" });
-  assert.deepEqual(lines.take(stopped), ["web-1 ->  | flushing", "web-1 ->  | done"]);
+  const stopped = web(9, { post_start: "old", pre_stop: "flushing\n\tdone" });
+  assert.deepEqual(lines.take(stopped), ["web-1 ->  | flushing", "web-1 ->  | \tdone"]);
   assert.deepEqual(lines.take(stopped), []);
 });

@@ -1,5 +1,5 @@
 /** Prints the steps and the result of a safe update. */
-import { printableLine } from "../../src/base/printable.ts";
+import { printable, printableLine } from "../../src/base/printable.ts";
 import { stackPath, updateSource } from "../../src/features/stacks/deploy/client/deployments.ts";
 import type { Deployment } from "../../src/features/stacks/model/stack.ts";
 import { findingText, withResult } from "../../src/features/stacks/verdict/model/finding.ts";
@@ -118,7 +118,7 @@ async function showResult(
   for (const one of isGood ? withResult(Findings, "works") : []) {
     print(printableLine(`  ${findingText(one)}`));
   }
-  for (const line of logLines(result)) warn(printableLine(`    | ${line}`));
+  for (const line of logLines(result)) warn(printable(`    | ${line}`));
   if (Outcome === "updated" && HadData) {
     print(
       `For ${KEPT_DAYS} days, this brings back the version and ${

@@ -1,6 +1,6 @@
 import { humanDuration, NS_PER_MS, parseDuration } from "../../src/base/duration.ts";
 import { FleetError } from "../../src/base/errors.ts";
-import { printableLine } from "../../src/base/printable.ts";
+import { printable, printableLine } from "../../src/base/printable.ts";
 import { stackDetails, stackPath } from "../../src/features/stacks/deploy/client/deployments.ts";
 import { DEFAULT_MIN_AGE_MS } from "../../src/features/updates/safe_update/model/update.ts";
 import {
@@ -226,6 +226,6 @@ function printStatus(context: VerbContext, status: UpdateStatus | undefined): vo
     if (text) context.print(`${`${name}:`.padEnd(14)}${printableLine(text)}`);
   }
   for (const [index, line] of (Last ? logLines(Last) : []).entries()) {
-    context.print(`${(index === 0 ? "Its log:" : "").padEnd(14)}${printableLine(line)}`);
+    context.print(`${(index === 0 ? "Its log:" : "").padEnd(14)}${printable(line)}`);
   }
 }

@@ -354,7 +354,10 @@ const ROUTES: Readonly<Record<string, unknown>> = {
     Last: {
       ...{ ID: "u1", At: "2026-11-15T04:01:00Z", Outcome: "undone", HadData: true },
       Uncovered: [],
-      Failure: { Reason: "shop_web answers with status 500 at port 80", Log: "no table notes" },
+      Failure: {
+        Reason: "shop_web answers with status 500 at port 80",
+        Log: "no table notes\n\tat Db.open",
+      },
     },
   }],
   "POST /fleet/stacks/shop/update/settings": {},

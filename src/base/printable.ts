@@ -12,9 +12,10 @@ export function printableLine(text: string): string {
   return text.replace(CONTROLS, "?");
 }
 
-/** Turns a multi-line message into a single line. */
+/** Turns a message, or a program's output, into a single line without tabs and colours. */
 export function printableSentence(text: string): string {
-  return printableLine(text.replace(/\s+/g, (gap) => /[\r\n]/.test(gap) ? " " : gap));
+  const plain = text.replace(COLOURS, "");
+  return printableLine(plain.replace(/\s+/g, (gap) => /[\r\n\t]/.test(gap) ? " " : gap));
 }
 
 /**

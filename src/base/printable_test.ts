@@ -53,3 +53,11 @@ Deno.test("a long run of spaces does not hold up a sentence", () => {
   assert.equal(printableSentence(text), text);
   assert.ok(process.threadCpuUsage(before).user < 500_000);
 });
+
+Deno.test("a program's tabs and colours leave no question marks in a sentence", () => {
+  assert.equal(
+    printableSentence("\x1b[31mFATAL\x1b[0m\tno table\n\tat Db"),
+    "FATAL no table at Db",
+  );
+  assert.equal(printableSentence("\x1b\x1b[0m[2J"), "?[2J");
+});
