@@ -75,6 +75,15 @@ Deno.test("every table fits a terminal", async () => {
   }
 });
 
+Deno.test("node ls marks this node on a terminal of any width, and at its id in a pipe", async () => {
+  await using agent = listingAgent();
+  for (const columns of [80, 200]) {
+    const { out } = await run("node ls", agent, { isTTY: true, columns });
+    assert.equal(out.match(/ \* /g)?.length, 1, out);
+  }
+  assert.match((await run("node ls", agent)).out, /^\w{25} \* /m);
+});
+
 Deno.test("states have colours on a terminal, unless NO_COLOR is set", async () => {
   await using agent = listingAgent();
   const hasColour = async (options: FakeEnvironmentOptions) =>

@@ -50,7 +50,9 @@ export const verb = defineVerb({
     const needsTls = !flags.quiet && Boolean(flags.format) && flags.format !== "table";
     const cluster = needsTls ? await client.get<ApiSwarm>("/swarm") : undefined;
     const usage = await listUsage({ client, env }, flags, "nodes");
-    show(env, renderNodes(nodes, self, cluster, flags, usage));
+    // A narrow terminal leaves out the id, but never the host name.
+    const marked = env.stdout.isTTY ? "Hostname" : "IDAndSelf";
+    show(env, renderNodes(nodes, { self, marked }, cluster, flags, usage));
     if (!flags.quiet && !flags.format) env.stderr.write(nodes.map(stoppedEngineNote).join(""));
     // Print other notes only on a terminal, because scripts may parse the table.
     if (!env.stdout.isTTY || flags.quiet || flags.format) return;
@@ -69,10 +71,10 @@ function stoppedEngineNote(node: ApiNode): string {
   return `\n${hostname(node)}: ${sentence}\n  ${wayOut}\n`;
 }
 
-/** The list in the requested format, sorted by host name. */
+/** The list in the requested format, sorted by host name. The column `marked` gets the star. */
 function renderNodes(
   nodes: readonly ApiNode[],
-  self: string,
+  { self, marked }: { readonly self: string; readonly marked: "Hostname" | "IDAndSelf" },
   cluster: ClusterInfo | undefined,
   flags: ListFlags,
   usage: ListUsage,
@@ -84,11 +86,9 @@ function renderNodes(
   const table = !flags.format || flags.format === "table";
   // Only the default table marks the connected node with a star. Other formats use the `Self`
   // field.
-  return renderList(
-    usage.shape(shape),
-    table ? rows.map((row) => ({ ...row, IDAndSelf: row.ID + (row.Self ? " *" : "") })) : rows,
-    flags,
-  );
+  const tableRows = rows.map((row) => ({ ...row, IDAndSelf: row.ID }))
+    .map((row) => row.Self ? { ...row, [marked]: `${row[marked]} *` } : row);
+  return renderList(usage.shape(shape), table ? tableRows : rows, flags);
 }
 
 function nodeRow(node: ApiNode, self: string, cluster: ClusterInfo | undefined) {
