@@ -72,3 +72,11 @@ Deno.test("every command and flag in the manual exists", async () => {
   assert.deepEqual(wrong, []);
   assert(count > 500, `${count} commands`);
 });
+
+Deno.test("the help does not speak of what older versions of fleet did", () => {
+  const folder = fromRoot("docs/reference/commands");
+  for (const { name } of Deno.readDirSync(folder)) {
+    const help = Deno.readTextFileSync(`${folder}/${name}`).replace(/\s+/g, " ");
+    assert.equal(/older (version of fleet|cluster)|new clusters/i.exec(help)?.[0], undefined, name);
+  }
+});

@@ -44,7 +44,7 @@ export const verb = defineVerb({
         "after",
         "\nWith privileged containers or devices allowed, everybody who can create services has root access to\n" +
           "the nodes. --privileged=false forbids them again; running containers are not stopped.\n" +
-          "New clusters have --volumes stay. Clusters that an older version of fleet created have anywhere.\n" +
+          "A cluster starts with --volumes stay.\n" +
           "The settings of Swarm, such as autolock, are in fleet update.",
       )
       .examples(

@@ -4,11 +4,7 @@ import { defineVerb, type VerbContext } from "../verb.ts";
 import { addJsonFlag, printJson } from "../json_flag.ts";
 
 export const verb = defineVerb({
-  define: (command) =>
-    addJsonFlag(command).addHelpText(
-      "after",
-      "\nNew clusters have --volumes stay. Clusters that an older version of fleet created have anywhere.",
-    ).examples("fleet policy show"),
+  define: (command) => addJsonFlag(command).examples("fleet policy show"),
   run: (context, _args, { format }) => showPolicy(context, format),
 });
 
