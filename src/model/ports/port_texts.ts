@@ -12,10 +12,17 @@ export function portTexts(
   least?: number,
 ): string[] {
   const hostOf = portHosts(spec);
+  return portRanges(ports, spec, least).map((port) => `${hostOf(port)}:${mappingText(port, "->")}`);
+}
+
+/** Joins consecutive ports with the same addresses into ranges of at least `least` ports. */
+export function portRanges(
+  ports: readonly PortConfig[] = [],
+  spec?: ServiceSpec,
+  least?: number,
+): readonly PortConfig[] {
   const singles = hasPortAddresses(spec?.TaskTemplate) ? eachPort(ports) : ports;
-  return inRanges(singles, least, hostOf).map((port) =>
-    `${hostOf(port)}:${mappingText(port, "->")}`
-  );
+  return inRanges(singles, least, portHosts(spec));
 }
 
 /** Returns a look-up for the text before a port in lists: `*`, or its addresses. */

@@ -6,7 +6,7 @@ const LOGIN = "ann:$2y$05$ixIVoBtEsTqwVjw2d6jfauwm1jOnXSOTPbd5HK3vNf9lzpGfCW9xe"
 Deno.test("a repository's waiting and manual changes hide the same values", async () => {
   const { root, as, store } = await world();
   const lines = [
-    "    Image: web:1 -> web:2",
+    "    image: web:1 -> web:2",
     "    Env: PASSWORD=old -> PASSWORD=hunter2\nhunter2",
     `    Labels.fleet.domain.logins: ${LOGIN}`,
     '    ContainerSpec.Labels: …users":"ann:ixIVo"}',

@@ -8,17 +8,23 @@ import type { ServiceSpec } from "../../../model/services/service_spec.ts";
 import { endpointText, significant, trimmed } from "../../../model/services/significant_spec.ts";
 import { isSecretVariable, withoutValue } from "../../../model/access/hidden_values.ts";
 import { inRanges, withPorts } from "../../../model/ports/port_ranges.ts";
+import { composeKeysIn } from "./compose_keys.ts";
 
 /**
  * One field that a deployment would change. `before` and `after` are abbreviated values, or "" if
  * there is no value. For a list, they show only the entries that differ.
  */
-export interface FieldChange {
+export interface ChangeText {
   readonly field: string;
   readonly before: string;
   readonly after: string;
+}
+
+export interface FieldChange extends ChangeText {
   /** Whether the change replaces running tasks. */
   readonly replaces: boolean;
+  /** The same change with the keys and values of a compose file, if they can show it. */
+  readonly inFile?: readonly ChangeText[];
 }
 
 const MAX_TEXT = 80;
@@ -60,8 +66,21 @@ export function specDifferences(before: ServiceSpec, after: ServiceSpec): FieldC
   inPlace("Mode", modeText(old), modeText(next));
   inPlace("UpdateConfig", trimmed(old.UpdateConfig), trimmed(next.UpdateConfig));
   inPlace("RollbackConfig", trimmed(old.RollbackConfig), trimmed(next.RollbackConfig));
-  return changes;
+  return changes.map((change) => withFileForm(change, old, next));
 }
+
+function withFileForm(change: FieldChange, before: ServiceSpec, after: ServiceSpec): FieldChange {
+  const inFile = composeKeysIn(change.field).flatMap(({ key, read }) => {
+    const old = read(before);
+    const next = read(after);
+    return isSameValue(old, next) ? [] : [{ field: key, ...changeOf(old, next) }];
+  });
+  return inFile.length > 0 ? { ...change, inFile } : change;
+}
+
+/** An empty text or list is the same as no value. */
+const isSameValue = (a: unknown, b: unknown): boolean =>
+  JSON.stringify(trimmed({ value: a })) === JSON.stringify(trimmed({ value: b }));
 
 type Template = NonNullable<ServiceSpec["TaskTemplate"]>;
 
@@ -118,11 +137,14 @@ function compare(
     // Strip the `ContainerSpec.` prefix, except from container labels, which would look like
     // service labels without it.
     field: field.replace(/^ContainerSpec\.(?!Labels)/, ""),
-    ...(isList(before) && isList(after)
-      ? listChange(before ?? [], after ?? [])
-      : valueChange(before, after)),
+    ...changeOf(before, after),
     replaces,
   });
+}
+
+function changeOf(before: unknown, after: unknown): Omit<ChangeText, "field"> {
+  if (isList(before) && isList(after)) return listChange(before ?? [], after ?? []);
+  return valueChange(before, after);
 }
 
 function isList(value: unknown): value is readonly unknown[] | undefined {

@@ -101,8 +101,8 @@ Deno.test("an image that was changed by hand is reset, and the plan shows this",
     strictEqual(web.asItRuns, undefined);
     strictEqual(web.resolveImage, resolve !== "never");
     deepStrictEqual(planLines(plan, false).slice(-2), [
-      "service shop_web: replaces 3 tasks because of Image",
-      "    Image: nginx:2@sha256:abc -> nginx:1",
+      "service shop_web: replaces 3 tasks because of image",
+      "    image: nginx:2@sha256:abc -> nginx:1",
     ]);
   }
 });
@@ -137,11 +137,91 @@ Deno.test("a difference shows whether it replaces tasks, how many, and why", asy
   deepStrictEqual(
     await lines(BASE, BASE.replace("image: postgres", "image: postgres, ports: ['1:2']")),
     [
-      "service shop_db: replaces 3 tasks because of EndpointSpec.Ports",
-      '    EndpointSpec.Ports: + {"Protocol":"tcp","PublishMode":"ingress","PublishedPort":1,"TargetPort":2}',
+      "service shop_db: replaces 3 tasks because of ports",
+      "    ports: + 1:2/tcp",
       "service shop_web: no change",
     ],
   );
+});
+
+/** The lines of the changed fields, if the keys of a service change from `before` to `after`. */
+async function fieldLines(before: string, after: string): Promise<string[]> {
+  const file = (keys: string) =>
+    `x-fleet-rules: compose
+services: {web: {image: x, ${keys}}}
+networks: {back: }
+volumes: {data: }
+secrets: {s: {external: true}}`;
+  const all = await lines(file(before), file(after));
+  return all.filter((line) => /^ +\S+: /.test(line)).map((line) => line.trim());
+}
+
+Deno.test("common changes read as in a compose file", async () => {
+  const cases: [before: string, after: string, ...expected: string[]][] = [
+    ["ports: ['80:80']", "ports: ['8080:80']", "ports: 80:80/tcp -> 8080:80/tcp"],
+    ["", "ports: ['53/udp', '70-79:80-89']", "ports: + 53/udp, + 70-79:80-89/tcp"],
+    ["ports: ['1:2']", "ports: ['127.0.0.1:1:2']", "ports: 1:2/tcp -> 127.0.0.1:1:2/tcp"],
+    ["ports: ['[::1]:1:2']", "ports: ['[::1]:3:2']", "ports: [::1]:1:2/tcp -> [::1]:3:2/tcp"],
+    [
+      "ports: ['1:2']",
+      "ports: [{published: 1, target: 2, mode: host}]",
+      "ports: 1:2/tcp -> 1:2/tcp (mode: host)",
+    ],
+    ["volumes: ['/a:/b']", "volumes: ['/a:/b:ro']", "volumes: /a:/b -> /a:/b:ro"],
+    ["", "volumes: ['data:/d'], tmpfs: [/t]", "volumes: + shop_data:/d, + /t (type: tmpfs)"],
+    [
+      "",
+      "healthcheck: {test: curl -f localhost, interval: 90s}",
+      "healthcheck.test: curl -f localhost",
+      "healthcheck.interval: 1m30s",
+    ],
+    [
+      "healthcheck: {test: [CMD, a], retries: 2}",
+      "healthcheck: {test: [CMD, a, b]}",
+      "healthcheck.retries: 2 -> (nothing)",
+      'healthcheck.test: ["CMD", "a"] -> ["CMD", "a", "b"]',
+    ],
+    [
+      "",
+      "mem_limit: 512m, cpus: 0.5",
+      "deploy.resources.limits.cpus: 0.5",
+      "deploy.resources.limits.memory: 512M",
+    ],
+    ["mem_limit: 1g", "mem_limit: 1500m", "deploy.resources.limits.memory: 1G -> 1500M"],
+    ["", "networks: [default, back]", "networks: + shop_back"],
+    [
+      "networks: [back]",
+      "networks: {back: {aliases: [www]}}",
+      "networks: shop_back -> shop_back (aliases: www)",
+    ],
+    ["restart: 'no'", "restart: always", "restart: no -> always"],
+    ["restart: always", "restart: unless-stopped", "restart: always -> unless-stopped"],
+    ["restart: always", "restart: 'on-failure:3'", "restart: always -> on-failure:3"],
+    ["command: run -v", "command: [run, a b]", "command: run -v -> run 'a b'"],
+    ["", "secrets: [s]", "secrets: + s"],
+    ["", "ulimits: {nofile: {soft: 1, hard: 2}}", "ulimits: + nofile (soft: 1, hard: 2)"],
+    ["", "stop_grace_period: 1m", "stop_grace_period: 1m0s"],
+  ];
+  for (const [before, after, ...expected] of cases) {
+    deepStrictEqual(await fieldLines(before, after), expected);
+  }
+});
+
+Deno.test("a change that the short form cannot show keeps the API's form", async () => {
+  const mount = (more: string) => `volumes: [{type: bind, source: /a, target: /b, ${more}}]`;
+  const [line = ""] = await fieldLines(mount(""), mount("consistency: cached"));
+  strictEqual(/^Mounts: .*"Consistency":"cached"/.test(line), true, line);
+});
+
+Deno.test("the API's fields of a change keep their names and values", async () => {
+  const file = (port: number) => `services: {web: {image: x, ports: ['${port}:2']}}`;
+  const plan = planStack(
+    await desired(file(3)),
+    deployed((await desired(file(1))).services),
+    "never",
+  );
+  const { field, after } = plan.services[0]!.changes[0]!;
+  deepStrictEqual([field, JSON.parse(after).PublishedPort], ["EndpointSpec.Ports", 3]);
 });
 
 Deno.test("new and removed services, networks and files are listed", async () => {
@@ -226,7 +306,7 @@ Deno.test("a service that was rolled back to an old version of a secret gets the
   const linesWith = (id: string) =>
     planLines(planStack(wanted, deployed(withId(id), { "secret shop_s": "none" }), "never"), false);
   deepStrictEqual(linesWith("new"), ["service shop_web: no change"]);
-  strictEqual(linesWith("old")[0], "service shop_web: replaces 3 tasks because of Secrets");
+  strictEqual(linesWith("old")[0], "service shop_web: replaces 3 tasks because of secrets");
 });
 
 Deno.test("a deployment leaves the replicas of a service that scales by its load", async () => {

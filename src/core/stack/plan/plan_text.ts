@@ -1,5 +1,6 @@
 /** Turns the plan of a deployment into the lines that a person reads before it is applied. */
-import type { FieldChange } from "./differences.ts";
+import { composeNameOf } from "./compose_keys.ts";
+import type { ChangeText } from "./differences.ts";
 import type { ServicePlan, StackPlan } from "./plan.ts";
 import { newKeyLines } from "./new_keys.ts";
 import { portTexts } from "../../../model/ports/port_texts.ts";
@@ -44,12 +45,16 @@ function serviceLines({ name, step, spec, changes, replaces }: ServicePlan): str
     return [`service ${name}: is created`, ...ports ? [`    opens ${ports}`] : []];
   }
   if (step === "none") return [`service ${name}: no change`];
-  const why = changes.filter((change) => change.replaces).map((change) => change.field);
+  const why = changes.filter((change) => change.replaces).map(({ field }) => composeNameOf(field));
   const tasks = replaces === 1 ? "1 task" : `${replaces} tasks`;
   const head = replaces > 0
-    ? `service ${name}: replaces ${tasks} because of ${why.join(", ")}`
+    ? `service ${name}: replaces ${tasks} because of ${[...new Set(why)].join(", ")}`
     : `service ${name}: changes in place`;
-  return [head, ...changes.map(changeLine), ...newKeyLines(changes)];
+  // Several fields can hold one key, such as a port and its address.
+  const fieldLines = new Set(
+    changes.flatMap((change) => change.inFile ?? [change]).map(changeLine),
+  );
+  return [head, ...fieldLines, ...newKeyLines(changes)];
 }
 
 /**
@@ -72,7 +77,7 @@ function formLines({ current, spec, changes, isRestart }: ServicePlan): string[]
   return lines;
 }
 
-function changeLine({ field, before, after }: FieldChange): string {
+function changeLine({ field, before, after }: ChangeText): string {
   if (before === "") return `    ${field}: ${after}`;
   return `    ${field}: ${before} -> ${after === "" ? "(nothing)" : after}`;
 }

@@ -2,6 +2,7 @@
  * Tells which services are no longer as a version of their stack has left them. The cause is a
  * rollback, or a "direct" change: one without a deployment, such as `service update`.
  */
+import { composeNameOf } from "../../../../core/stack/plan/compose_keys.ts";
 import type { Service } from "../../../../model/services/service.ts";
 import type { View } from "../../../../model/view.ts";
 import { currentDeployment } from "../model/stack_lookups.ts";
@@ -27,9 +28,10 @@ function differencesOfService(view: View, stack: string, name: string): string[]
   if (ofFields.length === 0 && wasRolledBack(view, stack, service)) {
     return [`${name} was rolled back`];
   }
-  return [...Map.groupBy(ofFields, ({ Author }) => Author)].map(([author, changes]) =>
-    `${author} has changed ${changes.map(({ Field }) => Field).join(", ")} of ${name}`
-  );
+  return [...Map.groupBy(ofFields, ({ Author }) => Author)].map(([author, changes]) => {
+    const keys = new Set(changes.map(({ Field }) => composeNameOf(Field)));
+    return `${author} has changed ${[...keys].join(", ")} of ${name}`;
+  });
 }
 
 function wasRolledBack(view: View, stack: string, service: Service): boolean {

@@ -3,6 +3,7 @@
  * change of a service, such as `service update`, or an edit of the compose file that the cluster
  * stores, such as in the dashboard.
  */
+import { composeNameOf } from "../../../../core/stack/plan/compose_keys.ts";
 import type { StackPlan } from "../../../../core/stack/plan/plan.ts";
 import type { View } from "../../../../model/view.ts";
 import type { Version } from "../../model/stack.ts";
@@ -25,11 +26,13 @@ export function undoneChanges(
 ): string[] {
   // After the removal of all services, to create them again undoes nothing.
   if (!current || servicesOf(view, current.Stack).length === 0) return [];
-  return Object.entries(editsOf(plan)).flatMap(([name, fields]) =>
+  const warnings = Object.entries(editsOf(plan)).flatMap(([name, fields]) =>
     (view.get("edit", name)?.Changes ?? [])
       .filter((change) => fields.includes(change.Field) && (fromFiles || isDirect(change)))
       .map((change) => undoWarning(view, name, change))
   );
+  // Several fields can have one name, such as a port and its address.
+  return [...new Set(warnings)];
 }
 
 /** The fields that a plan changes. */
@@ -44,7 +47,7 @@ export function editsOf(plan: StackPlan): FileEdits {
 
 function undoWarning(view: View, service: string, { Field, Author, Version }: FieldChange): string {
   const ofWholeService = view.byName("service", service) ? "added it" : "removed it";
-  const action = Field === WHOLE_SERVICE ? ofWholeService : `changed ${Field}`;
+  const action = Field === WHOLE_SERVICE ? ofWholeService : `changed ${composeNameOf(Field)}`;
   const where = Version ? ` in version ${Version}` : "";
   return `service ${service}: ${Author} has ${action}${where}, and this deployment undoes that`;
 }

@@ -1,0 +1,184 @@
+/**
+ * Names the API's fields by the keys of a compose file, for the lines of a plan and for warnings.
+ *
+ * `Env` and the labels keep the API's names. The lines of a plan are stored for a Git repository,
+ * and every manager, also an older one, hides their values from viewers by these names.
+ */
+import { formatDuration } from "../../../base/duration.ts";
+import { shellWord } from "../../../base/shell_words.ts";
+import type { ContainerSpec } from "../../../model/containers/container_spec.ts";
+import { PORTS_LABEL } from "../../../model/ports/port_addresses.ts";
+import type { ServiceSpec } from "../../../model/services/service_spec.ts";
+import { RULES_LABEL } from "../../../model/stacks/compose_labels.ts";
+import { RESUME_LABEL } from "../../../model/tasks/task_endings.ts";
+import {
+  fileEntry,
+  healthTestValue,
+  mountEntry,
+  networkEntries,
+  portEntries,
+  restartValue,
+  sizeValue,
+  ulimitEntries,
+} from "./compose_values.ts";
+
+/** A list, or a text. An absent value is undefined or empty. */
+type Value = string | readonly string[] | undefined;
+
+interface ComposeKey {
+  readonly key: string;
+  /** The fields that hold the key's value, as `specDifferences` names them. */
+  readonly fields: readonly string[];
+  readonly read: (spec: ServiceSpec) => Value;
+}
+
+const NANO_CPUS = 1e9;
+
+const containerOf = (spec: ServiceSpec): ContainerSpec => spec.TaskTemplate?.ContainerSpec ?? {};
+const healthOf = (spec: ServiceSpec) => containerOf(spec).Healthcheck ?? {};
+const policyOf = (spec: ServiceSpec) => spec.TaskTemplate?.RestartPolicy ?? {};
+const limitsOf = (spec: ServiceSpec) => spec.TaskTemplate?.Resources?.Limits ?? {};
+const reservedOf = (spec: ServiceSpec) => spec.TaskTemplate?.Resources?.Reservations ?? {};
+
+const duration = (ns = 0): string => ns === 0 ? "" : formatDuration(ns);
+const count = (value = 0): string => value === 0 ? "" : String(value);
+const cpus = (nanoCpus = 0): string => count(nanoCpus / NANO_CPUS);
+const commandLine = (words: readonly string[] = []): string => words.map(shellWord).join(" ");
+
+/** Files for Compose use the key `restart`, and files for Swarm `deploy.restart_policy`. */
+const usesRestartKey = (spec: ServiceSpec): boolean => spec.Labels?.[RULES_LABEL] === "compose";
+
+const row = (key: string, field: string, read: ComposeKey["read"]): ComposeKey => ({
+  key,
+  fields: [field],
+  read,
+});
+
+/** If one field of an object has a row, all its fields need one, or a new object would lack them. */
+const KEYS: readonly ComposeKey[] = [
+  row("image", "Image", (spec) => containerOf(spec).Image),
+  row("command", "Args", (spec) => commandLine(containerOf(spec).Args)),
+  row("entrypoint", "Command", (spec) => commandLine(containerOf(spec).Command)),
+  row("user", "User", (spec) => containerOf(spec).User),
+  row("hostname", "Hostname", (spec) => containerOf(spec).Hostname),
+  row("working_dir", "Dir", (spec) => containerOf(spec).Dir),
+  row("cap_add", "CapabilityAdd", (spec) => containerOf(spec).CapabilityAdd),
+  row("cap_drop", "CapabilityDrop", (spec) => containerOf(spec).CapabilityDrop),
+  row("ulimits", "Ulimits", (spec) => ulimitEntries(containerOf(spec))),
+  row("stop_grace_period", "StopGracePeriod", (spec) => {
+    const ns = containerOf(spec).StopGracePeriod;
+    return ns === undefined ? "" : formatDuration(ns);
+  }),
+  row("volumes", "Mounts", (spec) => containerOf(spec).Mounts?.map(mountEntry)),
+  row("networks", "Networks", networkEntries),
+  row("secrets", "Secrets", (spec) => {
+    const { Secrets = [] } = containerOf(spec);
+    return Secrets.map(({ SecretName = "", File }) => fileEntry(SecretName, File?.Name));
+  }),
+  row("configs", "Configs", (spec) => {
+    const { Configs = [] } = containerOf(spec);
+    return Configs.map(({ ConfigName = "", File }) => fileEntry(ConfigName, File?.Name));
+  }),
+
+  {
+    key: "ports",
+    fields: ["EndpointSpec.Ports", `ContainerSpec.Labels.${PORTS_LABEL}`],
+    read: portEntries,
+  },
+  row("deploy.endpoint_mode", "EndpointSpec.Mode", (spec) => spec.EndpointSpec?.Mode ?? "vip"),
+
+  row("healthcheck.test", "Healthcheck.Test", (spec) => healthTestValue(healthOf(spec).Test)),
+  row("healthcheck.interval", "Healthcheck.Interval", (spec) => duration(healthOf(spec).Interval)),
+  row("healthcheck.timeout", "Healthcheck.Timeout", (spec) => duration(healthOf(spec).Timeout)),
+  row("healthcheck.retries", "Healthcheck.Retries", (spec) => count(healthOf(spec).Retries)),
+  row(
+    "healthcheck.start_period",
+    "Healthcheck.StartPeriod",
+    (spec) => duration(healthOf(spec).StartPeriod),
+  ),
+  row(
+    "healthcheck.start_interval",
+    "Healthcheck.StartInterval",
+    (spec) => duration(healthOf(spec).StartInterval),
+  ),
+
+  row(
+    "deploy.resources.limits.cpus",
+    "Resources.Limits.NanoCPUs",
+    (spec) => cpus(limitsOf(spec).NanoCPUs),
+  ),
+  row(
+    "deploy.resources.limits.memory",
+    "Resources.Limits.MemoryBytes",
+    (spec) => sizeValue(limitsOf(spec).MemoryBytes),
+  ),
+  row(
+    "deploy.resources.limits.pids",
+    "Resources.Limits.Pids",
+    (spec) => count(limitsOf(spec).Pids),
+  ),
+  row(
+    "deploy.resources.reservations.cpus",
+    "Resources.Reservations.NanoCPUs",
+    (spec) => cpus(reservedOf(spec).NanoCPUs),
+  ),
+  row(
+    "deploy.resources.reservations.memory",
+    "Resources.Reservations.MemoryBytes",
+    (spec) => sizeValue(reservedOf(spec).MemoryBytes),
+  ),
+  row(
+    "deploy.resources.reservations.generic_resources",
+    "Resources.Reservations.GenericResources",
+    (spec) =>
+      reservedOf(spec).GenericResources?.map(({ DiscreteResourceSpec, NamedResourceSpec }) => {
+        const { Kind, Value } = DiscreteResourceSpec ?? NamedResourceSpec ?? {};
+        return `${Kind}=${Value}`;
+      }),
+  ),
+
+  {
+    key: "restart",
+    fields: ["RestartPolicy.Condition", "RestartPolicy.MaxAttempts", `Labels.${RESUME_LABEL}`],
+    read: (spec) => usesRestartKey(spec) ? restartValue(spec) : "",
+  },
+  row(
+    "deploy.restart_policy.condition",
+    "RestartPolicy.Condition",
+    (spec) => usesRestartKey(spec) ? "" : policyOf(spec).Condition,
+  ),
+  row("deploy.restart_policy.max_attempts", "RestartPolicy.MaxAttempts", (spec) => {
+    const { Condition, MaxAttempts } = policyOf(spec);
+    const isInRestartKey = usesRestartKey(spec) && Condition === "on-failure";
+    return isInRestartKey ? "" : count(MaxAttempts);
+  }),
+  row(
+    "deploy.restart_policy.delay",
+    "RestartPolicy.Delay",
+    (spec) => duration(policyOf(spec).Delay),
+  ),
+  row(
+    "deploy.restart_policy.window",
+    "RestartPolicy.Window",
+    (spec) => duration(policyOf(spec).Window),
+  ),
+];
+
+/**
+ * The keys that `field` holds. An object such as `Healthcheck` holds several. All labels together
+ * hold none, because most of them have no key.
+ */
+export function composeKeysIn(field: string): ComposeKey[] {
+  const isInside = (other: string) => !field.endsWith("Labels") && other.startsWith(`${field}.`);
+  return KEYS.filter(({ fields }) => fields.some((other) => other === field || isInside(other)));
+}
+
+/** The name of `field` in a message: its key, the common parent of its keys, or else `field`. */
+export function composeNameOf(field: string): string {
+  const [first = field, ...others] = composeKeysIn(field).map(({ key }) => key);
+  const parts = first.split(".");
+  const common = parts.filter((part, index) =>
+    others.every((key) => key.split(".")[index] === part)
+  );
+  return common.join(".") || first;
+}
