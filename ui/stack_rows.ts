@@ -30,11 +30,6 @@ export const stacksKey = (store: Store): string =>
 export const currentFile = (stack: StackRow | undefined): StackVersion | undefined =>
   stack?.kept?.Versions.find(({ Result }) => Result !== "aborted");
 
-/** Who has deployed a version. fleet itself puts the old version back after an update. */
-export const authorText = (
-  { Author, IsWayBack }: Pick<StackVersion, "Author" | "IsWayBack">,
-): string => IsWayBack ? "fleet, as the way back" : Author;
-
 /**
  * The page that rolls back the whole stack, if `page` rolls back a service whose trouble is due to
  * the stack's last deployment. Otherwise the stack's file would stay broken.

@@ -10,6 +10,7 @@ import type { StackProject } from "../../src/model/stacks/stack_project.ts";
 import { keptFile, keptVersions } from "./kept_file.ts";
 import type { DeploymentRecord } from "../../src/features/stacks/deploy/model/request.ts";
 import { findingLines } from "../../src/features/stacks/verdict/model/finding.ts";
+import { authorText } from "../../src/features/stacks/versions/model/author_text.ts";
 import { printable } from "../../src/base/printable.ts";
 import { printJson } from "../json_flag.ts";
 import { warnOfDifferences } from "./differences.ts";
@@ -61,12 +62,14 @@ export const verb = defineVerb({
       return;
     }
     const versions = await keptVersions(context, stack);
-    const rows = versions.map(({ Version, Time, Author, Result = "", Undone, WarningCount }) => ({
-      Version: String(Version),
-      CreatedAt: ago(Time, env.now()),
-      Author,
-      Result: Undone ? "undone" : Result,
-      Warnings: String(WarningCount || ""),
+    // Programs read the other formats, so these have the plain author.
+    const isForPeople = !flags.format || flags.format === "table";
+    const rows = versions.map((kept) => ({
+      Version: String(kept.Version),
+      CreatedAt: ago(kept.Time, env.now()),
+      Author: isForPeople ? authorText(kept) : kept.Author,
+      Result: kept.Undone ? "undone" : kept.Result ?? "",
+      Warnings: String(kept.WarningCount || ""),
     }));
     show(env, renderList(SHAPE, rows, flags));
     await warnOfDifferences(context, stack);
@@ -97,9 +100,10 @@ function projectNote(stack: string, version: string, { Variables, Files }: Stack
 }
 
 function recordText(record: DeploymentRecord, nowMs: number): string {
-  const { Version, Time, Author, Result = "no result was kept", Reason, Warnings, Output } = record;
+  const { Version, Time, Result = "no result was kept", Reason, Warnings, Output } = record;
+  const result = record.Undone ? "undone" : Result;
   const sections = [
-    `Version ${Version}, ${ago(Time, nowMs)} by ${Author}: ${record.Undone ? "undone" : Result}`,
+    `Version ${Version}, ${ago(Time, nowMs)} by ${authorText(record)}: ${result}`,
     Reason || findingLines(record.Findings).join("\n"),
     Warnings.map((warning) => `Warning: ${warning}`).join("\n"),
     Output.trimEnd(),

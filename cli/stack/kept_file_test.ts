@@ -62,3 +62,12 @@ Deno.test("a rollback deploys the version before, or the one that is named", asy
   await cluster.fleet("stack rollback --to 1 --yes --detach shop");
   assert.equal(imageOf(cluster), "nginx:1");
 });
+
+Deno.test("the history calls a rollback a rollback, and JSON keeps the plain author", async () => {
+  await using cluster = await withVersions();
+  await cluster.fleet("stack rollback --yes --detach shop");
+  const history = async (flags = "") => (await cluster.fleet(`stack history ${flags}shop`)).out;
+  assert.match(await history(), /\n4 .* ago +test, as a rollback +\w.*\n3 .* ago +test +conv/);
+  assert.match(await history("--log "), /^Version 4, .* by test, as a rollback: /);
+  assert.equal(JSON.parse((await history("--format json ")).split("\n")[0]!).Author, "test");
+});

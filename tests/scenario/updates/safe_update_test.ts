@@ -5,9 +5,11 @@ import type { Person } from "../../../src/model/access/person.ts";
 import { digest, shopFile, withShop } from "./update_world.ts";
 import { removeFileObject } from "../../../src/core/control/file_objects.ts";
 import { perform } from "../../../src/core/control/perform.ts";
-import { versionsOf } from "../../../src/features/stacks/versions/core/version_summaries.ts";
 import { advance } from "../../../src/features/stacks/deploy/core/deployment_step.ts";
 import { reservationOf } from "../../../src/core/data/jobs/reservation.ts";
+import { versionsOf } from "../../../src/features/stacks/versions/core/version_summaries.ts";
+import { authorText } from "../../../src/features/stacks/versions/model/author_text.ts";
+import type { View } from "../../../src/model/view.ts";
 import { sentenceOf } from "../../../src/features/history/core/sentence.ts";
 import { historyEntriesOfDeployment } from "../../../src/features/stacks/core/events.ts";
 import { lastUndoneImages } from "../../../src/features/stacks/images/core/undone_images.ts";
@@ -49,6 +51,13 @@ for (
     }
   });
 }
+
+const historyText = (view: View): string =>
+  [...view.all("deployment")]
+    .flatMap((object) =>
+      historyEntriesOfDeployment({ op: "create", table: "deployment", object }, view)
+    )
+    .map(sentenceOf).join("\n");
 
 Deno.test("an app stops before its database, and nobody changes the stack or its data meanwhile", async () => {
   using world = await withShop();
@@ -97,13 +106,12 @@ Deno.test("an undone update is one problem with the log, until the next version"
   assert.match(Cause, /^shop_app/);
   assert.deepEqual([Log, Actions?.[0]?.Page], [["cannot start"], "#/stack/shop/edit"]);
   assert.match(lastUndoneImages(world.store, "shop").get("shop_app") ?? "", /9/);
-  const deployed = [...world.store.all("deployment")].flatMap((object) =>
-    historyEntriesOfDeployment({ op: "create", table: "deployment", object }, world.store)
-  );
-  assert.match(
-    deployed.map(sentenceOf).join(),
-    /the old version (was|is being) put back, as version 3/,
-  );
+  assert.match(historyText(world.store), /version 3 is fleet's undo of an update/);
+  assert.deepEqual(versionsOf(world.store, "shop").map(authorText), [
+    "fleet, to undo an update",
+    "ann",
+    "ann",
+  ]);
   assert.equal(world.checkpoints.size, 0);
   await update(world, 2);
   await world.ended();
@@ -244,6 +252,8 @@ Deno.test("a rollback with the data gives up the later rows, and one without it 
   await world.pass(60, () => !world.state()!.Job);
   assert.deepEqual(world.data, { schema: 1, rows });
   assert.deepEqual([await world.ended(), world.runs()], ["rolled-back", 1]);
+  assert.match(historyText(world.store), /version 3 is a rollback by ann/);
+  assert.equal(authorText(versionsOf(world.store, "shop")[0]!), "ann, as a rollback");
   await assert.rejects(world.ask(`${SHOP}/update/undo`), /has no checkpoint/);
 });
 

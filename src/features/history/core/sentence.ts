@@ -1,4 +1,5 @@
 import { dataTitle } from "../../../model/data/task_data.ts";
+import type { DeploymentResult, VersionCause } from "../../stacks/model/stack.ts";
 import type { News } from "../model/happening.ts";
 
 /** A digest is cut as in Docker's tables. */
@@ -21,6 +22,7 @@ export function sentenceOf(news: News): string {
     case "interrupted":
       return `${Service} was interrupted${where}, as by a reboot or docker stop${why}`;
     case "deployed":
+      if (news.Cause) return earlierVersion(news, news.Cause, by) + why;
       return (news.Data ? wayBack(news) : deployment(news, by)) + why;
     case "taken-down":
       if (news.Data) return `the app was stopped for the restore${data}`;
@@ -94,7 +96,22 @@ function deployment({ Number, Result, Services = [] }: News, by: string): string
   }
 }
 
-/** The deployment with which an undone update, or a person's rollback, ends. */
+const ENDINGS: Readonly<Record<DeploymentResult, string>> = {
+  deploying: ", and is starting",
+  converged: "",
+  failed: ", and has failed",
+  aborted: ", and failed before it changed anything",
+  replaced: ", and was replaced by the next one",
+  cancelled: ", and was cancelled",
+};
+
+/** A deployment that brings back an earlier version. */
+function earlierVersion({ Number, Result }: News, cause: VersionCause, by: string): string {
+  const what = cause === "undo" ? "fleet's undo of an update" : `a ${cause}${by}`;
+  return `version ${Number} is ${what}${ENDINGS[Result ?? "deploying"]}`;
+}
+
+/** An undo or a rollback with the data, whose cause was not stored because a manager was older. */
 function wayBack({ Number, Result }: News): string {
   const version = `as version ${Number}`;
   if (Result === "deploying") return `the old version is being put back, ${version}`;

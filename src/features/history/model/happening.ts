@@ -4,7 +4,7 @@ import type { Infer } from "../../../model/json.ts";
 import { metaFields } from "../../../model/meta.ts";
 import type { StoredFeature, TableName } from "../../../model/objects.ts";
 import type { Applied, View } from "../../../model/view.ts";
-import { RESULTS } from "../../stacks/model/stack.ts";
+import { RESULTS, VersionCause } from "../../stacks/model/stack.ts";
 
 /** These can repeat every few seconds, so they are counted and have a limit of their own. */
 export const TASK_KINDS = ["crashed", "unstarted", "unhealthy", "interrupted"] as const;
@@ -39,6 +39,8 @@ const newsFields = {
   /** A deployment's version, its result, and the services that it has changed. */
   Number: opt(int),
   Result: opt(oneOf(RESULTS)),
+  /** Why the version brings back an earlier one. Needs level 6. */
+  Cause: opt(VersionCause),
   /** For a safe update, the services that it could not check. */
   Services: opt(list(str)),
   /** Set for repeats. `At` is then the time of the first one. */

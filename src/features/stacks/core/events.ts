@@ -20,14 +20,15 @@ export function historyEntriesOfDeployment(
   }
   const version = view.get("version", object.ID);
   if (!version || (Result === previous?.Result && Reason === previous.Reason)) return [];
-  const { Time: At, Author, Number } = version;
+  const { Time: At, Author, Number, Cause } = version;
   const Services = object.Services.filter(({ Changed }) => Changed).map(({ Name }) => Name);
   // Viewers must not see why a version was aborted, so that reason stays in the version.
   const verdict = { Result, ...(Result === "failed" && Reason && { Reason }) };
-  if (object.IsWayBack) {
+  if (object.IsWayBack && !Cause) {
     return [{ At, Kind: "deployed", Apps: [Stack], Data: "the checkpoint", Number, ...verdict }];
   }
-  return [{ At, Kind: "deployed", Apps: [Stack], Author, Number, Services, ...verdict }];
+  const origin = { Author, ...(Cause && { Cause }) };
+  return [{ At, Kind: "deployed", Apps: [Stack], ...origin, Number, Services, ...verdict }];
 }
 
 /**

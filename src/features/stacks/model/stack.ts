@@ -127,13 +127,22 @@ export const sourceFields = {
 const Source = obj(sourceFields);
 export type Source = Infer<typeof Source>;
 
+/**
+ * Why a version brings back an earlier one. `undo`: fleet has undone a safe update. `rollback`: a
+ * person has gone back, with or without the data. `restore`: a person has restored a backup.
+ */
+export const VersionCause = oneOf(["undo", "rollback", "restore"]);
+export type VersionCause = Infer<typeof VersionCause>;
+
 export const Version = obj({
   ...metaFields,
   Stack: str,
   Number: int,
   Time: str,
-  /** Who deployed it, as the audit log names them. */
+  /** Who deployed it, as the audit log names them. It is `fleet` for an undo. */
   Author: str,
+  /** Absent for an ordinary deployment. Needs level 6. */
+  Cause: opt(VersionCause),
   ...sourceFields,
   /**
    * fleet 0.2.0 kept `Project` in a secret. This names that secret if it was already gone when the

@@ -7,12 +7,13 @@
 import type { Asker, ControlContext } from "../../../../core/control/context.ts";
 import { giveUpData } from "../../../../core/control/feature.ts";
 import type { Transaction } from "../../../../core/store/transaction.ts";
+import { managerBelow } from "../../../../model/levels.ts";
 import type { Service } from "../../../../model/services/service.ts";
 import { applyWrites } from "./apply_writes.ts";
 import type { DeployCall } from "./apply_writes.ts";
 import { newDeployment, openDeployment } from "./open_deployment.ts";
 import { recordId } from "../../model/stack.ts";
-import type { Deployment } from "../../model/stack.ts";
+import type { Deployment, Version } from "../../model/stack.ts";
 import { isRepeated } from "../../plan/core/finished_services.ts";
 import { skippedField } from "../../protection/core/version_fields.ts";
 import { keepsFindings } from "../../verdict/model/deployment_findings.ts";
@@ -23,6 +24,8 @@ import { keepVersion } from "../../versions/core/keep_version.ts";
 import { currentDeployment } from "../../versions/model/stack_lookups.ts";
 import { awaitedServices, firstProgress } from "./first_progress.ts";
 import { applyFileStandby, withStorableStandby } from "../../standby/core/file_standby.ts";
+
+const CAUSE_LEVEL = 6;
 
 /** Returns the number of the stack's version, and the deployment's record. */
 export function storeDeployment(
@@ -45,7 +48,11 @@ export function storeDeployment(
   if (call.undoesAfter) markUndone(tx, stack, call.undoesAfter);
   // `others` are the file's services that this deployment leaves alone, as with `fleet up db`.
   const services = [...names, ...call.others ?? []];
-  const version = { ...withStorableStandby(tx, call.version), ...skippedField(tx, call.others) };
+  const version = {
+    ...withStorableStandby(tx, call.version),
+    ...skippedField(tx, call.others),
+    ...causeField(tx, call),
+  };
   // An idle deployment with the same files adds no version, and gets the newest one's number.
   const number = keepVersion(tx, { stack, author, version, services, isIdle });
   // A config stands for the history, so that `docker stack rm` removes the history too.
@@ -72,6 +79,11 @@ export function storeDeployment(
   const deployment = openDeployment(tx, record, call.data);
   applyFileStandby(tx, stack, version.Standby);
   return { number, deployment };
+}
+
+/** The field `Cause` of the version. It is left out while an older manager would drop it. */
+function causeField(tx: Transaction, { cause }: DeployCall): Pick<Version, "Cause"> {
+  return cause && !managerBelow(tx, "stacks", CAUSE_LEVEL) ? { Cause: cause } : {};
 }
 
 /**

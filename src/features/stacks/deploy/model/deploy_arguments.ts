@@ -20,7 +20,7 @@ import type { Infer } from "../../../../model/json.ts";
 import { NetworkSpec } from "../../../../model/networks/network.ts";
 import { SecretSpec } from "../../../../model/files/secret.ts";
 import { ServiceSpec } from "../../../../model/services/service_spec.ts";
-import { Goal, sourceFields, Stack } from "../../model/stack.ts";
+import { Goal, sourceFields, Stack, VersionCause } from "../../model/stack.ts";
 import { UPDATE_ORDERS } from "../../../../model/services/service.ts";
 import { Originals } from "../../../../model/project_files/originals_schema.ts";
 import { FileStandby } from "../../../../model/stacks/standby.ts";
@@ -71,6 +71,8 @@ export const DeploymentOrder = obj({
    */
   originals: opt(map(Originals)),
   author: str,
+  /** Set if the deployment brings back an earlier version. */
+  cause: opt(VersionCause),
   /** The new entry of the stack's history. `Version` in `model/stack.ts` explains the fields. */
   version: obj({
     ...sourceFields,

@@ -9,7 +9,7 @@ import { bool, int, list, map, obj, oneOf, opt, str, uint } from "../../../../mo
 import type { Infer } from "../../../../model/json.ts";
 import { StackProject } from "../../../../model/stacks/stack_project.ts";
 import { Goal, OnDisk, PathState } from "../../model/stack.ts";
-import type { Deployment, DeploymentResult, Stack } from "../../model/stack.ts";
+import type { Deployment, DeploymentResult, Stack, VersionCause } from "../../model/stack.ts";
 import { RunRequest } from "../../one_offs/model/one_off.ts";
 import type {
   ConfigReference,
@@ -332,6 +332,8 @@ export interface StackVersion {
   readonly Version: number;
   readonly Time: string;
   readonly Author: string;
+  /** Why this version brings back an earlier one. Absent for an ordinary deployment. */
+  readonly Cause?: VersionCause;
   /** Absent if fleet 0.1.0 has stored the version. */
   readonly Result?: DeploymentResult;
   /** Set once the data was restored from a checkpoint that is older than this version. */

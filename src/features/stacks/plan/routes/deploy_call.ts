@@ -127,6 +127,7 @@ export function deployArguments(
   const args: DeployArguments = {
     name: stack,
     author: parts.actor,
+    ...(input.rollbackTo && { cause: "rollback" }),
     version,
     writes: checked.writes,
     freed: freedSubnets,

@@ -18,7 +18,7 @@ export type NewVersion =
   & Source
   & Pick<
     Version,
-    "Warnings" | "Output" | "Aborted" | "Base" | "Skipped" | "Protection" | "Standby"
+    "Warnings" | "Output" | "Aborted" | "Cause" | "Base" | "Skipped" | "Protection" | "Standby"
   >;
 
 type Parts = NonNullable<Version["Parts"]>;

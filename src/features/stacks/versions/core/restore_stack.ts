@@ -116,7 +116,7 @@ function revive(
     const edits = imageEdits(tx, name, specs);
     const originals = originalsOf(tx, revival);
     const order = { name, author, services, others, writes, data, edits, originals, version };
-    number = perform(context, "stack.deploy", order).number;
+    number = perform(context, "stack.deploy", { ...order, cause: "restore" }).number;
   } else {
     perform(context, "stack.write", { name, writes });
   }

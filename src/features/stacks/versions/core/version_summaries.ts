@@ -33,6 +33,7 @@ function summaryOf({ version, deployment }: StackHistoryEntry): StackVersion {
     Version: version.Number,
     Time: version.Time,
     Author: version.Author,
+    ...(version.Cause && { Cause: version.Cause }),
     ...(deployment && { Result: deployment.Result, WarningCount: version.Warnings.length }),
     ...(deployment?.Undone && { Undone: true }),
     ...(deployment?.IsWayBack && { IsWayBack: true }),

@@ -63,7 +63,8 @@ export function restoreServices(context: ControlContext, stack: string, job: Job
   // undone (`undoesAfter`), and waits only for the `restarted` services.
   perform(context, "stack.deploy", {
     name: stack,
-    author: job.Author,
+    author: job.IsRollback ? job.Author : "fleet",
+    cause: job.IsRollback ? "rollback" : "undo",
     version: versionWithFilesOf(oldVersion, description),
     data: checkpoint.Data,
     services: [],
