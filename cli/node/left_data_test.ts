@@ -27,7 +27,7 @@ Deno.test("a node's data is named before it goes: scripts go on, and a terminal 
     assert.deepEqual(agent.writes, []);
     const { code, err } = await runFleet(args, { host: agent.host });
     assert.equal(code, 0, err);
-    assert.match(err, /folder \/srv\/db stays on h1: db.1 will wait for it\n.*--move-volumes h1\n/);
+    assert.match(err, /\/srv\/db stays on h1: db.1 will wait for it\n.*--move-volumes h1\n/);
     assert.equal(agent.writes.length, 1);
   }
 });
@@ -161,7 +161,7 @@ Deno.test("a worker that leaves names the data that its engine knows", async () 
   const { code, err } = await runFleet(["leave"], { host: agent.host });
   assert.equal(code, 0, err);
   assert.deepEqual(err.split("\n").filter((line) => line.includes("stays")), [
-    "folder /srv/db stays on this machine: used by db",
+    "/srv/db stays on this machine: used by db",
     "volume idle stays on this machine: a stopped service may need it",
   ]);
 });

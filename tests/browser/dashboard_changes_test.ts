@@ -377,7 +377,7 @@ Deno.test("the dashboard can change stacks, services, nodes, secrets, networks a
       await confirm(page);
       assert.equal(folder()?.CopyPlan?.Count, 2);
       await openPage(page, world, "#/node/node1/remove");
-      await page.waitForSelector("dialog :text('folder /srv/my db stays on h1')");
+      await page.waitForSelector("dialog :text('/srv/my db stays on h1')");
       await page.click("dialog >> text=Cancel");
     });
 

@@ -132,7 +132,7 @@ function Entries({ listing: { Entries: entries, Total }, onOpen, onSave }: {
             <td>{entry.Size === undefined ? entry.Type : bytes(entry.Size)}</td>
             <td>{entry.Time && dateTime(Date.parse(entry.Time))}</td>
             <td>
-              {entry.Type === "folder" && (
+              {(entry.Type === "folder" || entry.Type === "mount") && (
                 <button
                   type="button"
                   aria-label={`Open ${entry.Name}`}

@@ -1,17 +1,7 @@
-/** Names a volume or a mounted path in messages. */
+/** Names a volume or a mounted path in messages. The dashboard loads this, so it has no imports. */
 
 /**
- * The names that people give to the single files which they mount: settings, keys, logs and
- * databases. The cluster records a path without its type, so its name decides.
+ * `volume db_data`, or a path alone, such as `/srv/db`. The cluster does not record whether a
+ * mounted path is a file or a folder.
  */
-const FILE_NAME =
-  /(\.(ya?ml|json|toml|ini|conf|cfg|cnf|env|xml|properties|txt|log|db|sqlite3?|sql|pem|crt|key|sh|py|php|html|sock)|\/([A-Z][a-z]+file|localtime|timezone|\.?htpasswd))$/;
-
-export const isNamedAsFile = (name: string): boolean =>
-  name.startsWith("/") && FILE_NAME.test(name);
-
-/** `volume db_data`, `folder /srv/db` or `file /srv/acme.json`. */
-export function dataTitle(name: string): string {
-  if (!name.startsWith("/")) return `volume ${name}`;
-  return `${isNamedAsFile(name) ? "file" : "folder"} ${name}`;
-}
+export const dataTitle = (name: string): string => name.startsWith("/") ? name : `volume ${name}`;

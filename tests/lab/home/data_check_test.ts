@@ -42,7 +42,7 @@ Deno.test("only data in danger keeps an app down", async (t) => {
       });
     const replacements = async () =>
       (await server.lab.get<{ Sentence: string }[]>("h1", "/fleet/history?app=paper"))
-        .filter(({ Sentence }) => Sentence.startsWith(`folder ${cwd}/data on h1 was replaced`));
+        .filter(({ Sentence }) => Sentence.startsWith(`${cwd}/data on h1 was replaced`));
 
     await h1.writeProject(cwd, project(1));
     await sh(`mkdir data inbox cache ${RAM_LOGS} /run/paper

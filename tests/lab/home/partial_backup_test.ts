@@ -46,13 +46,13 @@ Deno.test("one unsound part costs the rest no backup", (t) =>
       for (const _ of ["first", "second"]) {
         assert.match(
           await refusal("fleet stack backup notes"),
-          /Backed up notes[^]*notes_db[^]*lacks file \S+app.log: .* is no longer/,
+          /Backed up notes[^]*notes_db[^]*lacks \S+app.log: .* is no longer/,
         );
       }
       assert.deepEqual((await ids()).slice(1), [whole]);
       assert.match(await sh("fleet stack backups notes"), /not whole: lacks \S+app.log/);
-      assert.match(await doctor(), /the last backup lacks file \S+app.log/);
-      assert.match(await refusal("fleet volume backup notes_db"), /Backed up[^]*lacks folder/);
+      assert.match(await doctor(), /the last backup lacks \S+app.log/);
+      assert.match(await refusal("fleet volume backup notes_db"), /Backed up[^]*lacks \//);
     });
 
     await t.step("its restore needs its id, and leaves the missing part alone", async () => {
@@ -69,7 +69,7 @@ Deno.test("one unsound part costs the rest no backup", (t) =>
       await sh("echo b >../pool/b; chmod 000 ../pool/b");
       assert.match(
         await refusal("fleet stack backup notes"),
-        /Backed up notes[^]*lacks folder \S+pool: these files could not be read: \S+pool.b/,
+        /Backed up notes[^]*lacks \S+pool: these files could not be read: \S+pool.b/,
       );
       await sh("rm ../pool/b");
     });
@@ -78,7 +78,7 @@ Deno.test("one unsound part costs the rest no backup", (t) =>
       await sh("kill -STOP $(cat ../pool.pid)");
       const said = await refusal("fleet stack backup notes")
         .finally(() => sh("kill -CONT $(cat ../pool.pid)"));
-      assert.match(said, /Backed up notes[^]*lacks folder \S+pool: .* does not answer/);
+      assert.match(said, /Backed up notes[^]*lacks \S+pool: .* does not answer/);
     });
 
     await t.step("a disk inside a folder that is not mounted, and then a recovery", async () => {
@@ -86,13 +86,13 @@ Deno.test("one unsound part costs the rest no backup", (t) =>
       await sh("umount media/disk");
       assert.match(
         await refusal("fleet stack backup notes"),
-        /Backed up notes[^]*lacks folder \S+media: .*media.disk is not mounted/,
+        /Backed up notes[^]*lacks \S+media: .*media.disk is not mounted/,
       );
       await sh("fleet leave --force; docker ps -aq | xargs -r docker rm -f");
       await sh("docker volume rm notes_db; rm -r media");
       const said = await sh(`fleet restore --yes ${access}`);
       console.log(said);
-      assert.match(said, /is not whole: it lacks folder \S+media/);
+      assert.match(said, /is not whole: it lacks \S+media/);
       const read = "fleet exec app cat /db/rows /media/disk/film </dev/null";
       const isBack = async () => (await h1.try(read, { cwd })).stdout === "4\nfilm\n";
       await until("each part is back from its newest backup", isBack, 120_000, 1_000);

@@ -209,7 +209,7 @@ Deno.test("a cluster of two serves without its manager", async (t) => {
       assert.match(stdout, /roamer\.1 waits: another node may now use its data/);
       assert.match(stdout, /waits: the keys of the domains' certificates/);
       assert.equal(await onWorker("vault") + await onWorker("roamer"), "");
-      assert.match(stdout, /photos\.1 waits: folder .* is missing on its node/);
+      assert.match(stdout, /photos\.1 waits: .* is missing on its node/);
       await Deno.rename(`${folder}.unmounted`, folder);
       await until("the task resumes with its folder", async () => await onWorker("photos") !== "");
     });

@@ -124,7 +124,7 @@ Deno.test("fleet up takes a project over from Docker Compose and keeps its data"
         "--project-directory",
         root,
       ]);
-      assert.match(stderr, /not taken over .* has folder /);
+      assert.match(stderr, /not taken over .* has \//);
       assert.equal(await old(), "running always");
     });
 
@@ -269,7 +269,7 @@ Deno.test("fleet up takes a project over from Docker Compose and keeps its data"
         async () => (await h1.docker(["volume", "rm", "fresh_rows"])).code === 0,
       );
       const { stderr } = await run([BINARY, "up", "-p", "fresh", "db"]);
-      assert.match(stderr, /folder .*files of fresh_db on h1 is missing/);
+      assert.match(stderr, /files of fresh_db on h1 is missing/);
       assert.match(stderr, /--start-empty fresh_rows/);
       await assert.rejects(Deno.stat(`${cwd}/files`));
     });

@@ -248,7 +248,7 @@ Deno.test("volumes are backed up on a schedule, and restored on the same or new 
       assert.match(await typed(lab, h3, "fleet volume prune -y bound"), /Deleted \S+folder@/);
       await add("linked", `type=bind,source=${link},target=/data`);
       const { stderr } = await lab.try(h3, "volume", "restore", "-y", "bound");
-      assert.match(stderr, /linked.1 uses folder \S+ under another name.* fleet stop linked/);
+      assert.match(stderr, /linked.1 uses \S+ under another name.* fleet stop linked/);
     });
   });
   await Deno.remove(nas, { recursive: true });

@@ -156,7 +156,7 @@ Deno.test("the restore of a folder names the other data inside it", async () => 
     tx.create("volume", { ID: "/srv/apps/wiki", Places: [{ NodeID: "n1", Filled: true, Users }] })
   );
   assert.deepEqual(cluster.plan({ names: ["/srv/apps"] }).restores[0]!.Warnings, [
-    "folder /srv/apps/wiki of wiki lies in /srv/apps, and so is replaced too",
+    "/srv/apps/wiki of wiki lies in /srv/apps, and so is replaced too",
   ]);
 });
 

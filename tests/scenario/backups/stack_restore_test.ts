@@ -101,14 +101,15 @@ Deno.test("a restore starts only what ran at the backup, also after an earlier r
   }
 });
 
-Deno.test("the history does not call a restore a stack that was taken down", async () => {
+Deno.test("the history does not call a restore a removal or a deployment", async () => {
   using world = await shopWithJobs();
   const told: string[] = [];
   world.store.onApply((changes) => told.push(...newsOf(changes, world.store, 0).map(sentenceOf)));
   await world.ask(`${SHOP}/restore`, {});
   await world.run();
   assert(told.includes("the app was stopped for the restore of a backup"), told.join("\n"));
-  assert.doesNotMatch(told.join(), /taken down/);
+  assert.doesNotMatch(told.join(), /taken down|deployed by/);
+  assert.match(told.join(), /version \d is a restore by ann/);
 });
 
 Deno.test("a record of 0.3.0 repeats no finished work either, also if the stack is down", async () => {
@@ -276,7 +277,7 @@ Deno.test("a restore's plan names the data of other stacks inside its folders", 
   world.place("/srv/apps/blog", { "blog_db.1": "node3" });
   await world.ask(`${SHOP}/backup`, {});
   assert.deepEqual((await world.ask(`${SHOP}/restore`, { DryRun: true })).Warnings, [
-    "folder /srv/apps/wiki of wiki_db lies in /srv/apps, and so is replaced too",
+    "/srv/apps/wiki of wiki_db lies in /srv/apps, and so is replaced too",
   ]);
 });
 

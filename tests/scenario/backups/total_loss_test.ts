@@ -200,7 +200,7 @@ Deno.test("data that has survived on its disk is used, and not replaced by its b
   await cluster.run();
   await cluster.run();
   assert.deepEqual([cluster.places("a"), cluster.places("b")], [["n1"], ["n9"]]);
-  assert.match(cluster.places("c")[0]!, /^waits for folder \/srv\/cloned, which was lost with n1/);
+  assert.match(cluster.places("c")[0]!, /^waits for \/srv\/cloned, which was lost with n1/);
   assert.deepEqual(await cluster.recover(), ["/srv/cloned of n1 to n1"]);
 });
 

@@ -111,7 +111,7 @@ Deno.test("an undone update names the data that another stack writes through a l
   assert.deepEqual(await world.plan(), ["shop_db"]);
   await world.ask(`${SHOP}/update`);
   assert.equal(await world.ended(), "undone");
-  assert.match(world.told(), /but not the old data of folder \S+data \(shared with tool_main\)/);
+  assert.match(world.told(), /but not the old data of \S+data \(shared with tool_main\)/);
   assert.doesNotMatch(world.told(), /nothing is lost|its data are back/);
 });
 

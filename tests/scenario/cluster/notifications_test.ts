@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { Group } from "../../../src/base/group.ts";
 import { Transaction } from "../../../src/core/store/transaction.ts";
 import type { Message, Refusal } from "../../../src/features/notifications/core/message.ts";
+import { findCauses } from "../../../src/features/notifications/core/causes.ts";
 import { Notifier } from "../../../src/features/notifications/leader/notifier.ts";
 import type { Send } from "../../../src/features/notifications/leader/notifier.ts";
 import { LeaderWatch } from "../../../src/features/notifications/node/leader_watch.ts";
@@ -288,4 +289,11 @@ Deno.test("a drained node is off without an alarm, unless it is missed", async (
   c.set("node", "2", { Role: "manager", DownSince: new Date(c.clock.now()).toISOString() });
   assert(!(await c.titles(10 * MINUTE)).includes(LOST));
   assert((await c.titles(20 * MINUTE)).includes(LOST));
+});
+
+Deno.test("a problem of a mounted path that 0.5.0 has reported is not over after the upgrade", () => {
+  const cause = { Kind: "volume-backup", Severity: "warning", Title: "Backup failed" } as const;
+  const problem = { ...cause, Subject: "/srv/db", Sentence: "it failed", WayOut: "" };
+  const stored = { ...cause, Subject: "folder /srv/db", Key: "volume-backup folder /srv/db" };
+  assert.equal(findCauses(storeWith({}), [problem]).mayLast(stored), true);
 });

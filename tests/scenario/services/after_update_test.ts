@@ -100,7 +100,7 @@ Deno.test("the plan names a volume that has no data for the checkpoint", async (
     volumes: ["media:/media", "/srv/new:/new", "/var/run/docker.sock:/s"],
   });
   const { Warnings } = await world.deploy(file, { Safe: true, DryRun: true });
-  assert.deepEqual(Warnings.join("\n").match(/.+(?= has no known data)/g), ["folder /srv/new"]);
+  assert.deepEqual(Warnings.join("\n").match(/.+(?= has no known data)/g), ["/srv/new"]);
 });
 
 for (const names of [["shop_media"], ["shop_db", "shop_media"]]) {

@@ -179,7 +179,7 @@ Deno.test("a replaced folder needs no consent, and is news also for a stack that
   const soundIn = generation(world, folder);
   world.disk.set(folder, { ...world.disk.get(folder)!, birth: "from tar", soundIn });
   await world.fleet("up");
-  assert.deepEqual(news, [`shop: folder ${folder} on h1 was replaced, and its new files are used`]);
+  assert.deepEqual(news, [`shop: ${folder} on h1 was replaced, and its new files are used`]);
   assert.ok(generation(world, folder) > soundIn);
 });
 
@@ -200,7 +200,7 @@ Deno.test("a missing folder is created only with consent", async () => {
   await world.fleet("down");
   world.disk.delete(folder);
   for (const door of ["up", "stack deploy --rules swarm shop"]) {
-    assert.match(await world.refused(door), /folder .*\/data .*: mount its disk/);
+    assert.match(await world.refused(door), /\/data .*: mount its disk/);
   }
   assert.equal(existsSync(folder), false);
   await world.fleet("stack rollback -y --start-empty ./data shop");
@@ -261,7 +261,7 @@ for (const removal of ["down -v", "volume rm shop_rows", "docker volume rm"]) {
 Deno.test("down names the node of what it keeps, and the way back to Compose", async () => {
   await using world = await shop("rows:/rows, ./data:/d");
   const text = await world.fleet("down");
-  assert.match(text, /folder .*\/data on h1\n.*var\.lib\.pg on h1\n {2}volume shop_rows on h1\n/);
+  assert.match(text, /\/data on h1\n.*var\.lib\.pg on h1\n {2}volume shop_rows on h1\n/);
   assert.match(text, /would start without shop_db\.var\.lib\.pg: "fleet eject"/);
 });
 
@@ -364,7 +364,7 @@ Deno.test("a service does not start twice on its data, under a new name or proje
   await using world = new World({ hasDisk: true });
   world.write(named("db"));
   await world.fleet("up");
-  assert.match(await world.refused("up -p twin"), /shop_db writes to folder .*"fleet up -p shop"/);
+  assert.match(await world.refused("up -p twin"), /shop_db writes to .*"fleet up -p shop"/);
   world.write(named("postgres"));
   assert.match(await world.refused("up"), /shop_postgres would be a second .*--remove-orphans/);
   await world.fleet("up --remove-orphans");
@@ -379,7 +379,7 @@ Deno.test("two apps of one image share a folder, but one app does not run twice"
     world.write({ "compose.yaml": `${app}\nvolumes: {config: }` }, at);
     await world.fleet("up", { at });
   }
-  assert.match(await world.refused("up -p twin"), /shop_app writes to folder \/srv\/downloads/);
+  assert.match(await world.refused("up -p twin"), /shop_app writes to \/srv\/downloads/);
 });
 
 Deno.test("neighbours, readers and shared mounts are no second writers", async () => {
@@ -405,7 +405,7 @@ for (const removal of ["down --volumes", "down -p shop -v", "compose down -v"]) 
     const said = await world.fleet("stack rm shop");
     assert.match(
       said,
-      /data of shop stays:\n {2}folder .*\/data on h1\n[^]*volume shop_rows on h1/,
+      /data of shop stays:\n {2}.*\/data on h1\n[^]*volume shop_rows on h1/,
     );
     assert.ok(world.disk.has("shop_rows"));
     const text = await world.fleet(removal);

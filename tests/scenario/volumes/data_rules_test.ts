@@ -186,7 +186,7 @@ Deno.test("a folder is data under stay, unless it is the system's or shared", as
     await cluster.run();
     return cluster.places("db")[0];
   };
-  assert.match((await afterLoss("stay", "/srv/db/"))!, /^waits for folder \/srv\/db on n1/);
+  assert.match((await afterLoss("stay", "/srv/db/"))!, /^waits for \/srv\/db on n1/);
   assert.equal(await afterLoss(undefined, "/srv/db"), "n2");
   assert.equal(await afterLoss("stay", "/srv/db:ro"), "n2");
   assert.equal(await afterLoss("stay", "/var/run/docker.sock"), "n2");

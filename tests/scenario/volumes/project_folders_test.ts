@@ -14,8 +14,8 @@ Deno.test("a folder's tasks begin on the project's node, and wait for it", async
   assert.deepEqual([...cluster.places("web"), ...cluster.places("reader")], ["n2", "n2", "n2"]);
   cluster.lose("n2");
   await cluster.run();
-  assert.match(cluster.places("web")[0]!, /^waits for folder \/app\/d on n2/);
-  assert.match(cluster.places("reader")[0]!, /^waits for folder \/app\/d\/in on n2.*fleet up/);
+  assert.match(cluster.places("web")[0]!, /^waits for \/app\/d on n2/);
+  assert.match(cluster.places("reader")[0]!, /^waits for \/app\/d\/in on n2.*fleet up/);
 });
 
 Deno.test("an empty folder yields to a filled one on another node", async () => {

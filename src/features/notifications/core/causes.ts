@@ -27,7 +27,12 @@ export interface Findings {
 }
 
 const familyOf = (kind: string) => FAMILIES.find((kinds) => kinds.includes(kind));
-const keyOf = ({ Kind, Subject }: Problem): string => `${familyOf(Kind)?.[0] ?? Kind} ${Subject}`;
+
+/** Channels store the keys of open causes, so a path keeps the prefix that 0.5.0 has given it. */
+function keyOf({ Kind, Subject }: Problem): string {
+  const subject = Subject.startsWith("/") ? `folder ${Subject}` : Subject;
+  return `${familyOf(Kind)?.[0] ?? Kind} ${subject}`;
+}
 
 export const isCrash = ({ Kind }: Cause): boolean => Kind === "tasks-fail";
 

@@ -48,7 +48,7 @@ Deno.test("placement: a VPN and its client start beside the project's new folder
   const client = { volumes: [`${PROJECT}/files:/m`], network_mode: "service:vpn" };
   assert.match(
     await said({ vpn, client }, {}, { paths }),
-    /gets new data on h1: folder \S+\/files/,
+    /gets new data on h1: \S+\/files/,
   );
 });
 

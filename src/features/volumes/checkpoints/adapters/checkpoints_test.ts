@@ -168,7 +168,7 @@ for (const [fs, mount] of [[undefined, ""], ["xfs", ""], [undefined, "tmpfs"]] a
     assert.deepEqual([await world.list(), await inodes()], before);
     const { path } = aside().find(({ name, kind }) => name === wish.names[0] && !kind)!;
     assert.equal(await sh(`cd '${path}'; grep -r . | sort`), failed);
-    assert.equal(Note, `6 new files of folder ${wish.names[0]} are set aside in ${path}`);
+    assert.equal(Note, `6 new files of ${wish.names[0]} are set aside in ${path}`);
     assert.equal(NewFiles![0]!.Names, "up1, up2, up3, up4, up5 and 1 more");
   });
 }
@@ -213,7 +213,7 @@ test("a program of the host that writes to the data refuses a checkpoint, and no
   const [data] = wish.names;
   {
     await using _ = await hostWriter(`${data}/a`);
-    const refusal = /program sh \(process \d+\) writes to folder .* --exclude \S+data shop$/;
+    const refusal = /program sh \(process \d+\) writes to .* --exclude \S+data shop$/;
     await assert.rejects(checkpoints.checkRoom(wish, signal), refusal);
     await assert.rejects(checkpoints.copy(wish, signal), refusal);
   }

@@ -62,7 +62,7 @@ export function formerRefusal(user: FormerUser): FleetError {
 
 export const waitsForMount = (folder: string): Wait => ({
   Kind: "data-unmounted",
-  Problem: `waits, because the network file system with folder ${folder} is not mounted`,
+  Problem: `waits, because the network file system with ${folder} is not mounted`,
   Ways: [{
     Text: `mount it on the task's node, or to start without it, run there: touch ${
       shellWord(localMark(folder))

@@ -78,7 +78,7 @@ export function waitsForLateMount(folder: string, point: string): Wait {
   const mark = shellWord(localMark(point));
   return {
     Kind: "data-unmounted",
-    Problem: `waits for folder ${folder}, because ${point} is not mounted`,
+    Problem: `waits for ${folder}, because ${point} is not mounted`,
     Ways: [{
       Text:
         `mount it on the task's node, or to start without it, run there: install -D /dev/null ${mark}`,

@@ -344,7 +344,7 @@ Deno.test("a folder of a network file system is awaited, until a person marks it
     await node.clock.advance(1);
     node.newGuard();
     node.data = data;
-    await assert.rejects(prepare(), isHeld(/with folder \/mnt\/nas\/photos is not mounted; mount/));
+    await assert.rejects(prepare(), isHeld(/with \/mnt\/nas\/photos is not mounted; mount/));
   }
   const Mounts = [{
     ...Spec.ContainerSpec.Mounts[0]!,

@@ -53,7 +53,7 @@ Deno.test("a moved folder's old path is not the service's data, even if it is st
   assert.equal(world.start("db", 1, name), to);
   world.stopAll();
   world.lose(to);
-  assert.match(world.start("db", 1, name), new RegExp(`folder /srv/notes on ${to}`));
+  assert.match(world.start("db", 1, name), new RegExp(`/srv/notes on ${to}`));
   report(from, []);
   assert.deepEqual(rows(), [[to, undefined]]);
 });
@@ -62,6 +62,6 @@ Deno.test("the refusals of a move call a folder a folder", () => {
   const [world, name] = [new VolumeWorld("h1", "h2"), "/srv/notes"];
   world.stay();
   const holder = world.start("db", 1, name);
-  assert.throws(() => world.call("volume.cancel", { name }), /folder \S+ is not being moved/);
-  assert.throws(() => world.call("volume.move", { name, to: holder }), /folder \S+ is on h\d/);
+  assert.throws(() => world.call("volume.cancel", { name }), /\S+ is not being moved/);
+  assert.throws(() => world.call("volume.move", { name, to: holder }), /\S+ is on h\d/);
 });

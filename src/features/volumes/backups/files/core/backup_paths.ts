@@ -11,7 +11,6 @@
 import { FleetError } from "../../../../../base/errors.ts";
 import { serviceOfSlot } from "../../../../../core/data/location/task_data.ts";
 import { absolutePath } from "../../../../../core/stack/paths.ts";
-import { isNamedAsFile } from "../../../../../model/data/data_title.ts";
 import {
   cleanPath,
   commonMounts,
@@ -98,10 +97,10 @@ export function pathOfPart(record: StackRecord, part: SavedPart): string {
   return others.length === 0 ? plain : `${part.Node}:${plain}`;
 }
 
-/** The record does not say whether a mounted path is a single file, so its name decides. */
+/** The record does not say whether a mounted path is a file or a folder. */
 export function describePart(record: StackRecord, part: SavedPart): BackupFile {
   const Path = pathOfPart(record, part);
-  const Type = isNamedAsFile(part.Name) ? "file" : "folder";
+  const Type = isFolder(part.Name) ? "mount" : "folder";
   return { Name: Path, Type, Path, Mounts: mountsOfPart(record, part) };
 }
 

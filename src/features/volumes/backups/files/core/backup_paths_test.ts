@@ -80,11 +80,11 @@ Deno.test("a path with several meanings is refused with each of them", () => {
   assert.throws(() => resolved("db/a"), /one of h1:shop_db\/a, h2:shop_db\/a$/);
 });
 
-Deno.test("a list calls a file that is mounted alone a file", () => {
+Deno.test("a list does not guess the type of a mounted path from its name", () => {
   const typeOf = (name: string) => describePart(record, part(name, "web.1")).Type;
   assert.deepEqual(["/srv/acme.json", "/srv/a", "shop.db"].map(typeOf), [
-    "file",
-    "folder",
+    "mount",
+    "mount",
     "folder",
   ]);
 });

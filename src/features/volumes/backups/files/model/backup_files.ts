@@ -22,7 +22,9 @@ export const FileFacts = obj({
 });
 export type FileFacts = Infer<typeof FileFacts>;
 
-export interface BackupFile extends FileFacts {
+export interface BackupFile extends Omit<FileFacts, "Type"> {
+  /** `mount` is the source of a bind mount. A request for its path tells its real type. */
+  readonly Type: FileFacts["Type"] | "mount";
   /** A path that names this entry in further requests, such as `./data/a.txt`. */
   readonly Path: string;
   /** Where containers see a volume or folder, such as `web:/var/www`. */

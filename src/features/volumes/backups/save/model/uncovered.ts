@@ -21,7 +21,7 @@ function reasonText(data: Uncovered): string {
 }
 
 /**
- * Such as `folder /mnt/films (on a network file system), volume cache (left out with --exclude)`.
+ * Such as `/mnt/films (on a network file system), volume cache (left out with --exclude)`.
  */
 export const uncoveredText = (uncovered: readonly Uncovered[]): string =>
   uncovered.map((data) => `${dataTitle(data.Name)} (${reasonText(data)})`).join(", ");
