@@ -32,7 +32,7 @@ Deno.test("a file comes back while the app runs, by each of its names", () =>
       rm -r data/invoices; fleet stack backup shop`);
     const container = await sh("docker ps -q");
 
-    assert.match(await sh("fleet stack backups --files shop"), /\.\/data +folder +web:\/var\/www/);
+    assert.match(await sh("fleet stack backups --files shop"), /\.\/data +mount +web:\/var\/www/);
     assert.match(
       await sh("fleet stack backups --files shop /var/www"),
       /\.\/data\/large +file +20/,
