@@ -7,7 +7,7 @@ import { configText } from "../write/config_text.ts";
 import { desiredStack } from "./desired.ts";
 import { specDifferences } from "../plan/differences.ts";
 import { exportStack } from "../write/export.ts";
-import { newKeyLines } from "../plan/new_keys.ts";
+import { composeNameOf } from "../plan/compose_keys.ts";
 import { wholeText } from "../load/pasted.ts";
 import { planStack } from "../plan/plan.ts";
 import { load, readPasted, web } from "../test_support.ts";
@@ -122,12 +122,14 @@ Deno.test("braces in a variable are text only by Compose's rules", async () => {
   await specOf(`${text}x-fleet-rules: compose`);
 });
 
-Deno.test("a diff names the keys that an earlier version dropped", async () => {
-  const next = await specOf(web("    shm_size: 1m\n    security_opt: [no-new-privileges]"));
-  assert.match(
-    newKeyLines(specDifferences(await specOf(web("")), next)).join(),
-    /now honoured.*: shm_size, security_opt$/,
-  );
+Deno.test("a diff names an added setting by its key in the file", async () => {
+  const before = await specOf(web(""));
+  for (
+    const line of ["shm_size: 1m", "security_opt: [no-new-privileges]", "pid: host", "gpus: all"]
+  ) {
+    const changes = specDifferences(before, await specOf(web(`    ${line}`)));
+    assert.deepEqual(changes.map(({ field }) => composeNameOf(field)), [line.split(":")[0]]);
+  }
 });
 
 Deno.test("pull_policy decides whether a deployment asks the registry", async () => {

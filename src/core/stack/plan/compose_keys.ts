@@ -6,10 +6,14 @@
  */
 import { formatDuration } from "../../../base/duration.ts";
 import { shellWord } from "../../../base/shell_words.ts";
+import { RELABEL_LABEL } from "../../../model/containers/bind_settings.ts";
+import { SETTING_PREFIX } from "../../../model/containers/container_settings.ts";
 import type { ContainerSpec } from "../../../model/containers/container_spec.ts";
 import { PORTS_LABEL } from "../../../model/ports/port_addresses.ts";
+import { LINKS_LABEL } from "../../../model/services/links.ts";
 import type { ServiceSpec } from "../../../model/services/service_spec.ts";
-import { RULES_LABEL } from "../../../model/stacks/compose_labels.ts";
+import { SHARING_LABELS } from "../../../model/services/sharing.ts";
+import { CONTAINER_NAME_LABEL, RULES_LABEL } from "../../../model/stacks/compose_labels.ts";
 import { RESUME_LABEL } from "../../../model/tasks/task_endings.ts";
 import {
   fileEntry,
@@ -173,9 +177,33 @@ export function composeKeysIn(field: string): ComposeKey[] {
   return KEYS.filter(({ fields }) => fields.some((other) => other === field || isInside(other)));
 }
 
+const CONTAINER_LABELS = "ContainerSpec.Labels.";
+
+/** The labels in which fleet keeps a key of the file, because Docker's API has no field for it. */
+const KEYS_BY_LABEL: ReadonlyMap<string, string> = new Map([
+  ...Object.entries(SHARING_LABELS).map(([key, label]) => [label, key] as const),
+  [LINKS_LABEL, "links"],
+  [CONTAINER_NAME_LABEL, "container_name"],
+  [RELABEL_LABEL, "volumes"],
+  [`${SETTING_PREFIX}device_requests`, "gpus"],
+  [`${SETTING_PREFIX}empty_entrypoint`, "entrypoint"],
+  [`${SETTING_PREFIX}literal_environment`, "environment"],
+]);
+
+/** The key of a field that has no row in `KEYS`, and whose value is shown as the API has it. */
+function keyWithoutRow(field: string): string | undefined {
+  if (field.startsWith("Privileges.CredentialSpec")) return "credential_spec";
+  if (field.startsWith("Privileges")) return "security_opt";
+  if (!field.startsWith(CONTAINER_LABELS)) return undefined;
+  const label = field.slice(CONTAINER_LABELS.length);
+  const setting = label.startsWith(SETTING_PREFIX) ? label.slice(SETTING_PREFIX.length) : undefined;
+  return KEYS_BY_LABEL.get(label) ?? setting;
+}
+
 /** The name of `field` in a message: its key, the common parent of its keys, or else `field`. */
 export function composeNameOf(field: string): string {
-  const [first = field, ...others] = composeKeysIn(field).map(({ key }) => key);
+  const [first, ...others] = composeKeysIn(field).map(({ key }) => key);
+  if (first === undefined) return keyWithoutRow(field) ?? field;
   const parts = first.split(".");
   const common = parts.filter((part, index) =>
     others.every((key) => key.split(".")[index] === part)

@@ -2,7 +2,6 @@
 import { composeNameOf } from "./compose_keys.ts";
 import type { ChangeText } from "./differences.ts";
 import type { ServicePlan, StackPlan } from "./plan.ts";
-import { newKeyLines } from "./new_keys.ts";
 import { portTexts } from "../../../model/ports/port_texts.ts";
 import { PROXY_NAME } from "../../../model/domains/proxy_folder.ts";
 import { OPENS_WEB } from "../../../model/domains/web_ports.ts";
@@ -54,7 +53,7 @@ function serviceLines({ name, step, spec, changes, replaces }: ServicePlan): str
   const fieldLines = new Set(
     changes.flatMap((change) => change.inFile ?? [change]).map(changeLine),
   );
-  return [head, ...fieldLines, ...newKeyLines(changes)];
+  return [head, ...fieldLines];
 }
 
 /**
