@@ -21,7 +21,7 @@ function unusedKeys(file: StackFile, section: "networks" | "volumes"): string[] 
     .filter(([key, { external }]) => !external && !used.includes(key)).map(([key]) => key);
 }
 
-/** The unused volumes, each with whether some node has it. */
+/** The unused volumes, each with whether some node has it, and whether some service has used it. */
 async function unusedVolumes({ client }: VerbContext, { name, file }: Named) {
   const keys = file ? unusedKeys(file, "volumes") : [];
   if (keys.length === 0) return [];
@@ -29,8 +29,9 @@ async function unusedVolumes({ client }: VerbContext, { name, file }: Named) {
   return keys.map((key) => {
     const entry = file!.volumes[key]!;
     const Name = nameOf(name, key, entry);
-    const exists = Volumes.some((one) => one.Name === Name || one.Aliases?.includes(Name));
-    return { Name, entry, exists };
+    const rows = Volumes.filter((row) => row.Name === Name || row.Aliases?.includes(Name));
+    const hasUsers = rows.some(({ Slots, UsedAt }) => Slots?.length || UsedAt);
+    return { Name, entry, exists: rows.length > 0, hasUsers };
   });
 }
 
@@ -55,8 +56,11 @@ export async function createUnused(context: VerbContext, project: Named, isDry: 
 
 /** `down -v` deletes only the data of services, because nothing says whose files the others have. */
 export async function nameUnusedVolumes(context: VerbContext, project: Named): Promise<void> {
-  for (const { Name, exists } of await unusedVolumes(context, project)) {
-    if (!exists) continue;
-    context.warn(`No service uses ${Name}, so it stays: "fleet volume rm ${Name}" deletes it.`);
+  for (const { Name, exists, hasUsers } of await unusedVolumes(context, project)) {
+    if (hasUsers) {
+      context.warn(`${Name} stays, because it may have the data of another app.`);
+    } else if (exists) {
+      context.warn(`No service uses ${Name}, so it stays: "fleet volume rm ${Name}" deletes it.`);
+    }
   }
 }

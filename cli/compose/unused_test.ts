@@ -25,3 +25,13 @@ Deno.test("--all-resources creates what no service uses, also without any servic
   );
   assert.equal(cluster.api.store.byName("network", "work_proxy"), undefined);
 });
+
+Deno.test("down --volumes does not advise deleting a declared volume that another app has used", async () => {
+  const Volumes = [{ Name: "work_old", UsedAt: "2026-01-01T00:00:00Z" }];
+  await using cluster = composeCluster({
+    answer: ({ path }) => path.endsWith("/fleet/volumes") ? Response.json({ Volumes }) : undefined,
+  });
+  const { err } = await cluster.fleet("compose --all-resources down -v", { files });
+  assert.match(err, /work_old stays/);
+  assert.doesNotMatch(err, /volume rm/);
+});

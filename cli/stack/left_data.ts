@@ -18,8 +18,12 @@ export async function usedData(client: ApiClient, stack: string): Promise<readon
   return details?.UsedData ?? [];
 }
 
+const withoutOtherApp = (data: readonly KeptData[]): KeptData[] =>
+  data.filter(({ OtherApp }) => OtherApp === undefined);
+
+/** The names of the volumes that no other app uses. */
 export const volumeNames = (data: readonly KeptData[]): string[] => [
-  ...new Set(data.map(({ Name }) => Name).filter(isVolumeName)),
+  ...new Set(withoutOtherApp(data).map(({ Name }) => Name).filter(isVolumeName)),
 ];
 
 export const dataLine = ({ Name, Node, IsMissing }: KeptData): string =>
@@ -34,10 +38,19 @@ export function printRemovals({ print, warn }: VerbContext, removals: readonly R
 
 /** Names the data that outlives a removed stack. Standard output stays as Docker's, for scripts. */
 export function tellLeftData(
-  { warn }: VerbContext,
+  context: VerbContext,
   stack: string,
   left: readonly KeptData[],
 ): void {
+  for (const [app, used] of Map.groupBy(left, ({ OtherApp }) => OtherApp)) {
+    if (app === undefined) continue;
+    context.warn(`This data stays, and ${app} uses it:`);
+    for (const data of used) context.warn(dataLine(data));
+  }
+  tellUnusedData(context, stack, withoutOtherApp(left));
+}
+
+function tellUnusedData({ warn }: VerbContext, stack: string, left: readonly KeptData[]): void {
   if (left.length === 0) return;
   warn(`This data of ${stack} stays:`);
   for (const data of left) warn(dataLine(data));

@@ -10,6 +10,7 @@ import { answerConnection } from "../../../src/base/http/answer.ts";
 import { performAudited } from "../../../src/core/control/audit.ts";
 import type { ControlContext } from "../../../src/core/control/context.ts";
 import { mountsOf } from "../../../src/core/stack/convert/unnamed_volumes.ts";
+import { STACK_LABEL } from "../../../src/core/stack/naming.ts";
 import { Transaction } from "../../../src/core/store/transaction.ts";
 import type { Host } from "../../../src/features/node_part.ts";
 import { OwnRepos } from "../../../src/features/repos/wiring/tools.ts";
@@ -356,7 +357,7 @@ function settle(tx: Transaction): string[] {
       const Users = [{
         Slot: `${Spec.Name}.1`,
         At,
-        Stack: "shop",
+        Stack: Spec.Labels?.[STACK_LABEL] ?? "shop",
         Lasting: followsCompose(Spec.Labels),
       }];
       tx.create("volume", { ID, Places: [{ NodeID: "node1", UsedAt: At, Filled: true, Users }] });

@@ -9,10 +9,11 @@ import { checkStack } from "../../../api/access/changes.ts";
 import { CreateRequest } from "../../../api/routes/networks/networks.ts";
 import type { RouteParts } from "../../../api/routes/parts.ts";
 import { looseBoolean } from "../../../api/routes/query.ts";
-import { read } from "../../../api/routes/read.ts";
+import { read, readAnswer } from "../../../api/routes/read.ts";
 import { route } from "../../../api/routes/route.ts";
 import type { Route } from "../../../api/routes/route.ts";
 import { FleetError } from "../../../base/errors.ts";
+import { defined } from "../../../base/records.ts";
 import { checkStackName } from "../../../core/stack/naming.ts";
 import { mountsOf } from "../../../core/stack/convert/unnamed_volumes.ts";
 import { ConfigSpec } from "../../../model/files/config.ts";
@@ -32,7 +33,7 @@ import { checkManagersStore } from "../deploy/core/apply_writes.ts";
 import { EjectRequest } from "../takeover/model/eject.ts";
 import { shownProject } from "../versions/model/version_files.ts";
 import { DeployRequest, DownRequest, logFields, PullRequest } from "../deploy/model/request.ts";
-import type { ListedStack, StackDetails } from "../deploy/model/request.ts";
+import type { KeptData, ListedStack, StackDetails } from "../deploy/model/request.ts";
 import { joinRefusals } from "../plan/core/joined_refusals.ts";
 import type { Planned } from "../plan/routes/planner.ts";
 import { recordId } from "../model/stack.ts";
@@ -116,6 +117,24 @@ function stackDetails(view: View, name: string, NodeID: string): StackDetails {
   };
 }
 
+/** People are told how to delete the data of a removed stack, so all its users must be known. */
+async function withDownStacks(
+  parts: RouteParts,
+  details: StackDetails,
+  signal: AbortSignal,
+): Promise<StackDetails> {
+  const { Name, Versions, Services, UsedData = [] } = details;
+  const isRemoved = Versions.length + Services.length === 0;
+  if (!isRemoved || UsedData.length === 0) return details;
+  const { dataOfDownStacks } = await import("../data/routes/file_data.ts");
+  const downStacks = await dataOfDownStacks(parts, Name, signal);
+  const withApp = (data: KeptData) => ({
+    ...defined({ OtherApp: downStacks.get(data.Name) }),
+    ...data,
+  });
+  return { ...details, UsedData: UsedData.map(withApp) };
+}
+
 /** The parts of a plan that a person sees before a deployment. */
 function planAnswer(plan: Omit<Planned, "args">) {
   // The person can agree to start without lost data, so `Lost` reports that refusal instead.
@@ -180,8 +199,15 @@ export const stackRoutes: readonly Route[] = [
   route("GET /fleet/stacks/:stack", "Read a stack with its list of data", {
     right: "see",
     dashboard: "read-only",
-    serve: (c, { backend }) =>
-      read(c, backend, (view) => stackDetails(view, stackIn(c), backend.localState().nodeId)),
+    async serve(c, parts) {
+      const { backend } = parts;
+      const { signal } = c.req.raw;
+      const { value: details, stale } = await backend.read(
+        (view) => stackDetails(view, stackIn(c), backend.localState().nodeId),
+        signal,
+      );
+      return readAnswer(c, await withDownStacks(parts, details, signal), stale);
+    },
   }),
   route("POST /fleet/stacks/:stack/plan", "Plan a deployment, without asking registries", {
     right: "deploy",

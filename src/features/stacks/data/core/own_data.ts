@@ -3,6 +3,7 @@
  * down`. The cluster records each node that has some data as a "place", with the slots (replicas)
  * that have used the data there as its "users".
  */
+import { defined } from "../../../../base/records.ts";
 import { slotsWithDataOn } from "../../../../core/data/location/places.ts";
 import { nameOfPlace } from "../../../../core/data/waits/phrases.ts";
 import { serviceOfSlot } from "../../../../core/data/location/task_data.ts";
@@ -14,6 +15,7 @@ import type { View } from "../../../../model/view.ts";
 import type { Volume, VolumePlace, VolumeUser } from "../../../../model/data/volume.ts";
 import type { KeptData } from "../../deploy/model/request.ts";
 import { stackOf } from "../../versions/core/old_versions.ts";
+import { versionInUse } from "../../versions/model/stack_lookups.ts";
 
 /**
  * Whether the slot is one of the stack's. The oldest records name no stack, so the slot's name,
@@ -39,6 +41,18 @@ export function outsideUser(view: View, stack: string, name: string): string | u
 }
 
 /**
+ * Another app that uses the data `name`: a stack, even if it is down, or a service without a stack.
+ * An app that was removed for good does not count.
+ */
+export function otherApp(view: View, stack: string, name: string): string | undefined {
+  const mounting = servicesMounting(view, name).find((service) => stackOf(service) !== stack);
+  if (mounting) return stackOf(mounting) || mounting.Spec.Name;
+  const users = view.get("volume", name)?.Places.flatMap(({ Users = [] }) => Users) ?? [];
+  const stacks = new Set(users.flatMap(({ Stack }) => Stack ?? []));
+  return [...stacks].find((other) => other !== stack && versionInUse(view, other));
+}
+
+/**
  * The data that these services would find again at their next deployment: each volume or folder on
  * the node where one of their slots has used it last. Sorted by name and node.
  */
@@ -58,10 +72,12 @@ export function dataOfServices(view: View, specs: readonly ServiceSpec[]): KeptD
 
 /** All data that the stack has used and that nodes still have, also after the stack was removed. */
 export function dataOfStack(view: View, stack: string): KeptData[] {
-  return [...view.all("volume")].flatMap((volume) =>
+  const used = [...view.all("volume")].flatMap((volume) =>
     volume.Places.filter((place) => !place.Shared && wasUsedBy(stack, place))
       .map((place) => keptData(view, volume, place))
-  ).sort(byNameAndNode);
+  );
+  return used.sort(byNameAndNode)
+    .map((data) => ({ ...data, ...defined({ OtherApp: otherApp(view, stack, data.Name) }) }));
 }
 
 const keptData = (view: View, volume: Volume, place: VolumePlace): KeptData => ({

@@ -307,6 +307,8 @@ export interface KeptData {
   readonly NodeID: string;
   readonly Node: string;
   readonly IsMissing?: boolean;
+  /** In a stack's `UsedData`: another stack or service that uses the data, even if it is down. */
+  readonly OtherApp?: string;
 }
 
 /** What `fleet down --volumes` has done with a volume on a node. */

@@ -3,16 +3,12 @@
  * is one of `fleet compose run`.
  */
 import type { RouteParts } from "../../../../api/routes/parts.ts";
-import { defined } from "../../../../base/records.ts";
-import { NO_NEEDS } from "../../../../core/stack/load/unread_files.ts";
-import { desiredStack } from "../../../../core/stack/convert/desired.ts";
 import { isFolderEntry } from "../../data/core/data_entries.ts";
 import { servicesOf } from "../../data/core/data_list.ts";
 import { declaredVolumes } from "../../data/core/named_volumes.ts";
 import { currentVersion } from "../../versions/core/history.ts";
-import type { Version } from "../../model/stack.ts";
-import { IN_PROCESS } from "../../routes/compose_reader.ts";
 import { dataOfStack } from "../../data/core/own_data.ts";
+import { desiredByVersion } from "../../data/routes/file_data.ts";
 import { isAnonymous, isVolumeName } from "../../../../model/data/volume.ts";
 
 export interface OwnVolume {
@@ -28,12 +24,13 @@ export interface OwnVolume {
  * @param only if it is given, no other volume counts
  */
 export async function ownVolumes(
-  { own, person, reader = IN_PROCESS }: RouteParts,
+  parts: RouteParts,
   stack: string,
   chosen: readonly string[],
   only: readonly string[] | undefined,
   signal: AbortSignal,
 ): Promise<OwnVolume[]> {
+  const { own, person } = parts;
   const { value: stored } = await own.read((view) => ({
     version: currentVersion(view, stack),
     runningSpecs: servicesOf(view, stack).map(({ Spec }) => Spec),
@@ -41,7 +38,7 @@ export async function ownVolumes(
     oneOffVolumes: view.get("stack", stack)?.OneOffVolumes ?? [],
     usedData: dataOfStack(view, stack).map(({ Name }) => Name),
   }), signal);
-  const desired = stored.version && await desiredByVersion(reader, stack, stored.version);
+  const desired = stored.version && await desiredByVersion(parts, stored.version);
   const isWholeStack = chosen.length === 0;
   const specs = [...stored.runningSpecs, ...desired?.services ?? []]
     .filter(({ Name = "" }) => isWholeStack || chosen.includes(Name));
@@ -74,16 +71,4 @@ export async function ownVolumes(
     .filter(([name]) => only?.includes(name) ?? true)
     .sort()
     .map(([name, isBound]) => ({ name, isBound }));
-}
-
-/** The services and volumes that the stored files of a version describe. */
-async function desiredByVersion(
-  reader: NonNullable<RouteParts["reader"]>,
-  stack: string,
-  { File, Project, Overrides, Folder }: Version,
-) {
-  const source = { File, ...defined({ Project, Overrides, Folder }) };
-  // `NO_NEEDS` says that no service starts, so a missing env file of a service is no error.
-  const { file } = await reader.readProject(stack, source, NO_NEEDS);
-  return desiredStack(stack, file);
 }

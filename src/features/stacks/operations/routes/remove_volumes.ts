@@ -6,11 +6,13 @@
 import { nodesData } from "../../../../api/data_feature.ts";
 import type { RouteParts } from "../../../../api/routes/parts.ts";
 import { messageOf } from "../../../../base/errors.ts";
+import { placeOn } from "../../../../core/data/location/places.ts";
 import { nameOfNode, nameOfPlace } from "../../../../core/data/waits/phrases.ts";
 import { servicesMounting } from "../../../../model/relations.ts";
 import type { View } from "../../../../model/view.ts";
 import type { NodeData, Volume } from "../../../../model/data/volume.ts";
-import { outsideUser, wasUsedBy } from "../../data/core/own_data.ts";
+import { otherApp, outsideUser, wasUsedBy } from "../../data/core/own_data.ts";
+import { dataOfDownStacks } from "../../data/routes/file_data.ts";
 import type { UsersByNode } from "../../../../model/data/plain_user.ts";
 import type { Removal } from "../../deploy/model/request.ts";
 import { reservationOf } from "../../../../core/data/jobs/reservation.ts";
@@ -21,29 +23,34 @@ import type { OwnVolume } from "./own_volumes.ts";
  * Returns one entry for each volume and node. Its `Stays` says why the volume was not removed.
  */
 export async function removeVolumes(
-  { own, person }: RouteParts,
+  parts: RouteParts,
   stack: string,
   volumes: readonly OwnVolume[],
   signal: AbortSignal,
 ): Promise<Removal[]> {
+  const { own, person } = parts;
   const { value: nodeIds } = await own.read(
     (view) => [...view.all("node")].map(({ ID }) => ID),
     signal,
   );
   const question = volumes.map(({ name }) => ({ name, nodeIds }));
   const nodes = await nodesData(own, signal);
-  const [present, users] = await Promise.all([
+  const [present, users, downStacks] = await Promise.all([
     nodes.refresh(question),
     nodes.plainUsers(question),
+    dataOfDownStacks(parts, stack, signal),
   ]);
+  const answers = { present, users, downStacks, person };
   const removals: Removal[] = [];
   for (const volume of volumes) {
     const { name } = volume;
-    const { value: steps } = await own.read(
-      (view) => removalsOf(view, stack, volume, { present, users, person }),
-      signal,
-    );
-    for (const { nodeId, exists, copies, ...step } of steps) {
+    const { value: holders } = await own.read((view) => nodesWith(view, name, answers), signal);
+    for (const nodeId of holders) {
+      // A deletion can take minutes, in which another app can begin to use the volume.
+      const { value: { exists, copies, ...step } } = await own.read(
+        (view) => removalOn(view, stack, { ...volume, nodeId }, answers),
+        signal,
+      );
       try {
         if (step.Stays === undefined) {
           if (exists) await nodes.remove(name, nodeId);
@@ -66,6 +73,8 @@ interface Answers {
   readonly present: ReadonlyMap<string, readonly NodeData[]>;
   /** The containers outside fleet that mount the volumes. */
   readonly users: UsersByNode;
+  /** By volume, a stack that is down and whose file mounts it. */
+  readonly downStacks: ReadonlyMap<string, string>;
   readonly person: RouteParts["person"];
 }
 
@@ -74,40 +83,46 @@ interface Answers {
  * `exists` is false, the node has not reported the volume, and only the record is removed.
  */
 interface RemovalStep extends Removal {
-  readonly nodeId: string;
   readonly exists: boolean;
   /** The standby copies of this data, which outlive its removal. */
   readonly copies: readonly Removal[];
 }
 
-/** One step for each node that has the volume, or a record of it. */
-function removalsOf(view: View, stack: string, volume: OwnVolume, answers: Answers): RemovalStep[] {
-  const { name } = volume;
-  const { present, users, person } = answers;
-  const places = view.get("volume", name)?.Places ?? [];
-  const dataOn = (nodeId: string) => present.get(nodeId)?.find((data) => data.name === name);
-  const nodeIds = new Set([
-    ...places.map(({ NodeID }) => NodeID),
-    ...[...present.keys()].filter(dataOn),
-  ]);
-  const service = servicesMounting(view, name)[0]?.Spec.Name;
-  const formerService = outsideUser(view, stack, name);
-  const obstacle = temporaryObstacle(view, name, answers);
+/** The ids of the nodes that have the volume, or a record of it. */
+function nodesWith(view: View, name: string, { present }: Answers): string[] {
+  const recorded = view.get("volume", name)?.Places.map(({ NodeID }) => NodeID) ?? [];
+  const reported = [...present.keys()]
+    .filter((nodeId) => present.get(nodeId)!.some((data) => data.name === name));
+  return [...new Set([...recorded, ...reported])];
+}
 
-  return [...nodeIds].map((nodeId) => {
-    const place = places.find(({ NodeID }) => NodeID === nodeId);
-    const data = dataOn(nodeId);
-    const node = place ? nameOfPlace(view, place) : nameOfNode(view, nodeId);
+function removalOn(
+  view: View,
+  stack: string,
+  { nodeId, ...volume }: OwnVolume & { readonly nodeId: string },
+  answers: Answers,
+): RemovalStep {
+  const { name } = volume;
+  const { present, users, downStacks, person } = answers;
+  const place = placeOn(view.get("volume", name), nodeId);
+  const data = present.get(nodeId)?.find((data) => data.name === name);
+  const node = place ? nameOfPlace(view, place) : nameOfNode(view, nodeId);
+  const copies = copiesThatStay(view, name, nodeId);
+  const step = { Name: name, Node: node, exists: data !== undefined, copies };
+  const Stays = reasonToKeep(stack, person, {
+    ...volume,
+    node,
+    place,
+    data,
+    service: servicesMounting(view, name)[0]?.Spec.Name,
+    downStack: otherApp(view, stack, name) ?? downStacks.get(name),
+    formerService: outsideUser(view, stack, name),
     // `isPart` marks a container that mounts only a folder inside or around the volume.
-    const container = users.get(nodeId)?.find((user) => user.data === name && !user.isPart)
-      ?.container;
-    const copies = copiesThatStay(view, name, nodeId);
-    const step = { Name: name, Node: node, nodeId, exists: data !== undefined, copies };
-    const onNode = { ...volume, node, place, data, service, formerService, container };
-    const Stays = reasonToKeep(stack, person, onNode);
-    if (Stays !== undefined) return { ...step, Stays };
-    return obstacle ? { ...step, Stays: obstacle, HasFailed: true } : step;
+    container: users.get(nodeId)?.find((user) => user.data === name && !user.isPart)?.container,
   });
+  if (Stays !== undefined) return { ...step, Stays };
+  const obstacle = temporaryObstacle(view, name, answers);
+  return obstacle ? { ...step, Stays: obstacle, HasFailed: true } : step;
 }
 
 /** The leader never deletes the last copy of some data, but sets it aside. */
@@ -144,7 +159,9 @@ interface VolumeOnNode extends OwnVolume {
   readonly data: NodeData | undefined;
   /** A service that still uses the volume. */
   readonly service: string | undefined;
-  /** A service of another stack that has used the volume. It may be down, and come back. */
+  /** Another stack that needs the volume at its next `fleet up`. */
+  readonly downStack: string | undefined;
+  /** A service outside the stack that has used the volume, and was removed. */
   readonly formerService: string | undefined;
   /** A container outside fleet that uses the volume on this node. */
   readonly container: string | undefined;
@@ -154,13 +171,15 @@ interface VolumeOnNode extends OwnVolume {
 function reasonToKeep(
   stack: string,
   person: RouteParts["person"],
-  { name, isBound, node, place, data, service, formerService, container }: VolumeOnNode,
+  volume: VolumeOnNode,
 ): string | undefined {
+  const { name, isBound, node, place, data, service, downStack, formerService, container } = volume;
   const wayOut = `To delete it: fleet volume rm --node ${node} ${name}`;
   if (service !== undefined) return `the service ${service} also uses it`;
-  if (formerService !== undefined) return `the service ${formerService} has used it too. ${wayOut}`;
+  if (downStack !== undefined) return `the stack ${downStack} also uses it`;
   // The folder of a bound volume stays, so the container loses nothing.
   if (container !== undefined && !isBound) return `the container ${container} also uses it`;
+  if (formerService !== undefined) return `the service ${formerService} has used it too. ${wayOut}`;
   const isRestricted = person && person.role !== "administrator";
   if (isRestricted && data?.project && data.project !== stack) {
     return `it belongs to the project ${data.project} of Docker Compose`;
