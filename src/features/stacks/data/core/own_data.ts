@@ -15,6 +15,7 @@ import type { View } from "../../../../model/view.ts";
 import type { Volume, VolumePlace, VolumeUser } from "../../../../model/data/volume.ts";
 import type { KeptData } from "../../deploy/model/request.ts";
 import { stackOf } from "../../versions/core/old_versions.ts";
+import { isFormerFolder } from "../model/former_folders.ts";
 import { versionInUse } from "../../versions/model/stack_lookups.ts";
 
 /**
@@ -74,6 +75,7 @@ export function dataOfServices(view: View, specs: readonly ServiceSpec[]): KeptD
 export function dataOfStack(view: View, stack: string): KeptData[] {
   const used = [...view.all("volume")].flatMap((volume) =>
     volume.Places.filter((place) => !place.Shared && wasUsedBy(stack, place))
+      .filter((place) => !isFormerFolder(view, volume, place))
       .map((place) => keptData(view, volume, place))
   );
   return used.sort(byNameAndNode)

@@ -14,6 +14,7 @@ import type { Task } from "../../../../model/tasks/task.ts";
 import { cleanPath, commonMounts, isFolder } from "../../../../model/data/task_data.ts";
 import type { View } from "../../../../model/view.ts";
 import type { Volume, VolumePlace, VolumeUser } from "../../../../model/data/volume.ts";
+import { isFormerFolder } from "../../../stacks/data/model/former_folders.ts";
 import { storedStack } from "../../../stacks/versions/model/stack_lookups.ts";
 import { placeOn } from "../../../../core/data/location/places.ts";
 import { linkedOut } from "../../../../core/data/location/real_paths.ts";
@@ -89,6 +90,7 @@ function usersInStack({ stack, serviceNames }: Search, { Users = [] }: VolumePla
 function belongsToStack(search: Search, data: PlacedDataset): boolean {
   const { view, stack, serviceNames } = search;
   const { name, slots, place } = data;
+  if (isFormerFolder(view, view.get("volume", name)!, place)) return false;
   const isSharedWithOthers = othersMounting(view, stack, name).length > 0;
   const isLeftOver = !isSharedWithOthers && isOfRemovedService(search, data);
   // A stack that is down has no services, so all its data is left over.

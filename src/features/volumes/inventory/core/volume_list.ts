@@ -15,6 +15,7 @@ import { copiedSets } from "../../../../core/data/failover/copied_sets.ts";
 import { slotsWithDataOn } from "../../../../core/data/location/places.ts";
 import { dataNote } from "../../../../core/data/waits/data_flaws.ts";
 import { nameOfNode, nameOfPlace } from "../../../../core/data/waits/phrases.ts";
+import { isFormerFolder } from "../../../stacks/data/model/former_folders.ts";
 import { boundVolumes } from "./aliases.ts";
 import { prospects } from "../../standby/core/failover_prospects.ts";
 import { slotsInNeed } from "../../../../core/data/location/slots_in_need.ts";
@@ -33,6 +34,7 @@ export function listVolumes(view: View, nowMs = 0): ListedVolume[] {
     if (isListedAsFolder(view, volume, bound)) continue;
     const common = volumeFields(view, volume, { bound, leftOut, nowMs });
     for (const place of volume.Places.filter(({ Shared }) => !Shared)) {
+      if (isFormerFolder(view, volume, place)) continue;
       const set = sets.find(({ names, from }) =>
         from === place.NodeID && names.includes(volume.ID)
       );
