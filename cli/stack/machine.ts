@@ -62,14 +62,31 @@ export async function thisMachine(
         .catch((error) => warn(`${folder} cannot be created: ${messageOf(error)}`));
     }
   }
-  if (hereId === undefined) return { ...Folder, Logins };
-  const Gone: string[] = [];
+  const Gone = await goneNeighbours(context, Folder.Path, details);
+  if (hereId === undefined) return { ...Folder, Logins, ...(Gone.length > 0 && { Gone }) };
   for (const folder of details.Folders) {
     if (Paths.some(({ source }) => source === folder)) continue;
     const found = await env.examinePath?.(folder, true).catch(() => undefined);
     if (found && found.state !== "filled") Gone.push(folder);
   }
   return { ...Folder, Logins, Gone, Node: hereId, OnDisk: await onDisk(env, input) };
+}
+
+/**
+ * The other stacks' project folders beside `folder` that no longer exist, as after a rename.
+ * Folders elsewhere are not examined, because they can be on a share that does not answer.
+ */
+async function goneNeighbours(
+  { env }: VerbContext,
+  folder: string,
+  { OtherProjects = [] }: StackDetails,
+): Promise<string[]> {
+  const parentOf = (path: string) => path.slice(0, path.lastIndexOf("/"));
+  const gone: string[] = [];
+  for (const other of OtherProjects) {
+    if (parentOf(other) === parentOf(folder) && !await env.exists(other)) gone.push(other);
+  }
+  return gone;
 }
 
 /** By Swarm's rules, `./data` in a checkout would become another path on the nodes. */

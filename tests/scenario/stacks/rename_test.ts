@@ -1,5 +1,7 @@
 /** An app gets another name or folder, and no command or advice costs it its data. */
 import assert from "node:assert/strict";
+import { stackDatasets } from "../../../src/features/volumes/inventory/core/stack_data.ts";
+import { listVolumes } from "../../../src/features/volumes/inventory/core/volume_list.ts";
 import type { VolumePlace } from "../../../src/model/data/volume.ts";
 import { timeText } from "../../../src/model/meta.ts";
 import { World } from "./world.ts";
@@ -103,4 +105,91 @@ Deno.test("a volume stays on the next node if an app begins to use it during its
     await world.fleet("service create -d --name late --mount src=shop_rows,dst=/r busybox:1");
   };
   assert.match(await world.fleet("down -v"), /shop_rows stays on h2: the service late also uses/);
+});
+
+const MOVED = { at: "moved/shop" };
+
+const listed = (world: World): string[] =>
+  listVolumes(world.store).map(({ Name }) => Name.replace(`${world.root}/`, ""))
+    .filter((name) => name.endsWith("/files"));
+
+/** Moves the project to `moved/shop`. The node then reports its old folder as missing. */
+async function move(world: World): Promise<void> {
+  const old = `${world.root}/shop/files`;
+  await Deno.mkdir(`${world.root}/moved`);
+  await Deno.rename(`${world.root}/shop`, `${world.root}/moved/shop`);
+  world.disk.delete(old);
+  changePlace(world, old, { Birth: "first", GoneAt: timeText(Date.UTC(2026, 0, 1)) });
+}
+
+Deno.test("a moved project's old folder is listed until the app runs in its new place", async () => {
+  await using world = await shop();
+  await move(world);
+  assert.deepEqual(listed(world), ["shop/files"]);
+  await world.fleet("up", MOVED);
+  assert.deepEqual(listed(world), ["moved/shop/files"]);
+  await world.fleet("down", MOVED);
+  assert.deepEqual(listed(world), ["moved/shop/files"]);
+  assert.ok(stackDatasets(world.store, "shop").every(({ place }) => !place.GoneAt));
+  assert.doesNotMatch(await world.fleet("stack rm shop", MOVED), /missing/);
+});
+
+Deno.test("the old folder of a removed app goes once another app has that folder", async () => {
+  await using world = await shop();
+  await world.fleet("stack rm shop");
+  await move(world);
+  await world.fleet("up -p store", MOVED);
+  assert.deepEqual(listed(world), ["moved/shop/files", "shop/files"]);
+  changePlace(world, `${world.root}/moved/shop/files`, { Birth: "first" });
+  assert.deepEqual(listed(world), ["moved/shop/files"]);
+});
+
+for (const left of [{ Unmounted: "/mnt/disk" }, { Other: true }]) {
+  Deno.test(`an old folder stays listed with ${Object.keys(left)}`, async () => {
+    await using world = await shop();
+    await move(world);
+    await world.fleet("up", MOVED);
+    changePlace(world, `${world.root}/shop/files`, left);
+    assert.deepEqual(listed(world), ["moved/shop/files", "shop/files"]);
+  });
+}
+
+Deno.test("an app that returns to its old folder does not start empty there", async () => {
+  await using world = await shop();
+  await move(world);
+  await world.fleet("up", MOVED);
+  await world.fleet("down", MOVED);
+  world.write(file());
+  assert.match(await world.refused("up"), /shop\/files of shop_db on h1 is missing/);
+});
+
+const HINT = /starts with empty volumes/;
+
+Deno.test("a project under a new name is told once where its data is", async () => {
+  await using world = await shop();
+  await world.fleet("down");
+  world.write(file("", "name: store"));
+  assert.match(
+    await world.fleet("up"),
+    /store starts with empty volumes, and the data from this project's deployment as shop is in shop_logs, shop_rows: to use it, remove store and deploy with "name: shop"/,
+  );
+  assert.doesNotMatch(await world.fleet("up"), HINT);
+});
+
+Deno.test("a project in a renamed folder is told where its data is, and a copy is not", async () => {
+  await using world = await shop();
+  world.write(file(), "copy");
+  assert.doesNotMatch(await world.fleet("up --dry-run", { at: "copy" }), HINT);
+  await Deno.rename(`${world.root}/shop`, `${world.root}/store`);
+  assert.match(await world.fleet("up", { at: "store" }), /as shop is in shop_logs, shop_rows/);
+  world.write({ "compose.yaml": file()["compose.yaml"].replace("busybox:1", "nginx:1") }, "other");
+  assert.doesNotMatch(await world.fleet("up", { at: "other" }), HINT);
+});
+
+Deno.test("nothing is said of volumes that are kept, or of another machine's folder", async () => {
+  await using world = await shop();
+  assert.doesNotMatch(await world.fleet("up --dry-run -p store", { remote: true }), HINT);
+  world.write(file("{name: shop_rows, external: true}", "name: store"));
+  await world.fleet("down -p shop");
+  assert.match(await world.fleet("up"), /as shop is in shop_logs: /);
 });

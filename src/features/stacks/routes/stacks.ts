@@ -44,6 +44,7 @@ import { clientOf } from "../one_offs/core/life_cycle.ts";
 import { STREAM_HEADER } from "../../../api/front/front.ts";
 import { findingsField } from "../verdict/model/deployment_findings.ts";
 import { dataOfStack } from "../data/core/own_data.ts";
+import { otherProjectFolders } from "../data/core/renamed_project.ts";
 
 /**
  * From this level on, a manager compares its own parse of the files with the client's digest of
@@ -105,6 +106,7 @@ function stackDetails(view: View, name: string, NodeID: string): StackDetails {
   const specs = servicesOf(view, name).map(({ Spec }) => Spec);
   const Data = view.get("stack", name)?.Data ?? [];
   const sources = [...specs.flatMap(mountsOf), ...Data].map(({ Source = "" }) => Source);
+  const OtherProjects = otherProjectFolders(view, name);
   return {
     ...listedStack(view, name),
     Data,
@@ -113,6 +115,7 @@ function stackDetails(view: View, name: string, NodeID: string): StackDetails {
     Services: specs.map(({ Name = "" }) => Name),
     Folders: [...new Set(sources.filter((source) => source.startsWith("/")))],
     UsedData: dataOfStack(view, name),
+    ...(OtherProjects.length > 0 && { OtherProjects }),
     ...(!managerBelow(view, "stacks", MEANING_LEVEL) && { ChecksMeaning: true }),
   };
 }

@@ -11,8 +11,7 @@ import { NO_NEEDS } from "../../../../core/stack/load/unread_files.ts";
 import type { View } from "../../../../model/view.ts";
 import type { Version } from "../../model/stack.ts";
 import { IN_PROCESS } from "../../routes/compose_reader.ts";
-import { currentVersion } from "../../versions/core/history.ts";
-import { stackNames } from "../../versions/model/stack_lookups.ts";
+import { versionsInUse } from "../../versions/model/stack_lookups.ts";
 
 /** The services and volumes that the stored files of a version describe. */
 export async function desiredByVersion(
@@ -50,9 +49,8 @@ export async function dataOfDownStacks(
 }
 
 function downVersions(view: View, except: string): Version[] {
-  return stackNames(view).filter((stack) => stack !== except)
-    .flatMap((stack) => currentVersion(view, stack) ?? [])
-    .filter((version) => !hasAllServices(view, version));
+  return versionsInUse(view)
+    .filter((version) => version.Stack !== except && !hasAllServices(view, version));
 }
 
 function hasAllServices(view: View, { Parts, Skipped = [] }: Version): boolean {

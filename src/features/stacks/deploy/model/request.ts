@@ -59,7 +59,7 @@ const Folder = obj({
   CheckedOut: opt(uint),
   /** The sources of the bind mounts. If absent, the sources are plain paths on the nodes. */
   Paths: opt(list(FoundPath)),
-  /** The stack's earlier folders that are now missing or empty. */
+  /** The stack's earlier folders that are now missing or empty, and missing `OtherProjects`. */
   Gone: opt(list(str)),
   /** The names of the compose files that are merged over the first one. */
   Overrides: opt(list(str)),
@@ -390,6 +390,8 @@ export interface StackDetails extends ListedStack, Pick<Stack, "Rules" | "Data">
   readonly Folders: readonly string[];
   /** The data that it has used, also after its removal. Managers before level 6 leave it out. */
   readonly UsedData?: readonly KeptData[];
+  /** Before its first deployment: the folders from which other stacks were deployed. */
+  readonly OtherProjects?: readonly string[];
   /** The node that answers. */
   readonly NodeID: string;
   /** Set if all managers check the `Meaning` of a deployment. An older one would ignore it. */

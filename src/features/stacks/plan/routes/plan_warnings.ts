@@ -8,6 +8,7 @@ import { publicPortWarnings } from "../../../../model/ports/public_port_warnings
 import { clusterOf } from "../../../../model/view.ts";
 import type { Loss } from "../../data/core/lost_data.ts";
 import { dataChanges } from "../../data/core/data_changes.ts";
+import { renameWarning } from "../../data/core/renamed_project.ts";
 import { startWithout } from "../../data/model/lost_data.ts";
 import type { FirstNodes } from "../../placement/core/first_nodes.ts";
 import { changedNetworks } from "../core/changed_networks.ts";
@@ -41,8 +42,9 @@ export function warningsOf(
   { takenNames, undoes, deadPorts, givenUp }: Remarks,
   firstNodes: FirstNodes,
 ): string[] {
-  const { view, input: { request }, draft } = context;
+  const { view, input: { stack, request }, draft } = context;
   const { plan, rehearsal } = rehearsed;
+  const renamed = renameWarning(view, stack, request, plan.services.map(({ spec }) => spec));
   return [
     ...changeOfRules(context),
     ...draft.notes,
@@ -61,6 +63,7 @@ export function warningsOf(
     ...undoes,
     ...rehearsed.proxyWarnings,
     ...plan.services.flatMap(dataChanges),
+    ...renamed ? [renamed] : [],
     ...givenUp.map((loss) => `${loss.Problem}: its services ${startWithout([loss])}`),
     ...rehearsal.warnings.filter((warning) => !deadPorts.includes(warning)),
     ...rehearsed.unplaced,

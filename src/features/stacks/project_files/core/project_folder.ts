@@ -51,7 +51,7 @@ function originOfFolder(sent: SentFolder, { rules, IsTrusted }: Request): Folder
 /**
  * The id of the node with the folder. Empty if no node has it, and undefined if that is unknown.
  */
-function nodeOfFolder(sent: SentFolder, rules: Rules): string | undefined {
+export function nodeOfFolder(sent: SentFolder, rules: Rules): string | undefined {
   const isFromGitOrInput = sent.Checkout || sent.File === "-";
   if (isFromGitOrInput) return "";
   // By Compose's rules, a client always finds out whether it is on a node, so no id means no node.

@@ -42,6 +42,13 @@ export function versionInUse(view: View, stack: string): Version | undefined {
     .sort((a, b) => b.Number - a.Number)[0];
 }
 
+/** The {@link versionInUse} of each stack that has one. */
+export function versionsInUse(view: View): Version[] {
+  const haveRun = [...view.all("version")].filter(({ Aborted }) => Aborted === undefined)
+    .sort((a, b) => a.Number - b.Number);
+  return [...new Map(haveRun.map((version) => [version.Stack, version])).values()];
+}
+
 export const currentDeployment = (
   view: View,
   stack: string,

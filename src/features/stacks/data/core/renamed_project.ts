@@ -1,0 +1,73 @@
+/**
+ * Notices that a new stack is a project that was deployed under another name. As under Compose, it
+ * gets new volumes, because their names begin with the stack's name.
+ */
+import { mountsOf } from "../../../../core/stack/convert/unnamed_volumes.ts";
+import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
+import type { View } from "../../../../model/view.ts";
+import type { DeployRequest } from "../../deploy/model/request.ts";
+import type { Version } from "../../model/stack.ts";
+import { nodeOfFolder } from "../../project_files/core/project_folder.ts";
+import { currentVersion } from "../../versions/core/history.ts";
+import { versionsInUse } from "../../versions/model/stack_lookups.ts";
+
+/** The current versions of all other stacks, or none if `stack` has a version itself. */
+function versionsBesideNew(view: View, stack: string): Version[] {
+  return currentVersion(view, stack) ? [] : versionsInUse(view);
+}
+
+/** The folders that a new stack's folder may have been before. Only a client sees if one is gone. */
+export function otherProjectFolders(view: View, stack: string): string[] {
+  return [...new Set(versionsBesideNew(view, stack).flatMap(({ Folder }) => Folder?.Path ?? []))];
+}
+
+/** One sentence for the first `fleet up` under a new name, if it leaves filled volumes behind. */
+export function renameWarning(
+  view: View,
+  stack: string,
+  request: DeployRequest,
+  specs: readonly ServiceSpec[],
+): string | undefined {
+  const isUp = request.Selection !== undefined && !request.Run && !request.Takeover;
+  if (!isUp) return undefined;
+  const earlier = versionsBesideNew(view, stack)
+    .filter((version) => isSameProject(version, request))
+    // With several names, the first one is the likeliest to have the real data.
+    .sort((a, b) => storedSince(view, a) < storedSince(view, b) ? -1 : 1);
+  for (const { Stack: former } of earlier) {
+    const names = new Set(specs.flatMap((spec) => volumesLeft(view, spec, stack, former)));
+    if (names.size === 0) continue;
+    const volumes = [...names].sort().join(", ");
+    return `${stack} starts with empty volumes, and the data from this project's deployment as ${former} is in ${volumes}: to use it, remove ${stack} and deploy with "name: ${former}" in the compose file`;
+  }
+  return undefined;
+}
+
+const storedSince = (view: View, { Stack }: Version): string =>
+  view.get("stack", Stack)?.CreatedAt ?? "";
+
+/** The same compose file in the same folder, or the same text from a folder that is gone. */
+function isSameProject({ Folder, File }: Version, request: DeployRequest): boolean {
+  const sent = request.Folder;
+  if (!sent || !Folder?.Origin) return false;
+  const isSameMachine = Folder.Origin.Node === nodeOfFolder(sent, "compose") &&
+    Folder.Home === sent.Home;
+  if (!isSameMachine || Folder.Origin.File !== sent.File) return false;
+  if (Folder.Path === sent.Path) return true;
+  return File === request.File && (sent.Gone ?? []).includes(Folder.Path);
+}
+
+/** The volumes that the same service of `former` has filled, and in whose place it gets new ones. */
+function volumesLeft(view: View, spec: ServiceSpec, stack: string, former: string): string[] {
+  const formerName = (name: string) => former + name.slice(stack.length);
+  const placesOf = (name: string) => view.get("volume", name)?.Places ?? [];
+  const slotPrefix = `${formerName(spec.Name!)}.`;
+  const hasFormerData = (name: string) =>
+    placesOf(name).some(({ Filled, GoneAt, Users = [] }) =>
+      Filled && !GoneAt && Users.some(({ Slot }) => Slot.startsWith(slotPrefix))
+    );
+  return mountsOf(spec).map(({ Source = "" }) => Source)
+    .filter((name) => name.startsWith(`${stack}_`) && placesOf(name).length === 0)
+    .map(formerName)
+    .filter(hasFormerData);
+}
