@@ -149,19 +149,23 @@ export async function deployFiles(
   const deploy = async (takeoverSignal?: AbortSignal): Promise<number | void> => {
     const answer = await sender.send({ DryRun: false });
     const code = await followAnswer(context, stack, answer, flags, takeoverSignal);
-    for (const failure of answer.Failures ?? []) context.warn(`error: ${failure}`);
+    const failures = failuresOf(answer);
+    for (const failure of failures) context.warn(`error: ${failure}`);
     const isWhole = !selection?.Services?.length;
     if (!code && !flags.quiet && isWhole) {
       for (const spec of input.desired.services) {
         tellNextJob(context, spec, `under deploy.labels the line ${ZONE_LABEL}:`);
       }
     }
-    return !code && answer.Failures ? EXIT.failed : code;
+    return !code && failures.length > 0 ? EXIT.failed : code;
   };
   if (!takeover) return await deploy();
   await confirmOnTerminal(context.env, `Take ${stack} over?`, flags.yes);
   return await takeOver(context, stack, takeover, deploy);
 }
+
+const failuresOf = ({ Failures = [], Unconfirmed }: DeployAnswer): readonly string[] =>
+  Unconfirmed ? [...Failures, Unconfirmed] : Failures;
 
 interface Prepared {
   /** The project, read again if the person has had edits written into its files. */
@@ -254,7 +258,7 @@ async function followAnswer(
   }
   for (const line of doneLines(answer)) say(line);
   const deployment = answer.Deployment!;
-  const isPartial = answer.Failures !== undefined;
+  const isPartial = failuresOf(answer).length > 0;
   if (takeoverSignal) {
     return await followDeployment(context, deployment, {
       quiet,

@@ -91,9 +91,12 @@ export async function deployKept(
   const origin = originText(details);
   if (origin && !flags.quiet) print(printableLine(origin));
   await confirm(env, `Deploy ${stack}?`, flags.yes);
-  const { Version, Warnings, Deployment, Update } = await submit(body);
+  const { Version, Warnings, Deployment, Update, Unconfirmed } = await submit(body);
   for (const warning of Warnings) warn(warning);
   if (Update !== undefined) return await showUpdate(context, stack, Update, flags);
+  if (Unconfirmed) {
+    throw new FleetError("conflict", `version ${Version} is deployed, but ${Unconfirmed}`);
+  }
   if (!flags.quiet) print(`Deployed ${stack}, version ${Version}`);
   if (!flags.detach) return await followDeployment(context, Deployment!, flags);
 }

@@ -9,6 +9,7 @@ import type { DashboardFeature } from "../api/ui/dashboard_feature.ts";
 import type { ReaderJobs } from "../wiring/file_reader.ts";
 import type { RouteFeature } from "../api/routes/route.ts";
 import type { DataFeature } from "../api/data_feature.ts";
+import type { ProxyFeature } from "../api/proxy_feature.ts";
 import type { AccessFeature } from "../api/access/feature.ts";
 import type { LoopFeature } from "../roles/manager/control_loops.ts";
 import type { StuckMoveFeature } from "../model/stacks/stuck_move.ts";
@@ -31,6 +32,7 @@ export interface Feature<Own extends object = object>
     RouteFeature,
     AccessFeature,
     DataFeature,
+    ProxyFeature,
     DashboardFeature,
     NodeFeature<Own> {
   readonly readerJobs?: Partial<ReaderJobs>;

@@ -135,13 +135,15 @@ export function StackEditor({ stack, version = "" }: { stack?: string; version?:
       // `After`. Update `openedAt` so that a second attempt may overwrite that version. This is
       // safe because by then the page shows the user the changes relative to that version.
       openedAt.current = newest?.Version ?? 0;
-      await send("POST", `/api/fleet/stacks/${name}/deploy`, {
+      const path = `/api/fleet/stacks/${name}/deploy`;
+      const { Unconfirmed } = await send<{ Unconfirmed?: string }>("POST", path, {
         ...body,
         StartEmpty: givenUp,
         ...(stack === undefined ? {} : { After }),
       });
       dropDraft(sessionStorage, draftKey);
-      location.hash = `#/stack/${name}`;
+      if (Unconfirmed) setError(`It is deployed, but ${Unconfirmed}`);
+      else location.hash = `#/stack/${name}`;
     } catch (failure) {
       setError(failure instanceof Error ? failure.message : String(failure));
     } finally {

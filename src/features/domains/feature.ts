@@ -11,11 +11,12 @@ import { problems } from "./core/problems.ts";
 import { domainRoutes } from "./routes/domains.ts";
 import { checkDomains, checkTakeOver } from "./routes/rights.ts";
 import { dashboardRoutes } from "./routes/dashboard.ts";
+import { watchAccess } from "./routes/enforced_access.ts";
 import { beforeLevels, recordLeftOpen } from "./core/left_open.ts";
 
 export const domains: Feature<OwnProxy> = {
   name: "domains",
-  level: 2,
+  level: 6,
   problems,
   tables: { certificate: Certificate },
   methods,
@@ -35,5 +36,6 @@ export const domains: Feature<OwnProxy> = {
     startDomains(leader.group, { ...leader, tools: domainTools });
     leader.group.go("ports of domains", (signal) => new PortWatch(leader).run(signal));
   },
+  watchAccess,
   specChecks: [checkDomains, checkTakeOver],
 };

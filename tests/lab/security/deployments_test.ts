@@ -36,8 +36,9 @@ async function checkLogin(lab: FleetLab): Promise<void> {
   const isClosed = async (): Promise<boolean> => (await open()).endsWith("401");
 
   await lab.fleet("h1", "up", "-d", ...project);
+  await until("the open page", async () => await open() === "hello\n200");
   await setLogin((await must(["htpasswd", "-nbB", "ann", "secret"])).trim());
-  await until("the proxy asks for the login", isClosed);
+  assert.ok(await isClosed(), "the command returns only when the proxy asks for the login");
   assert.match((await lab.try("h1", "up", "-d", ...project)).stderr, /diary_web keeps its login/);
   await lab.fleet("h1", "down", ...project);
   await lab.fleet("h1", "up", "-d", ...project);

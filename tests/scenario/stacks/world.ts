@@ -96,6 +96,8 @@ export class World implements AsyncDisposable {
   readonly detached: DetachedMount[] = [];
   /** Has the containers of Docker Compose. */
   readonly engine = new FakeEngine();
+  /** What the node answers when it is asked about its proxy's logins and allowed addresses. */
+  proxyAccess: () => unknown = () => [];
   isSilent = false;
   /** Whether the cluster's store of images has no room. */
   isFull = false;
@@ -123,12 +125,14 @@ export class World implements AsyncDisposable {
       exchange: async ({ path }) => {
         if (this.isSilent) throw new FleetError("unavailable", "no answer");
         const Result = await this.#answer(new URL(`http://h1/${path}`));
-        const body = new Response(`${JSON.stringify({ Result })}\n`).body!;
+        const answer = path === "proxy-access" ? this.proxyAccess() : { Result };
+        const body = new Response(`${JSON.stringify(answer)}\n`).body!;
         return answerConnection({ status: 200, contentType: "text/plain", body });
       },
     },
   });
   readonly store = this.#api.store;
+  readonly backend = this.#api.backend;
 
   constructor({ hasDisk = false } = {}) {
     this.change((tx) => {

@@ -26,6 +26,7 @@ import {
   strictBoolean,
   versionOf,
 } from "../query.ts";
+import { watchAccess } from "../../proxy_feature.ts";
 import { read } from "../read.ts";
 import { checkNoneHidden, withStoredLogins } from "../../sight/restore.ts";
 import { serviceStatus } from "../../../model/services/service_status.ts";
@@ -143,6 +144,7 @@ export function serviceRoutes(app: Hono, backend: Backend, engine: EngineFetch):
       checkNoneHidden(whole);
       await checkVersions(spec);
     }
+    const access = await watchAccess(backend, [service.Spec.Name ?? ""], c.req.raw.signal);
     const updated = await backend.call("service.update", {
       id: service.ID,
       version,
@@ -152,6 +154,9 @@ export function serviceRoutes(app: Hono, backend: Backend, engine: EngineFetch):
       ...(order ? { order } : {}),
     }, c.req.raw.signal);
     warnings.push(...sent.warnings, ...updated.warnings);
+    // An error would tell Docker's clients that nothing has changed.
+    const { failure, warning } = await access.confirmChanged();
+    warnings.push(...[failure, warning].filter((text) => text !== undefined));
     // If there are no warnings, an update response has `Warnings: null`, whereas a create response
     // omits the field. Docker does the same.
     return c.json({ Warnings: warnings.length > 0 ? warnings : null });

@@ -56,6 +56,8 @@ export class Haproxy {
   readonly #running = new RunningServers();
   /** The newest tasks of each service. They can change while {@link apply} waits. */
   #servers: WebState["servers"] = new Map();
+  /** The last configuration that HAProxy was seen to run. */
+  #inUse: Pick<Named, "name" | "web"> | undefined;
 
   constructor(options: HaproxyOptions) {
     this.#options = options;
@@ -74,7 +76,7 @@ export class Haproxy {
     let refusal: unknown;
     if (runs === files.name) {
       await write(folder, files, "haproxy.cfg");
-      this.#starts.noteGood(files.web);
+      this.#noteInUse(files);
     } else {
       await this.#change(folder, task, state, signal).catch((error: unknown) => refusal = error);
       files = this.#files(state);
@@ -154,7 +156,20 @@ export class Haproxy {
     if (await runningStructure(folder) !== files.name) {
       await this.#reload(folder, files.name, signal);
     }
-    this.#starts.noteGood(files.web);
+    this.#noteInUse(files);
+  }
+
+  #noteInUse({ name, web }: Named): void {
+    this.#inUse = { name, web };
+    this.#starts.noteGood(web);
+  }
+
+  /** @throws FleetError unavailable during a reload, or if an earlier agent has configured HAProxy */
+  async inUse({ taskId }: ProxyTask): Promise<WebAssignment> {
+    const runs = await runningStructure(this.#options.folderOf(taskId));
+    if (runs !== undefined && runs === this.#inUse?.name) return this.#inUse.web;
+    // A reload closes the socket for a moment, while the old process still serves.
+    throw new FleetError("unavailable", "the proxy's configuration is not known yet");
   }
 
   async check(

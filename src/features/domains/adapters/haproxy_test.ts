@@ -43,6 +43,7 @@ Deno.test("a configuration is checked again if the check itself failed, and not 
     await assert.rejects(apply(), /refuses the new one: unknown keyword 'x'/);
     await assert.rejects(apply(), /refuses the new one: unknown keyword 'x'/);
     assert.equal(checks, 2);
+    await assert.rejects(proxy.inUse({ taskId: "t", containerId: "c" }), /not known/);
   } finally {
     listener.close();
     await served.catch(() => {});

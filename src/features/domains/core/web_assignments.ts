@@ -26,6 +26,9 @@ interface Shared {
   readonly assignments: Map<boolean, readonly Assignment[]>;
 }
 
+/** Stands for a service's name in the dashboard's site. */
+export const DASHBOARD_SERVICE = "dashboard";
+
 const cache = new WeakMap<View, Shared>();
 
 /** Adds the domains and certificates that the proxy needs, if the node runs a task of the proxy. */
@@ -56,6 +59,13 @@ export function addWeb(
     const safe = node && nodeLevel(node, "kernel") >= ALLOW_LEVEL ? item : withoutRestricted(item);
     set.set(`${item.kind}/${item.id}`, level < DATA_LEVEL ? forOlderNode(safe) : safe);
   }
+}
+
+/** The sites and settings that the node's proxy should have. Undefined if it should have no proxy. */
+export function wantedWeb(view: View, nodeId: string): WebAssignment | undefined {
+  const assignments = new Map<string, Assignment>();
+  addWeb(assignments, view, [...view.tasksOfNode(nodeId)]);
+  return [...assignments.values()].find((item) => item.kind === "web")?.web;
 }
 
 /** The nodes with the proxy, if a certificate, the levels, prefixes or gateways have changed. */
@@ -182,5 +192,5 @@ function dashboardSites(view: View): WebSite[] {
   const { Domain: Host, Port, Allow } = dashboardOf(view) ?? {};
   if (!Host || !Port || !hasCertificate(view, Host)) return [];
   const site = { Host, Port, Scheme: "https", ...(Allow && { Allow }) } as const;
-  return [{ ...withAccess(view, site), serviceId: DASHBOARD_ID, service: "dashboard" }];
+  return [{ ...withAccess(view, site), serviceId: DASHBOARD_ID, service: DASHBOARD_SERVICE }];
 }

@@ -1,6 +1,11 @@
-import { map, num, obj, opt, str } from "../../../model/json.ts";
+import { list, map, num, obj, opt, str } from "../../../model/json.ts";
+import type { Infer } from "../../../model/json.ts";
 import { callTable, noArgs } from "../../../model/calls/node_call.ts";
 import { TaskPorts } from "./task_ports.ts";
+
+/** A hash of the rules on who may open a service's domains; see `../core/access_marks.ts`. */
+const AccessMark = obj({ Service: str, Mark: num });
+export type AccessMark = Infer<typeof AccessMark>;
 
 export const PROXY_CALLS = callTable("domains", {
   /** Answers with each service's number of requests. */
@@ -10,6 +15,14 @@ export const PROXY_CALLS = callTable("domains", {
     jsonBytes: 1024 * 1024,
     args: noArgs,
     answer: map(num),
+  },
+  /** Answers with the marks of the configuration that the proxy runs, and of the next one. */
+  "proxy-access": {
+    level: 6,
+    timeoutMs: 5_000,
+    jsonBytes: 4 * 1024 * 1024,
+    args: noArgs,
+    answer: list(AccessMark),
   },
   "proxy-check": {
     level: 1,

@@ -14,6 +14,8 @@ import type { LocalTask } from "../../../roles/agent/worker.ts";
 import { DASHBOARD_ID } from "../../../model/cluster/dashboard.ts";
 import type { Runtime } from "../../../roles/runtime.ts";
 import { mergedPrefixes, publicPrefixes } from "../core/local_networks.ts";
+import { accessMarks } from "../core/access_marks.ts";
+import type { AccessMark } from "../model/proxy_calls.ts";
 
 /** Configures the proxies; `../adapters/haproxy.ts` implements it. */
 export interface ProxyHost {
@@ -23,6 +25,11 @@ export interface ProxyHost {
   updateServers?(servers: WebState["servers"]): Promise<void>;
   /** Returns why HAProxy refuses the configuration for this state; undefined if it accepts. */
   check(task: ProxyTask, state: WebState, signal: AbortSignal): Promise<string | undefined>;
+  /**
+   * The sites and settings that the running proxy has.
+   * @throws FleetError unavailable if they are unknown
+   */
+  inUse(task: ProxyTask): Promise<WebAssignment>;
   /** Requests since the last reload, by service. */
   requests(task: ProxyTask, state: WebState): Promise<Readonly<Record<string, number>>>;
 }
@@ -188,6 +195,18 @@ export class WebProxy {
     return state && task ? await this.#options.host.requests(task, state) : {};
   }
 
+  /**
+   * Who may open each service's domains on this node: now, and after the changes that have arrived.
+   * @throws FleetError unavailable while it is unknown which configuration the proxy runs
+   */
+  async access(): Promise<AccessMark[]> {
+    const webs: WebAssignment[] = [];
+    const started = this.#tasks().filter(({ state }) => state !== "ready");
+    for (const task of started) webs.push(await this.#options.host.inUse(task));
+    if (this.#web) webs.push(this.#web);
+    return webs.flatMap(accessMarks);
+  }
+
   async run(signal: AbortSignal): Promise<void> {
     await Promise.all([this.#followServers(signal), this.#followState(signal)]);
   }
@@ -236,7 +255,7 @@ export class WebProxy {
     }
   }
 
-  #tasks(): ProxyTask[] {
+  #tasks(): LocalTask[] {
     return this.#options.tasks().filter(({ serviceId, state }) =>
       serviceId === this.#web?.proxy && ["ready", "starting", "running"].includes(state)
     );

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { ManualClock } from "../../../../tests/support/manual_clock.ts";
 import { silentLogger } from "../../../base/log.ts";
-import type { Assignments } from "../../../model/calls/session.ts";
+import type { Assignments, WebAssignment } from "../../../model/calls/session.ts";
+import { accessMarks } from "../core/access_marks.ts";
 import { WebProxy } from "./web_proxy.ts";
 import type { ProxyHost } from "./web_proxy.ts";
 
@@ -15,6 +16,7 @@ const changes = (more: Partial<Assignments>): Assignments => ({
 function world(apply: ProxyHost["apply"], more: Partial<ProxyHost> = {}) {
   const clock = new ManualClock();
   const host: ProxyHost = {
+    inUse: () => Promise.resolve(web.web),
     ...more,
     apply,
     check: () => Promise.resolve(undefined),
@@ -89,4 +91,17 @@ Deno.test("a certificate that arrives during a change waits for the next one", a
   stop.abort();
   await run;
   assert.deepEqual(counts, [0, 1]);
+});
+
+Deno.test("a node reports a new login as enforced only when its proxy runs with it", async () => {
+  const site = { Host: "a.lan", Port: 80, serviceId: "s", service: "web" };
+  const open = { proxy: "p", sites: [site] };
+  const closed = { proxy: "p", sites: [{ ...site, Logins: ["ann:hash"] }] };
+  let running: WebAssignment = open;
+  const { proxy } = world(() => Promise.resolve(), { inUse: () => Promise.resolve(running) });
+  const marks = async () => new Set((await proxy.access()).map(({ Mark }) => Mark));
+  proxy.apply(changes({ kind: "complete", update: [{ kind: "web", id: "p", web: closed }] }));
+  assert.equal((await marks()).size, 2);
+  running = closed;
+  assert.deepEqual([...await marks()], [accessMarks(closed)[0]!.Mark]);
 });

@@ -10,6 +10,8 @@ import { int, obj, opt, str } from "../../../model/json.ts";
 import { DASHBOARD_CALLS } from "../../../model/calls/kernel_calls.ts";
 import { nodeName } from "../../../model/nodes/node.ts";
 import { dashboardDomain } from "../model/listed_domain.ts";
+import { DASHBOARD_SERVICE } from "../core/web_assignments.ts";
+import { checkConfirmed, watchAccess } from "./enforced_access.ts";
 
 /** The routes of `fleet ui status`, `enable` and `disable`. */
 export const dashboardRoutes: readonly Route[] = [
@@ -19,7 +21,9 @@ export const dashboardRoutes: readonly Route[] = [
   route("POST /fleet/ui", "Serve the dashboard on all managers", {
     body: [obj({ Port: opt(int), Domain: opt(str) }), "settings"],
     async serve(c, { backend, body: { Port: port, Domain: domain } }) {
+      const access = await watchAccess(backend, [DASHBOARD_SERVICE], c.req.raw.signal);
       await backend.call("dashboard.enable", { port, domain }, c.req.raw.signal);
+      await checkConfirmed(access);
       return c.body(null, 204);
     },
   }),

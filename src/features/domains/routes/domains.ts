@@ -13,6 +13,8 @@ import { read } from "../../../api/routes/read.ts";
 import { route } from "../../../api/routes/route.ts";
 import type { Route } from "../../../api/routes/route.ts";
 import { PROXY_CALLS } from "../model/proxy_calls.ts";
+import { DASHBOARD_SERVICE } from "../core/web_assignments.ts";
+import { checkConfirmed, watchAccess } from "./enforced_access.ts";
 import { servedRoute } from "./served.ts";
 
 const SettingsBody = obj({
@@ -42,7 +44,11 @@ export const domainRoutes: readonly Route[] = [
     body: [SettingsBody, "settings"],
     async serve(c, { backend, body: changed }) {
       if (changed.Config) await checkConfig(backend, changed.Config, c.req.raw.signal);
+      // The trusted proxies decide which visitors have an allowed address.
+      const { value: names } = await backend.read(namesWithDomains, c.req.raw.signal);
+      const access = await watchAccess(backend, names, c.req.raw.signal);
       await backend.call("web.update", { settings: changed }, c.req.raw.signal);
+      await checkConfirmed(access);
       return c.body(null, 200);
     },
   }),
@@ -78,6 +84,11 @@ export const domainRoutes: readonly Route[] = [
     },
   }),
 ];
+
+function namesWithDomains(view: View): string[] {
+  const services = [...view.all("service")].filter(({ Domains }) => Domains);
+  return [DASHBOARD_SERVICE, ...services.map(({ Spec }) => Spec.Name ?? "")];
+}
 
 function settings(view: View) {
   const { Web = {} } = clusterOf(view) ?? {};

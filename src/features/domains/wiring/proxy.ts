@@ -70,6 +70,7 @@ export class OwnProxy {
   calls(): NodeCalls {
     return serveCalls(PROXY_CALLS, {
       "proxy-requests": async () => await this.#proxy?.requests() ?? {},
+      "proxy-access": async () => await this.#proxy?.access() ?? [],
       "task-ports": async ({ task }, { signal }) => {
         const { containerId } = this.#host.tasks()?.worker.localTasks()
           .find(({ taskId }) => taskId === task) ?? {};

@@ -103,7 +103,7 @@ export class OwnRepos implements RepoTools {
       if (Result === "cancelled") return "its deployment was cancelled";
       return Result === "failed"
         ? Reason?.replaceAll("\n", "; ") || "it did not converge"
-        : undefined;
+        : answer.Unconfirmed;
     } finally {
       client.close();
     }

@@ -228,6 +228,8 @@ export interface DeployAnswer {
   readonly Pulls: readonly string[];
   /** The conditions of `depends_on` that can never be met. Their services are not started. */
   readonly Failures?: readonly string[];
+  /** Names the nodes whose proxies have not confirmed the logins and allowed addresses in time. */
+  readonly Unconfirmed?: string;
   /** The services that get another image, if the stack has data for a checkpoint. */
   readonly NewImages?: readonly string[];
   /** One sentence for each newer deployment, `secret update` or `config update` that it undoes. */

@@ -4,6 +4,7 @@
  * manager plans again.
  */
 import { nodeLink } from "../../../../api/node_answer.ts";
+import { watchAccess } from "../../../../api/proxy_feature.ts";
 import type { RouteParts } from "../../../../api/routes/parts.ts";
 import { kindOf } from "../../../../base/errors.ts";
 import { checkCheckpointRoom } from "../../../volumes/checkpoints/calls/check_room.ts";
@@ -38,7 +39,8 @@ const OTHER_MEANING: DeployAnswer = {
 };
 
 /**
- * Deploys a stack, or with `DryRun` only plans it. Returns once the leader has stored the changes.
+ * Deploys a stack, or with `DryRun` only plans it. Returns once the leader has stored the changes,
+ * and the proxies enforce the logins and allowed addresses of its domains.
  * @throws FleetError before any change
  */
 export async function deployStack(
@@ -103,7 +105,11 @@ async function deploy(planning: Planning, planned: Planned): Promise<DeployAnswe
     return { ...answer, Services: [service] };
   }
   if (answer.IsSafe) return { ...answer, Update: await beginSafeUpdate(parts.own, args, signal) };
+  // No proxy has sent visitors to a new service yet.
+  const existing = answer.Plan.Services.filter(({ Step }) => Step !== "create");
+  const access = await watchAccess(parts.own, existing.map(({ Name }) => Name), signal);
   const { number, deployment } = await commit(parts.own, args, signal);
+  const { failure, warning } = await access.confirmAll();
   const isChanged = (name: string): boolean =>
     args.services.some((service) => service.Name === name && service.Changed);
   const Services = deployment.Services.map(({ ID, Name }) => ({
@@ -111,7 +117,14 @@ async function deploy(planning: Planning, planned: Planned): Promise<DeployAnswe
     Name,
     Changed: isChanged(Name),
   }));
-  return { ...answer, Version: number, Services, Deployment: deployment };
+  return {
+    ...answer,
+    Version: number,
+    Services,
+    Deployment: deployment,
+    Warnings: warning ? [...answer.Warnings, warning] : answer.Warnings,
+    ...(failure && { Unconfirmed: failure }),
+  };
 }
 
 /** `fleet up` and `fleet compose up` start the selected services. `create` and `run` do not. */

@@ -1,0 +1,75 @@
+/**
+ * Compares who may open a service's domains in the store and in a node's proxy. A "mark" is a hash
+ * of those rules, so a node's answer stays small and has no login's hash.
+ */
+import { fnv32 } from "../../../base/fnv.ts";
+import type { WebAssignment } from "../../../model/calls/session.ts";
+import { compareStates, isTerminal } from "../../../model/tasks/task_state.ts";
+import type { Node } from "../../../model/nodes/node.ts";
+import { proxyOf } from "../../../model/domains/web_ports.ts";
+import { clusterOf } from "../../../model/view.ts";
+import type { View } from "../../../model/view.ts";
+import { DASHBOARD_SERVICE, wantedWeb } from "./web_assignments.ts";
+import { dashboardOf } from "../../../model/cluster/dashboard.ts";
+import { accessOf } from "../model/local_names.ts";
+import type { AccessMark } from "../model/proxy_calls.ts";
+
+/** One mark for each service that has sites in `web`. */
+export function accessMarks({ sites, trusted }: WebAssignment): AccessMark[] {
+  return [...Map.groupBy(sites, ({ service }) => service)].map(([Service, ownSites]) => {
+    const rules = ownSites.map(({ Host, Path, Logins, Allow, admitsLocal, admitsHidden }) => // The trusted proxies decide which address counts as the visitor's.
+    [Host, Path, Logins, Allow, admitsLocal, admitsHidden, Allow && trusted]);
+    return { Service, Mark: fnv32(JSON.stringify(rules)) };
+  });
+}
+
+/** The stored rules of those services that have a login or allowed addresses, as texts by name. */
+export function restrictions(view: View, serviceNames: readonly string[]): Map<string, string> {
+  const trusted = clusterOf(view)?.Web?.TrustedProxies;
+  const texts = new Map<string, string>();
+  for (const name of serviceNames) {
+    const rules = rulesOf(view, name);
+    const isRestricted = rules.some(({ Logins, Allow }) => Logins?.length || Allow);
+    if (isRestricted) texts.set(name, JSON.stringify([rules, trusted]));
+  }
+  return texts;
+}
+
+function rulesOf(view: View, name: string) {
+  const { Spec: spec, Domains = [] } = view.byName("service", name) ?? {};
+  const rules = Domains.map((domain) => {
+    const { Host, Path, Logins } = domain;
+    return { Host, Path, Logins, ...accessOf(view, { domain, spec: spec! }) };
+  });
+  const { Domain: Host, Allow } = dashboardOf(view) ?? {};
+  if (name !== DASHBOARD_SERVICE || !Host) return rules;
+  const access = accessOf(view, { domain: { Host, ...(Allow && { Allow }) } });
+  return [...rules, { Host, Logins: undefined, ...access }];
+}
+
+/** The nodes whose proxy runs or is starting, by their last reports. */
+export function proxyNodes(view: View): Node[] {
+  const tasks = [...view.tasksOfService(proxyOf(view)?.ID ?? "")].filter(({ Status }) =>
+    !isTerminal(Status.State) && compareStates(Status.State, "starting") >= 0
+  );
+  const nodeIds = new Set(tasks.flatMap(({ NodeID }) => NodeID ?? []));
+  return [...nodeIds].flatMap((id) => view.get("node", id) ?? []);
+}
+
+/**
+ * The services that the node's proxy serves by other rules than the store has. A service that the
+ * proxy does not know is safe, because no visitor reaches it there.
+ */
+export function outdatedServices(
+  view: View,
+  nodeId: string,
+  serviceNames: readonly string[],
+  reported: readonly AccessMark[],
+): string[] {
+  const web = wantedWeb(view, nodeId);
+  // Without `web`, the proxy is leaving this node, and all that it still serves is outdated.
+  const marks = web ? accessMarks(web) : [];
+  const wanted = new Map(marks.map(({ Service, Mark }) => [Service, Mark]));
+  const outdated = reported.filter(({ Service, Mark }) => wanted.get(Service) !== Mark);
+  return serviceNames.filter((name) => outdated.some(({ Service }) => Service === name));
+}
