@@ -67,7 +67,7 @@ for (const [state, prepare] of Object.entries(STATES)) {
     assert.ok(world.disk.has("shop_rows"));
     assert.ok(!world.disk.has("shop_logs"));
     assert.match(text, /volume shop_rows stays on h1: .*store.* also uses it\n/);
-    assert.doesNotMatch(text, /volume (rm|prune)|Delete a folder/);
+    assert.doesNotMatch(text, /volume (rm|prune)|yourself/);
   });
 
   Deno.test(`no advice names the data of an app that ${state}`, async () => {
@@ -75,9 +75,9 @@ for (const [state, prepare] of Object.entries(STATES)) {
     await world.fleet("down");
     await prepare(world);
     const text = await world.fleet("stack rm shop", ELSEWHERE);
-    assert.match(text, /store uses it:\n {2}folder .*files on h1\n {2}volume shop_rows on h1\n/);
+    assert.match(text, /store uses it:\n {2}.*\/files on h1\n {2}volume shop_rows on h1\n/);
     assert.match(text, /of shop stays:\n {2}volume shop_logs on h1\nTo delete a volume/);
-    assert.doesNotMatch(text, /Delete a folder/);
+    assert.doesNotMatch(text, /yourself/);
     assert.match(await world.refused("stack rm -v shop", ELSEWHERE), /any of shop_logs\n/);
     world.write(file(), "old/shop");
     await world.fleet("down -v", { at: "old/shop" });
