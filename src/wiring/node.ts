@@ -98,6 +98,7 @@ export function createNode(parts: NodeParts, onFatal: (error: unknown) => void):
         meter: local.figures.meter,
         tracer: local.tracer,
         machineAnswers: (address, signal) => machineAnswers(address, DEFAULT_PORT, signal),
+        followsOutage: manager.followsOutage,
         confirmLead: () => manager.runner.readBarrier(CONFIRM_LEAD_MS),
         managers: () => manager.members().map(({ nodeId, addr }) => ({ nodeId, addr })),
         hash: trust.caDigest,

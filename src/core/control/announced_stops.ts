@@ -18,8 +18,8 @@ import type { Transaction } from "../store/transaction.ts";
 
 /**
  * Stores what the node has announced, or with `undefined`, that it is in service again. The stops
- * of the data change in the same transaction. So they are stored before a manager takes the quorum
- * with it, and they end before a returning node gets its tasks.
+ * of the data change in the same transaction. So they are stored before the node gets its answer,
+ * and they end before a returning node gets its tasks.
  */
 export function recordNodeStop(
   tx: Transaction,

@@ -10,6 +10,12 @@ import type { Infer } from "../json.ts";
 export const PLANNED_STOP_LEVEL = 6;
 
 /**
+ * A longer time without a leader is an outage, during which a node may have shut down unheard. A
+ * node that shuts down outwaits a shorter one, such as an election.
+ */
+export const OUTAGE_MS = 15_000;
+
+/**
  * What a node announces before its agent ends.
  * - `shutdown`: the machine reboots or powers off. The node stops its tasks with copied data.
  * - `leave`: the node leaves the cluster, and stops these tasks too.
@@ -23,7 +29,7 @@ export type NodeStop = Infer<typeof NodeStop>;
  * - `engine`: the node's Docker Engine has stopped.
  * - `drain`: the node is drained.
  * - `tasks`: no task should write to the data, as after `fleet stop` or `fleet down`.
- * - `managers`: so many managers have stopped that the node cannot announce its own shutdown.
+ * - `managers`: the node has not been back since an outage, when it could announce no shutdown.
  * - `removal`: a person has removed the node while it was running.
  */
 export const StopCause = oneOf([

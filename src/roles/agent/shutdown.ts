@@ -6,6 +6,7 @@
 import { sleep } from "../../base/clock.ts";
 import { messageOf } from "../../base/errors.ts";
 import { shutdownWaves } from "../../core/task/shutdown_order.ts";
+import { OUTAGE_MS } from "../../model/data/planned_stop.ts";
 import type { NodeStop, StopAnswer } from "../../model/data/planned_stop.ts";
 import type { Task } from "../../model/tasks/task.ts";
 import type { Runtime } from "../runtime.ts";
@@ -14,8 +15,13 @@ import type { Runtime } from "../runtime.ts";
 export const MAX_SHUTDOWN_MS = 150_000;
 /** The part of that time that the tasks get to stop. systemd gives the engine as much. */
 const MAX_STOPS_MS = 90_000;
-/** A node with data at stake waits this long for a silent leader. It covers an election. */
-const LEADER_WAIT_MS = 20_000;
+/** The time to notice that the old leader's connection is dead, and to find the new leader. */
+const RECONNECT_MS = 30_000;
+/**
+ * A node with data at stake waits this long for a silent leader. A leader that comes later knows of
+ * an outage, and starts no copy of this node's data by itself.
+ */
+const LEADER_WAIT_MS = OUTAGE_MS + RECONNECT_MS;
 /** Any other node waits only this long. */
 const SHORT_WAIT_MS = 2_000;
 const POLL_MS = 250;

@@ -8,6 +8,7 @@ import type { Random } from "../../base/random.ts";
 import { Semaphore } from "../../base/semaphore.ts";
 import { ensureIngress } from "../../core/control/networks.ts";
 import { answerToStop, recordNodeStop } from "../../core/control/announced_stops.ts";
+import { stopsAfterOutage } from "../../core/data/failover/planned_stops.ts";
 import type { NodeStop } from "../../model/data/planned_stop.ts";
 import { findReach } from "../../core/dispatcher/reach.ts";
 import type { Part } from "../../core/dispatcher/assignments.ts";
@@ -81,6 +82,8 @@ export interface DispatcherOptions extends SessionOptions, NewerNodesOptions {
   readonly machineAnswers?: MachineAnswers;
   /** Resolves once a quorum has confirmed that this manager still leads. */
   readonly confirmLead?: () => Promise<void>;
+  /** Set if this leader was elected after an outage of the managers. */
+  readonly followsOutage?: boolean;
   /** The default is {@link MAX_WAITING_WRITES}. */
   readonly maxWaitingWrites?: number;
 }
@@ -375,6 +378,10 @@ export class DispatcherServer implements LeaderWork {
     const { store, clock } = this.#options;
     signal.addEventListener("abort", () => this.#lookAtDeadlines(), { once: true });
     while (await this.#commitSome(this.#sessions.takeOver(store, this.#now()), signal));
+    // From here on, a node is ready only if this leader has heard it.
+    if (this.#options.followsOutage) {
+      while (await this.#commitSome(stopsAfterOutage(store), signal));
+    }
     this.#group?.go("missing agents", (inner) => this.#lost.askMissing(store, inner));
     for (;;) {
       signal.throwIfAborted();

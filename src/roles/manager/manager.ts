@@ -28,6 +28,7 @@ import type { LeaderWork } from "./leader_work.ts";
 import { MemberMemory } from "./member_memory.ts";
 import type { MemoryRecordStorage } from "./member_memory.ts";
 import { MemberDoor } from "./member_door.ts";
+import { Outages } from "./outages.ts";
 import { Membership } from "./membership.ts";
 import type { Address, Member, MembershipOptions } from "./membership.ts";
 import { lostAcknowledgedEntries, RaftRunner } from "./raft_runner.ts";
@@ -102,6 +103,7 @@ export class Manager {
   #cancelMemory: () => void = () => {};
   readonly #lead: Lead;
   readonly #membership: Membership;
+  readonly #outages: Outages;
   readonly #door: MemberDoor;
   readonly #group: GroupAsker;
   #stopped = false;
@@ -112,6 +114,7 @@ export class Manager {
   constructor(options: ManagerOptions) {
     this.#options = options;
     this.store = new MemoryStore(options.features);
+    this.#outages = new Outages(options.clock);
     this.#membership = new Membership({
       ...options,
       view: this.store,
@@ -177,6 +180,7 @@ export class Manager {
       events: {
         onLeadership: (leader, leading) => {
           this.#membership.noteLeader(leader);
+          this.#outages.noteChange({ hasLeader: leader !== "" });
           this.#onLeadership(leading);
           if (leader !== "") options.onElected?.(leader);
         },
@@ -356,6 +360,11 @@ export class Manager {
     const leader = this.#membership.leader();
     if (!leader) throw new FleetError("unavailable", this.noLeaderSentence());
     return leader;
+  }
+
+  /** Whether the present leader was elected after an outage of the managers. */
+  get followsOutage(): boolean {
+    return this.#outages.followsOutage;
   }
 
   noLeaderSentence(): string {

@@ -209,21 +209,84 @@ test("a node that reaches no manager at its shutdown stops writing at once", asy
   await c.world.passWhile(stopped);
 });
 
-test("no copy takes over from a node that outlasts the managers' shutdown", async (c) => {
-  const [manager] = c.others;
-  await c.changeNode(manager!, (node) => ({
-    ...node,
-    Role: "manager",
-    Spec: { ...node.Spec, Role: "manager" },
-  }));
-  await c.world.passWhile(manager!.node!.prepareStop("shutdown"));
+test("a machine that shuts down after the managers is waited for", async (c) => {
   await c.world.passWhile(c.world.managers.stop());
-  await c.cutPower(manager);
   await c.shutDown();
-  await c.world.passWhile(c.world.managers.elect(false));
-  c.powerOn(manager);
+  for (const machine of c.others) await c.cutPower(machine);
   await c.pass(10 * MINUTE);
-  c.assertWaits(/the managers were stopped while h\d ran/);
+  for (const machine of c.others) c.powerOn(machine);
+  await c.world.passWhile(c.world.managers.elect(false));
+  await c.pass(MINUTE);
+  // The next leader has seen no outage.
+  await c.world.passWhile(c.world.managers.elect(true));
+  await c.pass(10 * MINUTE);
+  c.assertWaits(/h\d may have been shut down while the cluster had no leader/);
+  c.powerOn();
+  await c.pass(30_000);
+  assert.equal(c.runsOn?.name, c.home.name);
+  await c.cutPower();
+  await c.pass(90_000);
+  assert.match(c.message, /older than what was lost/);
+});
+
+test("a machine is waited for if the first leader after an outage is lost at once", async (c) => {
+  const { managers } = c.world;
+  await c.world.passWhile(managers.stop());
+  await c.shutDown();
+  await c.world.passWhile(managers.elect(false).then(() => managers.elect(true, false)));
+  await c.pass(10 * MINUTE);
+  c.assertWaits(/while the cluster had no leader/);
+});
+
+test("a machine that was cut off just before the whole house went down is waited for", async (c) => {
+  c.home.node!.connected = false;
+  await c.shutDown();
+  await c.world.passWhile(c.world.managers.stop());
+  await c.pass(10 * MINUTE);
+  await c.world.passWhile(c.world.managers.elect(false));
+  await c.pass(10 * MINUTE);
+  c.assertWaits(/while the cluster had no leader/);
+});
+
+for (const seconds of [5, 14, 16, 25, 60]) {
+  test(`a shutdown loses no write while the leader is missing for ${seconds} s`, async (c) => {
+    await c.world.passWhile(c.world.managers.stop());
+    c.world.time.after(seconds * 1000, () => void c.world.managers.elect(false));
+    await c.shutDown();
+    await c.pass(5 * MINUTE);
+    if (seconds < 60) c.assertLosslessFailover();
+    else c.assertWaits(/while the cluster had no leader/);
+  });
+}
+
+test("a last copy still takes over after an outage of the managers", async (c) => {
+  await c.shutDown();
+  await c.world.passWhile(c.world.managers.stop());
+  await c.pass(10 * MINUTE);
+  await c.world.passWhile(c.world.managers.elect(false));
+  await c.pass(2 * MINUTE);
+  c.assertLosslessFailover();
+});
+
+test("the copy replaces a volume that its machine has lost during an outage", async (c) => {
+  await c.world.passWhile(c.world.managers.stop());
+  await c.cutPower();
+  c.home.disk.dirs.delete("data");
+  await c.pass(MINUTE);
+  await c.world.passWhile(c.world.managers.elect(false));
+  await c.pass(MINUTE);
+  c.powerOn();
+  await c.pass(3 * MINUTE);
+  assert.match(c.message, /older than what was lost/);
+});
+
+test("a power cut that takes the leader too fails over by itself", async (c) => {
+  await c.world.passWhile(c.world.managers.stop());
+  await c.cutPower();
+  await c.pass(10_000);
+  await c.world.passWhile(c.world.managers.elect(false));
+  await c.pass(90_000);
+  assert.match(c.message, /older than what was lost/);
 });
 
 test("a stopped agent cannot announce a shutdown, so its data waits", async (c) => {

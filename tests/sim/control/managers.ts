@@ -17,6 +17,7 @@ import { Transaction } from "../../../src/core/store/transaction.ts";
 import type { Change } from "../../../src/model/view.ts";
 import { startClusterWork } from "../../../src/roles/manager/cluster_work.ts";
 import type { DispatcherServer } from "../../../src/roles/manager/dispatcher_server.ts";
+import { Outages } from "../../../src/roles/manager/outages.ts";
 import { Writer } from "../../../src/roles/manager/writer.ts";
 import type { Proposer } from "../../../src/roles/manager/writer.ts";
 import { decodeChanges } from "../../support/codec.ts";
@@ -44,6 +45,8 @@ export class Managers {
   /** Set if a control loop has ended unexpectedly, or a leader has taken its state for an old one. */
   failure: string | undefined;
   elections = 0;
+  /** All members learn of a change of the leader at once, so they share this. */
+  outages: Outages;
 
   /** The control methods that have succeeded, whether a person or the leader called them. */
   readonly performed = new Set<ControlMethod>();
@@ -66,6 +69,7 @@ export class Managers {
     this.newStore = options.newStore ?? (() => new MemoryStore(FEATURES));
     this.hasVolumes = options.hasVolumes ?? false;
     this.#clock = clock;
+    this.outages = new Outages(clock);
     this.#random = random;
     this.#members = Array.from({ length: count }, (_, i) => new Member(this, `m${i + 1}`));
   }
@@ -131,6 +135,7 @@ export class Managers {
   /** Replaces the managers by one that begins with a backup, as `fleet restore` does. */
   async restore(backup: readonly Change[]): Promise<void> {
     await this.stop();
+    this.outages = new Outages(this.#clock);
     const commit = (changes: Change[]) => this.truth.apply(this.#log.push(changes), changes);
     const removals = this.backup().map((change): Change => (
       { op: "remove", table: change.table, id: "object" in change ? change.object.ID : "" }
@@ -236,7 +241,8 @@ class Member implements Proposer {
   lead(): void {
     this.catchUp();
     this.#term++;
-    const { clock, random } = this.#all;
+    const { clock, random, outages } = this.#all;
+    outages.noteChange({ hasLeader: true });
     const group = new Group();
     this.#group = group;
     const writer = this.#writer;
@@ -251,6 +257,7 @@ class Member implements Proposer {
           if (message.includes("put back in time")) this.#all.failure ??= message;
         },
       },
+      followsOutage: outages.followsOutage,
       managers: () => this.#all.addresses(),
       hash: (text) => String(fnv32(text)),
       caDigest: () => "",
@@ -277,6 +284,7 @@ class Member implements Proposer {
   async lose(crashed: boolean, survive?: boolean): Promise<void> {
     const group = this.#group;
     if (!group) return;
+    this.#all.outages.noteChange({ hasLeader: false });
     this.#group = undefined;
     this.#work = undefined;
     this.#term++;

@@ -67,7 +67,7 @@ const STOP_TEXTS: Record<StopCause, (node: string) => string> = {
   engine: (node) => `the Docker Engine of ${node} stopped`,
   drain: (node) => `${node} was drained`,
   tasks: (node) => `its tasks on ${node} were stopped`,
-  managers: (node) => `the managers were stopped while ${node} ran`,
+  managers: (node) => `${node} may have been shut down while the cluster had no leader`,
   removal: (node) => `${node} was removed while it ran`,
 };
 

@@ -20,7 +20,7 @@ import { slotName } from "../../../model/tasks/task.ts";
 import type { Task } from "../../../model/tasks/task.ts";
 import { compareStates } from "../../../model/tasks/task_state.ts";
 import { isOnNode } from "../../../model/tasks/task_transitions.ts";
-import type { View } from "../../../model/view.ts";
+import type { Change, View } from "../../../model/view.ts";
 import { slotsWithDataOn } from "../location/places.ts";
 import { serviceOfSlot } from "../location/task_data.ts";
 import { hasSignedOff } from "./stopped_writers.ts";
@@ -64,6 +64,28 @@ function presentStop(
   return { SettledAt: timeText(nowMs), ...place.Stop, Cause };
 }
 
+/**
+ * The changes with which a leader begins after an outage of the managers. A node that is not back
+ * yet may have shut down unheard, so its copied data counts as stopped until it runs again.
+ */
+export function stopsAfterOutage(view: View): Change[] {
+  if (!knowsPlannedStops(view)) return [];
+  const changes: Change[] = [];
+  for (const volume of view.all("volume")) {
+    const Places = volume.Places.map((place) => withOutageStop(view, volume, place));
+    if (Places.every((place, index) => place === volume.Places[index])) continue;
+    changes.push({ op: "update", table: "volume", object: { ...volume, Places } });
+  }
+  return changes;
+}
+
+function withOutageStop(view: View, volume: Volume, place: VolumePlace): VolumePlace {
+  const node = view.get("node", place.NodeID);
+  const isMissing = node !== undefined && node.Status.State !== "ready";
+  if (!isMissing || !isCopiedFrom(volume, node.ID)) return place;
+  return withStop(place, stopOfAbsentNode(node, place) ?? { Cause: "managers" });
+}
+
 /** The place with this stop, or without any; `place` itself if nothing changes. */
 function withStop(place: VolumePlace, Stop: PlannedStop | undefined): VolumePlace {
   const { Stop: stored, ...rest } = place;
@@ -99,8 +121,7 @@ function presentCause(view: View, { volume, node, writers }: LiveData): StopCaus
   if (announced) return announced;
   if (node.Spec.Availability === "drain") return "drain";
   const isStillWanted = writers.some(shouldRun) || hasComingWriter(view, volume, node.ID);
-  if (!isStillWanted) return "tasks";
-  return areManagersLeaving(view) ? "managers" : undefined;
+  return isStillWanted ? undefined : "tasks";
 }
 
 /** Whether the node is ready and has begun to start a writer, which proves that it is not off. */
@@ -116,13 +137,6 @@ function haveWritesEnded({ node, writers }: LiveData, cause: StopCause): boolean
   // If only its agent stops, the containers keep running.
   const isNodeEnding = cause === node.Stopping && cause !== "agent";
   return isNodeEnding || !writers.some(mayWrite);
-}
-
-/** Whether the managers that have announced their stop take the quorum with them. */
-function areManagersLeaving(view: View): boolean {
-  const managers = [...view.all("node")].filter(({ Role }) => Role === "manager");
-  const staying = managers.filter(({ Stopping, Status }) => !Stopping && Status.State !== "down");
-  return managers.some(({ Stopping }) => Stopping) && 2 * staying.length <= managers.length;
 }
 
 /** Whether the task mounts this volume or folder itself for writing. */
