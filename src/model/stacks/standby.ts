@@ -54,6 +54,11 @@ export const StandbyNode = obj({
   Problem: opt(str),
   /** A sentence about a program on the node that listens at one of the app's ports. */
   TakenPort: opt(str),
+  /**
+   * The ids of the nodes that the leader has passed over for this one, because a program had one of
+   * the app's ports there, or a plain container used its data.
+   */
+  Blocked: opt(list(str)),
 });
 export type StandbyNode = Infer<typeof StandbyNode>;
 
@@ -77,6 +82,10 @@ export function standbyOf(view: View, stack: string | undefined): AppStandby | u
   const features = view.features as readonly StandbyFeature[];
   return features.find((feature) => feature.appStandby)?.appStandby?.(view, stack);
 }
+
+/** Whether the standby of one of the apps has passed the node over, because it was blocked. */
+export const isPassedOver = (view: View, apps: readonly string[], nodeId: string): boolean =>
+  apps.some((app) => standbyOf(view, app)?.Node?.Blocked?.includes(nodeId));
 
 /** The node on which the stack is kept ready; undefined if there is none. */
 export const standbyNodeOf = (view: View, stack: string | undefined): Node | undefined =>

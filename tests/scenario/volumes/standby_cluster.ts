@@ -37,6 +37,10 @@ export class Cluster extends DataCluster {
   readonly lost = new Set<string>();
   /** The programs that listen on every node, by keys such as `tcp/80`. */
   portUsers: Record<string, string> = {};
+  /** The nodes on which those programs do not run. */
+  readonly withFreePorts = new Set<string>();
+  /** By node id, a plain container that writes to the app's data there. */
+  readonly strangers = new Map<string, string>();
 
   constructor(nodes = ["n1", "n2", "n3"], managers = nodes) {
     super(nodes, "stay");
@@ -55,7 +59,8 @@ export class Cluster extends DataCluster {
   }
 
   #answer(nodeId: string, path: string): unknown {
-    if (path.startsWith("port-users")) return this.portUsers;
+    if (path.startsWith("port-users")) return this.withFreePorts.has(nodeId) ? {} : this.portUsers;
+    if (path.startsWith("data-stranger")) return { name: this.strangers.get(nodeId) };
     const image = new URLSearchParams(path.split("?")[1]).get("image")!;
     if (path.startsWith("image-store")) return nodeId === "n1" && this.local.delete(image);
     if (this.local.has(image) || this.lost.has(image)) {
@@ -97,7 +102,9 @@ export class Cluster extends DataCluster {
   async prepare(): Promise<void> {
     await this.clock.advance(61_000);
     for (const { names: [name, ...rest], from, to } of dueCopies(this.store, this.nowMs)) {
-      const copy = { NodeID: to, From: from, At: timeText(this.nowMs), Bytes: 1 };
+      const Stranger = this.strangers.get(to);
+      const At = timeText(this.nowMs);
+      const copy = { NodeID: to, From: from, At, Bytes: 1, ...(Stranger && { Stranger }) };
       const others = Object.fromEntries(rest.map((other) => [other, 1]));
       this.perform("volume.copied", { name: name!, copy, others });
     }

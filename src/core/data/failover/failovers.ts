@@ -16,7 +16,7 @@ import type { View } from "../../../model/view.ts";
 import { copiedSets, copiesOn, hasOtherData, momentOf } from "./copied_sets.ts";
 import type { CopiedSet } from "./copied_sets.ts";
 import { placeOn } from "../location/places.ts";
-import { stopAfterCopy } from "./last_copies.ts";
+import { hasEveryWrite, stopAfterCopy } from "./last_copies.ts";
 import { MIN_FAILOVER_MS } from "./lease.ts";
 import { hasLeft, hasStopped } from "./stopped_writers.ts";
 import { hasDataLevel } from "../location/nodes_to_ask.ts";
@@ -26,6 +26,7 @@ import { mayBeReplaced, reservationOf } from "../jobs/reservation.ts";
 import { tasksToTakeOver } from "../standby/app_tasks.ts";
 import { runObstacles } from "../standby/obstacles.ts";
 import type { Task } from "../../../model/tasks/task.ts";
+import { isPassedOver } from "../../../model/stacks/standby.ts";
 import { obstacleWords } from "../../../model/stacks/standby_words.ts";
 
 /** A machine that has just joined again has this long to report the data that it kept. */
@@ -76,7 +77,8 @@ export interface UsableCopy {
 /**
  * Chooses the node whose copies replace a set's data; undefined if no ready node has a copy of all
  * the data. Prefers copies that were made at one moment, then the node on which most of the tasks
- * may run, and then the newest copies.
+ * may run, then copies with every write, then a node that is not blocked, and then the newest
+ * copies.
  */
 export function usableCopy(view: View, set: CopiedSet): UsableCopy | undefined {
   const tasks = tasksOfSet(view, set);
@@ -87,7 +89,7 @@ export function usableCopy(view: View, set: CopiedSet): UsableCopy | undefined {
     .filter((candidate) => candidate !== undefined);
   const [best] = candidates.sort(bestFirst);
   if (!best) return undefined;
-  const { allowedTasks, ...copy } = best;
+  const { allowedTasks, isLossless: _, isBlocked: __, ...copy } = best;
   const obstacle = appObstacle(view, set, copy.nodeId);
   if (obstacle !== undefined) return { ...copy, mayRun: false, appObstacle: obstacle };
   return { ...copy, mayRun: allowedTasks > 0 || tasks.length === 0 };
@@ -96,6 +98,9 @@ export function usableCopy(view: View, set: CopiedSet): UsableCopy | undefined {
 interface Candidate extends Pick<UsableCopy, "nodeId" | "at" | "isOneMoment"> {
   /** How many of the set's tasks may run on the node. */
   readonly allowedTasks: number;
+  readonly isLossless: boolean;
+  /** Whether the app's standby has left the node, because the app could not start there. */
+  readonly isBlocked: boolean;
 }
 
 /** The node's copies of the set; undefined if they cannot replace its data. */
@@ -116,12 +121,16 @@ function candidateOn(
     at: copies.map((copy) => copy!.At).sort()[0]!,
     isOneMoment: momentOf(copies) !== undefined,
     allowedTasks: tasks.filter((task) => fitOfTasks(view, [task], node).fits).length,
+    isLossless: hasEveryWrite(view, set, nodeId),
+    isBlocked: isPassedOver(view, set.apps, nodeId),
   };
 }
 
 const bestFirst = (a: Candidate, b: Candidate): number =>
   Number(b.isOneMoment) - Number(a.isOneMoment) ||
   b.allowedTasks - a.allowedTasks ||
+  Number(b.isLossless) - Number(a.isLossless) ||
+  Number(a.isBlocked) - Number(b.isBlocked) ||
   (`${a.at} ${a.nodeId}` > `${b.at} ${b.nodeId}` ? -1 : 1);
 
 /** The tasks that start from the set's copy: its users, and the other services of its apps. */

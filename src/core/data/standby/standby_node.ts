@@ -4,7 +4,7 @@
  */
 import { nodeName } from "../../../model/nodes/node.ts";
 import type { Node } from "../../../model/nodes/node.ts";
-import { standbyNodeOf } from "../../../model/stacks/standby.ts";
+import { isPassedOver, standbyNodeOf } from "../../../model/stacks/standby.ts";
 import type { View } from "../../../model/view.ts";
 import { copiesOn, hasOtherData, momentOf, setsOfApp } from "../failover/copied_sets.ts";
 import type { CopiedSet } from "../failover/copied_sets.ts";
@@ -38,22 +38,32 @@ export const otherNodes = (view: View, { from }: AppLoad): Node[] =>
   [...view.all("node")].filter(({ ID }) => ID !== from)
     .sort((a, b) => nodeName(a) < nodeName(b) ? -1 : 1);
 
+/** The best node that can run the app; undefined if there is none. */
+export const chooseStandbyNode = (view: View, load: AppLoad): Node | undefined =>
+  rankStandbyNodes(view, load).next().value;
+
 /**
- * The best node that can run the app; undefined if there is none. Prefers, most important first:
- * 1. a node with a copy of the data
- * 2. the present choice, which has the images
- * 3. the node with the fewest tasks
+ * The nodes that can run the app. Prefers, most important first:
+ * 1. a node that the leader has not passed over as blocked
+ * 2. a node with a copy of the data
+ * 3. the present choice, which has the images
+ * 4. the node with the fewest tasks
  */
-export function chooseStandbyNode(view: View, load: AppLoad): Node | undefined {
+export function rankStandbyNodes(view: View, load: AppLoad): IteratorObject<Node, undefined> {
   const present = standbyNodeOf(view, load.app);
   const ranked = otherNodes(view, load).map((node) => ({
     node,
+    isBlocked: Number(isPassedOver(view, load.set?.apps ?? [load.app], node.ID)),
     hasCopy: Number(copyTimeOn(view, load, node) !== undefined),
     isPresent: Number(node.ID === present?.ID),
     tasks: [...view.tasksOfNode(node.ID)].filter((task) => task.DesiredState === "running").length,
   }));
-  ranked.sort((a, b) => b.hasCopy - a.hasCopy || b.isPresent - a.isPresent || a.tasks - b.tasks);
+  ranked.sort((a, b) =>
+    a.isBlocked - b.isBlocked || b.hasCopy - a.hasCopy || b.isPresent - a.isPresent ||
+    a.tasks - b.tasks
+  );
   const isFree = ({ ID }: Node) => !load.set || !hasOtherData(view, load.set, ID);
-  return ranked.map(({ node }) => node)
-    .find((node) => isFree(node) && standbyObstacles(view, load, node).length === 0);
+  // The iterator checks only the nodes that the caller takes.
+  return ranked.values().map(({ node }) => node)
+    .filter((node) => isFree(node) && standbyObstacles(view, load, node).length === 0);
 }

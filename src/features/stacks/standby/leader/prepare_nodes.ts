@@ -1,11 +1,12 @@
 /**
  * The leader's loop that chooses a node for each app with a standby, and brings the app's images
  * there. It stores both in the stack, so a deployment with a new image makes the standby unready
- * until the node has that image too. The feature `volumes` copies the data.
+ * until the node has that image too. The feature `volumes` copies the data. A node on which the app
+ * could not start is replaced, if another node is free.
  */
 import { untilBeat } from "../../../../base/clock.ts";
 import { messageOf } from "../../../../base/errors.ts";
-import { copiedSets } from "../../../../core/data/failover/copied_sets.ts";
+import { copiedSets, strangerOn } from "../../../../core/data/failover/copied_sets.ts";
 import { imageOfTask, tasksToTakeOver } from "../../../../core/data/standby/app_tasks.ts";
 import { appLoad, chooseStandbyNode } from "../../../../core/data/standby/standby_node.ts";
 import type { AppLoad } from "../../../../core/data/standby/standby_node.ts";
@@ -15,9 +16,10 @@ import type { StandbyNode } from "../../../../model/stacks/standby.ts";
 import type { Task } from "../../../../model/tasks/task.ts";
 import type { Leader } from "../../../../roles/manager/cluster_work.ts";
 import { MAX_SENTENCE_CHARS } from "../../versions/core/version_limits.ts";
-import { STACK_LABEL } from "../../../../core/data/location/task_data.ts";
-import { findTakenPort, portsOf } from "../../placement/calls/find_taken_port.ts";
+import { portsOf } from "../../placement/calls/find_taken_port.ts";
 import { appsWithStandby } from "../core/standby_problems.ts";
+import { findBlockage, findReplacement, runningTasks } from "./blocked_nodes.ts";
+import type { Blockage } from "./blocked_nodes.ts";
 import { bringImage } from "./bring_image.ts";
 
 const POLL_MS = 5_000;
@@ -31,20 +33,17 @@ type Options = Pick<Leader, "store" | "clock" | "logger" | "ask" | "perform">;
 
 /** What an app's standby should be now. */
 interface Wanted {
-  readonly app: string;
-  /** The id of the node that runs the app, and can send its images. */
-  readonly from: string | undefined;
+  readonly load: AppLoad;
   /** The id of the standby's node. Undefined if no other node can run the app. */
   readonly nodeId: string | undefined;
   /** One task for each image of the app. */
   readonly tasks: readonly Task[];
-  /** The app's running tasks, whose ports must be free on the node. */
-  readonly running: readonly Task[];
+  /** The node, the images, the ports, and a plain container that a copy has found, as one text. */
+  readonly key: string;
 }
 
 /** The last time that an app's images were brought to a node. */
 interface Attempt {
-  /** The node, the images and the ports as one text; see `keyOf`. */
   readonly key: string;
   readonly repeatAtMs: number;
 }
@@ -90,62 +89,80 @@ export class StandbyNodes {
 
   #wanted(load: AppLoad): Wanted {
     const { store } = this.#options;
-    const { app, from } = load;
+    const { app, from, set } = load;
     const byImage = Map.groupBy(tasksToTakeOver(store, app, from), imageOfTask);
     const tasks = [...byImage.values()].map(([task]) => task!);
-    const running = [...store.tasksOfNode(from ?? "")].filter(({ ServiceAnnotations, Status }) =>
-      ServiceAnnotations?.Labels?.[STACK_LABEL] === app && Status.State === "running"
-    );
-    return { app, from, nodeId: chooseStandbyNode(store, load)?.ID, tasks, running };
+    const nodeId = chooseStandbyNode(store, load)?.ID;
+    const ports = runningTasks(store, load).flatMap(portsOf).map(({ port }) => port).sort();
+    const stranger = set && strangerOn(store, set, nodeId ?? "");
+    const key = [nodeId, ...byImage.keys(), ...ports, stranger].join(" ");
+    return { load, nodeId, tasks, key };
   }
 
   #isDue(wanted: Wanted): boolean {
     const { store, clock } = this.#options;
-    const storedId = standbyOf(store, wanted.app)?.Node?.NodeID;
+    const storedId = standbyOf(store, wanted.load.app)?.Node?.NodeID;
     // If no node fits any more, the only work is to forget the stored one.
     if (wanted.nodeId === undefined) return storedId !== undefined;
     const isNodeReady = store.get("node", wanted.nodeId)?.Status.State === "ready";
     if (!isNodeReady) return false;
     if (storedId !== wanted.nodeId || !this.#wasAttempted(wanted)) return true;
-    return this.#attempts.get(wanted.app)!.repeatAtMs <= clock.monotonic();
+    return this.#attempts.get(wanted.load.app)!.repeatAtMs <= clock.monotonic();
   }
 
-  /** Whether the app's last attempt had the same node and the same images. */
-  #wasAttempted(wanted: Wanted): boolean {
-    return this.#attempts.get(wanted.app)?.key === keyOf(wanted);
+  #wasAttempted({ load, key }: Wanted): boolean {
+    return this.#attempts.get(load.app)?.key === key;
   }
 
   async #prepare(wanted: Wanted, signal: AbortSignal): Promise<void> {
+    const { load, nodeId } = wanted;
+    if (nodeId === undefined) return await this.#record(load.app, undefined);
+    const blockage = await findBlockage(this.#options, load, nodeId, signal);
+    const replacement = blockage && await findReplacement(this.#options, load, nodeId, signal);
+    if (!replacement) return await this.#equipNode(wanted, nodeId, blockage, signal);
+    // The next poll brings the images to the new node.
+    this.#attempts.delete(load.app);
+    await this.#record(load.app, replacement);
+  }
+
+  /** Brings the images to the node, and stores the result. */
+  async #equipNode(
+    wanted: Wanted,
+    nodeId: string,
+    blockage: Blockage | undefined,
+    signal: AbortSignal,
+  ): Promise<void> {
     const { store, clock } = this.#options;
-    const { app, nodeId } = wanted;
-    if (nodeId === undefined) return await this.#record(app, undefined);
+    const { app } = wanted.load;
     const stored = standbyOf(store, app)?.Node;
-    if (stored?.NodeID !== nodeId) {
-      // The choice is stored first, because it lets a worker read the images from the cluster.
-      await this.#record(app, { NodeID: nodeId, Images: [] });
-    } else if (!this.#wasAttempted(wanted)) {
-      // This clears the `Problem` of earlier images, so that it does not count against the new ones.
-      await this.#record(app, { NodeID: nodeId, Images: stored.Images });
+    const earlier = stored?.NodeID === nodeId ? stored : undefined;
+    const choice = { NodeID: nodeId, ...(earlier?.Blocked && { Blocked: earlier.Blocked }) };
+    // The choice is stored first, because it lets a worker read the images from the cluster. This
+    // also clears the `Problem` of earlier images, so that it does not count against the new ones.
+    if (!earlier || !this.#wasAttempted(wanted)) {
+      await this.#record(app, { ...choice, Images: earlier?.Images ?? [] });
     }
-    const node = await this.#bringImages(wanted, nodeId, signal);
-    const ports = { nodeId, tasks: wanted.running };
-    const TakenPort = (await findTakenPort(this.#options, ports, signal))
-      ?.slice(0, MAX_SENTENCE_CHARS);
-    await this.#record(app, { ...node, ...(TakenPort !== undefined && { TakenPort }) });
-    const pauseMs = node.Problem === undefined && TakenPort === undefined ? RECHECK_MS : RETRY_MS;
-    this.#attempts.set(app, { key: keyOf(wanted), repeatAtMs: clock.monotonic() + pauseMs });
+    const images = await this.#bringImages(wanted, nodeId, signal);
+    const TakenPort = blockage?.takenPort?.slice(0, MAX_SENTENCE_CHARS);
+    await this.#record(app, {
+      ...choice,
+      ...images,
+      ...(TakenPort !== undefined && { TakenPort }),
+    });
+    const pauseMs = images.Problem === undefined && !blockage ? RECHECK_MS : RETRY_MS;
+    this.#attempts.set(app, { key: wanted.key, repeatAtMs: clock.monotonic() + pauseMs });
   }
 
   async #bringImages(
-    { from, tasks }: Wanted,
-    NodeID: string,
+    { load: { from }, tasks }: Wanted,
+    to: string,
     signal: AbortSignal,
-  ): Promise<StandbyNode> {
+  ): Promise<Pick<StandbyNode, "Images" | "Problem">> {
     const Images: string[] = [];
     const problems: string[] = [];
     for (const task of tasks) {
       try {
-        await bringImage(this.#options, task, { from, to: NodeID }, signal);
+        await bringImage(this.#options, task, { from, to }, signal);
         Images.push(imageOfTask(task));
       } catch (error) {
         signal.throwIfAborted();
@@ -153,7 +170,7 @@ export class StandbyNodes {
       }
     }
     const Problem = problems[0]?.slice(0, MAX_SENTENCE_CHARS);
-    return { NodeID, Images, ...(Problem !== undefined && { Problem }) };
+    return { Images, ...(Problem !== undefined && { Problem }) };
   }
 
   async #record(name: string, node: StandbyNode | undefined): Promise<void> {
@@ -162,7 +179,3 @@ export class StandbyNodes {
     await perform("stack.standby-node", { name, ...(node && { node }) });
   }
 }
-
-const keyOf = ({ nodeId, tasks, running }: Wanted): string =>
-  [nodeId, ...tasks.map(imageOfTask), ...running.flatMap(portsOf).map(({ port }) => port).sort()]
-    .join(" ");

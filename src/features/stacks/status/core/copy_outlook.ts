@@ -11,7 +11,7 @@ import { witnessesToFailOver } from "../../../../core/data/failover/lease.ts";
 import { leasedMs } from "../../../../core/data/failover/stopped_writers.ts";
 import { isGone } from "../../../../core/orchestrator/slots.ts";
 import { timeMs } from "../../../../model/meta.ts";
-import { standbyOf } from "../../../../model/stacks/standby.ts";
+import { isPassedOver, standbyOf } from "../../../../model/stacks/standby.ts";
 import type { View } from "../../../../model/view.ts";
 import type { Loss } from "../model/app_status.ts";
 
@@ -40,6 +40,7 @@ export function copyOutlook(view: View, set: CopiedSet, nowMs: number): CopyOutl
     loss: isLossless ? { CopyAt: copy.at, UpToMs: 0 } : lossOf(view, set, copy.at, nowMs),
     waitMs: isOlderThanPlannedStop ? "never" : failoverWaitMs(view, set),
     canRunApps: copy.appObstacle === undefined && !strangerOn(view, set, copy.nodeId) &&
+      !isPassedOver(view, set.apps, copy.nodeId) &&
       !set.apps.some((app) => isUnprepared(view, app)),
   };
 }

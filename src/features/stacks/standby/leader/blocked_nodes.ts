@@ -1,0 +1,72 @@
+/**
+ * Asks nodes whether they are blocked for an app: a program listens at one of the app's ports, or a
+ * plain container uses its data. The app could not start on such a node, and only the node knows.
+ */
+import type { NodeLink } from "../../../../model/calls/call_node.ts";
+import type { AppLoad } from "../../../../core/data/standby/standby_node.ts";
+import { rankStandbyNodes } from "../../../../core/data/standby/standby_node.ts";
+import { STACK_LABEL } from "../../../../core/data/location/task_data.ts";
+import type { StandbyNode } from "../../../../model/stacks/standby.ts";
+import type { Task } from "../../../../model/tasks/task.ts";
+import type { View } from "../../../../model/view.ts";
+import { findStranger } from "../../../volumes/jobs/calls/find_stranger.ts";
+import { findTakenPort } from "../../placement/calls/find_taken_port.ts";
+
+/** One search for a free node asks at most this many. */
+const MAX_ASKED = 8;
+
+type Link = NodeLink & { readonly store: View };
+
+export interface Blockage {
+  /** A sentence about the program at the port. Absent if only a container is in the way. */
+  readonly takenPort: string | undefined;
+}
+
+/** The running tasks of the app, and of the apps that fail over with it. They need their ports. */
+export function runningTasks(view: View, { app, from, set }: AppLoad): Task[] {
+  const apps = set?.apps ?? [app];
+  return [...view.tasksOfNode(from ?? "")].filter(({ ServiceAnnotations, Status }) =>
+    apps.includes(ServiceAnnotations?.Labels?.[STACK_LABEL] ?? "") && Status.State === "running"
+  );
+}
+
+/** Undefined if the node is free, or cannot tell. */
+export async function findBlockage(
+  link: Link,
+  load: AppLoad,
+  nodeId: string,
+  signal: AbortSignal,
+): Promise<Blockage | undefined> {
+  const tasks = runningTasks(link.store, load);
+  const takenPort = await findTakenPort(link, { nodeId, tasks }, signal);
+  if (takenPort !== undefined) return { takenPort };
+  if (load.names.length === 0) return undefined;
+  const stranger = await findStranger(link, { nodeId, names: load.names }, signal);
+  return stranger === undefined ? undefined : { takenPort: undefined };
+}
+
+/** The best free node for a standby whose node is blocked; undefined if the standby must stay. */
+export async function findReplacement(
+  link: Link,
+  load: AppLoad,
+  blockedId: string,
+  signal: AbortSignal,
+): Promise<StandbyNode | undefined> {
+  if (!canGetNewCopy(link.store, load)) return undefined;
+  const candidates = rankStandbyNodes(link.store, load)
+    .filter(({ ID, Status }) => ID !== blockedId && Status.State === "ready")
+    .take(MAX_ASKED).toArray();
+  const Blocked = [blockedId];
+  for (const { ID } of candidates) {
+    if (!await findBlockage(link, load, ID, signal)) return { NodeID: ID, Images: [], Blocked };
+    Blocked.push(ID);
+  }
+  return undefined;
+}
+
+/** While the data's node is down or shuts down, the copy on the blocked node is the only way on. */
+function canGetNewCopy(view: View, { set }: AppLoad): boolean {
+  if (!set) return true;
+  const source = view.get("node", set.from);
+  return source?.Status.State === "ready" && source.Stopping === undefined;
+}
