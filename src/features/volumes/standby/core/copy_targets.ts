@@ -4,6 +4,7 @@
  */
 import { nodeName } from "../../../../model/nodes/node.ts";
 import type { Node } from "../../../../model/nodes/node.ts";
+import { isPassedOver } from "../../../../model/stacks/standby.ts";
 import type { View } from "../../../../model/view.ts";
 import { copiesOn, hasOtherData } from "../../../../core/data/failover/copied_sets.ts";
 import type { CopiedSet } from "../../../../core/data/failover/copied_sets.ts";
@@ -70,6 +71,7 @@ const takesCopies = (node: Node) =>
 
 /** Whether the node gets new copies of the set, and the set's tasks could start from them. */
 export function canFailOverTo(view: View, set: CopiedSet, nodeId: string): boolean {
+  if (isPassedOver(view, set.apps, nodeId)) return false;
   const node = view.get("node", nodeId);
   return node !== undefined && takesCopies(node) && !hasOtherData(view, set, nodeId) &&
     usersOn(view, set.names, set.from).every((task) => fitOfTasks(view, [task], node).fits);
