@@ -314,6 +314,23 @@ Deno.test("a failed move is tried four times, and a cancelled one once", async (
   assert.equal(app.moves(), "");
 });
 
+Deno.test("the history promises no return to an app whose data has begun away from home", async () => {
+  const app = await App.start(FREE);
+  app.lose("n2");
+  await app.up({ ...FREE, db: "volumes: [a:/d]" });
+  assert.match(app.where(), /away from n2: after-failover/);
+  assert.match(app.history.join(), /to return once its home is back: fleet stack move s n2$/);
+});
+
+Deno.test("the history promises the return of an app that has no data any more", async () => {
+  const app = await App.start({ web: "volumes: [a:/d]" });
+  await app.up(WEB);
+  app.lose("n2");
+  await app.run();
+  assert.match(app.where(), /away from n2: when-back/);
+  assert.match(app.history.join(), /returns when its home n2 is back$/);
+});
+
 Deno.test("after a failover, a person decides on the return", async () => {
   const app = await App.start(SHOP, { hasStandby: true });
   await app.failOver("n2", "n3");

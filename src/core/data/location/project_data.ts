@@ -31,6 +31,15 @@ export function usedData(view: View, service: Service): UsedData[] {
   });
 }
 
+/** Whether the service keeps data on its node, or will once it has started. */
+export function keepsData(view: View, service: Service): boolean {
+  const task = firstTaskOf(view, service);
+  const isOnNetworkStorage = (name: string) =>
+    view.get("volume", name)?.Places.some(({ Shared }) => Shared);
+  return !isLabelledAnywhere(view, task) &&
+    dataOf(view, task).some(({ name }) => !isOnNetworkStorage(name));
+}
+
 /** The Compose project of the first slot whose service belongs to one; undefined if none does. */
 export const projectOfSlots = (view: View, slots: readonly string[]): string | undefined =>
   slots.map((slot) => projectOf(view.byName("service", serviceOfSlot(slot))?.Spec)).find(Boolean);

@@ -1,6 +1,10 @@
 /** The entries in an app's history that say when it has left its home, and when it is back. */
+import { keepsData } from "../../../../core/data/location/project_data.ts";
 import { nameOfNode } from "../../../../core/data/waits/phrases.ts";
-import type { ProjectHome } from "../../../../model/stacks/project_home.ts";
+import { homeNodeOf } from "../../../../core/scheduler/away.ts";
+import { isAllowedOn } from "../../../../core/scheduler/project_home.ts";
+import { servicesOfProject } from "../../../../model/relations.ts";
+import type { Away } from "../../../../model/stacks/project_home.ts";
 import type { Applied, View } from "../../../../model/view.ts";
 import type { News } from "../../../history/model/happening.ts";
 
@@ -12,10 +16,15 @@ export function homeNews({ object, previous }: Applied<"stack">, view: View): Ne
   if (!now.Away) return before.Away ? [{ ...entry, Kind: "at-home" }] : [];
   if (now.NodeID === before.NodeID) return [];
   const From = now.Away.HomeName ?? nameOfNode(view, now.Away.HomeID);
-  return [{ ...entry, Kind: kindOfAbsence(now), From }];
+  return [{ ...entry, Kind: kindOfAbsence(view, object.ID, now.Away), From }];
 }
 
-function kindOfAbsence({ Away, HasData }: ProjectHome): News["Kind"] {
-  if (Away?.Cause === "drain") return "away-drain";
-  return HasData ? "away-failover" : "away-loss";
+function kindOfAbsence(view: View, app: string, away: Away): News["Kind"] {
+  if (away.Cause === "drain") return "away-drain";
+  const home = homeNodeOf(view, away);
+  // Data that begins on the new node keeps the app there too, although it has no record yet.
+  const hasData = servicesOfProject(view, app)
+    .filter((service) => !home || isAllowedOn(service, home))
+    .some((service) => keepsData(view, service));
+  return hasData ? "away-failover" : "away-loss";
 }
