@@ -44,7 +44,7 @@ export type StandbyFailover =
  * - `chosen`: the waiting time is 0.
  * - `few-nodes`: fewer than three nodes are ready.
  * - `no-quorum`: without the app's node, too few managers are left.
- * - `in-doubt`: the app's node is down, and the app may still run there or have stopped on purpose.
+ * - `in-doubt`: the app's node is lost, and the app may still run there or have stopped on purpose.
  */
 export type WhyByCommand = "chosen" | "few-nodes" | "no-quorum" | "in-doubt";
 

@@ -98,7 +98,7 @@ const BY_COMMAND: Record<WhyByCommand, string> = {
   "chosen": "The automatic failover is turned off",
   "few-nodes": "Fewer than three machines cannot tell a dead one from a broken cable",
   "no-quorum": "Without its machine, too few managers are left to decide",
-  "in-doubt": "Its machine is down, but may still run it or have newer data",
+  "in-doubt": "Its machine is lost, but may still run it or have newer data",
 };
 
 /** `45 s`, `10 min`. */

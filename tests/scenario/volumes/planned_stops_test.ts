@@ -1,20 +1,17 @@
 /** Planned stops lose no write: real agents and managers with simulated engines, in virtual time. */
 import assert from "node:assert/strict";
-import { initialClusterSpec } from "../../../src/core/control/cluster.ts";
 import { copiedSets } from "../../../src/core/data/failover/copied_sets.ts";
 import { copyOutlook } from "../../../src/features/stacks/status/core/copy_outlook.ts";
 import { dataNote } from "../../../src/core/data/waits/data_flaws.ts";
 import type { NodeStop } from "../../../src/model/data/planned_stop.ts";
-import type { Node } from "../../../src/model/nodes/node.ts";
 import type { ServiceSpec } from "../../../src/model/services/service_spec.ts";
 import { stoppedSpec } from "../../../src/model/services/stopped.ts";
 import { contains } from "../../sim/control/data/history.ts";
 import type { Machine } from "../../sim/control/data/machine.ts";
 import { update } from "../../sim/control/data/service_commands.ts";
 import { mountOf } from "../../sim/control/data/specs.ts";
-import { drawDataOptions } from "../../sim/control/data/options.ts";
 import { levelsUpTo } from "../../support/levels.ts";
-import { World } from "../../sim/control/data/world.ts";
+import { Machines } from "./machines.ts";
 
 const MINUTE = 60_000;
 const DB: ServiceSpec = {
@@ -24,25 +21,11 @@ const DB: ServiceSpec = {
 };
 
 /** Three machines, of which `home` runs the service `db`. Its volume `data` has a copy. */
-class Cluster {
-  readonly lines: string[] = [];
-  readonly world = new World({ ...drawDataOptions(1), nodes: 3 }, (line) => this.lines.push(line));
-  home!: Machine;
-
+class Cluster extends Machines {
   static async start(): Promise<Cluster> {
     const cluster = new Cluster();
     const { world } = cluster;
-    world.weather.calm = true;
-    world.managers.start();
-    await world.passWhile(world.managers.write((tx) =>
-      tx.create("cluster", {
-        ID: "cluster",
-        Spec: initialClusterSpec(undefined),
-        RootCA: { CACert: "", JoinTokens: { Worker: "", Manager: "" } },
-        Policy: { Volumes: "stay" },
-      })
-    ));
-    for (const machine of world.machines) await world.passWhile(machine.join("a"));
+    await cluster.form();
     await world.passWhile(world.call("service.create", { spec: DB }));
     await cluster.pass(15_000);
     const plan = { Count: 2, EveryMs: MINUTE, TakeOverMs: 45_000 };
@@ -81,18 +64,6 @@ class Cluster {
     return copyOutlook(truth, copiedSets(truth)[0]!, time.now())!;
   }
 
-  async pass(ms: number): Promise<void> {
-    await this.world.time.pass(ms);
-    assert.equal(this.world.failure, undefined);
-  }
-
-  async changeNode({ node }: Machine, change: (node: Node) => Node): Promise<void> {
-    const { managers } = this.world;
-    await this.world.passWhile(
-      managers.write((tx) => tx.update("node", change(tx.get("node", node!.id)!))),
-    );
-  }
-
   setAvailability(Availability: "active" | "drain"): Promise<void> {
     return this.changeNode(
       this.home,
@@ -100,23 +71,9 @@ class Cluster {
     );
   }
 
-  async cutPower(machine = this.home): Promise<void> {
-    machine.hasPower = false;
-    machine.troubles.add("agent");
-    machine.node!.stop(true);
-    await this.world.passWhile(machine.node!.settled());
-  }
-
   async shutDown(stop: NodeStop = "shutdown"): Promise<void> {
     await this.world.passWhile(this.home.node!.prepareStop(stop));
     await this.cutPower();
-  }
-
-  powerOn(machine = this.home): void {
-    machine.hasPower = true;
-    machine.bootedMs = this.world.time.monotonic();
-    machine.troubles.delete("agent");
-    machine.node!.start();
   }
 
   assertLosslessFailover(): void {
@@ -136,12 +93,10 @@ class Cluster {
 function test(name: string, body: (cluster: Cluster) => Promise<void>): void {
   Deno.test(name, async () => {
     const cluster = await Cluster.start();
-    const { world } = cluster;
     try {
       await body(cluster);
     } finally {
-      const machines = world.machines.map((machine) => machine.leave());
-      await world.passWhile(Promise.all([...machines, world.managers.stop()]));
+      await cluster.end();
     }
   });
 }

@@ -30,8 +30,8 @@ export function failoverMode(view: View, load: AppLoad, nowMs: number): StandbyF
     return { Kind: "by-command", Why: "few-nodes" };
   }
   if (!keepsQuorumWithout(managers, appNodeId)) return { Kind: "by-command", Why: "no-quorum" };
-  const isDown = appNode?.Status.State === "down";
-  if (data && isDown && isHeldUp(view, data, nowMs)) {
+  const isLost = !appNode || appNode.Status.State === "down";
+  if (data && isLost && isHeldUp(view, data, nowMs)) {
     return { Kind: "by-command", Why: "in-doubt" };
   }
   return { Kind: "automatic", AfterMs: data ? waitingMs(data) : 0 };
