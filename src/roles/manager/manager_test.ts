@@ -220,6 +220,22 @@ Deno.test("only the current leader runs the leader's work", async () => {
   assert.notEqual(managers.leader(), old);
 });
 
+Deno.test("a start and a long loss of the quorum are outages, and the loss of a leader is none", async () => {
+  await using managers = await Managers.start(3);
+  await managers.clock.advance(20_000);
+  assert.equal(managers.leader().followsOutage, true);
+
+  managers.away.add(managers.leader().nodeId);
+  await managers.clock.advance(20_000);
+  assert.equal(managers.leader().followsOutage, false);
+
+  managers.away.add(managers.leader().nodeId);
+  await managers.clock.advance(30_000);
+  managers.away.clear();
+  await managers.clock.advance(10_000);
+  assert.equal(managers.leader().followsOutage, true);
+});
+
 Deno.test("a new leader whose followers store its first entry late begins its work then", async () => {
   await using managers = await Managers.start(3);
   managers.lost.add("append");

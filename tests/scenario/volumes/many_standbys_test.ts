@@ -93,7 +93,11 @@ class Cluster extends Machines {
 
   get problems(): string {
     const { managers: { truth }, time } = this.world;
-    const { Problems } = listProblems(truth, time.now(), { managers: [], silentNodes: [] });
+    const { Problems } = listProblems(truth, time.now(), {
+      selfId: "",
+      managers: [],
+      silentNodes: [],
+    });
     return Problems.map(({ Sentence, WayOut }) => `${Sentence}: ${WayOut}`).join("\n");
   }
 }
