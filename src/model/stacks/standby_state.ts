@@ -30,6 +30,8 @@ export interface ReadyStandby {
   /** Why there is no newer copy. The app can still start from the copy of `CopiedAt`. */
   readonly CopyProblem?: string;
   readonly Failover: StandbyFailover;
+  /** Set if services without data may start on a further node, as under Swarm's rules. */
+  readonly MaySpread?: true;
 }
 
 /** What starts the app on its standby's node. */

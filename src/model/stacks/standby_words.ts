@@ -112,14 +112,11 @@ export function readyText(app: string, { Node, CopiedAt, EveryMs }: ReadyStandby
 }
 
 /** Says how the app gets to its standby's node if its own machine dies. */
-export function failoverText(app: string, { Node, Failover }: ReadyStandby): string {
+export function failoverText(app: string, state: ReadyStandby): string {
+  const { Node, Failover } = state;
   switch (Failover.Kind) {
     case "automatic":
-      return Failover.AfterMs === 0
-        ? `If its machine dies, it starts on ${Node} by itself`
-        : `If its machine is lost for ${
-          shortDuration(Failover.AfterMs)
-        }, it starts on ${Node} by itself`;
+      return automaticText(state, Failover.AfterMs);
     case "by-command":
       return `${
         BY_COMMAND[Failover.Why]
@@ -127,4 +124,16 @@ export function failoverText(app: string, { Node, Failover }: ReadyStandby): str
     case "only-manager":
       return `${Failover.Node} is the only manager, so nothing can take ${app} over if it dies: fleet node promote ${Node}`;
   }
+}
+
+/** @param afterMs 0 for an app without data */
+function automaticText({ Node, MaySpread }: ReadyStandby, afterMs: number): string {
+  if (afterMs === 0) {
+    const where = MaySpread ? `${Node} or another machine` : Node;
+    return `If its machine dies, it starts on ${where} by itself`;
+  }
+  const start = `If its machine is lost for ${
+    shortDuration(afterMs)
+  }, it starts on ${Node} by itself`;
+  return MaySpread ? `${start}; services without data may start on another machine` : start;
 }

@@ -8,6 +8,8 @@ import type { ControlContext } from "../../../src/core/control/context.ts";
 import { checkpoints } from "../../../src/features/volumes/checkpoints/core/checkpoint_records.ts";
 import { dataAdvice } from "../../../src/model/data/data_waits.ts";
 import { RULES_LABEL } from "../../../src/model/stacks/compose_labels.ts";
+import { standbyState } from "../../../src/core/data/standby/standby_state.ts";
+import { failoverText } from "../../../src/model/stacks/standby_words.ts";
 import { Cluster, SHOP } from "./standby_cluster.ts";
 
 const ON_N2 = "deploy: {placement: {constraints: [node.hostname==n2]}}";
@@ -168,4 +170,31 @@ Deno.test("under Swarm's rules, the status names each node on which an app witho
   const [app] = clusterStatus(cluster.store, cluster.nowMs).Apps;
   const [outlook] = app!.IfMachineDies;
   assert.deepEqual(outlook?.Kind === "moves" && outlook.To, ["n2", "n3"]);
+  const state = standbyState(cluster.store, "s", cluster.nowMs);
+  assert(state.State === "ready");
+  assert.equal(
+    failoverText("s", state),
+    "If its machine dies, it starts on n2 or another machine by itself",
+  );
+});
+
+Deno.test("under Swarm's rules, only the services with data are promised the standby's node", async () => {
+  const cluster = await (await new Cluster().up(SHOP)).withStandby();
+  const text = (): string => {
+    const state = standbyState(cluster.store, "s", cluster.nowMs);
+    return state.State === "ready" ? failoverText("s", state) : state.State;
+  };
+  const followSwarm = (name: string) =>
+    cluster.change(
+      name,
+      (spec) => ({ ...spec, Labels: { ...spec.Labels, [RULES_LABEL]: "swarm" } }),
+    );
+  followSwarm("s_db");
+  assert.equal(text(), "If its machine is lost for 45 s, it starts on n2 by itself");
+  followSwarm("s_web");
+  assert.equal(
+    text(),
+    "If its machine is lost for 45 s, it starts on n2 by itself; " +
+      "services without data may start on another machine",
+  );
 });

@@ -7,10 +7,12 @@
  * of the data and the images, and then `ready`. It is `prevented` if no node can run `shop`, or if
  * the preparation fails.
  */
+import { dataNames } from "../../../model/data/task_data.ts";
 import type { Volume } from "../../../model/data/volume.ts";
 import { nodeName } from "../../../model/nodes/node.ts";
 import type { Node } from "../../../model/nodes/node.ts";
 import { servicesMounting } from "../../../model/relations.ts";
+import { projectOf } from "../../../model/stacks/project_home.ts";
 import { standbyOf } from "../../../model/stacks/standby.ts";
 import type { AppStandby } from "../../../model/stacks/standby.ts";
 import type {
@@ -19,7 +21,9 @@ import type {
   StandbyObstacle,
   StandbyState,
 } from "../../../model/stacks/standby_state.ts";
+import type { Task } from "../../../model/tasks/task.ts";
 import type { View } from "../../../model/view.ts";
+import { fitOfTasks } from "../../scheduler/fit.ts";
 import { copiedSets, setsOfApp, strangerOn } from "../failover/copied_sets.ts";
 import type { CopiedSet } from "../failover/copied_sets.ts";
 import { leasedMs } from "../failover/stopped_writers.ts";
@@ -131,7 +135,24 @@ function stateOn(view: View, choice: Choice, nowMs: number): StandbyState {
   if (Missing.length > 0) return { State: "preparing", ...common, Missing };
   const CopyProblem = failedCopy(view, load)?.CopyProblem;
   const EveryMs = load.set?.plan.EveryMs ?? standby.EveryMs;
-  return { State: "ready", ...common, EveryMs, Failover, ...(CopyProblem && { CopyProblem }) };
+  return {
+    State: "ready",
+    ...common,
+    EveryMs,
+    Failover,
+    ...(CopyProblem && { CopyProblem }),
+    ...(maySpread(view, choice) && { MaySpread: true }),
+  };
+}
+
+/** Whether a service follows neither its project nor the copy, and fits on a further node. */
+function maySpread(view: View, { load, node }: Choice): boolean {
+  const followsProject = ({ ServiceID = "" }: Task) =>
+    projectOf(view.get("service", ServiceID)?.Spec) !== undefined;
+  const followsCopy = (task: Task) => dataNames(task).some((name) => load.names.includes(name));
+  const unbound = load.tasks.filter((task) => !followsProject(task) && !followsCopy(task));
+  const further = otherNodes(view, load).filter(({ ID }) => ID !== node.ID);
+  return unbound.some((task) => further.some((other) => fitOfTasks(view, [task], other).fits));
 }
 
 type Part = PreparingStandby["Missing"][number];
