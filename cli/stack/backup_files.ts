@@ -1,6 +1,8 @@
 /** `fleet stack backups --files`: lists a folder of a backup. */
+import { kindOf } from "../../src/base/errors.ts";
 import { printableLine } from "../../src/base/printable.ts";
 import { shellWord } from "../../src/base/shell_words.ts";
+import { ignoreMissing } from "../../src/client/client.ts";
 import type {
   BackupFile,
   BackupListing,
@@ -11,6 +13,7 @@ import { show } from "../show.ts";
 import { bytesText, timeText } from "../render/text.ts";
 import type { VerbContext } from "../verb.ts";
 import { stackPath } from "./follow_data.ts";
+import { pathFromProject } from "./typed_path.ts";
 
 const HEADERS = {
   Path: "PATH",
@@ -30,13 +33,38 @@ interface Wanted {
   readonly pattern?: string;
 }
 
-/** Fails if no backup has the path. */
-export function fetchListing(
-  { client }: VerbContext,
+export interface FoundPath {
+  /** The spelling under which the manager has found the path. */
+  readonly path: string;
+  readonly listing: BackupListing;
+}
+
+/**
+ * Fails if no backup has the path. In a subfolder of the project, a relative path counts from there
+ * first, as in the shell. It can still be a path that a list has printed, or begin with a volume.
+ */
+export async function fetchListing(
+  context: VerbContext,
   stack: string,
   wanted: Wanted,
-): Promise<BackupListing> {
-  return client.get<BackupListing>(`${stackPath(stack)}/backup-files`, { query: { ...wanted } });
+): Promise<FoundPath> {
+  const url = `${stackPath(stack)}/backup-files`;
+  const list = async (path: string) => ({
+    path,
+    listing: await context.client.get<BackupListing>(url, { query: { ...wanted, path } }),
+  });
+  const fromHere = await pathFromProject(context, stack, wanted.path);
+  if (fromHere === undefined) return await list(wanted.path);
+  try {
+    return await list(fromHere);
+  } catch (error) {
+    // A deployer may read volumes, but no folder of the project.
+    if (kindOf(error) === "forbidden") return await list(wanted.path);
+    if (kindOf(error) !== "not-found") throw error;
+    const found = await list(wanted.path).catch(ignoreMissing);
+    if (!found) throw error;
+    return found;
+  }
 }
 
 /** Names the backup, and says why if it is not the newest. */
@@ -73,7 +101,7 @@ export async function listFiles(
 ): Promise<void> {
   const { env, warn } = context;
   const wanted = { ...splitPattern(path), backup: flags.backup };
-  const listing = await fetchListing(context, stack, wanted);
+  const { listing } = await fetchListing(context, stack, wanted);
   const { Backup, Entry, Entries, Total } = listing;
   const isForPeople = !flags.quiet && flags.format === undefined;
   // JSON and YAML escape a line break in a name. In any other form, it could fake a row.

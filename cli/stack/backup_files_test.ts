@@ -38,3 +38,68 @@ Deno.test("--to puts no database beside the log of another one", async () => {
   await runCli(words, env);
   assert.match(env.err.text, /\/out\/app.db-wal exists/);
 });
+
+/** An agent whose backup has these files, and which restores any of them. */
+function agentWith(paths: readonly string[]): FakeAgent {
+  const Backup = { ID: "4f2a91c0", Time: "2026-01-02T03:04:05Z" };
+  return new FakeAgent(({ method, query, body }) => {
+    if (method === "POST") return { ...body as object, Node: "h1", Added: 1 };
+    const Path = query["path"] ?? "";
+    if (!paths.includes(Path)) return refusal(404, `no backup of shop has ${Path}`);
+    const Entry = { Name: Path.split("/").at(-1), Type: "file", Path };
+    return { Backup, Entry, Entries: [Entry], Total: 1 };
+  });
+}
+
+const restoredBy = (agent: FakeAgent): string[] =>
+  agent.writes.map(({ body }) => (body as { Path: string }).Path);
+
+/** Runs a command in `data/invoices` of the project `name`. */
+async function inSubfolder(agent: FakeAgent, name: string, line: string): Promise<FakeEnvironment> {
+  const files = { "/app/compose.yaml": `name: ${name}\nservices: {web: {image: x}}` };
+  const env = new FakeEnvironment({ variables: { FLEET_HOST: agent.host }, files });
+  env.cwd = () => "/app/data/invoices";
+  await runCli(line.split(" "), env);
+  return env;
+}
+
+Deno.test("in a subfolder of the project, a relative path means the file that the shell means", async () => {
+  const saved = ["./a.pdf", "./data/a.pdf", "./data/invoices/a.pdf", "uploads/b", "web:/b"];
+  for (
+    const [project, given, expected] of [
+      ["shop", "a.pdf", "./data/invoices/a.pdf"],
+      ["shop", "./a.pdf", "./data/invoices/a.pdf"],
+      ["shop", "../a.pdf", "./data/a.pdf"],
+      // The paths that a list prints work in every folder.
+      ["shop", "./data/a.pdf", "./data/a.pdf"],
+      ["shop", "uploads/b", "uploads/b"],
+      ["shop", "web:/b", "web:/b"],
+      ["blog", "./a.pdf", "./a.pdf"],
+    ] as const
+  ) {
+    await using agent = agentWith(saved);
+    await inSubfolder(agent, project, `stack restore shop --yes --path ${given}`);
+    assert.deepEqual(restoredBy(agent), [expected]);
+    const { out } = await inSubfolder(agent, project, `stack backups --files -q shop ${given}`);
+    assert.equal(out.text, `${expected}\n`);
+  }
+  await using agent = agentWith(saved);
+  const { err } = await inSubfolder(agent, "shop", "stack restore shop --yes --path c.pdf");
+  assert.match(err.text, /no backup of shop has \.\/data\/invoices\/c\.pdf/);
+});
+
+Deno.test("each --path is restored, and none if the backups lack one", async () => {
+  await using agent = agentWith(["./a", "./b"]);
+  assert.equal((await fleet(agent, "stack restore shop --yes --path ./a --path ./c")).code, 1);
+  assert.deepEqual(restoredBy(agent), []);
+  await fleet(agent, "stack restore shop --yes --path ./a --path ./b");
+  assert.deepEqual(restoredBy(agent), ["./a", "./b"]);
+});
+
+Deno.test("a restore of a pattern does not claim that the backups lack its files", async () => {
+  await using agent = agentWith(["./a.pdf", "./b*"]);
+  const { err } = await fleet(agent, "stack restore shop --yes --path ./*.pdf");
+  assert.match(err, /--path takes no pattern/);
+  await fleet(agent, "stack restore shop --yes --path ./b*");
+  assert.deepEqual(restoredBy(agent), ["./b*"]);
+});

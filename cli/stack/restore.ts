@@ -7,7 +7,7 @@ import { defineVerb, type VerbContext } from "../verb.ts";
 import { OVERWRITE, overwriteConsent } from "../volume/overwrite.ts";
 import { followDeployment } from "./follow.ts";
 import { showPlan, stackPath } from "./follow_data.ts";
-import { restorePath } from "./restore_path.ts";
+import { restorePaths } from "./restore_path.ts";
 import { followRestores } from "../jobs/follow.ts";
 import { stackJob } from "../jobs/data_jobs.ts";
 
@@ -23,7 +23,7 @@ export const verb = defineVerb({
   define: (command) =>
     command.argument("<stack>", "Name")
       .value("--backup <id>", "One of fleet stack backups (default the newest)")
-      .value("--path <path>", "Bring back only this file or folder, while the app runs")
+      .list("--path <path>", "Bring back only this file or folder, while the app runs")
       .value("--to <folder>", "With --path: save it in this folder of this machine instead")
       .flag("--dry-run", "Only say what the restore would do")
       .flag("-d, --detach", "Return at once; the restore continues")
@@ -39,7 +39,8 @@ export const verb = defineVerb({
           "One file or folder: --path takes it as in the project (./data/a.pdf), with a\n" +
           "volume's name (uploads/a.pdf), or as in a container (web:/var/www/a.pdf).\n" +
           "It comes from the newest backup that has it. Replaced files are set aside, and\n" +
-          "newer files stay. fleet stack backups --files lists the paths.",
+          "newer files stay. fleet stack backups --files lists the paths. Repeat --path\n" +
+          "for several.",
       )
       .examples(
         "fleet stack restore shop",
@@ -48,13 +49,15 @@ export const verb = defineVerb({
         "fleet stack restore shop --path web:/var/www/uploads --to ./recovered",
       ),
   async run(context, [stack = ""], flags) {
-    const { path } = flags;
-    if (path !== undefined) {
-      if (path === "") throw new FleetError("invalid", "--path is empty: name a file or folder");
+    const { path: paths = [] } = flags;
+    if (paths.length > 0) {
+      if (paths.includes("")) {
+        throw new FleetError("invalid", "--path is empty: name a file or folder");
+      }
       if (flags.cancel || flags.detach || flags.overwrite) {
         throw new FleetError("invalid", "--path takes none of --cancel, --detach and --overwrite");
       }
-      return await restorePath(context, stack, { ...flags, path });
+      return await restorePaths(context, stack, paths, flags);
     }
     if (flags.to !== undefined) {
       throw new FleetError("invalid", "--to needs --path: see fleet stack backups --files");

@@ -1,5 +1,5 @@
-/** `fleet stack restore --path`: brings back one file or folder, in its place or into a folder. */
-import { FleetError } from "../../src/base/errors.ts";
+/** `fleet stack restore --path`: brings back files or folders, in their place or into a folder. */
+import { FleetError, kindOf } from "../../src/base/errors.ts";
 import { printableLine } from "../../src/base/printable.ts";
 import { absolutePath } from "../../src/core/stack/paths.ts";
 import { SQLITE_ENDINGS } from "../../src/features/volumes/backups/files/model/backup_files.ts";
@@ -10,10 +10,10 @@ import type {
 import { confirm } from "../confirm.ts";
 import type { VerbContext } from "../verb.ts";
 import { backupLine, fetchListing } from "./backup_files.ts";
+import type { FoundPath } from "./backup_files.ts";
 import { stackPath } from "./follow_data.ts";
 
 interface Flags {
-  readonly path: string;
   readonly to?: string | undefined;
   readonly backup?: string | undefined;
   readonly dryRun?: boolean | undefined;
@@ -22,14 +22,41 @@ interface Flags {
 
 const filesText = (count: number): string => count === 1 ? "1 file" : `${count} files`;
 
-export async function restorePath(
+/** Finds all paths first, so that a mistyped one changes nothing. */
+export async function restorePaths(
   context: VerbContext,
   stack: string,
+  paths: readonly string[],
+  flags: Flags,
+): Promise<void> {
+  const all: FoundPath[] = [];
+  for (const path of paths) all.push(await findPath(context, stack, path, flags));
+  for (const found of all) await restorePath(context, stack, found, flags);
+}
+
+async function findPath(
+  context: VerbContext,
+  stack: string,
+  path: string,
+  { backup }: Flags,
+): Promise<FoundPath> {
+  try {
+    return await fetchListing(context, stack, { path, backup });
+  } catch (error) {
+    if (kindOf(error) !== "not-found" || !path.includes("*")) throw error;
+    const text = "--path takes no pattern: name the folder, or each file with a --path of its own";
+    throw new FleetError("invalid", text);
+  }
+}
+
+async function restorePath(
+  context: VerbContext,
+  stack: string,
+  { path, listing }: FoundPath,
   flags: Flags,
 ): Promise<void> {
   const { client, env, print } = context;
-  const { path, to, backup, dryRun: DryRun = false } = flags;
-  const listing = await fetchListing(context, stack, { path, backup });
+  const { to, dryRun: DryRun = false } = flags;
   print(backupLine(listing));
   if (to !== undefined) return await download(context, stack, listing, { to, dryRun: DryRun });
 
