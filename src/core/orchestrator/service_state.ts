@@ -113,7 +113,8 @@ function taskFailure(view: View, service: Service, tasks: Task[]): string | unde
   const failed = failedForGood(service.Spec, tasks);
   if (!failed) return undefined;
   if (getsTasks(view, service)) return;
-  return `${
-    failed.Status.Err ?? "a task failed"
-  }, and its restart policy allows no other try: mend the cause, then use "fleet service update --force ${service.Spec.Name}"`;
+  const cause = failed.Status.Err ?? "a task failed";
+  // A safe update takes the failed version back, and has its own advice.
+  if (service.Hold) return cause;
+  return `${cause}, and its restart policy allows no other try: mend the cause, then use "fleet service update --force ${service.Spec.Name}"`;
 }

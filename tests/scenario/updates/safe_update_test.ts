@@ -118,6 +118,17 @@ Deno.test("an undone update is one problem with the log, until the next version"
   assert.deepEqual(world.problems(), []);
 });
 
+Deno.test("an undone update advises no restart of the failed version, which is gone", async () => {
+  using world = await withShop(shopFile("app:latest", { restart: "no" }));
+  await update(world, 9);
+  assert.equal(await world.ended(), "undone");
+  await world.pass(8);
+  for (const told of [world.problems(), world.store.get("deployment", "shop.2")]) {
+    assert.match(JSON.stringify(told), /non-zero exit \(1\)/);
+    assert.doesNotMatch(JSON.stringify(told), /--force/);
+  }
+});
+
 Deno.test("a version that empties its volume is undone for its crash, without advice on data", async () => {
   const ends = [["failed", /non-zero exit \(1\)/], ["complete", /exit \(0\)/]] as const;
   for (const [State, crash] of ends) {
