@@ -90,7 +90,8 @@ export function* serviceChecks(view: View, service: Service, nowMs: number): Ite
         ...said,
         Kind: "image-missing",
         Title: "Image cannot be pulled",
-        WayOut: 'correct the image\'s name, or log in to its registry with "fleet registry login"',
+        WayOut:
+          'check the image\'s name and that the machine reaches its registry, or log in with "fleet registry login"',
         Actions: [{ ...change, Label: "Change image…" }],
       }
       : {
@@ -107,7 +108,10 @@ export function* serviceChecks(view: View, service: Service, nowMs: number): Ite
       Kind: "tasks-fail",
       Title: "Health check fails",
       Sentence: `${count}; ${reasonsOf(sick)}`,
-      WayOut: `correct its health check, or try "fleet restart ${shellWord(Subject)}"`,
+      WayOut:
+        `see why with "${WayOut}", and mend the app or its health check; if the app hangs: fleet restart ${
+          shellWord(Subject)
+        }`,
       Tasks: sick.length,
       Actions: [change],
       LogOf: logOf(sick[0]),

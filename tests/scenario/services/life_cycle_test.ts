@@ -117,6 +117,7 @@ Deno.test("service_healthy waits for a running task to become healthy", async ()
   cluster.report(ID, { State: "running", Message: HEALTH_MESSAGES.unhealthy });
   assert.match(await verdicts(cluster), /is unhealthy.*\nit waits for s_a/);
   assert.match(checks(cluster, "s_a"), /Health check fails/);
+  assert.match(checks(cluster, "s_a"), /fleet diagnose s_a/);
   cluster.report(ID, { State: "running", Message: "started" });
   assert.equal(await verdicts(cluster), "converged\nconverged");
 });

@@ -119,9 +119,13 @@ function proxyObstacles(view: View, serving: readonly string[]): string[] {
   const tasks = withCrashes(view.tasksOfService(id))
     .sort((a, b) => timeMs(b.CreatedAt) - timeMs(a.CreatedAt));
   const down = liveTasks(view, id).filter(({ Status }) => !isUp(Status));
-  const causes = down.filter(({ NodeID }) => !serving.includes(NodeID!)).flatMap(({ NodeID }) =>
+  const failures = down.filter(({ NodeID }) => !serving.includes(NodeID!)).flatMap(({ NodeID }) =>
     tasks.filter((task) => task.NodeID === NodeID).slice(0, 2)
-      .find(({ Status }) => Status.Err)?.Status.Err ?? []
+      .find(({ Status }) => Status.Err)?.Status ?? []
   );
+  const pullErrors = failures.filter(({ Fault }) => Fault?.Pull).map(({ Err }) => Err);
+  const otherErrors = failures.filter(({ Fault }) => !Fault?.Pull).map(({ Err }) => Err);
+  // The error of a pull is long, and differs between nodes by details such as a source port.
+  const causes = [...pullErrors.sort().slice(0, 1), ...otherErrors];
   return [...new Set(causes)].sort().map((cause) => `the proxy does not start: ${cause}`);
 }

@@ -54,3 +54,12 @@ Deno.test("a domain is served only where a proxy answers and knows it", () => {
     { Name: "a.lan", State: "served", Why, On: ["h2"] },
   );
 });
+
+Deno.test("a proxy whose image no node can pull is explained once", () => {
+  const refused = ["1", "2"].flatMap((node) => [
+    proxy(node, "ready"),
+    proxy(node, "rejected", { Err: `no answer at port 5000${node}`, Fault: { Pull: true } }),
+  ]);
+  const { Why } = seen({}, ...refused).domain;
+  assert.equal(Why, "the proxy does not start: no answer at port 50001");
+});
