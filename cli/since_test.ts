@@ -15,3 +15,9 @@ Deno.test("times without a zone are local times, and dates begin at the local mi
     else Deno.env.set("TZ", before);
   }
 });
+
+Deno.test("a mistyped time is answered with the forms of times, and of durations", () => {
+  for (const text of ["17:02", "yesterday", "2026-13-45"]) {
+    assert.throws(() => sinceText(text, 0), /invalid time.*2026-01-02T03:04.* 42m/);
+  }
+});

@@ -147,7 +147,7 @@ Deno.test("times are absolute, Unix seconds, or relative to now", () => {
   assert.equal(sinceText("2026-11-20T11:00:00Z", now), String(now / 1000 - 3600));
   assert.equal(sinceText("1700000000.5", now), "1700000000.5");
   assert.equal(sinceText("10m", now), (now / 1000 - 600).toFixed(3));
-  assert.throws(() => sinceText("yesterday", now), /invalid duration "yesterday"/);
+  assert.throws(() => sinceText("yesterday", now), /invalid time "yesterday"/);
 });
 
 Deno.test("events are one line each, and stop at Ctrl-C", async () => {
