@@ -103,3 +103,10 @@ Deno.test("a restore of a pattern does not claim that the backups lack its files
   await fleet(agent, "stack restore shop --yes --path ./b*");
   assert.deepEqual(restoredBy(agent), ["./b*"]);
 });
+
+Deno.test("a mistyped app is not said to have the common schedule", async () => {
+  const status = { Name: "shp", Data: [], IsCommon: true, Plan: { Schedule: "@daily" } };
+  await using agent = new FakeAgent(({ path }) => path.endsWith("/backups") ? [] : status);
+  const { err } = await fleet(agent, "stack backups shp");
+  assert.equal(err, "shp has no backups, and no data to back up: see fleet stack ls\n");
+});

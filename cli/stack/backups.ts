@@ -70,6 +70,9 @@ export const verb = defineVerb({
     show(env, renderList(withNotes(SHAPE, rows), rows, flags));
     if (stack === undefined || flags.quiet || flags.format !== undefined) return;
     const status = await dataStatus(context, stack);
+    if (rows.length + status.Data.length === 0 && status.Problem === undefined) {
+      return warn(`${stack} has no backups, and no data to back up: see fleet stack ls`);
+    }
     warn(planText(status));
     warnOfGrowth(context, status.Plan);
     if (status.GoodBackup?.Lacks) warn(`Not in the backup: ${lacksText(status.GoodBackup.Lacks)}`);
