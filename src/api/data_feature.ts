@@ -12,6 +12,8 @@ export interface NodesData {
   refresh(question: Question): Promise<ReadonlyMap<string, readonly NodeData[]>>;
   /** The containers outside fleet that mount the data. */
   plainUsers(question: Question): Promise<UsersByNode>;
+  /** The ids, `NAME@TIME`, of the older states of the data that each node has set aside. */
+  setAside(question: Question): Promise<ReadonlyMap<string, readonly string[]>>;
   /** Deletes a volume on a node. @throws FleetError */
   remove(name: string, nodeId: string): Promise<void>;
   /** Records that a person has deleted a volume on a node, so that no task waits for it. */

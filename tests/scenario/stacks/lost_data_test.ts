@@ -328,6 +328,18 @@ Deno.test("down --volumes and stack rm --volumes name the standby copies that st
   }
 });
 
+Deno.test("down --volumes and stack rm --volumes name the older data that was set aside", async () => {
+  const id = "shop_rows@2026-01-01T03:43:00.000Z";
+  for (const command of ["down -v", "stack rm -v -y shop"]) {
+    await using world = await shop();
+    world.aside.push({ id }, { id: "blog_rows@2026-01-01T03:43:00.000Z" });
+    const { code, text } = await world.run(command);
+    assert.match(text, new RegExp(`volume ${id} stays on h1: .* fleet volume prune ${id}$`, "m"));
+    assert.doesNotMatch(text, /blog_rows/);
+    assert.equal(code, 0);
+  }
+});
+
 Deno.test("down --volumes removes nothing while a node with the data is silent", async () => {
   await using world = await shop();
   world.isSilent = true;

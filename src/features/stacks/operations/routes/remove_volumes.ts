@@ -20,7 +20,8 @@ import type { OwnVolume } from "./own_volumes.ts";
 
 /**
  * Removes the volumes on all nodes, with their records, so that the next deployment starts empty.
- * Returns one entry for each volume and node. Its `Stays` says why the volume was not removed.
+ * Returns one entry for each volume and node, and for each older state of a removed volume.
+ * Its `Stays` says why the data was not removed.
  */
 export async function removeVolumes(
   parts: RouteParts,
@@ -64,7 +65,23 @@ export async function removeVolumes(
       }
     }
   }
-  return removals;
+  const removed = question.filter(({ name }) =>
+    removals.some(({ Name, Stays }) => Name === name && Stays === undefined)
+  );
+  const aside = await nodes.setAside(removed);
+  const { value: olderData } = await own.read((view) => olderDataThatStays(view, aside), signal);
+  return [...removals, ...olderData];
+}
+
+/** A restore, a move or an update has set this data aside, and it outlives its volume. */
+function olderDataThatStays(view: View, aside: ReadonlyMap<string, readonly string[]>): Removal[] {
+  return [...aside].flatMap(([nodeId, ids]) =>
+    ids.map((id) => ({
+      Name: id,
+      Node: nameOfNode(view, nodeId),
+      Stays: `it is older data that was set aside. To delete it: fleet volume prune ${id}`,
+    }))
+  );
 }
 
 /** What the nodes have answered, and the person who asks for the removal. */

@@ -46,6 +46,14 @@ export const nodesData = (backend: Backend, signal: AbortSignal): NodesData => (
       canAnswer: (node) => knowsCall(node, DATA_CALLS["data-users"]),
       ask: (request) => listPlainUsers(backend, request),
     }),
+  setAside: (question) =>
+    askNodes(backend, question, signal, {
+      canAnswer: (node) => knowsCall(node, DATA_CALLS["data-aside"]),
+      async ask(request) {
+        const batches = await listSetAside(backend, request);
+        return batches.flat().map(({ name, data }) => `${name}@${data.Time}`);
+      },
+    }),
   async remove(name, nodeId) {
     const args = { name, afterTasks: true };
     const options = { signal: AbortSignal.any([signal, AbortSignal.timeout(REMOVE_TIMEOUT_MS)]) };
