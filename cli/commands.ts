@@ -14,7 +14,7 @@ import { NOTIFY } from "./notify/verbs.ts";
 import { POLICY } from "./policy/verbs.ts";
 import { REGISTRY } from "./registry/verbs.ts";
 import { REPO } from "./repo/verbs.ts";
-import { SCHEDULE } from "./schedule/verbs.ts";
+import { SCHEDULE, SCHEDULE_NOTES } from "./schedule/verbs.ts";
 import { SECRET } from "./secret/verbs.ts";
 import { SERVICE } from "./service/verbs.ts";
 import { STACK, STACK_NOTES } from "./stack/verbs.ts";
@@ -128,7 +128,11 @@ export const COMMANDS: Entries = {
   ...EVERYDAY,
   node: { summary: "Manage nodes", verbs: NODE },
   service: { summary: "Manage services", verbs: SERVICE },
-  schedule: { summary: "Show what runs on a schedule", verbs: SCHEDULE },
+  schedule: {
+    summary: "Show the jobs that run on a schedule",
+    verbs: SCHEDULE,
+    notes: SCHEDULE_NOTES,
+  },
   stack: { summary: "Manage stacks", verbs: STACK, notes: STACK_NOTES },
   notify: { summary: "Get a message when something breaks", verbs: NOTIFY },
   repo: { summary: "Deploy stacks from Git", verbs: REPO },

@@ -1,6 +1,8 @@
 /** Tells a person who has just saved a schedule in which time zone it counts, and when it is due. */
 import { cronRule } from "../src/model/services/cron_rule.ts";
+import { restartPolicyOf } from "../src/model/services/defaults.ts";
 import { scheduleOf } from "../src/model/services/schedule.ts";
+import { isJobMode, modeOf } from "../src/model/services/service.ts";
 import type { ServiceSpec } from "../src/model/services/service_spec.ts";
 import type { VerbContext } from "./verb.ts";
 
@@ -40,8 +42,14 @@ export function tellNextJob(
   zoneSetting?: string,
 ): void {
   const saved = scheduleOf(spec);
-  const subject = spec.Name ? `run of ${spec.Name}` : "run";
-  tellNextRun(context, subject, { Schedule: saved?.expression, Zone: saved?.zone }, zoneSetting);
+  if (!saved) return;
+  const runsAlways = !isJobMode(modeOf(spec)) && restartPolicyOf(spec).Condition === "any";
+  const event = runsAlways ? "restart" : "run";
+  const subject = spec.Name ? `${event} of ${spec.Name}` : event;
+  tellNextRun(context, subject, { Schedule: saved.expression, Zone: saved.zone }, zoneSetting);
+  if (runsAlways) {
+    context.warn("It runs all the time. A command that ends needs the mode replicated-job.");
+  }
 }
 
 /** Such as `2026-11-21 04:00`. */

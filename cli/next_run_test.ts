@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { tellNextRun } from "./next_run.ts";
+import { tellNextJob, tellNextRun } from "./next_run.ts";
 import { FakeEnvironment } from "./testing/fake_environment.ts";
 
 function told(saved: Parameters<typeof tellNextRun>[2]): string[] {
@@ -20,4 +20,19 @@ Deno.test("a saved schedule names its zone, and its next run in local time", () 
   ]);
   assert.equal(told({ Schedule: "@every 6h" }).length, 1);
   for (const Schedule of ["", "never", undefined]) assert.deepEqual(told({ Schedule }), []);
+});
+
+Deno.test("a scheduled service that runs all the time has a next restart, and no next run", () => {
+  const toldOf = (spec: object): string => {
+    const lines: string[] = [];
+    const context = { env: new FakeEnvironment(), warn: (line: string) => lines.push(line) };
+    tellNextJob(context, { Name: "a", Labels: { "fleet.schedule": "@daily" }, ...spec });
+    return lines.join("\n");
+  };
+  assert.match(toldOf({}), /^Next restart of a: .*needs the mode replicated-job/s);
+  const runsOnce = { TaskTemplate: { RestartPolicy: { Condition: "none" } } };
+  for (const spec of [{ Mode: { ReplicatedJob: {} } }, runsOnce]) {
+    assert.match(toldOf(spec), /^Next run of a: /);
+    assert.doesNotMatch(toldOf(spec), /replicated-job/);
+  }
 });

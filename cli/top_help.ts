@@ -39,6 +39,7 @@ const WISHES: Readonly<Record<string, string>> = {
   "Deploy from CI, or without downtime": "fleet up --help",
   "Keep an app up when its machine dies": "fleet stack standby --help",
   "Get one file back from a backup": "fleet stack restore --help",
+  "Run a job on a schedule": "fleet schedule --help",
   "Rename an app": "fleet stack --help",
   "Remove an app with its data": "fleet stack rm --help",
 };

@@ -39,8 +39,8 @@ export const verb = defineVerb({
           "One file or folder: --path takes it as in the project (./data/a.pdf), with a\n" +
           "volume's name (uploads/a.pdf), or as in a container (web:/var/www/a.pdf).\n" +
           "It comes from the newest backup that has it. Replaced files are set aside, and\n" +
-          "newer files stay. fleet stack backups --files lists the paths. Repeat --path\n" +
-          "for several.",
+          "newer files stay. fleet stack backups --files lists the paths.\n" +
+          "To restore several, repeat --path.",
       )
       .examples(
         "fleet stack restore shop",
