@@ -99,8 +99,8 @@ Deno.test("the day outlasts a reboot, with one write an hour", async () => {
   }
   assert.deepEqual([...new Set(known)], [0, 12]);
   day.close();
-  for (const  of of["web", undefined]) {
-    assert.deepEqual(recorder(folder).day.of(of, endMs), day.of(of, endMs));
+  for (const name of ["web", undefined]) {
+    assert.deepEqual(recorder(folder).day.of(name, endMs), day.of(name, endMs));
   }
   Deno.truncateSync(`${folder}/day.json.gz`, 20);
   assert.equal(afterReboot(), 0);
