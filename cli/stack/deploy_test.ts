@@ -128,7 +128,7 @@ Deno.test("a dry run prints the changes and makes none", async () => {
   assert.equal(cluster.api.store.index, index);
   assert.match(
     out,
-    /^service shop_web: changes in place\n {4}image: .*web:1@.* -> reg\.example\/web:2\n/,
+    /^service shop_web: changes in place\n {4}image: .*web:1 -> reg\.example\/web:2\n/,
   );
 });
 

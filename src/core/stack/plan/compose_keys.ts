@@ -15,9 +15,11 @@ import type { ServiceSpec } from "../../../model/services/service_spec.ts";
 import { SHARING_LABELS } from "../../../model/services/sharing.ts";
 import { CONTAINER_NAME_LABEL, RULES_LABEL } from "../../../model/stacks/compose_labels.ts";
 import { RESUME_LABEL } from "../../../model/tasks/task_endings.ts";
+import { IMAGE_LABEL } from "../naming.ts";
 import {
   fileEntry,
   healthTestValue,
+  imageValue,
   mountEntry,
   networkEntries,
   portEntries,
@@ -33,7 +35,8 @@ interface ComposeKey {
   readonly key: string;
   /** The fields that hold the key's value, as `specDifferences` names them. */
   readonly fields: readonly string[];
-  readonly read: (spec: ServiceSpec) => Value;
+  /** `other` is the spec on the other side of the change. */
+  readonly read: (spec: ServiceSpec, other: ServiceSpec) => Value;
 }
 
 const NANO_CPUS = 1e9;
@@ -60,7 +63,11 @@ const row = (key: string, field: string, read: ComposeKey["read"]): ComposeKey =
 
 /** If one field of an object has a row, all its fields need one, or a new object would lack them. */
 const KEYS: readonly ComposeKey[] = [
-  row("image", "Image", (spec) => containerOf(spec).Image),
+  {
+    key: "image",
+    fields: ["Image", `Labels.${IMAGE_LABEL}`],
+    read: (spec, other) => imageValue(containerOf(spec).Image, containerOf(other).Image),
+  },
   row("command", "Args", (spec) => commandLine(containerOf(spec).Args)),
   row("entrypoint", "Command", (spec) => commandLine(containerOf(spec).Command)),
   row("user", "User", (spec) => containerOf(spec).User),

@@ -3,6 +3,7 @@
  * that the short syntax lacks follows in parentheses. Rare options are left out.
  */
 import type { ContainerSpec, Mount } from "../../../model/containers/container_spec.ts";
+import { withoutDigest, withShortDigest } from "../../../model/images/image_digest.ts";
 import { ownLabel } from "../../../model/labels/own_labels.ts";
 import { driverOptionsOf } from "../../../model/networks/endpoint_options.ts";
 import { portHosts, portRanges } from "../../../model/ports/port_texts.ts";
@@ -23,6 +24,12 @@ function withOptions(text: string, options: Options): string {
     .filter(([, value]) => value !== undefined && value !== "")
     .map(([key, value]) => `${key}: ${value}`);
   return given.length > 0 ? `${text} (${given.join(", ")})` : text;
+}
+
+/** The tag alone if it differs from that of `other`, and else with the beginning of its digest. */
+export function imageValue(image = "", other = ""): string {
+  const tag = withoutDigest(image);
+  return tag === withoutDigest(other) ? withShortDigest(image) : tag;
 }
 
 /** Such as `8080:80/tcp`, `127.0.0.1:8080:80/tcp`, or `80/tcp` if fleet chooses the number. */

@@ -71,8 +71,8 @@ export function specDifferences(before: ServiceSpec, after: ServiceSpec): FieldC
 
 function withFileForm(change: FieldChange, before: ServiceSpec, after: ServiceSpec): FieldChange {
   const inFile = composeKeysIn(change.field).flatMap(({ key, read }) => {
-    const old = read(before);
-    const next = read(after);
+    const old = read(before, after);
+    const next = read(after, before);
     return isSameValue(old, next) ? [] : [{ field: key, ...changeOf(old, next) }];
   });
   return inFile.length > 0 ? { ...change, inFile } : change;

@@ -2,6 +2,7 @@ import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import type { ServiceSpec } from "../../../model/services/service_spec.ts";
 import { desiredStack } from "../convert/desired.ts";
 import { loadStack } from "../load/load.ts";
+import { specDifferences } from "./differences.ts";
 import { planStack } from "./plan.ts";
 import type { FileStep, ObservedStack, ResolveImage } from "./plan.ts";
 import { planLines } from "./plan_text.ts";
@@ -102,7 +103,7 @@ Deno.test("an image that was changed by hand is reset, and the plan shows this",
     strictEqual(web.resolveImage, resolve !== "never");
     deepStrictEqual(planLines(plan, false).slice(-2), [
       "service shop_web: replaces 3 tasks because of image",
-      "    image: nginx:2@sha256:abc -> nginx:1",
+      "    image: nginx:2 -> nginx:1",
     ]);
   }
 });
@@ -367,4 +368,21 @@ Deno.test("a stopped service gets the file's changes, and stays stopped", async 
   strictEqual(spec.TaskTemplate?.ContainerSpec?.Image, "nginx:2");
   strictEqual(spec.Mode?.Replicated?.Replicas, 0);
   strictEqual(resumedSpec(spec)?.Mode?.Replicated?.Replicas, 5);
+});
+
+Deno.test("a new tag is one line without digests, and a new digest is shown short", async () => {
+  const pinned = async (image: string, digit: string) => {
+    const [spec] = (await desired(`services: {web: {image: "${image}"}}`)).services;
+    const task = spec!.TaskTemplate!;
+    const ContainerSpec = { ...task.ContainerSpec, Image: `${image}@sha256:${digit.repeat(64)}` };
+    return { ...spec, TaskTemplate: { ...task, ContainerSpec } };
+  };
+  const shown = async (image: string) =>
+    specDifferences(await pinned("web:1", "a"), await pinned(image, "b"))
+      .flatMap((change) => change.inFile ?? [change])
+      .map(({ field, before, after }) => `${field}: ${before} -> ${after}`);
+  deepStrictEqual(new Set(await shown("web:2")), new Set(["image: web:1 -> web:2"]));
+  deepStrictEqual(await shown("web:1"), [
+    "image: web:1@sha256:aaaaaaaaaaaa -> web:1@sha256:bbbbbbbbbbbb",
+  ]);
 });

@@ -1,9 +1,7 @@
 import { dataTitle } from "../../../model/data/task_data.ts";
 import type { DeploymentResult, VersionCause } from "../../stacks/model/stack.ts";
 import type { News } from "../model/happening.ts";
-
-/** A digest is cut as in Docker's tables. */
-const shortImage = (image = ""): string => image.replace(/(@sha256:\w{12})\w+$/, "$1");
+import { withShortDigest } from "../../../model/images/image_digest.ts";
 
 export function sentenceOf(news: News): string {
   const { Kind, Service, Node, Author, From, To, Count = 1 } = news;
@@ -28,13 +26,13 @@ export function sentenceOf(news: News): string {
       if (news.Data) return `the app was stopped for the restore${data}`;
       return `the stack was taken down${by}`;
     case "created":
-      return `${Service} was created${by} with ${shortImage(To)}`;
+      return `${Service} was created${by} with ${withShortDigest(To)}`;
     case "changed":
       if (news.Data) {
         return `${dataTitle(news.Data)}${where} was replaced, and its new files are used`;
       }
       return `${Service} was changed${by}${
-        To ? ` from ${shortImage(From)} to ${shortImage(To)}` : ""
+        To ? ` from ${withShortDigest(From)} to ${withShortDigest(To)}` : ""
       }`;
     case "scaled":
       return `${Service} was scaled${by} from ${From} to ${To}`;

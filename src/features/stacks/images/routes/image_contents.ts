@@ -8,6 +8,7 @@ import { imageOf } from "../../plan/core/missing_objects.ts";
 import type { EngineImage } from "./image_sources.ts";
 import { hasComposeRules, hasPolicyNever, pullsNow } from "./pull_rules.ts";
 import type { ImageWork } from "./image_work.ts";
+import { withoutDigest } from "../../../../model/images/image_digest.ts";
 
 type ImageVolumes =
   | { readonly kind: "known"; readonly paths: readonly string[] }
@@ -71,8 +72,6 @@ export function mayPull({ request }: ImageWork, { spec }: ServicePlan): boolean 
   if (request.Resolve === "never") return false;
   return hasComposeRules(spec) && keepsVolumes(spec) && !hasPolicyNever(spec);
 }
-
-export const withoutDigest = (image: string): string => image.split("@", 1)[0]!;
 
 /**
  * Whether an earlier deployment has read the same image, and no removed mount uncovers a volume.

@@ -15,7 +15,7 @@ import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
 import { imageOf } from "../../plan/core/missing_objects.ts";
 import type { DeployRequest } from "../../deploy/model/request.ts";
 import type { Version } from "../../model/stack.ts";
-import { lacksHealthCheck, newVolumesOf, withoutDigest } from "./image_contents.ts";
+import { lacksHealthCheck, newVolumesOf } from "./image_contents.ts";
 import { ImageSources } from "./image_sources.ts";
 import type { PullFailure } from "./image_sources.ts";
 import { restoreTag } from "./container_image.ts";
@@ -33,6 +33,7 @@ import {
   needsImageFirst,
   pullsNow,
 } from "./pull_rules.ts";
+import { withoutDigest } from "../../../../model/images/image_digest.ts";
 
 export class Images {
   readonly warnings: Set<string> = new Set();

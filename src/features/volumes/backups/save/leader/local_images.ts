@@ -6,6 +6,7 @@ import { heldName, isFromEngine } from "../../../../images/model/engine_copy.ts"
 import { STACK_CALLS } from "../../../../stacks/model/stack_calls.ts";
 import type { StackPart, StackState } from "../../model/stack_backup.ts";
 import type { JobRun } from "../../../jobs/leader/job_run.ts";
+import { withoutDigest } from "../../../../../model/images/image_digest.ts";
 
 /** The services' local images. `parts` is the saved data, whose first node is asked. */
 export async function localImages(
@@ -22,8 +23,6 @@ export async function localImages(
   }
   return local;
 }
-
-const withoutDigest = (image: string): string => image.split("@")[0]!;
 
 /** Whether the image may be only in an engine, and neither in a registry nor in the cluster. */
 async function isLocal(run: JobRun, image: string, nodeId: string): Promise<boolean> {
