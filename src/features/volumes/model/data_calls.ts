@@ -145,12 +145,18 @@ export const DATA_CALLS = callTable("volumes", {
   },
   /** The containers outside fleet that mount the data. */
   "data-users": { level: 3, timeoutMs, args: obj({ names }), answer: list(PlainUser) },
-  /** The older states of this data that the node has set aside. */
+  /**
+   * The older states of this data that the node has set aside. `Partial` has the ids of those with
+   * only the files that a restore has changed.
+   */
   "data-aside": {
     level: 3,
     timeoutMs,
     args: obj({ names }),
-    answer: obj({ Aside: list(obj({ id: str, kind: opt(str), writtenAt: opt(str) })) }),
+    answer: obj({
+      Aside: list(obj({ id: str, kind: opt(str), writtenAt: opt(str) })),
+      Partial: opt(list(str)),
+    }),
   },
   /** The other names of the same data. */
   "data-aliases": {

@@ -6,7 +6,7 @@ import { fingerprintOf } from "../freeze/adapters/fingerprint.ts";
 import { machineFamily, missingOf } from "../../../base/installed.ts";
 import { installCommand, programsOf } from "../../../base/programs.ts";
 import { countingBytes, serveCalls } from "../../../roles/exchange/node_calls.ts";
-import { AsideTimes } from "../set_aside/adapters/entry_times.ts";
+import { AsideTimes, partialAsideIds } from "../set_aside/adapters/entry_times.ts";
 import { NodeVolumes } from "../adapters/node_volumes.ts";
 import { silentMounts } from "../disks/adapters/silent_mounts.ts";
 import { plainUsers } from "../inventory/adapters/plain_users.ts";
@@ -163,7 +163,8 @@ export class OwnVolumes {
       },
       "data-aside": async ({ names }, { signal }) => {
         const own = await volumes.engine.ownFolder(signal);
-        return { Aside: await this.#asideTimes.list(own, names, signal) };
+        const Aside = await this.#asideTimes.list(own, names, signal);
+        return { Aside, Partial: partialAsideIds(own, names) };
       },
       "data-aliases": ({ name, folders }, { signal }) =>
         volumes.data.aliases(name, folders, signal),

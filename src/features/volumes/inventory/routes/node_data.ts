@@ -51,7 +51,10 @@ export const nodesData = (backend: Backend, signal: AbortSignal): NodesData => (
       canAnswer: (node) => knowsCall(node, DATA_CALLS["data-aside"]),
       async ask(request) {
         const batches = await listSetAside(backend, request);
-        return batches.flat().map(({ name, data }) => `${name}@${data.Time}`);
+        return batches.flatMap(({ whole, partialIds }) => [
+          ...whole.map(({ name, data }) => `${name}@${data.Time}`),
+          ...partialIds,
+        ]);
       },
     }),
   async remove(name, nodeId) {
@@ -152,7 +155,7 @@ async function recordSetAsideData(
     ask: (request) => listSetAside(backend, request),
   });
   // Each node has answered with one list for each batch of names.
-  const entries = [...answers.values()].flat(2);
+  const entries = [...answers.values()].flat().flatMap(({ whole }) => whole);
   const lists = [...Map.groupBy(entries, ({ name }) => name)]
     .map(([name, found]) => ({ name, aside: found.map(({ data }) => data) }));
   if (lists.length > 0) await backend.call("volume.aside", { lists }, signal);
@@ -177,7 +180,7 @@ function listSetAside(backend: Backend, { nodeId, names, signal }: NodeRequest) 
   return Promise.all(
     nameBatches(names).map(async (batch) => {
       const answer = await callNode(nodeLink(backend), nodeId, call, { names: batch }, { signal });
-      return asideIn(answer, nodeId, batch);
+      return { whole: asideIn(answer, nodeId, batch), partialIds: answer.Partial ?? [] };
     }),
   );
 }

@@ -17,6 +17,12 @@ type RestorableData =
   /** Other data has replaced this data. It can have lain unused for months before TIME. */
   | { readonly id: string; readonly writtenAt: string };
 
+/** The ids of the entries that have only the files which a restore has changed. */
+export const partialAsideIds = (ownFolder: string, names: readonly string[]): string[] =>
+  listLeftovers(ownFolder, () => false)
+    .filter(({ name, kind }) => kind === "changes" && names.includes(name))
+    .map(({ id }) => id);
+
 export class AsideTimes {
   /** The time of the last write, by id. Set-aside data never changes. */
   readonly #lastWrites = new Map<string, string>();
