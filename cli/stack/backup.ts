@@ -8,7 +8,7 @@ import type {
   StackResult,
 } from "../../src/features/volumes/backups/model/stack_backup.ts";
 import { bytesText } from "../render/text.ts";
-import { forEachReference, warnOfFailure } from "../several.ts";
+import { errorLine, forEachReference, warnOfFailure } from "../several.ts";
 import { checkWhole, gapWarnings } from "../volume/backup_gaps.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
 import { addKeepFlags, backupPlan, warnOfGrowth } from "../volume/backup_flags.ts";
@@ -81,7 +81,8 @@ export const verb = defineVerb({
       warnOfGrowth(context, status.Plan);
     }
     if (plan) return;
-    let failures = 0;
+    // A cause such as a missing repository fails every stack with the same words.
+    const failures = new Set<string>();
     for (const stack of all ? await stacksWithData(context) : args) {
       try {
         const before = detach ? [] : await tasksBefore(context);
@@ -94,11 +95,11 @@ export const verb = defineVerb({
         await untilRunningAfterBackup(context, before, Names);
         checkWhole(stack, Missing);
       } catch (error) {
-        warnOfFailure(context, error);
-        failures++;
+        if (!failures.has(errorLine(error))) warnOfFailure(context, error);
+        failures.add(errorLine(error));
       }
     }
-    return failures > 0 ? 1 : 0;
+    return failures.size > 0 ? 1 : 0;
   },
 });
 
