@@ -39,6 +39,15 @@ export interface FoundPath {
   readonly listing: BackupListing;
 }
 
+/** For a path as the manager writes it, whatever the current folder is. */
+export function listExactPath(
+  { client }: VerbContext,
+  stack: string,
+  wanted: Wanted,
+): Promise<BackupListing> {
+  return client.get<BackupListing>(`${stackPath(stack)}/backup-files`, { query: { ...wanted } });
+}
+
 /**
  * Fails if no backup has the path. In a subfolder of the project, a relative path counts from there
  * first, as in the shell. It can still be a path that a list has printed, or begin with a volume.
@@ -48,10 +57,9 @@ export async function fetchListing(
   stack: string,
   wanted: Wanted,
 ): Promise<FoundPath> {
-  const url = `${stackPath(stack)}/backup-files`;
   const list = async (path: string) => ({
     path,
-    listing: await context.client.get<BackupListing>(url, { query: { ...wanted, path } }),
+    listing: await listExactPath(context, stack, { ...wanted, path }),
   });
   const fromHere = await pathFromProject(context, stack, wanted.path);
   if (fromHere === undefined) return await list(wanted.path);
@@ -102,7 +110,7 @@ export async function listFiles(
   const { env, warn } = context;
   const wanted = { ...splitPattern(path), backup: flags.backup };
   const { listing } = await fetchListing(context, stack, wanted);
-  const { Backup, Entry, Entries, Total } = listing;
+  const { Backup, Entry, Entries, Total, MountedBelow } = listing;
   const isForPeople = !flags.quiet && flags.format === undefined;
   // JSON and YAML escape a line break in a name. In any other form, it could fake a row.
   const isEscaped = flags.format === "json" || flags.format === "yaml";
@@ -118,6 +126,9 @@ export async function listFiles(
   if (Total > Entries.length) {
     const example = printableLine(shellWord(`${Entry.Path}/a*`));
     warn(`${Total - Entries.length} more are not shown: give a pattern, such as ${example}`);
+  }
+  if (MountedBelow) {
+    warn(printableLine(`Mounted below it, and not listed here: ${MountedBelow.join(", ")}`));
   }
   if (!isForPeople) return;
   if (path === "") warn(`To look into a folder: fleet stack backups --files ${stack} PATH`);

@@ -40,14 +40,14 @@ Deno.test("--to puts no database beside the log of another one", async () => {
 });
 
 /** An agent whose backup has these files, and which restores any of them. */
-function agentWith(paths: readonly string[]): FakeAgent {
+function agentWith(paths: readonly string[], below: Record<string, string[]> = {}): FakeAgent {
   const Backup = { ID: "4f2a91c0", Time: "2026-01-02T03:04:05Z" };
   return new FakeAgent(({ method, query, body }) => {
     if (method === "POST") return { ...body as object, Node: "h1", Added: 1 };
     const Path = query["path"] ?? "";
     if (!paths.includes(Path)) return refusal(404, `no backup of shop has ${Path}`);
     const Entry = { Name: Path.split("/").at(-1), Type: "file", Path };
-    return { Backup, Entry, Entries: [Entry], Total: 1 };
+    return { Backup, Entry, Entries: [Entry], Total: 1, MountedBelow: below[Path] };
   });
 }
 
@@ -94,6 +94,23 @@ Deno.test("each --path is restored, and none if the backups lack one", async () 
   assert.deepEqual(restoredBy(agent), []);
   await fleet(agent, "stack restore shop --yes --path ./a --path ./b");
   assert.deepEqual(restoredBy(agent), ["./a", "./b"]);
+});
+
+Deno.test("a container's folder comes back with the mounts below it, each once", async () => {
+  await using agent = agentWith(["/www", "shop_up", "./logs"], { "/www": ["shop_up", "./logs"] });
+  await fleet(agent, "stack restore shop --yes --path /www --path ./logs");
+  assert.deepEqual(restoredBy(agent), ["/www", "shop_up", "./logs"]);
+  const { err } = await fleet(agent, "stack backups --files shop /www");
+  assert.match(err, /Mounted below it, and not listed here: shop_up, \.\/logs\n/);
+});
+
+Deno.test("a failure that all apps share is printed once", async () => {
+  await using agent = new FakeAgent(({ method }) =>
+    method === "POST" ? refusal(409, "the cluster has no backup repository") : []
+  );
+  const { err, code } = await fleet(agent, "stack backup shop blog");
+  assert.equal(err, "Error response from daemon: the cluster has no backup repository\n");
+  assert.equal(code, 1);
 });
 
 Deno.test("a restore of a pattern does not claim that the backups lack its files", async () => {

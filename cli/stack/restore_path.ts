@@ -9,7 +9,7 @@ import type {
 } from "../../src/features/volumes/backups/files/model/backup_files.ts";
 import { confirm } from "../confirm.ts";
 import type { VerbContext } from "../verb.ts";
-import { backupLine, fetchListing } from "./backup_files.ts";
+import { backupLine, fetchListing, listExactPath } from "./backup_files.ts";
 import type { FoundPath } from "./backup_files.ts";
 import { stackPath } from "./follow_data.ts";
 
@@ -30,8 +30,25 @@ export async function restorePaths(
   flags: Flags,
 ): Promise<void> {
   const all: FoundPath[] = [];
-  for (const path of paths) all.push(await findPath(context, stack, path, flags));
-  for (const found of all) await restorePath(context, stack, found, flags);
+  for (const path of paths) all.push(...await findWithMounts(context, stack, path, flags));
+  const byEntry = new Map(all.map((found) => [found.listing.Entry.Path, found]));
+  for (const found of byEntry.values()) await restorePath(context, stack, found, flags);
+}
+
+/** A folder in a container includes the data that is mounted below it, from the same backup. */
+async function findWithMounts(
+  context: VerbContext,
+  stack: string,
+  path: string,
+  flags: Flags,
+): Promise<FoundPath[]> {
+  const outer = await findPath(context, stack, path, flags);
+  const { Backup, MountedBelow = [] } = outer.listing;
+  const all = [outer];
+  for (const path of MountedBelow) {
+    all.push({ path, listing: await listExactPath(context, stack, { path, backup: Backup.ID }) });
+  }
+  return all;
 }
 
 async function findPath(

@@ -20,14 +20,19 @@ Deno.test("a file comes back while the app runs, by each of its names", () =>
     const restore = "fleet stack restore shop --yes --path";
     const repository = `${h1.labHost.layout.folder}/repository`;
     await quickRepository(repository, PASSWORD);
-    const web = idleService("./data:/var/www", "uploads:/uploads", "./conf:/etc/web:ro");
-    await h1.writeProject(cwd, { services: { web }, volumes: { uploads: {} } });
+    const web = idleService(
+      "./data:/var/www",
+      "uploads:/uploads",
+      "./conf:/etc/web:ro",
+      "notes:/var/www/notes",
+    );
+    await h1.writeProject(cwd, { services: { web }, volumes: { uploads: {}, notes: {} } });
     await sh(`mkdir -p conf data/invoices data/pg; echo site >conf/site
-      echo 15 >data/pg/PG_VERSION; echo WORD=first >.env
+      echo 15 >data/pg/PG_VERSION; echo WORD=first >.env; ln -s pg data/current
       echo bill >data/invoices/42.pdf; chown 1234:56 data/invoices/42.pdf; chmod 640 data/invoices/42.pdf
       touch -d @1000000000 data/invoices/42.pdf; head -c 20M /dev/urandom >data/large
       echo ${PASSWORD} >../password; fleet up
-      fleet exec web sh -c 'echo photo >/uploads/a.jpg' </dev/null
+      fleet exec web sh -c 'echo photo >/uploads/a.jpg; echo note >/var/www/notes/a' </dev/null
       fleet volume repository --password-file ../password ${repository}; fleet stack backup shop
       rm -r data/invoices; fleet stack backup shop`);
     const container = await sh("docker ps -q");
@@ -58,9 +63,14 @@ Deno.test("a file comes back while the app runs, by each of its names", () =>
     assert.match(await sh("fleet volume ls"), /shop_uploads@.* only the files that a restore/);
     await sh(`${restore} ./data --to ../copy; cmp data/large ../copy/data/large`);
 
+    await sh(`fleet exec web rm /var/www/notes/a </dev/null; ${restore} /var/www
+      fleet exec web grep note /var/www/notes/a </dev/null`);
+    assert.match(await sh(`! ${restore} ./data/current/PG_VERSION`), /\.\/data\/current is a link/);
+
     const refused = await sh(`echo 16 >data/pg/PG_VERSION; ! ${restore} ./data/pg`);
     assert.match(refused, /pg\/PG_VERSION belongs to a database, and the app is running/);
     assert.equal(await sh("docker ps -q"), container);
     await sh(`fleet compose -p shop stop; ${restore} ./data/pg; grep 15 data/pg/PG_VERSION`);
+    assert.match(await sh("fleet stack rm --volumes --yes shop"), /volume shop_uploads@\S+ stays/);
     await sh(`fleet volume prune --yes; test ! -e ${aside}`);
   }));

@@ -53,6 +53,17 @@ Deno.test("a path comes from the newest backup that has it, on the node that has
   assert.deepEqual(entries.map(({ Actor, ObjectName }) => [Actor, ObjectName]), [["ann", "shop"]]);
 });
 
+Deno.test("a path through a link is not said to be missing", async () => {
+  using world = await backedUpShop();
+  const types: Record<string, string> = { "": "folder", "/current": "link" };
+  world.answers.set("backup-files", (request) => {
+    const Type = types[(request as { inner: string }).inner];
+    return { Entry: Type && { Name: "a", Type }, Entries: [], Total: 0 };
+  });
+  await assert.rejects(world.list("/media/current/a/b"), /shop_media\/current is a link/);
+  await assert.rejects(world.list("/media/other/b"), /no backup of shop has/);
+});
+
 Deno.test("a deployer reaches only the files of their stack's own data, and a viewer none", async () => {
   using world = await backedUpShop(
     shopFile("app:1", { tool: { image: "tool", volumes: ["/srv/host:/host"] } }),

@@ -216,6 +216,30 @@ function containerMeanings(
     .map((part) => ({ kind: "data", part, inner }));
 }
 
+/**
+ * The paths of the other data that a container sees below a folder: a volume on `/www/uploads` is
+ * below `/www`, and is a part of its own. Empty unless `given` is a path in a container.
+ */
+export function dataMountedBelow(record: StackRecord, given: string): string[] {
+  const scope = scopeOf(record, given);
+  if (!isFolder(scope.path)) return [];
+  const folder = cleanPath(scope.path);
+  const dataAt = (service: string, path: string): InData[] =>
+    containerMeanings(record, scope, service, path).filter((meaning) => meaning.kind === "data");
+
+  const paths = mountsOf(record)
+    .filter(({ service, target }) => scope.services.includes(service) && isInside(target, folder))
+    .flatMap(({ service, target }) => {
+      const [outer] = dataAt(service, folder);
+      if (!outer) return [];
+      const isInOuter = ({ part, inner }: InData) =>
+        part === outer.part && isAtOrBelow(inner, outer.inner);
+      return dataAt(service, target).filter((data) => !isInOuter(data));
+    })
+    .map(({ part, inner }) => pathOfPart(record, part) + inner);
+  return [...new Set(paths)];
+}
+
 /** The path in the innermost folder of data around it, on each node that has this folder. */
 function hostMeanings(parts: readonly SavedPart[], path: string): Meaning[] {
   const around = parts.filter(({ Name }) => isAtOrBelow(path, Name));

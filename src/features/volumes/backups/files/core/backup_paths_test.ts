@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import type { StackRecord } from "../../model/stack_backup.ts";
-import { describePart, pathOfPart, resolvePath } from "./backup_paths.ts";
+import { dataMountedBelow, describePart, pathOfPart, resolvePath } from "./backup_paths.ts";
 
 const service = (name: string, ...mounts: string[]) => ({
   Name: `shop_${name}`,
@@ -87,4 +87,25 @@ Deno.test("a list does not guess the type of a mounted path from its name", () =
     "mount",
     "folder",
   ]);
+});
+
+Deno.test("a container's folder includes the data that is mounted below it", () => {
+  const Services = [
+    service("web", "/stacks/shop/data:/www", "shop_uploads:/www/a/up:new", "shop_cache:/www/cache"),
+    // The inner mount shows what the outer one has there anyway.
+    service("cron", "/stacks/shop/data:/site", "/stacks/shop/data/logs:/site/logs"),
+  ];
+  const nested = { ...record, State: { ...record.State, Services } } as unknown as StackRecord;
+  const expected = {
+    "/www": ["shop_uploads/new"],
+    "web:/www/a/": ["shop_uploads/new"],
+    "/www/a/up": [],
+    "/www/b": [],
+    "/site": [],
+    "./data": [],
+    "/stacks/shop/data": [],
+  };
+  for (const [path, below] of Object.entries(expected)) {
+    assert.deepEqual(dataMountedBelow(nested, path), below, path);
+  }
 });

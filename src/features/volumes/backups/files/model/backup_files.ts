@@ -41,6 +41,8 @@ export interface BackupListing {
   readonly Entries: readonly BackupFile[];
   /** The number of entries without that limit. */
   readonly Total: number;
+  /** For a folder in a container: the paths of other data that is mounted below it. */
+  readonly MountedBelow?: readonly string[];
 }
 
 /** The numbers of files and links that a restore of a path has handled. */

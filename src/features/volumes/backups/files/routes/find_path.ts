@@ -21,6 +21,7 @@ import { checkOwnData } from "../../restore/routes/restore_rights.ts";
 import { checkSound, isRestricted } from "../../restore/routes/stack_rehearsal.ts";
 import { nodesForBackups } from "../../schedules/core/backup_nodes.ts";
 import {
+  dataMountedBelow,
   describePart,
   pathOfPart,
   projectFolder,
@@ -38,6 +39,8 @@ import { FILE_CALLS } from "../model/file_calls.ts";
 /** The search for a missing path covers this many older backups, and opens this many of them. */
 const MAX_SEARCHED = 200;
 const MAX_OPENED = 20;
+/** The search for a link above a missing path goes up this many folders. */
+const MAX_PARENTS = 8;
 const MAX_PATH_CHARS = 4_096;
 
 export interface PathRequest extends Pick<RouteParts, "own" | "person" | "recordSeal" | "reader"> {
@@ -68,7 +71,7 @@ export interface FoundPath {
 /** What one backup has at the path. `data` is set if it has the volume or folder around it. */
 type Lookup =
   | { readonly kind: "found"; readonly found: FoundPath }
-  | { readonly kind: "missing"; readonly data?: InData };
+  | { readonly kind: "missing"; readonly record: StackRecord; readonly data?: InData };
 
 const NO_FILES: OwnFiles = { tree: new Map() };
 
@@ -89,6 +92,7 @@ export async function findPath(request: PathRequest): Promise<FoundPath> {
   );
   const found = await search(request, others.slice(0, MAX_SEARCHED), { backup: chosen, lookup });
   if (!found) {
+    if (lookup.data) await checkNoLinkAbove(request, lookup.record, lookup.data);
     const which = others.length > MAX_SEARCHED
       ? `none of the ${MAX_SEARCHED} newest backups`
       : "no backup";
@@ -111,6 +115,27 @@ function checkVersions(view: View): void {
   const nodes = nodesForBackups(view);
   const hasNewNode = nodes.some((node) => knowsCall(node, FILE_CALLS["backup-files"]));
   if (nodes[0] && !hasNewNode) throw upgradeRefusal(nodes[0], FILES_WORK);
+}
+
+/** A backup has a link without the files behind it. They can be there under their real path. */
+async function checkNoLinkAbove(
+  { own, signal }: PathRequest,
+  record: StackRecord,
+  { part, inner }: InData,
+): Promise<void> {
+  let parent = inner;
+  for (let steps = 0; steps < MAX_PARENTS; steps++) {
+    parent = parent.slice(0, parent.lastIndexOf("/"));
+    if (parent === "") return;
+    const args = { snapshot: part.Snapshot, name: part.Name, inner: parent };
+    const { Entry } = await askAnyNode(own, FILE_CALLS["backup-files"], args, signal);
+    if (!Entry) continue;
+    if (Entry.Type !== "link") return;
+    const link = pathOfPart(record, part) + parent;
+    const text =
+      `${link} is a link, which a backup does not follow: use the path that it points to`;
+    throw new FleetError("not-found", text);
+  }
 }
 
 interface Miss {
@@ -167,7 +192,7 @@ async function lookUp(request: PathRequest, backup: StackBackup): Promise<Lookup
   if (meaning?.kind === "data") return await lookUpData(request, backup, record, meaning);
   const ownFiles = await readOwnFiles(request, record);
   const path = await mountedPath(request, record, ownFiles) ?? meaning?.path;
-  if (path === undefined) return { kind: "missing" };
+  if (path === undefined) return { kind: "missing", record };
   return await lookUpOnHost(request, { Backup: backup, record, ownFiles }, path);
 }
 
@@ -186,7 +211,7 @@ async function mountedPath(
 }
 
 async function lookUpData(
-  { own, stack, person, pattern, signal }: PathRequest,
+  { own, stack, path, person, pattern, signal }: PathRequest,
   Backup: StackBackup,
   record: StackRecord,
   data: InData,
@@ -197,17 +222,19 @@ async function lookUpData(
   }
   const args = { snapshot: part.Snapshot, name: part.Name, inner, pattern };
   const { Entry, Entries, Total } = await askAnyNode(own, FILE_CALLS["backup-files"], args, signal);
-  if (!Entry) return { kind: "missing", data };
+  if (!Entry) return { kind: "missing", record, data };
   const Path = pathOfPart(record, part) + inner;
   // Beside a file, the entries are SQLite's files, whose names begin with the file's name.
   const pathOf = (name: string) =>
     Entry.Type === "folder" ? `${Path}/${name}` : Path + name.slice(Entry.Name.length);
+  const MountedBelow = dataMountedBelow(record, path);
   const listing: BackupListing = {
     Backup,
     // On the node, the top of a volume has the name `_data`.
     Entry: { ...Entry, Name: (part.Name + inner).split("/").at(-1)!, Path },
     Entries: Entries.map((entry) => ({ ...entry, Path: pathOf(entry.Name) })),
     Total,
+    ...(MountedBelow.length > 0 && { MountedBelow }),
   };
   return { kind: "found", found: { record, meaning: data, listing, ownFiles: NO_FILES } };
 }
@@ -234,7 +261,7 @@ async function lookUpOnHost(
         .filter(({ Name }) => maySee(view, person, stack, Name)),
     signal,
   );
-  if (!isTop && !tree.has(path) && parts.length === 0) return { kind: "missing" };
+  if (!isTop && !tree.has(path) && parts.length === 0) return { kind: "missing", record };
 
   const files = (Entry.Type === "folder" ? pathsIn(tree, path) : [path]).map(describe);
   const entries = [...parts.map((part) => describePart(record, part)), ...files]
