@@ -51,11 +51,17 @@ export class BlobStore {
     this.#now = now;
   }
 
-  /** Creates the folders, and removes the unfinished uploads of an earlier process. */
+  /**
+   * Creates the folders, and removes the unfinished uploads of an earlier process. Their folder
+   * stays, because a full disk would have no room to make it again.
+   */
   async open(): Promise<void> {
-    await Deno.remove(`${this.#folder}/uploads`, { recursive: true }).catch(() => {});
-    await Deno.mkdir(`${this.#folder}/uploads`, { recursive: true, mode: 0o700 });
+    const uploads = `${this.#folder}/uploads`;
+    await Deno.mkdir(uploads, { recursive: true, mode: 0o700 });
     await Deno.mkdir(`${this.#folder}/sha256`, { recursive: true, mode: 0o700 });
+    for await (const { name } of Deno.readDir(uploads)) {
+      await Deno.remove(`${uploads}/${name}`).catch(() => {});
+    }
   }
 
   /**

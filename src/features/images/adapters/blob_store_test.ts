@@ -242,3 +242,15 @@ Deno.test("a slow reader of a damaged file does not delete its replacement", asy
   await assert.rejects(Array.fromAsync(slow), /was damaged/);
   assert.deepEqual([node.files(), node.damaged], [[digest.slice(7)], [digest]]);
 });
+
+Deno.test("a restart deletes unfinished uploads, and keeps their folder for a full disk", async () => {
+  const folder = await Deno.makeTempDir();
+  const restart = () => new BlobStore(folder, () => Infinity).open();
+  await restart();
+  Deno.writeTextFileSync(`${folder}/uploads/unfinished`, "a");
+  using uploads = Deno.openSync(`${folder}/uploads`);
+  await restart();
+  assert.notEqual(uploads.statSync().nlink, 0);
+  assert.deepEqual([...Deno.readDirSync(`${folder}/uploads`)], []);
+  Deno.removeSync(folder, { recursive: true });
+});
