@@ -71,11 +71,16 @@ Deno.test("a name server keeps its address and its port", async (t) => {
       },
     );
 
-    await t.step("up prints the task's node for mail, and the doctor its conflict", async () => {
+    await t.step("up prints where mail arrives, and the doctor its conflict", async () => {
       const httpd = ["sh", "-c", "echo ok >/www/index.html; exec httpd -f -p 25 -h /www"];
       const mail = composeService(httpd, { ports: ["25:25"], deploy: pinned("h2") });
       const { stdout } = await up("post", { mail });
-      assert(stdout.endsWith(`  mail  ${h2.address}:25\n`), stdout);
+      // The name server has drawn the floating address to h2.
+      assert(stdout.endsWith(`  mail  ${address}:25\n`), stdout);
+      await until(
+        "it answers there",
+        async () => await on(h1, `curl -sm1 ${address}:25`) === "ok\n",
+      );
       await lab.fleet("h1", "floating", "add", "--node", "h1", near(201));
       await doctorSays(lab, "h1", 0, /h1 holds it, and runs no task of post_mail/);
       await lab.fleet("h1", "floating", "add", "-d", near(201));
