@@ -45,7 +45,8 @@ Deno.test("an app's card names a newer image, and its update is undone with one 
     await look("trial", "[data-updating]:has-text('Trying the new version')");
     await page.waitForSelector("[data-stack-updates]:has-text('the update was undone')");
     assert.deepEqual(await shop.serving(), { version: 1, lost: [], isMigrated: false });
-    await look("undone", "[data-stack-updates] code:has-text('cannot start with')");
+    await page.click("[data-stack-updates] summary:has-text('Its last lines')");
+    await look("undone", "[data-stack-updates] pre:has-text('cannot start with')");
     await page.click("[data-stack-updates] >> text=Settings…");
     await page.fill("dialog input[placeholder]", "0 4 * * 0");
     await look("settings", "dialog[open]");
