@@ -39,6 +39,11 @@ export class ContainerNames {
   /** By task id, until the task is removed. */
   readonly #claims = new Map<string, { readonly id: string | undefined; readonly name: string }>();
   readonly #starting = new Set<string>();
+  /**
+   * The ids of the containers that have died and not started again. Docker 20.10 sends that event
+   * while it still lists the container as running.
+   */
+  readonly #dead = new Set<string>();
   /** The names that the engine has refused, until an event frees them or the next retry. */
   readonly #refused = new Set<string>();
   readonly #passes = new Semaphore(1);
@@ -103,6 +108,8 @@ export class ContainerNames {
   async starting(task: Task, start: () => Promise<void>): Promise<void> {
     const rivals = this.#rivalsOf(task);
     this.#starting.add(task.ID);
+    // The event of this start can arrive after the engine's answer.
+    this.#dead.delete(this.#claims.get(task.ID)?.id ?? "");
     this.#listAgain(rivals);
     try {
       // Any new neighbour can need a name that a running container hides.
@@ -124,13 +131,17 @@ export class ContainerNames {
   async run(signal: AbortSignal): Promise<void> {
     const onGap = (): void => {
       this.#refused.clear();
+      this.#dead.clear();
       this.#listAgain("all");
     };
-    const onEvent = ({ Actor }: EngineEvent): void => {
+    const onEvent = ({ Action, Actor }: EngineEvent): void => {
       const { name = "", oldName = name, ...labels } = Actor?.Attributes ?? {};
       const isOwn = labels[LABEL.owner] === this.#nodeId && PROJECT_LABEL in labels;
       if (this.#refused.delete(oldName.replace(/^\//, ""))) this.wake();
-      if (isOwn && Actor?.ID) this.#listAgain([Actor.ID]);
+      if (!isOwn || !Actor?.ID) return;
+      if (Action === "die") this.#dead.add(Actor.ID);
+      if (Action === "start" || Action === "destroy") this.#dead.delete(Actor.ID);
+      this.#listAgain([Actor.ID]);
     };
     const filters = { type: ["container"], event: CHANGES };
     const following = followEvents(this.#engine, filters, { onEvent, onGap }, signal)
@@ -186,8 +197,9 @@ export class ContainerNames {
     // The task has yet to find its container.
     if (claim && claim.id === undefined) return [];
     const wanted = claim?.id === id ? claim.name : undefined;
-    const runs = ["running", "paused", "restarting"].includes(State) ||
-      (wanted !== undefined && starting.has(taskId));
+    const isAlive = ["running", "paused"].includes(State) && !this.#dead.has(id);
+    const isStarting = State === "restarting" || (wanted !== undefined && starting.has(taskId));
+    const runs = isAlive || isStarting;
     return [{
       ...{ id, name: nameOf(found), wanted, runs, service: Labels?.[LABEL.serviceName] ?? "" },
       fallback: wanted ? taskName : `${taskName}-${id.slice(0, 12)}`,

@@ -78,6 +78,15 @@ Deno.test("a successor gets the name once its predecessor has stopped", async ()
   assert.deepEqual(node.names.renamed(), [{ id: third.id, name: "pg", taskName: "shop_db.1.c" }]);
 });
 
+Deno.test("a predecessor that the engine still lists as running after its end gives up the name", async () => {
+  await using node = new Node();
+  const first = await node.start(taskOf("a"), "pg");
+  const second = await node.start(taskOf("b"));
+  first.stop();
+  first.status = "running";
+  await getsName(second);
+});
+
 Deno.test("a stranger and another stack keep the name, also while they are stopped", async () => {
   await using node = new Node();
   const stranger = await node.create("pg");
