@@ -74,8 +74,17 @@ Deno.test("a name server keeps its address and its port", async (t) => {
     await t.step("up prints where mail arrives, and the doctor its conflict", async () => {
       const httpd = ["sh", "-c", "echo ok >/www/index.html; exec httpd -f -p 25 -h /www"];
       const mail = composeService(httpd, { ports: ["25:25"], deploy: pinned("h2") });
+      await until(
+        "the manager knows that the name server has drawn the address to h2",
+        async () => {
+          const [listed] = await lab.get<{ Holders: { Name: string }[] }[]>(
+            "h1",
+            "/fleet/floating",
+          );
+          return listed?.Holders.map(({ Name }) => Name).join() === "h2";
+        },
+      );
       const { stdout } = await up("post", { mail });
-      // The name server has drawn the floating address to h2.
       assert(stdout.endsWith(`  mail  ${address}:25\n`), stdout);
       await until(
         "it answers there",
