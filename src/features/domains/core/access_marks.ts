@@ -17,8 +17,11 @@ import type { AccessMark } from "../model/proxy_calls.ts";
 /** One mark for each service that has sites in `web`. */
 export function accessMarks({ sites, trusted }: WebAssignment): AccessMark[] {
   return [...Map.groupBy(sites, ({ service }) => service)].map(([Service, ownSites]) => {
-    const rules = ownSites.map(({ Host, Path, Logins, Allow, admitsLocal, admitsHidden }) => // The trusted proxies decide which address counts as the visitor's.
-    [Host, Path, Logins, Allow, admitsLocal, admitsHidden, Allow && trusted]);
+    const rules = ownSites.map((site) => {
+      const { Host, Path, Logins, Allow, admitsLocal, admitsHidden } = site;
+      // The trusted proxies decide which address counts as the visitor's.
+      return [Host, Path, Logins, Allow, admitsLocal, admitsHidden, Allow && trusted];
+    });
     return { Service, Mark: fnv32(JSON.stringify(rules)) };
   });
 }
