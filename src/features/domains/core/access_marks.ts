@@ -70,7 +70,7 @@ export function outdatedServices(
   reported: readonly AccessMark[],
 ): string[] {
   const web = wantedWeb(view, nodeId);
-  // Without `web`, the proxy is leaving this node, and all that it still serves is outdated.
+  // If the node should have no proxy, every service that it reports counts as outdated.
   const marks = web ? accessMarks(web) : [];
   const wanted = new Map(marks.map(({ Service, Mark }) => [Service, Mark]));
   const outdated = reported.filter(({ Service, Mark }) => wanted.get(Service) !== Mark);
