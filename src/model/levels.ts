@@ -1,7 +1,7 @@
 /**
  * A level says how much of a feature a version of fleet understands. All features share one scale:
  * 0 is release 3cc8c55, 1 is ee5c4e6, 2 is a61151d (0.2.0), 3 is b97e407 (0.3.0), 4 is 89a5b0b
- * (0.4.0), and 5 is bd9fb79 (0.5.0). See `src/FORMATS.md`.
+ * (0.4.0), 5 is bd9fb79 (0.5.0), and 6 is 6e96b7d (0.6.0). See `src/FORMATS.md`.
  */
 import { FleetError } from "../base/errors.ts";
 import type { Cluster } from "./cluster/cluster.ts";
@@ -11,7 +11,7 @@ import { clusterOf } from "./view.ts";
 import type { View } from "./view.ts";
 import { SCHEMAS, tablesIn } from "./objects.ts";
 
-const KERNEL: StoredFeature = { name: "kernel", level: 6, tables: SCHEMAS };
+const KERNEL: StoredFeature = { name: "kernel", level: 7, tables: SCHEMAS };
 
 /** The features together with the kernel, the part of fleet that Swarm has too. */
 export const withKernel = (

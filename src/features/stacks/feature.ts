@@ -64,7 +64,7 @@ const isKeptForRollback: NonNullable<Feature["keeps"]> = (view, kind, object) =>
 export const stacks: Feature<Pick<Host, "engine" | "tasks">> = {
   name: "stacks",
   // The version of this feature's stored and wire formats that this release understands.
-  level: 6,
+  level: 7,
   tables: {
     stack: Stack,
     version: Version,

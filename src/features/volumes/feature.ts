@@ -53,7 +53,7 @@ import { composeReaderOf } from "../../wiring/file_reader.ts";
 export const volumes: Feature<OwnVolumes> = {
   name: "volumes",
   // The version of this feature's stored and wire formats; see `src/FORMATS.md`.
-  level: 6,
+  level: 7,
   problems: (view, nowMs) => [
     ...problems(view, nowMs),
     ...stackProblems(view, nowMs),
