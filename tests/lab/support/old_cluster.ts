@@ -57,6 +57,7 @@ const SCRIPTS: Record<Release, readonly string[]> = {
   b97e407: [FIRST, IMAGE, WIKI_UPDATE, SECOND, WIKI_BACKUP, THIRD],
   "89a5b0b": [FIRST, IMAGE, WIKI_UPDATE, SECOND, PAD_STOPPED, WIKI_BACKUP, THIRD],
   bd9fb79: [FIRST, IMAGE, WIKI_UPDATE, SECOND, PAD_STOPPED, MAIL_STOPPED, WIKI_BACKUP, THIRD],
+  "6e96b7d": [FIRST, IMAGE, WIKI_UPDATE, SECOND, PAD_STOPPED, MAIL_STOPPED, WIKI_BACKUP, THIRD],
 };
 
 /** Further content for a cluster: a script that adds it, and the words of a verb that lists it. */

@@ -10,6 +10,7 @@ export const RELEASES = {
   b97e407: "0.3.0",
   "89a5b0b": "0.4.0",
   bd9fb79: "0.5.0",
+  "6e96b7d": "0.6.0",
 } as const;
 export type Release = keyof typeof RELEASES;
 
