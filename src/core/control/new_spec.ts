@@ -1,6 +1,6 @@
 import { FleetError } from "../../base/errors.ts";
+import { managerBelow } from "../../model/levels.ts";
 import { rememberAddresses } from "./former_addresses.ts";
-import { managerBelowFloor } from "../../model/cluster/floor.ts";
 import { timeText } from "../../model/meta.ts";
 import { workingSchedule } from "../../model/services/schedule.ts";
 import {
@@ -75,7 +75,7 @@ export function storeNewSpec(
   const isRestart = order !== undefined && isSameSpec(forced(service.Spec), spec) ||
     resumed && !isBad;
   const IsRestart = isRestart && (rollsBack || !isBad) &&
-    !managerBelowFloor(tx);
+    !managerBelow(tx, "kernel", 5);
   // Without the mark, a failed restart would roll back to the kept target.
   const isUpkeep = isRestart && (IsRestart || !rollsBack) || onlyStopsOrStarts(service.Spec, spec);
   const keepsTarget = resumed ||

@@ -1,4 +1,3 @@
-import { managerBelowFloor } from "../../model/cluster/floor.ts";
 import { timeText } from "../../model/meta.ts";
 import { managerBelow } from "../../model/levels.ts";
 import { nodeName } from "../../model/nodes/node.ts";
@@ -103,8 +102,8 @@ function trimmed(
     ...(HasCheck && managerBelow(view, "kernel", 4) ? { ContainerStatus: container } : {}),
     ...(isStored ? { Fault } : {}),
     ...(isLevel3 && Restarts ? { Restarts: { ...Restarts, ...lastErr } } : {}),
-    ...(HookOutput && !managerBelowFloor(view) ? { HookOutput } : {}),
-    ...(StoppedAt && managerBelowFloor(view) === undefined ? { StoppedAt } : {}),
+    ...(HookOutput && !managerBelow(view, "kernel", 4) ? { HookOutput } : {}),
+    ...(StoppedAt && !managerBelow(view, "kernel", 5) ? { StoppedAt } : {}),
     ...(Message === undefined ? {} : { Message: Message.slice(0, MAX_SENTENCE) }),
     ...(Err === undefined ? {} : { Err: Err.slice(0, MAX_SENTENCE) }),
   };

@@ -1,4 +1,4 @@
-import { managerBelowFloor } from "../../model/cluster/floor.ts";
+import { managerBelow } from "../../model/levels.ts";
 import { matches, parseConstraints } from "../../model/services/constraint.ts";
 import { timeText } from "../../model/meta.ts";
 import type { Node } from "../../model/nodes/node.ts";
@@ -61,7 +61,7 @@ function evictions(
   const changes: Change[] = [];
   let wakeAtMs = Infinity;
   if (leaving.size === 0) return { leaving, changes, wakeAtMs };
-  const order = managerBelowFloor(view) ? undefined : new StopOrder(view);
+  const order = managerBelow(view, "kernel", 5) ? undefined : new StopOrder(view);
   for (const task of [...view.tasksOfNode(nodeId)].filter(isWanted)) {
     const turn = order?.turnOf(task);
     if (turn === "later") wakeAtMs = nowMs + TURN_POLL_MS;

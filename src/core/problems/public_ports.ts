@@ -1,6 +1,6 @@
-import { isBelowFloor, managerBelowFloor } from "../../model/cluster/floor.ts";
+import { managerBelow, nodeLevel } from "../../model/levels.ts";
 import { type Node, nodeName } from "../../model/nodes/node.ts";
-import { hasLocalMesh, MESH_LABEL } from "../../model/ports/node_mesh.ts";
+import { hasLocalMesh, MESH_LABEL, MESH_LEVEL } from "../../model/ports/node_mesh.ts";
 import { type Check, fine, type Problem } from "../../model/problem.ts";
 import { closingAdvice, isUndecided, textOfOffer } from "../../model/ports/public_port_warnings.ts";
 import { publicOffers } from "../../model/ports/public_ports.ts";
@@ -26,11 +26,11 @@ export function* publicPortChecks(view: View): Iterable<Check> {
     };
   }
   const closed = [...view.all("node")].filter((node) => node.Description && hasLocalMesh(node));
-  const older = closed.length > 0 && managerBelowFloor(view);
+  const older = closed.length > 0 && managerBelow(view, "kernel", MESH_LEVEL);
   for (const node of closed) {
     const Sentence = older
       ? `its ports are open while manager ${nodeName(older)} leads, which ignores ${MESH_LABEL}`
-      : isBelowFloor(node) &&
+      : nodeLevel(node, "kernel") < MESH_LEVEL &&
         `the ports of its own tasks are closed too, because its fleet does not know ${MESH_LABEL}`;
     yield !Sentence ? fine(nodeName(node), "its published ports lead only to its own tasks") : {
       ...about(node),

@@ -4,7 +4,7 @@
  * address and the routing mesh. `src/core/orchestrator/DESIGN.md` says when a task changes its
  * form.
  */
-import { managerBelowFloor } from "../cluster/floor.ts";
+import { managerBelow } from "../levels.ts";
 import { BALANCED_LABEL, followsCompose } from "../stacks/compose_labels.ts";
 import { hasFixedAddress, runsOneTask } from "../networks/endpoint_options.ts";
 import { withoutLength } from "../networks/network.ts";
@@ -15,6 +15,9 @@ import type { ServiceSpec } from "../services/service_spec.ts";
 import { resumedSpec } from "../services/stopped.ts";
 import type { Task } from "../tasks/task.ts";
 import type { View } from "../view.ts";
+
+/** The kernel's level that knows plain containers, and files in place. */
+export const PLAIN_LEVEL = 5;
 
 const isSingleComposeReplica = (spec: ServiceSpec): boolean =>
   followsCompose(spec.Labels) && modeOf(spec) === "replicated" &&
@@ -36,14 +39,14 @@ export function isPlain(spec: ServiceSpec): boolean {
  * folder, instead of the copies that the cluster stores.
  */
 export const mountsInPlace = (view: View, spec: ServiceSpec): boolean =>
-  isSingleComposeReplica(spec) && managerBelowFloor(view) === undefined;
+  isSingleComposeReplica(spec) && managerBelow(view, "kernel", PLAIN_LEVEL) === undefined;
 
 /**
  * Whether the service's next container is plain. It never is while a manager is older than 0.5.0,
  * because that manager would forget a task's form.
  */
 export const getsPlainTasks = (view: View, spec: ServiceSpec): boolean =>
-  isPlain(spec) && managerBelowFloor(view) === undefined;
+  isPlain(spec) && managerBelow(view, "kernel", PLAIN_LEVEL) === undefined;
 
 /**
  * The form of the containers that a service keeps across restarts. Undefined if it keeps none, or
@@ -51,7 +54,7 @@ export const getsPlainTasks = (view: View, spec: ServiceSpec): boolean =>
  */
 export function formOf(view: View, serviceId: string): "plain" | "balanced" | undefined {
   const kept = [...view.tasksOfService(serviceId)].filter(({ Kept }) => Kept);
-  if (kept.length === 0 || managerBelowFloor(view)) return undefined;
+  if (kept.length === 0 || managerBelow(view, "kernel", PLAIN_LEVEL)) return undefined;
   return kept.some(({ Plain }) => Plain) ? "plain" : "balanced";
 }
 

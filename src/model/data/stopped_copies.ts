@@ -4,7 +4,7 @@
  * file reads those reports, and puts them into words.
  */
 import { printableLine } from "../../base/printable.ts";
-import { managerBelowFloor } from "../cluster/floor.ts";
+import { managerBelow } from "../levels.ts";
 import type { Node, NodeDescription, StoppedCopy } from "../nodes/node.ts";
 import type { Service } from "../services/service.ts";
 import type { Task } from "../tasks/task.ts";
@@ -27,7 +27,9 @@ export interface CopyStop {
  */
 export function withKnownCopies(view: View, description: NodeDescription): NodeDescription {
   const { StoppedCopies, ...Volumes } = description.Volumes ?? {};
-  return StoppedCopies && managerBelowFloor(view) ? { ...description, Volumes } : description;
+  return StoppedCopies && managerBelow(view, "kernel", 4)
+    ? { ...description, Volumes }
+    : description;
 }
 
 /**

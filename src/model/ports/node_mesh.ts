@@ -11,6 +11,8 @@ import { ownLabel } from "../labels/own_labels.ts";
  * and says that the owner wants the ports at the node's public address.
  */
 export const MESH_LABEL = "fleet.mesh";
+/** The kernel's level that knows the label. */
+export const MESH_LEVEL = 5;
 const MESH_VALUES = ["local", "all"] as const;
 export type NodeMesh = typeof MESH_VALUES[number];
 

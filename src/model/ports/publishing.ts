@@ -4,7 +4,8 @@
  * the clients' addresses. fleet's routing mesh serves the other ports, and the other nodes.
  */
 import { compareText } from "../../base/compare_text.ts";
-import { isBelowFloor } from "../cluster/floor.ts";
+import { PLAIN_LEVEL } from "../containers/plain.ts";
+import { nodeLevel } from "../levels.ts";
 import { optionsOf } from "../networks/endpoint_options.ts";
 import { portKey } from "./free_ports.ts";
 import { NAME_SOCKET_PORT } from "../networks/network.ts";
@@ -32,7 +33,7 @@ type Published = Pick<Service, "Spec" | "Endpoint">;
  * through which the mesh reaches it.
  */
 export function publishingOn(view: View, task: Task, node: Node): Publishing | undefined {
-  if (!task.Plain || isBelowFloor(node)) return undefined;
+  if (!task.Plain || nodeLevel(node, "kernel") < PLAIN_LEVEL) return undefined;
   const service = view.get("service", task.ServiceID ?? "");
   const attachments = task.NetworksAttachments ?? [];
   const ownNetworks = attachments.filter((attachment) => !isOnMesh(task, attachment));

@@ -1,5 +1,4 @@
 import { FleetError } from "../../../base/errors.ts";
-import { checkFloor } from "../../../model/cluster/floor.ts";
 import {
   DOMAIN_LABEL,
   freeDomains,
@@ -19,7 +18,7 @@ import { managerBelow } from "../../../model/levels.ts";
 import { ownLabel } from "../../../model/labels/own_labels.ts";
 import type { Settled } from "../../../core/control/feature.ts";
 import { PROXY_NAME } from "../../../model/domains/proxy_folder.ts";
-import { ALLOW_LEVEL, domainName } from "../../../model/domains/domain.ts";
+import { ALLOW_LEVEL, domainName, LOCAL_LEVEL } from "../../../model/domains/domain.ts";
 import type { Domain } from "../../../model/domains/domain.ts";
 import { EVERYBODY, LOCAL } from "../../../model/networks/address_lists.ts";
 import type { View } from "../../../model/view.ts";
@@ -102,7 +101,7 @@ export function checkManagersAllow(view: View, allowed: readonly string[] = []):
   if (allowed.length === 0) return;
   checkManagersKnow(view, "kernel", "the allowed addresses of domains", ALLOW_LEVEL);
   const word = allowed.find((entry) => entry === LOCAL || entry === EVERYBODY);
-  if (word) checkFloor(view, `allow=${word}`);
+  if (word) checkManagersKnow(view, "kernel", `allow=${word}`, LOCAL_LEVEL);
 }
 
 /**

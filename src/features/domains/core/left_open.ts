@@ -1,9 +1,9 @@
 /** The local names that a cluster had before 0.5.0. They stay open to everybody. */
 import type { Transaction } from "../../../core/store/transaction.ts";
-import { managerBelowFloor } from "../../../model/cluster/floor.ts";
 import { domainName, LOCAL_LEVEL } from "../../../model/domains/domain.ts";
 import type { Levels } from "../../../model/levels.ts";
 import { ownLabel } from "../../../model/labels/own_labels.ts";
+import { managerBelow } from "../../../model/levels.ts";
 import type { Problem } from "../../../model/problem.ts";
 import { DOMAIN_LABEL } from "../../../model/domains/service_domains.ts";
 import { clusterOf } from "../../../model/view.ts";
@@ -24,7 +24,7 @@ const MAX_CHARS = 128 * 1024;
 
 export function beforeLevels(tx: Transaction, levels: Levels, before: View): void {
   // A new cluster gets its first levels a moment after it can get domains.
-  const isUpgrade = clusterOf(tx)?.Levels || managerBelowFloor(before);
+  const isUpgrade = clusterOf(tx)?.Levels || managerBelow(before, "kernel", LOCAL_LEVEL);
   if (isUpgrade && (levels["kernel"] ?? 0) >= LOCAL_LEVEL) recordLeftOpen(tx);
 }
 
@@ -43,7 +43,7 @@ export function recordLeftOpen(tx: Transaction): void {
 
 /** Warns of each local name that the service `id` gets while the cluster cannot close it. */
 export function openedByOlderManager(view: View, domains: readonly Domain[], id: string): string[] {
-  const older = !closesLocalNames(view) && managerBelowFloor(view);
+  const older = !closesLocalNames(view) && managerBelow(view, "kernel", LOCAL_LEVEL);
   if (!older) return [];
   const had = view.get("service", id)?.Domains?.map(domainName) ?? [];
   return domains.filter((domain) => isLeftOpen(view, { domain })).map(domainName)

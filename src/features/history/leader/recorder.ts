@@ -1,6 +1,6 @@
 import { Rest, sleep } from "../../../base/clock.ts";
 import { messageOf } from "../../../base/errors.ts";
-import { managerBelowFloor } from "../../../model/cluster/floor.ts";
+import { managerBelow } from "../../../model/levels.ts";
 import type { Change } from "../../../model/view.ts";
 import type { Leader } from "../../../roles/manager/cluster_work.ts";
 import { newsInState, newsOf, watchedTables } from "../core/news.ts";
@@ -33,7 +33,7 @@ export async function recordHistory(options: Options, signal: AbortSignal): Prom
       await sleep(clock, GATHER_MS, signal);
       const fresh = waiting;
       waiting = [];
-      if (!managerBelowFloor(store)) {
+      if (!managerBelow(store, "history", 3)) {
         try {
           const changes = record(store, { fresh, doubtful: hasCaughtUp ? [] : newsInState(store) });
           for (let at = 0; at < changes.length; at += MAX_CHANGES) {

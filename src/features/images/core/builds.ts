@@ -1,7 +1,7 @@
 /** All projects with the same `image:` store their builds under one tag. This keeps them apart. */
 import type { ControlContext } from "../../../core/control/context.ts";
-import { managerBelowFloor } from "../../../model/cluster/floor.ts";
 import { clusterImage } from "../../../model/images/cluster_image.ts";
+import { managerBelow } from "../../../model/levels.ts";
 import type { View } from "../../../model/view.ts";
 import { keptParts } from "../../stacks/versions/model/rollback_parts.ts";
 
@@ -15,7 +15,7 @@ export interface BuildNote {
   readonly digest: string;
 }
 
-export const managersKnowBuilds = (view: View): boolean => !managerBelowFloor(view);
+export const managersKnowBuilds = (view: View): boolean => !managerBelow(view, "images", 5);
 
 export function recordBuild({ tx }: ControlContext, { stack, name, tag, digest }: BuildNote): null {
   for (const image of [...tx.all("image")].filter(({ Name }) => Name === name)) {

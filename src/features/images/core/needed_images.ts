@@ -1,4 +1,4 @@
-import { isBelowFloor } from "../../../model/cluster/floor.ts";
+import { nodeLevel } from "../../../model/levels.ts";
 import { clusterOf } from "../../../model/view.ts";
 import type { View } from "../../../model/view.ts";
 import { recentImages } from "../../stacks/versions/model/rollback_parts.ts";
@@ -8,8 +8,8 @@ import { imagesOfServices } from "./catalogue.ts";
 /** When a node cleans up, and the images that its engine must keep. */
 export function neededImages(view: View, nodeId: string): NeededImages {
   const [cluster, node] = [clusterOf(view), view.get("node", nodeId)];
-  // A node below the floor may take a person's image for its own, so it cleans up only on request.
-  const preset = node?.Description && !isBelowFloor(node) ? cluster?.DefaultImageCleanup : 0;
+  // A node before 0.3.0 may take a person's image for its own, so it cleans up only on request.
+  const preset = node && nodeLevel(node, "kernel") >= 3 ? cluster?.DefaultImageCleanup : 0;
   const percent = cluster?.Policy?.ImageCleanup ?? preset ?? 0;
   if (percent === 0) return { percent, images: [] };
   return { percent, images: [...new Set([...imagesOfServices(view), ...recentImages(view)])] };

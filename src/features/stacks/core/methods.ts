@@ -6,11 +6,13 @@
 import { FleetError } from "../../../base/errors.ts";
 import { giveUpData } from "../../../core/control/feature.ts";
 import type { DataOnNode, Handlers } from "../../../core/control/feature.ts";
+import { checkManagersKnow } from "../../../core/control/manager_versions.ts";
 import { checkFloor } from "../../../model/cluster/floor.ts";
 import { timeText } from "../../../model/meta.ts";
 import type { View } from "../../../model/view.ts";
 import type { Deployment } from "../model/stack.ts";
 import { noteOneOffVolumes } from "../data/core/data_list.ts";
+import { OPERATIONS_LEVEL } from "../operations/core/step.ts";
 import { findVersion } from "../versions/core/history.ts";
 import { MAX_SENTENCE_CHARS } from "../versions/core/version_limits.ts";
 import { handBack } from "../takeover/core/handed_back.ts";
@@ -121,7 +123,7 @@ export const methods: Handlers<keyof Methods> = {
     return null;
   },
   "stack.operate"(context, operation) {
-    checkFloor(context.tx, "ordered stops and starts");
+    checkManagersKnow(context.tx, "stacks", "ordered stops and starts", OPERATIONS_LEVEL);
     return beginOperation(context, context.newId(), operation);
   },
   "stack.down": storeRemoval,

@@ -5,8 +5,8 @@
  * they change. This file writes nothing; `records.ts` applies the step.
  */
 import { replicaReadiness } from "../../../../core/orchestrator/readiness.ts";
-import { managerBelowFloor } from "../../../../model/cluster/floor.ts";
 import { settingsOf } from "../../../../model/containers/container_settings.ts";
+import { managerBelow } from "../../../../model/levels.ts";
 import { timeMs, timeText } from "../../../../model/meta.ts";
 import { isJobMode, modeOf } from "../../../../model/services/service.ts";
 import type { Readiness } from "../../../../model/services/readiness.ts";
@@ -23,8 +23,12 @@ import { needsOf } from "./verdict.ts";
 import type { Task } from "../../../../model/tasks/task.ts";
 import { runsAtMostOnce } from "../../../../model/tasks/task_endings.ts";
 
+/** The level that knows ordered stops and starts. */
+export const OPERATIONS_LEVEL = 5;
+
 /** Whether all managers are new enough to store an operation and to carry it out. */
-export const managersOperate = (view: View): boolean => !managerBelowFloor(view);
+export const managersOperate = (view: View): boolean =>
+  !managerBelow(view, "stacks", OPERATIONS_LEVEL);
 
 /** The changes of one step must fit in one entry of the Raft log. */
 const MAX_WRITES = 32;

@@ -7,12 +7,12 @@ import { authorised } from "../../../../api/access/changes.ts";
 import { lookUp } from "../../../../api/routes/lookup.ts";
 import type { RouteParts } from "../../../../api/routes/parts.ts";
 import { FleetError } from "../../../../base/errors.ts";
-import { checkFloor } from "../../../../model/cluster/floor.ts";
+import { checkManagersKnow } from "../../../../core/control/manager_versions.ts";
 import { dependencyGroups, needsAmong } from "../../../../model/services/dependencies.ts";
 import { isJobMode, modeOf } from "../../../../model/services/service.ts";
 import { checkNotHeld } from "../../../../model/stacks/stack_hold.ts";
 import type { View } from "../../../../model/view.ts";
-import { managersOperate, writeFor } from "../core/step.ts";
+import { managersOperate, OPERATIONS_LEVEL, writeFor } from "../core/step.ts";
 import { isStop } from "../model/operation.ts";
 import type { NewOperation, Operation, Target } from "../model/operation.ts";
 import { updateFor } from "../model/operation_spec.ts";
@@ -110,7 +110,7 @@ function checkedTarget(
   const write = writeFor(view, operation, target, service);
   if (write && isStop(operation) && Spec.Mode?.Global) {
     // This throws if a manager is too old to know such a stop.
-    checkFloor(view, "stopped global services");
+    checkManagersKnow(view, "kernel", "stopped global services", OPERATIONS_LEVEL);
   }
   if (!target.Files && target.NodeID === undefined) return target;
   // With other files or another node, the check holds only for this version of the spec.

@@ -6,12 +6,12 @@
 import type { RouteParts } from "../../../../api/routes/parts.ts";
 import { FleetError } from "../../../../base/errors.ts";
 import { presentTasks } from "../../../../core/orchestrator/readiness.ts";
-import { isBelowFloor } from "../../../../model/cluster/floor.ts";
+import { nodeLevel } from "../../../../model/levels.ts";
 import type { Service } from "../../../../model/services/service.ts";
 import type { Task } from "../../../../model/tasks/task.ts";
 import type { View } from "../../../../model/view.ts";
 import { graceMs } from "../core/stop_progress.ts";
-import { managersOperate } from "../core/step.ts";
+import { managersOperate, OPERATIONS_LEVEL } from "../core/step.ts";
 import { isStop } from "../model/operation.ts";
 import type { Operation, OperationRequest } from "../model/operation.ts";
 
@@ -63,9 +63,13 @@ const wholeGraceWarning = (why: string): string =>
 /** The tasks that keep their own grace period, because their node or a manager is too old. */
 function tasksWithFixedGrace(view: View, services: readonly Service[]): Task[] {
   const hasOldManager = !managersOperate(view);
+  const isOnOldNode = ({ NodeID }: Task): boolean => {
+    const node = view.get("node", NodeID!);
+    return node?.Description !== undefined && nodeLevel(node, "kernel") < OPERATIONS_LEVEL;
+  };
   return services
     .flatMap(({ ID }) => presentTasks(view, ID))
-    .filter(({ NodeID }) => hasOldManager || isBelowFloor(view.get("node", NodeID!)));
+    .filter((task) => hasOldManager || isOnOldNode(task));
 }
 
 function refuseEarlyKill(fixedTasks: readonly Task[], wantedSeconds: number): void {

@@ -2,14 +2,14 @@
  * Stores the node on which a project runs, after a move or a deployment. A project is a stack that
  * is deployed with the meaning that Docker Compose gives its file, rather than Swarm's.
  */
-import { managerBelowFloor } from "../../../../model/cluster/floor.ts";
+import { managerBelow } from "../../../../model/levels.ts";
 import type { View } from "../../../../model/view.ts";
 import { arrivedOn, causeOfArrival } from "../../../../core/scheduler/away.ts";
 import type { ArrivalCause } from "../../../../core/scheduler/away.ts";
 import type { Transaction } from "../../../../core/store/transaction.ts";
 
 /** Whether the cluster can store homes. An older manager would forget a stack's `Home`. */
-export const keepsHomes = (view: View): boolean => managerBelowFloor(view) === undefined;
+export const keepsHomes = (view: View): boolean => managerBelow(view, "stacks", 5) === undefined;
 
 /**
  * Makes a project run on a node. After a person's move, that node is its home. The mark `Gathers`

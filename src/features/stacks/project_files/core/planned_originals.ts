@@ -6,8 +6,8 @@
 import type { ServicePlan } from "../../../../core/stack/plan/plan.ts";
 import { originalFiles } from "../../../../core/stack/project_files/original_files.ts";
 import type { StackFile } from "../../../../core/stack/stack_file.ts";
-import { managerBelowFloor } from "../../../../model/cluster/floor.ts";
-import { mountsInPlace } from "../../../../model/containers/plain.ts";
+import { mountsInPlace, PLAIN_LEVEL } from "../../../../model/containers/plain.ts";
+import { managerBelow } from "../../../../model/levels.ts";
 import { copyIds } from "../../../../model/project_files/originals.ts";
 import type { Originals } from "../../../../model/project_files/originals_schema.ts";
 import type { Service } from "../../../../model/services/service.ts";
@@ -61,7 +61,7 @@ function plannedForService(
 ): Originals | undefined {
   const current = view.byName("service", stackService(project.stack, key));
   // Originals exist only under Compose's rules, and once all managers are new enough to know them.
-  const canMount = followsCompose(spec.Labels) && !managerBelowFloor(view);
+  const canMount = followsCompose(spec.Labels) && !managerBelow(view, "kernel", PLAIN_LEVEL);
   if (!canMount && !current?.Originals) return undefined;
   // A planned mount without a `source` on a node is one that a copy replaces.
   const copied = project.binds.filter((bind) => bind.service === key && !bind.source);

@@ -6,7 +6,7 @@
 import { keptSubnetObstacle } from "../../../../core/allocator/kept_subnets.ts";
 import { withoutSubnets } from "../../../../core/control/networks.ts";
 import { Transaction } from "../../../../core/store/transaction.ts";
-import { managerBelowFloor } from "../../../../model/cluster/floor.ts";
+import { managerBelow } from "../../../../model/levels.ts";
 import {
   canYield,
   keptSubnetOf,
@@ -40,7 +40,7 @@ export function keptSubnets(view: View, stack: string): Record<string, KeptSubne
     .filter(([name]) => !view.byName("network", name));
   const entries = [...ofPresentNetworks, ...ofRemovedNetworks].slice(0, MAX_KEPT);
   // No subnet is kept while a manager is too old to know kept subnets.
-  if (entries.length === 0 || managerBelowFloor(view)) return {};
+  if (entries.length === 0 || managerBelow(view, "stacks", 5)) return {};
   return Object.fromEntries(entries);
 }
 
@@ -82,7 +82,7 @@ export function keepingSubnet(view: View, plain: NetworkSpec, deploying: Deployi
 
   const spec = withKeptSubnet(plain, kept);
   const corrected = withoutFreedSubnets(view, deploying.freed);
-  const oldManager = managerBelowFloor(view);
+  const oldManager = managerBelow(view, "stacks", 5);
   // Whose routes must leave room for the subnet. Only if an administrator brings back a recorded
   // subnet is it enough to check the node that the subnet comes from.
   const routesOf = fromCompose || !deploying.isAdministrator ? "all nodes" : "its node";

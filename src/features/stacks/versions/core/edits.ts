@@ -6,7 +6,7 @@
  */
 import { specDifferences } from "../../../../core/stack/plan/differences.ts";
 import type { Transaction } from "../../../../core/store/transaction.ts";
-import { managerBelowFloor } from "../../../../model/cluster/floor.ts";
+import { managerBelow } from "../../../../model/levels.ts";
 import type { Service } from "../../../../model/services/service.ts";
 import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
 import { keepScaled } from "../../../../model/services/scaling.ts";
@@ -96,7 +96,7 @@ export function noteEdit(tx: Transaction, before: Service, Author: string): void
  */
 export function noteRemoval(tx: Transaction, { Spec }: Service): void {
   const edit = tx.get("edit", Spec.Name ?? "");
-  if (!edit || managerBelowFloor(tx)) return;
+  if (!edit || managerBelow(tx, "stacks", 4)) return;
   tx.update("edit", { ...edit, LastImage: Spec.TaskTemplate?.ContainerSpec?.Image ?? "" });
 }
 

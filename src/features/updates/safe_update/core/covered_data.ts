@@ -3,7 +3,8 @@
  * new version fails. A "part" is one volume or folder on one node, and "uncovered" data is missing
  * from the checkpoint.
  */
-import { managerBelowFloor } from "../../../../model/cluster/floor.ts";
+import { COVER_LEVEL } from "../../../../model/data/uncovered.ts";
+import { managerBelow } from "../../../../model/levels.ts";
 import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
 import { dataTitle } from "../../../../model/data/task_data.ts";
 import type { View } from "../../../../model/view.ts";
@@ -98,13 +99,13 @@ export function sharesOfPlan(
 
 /**
  * The field `Uncovered`, to spread into a checkpoint or a result. Returns no field while a manager
- * is older than 0.5.0, because such a manager could drop it.
+ * is older than 0.4.0, because such a manager could drop it.
  */
 export const uncoveredField = (
   view: View,
   Uncovered: readonly Uncovered[] | undefined,
 ): { Uncovered?: readonly Uncovered[] } =>
-  Uncovered && !managerBelowFloor(view) ? { Uncovered } : {};
+  Uncovered && !managerBelow(view, "updates", COVER_LEVEL) ? { Uncovered } : {};
 
 export const namesOf = (parts: readonly StackPart[]): string[] => [
   ...new Set(parts.map((part) => part.Name)),

@@ -2,7 +2,7 @@
  * The leader's calls to the node of a task during a safe update: send a probe (a test request) to
  * the task's container, or list the ports on which it listens.
  */
-import { isBelowFloor } from "../../../../model/cluster/floor.ts";
+import { knowsCall } from "../../../../model/calls/node_call.ts";
 import { callNode } from "../../../../model/calls/call_node.ts";
 import type { Task } from "../../../../model/tasks/task.ts";
 import { servingTask } from "../core/probes.ts";
@@ -17,7 +17,7 @@ const PORTS = UPDATE_CALLS["update-ports"];
 export const containerOf = ({ Status }: Task): string => Status.ContainerStatus?.ContainerID ?? "";
 
 const isOnSupportedNode = ({ store }: Run, { NodeID = "" }: Task): boolean =>
-  !isBelowFloor(store.get("node", NodeID));
+  knowsCall(store.get("node", NodeID), PORTS);
 
 /**
  * Sends the probe to a running task of its service. Returns the HTTP status, or 0 for a connection

@@ -6,6 +6,7 @@ import type { Backend } from "../../../../api/backend.ts";
 import { nodeLink, SELF } from "../../../../api/node_answer.ts";
 import { FleetError, kindOf, messageOf } from "../../../../base/errors.ts";
 import { liesIn } from "../../../../core/data/location/real_paths.ts";
+import { knowsCall } from "../../../../model/calls/node_call.ts";
 import { isBelowFloor } from "../../../../model/cluster/floor.ts";
 import { callNode } from "../../../../model/calls/call_node.ts";
 import type { NodeLink } from "../../../../model/calls/call_node.ts";
@@ -100,8 +101,7 @@ export async function checkRoomForCopies(
 ): Promise<void> {
   const { value: node } = await backend.read((view) => view.get("node", nodeId), signal);
   const call = BACKUP_CALLS["data-replace"];
-  // A node before 0.5.0 is not asked.
-  if (!node || isBelowFloor(node)) return;
+  if (!knowsCall(node, call)) return;
   const parts = names.map((name) => ({ name }));
   const request = { at: timeText(Date.now()), source: "copies", parts } as const;
   const args = { step: "plan", request } as const;

@@ -16,11 +16,12 @@ import { findCluster } from "../../../../../core/control/lookup.ts";
 import { checkManagersKnow } from "../../../../../core/control/manager_versions.ts";
 import type { ControlArgs } from "../../../../../core/control/methods.ts";
 import type { Transaction } from "../../../../../core/store/transaction.ts";
-import { checkFloor, managerBelowFloor } from "../../../../../model/cluster/floor.ts";
+import { checkFloor } from "../../../../../model/cluster/floor.ts";
+import { managerBelow } from "../../../../../model/levels.ts";
 import { timeText } from "../../../../../model/meta.ts";
 import type { View } from "../../../../../model/view.ts";
 import type { BackupRepository } from "../../../../../model/data/volume_backup.ts";
-import { checkRepository, shownUrl } from "../model/backup_repository.ts";
+import { checkRepository, REPOSITORIES_LEVEL, shownUrl } from "../model/backup_repository.ts";
 import { disksInTurn, knownRepositories } from "../model/known_repositories.ts";
 import type { NodesKey } from "../../recovery/model/recovery.ts";
 import { sealingPassword } from "../../model/stack_backup.ts";
@@ -30,7 +31,8 @@ const MAX_FORMER = 10;
 const MAX_OLD_PASSWORDS = 60;
 
 /** Whether all managers can store former repositories and passwords. */
-export const keepsPasswords = (view: View): boolean => !managerBelowFloor(view);
+export const keepsPasswords = (view: View): boolean =>
+  !managerBelow(view, "volumes", REPOSITORIES_LEVEL);
 
 /**
  * Makes `next` the cluster's repository; without `next`, the cluster has none. The other known

@@ -4,11 +4,12 @@
  */
 import { nameOfNode } from "../../../../../core/data/waits/phrases.ts";
 import { originalFiles } from "../../../../../core/stack/project_files/original_files.ts";
-import { isBelowFloor } from "../../../../../model/cluster/floor.ts";
+import { knowsCall } from "../../../../../model/calls/node_call.ts";
 import { stackService } from "../../../../../model/stacks/compose_labels.ts";
 import { nodeName } from "../../../../../model/nodes/node.ts";
 import { isInside, writtenSources } from "../../../../../model/data/task_data.ts";
 import type { View } from "../../../../../model/view.ts";
+import { BACKUP_CALLS } from "../../model/backup_calls.ts";
 import type { ProjectItem, ProjectOrder } from "../model/project_folder.ts";
 import type { StackState } from "../../model/stack_backup.ts";
 import { projectItems } from "./project_items.ts";
@@ -62,7 +63,7 @@ export function planProject(
     completes: rolesToComplete(project, isRecovery),
     inPlace: mayUseOldPaths,
   };
-  const isNodeUpgraded = !isBelowFloor(view.get("node", NodeID));
+  const isNodeUpgraded = knowsCall(view.get("node", NodeID), BACKUP_CALLS["project-write"]);
   // A service's "originals" are the project's files that it can mount from their own paths.
   const originals = Object.entries(file.services).map(([key, { volumes = [] }]) =>
     [stackService(stack, key), originalFiles(project, key, volumes)] as const

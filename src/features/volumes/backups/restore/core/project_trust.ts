@@ -4,7 +4,7 @@
  * write to the hosts anyway. A "version" is one stored deployment of the stack. From fleet 0.5.0
  * on, it records that trust in `Folder.Origin`.
  */
-import { managerBelowFloor } from "../../../../../model/cluster/floor.ts";
+import { managerBelow } from "../../../../../model/levels.ts";
 import type { View } from "../../../../../model/view.ts";
 import { isOfAdministrators } from "../../../../accounts/model/user.ts";
 import { storedVersion } from "../../../../stacks/versions/model/stack_lookups.ts";
@@ -93,7 +93,7 @@ export function restoredFolder(
   if (!state.Version?.Folder) return undefined;
   const { Origin, ...folder } = state.Version.Folder;
   // Managers before 0.5.0 cannot store `Origin`.
-  if (managerBelowFloor(view)) return folder;
+  if (managerBelow(view, "stacks", 5)) return folder;
   // An empty `Node` says that the folder is on no node, but on a laptop or in Git.
   const node = isOnNoNode(state.Version) ? { Node: "" } : {};
   return { ...folder, Origin: { ...Origin, ...node, IsTrusted } };

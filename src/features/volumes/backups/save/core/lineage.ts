@@ -4,14 +4,18 @@
  * With both, a comparison of two backups can tell a harmless move from a loss.
  */
 import { placeOn, slotsWithDataOn } from "../../../../../core/data/location/places.ts";
-import { isBelowFloor } from "../../../../../model/cluster/floor.ts";
 import { generationOf } from "../../../../../model/data/data_records.ts";
+import { nodeLevel } from "../../../../../model/levels.ts";
 import type { View } from "../../../../../model/view.ts";
 import type { Volume } from "../../../../../model/data/volume.ts";
 import type { Lineage } from "../model/losses.ts";
+import { LOSS_LEVEL } from "../model/losses.ts";
 
 /** Whether all nodes are new enough to keep the last good backup before a loss. */
-export const keepsLastGood = (view: View): boolean => ![...view.all("node")].some(isBelowFloor);
+export const keepsLastGood = (view: View): boolean =>
+  [...view.all("node")].every((node) =>
+    !node.Description || nodeLevel(node, "volumes") >= LOSS_LEVEL
+  );
 
 /**
  * The lineage of the volume's data on one node. Each snapshot stores the origin, so the backups of

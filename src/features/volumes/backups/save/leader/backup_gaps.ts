@@ -2,13 +2,13 @@
  * Finds the data that a finished backup lacks, for the job's result. Data is "uncovered" if the
  * backup has not tried to save it, and "lost" if an earlier backup had it but it is gone now.
  */
-import { managerBelowFloor } from "../../../../../model/cluster/floor.ts";
 import { callNode } from "../../../../../model/calls/call_node.ts";
 import type { Uncovered } from "../../../../../model/data/uncovered.ts";
 import type { BackupGaps } from "../../../../../model/data/volume_backup.ts";
+import { managerBelow } from "../../../../../model/levels.ts";
 import { BACKUP_CALLS } from "../../model/backup_calls.ts";
 import type { BackupSubject } from "../../model/backup_calls.ts";
-import { unusual } from "../model/losses.ts";
+import { LOSS_LEVEL, unusual } from "../model/losses.ts";
 import { noteFailure } from "../../../jobs/leader/volume_work.ts";
 import type { VolumeWork } from "../../../jobs/leader/volume_work.ts";
 import type { DataLoss } from "../../../../../model/data/data_loss.ts";
@@ -33,7 +33,7 @@ export async function gapsOf(
 ): Promise<BackupGaps> {
   const { store } = work.options;
   // A manager that is too old could not read these fields.
-  if (managerBelowFloor(store)) return {};
+  if (managerBelow(store, "volumes", LOSS_LEVEL)) return {};
   const gaps = backup.uncovered.length > 0 ? { Uncovered: backup.uncovered } : {};
   if (!store.get("node", backup.nodeId)) return gaps;
   const lost = await findLosses(work, backup, signal);
