@@ -1,15 +1,16 @@
 /**
- * The command line works with managers of 0.5.0 and newer. An older manager lacks some routes, and
+ * The command line works with managers of 0.6.0 and newer. An older manager lacks some routes, and
  * ignores fields that it does not know. A command that could do harm there is refused here.
  */
 import { FleetError } from "../src/base/errors.ts";
 import { isOlder } from "../src/base/versions.ts";
 import type { ApiClient } from "../src/client/client.ts";
 import { fleetInfo } from "../src/client/fleet_info.ts";
+import type { StackDetails } from "../src/features/stacks/deploy/model/request.ts";
 import { FLOOR_VERSION, tooOldSentence } from "../src/model/cluster/floor.ts";
 
 /**
- * Refuses `work` if the manager that answers is older than 0.5.0. `work` is a noun, such as
+ * Refuses `work` if the manager that answers is older than 0.6.0. `work` is a noun, such as
  * "ordered stops".
  * @throws FleetError unavailable
  */
@@ -17,4 +18,14 @@ export async function checkManagerFloor(client: ApiClient, work: string): Promis
   const version = (await fleetInfo(client))?.Version;
   if (!version || !isOlder(version, FLOOR_VERSION)) return;
   throw new FleetError("unavailable", tooOldSentence("the manager", work));
+}
+
+/**
+ * Refuses a deployment while any manager is older than 0.6.0, because it would deploy the files
+ * without checking their meaning.
+ * @throws FleetError unavailable
+ */
+export function checkManagersReadFiles(details: StackDetails): void {
+  if (details.ChecksMeaning) return;
+  throw new FleetError("unavailable", tooOldSentence("a manager", "deployments"));
 }

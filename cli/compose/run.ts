@@ -11,6 +11,7 @@ import { unknownService } from "../../src/features/stacks/deploy/model/request.t
 import type { DeployRequest } from "../../src/features/stacks/deploy/model/request.ts";
 import { taggedImage } from "../../src/model/images/tagged_image.ts";
 import type { FlagsOf, FleetCommand } from "../fleet_command.ts";
+import { checkManagersReadFiles } from "../manager_floor.ts";
 import { composeFlags } from "../project/project_flags.ts";
 import { providing } from "../project/providers.ts";
 import { removeServices } from "../project/remove_services.ts";
@@ -21,10 +22,7 @@ import {
   readDockerConfig,
   textOf,
 } from "../../src/features/stacks/docker_config/client/docker_config.ts";
-import {
-  inputForManagers,
-  withMeaningCheck,
-} from "../../src/features/stacks/deploy/client/meaning_check.ts";
+import { withMeaningCheck } from "../../src/features/stacks/deploy/client/meaning_check.ts";
 import { thisMachine } from "../stack/machine.ts";
 import { managersStack } from "../stack/stack_details.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
@@ -199,13 +197,13 @@ function projectOf(context: VerbContext, input: StackInput, key: string): Promis
 /** Returns the one-off container's service, or the exit code if its dependencies do not start. */
 async function create(
   context: VerbContext,
-  unchecked: StackInput,
+  input: StackInput,
   Run: RunRequest,
   flags: Flags,
 ): Promise<{ ID: string; Name: string; hereId: string | undefined } | number> {
-  const { name: stack } = unchecked.desired;
+  const { name: stack } = input.desired;
   const details = await managersStack(context.client, stack);
-  const input = await inputForManagers(unchecked, details);
+  checkManagersReadFiles(details);
   if ((await findTakeover(context, input.desired, details))?.containers.length) {
     throw new FleetError(
       "conflict",

@@ -1,8 +1,6 @@
 /** How often `fleet up` parses a project and asks the manager, and who checks the stored form. */
 import assert from "node:assert/strict";
 import { Parser } from "yaml";
-import { levelsOf } from "../../src/model/levels.ts";
-import { FEATURES } from "../../src/wiring/features.ts";
 import { CliCluster } from "../../tests/support/cli_cluster.ts";
 import { composeCluster } from "../../tests/support/compose_cluster.ts";
 import type { SeenRequest } from "../testing/fake_agent.ts";
@@ -35,16 +33,14 @@ function watchParses(parsed: () => void): Disposable {
 }
 
 /** Runs `fleet up -d`, and lists its parses and requests, except those that follow the deployment. */
-async function up(files: Record<string, string>, { level = 6, times = 1, digest = "" } = {}) {
+async function up(files: Record<string, string>, { times = 1, digest = "" } = {}) {
   let steps: string[] = [];
   const answer = ({ method, path, body }: SeenRequest): undefined => {
     steps.push(`${method} ${path}`);
     const meaning = (body as { Meaning?: { Digest: string } } | undefined)?.Meaning;
-    if (meaning && level < 6) steps.push("a digest that the manager ignores");
     if (meaning && digest) meaning.Digest = digest;
   };
   await using cluster = new CliCluster({ answer });
-  cluster.describe({ Levels: { ...levelsOf(FEATURES), stacks: level } });
   using _watch = watchParses(() => steps.push("parse"));
   let err = "";
   for (let time = 0; time < times; time++) {
@@ -102,29 +98,12 @@ Deno.test("the first up also looks for the networks of Compose", async () => {
   assert.deepEqual(before, [CONTAINERS, DETAILS, "GET /networks", "parse"]);
 });
 
-Deno.test("with a manager of 0.5.0, the client checks the files itself", async () => {
-  const { steps, stored } = await up(PLAIN, { times: 2, level: 5 });
-  assert.deepEqual(steps, [
-    "parse",
-    DETAILS,
-    "GET /fleet/info",
-    "parse",
-    CONTAINERS,
-    DEPLOY,
-    "parse",
-  ]);
-  assert.deepEqual(stored, (await up(PLAIN)).stored);
-});
-
 Deno.test("files that mean something else to the manager are deployed as one merged text", async () => {
   const { steps, stored, secret, err } = await up(OTHER_MEANING);
   assert.equal(secret?.Labels?.["owner"], "ann");
   assert.equal(stored.Project, undefined);
   assert.match(err, /The cluster keeps the merged file/);
-  const checkedByClient = await up(OTHER_MEANING, { level: 5 });
-  assert.equal(deployments(steps), deployments(checkedByClient.steps) + 1);
-  assert.deepEqual(stored, checkedByClient.stored);
-  assert.equal(err, checkedByClient.err);
+  assert.equal(deployments(steps), deployments((await up(PLAIN)).steps) + 1);
 });
 
 Deno.test("the person's files are kept if only the digests of two releases differ", async () => {

@@ -11,10 +11,7 @@ import type { ResolveImage } from "../../src/core/stack/plan/plan.ts";
 import { buildImages } from "../../src/features/stacks/build/client/build.ts";
 import type { BuildFlags } from "../../src/features/stacks/build/client/build_context.ts";
 import { recordAborted } from "../../src/features/stacks/deploy/client/deployments.ts";
-import {
-  inputForManagers,
-  withMeaningCheck,
-} from "../../src/features/stacks/deploy/client/meaning_check.ts";
+import { withMeaningCheck } from "../../src/features/stacks/deploy/client/meaning_check.ts";
 import type { ComposeFlags } from "../../src/features/stacks/read/client/find_compose.ts";
 import {
   abortedText,
@@ -30,7 +27,7 @@ import type {
 import type { Deployment } from "../../src/features/stacks/model/stack.ts";
 import { confirmOnTerminal } from "../confirm.ts";
 import { EXIT } from "../exit_codes.ts";
-import { checkManagerFloor } from "../manager_floor.ts";
+import { checkManagersReadFiles } from "../manager_floor.ts";
 import { oldProxies } from "../project/compose_project.ts";
 import { findTakeover, takeOver } from "../project/takeover.ts";
 import { checkTakeover, takeoverLines, takeoverRequest } from "../project/takeover_plan.ts";
@@ -185,12 +182,9 @@ async function prepare(
   const { client } = context;
   const stack = unchecked.desired.name;
   const details = await managersStack(client, stack);
-  // A manager of this version sets `ChecksMeaning`, which saves the question for its version.
-  if (!details.ChecksMeaning) await checkManagerFloor(client, "deployments");
+  checkManagersReadFiles(details);
   // Writing the cluster's edits into the files must know in which form the cluster keeps them.
-  const read = details.HasEdits
-    ? await unchecked.checked()
-    : await inputForManagers(unchecked, details);
+  const read = details.HasEdits ? await unchecked.checked() : unchecked;
   const takeover = await findTakeover(context, read.desired, details);
   // These keep the images that run, so it does not matter if the files lack an edit.
   const { input, consent } = takeover || selection?.NoRecreate

@@ -245,7 +245,7 @@ Deno.test("nothing is deployed while a manager is too old", async () => {
   await using mixed = new CliCluster();
   mixed.describe({ Levels: { kernel: 2 } });
   const { code, err } = await deploy(mixed);
-  assert.match(err, /manager h1 has a version .* upgrade it first/);
+  assert.match(err, /a manager has a version .* upgrade it first/);
   assert.deepEqual([code, mixed.writes], [1, []]);
 });
 

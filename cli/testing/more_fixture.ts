@@ -161,6 +161,7 @@ const VERSIONS: readonly StackVersion[] = [
 const stackDetails = (Name: string, Versions: readonly StackVersion[] = []): StackDetails => ({
   ...{ Name, Versions, Differences: [], Rules: "swarm", Data: [] },
   ...{ Services: [], Deployed: [], Folders: [], NodeID: "n1" },
+  ChecksMeaning: true,
 });
 
 /** The answer for a new stack with the service `web`. */

@@ -3,11 +3,11 @@ import { FleetError } from "../../base/errors.ts";
 import { base36 } from "../../base/ids.ts";
 import { CLUSTER_DEFAULTS } from "../../model/cluster/cluster.ts";
 import type { ClusterSpec } from "../../model/cluster/cluster.ts";
+import { checkFloor } from "../../model/cluster/floor.ts";
 import { MIN_VALIDITY_MS } from "../pki/node_certificate.ts";
 import { changeRoot } from "../pki/root_change.ts";
 import type { ControlContext } from "./context.ts";
 import { findCluster } from "./lookup.ts";
-import { checkManagersKnow } from "./manager_versions.ts";
 import type { ControlArgs } from "./methods.ts";
 
 /**
@@ -33,7 +33,7 @@ export function updateCluster(context: ControlContext, args: ControlArgs<"cluste
   const spec = { ...args.spec, Name: args.spec.Name || "default", Labels: args.spec.Labels ?? {} };
   validateClusterSpec(spec);
   if (!Number.isSafeInteger(spec.CAConfig?.NodeCertExpiry ?? 0)) {
-    checkManagersKnow(context.tx, "kernel", "certificates for more than 104 days", 6);
+    checkFloor(context.tx, "certificates for more than 104 days");
   }
   const rootCA = changeRoot({
     root: cluster.RootCA,

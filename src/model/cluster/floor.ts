@@ -1,5 +1,5 @@
 /**
- * The floor is the oldest version of fleet that this version works with: 0.5.0. An older node keeps
+ * The floor is the oldest version of fleet that this version works with: 0.6.0. An older node keeps
  * its apps running until it is upgraded, but new work that needs the node is refused. Versions are
  * compared by level, a number that says how much a release understands. See `DESIGN.md`.
  */
@@ -9,19 +9,19 @@ import { nodeName } from "../nodes/node.ts";
 import type { Node } from "../nodes/node.ts";
 import type { View } from "../view.ts";
 
-/** The kernel's level in 0.5.0. A node that has it has all features at their levels of 0.5.0. */
-export const FLOOR_LEVEL = 5;
+/** The kernel's level in 0.6.0. A node that has it has all features at their levels of 0.6.0. */
+export const FLOOR_LEVEL = 6;
 /** The earliest version with that level, for the command line, which sees no levels. */
-export const FLOOR_VERSION = "0.5.0-0";
+export const FLOOR_VERSION = "0.6.0-0";
 
 /**
- * Whether the node runs a version older than 0.5.0. False for a removed node (undefined), and for a
+ * Whether the node runs a version older than 0.6.0. False for a removed node (undefined), and for a
  * node that has not described itself yet.
  */
 export const isBelowFloor = (node: Node | undefined): boolean =>
   node?.Description !== undefined && nodeLevel(node, "kernel") < FLOOR_LEVEL;
 
-/** A manager that runs a version older than 0.5.0; undefined if there is none. */
+/** A manager that runs a version older than 0.6.0; undefined if there is none. */
 export const managerBelowFloor = (view: View): Node | undefined =>
   managerBelow(view, "kernel", FLOOR_LEVEL);
 

@@ -53,6 +53,12 @@ const ALSO_REFUSED: Partial<Record<Release, readonly string[]>> = {
     "volume backup rows",
     "stack backup wiki",
   ],
+  bd9fb79: [
+    "volume backup rows",
+    "stack backup wiki",
+    "stack standby wiki",
+    "stack rollback --data --yes wiki",
+  ],
 };
 const ONLY = Deno.env.get("FLEET_TEST_RELEASE");
 

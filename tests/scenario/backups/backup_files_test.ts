@@ -1,6 +1,7 @@
 /** Single files of a backup: the real routes, with fake nodes. */
 import assert from "node:assert/strict";
 import type { Person } from "../../../src/model/access/person.ts";
+import { levelsUpTo } from "../../support/levels.ts";
 import { SHOP, shopFile, stackDataWorld } from "../volumes/stack_data_world.ts";
 
 const DORA: Person = { id: "dora", name: "dora", role: "deployer", stacks: ["shop"] };
@@ -120,13 +121,13 @@ Deno.test("an older node or manager gets one refusal for single files", async ()
   using world = await backedUpShop();
   const downgrade = (id: string) =>
     world.change(id, ({ Description }) => ({
-      Description: { ...Description, Levels: { ...Description!.Levels, volumes: 5 } },
+      Description: { ...Description, Levels: levelsUpTo(5) },
     }));
   downgrade("node2");
   assert.equal((await world.list("/media/a")).Total, 1);
   await assert.rejects(
     world.put(),
-    /node h2 has a version of fleet that is too old for single files/,
+    /node h2 has a version of fleet that is too old/,
   );
   downgrade("node1");
   await assert.rejects(world.list(""), /manager h1 has a version of fleet that is too old/);

@@ -8,6 +8,7 @@ import { planRestores } from "../../../src/features/volumes/backups/restore/core
 import { stackProblems } from "../../../src/features/volumes/backups/schedules/core/stack_backup_problems.ts";
 import type { Snapshot } from "../../../src/features/volumes/backups/model/snapshot.ts";
 import { timeText } from "../../../src/model/meta.ts";
+import { levelsUpTo } from "../../support/levels.ts";
 import { makeTask } from "../../support/make_task.ts";
 import { SHOP, shopFile, stackDataWorld } from "../volumes/stack_data_world.ts";
 
@@ -20,7 +21,7 @@ const setState = (world: World, id: string, State: "ready" | "down") =>
 
 const setLevel5 = (world: World, id: string) =>
   world.change(id, ({ Description }) => ({
-    Description: { ...Description, Levels: { ...Description!.Levels, volumes: 5 } },
+    Description: { ...Description, Levels: levelsUpTo(5) },
   }));
 
 const sentences = ({ store, clock }: World): string =>
@@ -122,20 +123,12 @@ Deno.test("a partial backup is restored only by its id, and leaves the missing p
   assert.deepEqual(world.state().LastRestore!.Names, ["shop_db", "shop_files"]);
 });
 
-Deno.test("no backup is partial while a manager runs 0.5.0", async () => {
+Deno.test("a manager of 0.5.0 would take a partial backup for a whole one, so none is made", async () => {
   using world = await stackDataWorld();
   setLevel5(world, "node1");
   setState(world, "node3", "down");
-  await assert.rejects(world.ask(`${SHOP}/backup`, {}), /shop_db is on h3, which is not ready/);
-});
-
-Deno.test("a node of 0.5.0 saves its parts, and a newer node writes the record", async () => {
-  using world = await stackDataWorld();
-  setLevel5(world, "node2");
-  setState(world, "node3", "down");
-  await world.ask(`${SHOP}/backup`, {});
-  assert.deepEqual(missingNames(world), ["shop_db"]);
-  assert.deepEqual(world.seen.filter((call) => /record|examine/.test(call)), ["h1 backup-record"]);
+  await assert.rejects(world.ask(`${SHOP}/backup`, {}));
+  assert.deepEqual(world.seen.filter((call) => /backup/.test(call)), []);
 });
 
 Deno.test("a task with a missing part is frozen, although its label asks for a stop", async () => {

@@ -169,23 +169,21 @@ Deno.test("a replica without a backup does not get another replica's", async () 
   assert.doesNotMatch(cluster.places("db")[0]!, /fleet volume restore/);
 });
 
-Deno.test("missing data is not backed up, and comes back on its node with its companions", async () => {
+Deno.test("missing data is left out of a backup, and comes back on its node with its companions", async () => {
   const cluster = await Cluster.with(THREE, ["data", "wal"]);
   cluster.schedule();
   cluster.schedule("wal");
-  // A node of 0.5.0 makes no partial backup.
-  cluster.updateNode(
-    "n1",
-    (node) => ({ ...node, Description: { ...node.Description, Levels: levelsUpTo(5) } }),
-  );
   assert.deepEqual(cluster.night(), ["n1"]);
   cluster.scale("db", 0);
   await cluster.run();
   cluster.disks.get("n1")!.delete("wal");
   cluster.scale("db", 1);
   await cluster.run();
-  assert.deepEqual(cluster.night(), []);
-  assert.match(cluster.volume().LastBackup!.Problem!, /volume wal is missing on n1/);
+  const saved = cluster.snapshots.length;
+  assert.deepEqual(cluster.night(), ["n1"]);
+  assert.deepEqual(cluster.snapshots.slice(0, -saved).map(({ Volume }) => Volume), ["data"]);
+  // The fake repository does not mark a backup as partial, which a restore would pass over.
+  cluster.snapshots = cluster.snapshots.slice(-saved);
   assert.deepEqual(told(cluster.plan({ names: ["wal"] })), ["db.1: data,wal of n1 to n1"]);
   await cluster.restore(cluster.plan());
   assert.deepEqual([cluster.places("db"), cluster.note("db")], [["n1"], undefined]);

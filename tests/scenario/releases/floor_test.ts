@@ -1,4 +1,4 @@
-/** What a cluster refuses while one of its nodes is older than 0.5.0, and what it still does. */
+/** What a cluster refuses while one of its nodes is older than 0.6.0, and what it still does. */
 import assert from "node:assert/strict";
 import { levelsUpTo } from "../../support/levels.ts";
 import { stackDataWorld } from "../volumes/stack_data_world.ts";
@@ -22,11 +22,11 @@ const install = (world: World, nodeId: string, level: number) =>
 
 for (const [nodeId, name] of Object.entries(NODES)) {
   for (const [path, body] of WORK) {
-    Deno.test(`${path} is refused while ${name} is below the floor, and works with 0.5.0`, async () => {
+    Deno.test(`${path} is refused while ${name} is below the floor, and works with 0.6.0`, async () => {
       using world = await stackDataWorld();
       await world.ask(`${SHOP}/backup`, {});
       const before = [...world.store.all("volume"), ...world.store.all("service")];
-      for (const level of [2, 3, 4]) {
+      for (const level of [2, 3, 4, 5]) {
         install(world, nodeId, level);
         await assert.rejects(
           world.ask(path, body),
@@ -34,7 +34,7 @@ for (const [nodeId, name] of Object.entries(NODES)) {
         );
       }
       assert.deepEqual([...world.store.all("volume"), ...world.store.all("service")], before);
-      install(world, nodeId, 5);
+      install(world, nodeId, 6);
       await world.ask(path, body);
     });
   }
@@ -42,10 +42,10 @@ for (const [nodeId, name] of Object.entries(NODES)) {
   Deno.test(`a scheduled backup fails with the refusal while ${name} is below the floor`, async () => {
     using world = await stackDataWorld();
     await world.ask(`${SHOP}/plan-backups`, { Schedule: "@every 1h" });
-    install(world, nodeId, 4);
+    install(world, nodeId, 5);
     await world.clock.advance(3_610_000);
     assert.match(JSON.stringify(world.state().LastBackup), new RegExp(`${name} has a version`));
-    install(world, nodeId, 5);
+    install(world, nodeId, 6);
     await world.clock.advance(3_610_000);
     assert.equal(world.state().LastBackup!.Problem, undefined);
     assert.equal(world.state().LastBackup!.Missing, undefined);
@@ -54,13 +54,13 @@ for (const [nodeId, name] of Object.entries(NODES)) {
 
 Deno.test("a stack's backup is refused while a manager is below the floor", async () => {
   using world = await stackDataWorld();
-  install(world, "node1", 4);
+  install(world, "node1", 5);
   await assert.rejects(world.ask(`${SHOP}/backup`, {}), /manager h1 has a version .*upgrade --all/);
 });
 
 Deno.test("a stack's backup saves the parts on other nodes, and names the node below the floor", async () => {
   using world = await stackDataWorld();
-  install(world, "node3", 4);
+  install(world, "node3", 5);
   await world.ask(`${SHOP}/backup`, {});
   const { Names = [], Missing = [] } = world.state().LastBackup!;
   assert.notEqual(Names.length, 0);

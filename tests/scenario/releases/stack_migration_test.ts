@@ -7,6 +7,7 @@ import { Transaction } from "../../../src/core/store/transaction.ts";
 import { usedImages } from "../../../src/features/images/core/catalogue.ts";
 import { stackReconcilers } from "../../../src/features/stacks/leader/loops.ts";
 import { MAX_STACK_VERSIONS } from "../../../src/features/stacks/model/stack.ts";
+import { FLOOR_LEVEL } from "../../../src/model/cluster/floor.ts";
 import { unpack } from "../../../src/model/project_files/packed_files.ts";
 import type { Change } from "../../../src/model/view.ts";
 import { decodeChanges, encodeChanges } from "../../support/codec.ts";
@@ -77,7 +78,7 @@ function oldCluster() {
   };
   return {
     ...{ clock, store, send, ask, rollback, migrateOne },
-    upgrade: () => setLevel(5),
+    upgrade: () => setLevel(FLOOR_LEVEL),
     migrateAll() {
       while (migrateOne());
     },

@@ -1,5 +1,6 @@
 /** The command and the key `x-standby` turn an app's standby on and off. */
 import assert from "node:assert/strict";
+import { levelsUpTo } from "../../support/levels.ts";
 import { SHOP, shopFile, stackDataWorld } from "../volumes/stack_data_world.ts";
 import { STACK, World } from "./world.ts";
 
@@ -100,11 +101,11 @@ Deno.test("a manager of 0.5.0 is named, and nothing is stored", async () => {
   await up(world, PLAIN);
   world.change((tx) => {
     const node = tx.get("node", "node1")!;
-    const Levels = { ...node.Description!.Levels, stacks: 5 };
+    const Levels = levelsUpTo(5);
     tx.update("node", { ...node, Description: { ...node.Description, Levels } });
   });
   world.write(fileWith("true"));
   for (const line of ["stack standby", "up"]) {
-    assert.match(await world.refused(line), /manager h1 is too old for standbys/);
+    assert.match(await world.refused(line), /manager( h1)? has a version of fleet that is too old/);
   }
 });

@@ -3,6 +3,7 @@ import { answerConnection } from "../../../src/base/http/answer.ts";
 import { resultLines } from "../../../src/base/http/result_lines.ts";
 import { Transaction } from "../../../src/core/store/transaction.ts";
 import type { ExchangeRequest } from "../../../src/model/calls/exchange.ts";
+import { FLOOR_LEVEL } from "../../../src/model/cluster/floor.ts";
 import { api } from "../cluster_api.ts";
 import { levelsUpTo } from "../../support/levels.ts";
 
@@ -24,7 +25,7 @@ function world(answer: (path: string, write: Write) => unknown) {
     tx.update("node", {
       ...node,
       Status,
-      Description: { ...node.Description, Levels: levelsUpTo(5), Volumes: {} },
+      Description: { ...node.Description, Levels: levelsUpTo(FLOOR_LEVEL), Volumes: {} },
     });
   });
   const ask = async (method: string, path: string) => {

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { levelsUpTo } from "../../../../tests/support/levels.ts";
 import { TestCluster } from "../../../../tests/support/test_cluster.ts";
 import { dashboardOf } from "../../../model/cluster/dashboard.ts";
+import { FLOOR_LEVEL } from "../../../model/cluster/floor.ts";
 import type { ServiceSpec } from "../../../model/services/service_spec.ts";
 import type { Assignment } from "../../../model/calls/session.ts";
 import type { Task } from "../../../model/tasks/task.ts";
@@ -16,7 +17,7 @@ function world() {
   cluster.addNode("m", {
     Role: "manager",
     ManagerAddr: "10.1.0.1:2377",
-    Description: { Levels: levelsUpTo(5) },
+    Description: { Levels: levelsUpTo(FLOOR_LEVEL) },
   });
   cluster.addNode("w");
   const enable = (args: { port?: number; domain?: string } = {}) =>

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { TestCluster } from "../../../../tests/support/test_cluster.ts";
 import { controlFeatures } from "../../../core/control/feature.ts";
 import { recordLevels } from "../../../core/control/manager_versions.ts";
+import { FLOOR_LEVEL } from "../../../model/cluster/floor.ts";
 import type { ServiceSpec } from "../../../model/services/service_spec.ts";
 import type { Assignment, WebAssignment } from "../../../model/calls/session.ts";
 import { listDomains } from "../model/listed_domain.ts";
@@ -55,7 +56,7 @@ Deno.test("a name is local by its ending, or without a dot", () => {
 Deno.test("a new local name is closed however it is made, also in a cluster's first moment", () => {
   const cluster = world();
   create(cluster, spec("a", "a.lan *.a.lan b.lan/x c.lan,to=a.lan o.lan,allow=everybody a.org"));
-  runLevel(cluster, 5);
+  runLevel(cluster, FLOOR_LEVEL);
   create(cluster, TRAEFIK);
   cluster.perform("dashboard.enable", { domain: "fleet.lan" });
   assert.equal(listDomains(cluster.store, 0).length, 8);
@@ -102,7 +103,7 @@ Deno.test("open local names are a problem beside a public one, until they are cl
   // A leader of 0.4.0 has enabled the dashboard. This one does so only without older managers.
   cluster.updateNode("m", (node) => ({ ...node, Role: "worker" }));
   cluster.perform("dashboard.enable", { domain: "fleet.lan" });
-  runLevel(cluster, 5);
+  runLevel(cluster, FLOOR_LEVEL);
   const ways = () => [...leftOpenProblems(cluster.store)].map(({ WayOut }) => WayOut);
   assert.deepEqual(ways(), []);
   create(cluster, spec("b", "b.org"));

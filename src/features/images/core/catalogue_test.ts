@@ -1,4 +1,5 @@
 import { deepStrictEqual, strictEqual, throws } from "node:assert/strict";
+import { FLOOR_LEVEL } from "../../../model/cluster/floor.ts";
 import { mayStandIn } from "./stand_in.ts";
 import { CONTROL_NOW, controlContext } from "../../../../tests/support/control_context.ts";
 import type { PushedImage } from "../model/image.ts";
@@ -22,7 +23,11 @@ function world() {
       Spec: {},
       Role: "worker",
       Status: { State: "ready" },
-      Description: { Hostname: ID, Images: {}, Levels: { kernel: 5, images: 5 } },
+      Description: {
+        Hostname: ID,
+        Images: {},
+        Levels: { kernel: FLOOR_LEVEL, images: FLOOR_LEVEL },
+      },
       ...more,
     } as Node);
   node("m1", { Role: "manager" });

@@ -10,7 +10,7 @@ Deno.test("a new cluster cleans up, and keeps what up and a rollback need", () =
   const context = controlContext();
   const { tx } = context;
   tx.create("cluster", { ID: "c", DefaultImageCleanup: 80 } as Cluster);
-  for (const [ID, kernel] of [["new", 5], ["old", 4]] as const) {
+  for (const [ID, kernel] of [["new", 5], ["old", 2]] as const) {
     const node = { ID, Spec: {}, Role: "worker", Status: { State: "ready" } };
     tx.create("node", { ...node, Description: { Levels: { kernel } } } as unknown as Node);
   }

@@ -16,11 +16,11 @@ import { FleetError } from "../../../base/errors.ts";
 import { defined } from "../../../base/records.ts";
 import { checkStackName } from "../../../core/stack/naming.ts";
 import { mountsOf } from "../../../core/stack/convert/unnamed_volumes.ts";
+import { managerBelowFloor } from "../../../model/cluster/floor.ts";
 import { ConfigSpec } from "../../../model/files/config.ts";
 import { bool, int, list, obj, oneOf, opt, str } from "../../../model/json.ts";
 import { SecretSpec } from "../../../model/files/secret.ts";
 import { ServiceSpec } from "../../../model/services/service_spec.ts";
-import { managerBelow } from "../../../model/levels.ts";
 import type { View } from "../../../model/view.ts";
 import { rulesOfStack, servicesOf } from "../data/core/data_list.ts";
 import { deployedBy, differencesOf } from "../versions/core/changed_services.ts";
@@ -50,7 +50,6 @@ import { otherProjectFolders } from "../data/core/renamed_project.ts";
  * From this level on, a manager compares its own parse of the files with the client's digest of
  * them, the request's `Meaning`. The client then need not check the files itself.
  */
-const MEANING_LEVEL = 6;
 
 const VersionBody = obj({
   File: str,
@@ -116,7 +115,7 @@ function stackDetails(view: View, name: string, NodeID: string): StackDetails {
     Folders: [...new Set(sources.filter((source) => source.startsWith("/")))],
     UsedData: dataOfStack(view, name),
     ...(OtherProjects.length > 0 && { OtherProjects }),
-    ...(!managerBelow(view, "stacks", MEANING_LEVEL) && { ChecksMeaning: true }),
+    ...(!managerBelowFloor(view) && { ChecksMeaning: true }),
   };
 }
 

@@ -2,23 +2,14 @@
  * The cluster keeps the person's own compose files only if they describe the same stack away from
  * their folder. Otherwise it keeps one merged text. The manager parses the files anyway, so a
  * request leaves this check to the manager: its field `Meaning` has a digest of what the client has
- * read. These functions make the check on the client, if the manager is too old or finds another
- * digest.
+ * read. These functions make the check on the client, if the manager finds another digest.
  */
-import type { DeployAnswer, DeployRequest, StackDetails } from "../model/request.ts";
+import type { DeployAnswer, DeployRequest } from "../model/request.ts";
 import type { FileEnvironment } from "../../read/client/file_context.ts";
 import { onDisk } from "../../read/client/files_on_disk.ts";
 import type { StackInput } from "../../read/client/stack_input.ts";
 
 type Submit = (request: DeployRequest) => Promise<DeployAnswer>;
-
-/**
- * Returns the input to send. If any manager is too old to compare the digest, the check is made
- * here first, because that manager would deploy the files unchecked.
- */
-export function inputForManagers(input: StackInput, details: StackDetails): Promise<StackInput> {
-  return details.ChecksMeaning ? Promise.resolve(input) : input.checked();
-}
 
 /**
  * Wraps `submit` for requests that are made from `input`. If the manager finds another digest, the

@@ -7,7 +7,7 @@
 import type { Asker, ControlContext } from "../../../../core/control/context.ts";
 import { giveUpData } from "../../../../core/control/feature.ts";
 import type { Transaction } from "../../../../core/store/transaction.ts";
-import { managerBelow } from "../../../../model/levels.ts";
+import { managerBelowFloor } from "../../../../model/cluster/floor.ts";
 import type { Service } from "../../../../model/services/service.ts";
 import { applyWrites } from "./apply_writes.ts";
 import type { DeployCall } from "./apply_writes.ts";
@@ -24,8 +24,6 @@ import { keepVersion } from "../../versions/core/keep_version.ts";
 import { currentDeployment } from "../../versions/model/stack_lookups.ts";
 import { awaitedServices, firstProgress } from "./first_progress.ts";
 import { applyFileStandby, withStorableStandby } from "../../standby/core/file_standby.ts";
-
-const CAUSE_LEVEL = 6;
 
 /** Returns the number of the stack's version, and the deployment's record. */
 export function storeDeployment(
@@ -83,7 +81,7 @@ export function storeDeployment(
 
 /** The field `Cause` of the version. It is left out while an older manager would drop it. */
 function causeField(tx: Transaction, { cause }: DeployCall): Pick<Version, "Cause"> {
-  return cause && !managerBelow(tx, "stacks", CAUSE_LEVEL) ? { Cause: cause } : {};
+  return cause && !managerBelowFloor(tx) ? { Cause: cause } : {};
 }
 
 /**

@@ -6,9 +6,9 @@
 import { inCidr, intToIPv4, parseCidr } from "../../../../base/cidr.ts";
 import { FleetError } from "../../../../base/errors.ts";
 import type { ControlContext } from "../../../../core/control/context.ts";
-import { checkManagersKnow } from "../../../../core/control/manager_versions.ts";
 import { createNetwork } from "../../../../core/control/networks.ts";
 import { updateService } from "../../../../core/control/services.ts";
+import { checkFloor } from "../../../../model/cluster/floor.ts";
 import { withKeptSubnet } from "../../../../model/networks/kept_subnets.ts";
 import { OPTION, subnetOf } from "../../../../model/networks/network.ts";
 import type { Network, NetworkSpec } from "../../../../model/networks/network.ts";
@@ -21,7 +21,6 @@ import { lastTasks } from "../../../../model/tasks/task_endings.ts";
 import { isTerminal } from "../../../../model/tasks/task_state.ts";
 import type { ServiceSpec, TaskSpec } from "../../../../model/services/service_spec.ts";
 import type { View } from "../../../../model/view.ts";
-import { SHARING_LEVEL } from "../model/local_network.ts";
 import type { FoundNetwork, ShareAnswer } from "../model/local_network.ts";
 import { adoptContainers, checkFixedAddresses } from "./adopt_containers.ts";
 import {
@@ -43,7 +42,7 @@ export interface ShareRequest {
 export function shareNetwork(context: ControlContext, request: ShareRequest): ShareAnswer {
   const { tx } = context;
   const { name } = request;
-  checkManagersKnow(tx, "stacks", "sharing a network", SHARING_LEVEL);
+  checkFloor(tx, "sharing a network");
   // The busiest network comes first. It keeps its subnet, and its containers their addresses.
   const locals = request.locals.filter(({ NodeID }) => tx.get("node", NodeID))
     .sort((a, b) => memberCount(b) - memberCount(a) || (a.NodeID < b.NodeID ? -1 : 1));

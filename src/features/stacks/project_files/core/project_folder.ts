@@ -4,7 +4,6 @@
  */
 import type { Rules } from "../../../../core/stack/rules.ts";
 import type { Transaction } from "../../../../core/store/transaction.ts";
-import { managerBelowFloor } from "../../../../model/cluster/floor.ts";
 import type { View } from "../../../../model/view.ts";
 import type { DeployRequest } from "../../deploy/model/request.ts";
 import type { FolderOrigin, Source, Version } from "../../model/stack.ts";
@@ -25,12 +24,11 @@ interface Request {
 
 /**
  * Records in a new version where its files come from, and whether a restore may trust them. The
- * version stays as it is if it has no folder, or if an older manager would not know the record.
+ * version stays as it is if it has no folder.
  */
 export function withOrigin<S extends Source>(view: View, source: S, request: Request): S {
   const { Folder } = source;
   if (!Folder) return source;
-  if (!Folder.Origin && managerBelowFloor(view)) return source;
   const Origin = request.sent
     ? originOfFolder(request.sent, request)
     : originOfEdit(view, Folder.Origin, request);

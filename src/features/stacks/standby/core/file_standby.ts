@@ -13,7 +13,7 @@ import type { FileStandby } from "../../../../model/stacks/standby.ts";
 import type { View } from "../../../../model/view.ts";
 import type { Version } from "../../model/stack.ts";
 import { currentVersion } from "../../versions/core/history.ts";
-import { checkManagersKeepStandbys, storeStandby } from "./standby_records.ts";
+import { storeStandby } from "./standby_records.ts";
 
 interface PlannedStandby {
   readonly field: Pick<Version, "Standby">;
@@ -25,7 +25,7 @@ const fieldOf = (Standby: FileStandby | undefined) => Standby ? { Standby } : {}
 /**
  * The field `Standby` of the new version. A standby puts data on other nodes, as a move does, so a
  * deployer's file leaves it as it is.
- * @throws FleetError invalid; unavailable while a manager is too old
+ * @throws FleetError invalid
  */
 export function plannedStandby(
   view: View,
@@ -35,7 +35,6 @@ export function plannedStandby(
   const asked = standbyInFile(file);
   const warnings = standbyKeyWarnings(file);
   if (person === undefined || person.role === "administrator") {
-    if (asked?.Switch === "on") checkManagersKeepStandbys(view);
     return { field: fieldOf(asked), warnings };
   }
   const present = currentVersion(view, stack)?.Standby;

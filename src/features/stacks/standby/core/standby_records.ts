@@ -5,13 +5,8 @@
 import { FleetError } from "../../../../base/errors.ts";
 import type { ControlContext } from "../../../../core/control/context.ts";
 import type { Transaction } from "../../../../core/store/transaction.ts";
-import { managerBelow } from "../../../../model/levels.ts";
-import { nodeName } from "../../../../model/nodes/node.ts";
-import {
-  checkCopyTimes,
-  DEFAULT_STANDBY,
-  STANDBY_LEVEL,
-} from "../../../../model/stacks/standby.ts";
+import { checkFloor } from "../../../../model/cluster/floor.ts";
+import { checkCopyTimes, DEFAULT_STANDBY } from "../../../../model/stacks/standby.ts";
 import type { AppStandby, StandbyNode, StandbyTimes } from "../../../../model/stacks/standby.ts";
 import type { View } from "../../../../model/view.ts";
 import { servicesOf, storeStack } from "../../data/core/data_list.ts";
@@ -25,14 +20,7 @@ export interface StandbyCall {
 }
 
 /** An older manager would forget the standby. @throws FleetError unavailable */
-export function checkManagersKeepStandbys(view: View): void {
-  const manager = managerBelow(view, "stacks", STANDBY_LEVEL);
-  if (!manager) return;
-  throw new FleetError(
-    "unavailable",
-    `manager ${nodeName(manager)} is too old for standbys: run "fleet upgrade --all"`,
-  );
-}
+export const checkManagersKeepStandbys = (view: View): void => checkFloor(view, "standbys");
 
 /** @throws FleetError not-found */
 export function checkAppExists(view: View, name: string): void {

@@ -2,7 +2,6 @@
  * Tells where a stack's files come from: a Git repository or a person's folder. If the stored files
  * were edited in the cluster since, such as in the dashboard, it also tells by whom.
  */
-import { managerBelowFloor } from "../../../../model/cluster/floor.ts";
 import type { View } from "../../../../model/view.ts";
 import { REPO_LABEL } from "../../../../model/stacks/repo_names.ts";
 import type { Origin } from "../../deploy/model/request.ts";
@@ -44,7 +43,7 @@ const withoutParts = ({ Parts: _, ...source }: Version): Source => source;
  * folder. Undefined if there is no such folder, or if its files equal the new version.
  */
 export function baseOf(view: View, current: Version | undefined, next: Source): number | undefined {
-  if (!current?.Folder || managerBelowFloor(view)) return undefined;
+  if (!current?.Folder) return undefined;
   const number = current.Base ?? current.Number;
   const base = storedVersion(view, current.Stack, number);
   return base && runsTheSame(next, base) ? undefined : number;

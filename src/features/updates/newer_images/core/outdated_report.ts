@@ -74,7 +74,7 @@ function entryOf(view: View, watched: Watched, facts: ClusterFacts): ServiceUpda
 
 /** Why the image cannot be checked now. */
 function whyNoCheck(view: View, image: string, facts: ClusterFacts): string | undefined {
-  if (!facts.mayCheck) return "a manager is older than 0.5.0: run fleet upgrade --all";
+  if (!facts.mayCheck) return "a manager is older than 0.6.0: run fleet upgrade --all";
   if (!hasRoom(view, image)) return `fleet checks at most ${MAX_TAGS} tags`;
   const registry = registryOf(image);
   const until = facts.paused.get(registry);

@@ -93,7 +93,7 @@ function describeCheckpoint(
     Parts: parts,
     ...uncoveredField(view, uncovered),
     Services: services.map(({ Spec }) => withNetworkNames(view, Spec)),
-    ...originalsField(view, services),
+    ...originalsField(services),
     Data: storedStack(view, order.name)?.Data ?? [],
     ...(StackVersion && { StackVersion }),
   };

@@ -7,7 +7,6 @@
  */
 import { STACK_LABEL } from "../../../../core/stack/naming.ts";
 import { isOnHostNetwork } from "../../../../model/domains/service_domains.ts";
-import { managerBelow } from "../../../../model/levels.ts";
 import type { Network } from "../../../../model/networks/network.ts";
 import type { Node } from "../../../../model/nodes/node.ts";
 import { isExternal, isLan } from "../../../../model/networks/node_networks.ts";
@@ -18,9 +17,6 @@ import { sharesOf } from "../../../../model/services/sharing.ts";
 import type { View } from "../../../../model/view.ts";
 import { nodesAround } from "./closed_networks.ts";
 import { servicesOf, withNetworkIds } from "./records.ts";
-
-/** The version of the feature `updates` from which a leader has networks closed. */
-const CLOSING_LEVEL = 6;
 
 /** Each entrance in words, such as `port 53 of dns_app (mode=host)`. */
 export function openEntrances(view: View, stack: string, specs: readonly ServiceSpec[]): string[] {
@@ -75,10 +71,8 @@ function identityOf({ Spec }: Network): { name: string; ownerId: string } {
   return { name: options?.name ?? Spec.Name ?? "", ownerId: options?.node ?? "" };
 }
 
-/** Closing needs all managers, and every node through which the network's traffic reaches the app. */
+/** Closing needs every node through which the network's traffic reaches the app. */
 function nodeThatCannotClose(view: View, stack: string, network: Network): Node | undefined {
-  const oldManager = managerBelow(view, "updates", CLOSING_LEVEL);
-  if (oldManager) return oldManager;
   const nodeIds = [
     identityOf(network).ownerId,
     ...Object.keys(network.Gateways ?? {}),

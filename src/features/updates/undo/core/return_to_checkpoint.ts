@@ -17,8 +17,6 @@ import { REPLACE_LEVEL } from "../../../volumes/replace/model/replacement.ts";
 import type { Checkpoint, Job } from "../../safe_update/model/update.ts";
 import { servicesOf } from "../../safe_update/core/records.ts";
 
-const ORIGINALS_LEVEL = 6;
-
 /** Whether all managers can store the fields that 0.4.0 (level 4) has added to jobs and results. */
 export const managersStoreTrials = (view: View): boolean =>
   !managerBelow(view, "updates", REPLACE_LEVEL);
@@ -66,13 +64,9 @@ export function resumeServices(
 
 /**
  * The checkpoint's field `Originals`: the files that each service mounts from the project's own
- * folder. Returns no field while an older manager would drop it.
+ * folder.
  */
-export function originalsField(
-  view: View,
-  services: readonly Service[],
-): Pick<Checkpoint, "Originals"> {
-  if (managerBelow(view, "updates", ORIGINALS_LEVEL)) return {};
+export function originalsField(services: readonly Service[]): Pick<Checkpoint, "Originals"> {
   const named = services.flatMap(({ Spec, Originals }) =>
     Originals ? [[Spec.Name!, Originals] as const] : []
   );

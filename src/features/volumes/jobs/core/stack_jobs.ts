@@ -22,7 +22,6 @@ import { keepsLastGood } from "../../backups/save/core/lineage.ts";
 import { isReady } from "../../backups/restore/core/data_owners.ts";
 import {
   absentGlobalParts,
-  allowsPartialBackups,
   notReadyText,
   refusedParts,
   sortParts,
@@ -81,7 +80,7 @@ export function startStackBackup(
     Phase: "wait",
     Parts,
     LeftOut: leftOutNames(tx, name),
-    ...(Missing.length > 0 && allowsPartialBackups(tx) && { Missing }),
+    ...(Missing.length > 0 && { Missing }),
     ...(scheduled && { Scheduled: true }),
   };
   putStackBackups(tx, name, { TriedAt: StartedAt });
@@ -98,12 +97,9 @@ function checkBackupCanStart(
 ): void {
   checkStackFree(tx, stack, "backup");
   if (!findCluster(tx).BackupRepository) throw noRepository();
-  const mayBePartial = soundParts.length > 0 && allowsPartialBackups(tx);
-  if (!mayBePartial) {
+  if (soundParts.length === 0) {
     // `backupCover` lists all parts that the backup should save. The first unsound one throws.
     for (const part of backupCover(tx, stack).parts) checkSound(tx, stack, part, isScheduled);
-  }
-  if (soundParts.length === 0) {
     throw new FleetError("not-found", `the stack ${stack} has no data to back up on any node`);
   }
   for (const { Name } of soundParts) checkIdle(findVolume(tx, Name));

@@ -18,15 +18,9 @@ import {
   nodesInUse,
 } from "../../backups/schedules/core/backup_nodes.ts";
 import { savedTogether } from "../../../../core/data/failover/companions.ts";
-import { nodeLevel } from "../../../../model/levels.ts";
 import { slotsOn } from "../../backups/restore/core/data_owners.ts";
-import {
-  allowsPartialBackups,
-  refusedParts,
-  sortParts,
-} from "../../backups/save/core/missing_parts.ts";
+import { refusedParts, sortParts } from "../../backups/save/core/missing_parts.ts";
 import type { SortedParts } from "../../backups/save/core/missing_parts.ts";
-import { PARTIAL_LEVEL } from "../../backups/save/model/missing_parts.ts";
 import type { StackPart } from "../../backups/model/stack_backup.ts";
 import { reasonField } from "./job_reasons.ts";
 import type { ControlContext } from "../../../../core/control/context.ts";
@@ -113,16 +107,14 @@ function storeBackupJob(tx: Transaction, named: Volume, start: BackupStart): voi
   const { name, scheduled } = start;
   if (!findCluster(tx).BackupRepository) throw noRepository();
   const NodeID = backupNode(tx, named, start.nodeId);
-  const node = workingNode(tx, NodeID);
+  workingNode(tx, NodeID);
   const together = savedTogether(tx, name, NodeID).map((other) => findVolume(tx, other));
   const hasOtherJob = together.some(reservationOf);
   // A scheduled backup stays due, and starts after the other job.
   if (scheduled && hasOtherJob) return;
   const { sound, missing: Missing } = sortVolumeParts(tx, name, NodeID, scheduled);
   const toSave = together.filter(({ ID }) => sound.some(({ Name }) => Name === ID));
-  const clusterCanOmitParts = allowsPartialBackups(tx);
-  const nodeCanOmitParts = nodeLevel(node, "volumes") >= PARTIAL_LEVEL;
-  const mayBePartial = clusterCanOmitParts && nodeCanOmitParts && isWorthSaving(toSave, start);
+  const mayBePartial = isWorthSaving(toSave, start);
   for (const volume of together) {
     // This throws if another job has the volume.
     checkIdle(volume);

@@ -4,7 +4,6 @@ import { shellWord } from "../../../../../base/shell_words.ts";
 import { checkIdle, mayBeReplaced } from "../../../../../core/data/jobs/reservation.ts";
 import { placeOfSlot } from "../../../../../core/data/location/places.ts";
 import { nameOfNode } from "../../../../../core/data/waits/phrases.ts";
-import { upgradeRefusal } from "../../../../../model/cluster/floor.ts";
 import {
   dataTitle,
   isFolder,
@@ -13,27 +12,11 @@ import {
 } from "../../../../../model/data/task_data.ts";
 import type { Volume } from "../../../../../model/data/volume.ts";
 import { busyWith } from "../../../../../model/job.ts";
-import { managerBelow, nodeLevel } from "../../../../../model/levels.ts";
 import type { View } from "../../../../../model/view.ts";
 import { servicesOf } from "../../../inventory/core/stack_data.ts";
-import { checkNoFailover, workingNode } from "../../../jobs/core/job_checks.ts";
+import { checkNoFailover } from "../../../jobs/core/job_checks.ts";
 import type { StackRecord } from "../../model/stack_backup.ts";
-import { FILES_LEVEL } from "../model/backup_files.ts";
 import type { SavedPart } from "./backup_paths.ts";
-
-export const FILES_WORK = "single files of a backup";
-
-/** @throws FleetError unavailable while a manager is too old */
-export function checkManagers(view: View): void {
-  const older = managerBelow(view, "volumes", FILES_LEVEL);
-  if (older) throw upgradeRefusal(older, FILES_WORK);
-}
-
-/** @throws FleetError unavailable unless the node is ready and new enough */
-export function checkNode(view: View, nodeId: string, needsRestic: boolean): void {
-  const node = workingNode(view, nodeId, needsRestic);
-  if (nodeLevel(node, "volumes") < FILES_LEVEL) throw upgradeRefusal(node, FILES_WORK);
-}
 
 /**
  * The node that has the part's data today. The data may have moved since the backup.

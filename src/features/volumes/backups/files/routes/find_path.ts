@@ -10,7 +10,7 @@ import { NO_NEEDS } from "../../../../../core/stack/load/unread_files.ts";
 import type { StackFile } from "../../../../../core/stack/stack_file.ts";
 import type { Person } from "../../../../../model/access/person.ts";
 import { knowsCall } from "../../../../../model/calls/node_call.ts";
-import { upgradeRefusal } from "../../../../../model/cluster/floor.ts";
+import { checkFloor, upgradeRefusal } from "../../../../../model/cluster/floor.ts";
 import { isInside } from "../../../../../model/data/task_data.ts";
 import type { View } from "../../../../../model/view.ts";
 import { chosenBackup, readRecord } from "../../../jobs/routes/restore_request.ts";
@@ -31,10 +31,11 @@ import {
 } from "../core/backup_paths.ts";
 import type { InData, Meaning, SavedPart } from "../core/backup_paths.ts";
 import type { ProjectTree } from "../core/project_tree.ts";
-import { checkManagers, FILES_WORK } from "../core/put_checks.ts";
 import { fitsPattern, MAX_LISTED } from "../model/backup_files.ts";
 import type { BackupFile, BackupListing } from "../model/backup_files.ts";
 import { FILE_CALLS } from "../model/file_calls.ts";
+
+const FILES_WORK = "single files of a backup";
 
 /** The search for a missing path covers this many older backups, and opens this many of them. */
 const MAX_SEARCHED = 200;
@@ -111,7 +112,7 @@ export async function findPath(request: PathRequest): Promise<FoundPath> {
 
 /** Any node with restic can read a backup, so one new node is enough. */
 function checkVersions(view: View): void {
-  checkManagers(view);
+  checkFloor(view, FILES_WORK);
   const nodes = nodesForBackups(view);
   const hasNewNode = nodes.some((node) => knowsCall(node, FILE_CALLS["backup-files"]));
   if (nodes[0] && !hasNewNode) throw upgradeRefusal(nodes[0], FILES_WORK);

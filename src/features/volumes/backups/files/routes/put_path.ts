@@ -6,18 +6,13 @@ import { nameOfNode } from "../../../../../core/data/waits/phrases.ts";
 import { callNode } from "../../../../../model/calls/call_node.ts";
 import { overlaps } from "../../../../../model/data/task_data.ts";
 import type { View } from "../../../../../model/view.ts";
+import { workingNode } from "../../../jobs/core/job_checks.ts";
 import { accessOf } from "../../repository/model/backup_repository.ts";
 import { repositoryInPlace } from "../../repository/routes/read_repository.ts";
 import { sendInPieces } from "../../restore/calls/write_project.ts";
 import { isOnNoNode } from "../../restore/model/project_plan.ts";
 import type { InData } from "../core/backup_paths.ts";
-import {
-  checkNode,
-  checkNoJob,
-  checkNotReplaced,
-  presentNode,
-  writableFolders,
-} from "../core/put_checks.ts";
+import { checkNoJob, checkNotReplaced, presentNode, writableFolders } from "../core/put_checks.ts";
 import type { PathRestoreAnswer, PutResult } from "../model/backup_files.ts";
 import { FILE_CALLS } from "../model/file_calls.ts";
 import type { FoundPath, PathRequest } from "./find_path.ts";
@@ -48,7 +43,7 @@ export async function putPath(
     ? await dataPut(request, meaning)
     : await projectPut(request, found, meaning.path);
   const { value: { Node, folders }, stale } = await own.read((view) => {
-    checkNode(view, put.nodeId, meaning.kind === "data");
+    workingNode(view, put.nodeId, meaning.kind === "data");
     checkNoJob(view, stack, put.name);
     return { Node: nameOfNode(view, put.nodeId), folders: writableFolders(view, record) };
   }, signal);
