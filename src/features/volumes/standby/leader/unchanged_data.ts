@@ -43,7 +43,7 @@ export class ChangedDataSender {
     const fingerprint = await this.#fingerprint(due, signal);
     const known = this.#known.get(key);
     if (known && known.fingerprint === fingerprint && this.#isUsable(known, due)) {
-      const copy = { ...known.copy, At, frozenMs: 0 };
+      const copy = { ...known.copy, At, frozenMs: 0, workMs: 0 };
       this.#known.set(key, { ...known, copy });
       return copy;
     }
