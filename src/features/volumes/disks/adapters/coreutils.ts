@@ -2,6 +2,8 @@
  * Commands for exact copies. Other coreutils than GNU's, such as the Rust ones, lose owners, times
  * and links, or fail at a socket. rsync takes their place, but cannot clone files.
  */
+import { shellWord } from "../../../../base/shell_words.ts";
+import { RSYNC_ATTRIBUTE_FILTERS } from "./location_attributes.ts";
 
 /** The answers of `isGnu`, with at most one entry for each of its four programs. */
 const isGnuByProgram = new Map<string, boolean>();
@@ -16,13 +18,20 @@ export async function isGnu(program: "cp" | "mv" | "sync" | "timeout"): Promise<
 }
 
 /** Keeps hard links, ACLs, attributes, holes and owners, and compares times to the nanosecond. */
-const RSYNC = ["rsync", "-aHAX", "--sparse", "--numeric-ids", "--modify-window=-1"];
+const RSYNC = [
+  "rsync",
+  "-aHAX",
+  ...RSYNC_ATTRIBUTE_FILTERS,
+  "--sparse",
+  "--numeric-ids",
+  "--modify-window=-1",
+];
 /**
  * A shell script that copies `$1` to `$2`. rsync copies a folder to a new name only if the source
  * ends with a slash. A link must not get that slash, because rsync would follow it.
  */
 const RSYNC_SCRIPT = 'end=; [ -L "$1" ] || [ ! -d "$1" ] || end=/; ' +
-  `${RSYNC.join(" ")} -- "$1$end" "$2"`;
+  `${RSYNC.map(shellWord).join(" ")} -- "$1$end" "$2"`;
 
 /**
  * A command that copies. The caller appends two absolute paths. The second must not exist.

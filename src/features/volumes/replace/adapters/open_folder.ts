@@ -9,6 +9,7 @@ import { bytePath, textPath } from "../../disks/adapters/byte_paths.ts";
 import { MeasuredCommand } from "../../../../adapters/host/progress.ts";
 import { outputOf } from "../../../../adapters/host/child_output.ts";
 import { moveCommand } from "../../disks/adapters/coreutils.ts";
+import { isLocationAttribute } from "../../disks/adapters/location_attributes.ts";
 
 /** O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC */
 const OPEN_FLAGS = (Deno.build.arch === "aarch64" ? 0o140000 : 0o600000) | 0o2000000;
@@ -48,8 +49,7 @@ const TYPES: Readonly<Record<number, EntryFacts["type"]>> = { 4: "folder", 8: "f
 /** The mask for the time in `struct statx`, and its offset. */
 const STATX_MTIME = 0x40;
 const MTIME_OFFSET = 112;
-/** These extended attributes describe where a folder lies, not its data. They are never copied. */
-const LOCATION_ATTRIBUTES = /^(security\.selinux|btrfs\.|system\.nfs4|user\.mergerfs\.)/;
+const SELINUX_LABEL = "security.selinux";
 /** The kernel's limit for an attribute, and for the list of their names. */
 const MAX_ATTRIBUTE_BYTES = 65_536;
 
@@ -81,6 +81,7 @@ const openLibc = () =>
     flistxattr: { parameters: ["i32", "buffer", "usize"], result: "i32" },
     fgetxattr: { parameters: ["i32", "buffer", "buffer", "usize"], result: "i32" },
     fsetxattr: { parameters: ["i32", "buffer", "buffer", "usize", "i32"], result: "i32" },
+    lsetxattr: { parameters: ["buffer", "buffer", "buffer", "usize", "i32"], result: "i32" },
     fremovexattr: { parameters: ["i32", "buffer"], result: "i32" },
   }).symbols;
 
@@ -361,11 +362,23 @@ export class OpenFolder {
     }
   }
 
+  /** The folder's SELinux label; undefined if it has none. */
+  get label(): string | undefined {
+    const size = libc.fgetxattr(this.#fd, cText(SELINUX_LABEL), scratch, BigInt(scratch.length));
+    return size > 0 ? scratch.toString("latin1", 0, size) : undefined;
+  }
+
+  /** Gives an entry an SELinux label. If the disk or the policy refuses, it keeps its own. */
+  maybeSetLabel(name: string, label: string): void {
+    const path = cText(`/proc/self/fd/${this.#fd}/${name}`);
+    libc.lsetxattr(path, cText(SELINUX_LABEL), cText(label), BigInt(label.length), 0);
+  }
+
   #attributeNames(): string[] {
     const size = libc.flistxattr(this.#fd, scratch, BigInt(scratch.length));
     if (!this.#check(size, "", UNSUPPORTED)) return [];
     return scratch.toString("latin1", 0, size).split("\0")
-      .filter((name) => name !== "" && !LOCATION_ATTRIBUTES.test(name));
+      .filter((name) => name !== "" && !isLocationAttribute(name));
   }
 
   /**

@@ -148,8 +148,20 @@ export async function moveIn(
       // The new data has no folder here, but it may have a file.
       entry.parent.removeIfEmpty(entry.name);
     }
+    if (!from) return;
+    const { label } = entry.parent;
+    if (label !== undefined) await relabel(from, label);
     // Nothing is in the way, so one rename brings in the new file, or a whole new folder.
-    await from?.parent.move(from.name, entry.parent, entry.name);
+    await from.parent.move(from.name, entry.parent, entry.name);
+  }
+
+  /** A rename keeps the SELinux label of the work folder, which no container may read. */
+  async function relabel({ parent, name }: Location, label: string): Promise<void> {
+    await pace();
+    parent.maybeSetLabel(name, label);
+    using folder = parent.open(name);
+    if (!folder) return;
+    for (const child of folder.names()) await relabel({ parent: folder, name: child }, label);
   }
 
   using parent = OpenFolder.at(dirname(tree.path));

@@ -6,6 +6,7 @@ import { MeasuredCommand } from "../../../../adapters/host/progress.ts";
 import { FleetError } from "../../../../base/errors.ts";
 import { packed } from "../../disks/adapters/byte_paths.ts";
 import type { BytePath } from "../../disks/adapters/byte_paths.ts";
+import { RSYNC_ATTRIBUTE_FILTERS } from "../../disks/adapters/location_attributes.ts";
 import { WORK_PATTERNS } from "../../disks/adapters/work_folder_names.ts";
 
 /**
@@ -21,6 +22,7 @@ const MAX_ERROR_CHARS = 2_000;
  */
 export const OPTIONS = [
   "-aHAX",
+  ...RSYNC_ATTRIBUTE_FILTERS,
   "--numeric-ids",
   "--partial",
   "--modify-window=-1",

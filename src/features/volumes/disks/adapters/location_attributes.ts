@@ -1,0 +1,13 @@
+/**
+ * The extended attributes that describe where a file lies, and not its data. They are never copied,
+ * because another machine or disk refuses them. SELinux also refuses to remove its label.
+ */
+
+const PREFIXES = ["security.selinux", "btrfs.", "system.nfs4", "user.mergerfs."];
+
+export const isLocationAttribute = (name: string): boolean =>
+  PREFIXES.some((prefix) => name.startsWith(prefix));
+
+/** For rsync's `-X`. Any such filter ends rsync's own exclusion of `system.`, so that is repeated. */
+export const RSYNC_ATTRIBUTE_FILTERS: readonly string[] = [...PREFIXES, "system."]
+  .map((prefix) => `--filter=-x ${prefix}*`);
