@@ -3,6 +3,7 @@
  * stores the announcement, and tells the node whether to wait for last copies: standby copies of
  * data whose tasks have stopped.
  */
+import { MAX_FAILED_COPIES } from "../../model/data/planned_stop.ts";
 import type { NodeStop, StopAnswer } from "../../model/data/planned_stop.ts";
 import type { Node } from "../../model/nodes/node.ts";
 import type { View } from "../../model/view.ts";
@@ -14,6 +15,7 @@ import {
   knowsPlannedStops,
   withPlannedStops,
 } from "../data/failover/planned_stops.ts";
+import { placeOn } from "../data/location/places.ts";
 import type { Transaction } from "../store/transaction.ts";
 
 /**
@@ -53,10 +55,17 @@ export function answerToStop(view: View, nodeId: string): StopAnswer {
 function awaitsLastCopy(view: View, set: CopiedSet): boolean {
   const source = view.get("node", set.from);
   if (!source?.Stopping || source.Stopping === "agent" || !mayCopy(source)) return false;
+  if (set.names.some((name) => cannotBeCopied(view, name, set.from))) return false;
   const others = [...view.all("node")].filter(({ ID }) => ID !== set.from);
   const isTarget = (node: Node) =>
     mayCopy(node) && (node.Spec.Availability ?? "active") === "active";
   return others.some(isTarget) && others.every(({ ID }) => lacksLastCopy(view, set, ID));
+}
+
+/** Whether the data is not on the node's disk, or its last copy has failed too often. */
+function cannotBeCopied(view: View, name: string, nodeId: string): boolean {
+  const { GoneAt, Adopting, Stop } = placeOn(view.get("volume", name), nodeId) ?? {};
+  return Boolean(GoneAt || Adopting) || (Stop?.FailedCopies ?? 0) >= MAX_FAILED_COPIES;
 }
 
 /** A node counts until it is down, because all nodes are `unknown` after a change of leader. */

@@ -3,11 +3,20 @@
  * the newest writes. After a planned stop, only a "last copy" may do that by itself: a copy that
  * was made after the data's tasks had stopped. All of this needs level 6.
  */
-import { list, obj, oneOf, opt, str } from "../json.ts";
+import { int, list, obj, oneOf, opt, str } from "../json.ts";
 import type { Infer } from "../json.ts";
 
 /** The level of the kernel and of the feature `volumes` that knows planned stops. */
 export const PLANNED_STOP_LEVEL = 6;
+
+/** The level of the feature `volumes` that counts failed last copies. */
+export const FAILED_COPIES_LEVEL = 7;
+
+/**
+ * A shutdown gives up its last copy after this many failures. The attempts span 30 s, so a target
+ * that has just died is down by the last one, and another node takes the copy.
+ */
+export const MAX_FAILED_COPIES = 3;
 
 /**
  * A longer time without a leader is an outage, during which a node may have shut down unheard. A
@@ -51,6 +60,8 @@ export const PlannedStop = obj({
   SettledAt: opt(str),
   /** The ids of the nodes that have a last copy. It is dropped together with `SettledAt`. */
   CopiedTo: opt(list(str)),
+  /** How often a last copy has failed, up to {@link MAX_FAILED_COPIES}. It needs level 7. */
+  FailedCopies: opt(int),
 });
 export type PlannedStop = Infer<typeof PlannedStop>;
 

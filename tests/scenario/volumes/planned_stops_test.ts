@@ -156,6 +156,26 @@ test("a shutdown without a last copy waits for its machine", async (c) => {
   assert.equal(c.runsOn?.name, c.home.name);
 });
 
+test("a shutdown does not wait for a last copy that keeps failing", async (c) => {
+  // Their sessions stay, but every transfer to them fails.
+  for (const machine of c.others) machine.troubles.add("engine");
+  const beganMs = c.world.time.monotonic();
+  await c.shutDown();
+  assert(c.world.time.monotonic() - beganMs < 50_000);
+  for (const machine of c.others) machine.troubles.delete("engine");
+  await c.pass(10 * MINUTE);
+  c.assertWaits(/was shut down/);
+});
+
+test("a shutdown outlasts one failure of its last copy", async (c) => {
+  for (const machine of c.others) machine.troubles.add("engine");
+  c.world.time.after(8_000, () => c.others.forEach(({ troubles }) => troubles.delete("engine")));
+  await c.shutDown();
+  assert.equal(c.volume.Places[0]!.Stop?.FailedCopies, 1);
+  await c.pass(90_000);
+  c.assertLosslessFailover();
+});
+
 test("a node that reaches no manager at its shutdown stops writing at once", async (c) => {
   c.home.node!.connected = false;
   const stopped = c.home.node!.prepareStop("shutdown");

@@ -147,7 +147,7 @@ interface Methods {
   /**
    * Records a completed copy of a volume, or the reason why copying failed. `lost` is the id of a
    * node that no longer has its copy. `others` has the other volumes of the same copy, with their
-   * sizes.
+   * sizes. `failedLastFrom` is the id of the source node if the failed copy was a last one.
    */
   "volume.copied": {
     args: {
@@ -155,6 +155,7 @@ interface Methods {
       copy?: VolumeCopy;
       problem?: string;
       lacksRoom?: boolean;
+      failedLastFrom?: string;
       lost?: string;
       others?: Readonly<Record<string, number>>;
       settled?: Readonly<Record<string, string>>;

@@ -14,6 +14,8 @@ import { checkCopyTimes, STANDBY_LEVEL } from "../../../../model/stacks/standby.
 import { appsCovering } from "../../../../core/data/standby/covered_data.ts";
 import { dataTitle } from "../../../../model/data/task_data.ts";
 import { managerBelow } from "../../../../model/levels.ts";
+import { FAILED_COPIES_LEVEL, MAX_FAILED_COPIES } from "../../../../model/data/planned_stop.ts";
+import type { View } from "../../../../model/view.ts";
 
 const MAX_COPIES = 5;
 /**
@@ -63,8 +65,9 @@ export function planCopies(
  */
 export function recordCopy(
   { tx, nowMs }: ControlContext,
-  { name, copy, problem, lacksRoom, lost, others = {}, settled = {} }: ControlArgs<"volume.copied">,
+  args: ControlArgs<"volume.copied">,
 ): null {
+  const { name, copy, problem, lacksRoom, failedLastFrom, lost, others = {}, settled = {} } = args;
   const sizes: [string, number][] = [[name, copy?.Bytes ?? 0], ...Object.entries(others)];
   for (const [volumeName, Bytes] of sizes) {
     const found = tx.get("volume", volumeName);
@@ -77,7 +80,7 @@ export function recordCopy(
       Places: volume.Places.map((place) =>
         place.NodeID === copy?.From
           ? withLastCopy(withoutExpiredWarning(place, nowMs), copy.NodeID, settled[volumeName])
-          : place
+          : withFailedCopy(tx, place, failedLastFrom)
       ),
       Copies: copy ? [...otherCopies, { ...copy, Bytes }] : otherCopies,
       ...(problem === undefined ? {} : { CopyProblem: storedSentence(problem) }),
@@ -96,6 +99,15 @@ function withLastCopy(
   const { Stop } = place;
   if (settledAt === undefined || Stop?.SettledAt !== settledAt) return place;
   return { ...place, Stop: { ...Stop, CopiedTo: [...new Set([...Stop.CopiedTo ?? [], nodeId])] } };
+}
+
+/** Counts a failed last copy from the node `from`, so that its shutdown stops waiting. */
+function withFailedCopy(view: View, place: VolumePlace, from: string | undefined): VolumePlace {
+  const { NodeID, Stop } = place;
+  if (NodeID !== from || Stop?.SettledAt === undefined) return place;
+  if (managerBelow(view, "volumes", FAILED_COPIES_LEVEL)) return place;
+  const FailedCopies = Math.min((Stop.FailedCopies ?? 0) + 1, MAX_FAILED_COPIES);
+  return { ...place, Stop: { ...Stop, FailedCopies } };
 }
 
 /** Drops the note that the data came from a copy, once users have had time to see it. */

@@ -201,7 +201,13 @@ export class VolumeCopies {
       : "";
     const lacksRoom = factsOf(error)?.lacksRoom ?? false;
     const problem = `no copy on ${node ? nodeName(node) : due.to}: ${messageOf(error)}${advice}`;
-    await perform("volume.copied", { name, problem, lacksRoom, others: sizesOfOthers(due, []) });
+    await perform("volume.copied", {
+      name,
+      problem,
+      lacksRoom,
+      others: sizesOfOthers(due, []),
+      ...(due.kind === "last" && { failedLastFrom: due.from }),
+    });
   }
 
   /** Has the node delete a copy, or set it aside if it is the last one, and drops its record. */
