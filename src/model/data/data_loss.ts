@@ -1,14 +1,17 @@
 /**
  * The record of a suspected loss of data. A backup is compared with earlier ones, and gets this
- * record for each volume or folder that has been emptied, has shrunk or was replaced.
+ * record for each volume or folder that has been emptied, has shrunk or was replaced. A standby
+ * copy is compared with the copy before it.
  */
-import { bool, obj, oneOf, opt, str } from "../json.ts";
+import { bool, list, obj, oneOf, opt, str } from "../json.ts";
 import type { Infer } from "../json.ts";
+
+const LossKind = oneOf(["emptied", "shrunk", "replaced"]);
 
 /** Data that a backup lacks, although an earlier backup has it. */
 export const DataLoss = obj({
   Name: str,
-  Kind: oneOf(["emptied", "shrunk", "replaced"]),
+  Kind: LossKind,
   /** The id and the time of the last backup before the loss. */
   Good: str,
   GoodAt: str,
@@ -18,3 +21,17 @@ export const DataLoss = obj({
   IsTold: opt(bool),
 });
 export type DataLoss = Infer<typeof DataLoss>;
+
+/** From this level of the feature `volumes` on, a standby copy's record has its {@link CopyLoss}. */
+export const COPY_LOSS_LEVEL = 7;
+
+/**
+ * Data that a standby copy lacks, although an earlier copy has it. That copy is of the time
+ * `GoodAt`, and the same node keeps it aside as `NAME@GoodAt`.
+ */
+export const CopyLoss = obj({ Kind: LossKind, GoodAt: str });
+export type CopyLoss = Infer<typeof CopyLoss>;
+
+/** The losses of the volumes and folders that are copied together. Most copies have none. */
+export const CopyLosses = list(obj({ Name: str, ...CopyLoss.entries }));
+export type CopyLosses = Infer<typeof CopyLosses>;

@@ -13,6 +13,7 @@ import { fnv32 } from "../../base/fnv.ts";
 import { bool, int, list, obj, oneOf, opt, str } from "../json.ts";
 import type { Infer } from "../json.ts";
 import { metaFields } from "../meta.ts";
+import { CopyLoss } from "./data_loss.ts";
 import { PlannedStop } from "./planned_stop.ts";
 import { backupFields, JobResult } from "./volume_backup.ts";
 
@@ -154,6 +155,8 @@ export const VolumeCopy = obj({
    * waits until it has stopped. Needs level 6.
    */
   Stranger: opt(str),
+  /** Set while the copy is of data that was emptied. Only a person starts from it. Needs level 7. */
+  Lost: opt(CopyLoss),
 });
 export type VolumeCopy = Infer<typeof VolumeCopy>;
 

@@ -6,6 +6,7 @@
  * A `name` is that of a volume or stack, or the path of a bind-mounted folder. A "part" is one
  * volume or folder in a job. In a "failover", a standby copy on another node replaces lost data.
  */
+import type { CopyLosses } from "../../../model/data/data_loss.ts";
 import type { PastTask } from "../../../model/tasks/past_task.ts";
 import { resetVolume } from "../inventory/core/start_without_data.ts";
 import type { Handlers } from "../../../core/control/feature.ts";
@@ -159,6 +160,7 @@ interface Methods {
       lost?: string;
       others?: Readonly<Record<string, number>>;
       settled?: Readonly<Record<string, string>>;
+      losses?: CopyLosses;
     };
     result: null;
   };

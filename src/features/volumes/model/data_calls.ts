@@ -4,6 +4,7 @@
  * in `wiring/volumes.ts`. A `name` is a volume's name or a folder's path. To "set data aside" is to
  * take it from its path and keep it on the disk, so that a person can bring it back.
  */
+import { CopyLosses } from "../../../model/data/data_loss.ts";
 import { DataRecord } from "../../../model/data/data_records.ts";
 import { bool, int, labels, list, obj, oneOf, opt, str } from "../../../model/json.ts";
 import {
@@ -106,6 +107,7 @@ export const DATA_CALLS = callTable("volumes", {
    * Fetches offered data from the node at `address`. A transfer repeats this call, and only the
    * last one has `at`, the time of the data, and `from`, the source's id. `continues` says that the
    * node's standby copy is an older state of this data, and `isSpare` that it may be deleted.
+   * From level 7 on, the last call of a standby copy answers with the data that the copy has `Lost`.
    */
   "data-fetch": {
     level: 2,
@@ -116,7 +118,7 @@ export const DATA_CALLS = callTable("volumes", {
       at: opt(str),
       from: maybe(str, ""),
     }),
-    answer: obj({ Bytes: int, Labels: list(labels), PauseMs: opt(int) }),
+    answer: obj({ Bytes: int, Labels: list(labels), PauseMs: opt(int), Lost: opt(CopyLosses) }),
   },
   /**
    * Tells the source that the move with the id `move` has sent all this data, which allows

@@ -241,11 +241,11 @@ export class OwnVolumes {
     const onPause = (ms: number) => {
       PauseMs = ms;
     };
-    const { result: Labels, Bytes } = await countingBytes(
+    const { result: { labels: Labels, lost }, Bytes } = await countingBytes(
       reportProgress,
       (onBytes) => this.#volumes.received.fetcher.fetchAll(request, onBytes, signal, onPause),
     );
-    return { Labels, Bytes, PauseMs };
+    return { Labels, Bytes, PauseMs, ...(lost.length > 0 && { Lost: lost }) };
   }
 
   /**

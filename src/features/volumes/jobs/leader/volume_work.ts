@@ -5,6 +5,7 @@
  */
 import { messageOf } from "../../../../base/errors.ts";
 import { callNode } from "../../../../model/calls/call_node.ts";
+import type { CopyLosses } from "../../../../model/data/data_loss.ts";
 import { timeMs } from "../../../../model/meta.ts";
 import { tunnelAddressOf } from "../../../../model/networks/tunnel_plan.ts";
 import type { Leader } from "../../../../roles/manager/cluster_work.ts";
@@ -68,7 +69,7 @@ export class VolumeWork {
     const parts = names.map((name) => ({ name, ...this.#heldCopy(name, from, to) }));
     const last = at === undefined ? {} : { at, from };
     const query = { parts, store, first, address: this.#addressOf(from), ...ticket, ...last };
-    const { Bytes, Labels, PauseMs = 0 } = await callNode(
+    const { Bytes, Labels, PauseMs = 0, Lost = [] } = await callNode(
       this.options,
       to,
       DATA_CALLS["data-fetch"],
@@ -78,7 +79,7 @@ export class VolumeWork {
         onProgress: ({ Bytes = 0 }) => onBytes(Bytes, total),
       },
     );
-    return { bytes: Bytes, sizes, labels: Labels, strangers, pauseMs: PauseMs };
+    return { bytes: Bytes, sizes, labels: Labels, strangers, pauseMs: PauseMs, lost: Lost };
   }
 
   #addressOf(nodeId: string): string {
@@ -132,6 +133,8 @@ export interface Passed {
   readonly labels: readonly Readonly<Record<string, string>>[];
   /** Containers that use the data but belong to no service, so the cluster cannot stop them. */
   readonly strangers: readonly string[];
+  /** After the last pass of a standby copy, the data that it lacks although an earlier one has it. */
+  readonly lost: CopyLosses;
 }
 
 /** Logs a failure at debug level, because a retry may succeed. */

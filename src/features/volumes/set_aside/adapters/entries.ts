@@ -4,7 +4,7 @@
  * a `note.json`. The files are in its subfolder `data`, or in trees on other disks that the note
  * names.
  */
-import { basename } from "node:path";
+import { basename, dirname } from "node:path";
 import { FleetError } from "../../../../base/errors.ts";
 import { exists, namesIn, removeTree, sizeOf } from "../../disks/adapters/folders.ts";
 import {
@@ -68,6 +68,9 @@ export function newAside(ownFolder: string, name: string, at: string, note: Asid
   writeNote(`${folderAt(ms)}/note.json`, note);
   return `${folderAt(ms)}/data`;
 }
+
+/** The time in the id of the entry for which {@link newAside} has returned this path. */
+export const timeOfAside = (path: string): string => basename(dirname(path)).split("@")[1]!;
 
 /** The trees of an entry in `aside`, by their paths below the data. */
 export function piecesOf(folder: string): Readonly<Record<string, string>> {

@@ -4,7 +4,8 @@
  * trees `current`, `previous` (the copy before, which shares unchanged files with `current`) and
  * `next` (a copy that is arriving). To set a copy aside is to keep it for a later restore.
  */
-import { newAside } from "../../set_aside/adapters/entries.ts";
+import type { CopyLoss, CopyLosses } from "../../../../model/data/data_loss.ts";
+import { newAside, timeOfAside } from "../../set_aside/adapters/entries.ts";
 import { exists, firstFolder, removeTree } from "../../disks/adapters/folders.ts";
 import { readNote } from "../../inventory/adapters/own_folder.ts";
 import type { Parent } from "../../disks/adapters/parents.ts";
@@ -19,13 +20,37 @@ export interface CopyFacts extends Content {
   readonly parents?: readonly Parent[];
 }
 
+/** A loss of data between two copies. */
+export interface NotedLoss {
+  readonly kind: CopyLoss["Kind"];
+  /** The data in the last copy before the loss, and in the first one after it. */
+  readonly good: CopyFacts;
+  readonly bad: CopyFacts;
+  /** The tree of the good copy, which was set aside. */
+  readonly aside: string;
+}
+
 /** The content of `note.json` in a place. */
 export interface CopyNote {
   readonly current?: CopyFacts | undefined;
   readonly previous?: CopyFacts | undefined;
+  /** The losses after which the data has not come back, oldest first. */
+  readonly losses?: readonly NotedLoss[];
 }
 
 export const copyNote = (place: string): CopyNote => readNote(`${place}/note.json`) ?? {};
+
+/** The noted losses whose good copies nobody has pruned. So the limit of those copies bounds them. */
+export const openLosses = (place: string): NotedLoss[] =>
+  (copyNote(place).losses ?? []).filter(({ aside }) => exists(aside));
+
+/** The oldest open loss of each copy that has one. The later good copies lack its data too. */
+export function lossesOf(copies: readonly { name: string; place: string }[]): CopyLosses {
+  return copies.flatMap(({ name, place }) => {
+    const [loss] = openLosses(place);
+    return loss ? [{ Name: name, Kind: loss.kind, GoodAt: timeOfAside(loss.aside) }] : [];
+  });
+}
 
 /**
  * The folder that holds the tree `next` of a move. It is the place itself, unless the file

@@ -6,6 +6,7 @@
  */
 import { dirname } from "node:path";
 import { syncDirectory } from "../../../../adapters/host/replace_file.ts";
+import type { CopyLosses } from "../../../../model/data/data_loss.ts";
 import { newAside } from "../../set_aside/adapters/entries.ts";
 import {
   copyTree,
@@ -19,7 +20,7 @@ import { linkParts } from "../../disks/adapters/mirror.ts";
 import { notesIn, readNote, writeNote } from "../../inventory/adapters/own_folder.ts";
 import { lossBetween } from "../../backups/save/core/compare_content.ts";
 import type { CopyFacts, CopyNote } from "./kept_copies.ts";
-import { copyNote, currentCopy } from "./kept_copies.ts";
+import { copyNote, currentCopy, lossesOf } from "./kept_copies.ts";
 
 /** A complete copy in the tree `next` of its place. */
 export interface ArrivedCopy {
@@ -40,8 +41,9 @@ interface JournalEntry {
 /**
  * Makes the trees `next` the current copies: all of them, or after a crash none. If any of the
  * sources has lost data, all old copies are set aside, because they are only of use together.
+ * Returns the losses, also earlier ones, after which the data has not come back.
  */
-export async function keepCopies(own: string, copies: readonly ArrivedCopy[]): Promise<void> {
+export async function keepCopies(own: string, copies: readonly ArrivedCopy[]): Promise<CopyLosses> {
   const isLoss = copies.some(wouldLoseData);
   if (isLoss) await unshare(copies.map(({ place }) => `${place}/next`));
   for (const { place } of copies) await removeStaleTrees(place);
@@ -52,6 +54,7 @@ export async function keepCopies(own: string, copies: readonly ArrivedCopy[]): P
   writeNote(`${own}/keeping/${crypto.randomUUID()}`, journal);
   finishKeeping(own);
   for (const { place } of copies) await discardTree(`${place}/trash`);
+  return lossesOf(copies);
 }
 
 /** Whether the current copy has data that the source seems to have lost since. */

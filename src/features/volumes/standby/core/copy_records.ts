@@ -5,7 +5,9 @@
  */
 import { FleetError } from "../../../../base/errors.ts";
 import { timeMs } from "../../../../model/meta.ts";
-import type { CopyPlan, VolumePlace } from "../../../../model/data/volume.ts";
+import { COPY_LOSS_LEVEL } from "../../../../model/data/data_loss.ts";
+import type { CopyLosses } from "../../../../model/data/data_loss.ts";
+import type { CopyPlan, VolumeCopy, VolumePlace } from "../../../../model/data/volume.ts";
 import type { ControlContext } from "../../../../core/control/context.ts";
 import type { ControlArgs } from "../../../../core/control/methods.ts";
 import { saveVolume } from "../../../../core/control/volume_places.ts";
@@ -68,6 +70,7 @@ export function recordCopy(
   args: ControlArgs<"volume.copied">,
 ): null {
   const { name, copy, problem, lacksRoom, failedLastFrom, lost, others = {}, settled = {} } = args;
+  const losses = managerBelow(tx, "volumes", COPY_LOSS_LEVEL) ? [] : args.losses ?? [];
   const sizes: [string, number][] = [[name, copy?.Bytes ?? 0], ...Object.entries(others)];
   for (const [volumeName, Bytes] of sizes) {
     const found = tx.get("volume", volumeName);
@@ -82,12 +85,19 @@ export function recordCopy(
           ? withLastCopy(withoutExpiredWarning(place, nowMs), copy.NodeID, settled[volumeName])
           : withFailedCopy(tx, place, failedLastFrom)
       ),
-      Copies: copy ? [...otherCopies, { ...copy, Bytes }] : otherCopies,
+      Copies: copy
+        ? [...otherCopies, { ...copy, Bytes, ...lossOf(volumeName, losses) }]
+        : otherCopies,
       ...(problem === undefined ? {} : { CopyProblem: storedSentence(problem) }),
       ...(lacksRoom && !managerBelow(tx, "volumes", STANDBY_LEVEL) && { CopyLacksRoom: true }),
     });
   }
   return null;
+}
+
+function lossOf(name: string, losses: CopyLosses): Pick<VolumeCopy, "Lost"> {
+  const loss = losses.find(({ Name }) => Name === name);
+  return loss ? { Lost: { Kind: loss.Kind, GoodAt: loss.GoodAt } } : {};
 }
 
 /** Notes the node's last copy of stopped data, unless a task could start during that copy. */

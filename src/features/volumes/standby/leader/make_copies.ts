@@ -159,7 +159,7 @@ export class VolumeCopies {
   async #recordSuccess(
     due: DueCopy,
     key: string,
-    { At, sizes, frozenMs, Stranger }: SentCopy & Pick<VolumeCopy, "Stranger">,
+    { At, sizes, lost: losses, frozenMs, Stranger }: SentCopy & Pick<VolumeCopy, "Stranger">,
     settled: Readonly<Record<string, string>>,
   ): Promise<void> {
     const { clock, perform } = this.#work.options;
@@ -170,7 +170,13 @@ export class VolumeCopies {
       Bytes: sizes[0] ?? 0,
       ...(Stranger && { Stranger }),
     };
-    const record = { name: due.names[0] ?? "", copy, others: sizesOfOthers(due, sizes), settled };
+    const record = {
+      name: due.names[0] ?? "",
+      copy,
+      others: sizesOfOthers(due, sizes),
+      settled,
+      losses,
+    };
     this.#backoffs.delete(key);
     // A sentence about the freeze, if it was long enough to matter to people.
     const longFreeze = longPauseText("the copy", frozenMs);

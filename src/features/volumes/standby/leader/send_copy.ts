@@ -3,6 +3,7 @@
  * what has changed since the one before.
  */
 import type { DueCopy } from "../core/due_copies.ts";
+import type { CopyLosses } from "../../../../model/data/data_loss.ts";
 import { timeText } from "../../../../model/meta.ts";
 import type { VolumeWork } from "../../jobs/leader/volume_work.ts";
 
@@ -20,6 +21,8 @@ export interface SentCopy {
   readonly workMs: number;
   /** In the order of the names. */
   readonly sizes: readonly number[];
+  /** The data that the copy lacks, although an earlier copy has it. */
+  readonly lost: CopyLosses;
 }
 
 /**
@@ -44,6 +47,6 @@ export async function sendCopy(
   }
   // The time is taken before the freeze, so that a copy never seems newer than it is.
   const At = timeText(clock.now());
-  const { pauseMs } = await work.pass({ ...transfer, quiet: "freeze", at: At }, signal);
-  return { At, sizes, frozenMs: pauseMs, workMs: clock.monotonic() - firstPassMs };
+  const { pauseMs, lost } = await work.pass({ ...transfer, quiet: "freeze", at: At }, signal);
+  return { At, sizes, lost, frozenMs: pauseMs, workMs: clock.monotonic() - firstPassMs };
 }

@@ -4,6 +4,7 @@
  * here touches data that is in use. A transfer has several "passes", and each fetches what has
  * changed since the one before.
  */
+import type { CopyLosses } from "../../../../model/data/data_loss.ts";
 import { expireAside } from "../../set_aside/adapters/entries.ts";
 import { Channel } from "./framed_channel.ts";
 import { connectWithTicket } from "./transfer_listener.ts";
@@ -77,7 +78,8 @@ export class DataFetcher {
   }
 
   /**
-   * Runs one pass of a transfer from another node, and returns the labels of each volume or folder.
+   * Runs one pass of a transfer from another node, and returns the labels of each volume or folder,
+   * and the losses that `keepCopies` has found.
    * After the last pass the data is on the disk, and new standby copies have replaced the old ones.
    * @param onThaw gets the time for which the source has frozen its containers
    * @throws FleetError unavailable if there is too little space to start, or if the transfer fails;
@@ -89,7 +91,7 @@ export class DataFetcher {
     onBytes: (count: number) => void,
     caller: AbortSignal,
     onThaw?: (pauseMs: number) => void,
-  ): Promise<LocalVolume["labels"][]> {
+  ): Promise<{ labels: LocalVolume["labels"][]; lost: CopyLosses }> {
     const { parts, store, address, ticket, last } = request;
     const isLast = !!last;
     // The last pass of a move checks that no program has changed the data meanwhile.
@@ -105,8 +107,8 @@ export class DataFetcher {
         const sent = await pullData(pass, landings);
         channel.close();
         const arrived = landings.map((landing, i) => ({ ...landing, ...sent[i]! }));
-        await this.#finishPass(request, arrived, signal);
-        return sent.map(({ facts }) => facts.labels);
+        const lost = await this.#finishPass(request, arrived, signal);
+        return { labels: sent.map(({ facts }) => facts.labels), lost };
       } catch (error) {
         // This always throws. If the disk is full, it deletes the partial data first.
         return await failTransfer(error, landings);
@@ -122,13 +124,13 @@ export class DataFetcher {
     { store, last }: FetchAll,
     arrived: readonly (NamedLanding & Part)[],
     signal: AbortSignal,
-  ): Promise<void> {
+  ): Promise<CopyLosses> {
     const own = await this.#stores.ownFolder(signal);
     if (!last) {
       for (const { place, listing } of arrived) this.#setBase(`${place}/next`, listing);
     }
     if (store === "copies") {
-      if (!last) return;
+      if (!last) return [];
       // `facts` describe the source's data. `last` adds the copy's time and its source node.
       const copies = arrived.map((part) => ({ ...part, facts: { ...part.facts, ...last } }));
       return await this.#makeCurrent(own, copies);
@@ -137,6 +139,15 @@ export class DataFetcher {
       if (last) writeNote(`${own}/incoming/${keyOf(own, name)}/note.json`, { current: facts });
       await flush(place);
     }
+    return [];
+  }
+
+  /**
+   * Makes the next transfer compare the whole standby copy in this place with its source, and mend
+   * it. Something other than a transfer has changed the copy.
+   */
+  distrustCopy(place: string): void {
+    this.#bases.delete(`${place}/current`);
   }
 
   #setBase(tree: string, listing: string): void {
@@ -145,13 +156,14 @@ export class DataFetcher {
   }
 
   /** Makes the arrived copies the current ones, and deletes set-aside data that has expired. */
-  async #makeCurrent(own: string, copies: readonly ArrivedCopy[]): Promise<void> {
+  async #makeCurrent(own: string, copies: readonly ArrivedCopy[]): Promise<CopyLosses> {
     for (const { place } of copies) this.#bases.delete(`${place}/current`);
-    await keepCopies(own, copies);
+    const lost = await keepCopies(own, copies);
     for (const { place } of copies) {
       this.#setBase(`${place}/current`, this.#bases.get(`${place}/next`) ?? "");
     }
     await expireAside(own, Date.now()).catch(() => {});
+    return lost;
   }
 }
 
