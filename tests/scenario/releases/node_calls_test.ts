@@ -12,6 +12,7 @@ import {
   STATE_CALLS,
 } from "../../../src/features/volumes/backups/model/backup_calls.ts";
 import { CHECK_CALLS } from "../../../src/features/volumes/backups/checks/model/check_calls.ts";
+import { FILE_CALLS } from "../../../src/features/volumes/backups/files/model/file_calls.ts";
 import { DATA_CALLS } from "../../../src/features/volumes/model/data_calls.ts";
 import type { NodeLink } from "../../../src/model/calls/call_node.ts";
 import { callNode } from "../../../src/model/calls/call_node.ts";
@@ -31,12 +32,12 @@ import { ManualClock } from "../../support/manual_clock.ts";
 const CALLS: Readonly<Record<string, NodeCall>> = {
   ...{ ...MACHINE_CALLS, ...KERNEL_CALLS, ...DASHBOARD_CALLS, ...LEASE_CALLS, ...STACK_CALLS },
   ...{ ...PROXY_CALLS, ...FLOATING_CALLS, ...IMAGE_CALLS, ...UPDATE_CALLS },
-  ...{ ...DATA_CALLS, ...BACKUP_CALLS, ...STATE_CALLS, ...CHECK_CALLS },
+  ...{ ...DATA_CALLS, ...BACKUP_CALLS, ...STATE_CALLS, ...CHECK_CALLS, ...FILE_CALLS },
 };
 /** The transfer protocol of 0.1.0, which no leader uses between nodes at the floor. */
 const RETIRED = /^volume-(offer|fetch|keep)\?/;
 /** Each line has a request that a release added, the form of its answer, and perhaps a result. */
-const RELEASED = ["b97e407", "89a5b0b", "bd9fb79"]
+const RELEASED = ["b97e407", "89a5b0b", "bd9fb79", "6e96b7d"]
   .map((commit) => new URL(`../testdata/node_calls_${commit}.txt`, import.meta.url))
   .flatMap((file) => Deno.readTextFileSync(file).trim().split("\n")).map((line) => {
     const [path = "", form, result] = line.split(" ");
@@ -58,7 +59,7 @@ const parameters = (path: string) =>
 
 Deno.test("every released call keeps its name, its parameters and the form of its answer", async () => {
   assert.deepEqual(
-    Object.values(CALLS).filter(({ level }) => level <= 5).map(({ name }) => name).sort(),
+    Object.values(CALLS).filter(({ level }) => level <= 6).map(({ name }) => name).sort(),
     [...new Set(RELEASED.map(({ call }) => call.name))].sort(),
   );
   for (const { path, form, result = "null", call } of RELEASED) {
