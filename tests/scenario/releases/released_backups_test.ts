@@ -61,9 +61,12 @@ for (const { commit, version, level } of SAMPLES) {
     await t.step("a volume with its task's folder and file", async () => {
       const { ID, With = [] } = snapshotOf("shop_db");
       assert.equal(await restored("shop_db", ID), "several\n");
-      // These two are only fetched, because their place is outside the sample.
-      for (const name of With) await backups.fetch(access, name, ID, signal);
-      const fetched = await must(["grep", "-rhx", "several", `${node.own}/incoming`]);
+      // The place of these two is outside the sample, and a restore would work on that disk.
+      const wanted = new Map(With.map((name) => [name, ID]));
+      const source = await snapshotSource(backups.restic(access), wanted, signal);
+      const paths = With.map((name) => source.origins.get(name)!.from);
+      await source.write(paths, `${node.folder}/fetched`, signal);
+      const fetched = await must(["grep", "-rhx", "several", `${node.folder}/fetched`]);
       assert.equal(fetched, "several\nseveral\n");
     });
 
