@@ -1,31 +1,42 @@
 /**
- * Runs the last release on a node, and packs the stored files as a sample for
- * `tests/scenario/releases/released_files_test.ts`. Needs root, and takes 8 minutes. Run it once for
- * each release, and never write a sample again:
+ * Runs the last release on a manager and its standby, and packs the stored files as a sample for
+ * `tests/scenario/releases/released_files_test.ts`. Needs root, and takes up to 8 minutes. Run it
+ * once for each release, and never write a sample again:
  *
- *     deno task compile && deno run -A --unstable-http --unstable-net tests/lab/support/write_sample.ts
+ *     deno run -A --unstable-http --unstable-net tests/lab/support/write_sample.ts
  */
 import assert from "node:assert/strict";
 import { fromRoot } from "../../../scripts/run.ts";
 import { realClock } from "../../../src/adapters/host/real_clock.ts";
 import { sleep } from "../../../src/base/clock.ts";
 import { DAY_STEP_MS } from "../../../src/model/metrics/day_steps.ts";
+import { until } from "../../support/until.ts";
 import { withFleetLab } from "./fleet_lab.ts";
 import { LAST_RELEASE, releasedBinary } from "./released.ts";
 
 const SCRIPT_MS = 900_000;
+const MEASURING_MS = 10_000;
 
 /** The cluster stores its image in the sample, so the image only links to the machine's programs. */
 const IMAGE = `
 mkdir image; ln -s usr/bin usr/lib usr/lib64 image
 tar -C image -cf image.tar .`;
 
+const INIT = `
+fleet init --advertise-addr $ADDRESS
+fleet join-token -q worker >token`;
+
+const WRITE = `
+write() {
+  fleet exec shop_web.1 -- sh -c "echo $1 | tee /db/word /files/word /state"
+  fleet exec shop_cache.1 -- sh -c "echo $1 >/cache/word"
+}`;
+
 /** Each kind of backup gets its own word, in a volume, a folder and a single file. */
-const FILL = `
+const FILL = `${WRITE}
 mkdir -p sample shop/files
 echo 'a long passphrase' >pass
 echo 'the first passphrase' >first-pass
-fleet init --advertise-addr $ADDRESS
 fleet network wireguard on
 fleet volume repository --password-file first-pass "$PWD/sample/repository"
 cd shop
@@ -37,6 +48,7 @@ services:
     image: links:latest
     command: sh -c 'echo "$$WORD runs"; exec sleep 9999'
     init: true
+    deploy: { labels: { fleet.volumes.shared: /usr } }
     environment: { WORD: $WORD }
     secrets: [password]
     volumes: [db:/db, ./files:/files, ./state:/state, /usr:/usr:ro]
@@ -44,14 +56,11 @@ services:
     image: links:latest
     command: sleep 9999
     init: true
+    deploy: { labels: { fleet.volumes.shared: /usr } }
     volumes: [cache:/cache, /usr:/usr:ro]
 secrets: { password: { file: ./password } }
 volumes: { db: {}, cache: {} }
 END
-write() {
-  fleet exec shop_web.1 -- sh -c "echo $1 | tee /db/word /files/word /state"
-  fleet exec shop_cache.1 -- sh -c "echo $1 >/cache/word"
-}
 echo WORD=first >.env
 fleet up --quiet --pull never
 write checkpoint
@@ -61,6 +70,33 @@ write single; fleet volume backup shop_cache
 write several; fleet volume backup shop_db
 write stack; fleet stack backup shop
 write present`;
+
+/** Level 6: the first copy of a standby. The next one brings a new word, and keeps a file. */
+const STANDBY = `${WRITE}
+fleet exec shop_web.1 -- sh -c "echo unchanged >/db/other"
+fleet stack standby shop
+write copied`;
+
+/** Level 6: a whole backup, and one that lacks a rotated file. */
+const PARTIAL = `
+mkdir diary; cd diary
+echo first >log
+cat >compose.yaml <<'END'
+services:
+  app:
+    image: links:latest
+    command: sleep 9999
+    init: true
+    volumes: [pages:/pages, ./log:/log, /usr:/usr:ro]
+volumes: { pages: {} }
+END
+fleet up --quiet --pull never
+fleet exec diary_app.1 -- sh -c 'echo whole >/pages/word'
+fleet stack backup diary
+mv log log.1; echo rotated >log; touch -d '1 minute ago' log
+fleet exec diary_app.1 -- sh -c 'echo more >>/log; echo partial >/pages/word'
+fleet stack backup diary 2>&1 | grep lacks
+fleet compose stop`;
 
 /** Level 5: backups from before a new password, a check of the repository, and an operation. */
 const RENEW = `
@@ -113,19 +149,30 @@ const PACK = `
 cp -a "$DATA" sample/node
 mkdir sample/engine
 cp -a "$ENGINE/fleet-volumes" sample/engine
+mkdir sample/standby
+cp -a "$STANDBY_ENGINE/fleet-volumes" sample/standby
 cp -a shop sample
 tar -C sample -czf "$OUTPUT" --exclude node/backups --exclude node/reserve \\
   --exclude ballast --exclude fleet-reserve --exclude '*.log' .`;
 
 const binary = await releasedBinary(LAST_RELEASE.commit);
 const output = fromRoot(`tests/scenario/testdata/release_${LAST_RELEASE.commit}.tar.gz`);
-await withFleetLab("sample", 1, async (lab) => {
+
+/** The time by which an agent that has joined now has measured a step of the day's charts. */
+function firstStepAtMs(): number {
+  const step = Math.ceil(Date.now() / DAY_STEP_MS + 0.5);
+  return step * DAY_STEP_MS + MEASURING_MS;
+}
+
+await withFleetLab("sample", 2, async (lab) => {
   const host = lab.host("h1");
+  const standby = lab.host("h2");
   const { folder, dataDir } = host.layout;
-  const engine = (await host.docker(["info", "-f", "{{.DockerRootDir}}"])).stdout.trim();
+  const standbyEngine = `${standby.layout.folder}/docker`;
   const run = async (script: string) => {
     const head = `cd "${folder}"; fleet() { "${binary}" "$@"; }
-ADDRESS=${host.address} DATA="${dataDir}" ENGINE="${engine}" OUTPUT="${output}"`;
+ADDRESS=${host.address} DATA="${dataDir}" OUTPUT="${output}"
+ENGINE="${folder}/docker" STANDBY_ENGINE="${standbyEngine}"`;
     const said = await host.exec(["sh", "-exc", head + script], { timeoutMs: SCRIPT_MS });
     assert.equal(said.code, 0, said.stdout + said.stderr);
   };
@@ -134,12 +181,19 @@ ADDRESS=${host.address} DATA="${dataDir}" ENGINE="${engine}" OUTPUT="${output}"`
   await host.stop("agent");
   await run(FAILING_SYNC);
   await host.startAgent([binary], undefined, { PATH: `${folder}/failing:${Deno.env.get("PATH")}` });
-  const fill = async () => {
-    for (const script of [FILL, RENEW, REPLACE]) await run(script);
-  };
-  // Only after this time has the agent surely measured a step of the day's charts.
-  await Promise.all([fill(), sleep(realClock, 1.55 * DAY_STEP_MS)]);
+  await run(INIT);
+  const measuredAtMs = firstStepAtMs();
+  await run(FILL);
+  const token = Deno.readTextFileSync(`${folder}/token`).trim();
+  const joined = await standby.exec([binary, "join", "--token", token, host.address]);
+  assert.equal(joined.code, 0, joined.stderr);
+  for (const script of [STANDBY, RENEW, PARTIAL, REPLACE]) await run(script);
+  const copiedWord = `${standbyEngine}/fleet-volumes/copies/shop_db/current/word`;
+  const isCopied = () => Deno.readTextFileSync(copiedWord) === "copied\n";
+  await until("the second copy has arrived", isCopied, SCRIPT_MS);
+  await sleep(realClock, Math.max(0, measuredAtMs - Date.now()));
   await run(INTERRUPT);
   await host.stop("agent");
+  await standby.stop("agent");
   await run(PACK);
-});
+}, { binary: [binary] });

@@ -35,6 +35,10 @@ for (const { commit, version, level } of SAMPLES) {
     if (level < 5) return;
     assert.ok(tables.stack[0]?.Home, "the project has its node");
     assert.equal(tables.check[0]?.Repositories.length, 1);
+    if (level < 6) return;
+    const { Standby } = tables.stack[0]!;
+    assert.partialDeepStrictEqual(Standby, { EveryMs: 60_000, TakeOverMs: 45_000 });
+    assert.equal(Standby?.Node?.Images.length, 1);
   });
 
   needing("restic").test(`a repository of ${version} gives its backups back`, async (t) => {
@@ -48,8 +52,9 @@ for (const { commit, version, level } of SAMPLES) {
       await volumes.received.adopt(name, "incoming", {}, signal);
       return node.wordOf(name);
     };
-    const ofVolumes = (await backups.snapshots(access, undefined, signal, true))
-      .filter(({ Stack }) => Stack === undefined);
+    const snapshots = await backups.snapshots(access, undefined, signal, true);
+    const ofVolumes = snapshots.filter(({ Stack }) => Stack === undefined);
+    const ofStacks = await backups.stacks(access, signal);
     const snapshotOf = (name: string) => ofVolumes.find(({ Volume }) => Volume === name)!;
 
     await t.step("one volume", async () => {
@@ -71,7 +76,7 @@ for (const { commit, version, level } of SAMPLES) {
     });
 
     await t.step("a stack with its record", async () => {
-      const [backup, ...others] = await backups.stacks(access, signal);
+      const [backup, ...others] = ofStacks.filter(({ Stack }) => Stack !== "diary");
       assert.deepEqual([backup?.Stack, backup?.Version, others], ["shop", 2, []]);
       // Since 0.5.0, the sample's password was changed after this backup.
       const { cluster } = await tablesOf(await Deno.readFile(`${node.folder}/cluster.backup`));
@@ -103,9 +108,9 @@ for (const { commit, version, level } of SAMPLES) {
 
     await t.step("the cluster's state", async () => {
       await Deno.mkdir(`${dataDir}/images/uploads`, { recursive: true });
-      const snapshots = new ClusterSnapshots(access, dataDir);
-      const [newest] = await snapshots.states(signal);
-      const { cluster } = await tablesOf(await snapshots.readState(newest!.ID, signal));
+      const states = new ClusterSnapshots(access, dataDir);
+      const [newest] = await states.states(signal);
+      const { cluster } = await tablesOf(await states.readState(newest!.ID, signal));
       assert.deepEqual(cluster.map(({ ID }) => ID), [newest!.Cluster]);
     });
 
@@ -126,6 +131,16 @@ for (const { commit, version, level } of SAMPLES) {
       const wanted = new Map([["blog_inbox", good!.ID]]);
       const { origins } = await snapshotSource(backups.restic(access), wanted, signal);
       assert.deepEqual(origins.get("blog_inbox")?.parents?.[0], { uid: 12, gid: 34, mode: 0o750 });
+    });
+
+    if (level < 6) return;
+
+    await t.step("a partial backup names the file that it lacks, and has the rest", async () => {
+      const [partial, whole] = ofStacks.filter(({ Stack }) => Stack === "diary");
+      assert.match(partial!.Missing!.join(), /^\/[^,]*\/diary\/log$/);
+      assert.equal(whole!.Missing, undefined);
+      const { ID } = snapshots.find(({ Stack, Missing }) => Stack === "diary" && Missing)!;
+      assert.equal(await restored("diary_pages", ID), "partial\n");
     });
   });
 }

@@ -13,6 +13,7 @@ import { RaftLogStore } from "../../../src/adapters/sqlite/raft_log_store.ts";
 import { WorkerTaskStore } from "../../../src/adapters/sqlite/worker_task_store.ts";
 import { silentLogger } from "../../../src/base/log.ts";
 import { decodeChanges } from "../../../src/core/store/codec.ts";
+import { NodeVolumes } from "../../../src/features/volumes/adapters/node_volumes.ts";
 import { listAside } from "../../../src/features/volumes/set_aside/adapters/entries.ts";
 import { Checkpoints } from "../../../src/features/volumes/checkpoints/adapters/checkpoints.ts";
 import { leftoverSource } from "../../../src/features/volumes/set_aside/adapters/leftover_source.ts";
@@ -26,6 +27,7 @@ import { loadIdentity } from "../../../src/roles/node/identity.ts";
 import { loadTunnel } from "../../../src/roles/node/tunnel/stored.ts";
 import { FEATURES } from "../../../src/wiring/features.ts";
 import { nodeFiles } from "../../../src/wiring/node_files.ts";
+import { OneContainer } from "../../support/backup_node.ts";
 import { needing } from "../../support/needs.ts";
 import { releasedNode, SAMPLES } from "./released_node.ts";
 
@@ -66,7 +68,7 @@ for (const { commit, version, level } of SAMPLES) {
     await t.step("the ledger of its data", async () => {
       const records = await openDataGuard(engine, volumes, silentLogger).recall(nodeId, signal);
       const known = records.filter(({ Name, Own }) =>
-        Own.Filled && Own.Users.length > 0 && !Name.startsWith("blog_")
+        Own.Filled && Own.Users.length > 0 && !/blog|diary/.test(Name)
       );
       assert.deepEqual(lastWords(known.map(({ Name }) => Name)), ALL_DATA);
     });
@@ -142,5 +144,25 @@ for (const { commit, version, level } of SAMPLES) {
         assert.equal(Deno.readTextFileSync(path), "replaced\n", file);
       }
     });
+  });
+
+  if (level < 6) continue;
+
+  needing("root").test(`a standby of ${version} takes over with its newest copy`, async () => {
+    await using node = await releasedNode(commit);
+    const engine = new OneContainer(`${node.folder}/standby`);
+    engine.running = false;
+    const { received } = new NodeVolumes(engine, node.dataDir, silentLogger);
+    // The folder and the file would be put outside the sample.
+    const parts = ["shop_db", "shop_cache"].map((name) => ({ name, labels: {} }));
+    const dataOf = (volume: string) => `${engine.folder}/volumes/${volume}/_data`;
+    for (const { name } of parts) await Deno.mkdir(dataOf(name), { recursive: true });
+    await received.adoptAll("replace", "copies", { at: new Date().toISOString(), parts }, signal);
+    for (const { name } of parts) {
+      assert.equal(Deno.readTextFileSync(`${dataOf(name)}/word`), "copied\n", name);
+    }
+    const unchanged = `${dataOf("shop_db")}/other`;
+    assert.equal(Deno.readTextFileSync(unchanged), "unchanged\n");
+    assert.equal(Deno.statSync(unchanged).nlink, 1, "the copy before has shared this file");
   });
 }

@@ -10,12 +10,13 @@ export const SAMPLES = [
   { commit: "b97e407", version: "0.3.0", level: 3 },
   { commit: "89a5b0b", version: "0.4.0", level: 4 },
   { commit: "bd9fb79", version: "0.5.0", level: 5 },
+  { commit: "6e96b7d", version: "0.6.0", level: 6 },
 ] as const;
 /** It opens the cluster's backup and the repository. */
 export const PASSWORD = "a long passphrase";
 
 export interface ReleasedNode extends AsyncDisposable {
-  /** It has `cluster.backup` and `repository`. */
+  /** It has `cluster.backup` and `repository`. Since 0.6.0, `standby` is a second engine's folder. */
   readonly folder: string;
   readonly dataDir: string;
   /** The engine's folder `fleet-volumes`. */
