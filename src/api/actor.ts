@@ -14,10 +14,15 @@ export function asActor(backend: Backend, actor: string): Backend {
 
 /** Returns `backend` with its `call` replaced. */
 export function withCall(backend: Backend, call: Backend["call"]): Backend {
+  return withMethods(backend, { call });
+}
+
+/** Returns `backend` with some of its methods replaced. */
+export function withMethods(backend: Backend, methods: Partial<Backend>): Backend {
   const bound = new Map<PropertyKey, unknown>();
   return new Proxy(backend, {
     get(target, key) {
-      if (key === "call") return call;
+      if (Object.hasOwn(methods, key)) return methods[key as keyof Backend];
       const value = Reflect.get(target, key, target) as unknown;
       if (typeof value !== "function") return value;
       let method = bound.get(key);

@@ -31,6 +31,9 @@ import { withoutFolder } from "./folder_segment.ts";
 import { VIEWER_HEADER, withinSight } from "./sight/hide.ts";
 import type { SharedParts } from "./routes/parts.ts";
 import type { Route } from "./routes/route.ts";
+import { accessOf } from "./access/actions.ts";
+import { commonNetworkFinder } from "./sight/common_networks.ts";
+import { narrowedBackend, narrowedEngine, withoutOtherApps } from "./sight/limits.ts";
 
 export interface AppOptions extends SharedParts {
   readonly routes: readonly Route[];
@@ -47,6 +50,13 @@ export function createApp(
 ): (request: Request) => Promise<Response> {
   const words = new EngineWords(engine);
   const app = createRoutes(node, engine, words, options);
+  const { person, routes } = options;
+  const serve = async (request: Request): Promise<Response> => {
+    if (!person?.hideOthers) return await app.fetch(request);
+    const sight = accessOf(routes, request.method, routePath(request))?.sight;
+    return await withoutOtherApps(request, app.fetch, { backend: node, person, sight })
+      .catch(errorResponse);
+  };
   return async (request) => {
     await words.learn();
     try {
@@ -56,8 +66,8 @@ export function createApp(
     } catch (error) {
       return words.sign(errorResponse(error));
     }
-    const response = await app.fetch(request);
-    const role = request.headers.has(VIEWER_HEADER) ? "viewer" : options.person?.role;
+    const response = await serve(request);
+    const role = request.headers.has(VIEWER_HEADER) ? "viewer" : person?.role;
     if (role === undefined || request.method !== "GET") return words.sign(response);
     const asked = { backend: node, role, path: routePath(request) };
     return words.sign(await withinSight(response, asked).catch(errorResponse));
@@ -73,9 +83,11 @@ export function createRoutes(
 ): Hono {
   const { actor, person, history, routes } = options;
   const own = asActor(node, actor);
-  const backend = inManagersWords(person ? asPerson(own, person) : own);
+  // Changes are checked against the whole store, whatever the person sees of it.
+  const wholeBackend = inManagersWords(person ? asPerson(own, person) : own);
+  const backend = narrowedBackend(wholeBackend, person);
   const anyEngine = withLeadersLookups(bareEngine, options.publicImages);
-  const engine = person ? engineFor(anyEngine, person) : anyEngine;
+  const engine = narrowedEngine(person ? engineFor(anyEngine, person) : anyEngine, person);
   const app = new Hono({ getPath: routePath });
   app.onError((error) => {
     if (!(error instanceof FleetError)) {
@@ -87,12 +99,12 @@ export function createRoutes(
   if (person) guardRoutes(routes, app, { backend, own, person });
   systemRoutes(app, backend, engine, words);
   const networkIds = new NetworkIds(engine);
-  eventRoutes(app, history, engine, networkIds);
+  eventRoutes(app, { history, engine, ids: networkIds, backend: node, person });
   attachmentRoutes(app, backend, engine);
   containerStartRoute(app, backend, engine);
   volumeRemovalRoute(app, backend, engine);
   networkPruneRoute(app, backend, engine);
-  networkRoutes(app, backend, engine);
+  networkRoutes(app, backend, engine, commonNetworkFinder(node, person));
   swarmRoutes(app, backend);
   logRoutes(app, backend);
   remoteContainerRoutes(app, backend, engine, networkIds);
@@ -101,8 +113,19 @@ export function createRoutes(
   serviceRoutes(app, backend, engine);
   fileObjectRoutes(app, backend, "secret");
   fileObjectRoutes(app, backend, "config");
-  const parts = { ...options, app, backend, own, unaudited: node, engine, ownEngine: anyEngine };
-  for (const { method, path, serve } of routes) app.on(method, path, (c) => serve(c, parts));
+  const shared = { ...options, app, engine };
+  const whole = { ...shared, backend: wholeBackend, own, unaudited: node, ownEngine: anyEngine };
+  const narrowed = {
+    ...shared,
+    backend,
+    own: narrowedBackend(own, person),
+    unaudited: narrowedBackend(node, person),
+    ownEngine: narrowedEngine(anyEngine, person),
+  };
+  for (const { method, path, sight, serve } of routes) {
+    const parts = sight === "stack" || sight === "route" ? whole : narrowed;
+    app.on(method, path, (c) => serve(c, parts));
+  }
   return app;
 }
 

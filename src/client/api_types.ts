@@ -99,6 +99,8 @@ export interface ApiInfo {
 /** GET /fleet/info: facts that Docker's API has no field for. */
 export interface FleetInfo {
   readonly NodeID?: string;
+  /** Set if the client's account sees only these stacks. */
+  readonly OnlyStacks?: readonly string[];
   /** One sentence on how many managers are reachable and how many more can fail. */
   readonly Tolerance?: string;
   /** Overlay networks and the routing mesh on this node. */

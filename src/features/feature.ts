@@ -15,6 +15,7 @@ import type { LoopFeature } from "../roles/manager/control_loops.ts";
 import type { StuckMoveFeature } from "../model/stacks/stuck_move.ts";
 import type { HomeFeature } from "../model/stacks/project_home.ts";
 import type { StandbyFeature } from "../model/stacks/standby.ts";
+import type { SightFeature } from "../model/access/sight.ts";
 
 /** What a feature adds to the kernel. `src/wiring/features.ts` lists the features. */
 export interface Feature<Own extends object = object>
@@ -31,6 +32,7 @@ export interface Feature<Own extends object = object>
     NewsFeature,
     RouteFeature,
     AccessFeature,
+    SightFeature,
     DataFeature,
     ProxyFeature,
     DashboardFeature,

@@ -102,12 +102,35 @@ export interface Access {
   readonly right?: Action["name"];
   /** The least session for which the dashboard forwards the route; by default, none. */
   readonly dashboard?: "read-only" | "operator" | "account";
+  /**
+   * How the route narrows its answer for a limited account. Without this, it refuses such accounts.
+   * - `view`: its store and its engine have only what the person sees.
+   * - `stack`: it needs the whole store to work on the person's own stacks. The names of other apps
+   *   are removed from its answer.
+   * - `route`: it has the whole store, and narrows its answer itself.
+   * - `none`: its answer says nothing about any app.
+   */
+  readonly sight?: "view" | "stack" | "route" | "none";
+}
+
+/** Docker's routes that are open to limited accounts. Their handlers all have the narrowed view. */
+const NARROWED_ROUTES: readonly RegExp[] = [
+  /^GET \/(_ping|info|events)$/,
+  /^GET \/(services|tasks|nodes|networks|secrets|configs)(\/:id)?$/,
+  /^GET \/(services|tasks)\/:id\/logs$/,
+  /^POST \/(services|networks|secrets|configs)\/(create|:id\/update)$/,
+  /^DELETE \/(services|networks|secrets|configs)\/:id$/,
+];
+
+function sightOf(route: string): Pick<Access, "sight"> {
+  if (route === "GET /version") return { sight: "none" };
+  return NARROWED_ROUTES.some((pattern) => pattern.test(route)) ? { sight: "view" } : {};
 }
 
 const ENGINE_ROUTES: readonly Access[] = ACTIONS.flatMap(({ name, routes }) =>
   routes.map((route) => {
     const [method = "", path = ""] = route.split(" ");
-    return { method, path, right: name };
+    return { method, path, right: name, ...sightOf(route) };
   })
 );
 
@@ -118,19 +141,28 @@ export function fitsPath(pattern: string, path: string): boolean {
 }
 
 /**
- * Finds the action that covers a request. `path` has no version prefix and no query.
+ * Finds the route of a request. `path` has no version prefix and no query.
  * @returns undefined for requests that only administrators may send
  */
+export function accessOf(
+  routes: readonly Access[],
+  method: string,
+  path: string,
+): Access | undefined {
+  const plain = path.length > 1 ? path.replace(/\/$/, "") : path;
+  // HEAD counts as GET, as in the router.
+  const asked = method === "HEAD" ? "GET" : method;
+  const fits = (route: Access) =>
+    route.right && route.method === asked && fitsPath(route.path, plain);
+  return routes.find(fits) ?? ENGINE_ROUTES.find(fits);
+}
+
+/** Finds the action that covers a request, as {@link accessOf} does its route. */
 export function actionOf(
   routes: readonly Access[],
   method: string,
   path: string,
 ): Action | undefined {
-  const plain = path.length > 1 ? path.replace(/\/$/, "") : path;
-  // HEAD counts as GET, as in the router.
-  const asked = method === "HEAD" ? "GET" : method;
-  const found = [...ENGINE_ROUTES, ...routes].find((route) =>
-    route.right && route.method === asked && fitsPath(route.path, plain)
-  );
-  return ACTIONS.find(({ name }) => name === found?.right);
+  const { right } = accessOf(routes, method, path) ?? {};
+  return ACTIONS.find(({ name }) => name === right);
 }

@@ -3,11 +3,9 @@ import type { View } from "../../model/view.ts";
 import type { Backend } from "../backend.ts";
 import { header } from "../front/request_head.ts";
 import type { RequestHead } from "../front/request_head.ts";
-import { apiPath, isClusterPath } from "../front/route_choice.ts";
-import { asViewer } from "../sight/hide.ts";
-import { actionOf } from "./actions.ts";
+import { apiPath, isClusterPath, isFleetRoute } from "../front/route_choice.ts";
 import { refusal } from "./changes.ts";
-import { checkRequest } from "./guard.ts";
+import { beyondSight, checkRequest } from "./guard.ts";
 import { clientOfCertificate, clientOfToken, isStanding, tokenIn } from "./identify.ts";
 import type { Client } from "./identify.ts";
 import type { Person } from "../../model/access/person.ts";
@@ -15,6 +13,9 @@ import type { Access } from "./actions.ts";
 import { accessFeatures } from "./feature.ts";
 
 type App = (request: Request) => Promise<Response>;
+
+/** What a client asks before it can unlock a manager, or tell that none answers. */
+const ABOUT_NODE = ["/_ping", "/version", "/info", "/fleet/ping", "/fleet/info"];
 
 /** What {@link admit} needs to know about a TCP connection. */
 export interface AdmissionOptions {
@@ -44,7 +45,7 @@ export async function admit(
   head: RequestHead,
 ): Promise<App> {
   const path = apiPath(head.target);
-  const { actor, person, isUnknown } = await clientOf(routes, backend, name, head, path);
+  const { actor, person } = await clientOf(backend, name, head, path);
   proven();
   if (person) {
     checkRequest(routes, person, head.method, path);
@@ -53,21 +54,24 @@ export async function admit(
     if (person.role !== "administrator" && upgrades) {
       throw refusal(person, "upgrade a connection: leave out the header Upgrade");
     }
+    // Nothing narrows an answer that the engine gives itself.
+    if (person.hideOthers && !isFleetRoute(head.method, head.target) && path !== "/version") {
+      throw beyondSight(person, `send ${head.method} ${path}`);
+    }
   }
   const token = tokenIn(header(head, "authorization"));
   const again = () =>
     token === undefined ? clientOfCertificate(backend, name!) : clientOfToken(backend, token);
   admitted?.(() => isStanding(again, person));
-  return isUnknown ? asViewer(api(actor), backend, path) : api(actor, person);
+  return api(actor, person);
 }
 
 async function clientOf(
-  routes: readonly Access[],
   backend: Backend,
   name: string | undefined,
   head: RequestHead,
   path: string,
-): Promise<Client & { readonly isUnknown?: true }> {
+): Promise<Client> {
   const token = tokenIn(header(head, "authorization"));
   if (token !== undefined) return await clientOfToken(backend, token);
   if (name === undefined) {
@@ -80,12 +84,14 @@ async function clientOf(
     return await clientOfCertificate(backend, name);
   } catch (error) {
     if (kindOf(error) !== "unavailable") throw error;
-    // No manager can look up accounts at the moment. Allow only the requests that every account may
-    // send, plus the request that unlocks a manager. Unlocking must stay possible because a manager
-    // cannot read the accounts until it is unlocked.
-    const isHarmless = actionOf(routes, head.method, path)?.reach.viewer === "all" ||
-      (head.method === "POST" && path === "/swarm/unlock");
-    if (isHarmless) return { actor: `certificate ${name}`, isUnknown: true };
+    // No manager can look up accounts at the moment. Unlocking must stay possible, because a
+    // manager cannot read the accounts until it is unlocked.
+    const actor = `certificate ${name}`;
+    if (head.method === "POST" && path === "/swarm/unlock") return { actor };
+    // The account may have been limited since its last request, so it sees no app.
+    if (ABOUT_NODE.includes(path)) {
+      return { actor, person: { id: "", name, role: "viewer", stacks: [], hideOthers: true } };
+    }
     throw new FleetError(
       "unavailable",
       `nobody can tell what ${name} may do: ${

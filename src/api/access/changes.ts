@@ -48,7 +48,7 @@ const CHECKS: { readonly [M in ControlMethod]?: Check<M> } = {
     const obstacle = keptSubnetObstacle(view, spec, "all nodes");
     if (obstacle) throw refusal(person, `let a network keep this subnet, because ${obstacle}`);
     const driver = spec.Driver?.Name || "overlay";
-    if (driver !== "overlay" && !deployersReachHosts(view)) {
+    if (driver !== "overlay" && !deployersReachHosts(view, person)) {
       throw refusal(
         person,
         `create a ${driver} network, which reaches the hosts: use the driver overlay`,
@@ -160,7 +160,9 @@ function checkLabels(
 
 /** Hosts route a network's subnet to its tasks, which could then pose as a public name server. */
 function checkSubnet(view: View, person: Person, subnet: string): void {
-  if (subnet.includes(":") && !/^f[cd][\da-f]{2}:/i.test(subnet) && !deployersReachHosts(view)) {
+  if (
+    subnet.includes(":") && !/^f[cd][\da-f]{2}:/i.test(subnet) && !deployersReachHosts(view, person)
+  ) {
     throw refusal(
       person,
       `give a network the public addresses ${subnet}: choose a subnet inside fd00::/8`,
@@ -173,7 +175,7 @@ function checkSubnet(view: View, person: Person, subnet: string): void {
     );
   }
   const range = parseCidr(subnet);
-  if (!range || deployersReachHosts(view)) return;
+  if (!range || deployersReachHosts(view, person)) return;
   if (PRIVATE_RANGES.some((text) => contains(parseCidr(text)!, range))) return;
   const advice = `choose a subnet inside one of ${PRIVATE_RANGES.join(", ")}`;
   throw refusal(person, `give a network the public addresses ${subnet}: ${advice}`);

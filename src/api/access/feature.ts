@@ -23,6 +23,7 @@ export interface AccessFeature extends StoredFeature {
   readonly ownMethods?: readonly ControlMethod[];
   /** With `stack`, other stacks' builds do not count. */
   imageDigest?(view: View, name: string, reference: string, stack?: string): string | undefined;
+  hasLimitedAccounts?(view: View): boolean;
   hasTokens?(view: View): boolean;
   recordTokenUse?(backend: Backend, use: { id: string; token: string }): Promise<unknown>;
 }

@@ -6,10 +6,11 @@ import type { Backend } from "../backend.ts";
 import type { EngineFetch } from "../engine_fetch.ts";
 import { apiPath } from "../front/route_choice.ts";
 import { lookUp } from "../routes/lookup.ts";
-import { actionOf } from "./actions.ts";
+import { accessOf, actionOf } from "./actions.ts";
 import { authorised, checkStack, refusal } from "./changes.ts";
 import { noteRefusedChange, noteRefusedRequest } from "./refusals.ts";
 import { checkNotRepos, stackOf } from "./uses.ts";
+import { seesStack } from "../../model/access/person.ts";
 import type { Person } from "../../model/access/person.ts";
 import type { Access } from "./actions.ts";
 
@@ -28,6 +29,20 @@ export function checkRequest(
   if (role === "administrator") return;
   const reach = actionOf(routes, method, path)?.reach[role] ?? "none";
   if (reach === "none") throw refusal(person, `send ${method} ${path}: ask an administrator`);
+  if (!person.hideOthers) return;
+  if (!accessOf(routes, method, path)?.sight) throw beyondSight(person, `send ${method} ${path}`);
+  const [, stack] = /^\/fleet\/stacks\/([^/]+)/.exec(path) ?? [];
+  if (stack !== undefined && !seesStack(person, decoded(stack))) {
+    throw beyondSight(person, `use the stack ${decoded(stack)}`);
+  }
+}
+
+/** The refusal of a limited account. It is the same whether or not the object exists. */
+export function beyondSight({ name, stacks = [] }: Person, what: string): FleetError {
+  return new FleetError(
+    "forbidden",
+    `${name} sees only ${stacks.join(", ")} and may not ${what}: ask an administrator`,
+  );
 }
 
 /** Wraps `backend` so that it refuses changes that the person is not allowed to make. */

@@ -11,6 +11,7 @@ import { settingAccesses } from "../../model/access/setting_access.ts";
 import { isNodeNetwork } from "../../model/networks/node_networks.ts";
 import { perObject } from "../../base/per_object.ts";
 import { isSharedNetwork } from "../../model/networks/shared_networks.ts";
+import type { Person } from "../../model/access/person.ts";
 
 /** Log drivers that write only to the engine's own files or to the journal. */
 const LOG_DRIVERS = new Set(["", "json-file", "local", "journald", "none"]);
@@ -30,8 +31,9 @@ interface HostAccess {
   readonly isEngines?: boolean;
 }
 
-export const deployersReachHosts = (view: View): boolean =>
-  clusterOf(view)?.Policy?.HostAccess === "deployers";
+/** The policy does not cover a limited account, which could read all apps on a host. */
+export const deployersReachHosts = (view: View, person?: Person): boolean =>
+  !person?.hideOthers && clusterOf(view)?.Policy?.HostAccess === "deployers";
 
 /** Describes a setting that lets the service's program become root on its hosts, if there is any. */
 export function hostAccessOf(view: View, spec: ServiceSpec): string | undefined {

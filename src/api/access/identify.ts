@@ -57,7 +57,7 @@ export async function isStanding(
   try {
     const { person: now } = await again();
     return now?.id === before?.id && now?.role === before?.role &&
-      now?.stacks?.join() === before?.stacks?.join();
+      now?.stacks?.join() === before?.stacks?.join() && now?.hideOthers === before?.hideOthers;
   } catch (error) {
     return kindOf(error) === "unavailable";
   }

@@ -74,7 +74,7 @@ export function checkReaders(
   kind: "secret" | "config",
   id: string,
 ): void {
-  if (deployersReachHosts(view)) return;
+  if (deployersReachHosts(view, person)) return;
   for (const { Spec } of view.all("service")) {
     const access = reads(Spec, kind, id) ? hostAccessOf(view, Spec) : undefined;
     if (access === undefined) continue;

@@ -19,8 +19,8 @@ import { checkHostPorts, checkSharedNames } from "./shared_names.ts";
 /** Its message ends with the command that allows the access, so a caller can add flags. */
 export class HostAccessError extends FleetError {}
 
-const reachesHosts = (view: View, { role }: Person): boolean =>
-  role === "deployer" && deployersReachHosts(view);
+const reachesHosts = (view: View, person: Person): boolean =>
+  person.role === "deployer" && deployersReachHosts(view, person);
 
 /** Without a person, the request comes from the node's own socket. */
 export const mayMountHosts = (view: View, person: Person | undefined): boolean =>
@@ -28,7 +28,7 @@ export const mayMountHosts = (view: View, person: Person | undefined): boolean =
 
 /** The check that all kinds of change share: `spec` adds nothing that the person may not give. */
 function checkResult(view: View, person: Person, spec: ServiceSpec, before?: ServiceSpec): void {
-  if (!reachesHosts(view, person)) refuseAccess(spec, addedHostAccess(view, spec, before));
+  if (!reachesHosts(view, person)) refuseAccess(person, spec, addedHostAccess(view, spec, before));
   // A maintainer of several stacks may not pass objects between them.
   const stack = stackOf(spec.Labels);
   const giver = person.role === "deployer" || stack === ""
@@ -52,12 +52,14 @@ function effectiveSpec(service: Service): ServiceSpec {
   return { ...Spec, TaskTemplate: { ...task, ContainerSpec: { ...ContainerSpec, Labels } } };
 }
 
-function refuseAccess({ Name = "the service" }: ServiceSpec, access: string | undefined): void {
+function refuseAccess(person: Person, spec: ServiceSpec, access: string | undefined): void {
   if (access === undefined) return;
+  const name = spec.Name ?? "the service";
+  const refusal = `${name} has ${access}, which amounts to root: only administrators may deploy it`;
+  if (person.hideOthers) throw new FleetError("forbidden", refusal);
   throw new HostAccessError(
     "forbidden",
-    `${Name} has ${access}, which amounts to root: only administrators may ` +
-      "deploy it, unless they run fleet policy set --host-access deployers",
+    `${refusal}, unless they run fleet policy set --host-access deployers`,
   );
 }
 
@@ -68,7 +70,9 @@ function refuseAccess({ Name = "the service" }: ServiceSpec, access: string | un
  */
 export function checkEdit(view: View, person: Person, spec: ServiceSpec, service?: Service): void {
   const before = service && effectiveSpec(service);
-  if (before && !reachesHosts(view, person)) refuseAccess(before, hostAccessOf(view, before));
+  if (before && !reachesHosts(view, person)) {
+    refuseAccess(person, before, hostAccessOf(view, before));
+  }
   checkResult(view, person, spec, before);
 }
 

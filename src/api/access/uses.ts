@@ -79,7 +79,7 @@ function checkVolumeReaders(
   name: string,
   accessOf: (spec: ServiceSpec) => string | undefined,
 ): void {
-  if (deployersReachHosts(view)) return;
+  if (deployersReachHosts(view, person)) return;
   const users = new Set(
     (view.get("volume", name)?.Places ?? []).flatMap(({ Users = [] }) => Users)
       .map(({ Slot }) => Slot.slice(0, Slot.lastIndexOf("."))),
@@ -112,9 +112,12 @@ export function checkNotRepos(person: Person, secret: string): void {
   );
 }
 
-function isShared(labels: Labels, stack: string): boolean {
-  const patterns = (ownLabel(labels, SHARED_LABEL) ?? "").split(",").map((one) => one.trim());
-  return stack !== "" && patterns.some((one) => one !== "" && globMatcher(one)(stack));
+/** The patterns of the stacks with which an object is shared. */
+export const sharedPatterns = (labels: Labels): string[] =>
+  (ownLabel(labels, SHARED_LABEL) ?? "").split(",").map((one) => one.trim()).filter(Boolean);
+
+export function isShared(labels: Labels, stack: string): boolean {
+  return stack !== "" && sharedPatterns(labels).some((one) => globMatcher(one)(stack));
 }
 
 interface Use {

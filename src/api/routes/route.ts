@@ -21,6 +21,8 @@ export interface RouteFeature {
 /** The parser of each query parameter. */
 export type Query<Q> = { readonly [K in keyof Q]: (c: Context, name: string) => Q[K] };
 
+type Declaration = Pick<Route, "right" | "dashboard" | "sight" | "takes">;
+
 /** Declares a route. The schema of its answer is the inferred return type of `serve`. */
 export function route<
   R extends `${"GET" | "POST" | "PUT" | "DELETE"} /${string}`,
@@ -29,7 +31,7 @@ export function route<
 >(
   request: R,
   summary: string,
-  { query: parsers, body: shape, serve, ...rest }: Pick<Route, "right" | "dashboard" | "takes"> & {
+  { query: parsers, body: shape, serve, ...rest }: Declaration & {
     readonly query?: Query<Q>;
     /** The schema, and what errors call the body. */
     readonly body?: readonly [S, string];

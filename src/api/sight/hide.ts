@@ -9,7 +9,6 @@ import {
 import type { Role } from "../../model/access/roles.ts";
 import { clusterOf } from "../../model/view.ts";
 import type { Backend } from "../backend.ts";
-import { errorResponse } from "../error_status.ts";
 import { changedJson } from "../long_lists.ts";
 
 /** Marks requests of read-only sessions, which have no account. It can only hide more. */
@@ -49,14 +48,6 @@ export async function withinSight(
   return new Response(await changedJson(response, (json) => hidden(json, { logins, env })), {
     headers,
   });
-}
-
-type App = (request: Request) => Promise<Response>;
-
-/** Wraps the API for one request to `path` of a client whose role is unknown. */
-export function asViewer(app: App, backend: Backend, path: string): App {
-  const asked = { backend, role: "viewer", path: path.replace(/\/$/, "") } as const;
-  return async (request) => await withinSight(await app(request), asked).catch(errorResponse);
 }
 
 /**

@@ -15,9 +15,10 @@ import { dayOfNode, dayOfService } from "./day.ts";
 import { personsBody } from "./body.ts";
 import { downloadRoutes } from "./downloads.ts";
 import { eventStream } from "./event_stream.ts";
-import { LiveFeed } from "./live_feed.ts";
+import { LimitedFeeds } from "./limited_feeds.ts";
+import { feedTables, LiveFeed } from "./live_feed.ts";
 import { OtherDashboards } from "./other_dashboards.ts";
-import { checkForwarded } from "./rights.ts";
+import { checkForwarded, checkLive } from "./rights.ts";
 import { isSameOrigin, securityHeaders } from "./security.ts";
 import { crossSite, sessionRoutes } from "./session_routes.ts";
 import type { Variables } from "./session_routes.ts";
@@ -35,6 +36,7 @@ import type { RouteFeature } from "../routes/route.ts";
 import type { OpenLogins } from "./logins.ts";
 import { malformedPath } from "../front/front_request.ts";
 import { MAX_BODY_BYTES, maxBodyBytes } from "../body_limits.ts";
+import { narrowedBackend } from "../sight/limits.ts";
 
 /** A static file of the dashboard, already compressed. */
 export interface UiAsset {
@@ -73,15 +75,20 @@ const DATA = /^(application\/(json|vnd\.docker\.[\w.-]+)|text\/plain)\s*(;|$)/;
 export function createUi(options: UiOptions): {
   /** `address` is the browser's address. */
   readonly fetch: (request: Request, address?: string) => Promise<Response>;
+  readonly routes: readonly { readonly method: string; readonly path: string }[];
   close(): void;
 } {
   const { backend, sessions, clock, random } = options;
   const newText = (bytes: number) => random.bytes(bytes).toHex();
   const routes = fleetRoutes(options.features);
-  const feed = new LiveFeed(backend, clock, newText(6), options.features);
+  const open = (source: Backend) => new LiveFeed(source, clock, newText(6), options.features);
+  const feed = open(backend);
+  const limited = new LimitedFeeds(backend, clock, { tables: feedTables(options.features), open });
+  const feedOf = ({ person }: UiSession) => person?.hideOthers ? limited.of(person) : feed;
+  const backendOf = (c: Context<Variables>) => narrowedBackend(backend, c.get("session").person);
   const others = new OtherDashboards(backend, clock);
-  const newer = async () =>
-    (await backend.read((view) =>
+  const newer = async (c: Context<Variables>) =>
+    (await backendOf(c).read((view) =>
       new Map(options.features.flatMap((one) => [...one.newerImages?.(view) ?? []]))
     )).value;
   const app = new Hono<Variables>();
@@ -115,15 +122,24 @@ export function createUi(options: UiOptions): {
 
   const logins = options.logins(options);
   sessionRoutes(app, options, logins);
+  app.use("/live/*", (c, next) => {
+    checkLive(c.get("session"), c.req.method, c.req.path);
+    return next();
+  });
   downloadRoutes(app, clock, () => newText(16));
 
-  app.get("/live/snapshot", async (c) => compressed(c, await feed.snapshot()));
-  app.get("/live/history/:service", (c) => c.json(feed.history(c.req.param("service"))));
+  app.get("/live/snapshot", async (c) => compressed(c, await feedOf(c.get("session")).snapshot()));
+  app.get("/live/history/:service", async (c) => {
+    const id = c.req.param("service");
+    const isHidden = c.get("session").person?.hideOthers &&
+      !(await backendOf(c).read((view) => view.get("service", id))).value;
+    return c.json(isHidden ? [] : feed.history(id));
+  });
   // For pages of 0.2.0.
-  app.get("/live/newer", async (c) => c.json([...(await newer()).keys()]));
+  app.get("/live/newer", async (c) => c.json([...(await newer(c)).keys()]));
   app.get(
     "/live/newer/:service",
-    async (c) => c.json({ image: (await newer()).get(c.req.param("service")) }),
+    async (c) => c.json({ image: (await newer(c)).get(c.req.param("service")) }),
   );
   app.get(
     "/live/day/node/:id",
@@ -131,11 +147,11 @@ export function createUi(options: UiOptions): {
   );
   app.get(
     "/live/day/service/:id",
-    async (c) => c.json(await dayOfService(backend, c.req.param("id"), c.req.raw.signal)),
+    async (c) => c.json(await dayOfService(backendOf(c), c.req.param("id"), c.req.raw.signal)),
   );
   app.get(
     "/live/usage/:node",
-    async (c) => c.json(await usageOf(backend, c.req.param("node"), c.req.raw.signal)),
+    async (c) => c.json(await usageOf(backendOf(c), c.req.param("node"), c.req.raw.signal)),
   );
   // The pages of 0.2.0 send the bare text.
   app.post("/live/stacks/:name/plan", async (c) => {
@@ -158,7 +174,7 @@ export function createUi(options: UiOptions): {
   app.get("/live/stream", (c) => {
     const { id } = c.get("session");
     return eventStream({
-      feed,
+      feed: feedOf(c.get("session")),
       clock,
       from: c.req.header("last-event-id") ?? c.req.query("from") ?? "",
       valid: () => sessions.find(id) !== undefined,
@@ -277,9 +293,11 @@ export function createUi(options: UiOptions): {
 
   return {
     fetch: async (request, address = "") => await app.fetch(request, { address }),
+    routes: app.routes,
     close: () => {
       logins.close();
       feed.close();
+      limited.close();
     },
   };
 }

@@ -85,7 +85,7 @@ export class LiveFeed {
     epoch: string,
     features: readonly DashboardFeature[],
   ) {
-    this.#tables = [...ROW_TABLES, ...features.flatMap(({ liveTables = [] }) => liveTables)];
+    this.#tables = feedTables(features);
     this.#rows = emptyTables(this.#tables);
     this.#backend = backend;
     this.#clock = clock;
@@ -329,6 +329,11 @@ export class LiveFeed {
     this.#history.set(serviceId, points);
   }
 }
+
+export const feedTables = (features: readonly DashboardFeature[]): RowTable[] => [
+  ...ROW_TABLES,
+  ...features.flatMap(({ liveTables = [] }) => liveTables),
+];
 
 const hasApplied = (view: View, { op, table, object }: Applied): boolean =>
   view.get(table, object.ID) === (op === "remove" ? undefined : object);

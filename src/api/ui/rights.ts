@@ -1,7 +1,7 @@
 import { FleetError } from "../../base/errors.ts";
-import { actionOf } from "../access/actions.ts";
+import { actionOf, fitsPath } from "../access/actions.ts";
 
-import { checkRequest } from "../access/guard.ts";
+import { beyondSight, checkRequest } from "../access/guard.ts";
 import { mayPass } from "./security.ts";
 import type { UiSession } from "./sessions.ts";
 import type { Access } from "../access/actions.ts";
@@ -32,4 +32,33 @@ export function checkForwarded(
     );
   }
   if (person) checkRequest(routes, person, method, path);
+}
+
+/**
+ * The dashboard's own routes that narrow their answers for a limited account. All others under
+ * `/live` refuse it.
+ */
+const NARROWED_LIVE_ROUTES = [
+  // These have the account's own feed, or its narrowed view.
+  "GET /live/snapshot",
+  "GET /live/stream",
+  "GET /live/history/:service",
+  "GET /live/newer",
+  "GET /live/newer/:service",
+  "GET /live/day/service/:id",
+  "GET /live/usage/:node",
+  // These say nothing about any app.
+  "GET /live/day/node/:id",
+  "GET /live/elsewhere",
+  // These pass the request on to a route that is checked again.
+  "GET /live/tunnel",
+  "POST /live/downloads",
+];
+
+/** @throws FleetError forbidden */
+export function checkLive({ person }: UiSession, method: string, path: string): void {
+  if (!person?.hideOthers) return;
+  const request = `${method} ${path}`;
+  if (NARROWED_LIVE_ROUTES.some((route) => fitsPath(route, request))) return;
+  throw beyondSight(person, `send ${request}`);
 }

@@ -7,6 +7,7 @@ import { cookiesOf, endedCookie, isSameOrigin, pageSecretOf, sessionCookie } fro
 import type { UiSession } from "./sessions.ts";
 import type { LoginParts, Logins, Origin } from "./logins.ts";
 import { linkFetcher } from "./shared_links.ts";
+import type { Person } from "../../model/access/person.ts";
 
 export interface Variables {
   Variables: {
@@ -51,9 +52,7 @@ export function sessionRoutes(app: Hono<Variables>, options: SessionOptions, log
   const about = ({ role, user, person, csrf, expiresAtMs }: UiSession) => ({
     role,
     user,
-    ...(person
-      ? { person: { name: person.name, role: person.role, stacks: person.stacks ?? null } }
-      : {}),
+    ...(person ? { person: shownPerson(person) } : {}),
     csrf,
     expiresAt: expiresAtMs,
     version: backend.build.version,
@@ -138,6 +137,10 @@ export function sessionRoutes(app: Hono<Variables>, options: SessionOptions, log
     await logIn.end(c.get("session"), c.req.raw.signal);
     return c.body(null, 204);
   });
+}
+
+function shownPerson({ name, role, stacks, hideOthers }: Person) {
+  return { name, role, stacks: stacks ?? null, ...(hideOthers && { hideOthers }) };
 }
 
 export function crossSite(): FleetError {

@@ -10,9 +10,10 @@ import { ports } from "./wiring/ports.ts";
 
 export const accounts: Feature<Accounts> = {
   name: "accounts",
-  level: 2,
+  level: 7,
   tables: { user: User },
   methods,
+  sight: { user: { show: (user, { person }) => user.ID === person.id ? user : undefined } },
   routes: [...userRoutes, ...accountRoutes, ...signOnRoutes],
   separatesStacks: (view) => view.count("user") > 0,
   open({ node }) {
@@ -33,6 +34,7 @@ export const accounts: Feature<Accounts> = {
     "user.remove-token",
     "user.end-sessions",
   ],
+  hasLimitedAccounts: (view) => [...view.all("user")].some(({ Spec }) => Spec.HideOthers),
   hasTokens: (view) => [...view.all("user")].some(({ Tokens }) => Tokens.length > 0),
   recordTokenUse: (backend, use) => backend.call("user.token-used", use),
 };

@@ -13,6 +13,8 @@ export const floating: Feature<NodeAddresses> = {
   level: 2,
   tables: { floating: Floating },
   methods,
+  // Floating addresses belong to the machines, and lead to all apps.
+  sight: { floating: { show: (floating) => floating } },
   problems,
   routes: floatingRoutes,
   audited: { floating: "name" },

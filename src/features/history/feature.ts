@@ -3,12 +3,14 @@ import { recordHistory } from "./leader/recorder.ts";
 import { Happening } from "./model/happening.ts";
 import { historyRoute } from "./routes/history.ts";
 import { statsRoute } from "./routes/stats.ts";
+import { sight } from "./core/sight.ts";
 
 export const history: Feature = {
   name: "history",
   level: 6,
   tables: { happening: Happening },
   routes: [historyRoute, statsRoute],
+  sight,
   lead: ({ group, writer, ...leader }) =>
     group.go("history", (signal) =>
       recordHistory({

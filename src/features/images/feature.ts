@@ -10,12 +10,14 @@ import { registryRoutes } from "./routes/registries.ts";
 import { checkImages } from "./routes/rights.ts";
 import { findImage, ownImages } from "./core/catalogue.ts";
 import { builtFor } from "./core/builds.ts";
+import { sight } from "./core/sight.ts";
 
 export const images: Feature<OwnImages> = {
   name: "images",
   level: 6,
   tables: { image: Image },
   methods,
+  sight,
   routes: [...imageRoutes, ...registryRoutes],
   open: (host) => new OwnImages(host),
   ports: (own) => ({

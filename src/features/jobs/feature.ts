@@ -10,6 +10,8 @@ export const jobs: Feature = {
   level: 4,
   tables: { stall: Stall },
   methods,
+  // Routes show a stall only together with its job.
+  sight: { stall: { show: (stall) => stall } },
   problems: stalledJobs,
   routes: jobRoutes,
   lead: (leader) => leader.group.go("stalled jobs", (signal) => recordStalls(leader, signal)),

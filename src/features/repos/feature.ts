@@ -6,6 +6,7 @@ import { startRepos } from "./leader/leader_repos.ts";
 import { figures, problems } from "./core/problems.ts";
 import { repoEvent } from "./core/repo_event.ts";
 import { repoRoutes } from "./routes/repos.ts";
+import { sight } from "./core/sight.ts";
 
 export const repos: Feature<OwnRepos> = {
   name: "repos",
@@ -14,6 +15,7 @@ export const repos: Feature<OwnRepos> = {
   figures,
   tables: { repo: Repo },
   methods,
+  sight,
   routes: repoRoutes,
   events: { repo: repoEvent },
   liveTables: ["repo"],

@@ -47,6 +47,7 @@ import { standbyRoutes } from "./standby/routes/standby_routes.ts";
 import { readLocalNetwork, removeLocalNetwork } from "./networks/adapters/local_networks.ts";
 import { finishSharing } from "./networks/leader/finish_sharing.ts";
 import { shareRoutes } from "./networks/routes/share_routes.ts";
+import { sight } from "./core/sight.ts";
 
 /**
  * Whether a stored version still needs a secret or config. A rollback restores configs, and the
@@ -74,6 +75,7 @@ export const stacks: Feature<Pick<Host, "engine" | "tasks">> = {
     carryover: Carryover,
   },
   methods,
+  sight,
   jobs: deploymentJobs,
   // The audit log names the object of a `stack.*` method by the argument `name`.
   audited: { stack: "name" },

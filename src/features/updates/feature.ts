@@ -27,6 +27,7 @@ import { updateCalls } from "./safe_update/wiring/node_calls.ts";
 import { historyEntriesOfUpdate } from "./core/events.ts";
 import { updateJobs } from "./safe_update/core/running_jobs.ts";
 import { assignClosedApps, nodesOfClosedApps } from "./safe_update/core/closed_networks.ts";
+import { sight } from "./core/sight.ts";
 
 export const updates: Feature<{ readonly registries: Registries; readonly calls: NodeCalls }> = {
   name: "updates",
@@ -45,6 +46,7 @@ export const updates: Feature<{ readonly registries: Registries; readonly calls:
     begin: beginUpdate,
   },
   jobs: updateJobs,
+  sight,
   // These two have the nodes close an app's networks to other containers.
   assign: assignClosedApps,
   reach: nodesOfClosedApps,

@@ -49,6 +49,7 @@ import { checkProblems } from "./backups/checks/core/check_problems.ts";
 import { dropCheck } from "./backups/checks/core/check_records.ts";
 import { checkRoutes } from "./backups/checks/routes/check_routes.ts";
 import { composeReaderOf } from "../../wiring/file_reader.ts";
+import { sight } from "./core/sight.ts";
 
 export const volumes: Feature<OwnVolumes> = {
   name: "volumes",
@@ -69,6 +70,7 @@ export const volumes: Feature<OwnVolumes> = {
   // The dashboard's pages reload when these tables change.
   liveTables: ["check"],
   methods,
+  sight,
   // Lists the backups, restores, checks and moves that are running.
   jobs: dataJobs,
   // Lets the routes of other features ask the nodes about their data.

@@ -10,6 +10,8 @@ export interface Person {
   readonly role: Role;
   /** Patterns for the names of the person's stacks; absent means all stacks. */
   readonly stacks?: readonly string[];
+  /** Set for a limited account, which sees only its `stacks`. */
+  readonly hideOthers?: true;
   /** The person's current dashboard session. */
   readonly session?: string;
   /** Set if the request was authenticated with one of the person's tokens. */
@@ -21,6 +23,10 @@ export function coversStack({ stacks }: Pick<Person, "stacks">, stack: string): 
   if (stacks === undefined) return true;
   return stack !== "" && stacks.some((pattern) => globMatcher(pattern)(stack));
 }
+
+/** Whether the person may read about `stack`. A request without a person may read everything. */
+export const seesStack = (person: Person | undefined, stack = ""): boolean =>
+  !person?.hideOthers || coversStack({ stacks: person.stacks ?? [] }, stack);
 
 /** How a client proves who it is: the name in its certificate, or the hash of its token. */
 export type Proof = { readonly name: string } | { readonly token: string };

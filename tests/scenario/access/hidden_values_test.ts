@@ -1,11 +1,7 @@
 import assert from "node:assert/strict";
-import { admit } from "../../../src/api/access/admit.ts";
-import { FleetError } from "../../../src/base/errors.ts";
 import { makeTask } from "../../support/make_task.ts";
 import { specOf, world } from "./accounts_world.ts";
 import { api } from "../cluster_api.ts";
-import { fleetRoutes } from "../../../src/api/routes/fleet_routes.ts";
-import { FEATURES } from "../../../src/wiring/features.ts";
 
 const LOGIN = "ann:$2y$05$ixIVoBtEsTqwVjw2d6jfauwm1jOnXSOTPbd5HK3vNf9lzpGfCW9xe";
 
@@ -79,23 +75,6 @@ Deno.test("only administrators see the commands of hooks and of exec in events",
     const seen = await (await app(new Request("http://fleet/events"))).text();
     assert.equal(seen, role === "administrator" ? events.join("") : events[2]);
   }
-});
-
-Deno.test("a certificate whose account nobody can look up sees what viewers see", async () => {
-  const { backend, appOf } = await shop();
-  const findPerson = () => Promise.reject(new FleetError("unavailable", "no leader"));
-  const app = await admit(
-    {
-      routes: fleetRoutes(FEATURES),
-      backend: { ...backend, findPerson },
-      api: appOf,
-      name: "viewer",
-      proven: () => {},
-    },
-    { method: "GET", target: "/services", version: "1.1", headers: [], length: 0 },
-  );
-  const text = await (await app(new Request("http://fleet/services"))).text();
-  assert.deepEqual([text.includes("shop.lan"), text.includes("ixIVo")], [true, false]);
 });
 
 Deno.test("viewers and maintainers do not see what hooks have printed", async () => {

@@ -309,8 +309,7 @@ Deno.test("on TCP, a certificate has its account's rights; without one, all of t
   await root("POST", "/fleet/users/ann/update", { Disabled: true });
   assert.match(await send("ann", "GET", "/info"), /ann is disabled/);
   assert.match(await send(undefined, "GET", "/info", Token), /ann is disabled/);
-  // If no manager is available to look up the client's account, only reads and unlock requests are
-  // allowed.
+  // If no manager can look up the client's account, the node only describes itself, and unlocks.
   backend.findPerson = () => Promise.reject(new FleetError("unavailable", "no manager answers"));
   assert.equal(await send("ann", "GET", "/info"), "served");
   assert.equal(await send("ops", "POST", "/swarm/unlock"), "served");

@@ -16,6 +16,7 @@ import { nameOfNode } from "../../../core/data/waits/phrases.ts";
 export const auditRoutes: readonly Route[] = [
   route("GET /fleet/audit", "List audit entries, newest first", {
     right: "see",
+    sight: "view",
     dashboard: "read-only",
     query: {
       limit: plainNumber,

@@ -21,6 +21,8 @@ import { tunnelAddressOf } from "../../../model/networks/tunnel_plan.ts";
 import { servedPorts } from "../../../model/ports/served_ports.ts";
 import { takesTraffic } from "../../../model/tasks/task_restarts.ts";
 import { hasLocalMesh, MESH_LABEL } from "../../../model/ports/node_mesh.ts";
+import type { Person } from "../../../model/access/person.ts";
+import { ownProblems } from "../../sight/own_problems.ts";
 
 /** Maximum number of concurrent connection attempts. */
 const PARALLEL = 32;
@@ -53,8 +55,9 @@ interface Cell {
 export const doctorRoutes: readonly Route[] = [
   route("GET /fleet/problems", "List the cluster's problems", {
     right: "see",
+    sight: "route",
     dashboard: "read-only",
-    serve: (c, { backend }) => problems(c, backend),
+    serve: (c, { backend, person }) => problems(c, backend, person),
   }),
   route(
     "GET /fleet/doctor/firewalls",
@@ -100,11 +103,14 @@ export const doctorRoutes: readonly Route[] = [
   }),
 ];
 
-async function problems(c: Context, backend: Backend) {
+async function problems(c: Context, backend: Backend, person: Person | undefined) {
   const { signal } = c.req.raw;
   const known = { ...await backend.managersHeard(signal), selfId: backend.localState().nodeId };
   const list = (stale: boolean) =>
-    backend.read((view) => listProblems(view, Date.now(), { ...known, stale }), signal);
+    backend.read((view) => {
+      const nowMs = Date.now();
+      return ownProblems(view, person, (seen) => listProblems(seen, nowMs, { ...known, stale }));
+    }, signal);
   const { value, stale } = await list(false);
   if (!stale) return c.json(value);
   // The read may be the first sign that the quorum is lost.

@@ -17,6 +17,7 @@ const StartBody = obj({ Service: opt(str), Node: opt(str) });
 export const policyRoutes: readonly Route[] = [
   route("GET /fleet/policy", "Show the policy", {
     right: "see",
+    sight: "none",
     serve: (c, { backend }) => read(c, backend, settings),
   }),
   route("POST /fleet/policy", "Change the policy", {
@@ -38,6 +39,7 @@ export const policyRoutes: readonly Route[] = [
   }),
   route("GET /fleet/rebalance", "List rebalances", {
     right: "see",
+    sight: "view",
     serve: (c, { backend }) => read(c, backend, (view) => clusterOf(view)?.Rebalances ?? []),
   }),
   route("POST /fleet/rebalance", "Start a rebalance", {

@@ -12,6 +12,7 @@ import { clusterInfoJson } from "../../projection/cluster.ts";
 import { managerCounts } from "../../../model/cluster/tolerance.ts";
 import { route } from "../route.ts";
 import type { Route } from "../route.ts";
+import type { Person } from "../../../model/access/person.ts";
 
 /** The `Swarm` header of `/_ping`; clients use it to show or hide the cluster's commands. */
 function swarmHeader(backend: Backend): string {
@@ -49,12 +50,14 @@ export function systemRoutes(
 export const infoRoutes: readonly Route[] = [
   route("GET /fleet/ping", "Check that the agent answers", {
     right: "see",
+    sight: "none",
     serve: (c) => c.text("OK"),
   }),
   route("GET /fleet/info", "Describe this node and its cluster", {
     right: "see",
+    sight: "view",
     dashboard: "read-only",
-    serve: (c, { backend, networks }) => fleetInfo(c, backend, networks()),
+    serve: (c, { backend, networks, person }) => fleetInfo(c, backend, networks(), person),
   }),
 ];
 
@@ -123,6 +126,7 @@ async function fleetInfo(
   c: Context,
   backend: Backend,
   networks: LocalNetworks | undefined,
+  person: Person | undefined,
 ) {
   const local = backend.localState();
   const build = {
@@ -137,7 +141,10 @@ async function fleetInfo(
     NodeID: local.nodeId,
     NodeAddr: local.nodeAddr,
     ControlAvailable: local.manager,
-    ...(networks && local.state === "active" ? { Networks: networksJson(networks) } : {}),
+    ...(person?.hideOthers ? { OnlyStacks: person.stacks ?? [] } : {}),
+    ...(networks && local.state === "active" && !person?.hideOthers
+      ? { Networks: networksJson(networks) }
+      : {}),
     ...(local.certificateNotAfterMs === undefined ? {} : {
       CertificateExpiry: timeText(local.certificateNotAfterMs),
       CertificateDaysLeft: daysLeft(local.certificateNotAfterMs, Date.now()),

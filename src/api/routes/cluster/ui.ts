@@ -15,6 +15,7 @@ import type { Backend } from "../../backend.ts";
 export const uiRoutes: readonly Route[] = [
   route("POST /fleet/ui/links", "Create a link to the dashboard", {
     right: "account",
+    sight: "none",
     body: [obj({ Role: opt(str) }), "link"],
     async serve(c, { own, actor, person, uiLinks, body }) {
       const { Role = "operator" } = body;

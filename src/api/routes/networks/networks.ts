@@ -21,6 +21,7 @@ import { route } from "../route.ts";
 import type { Route } from "../route.ts";
 import { EXTERNAL_DRIVER } from "../../../model/networks/node_networks.ts";
 import type { ShownNetwork } from "../../../model/networks/network.ts";
+import type { FindNetwork } from "../../sight/common_networks.ts";
 
 /** The body of `POST /networks/create`. */
 export const CreateRequest = obj({
@@ -44,7 +45,12 @@ export const CreateRequest = obj({
 });
 
 /** Routes for networks. Cluster networks are handled here; the engine handles its own networks. */
-export function networkRoutes(app: Hono, backend: Backend, engine: EngineFetch): void {
+export function networkRoutes(
+  app: Hono,
+  backend: Backend,
+  engine: EngineFetch,
+  findCommon: FindNetwork,
+): void {
   const worker = new WorkerNetworks(engine, NETWORK_LABEL);
   app.get("/networks", async (c) => {
     const response = await passOn(c, engine);
@@ -98,7 +104,7 @@ export function networkRoutes(app: Hono, backend: Backend, engine: EngineFetch):
     const name = c.req.param("id");
     // Clients look up `host`, `none` and `bridge` in the scope `swarm` before they create a
     // service, so these predefined names must be found there, too.
-    const found = await clusterNetwork(c, backend, name) ??
+    const found = await clusterNetwork(c, backend, name) ?? await findCommon(name) ??
       (scope === "swarm" && isManager(backend)
         ? (await backend.read((view) => predefinedNetwork(view, name))).value
         : undefined);

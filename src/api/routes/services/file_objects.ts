@@ -95,6 +95,7 @@ export const fileDataRoutes = (kind: Kind): readonly Route[] => [
   // This route is a fleet extension: Docker has no way to change the data of a secret or config.
   route(`POST /fleet/${kind}s/:id/rotate`, "Replace the data, and update the services", {
     right: "deploy",
+    sight: "view",
     dashboard: "operator",
     query: { version: (c: Context) => versionOf(c, kind) },
     body: [RotateBody, `${kind} version`],
@@ -117,6 +118,7 @@ export const fileDataRoutes = (kind: Kind): readonly Route[] => [
   }),
   route(`POST /fleet/${kind}s/:id/compare`, "Compare data with the stored data", {
     right: "deploy",
+    sight: "view",
     body: [CompareBody, `${kind} data`],
     async serve(c, { backend, body }) {
       const { Data } = body;

@@ -15,6 +15,7 @@ import { lookUp } from "../lookup.ts";
 import { isAtLeast, looseBoolean, plainText } from "../query.ts";
 import { route } from "../route.ts";
 import type { Route } from "../route.ts";
+import { seesStack } from "../../../model/access/person.ts";
 
 /** `/services/{id}/logs` and `/tasks/{id}/logs`: logs from all nodes in one stream. */
 export function logRoutes(app: Hono, backend: Backend): void {
@@ -60,6 +61,7 @@ export const savedLogsRoute: Route = route(
   "Read the saved logs of a removed service or stack",
   {
     right: "logs",
+    sight: "view",
     query: {
       stdout: looseBoolean,
       stderr: looseBoolean,
@@ -69,9 +71,10 @@ export const savedLogsRoute: Route = route(
       since: plainText,
       until: plainText,
     },
-    async serve(c, { backend }) {
+    async serve(c, { backend, person }) {
       const name = c.req.param("name");
-      const found = await findSaved(backend, name, c.req.raw.signal);
+      const found = (await findSaved(backend, name, c.req.raw.signal))
+        .filter(({ Stack }) => seesStack(person, Stack));
       if (found.length === 0) {
         throw new FleetError("not-found", `no node that answers has a saved log of ${name}`);
       }

@@ -51,6 +51,9 @@ export function setSignOn({ tx }: ControlContext, { signOn }: ControlArgs<"sign-
         `the rule for ${rule.Value} gives the role deployer: add its stacks, as in deployer:shop-*`,
       );
     }
+    if (rule.Role === "viewer" && rule.Stacks) {
+      refuse(`the rule for ${rule.Value} gives the role viewer: leave out its stacks`);
+    }
     checkRights(rule);
   }
   // If the new settings have no client secret, keep the old secret, unless the issuer or the client

@@ -33,7 +33,7 @@ Deno.test("sign-on: the client secret is kept until the provider's address chang
       [{ Claim: "groups", Rules: [{ Value: "web", Role: "deployer" }] }, /add its stacks/],
       [
         { Claim: "groups", Rules: [{ Value: "ops", Role: "administrator", Stacks: ["shop"] }] },
-        /only maintainers and deployers can be limited to stacks/,
+        /an administrator has all stacks/,
       ],
       [
         { Claim: "groups", Rules: [{ Value: "web", Role: "deployer", Stacks: ["shop.*"] }] },

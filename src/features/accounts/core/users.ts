@@ -2,7 +2,13 @@ import { FleetError } from "../../../base/errors.ts";
 import { globMatcher } from "../../../base/glob.ts";
 import { checkFloor } from "../../../model/cluster/floor.ts";
 import { timeText } from "../../../model/meta.ts";
-import { changedUserSpec, isCurrent, personOf } from "../model/user.ts";
+import {
+  changedUserSpec,
+  isCurrent,
+  LIMITED_ACCOUNTS,
+  LIMITED_LEVEL,
+  personOf,
+} from "../model/user.ts";
 import type { User, UserChange, UserSpec } from "../model/user.ts";
 import { clusterOf } from "../../../model/view.ts";
 import type { View } from "../../../model/view.ts";
@@ -10,6 +16,7 @@ import type { ControlContext } from "../../../core/control/context.ts";
 import { find } from "../../../core/control/lookup.ts";
 import type { ControlArgs } from "../../../core/control/methods.ts";
 import type { FoundPerson, Proof } from "../../../model/access/person.ts";
+import { checkManagersKnow } from "../../../core/control/manager_versions.ts";
 
 const MAX_USERS = 500;
 const MAX_TOKENS = 50;
@@ -66,6 +73,7 @@ function checkUser(view: View, spec: UserSpec, id?: string): void {
     );
   }
   checkRights(spec);
+  checkMayLimit(view, spec);
   if (SignOn === undefined) return;
   const issuer = clusterOf(view)?.SignOn?.Issuer;
   const other = [...view.all("user")].find((user) =>
@@ -76,18 +84,32 @@ function checkUser(view: View, spec: UserSpec, id?: string): void {
   }
 }
 
+/** @throws FleetError unavailable while a manager would show a limited account all apps */
+export function checkMayLimit(view: View, { HideOthers }: Pick<UserSpec, "HideOthers">): void {
+  if (!HideOthers) return;
+  checkManagersKnow(view, "accounts", LIMITED_ACCOUNTS, LIMITED_LEVEL);
+}
+
 /** Checks that the list of stacks is valid for the role. @throws FleetError invalid */
-export function checkRights({ Role, Stacks }: Pick<UserSpec, "Role" | "Stacks">): void {
+export function checkRights(
+  { Role, Stacks, HideOthers }: Pick<UserSpec, "Role" | "Stacks" | "HideOthers">,
+): void {
+  if (Role === "administrator" && (HideOthers || Stacks !== undefined)) {
+    throw new FleetError("invalid", "an administrator has all stacks: choose another role");
+  }
+  if (HideOthers && !Stacks?.length) {
+    throw new FleetError("invalid", "--hide-others needs stacks: name them with --stack");
+  }
   if (Role === "deployer" && !Stacks?.length) {
     throw new FleetError(
       "invalid",
       `a deployer needs stacks: name them with --stack, or '*' for all`,
     );
   }
-  if (Stacks !== undefined && (Role === "viewer" || Role === "administrator")) {
+  if (Stacks !== undefined && Role === "viewer" && !HideOthers) {
     throw new FleetError(
       "invalid",
-      `only maintainers and deployers can be limited to stacks, not a ${Role}`,
+      "a viewer changes no stacks: add --hide-others to show only these, or choose another role",
     );
   }
   if ((Stacks?.length ?? 0) > MAX_PATTERNS) {

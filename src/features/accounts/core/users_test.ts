@@ -46,7 +46,10 @@ Deno.test("users: names are unique whatever their case, and roles need fitting s
   }
   equal(findPerson(context.tx, { name: "Sin\u00e9" }, 0), undefined);
   throws(() => create({ Name: "bob", Role: "deployer" }), /a deployer needs stacks/);
-  throws(() => create({ Name: "bob", Role: "viewer", Stacks: ["a"] }), /not a viewer/);
+  throws(
+    () => create({ Name: "bob", Role: "viewer", Stacks: ["a"] }),
+    /a viewer changes no stacks/,
+  );
   throws(() => create({ Name: "bob", Role: "deployer", Stacks: ["a b"] }), /is not a stack name/);
   create({ Name: "eve@example.com", Role: "maintainer", SignOn: "eve@example.com" });
   throws(() => create({ Name: "bob", Role: "viewer", SignOn: "eve@example.com" }), /logs in as/);

@@ -7,11 +7,17 @@ import type { Person } from "../../../model/access/person.ts";
 import { coversStack } from "../../../model/access/person.ts";
 import type { View } from "../../../model/view.ts";
 
+/** The level of `accounts` that limited accounts need. An older node would show them all apps. */
+export const LIMITED_LEVEL = 7;
+export const LIMITED_ACCOUNTS = "accounts that see only their stacks";
+
 export const UserSpec = obj({
   Name: str,
   Role: oneOf(ROLES),
   /** Patterns for the names of the stacks that the person may change; absent means all stacks. */
   Stacks: opt(list(str)),
+  /** Set for a limited account, which also sees only its `Stacks`. Needs level 7. */
+  HideOthers: opt(bool),
   /**
    * The person's identity at the single sign-on provider: the `sub` claim, or a verified e-mail
    * address.
@@ -28,6 +34,7 @@ export type UserSpec = Infer<typeof UserSpec>;
 export const UserChange = obj({
   Role: opt(oneOf(ROLES)),
   Stacks: opt(list(str)),
+  HideOthers: opt(bool),
   SignOn: opt(str),
   Disabled: opt(bool),
 });
@@ -35,15 +42,16 @@ export type UserChange = Infer<typeof UserChange>;
 
 /** Applies `change` to the spec and drops the fields that are then empty. */
 export function changedUserSpec(spec: UserSpec, change: UserChange): UserSpec {
-  // Viewers and administrators have no list of stacks, so clear the list left from the previous
-  // role.
-  const old = change.Role === "viewer" || change.Role === "administrator"
-    ? { ...spec, Stacks: [] }
-    : spec;
-  const { Stacks = [], SignOn = "", Disabled, ...rest } = { ...old, ...change };
+  const role = change.Role ?? spec.Role;
+  const isLimited = change.HideOthers ?? (role !== "administrator" && spec.HideOthers);
+  // Administrators, and viewers who see everything, have no list of stacks.
+  const needsNoStacks = role === "administrator" || (role === "viewer" && !isLimited);
+  const old = needsNoStacks ? { ...spec, Stacks: [] } : spec;
+  const { Stacks = [], SignOn = "", Disabled, HideOthers: _, ...rest } = { ...old, ...change };
   return {
     ...rest,
     ...(Stacks.length > 0 ? { Stacks } : {}),
+    ...(isLimited ? { HideOthers: true } : {}),
     ...(SignOn === "" ? {} : { SignOn }),
     ...(Disabled ? { Disabled } : {}),
   };
@@ -118,6 +126,8 @@ export interface ShownUser {
   readonly Name: string;
   readonly Role: Role;
   readonly Stacks?: readonly string[];
+  /** Set if the person sees only `Stacks`. */
+  readonly HideOthers?: boolean;
   readonly SignOn?: string;
   readonly Disabled: boolean;
   readonly HasPassword: boolean;
@@ -128,8 +138,14 @@ export interface ShownUser {
   readonly Sessions: readonly (UserSession & { readonly Current?: true })[];
 }
 
-export function personOf({ ID, Spec: { Name, Role, Stacks } }: User): Person {
-  return { id: ID, name: Name, role: Role, ...(Stacks === undefined ? {} : { stacks: Stacks }) };
+export function personOf({ ID, Spec: { Name, Role, Stacks, HideOthers } }: User): Person {
+  return {
+    id: ID,
+    name: Name,
+    role: Role,
+    ...(Stacks === undefined ? {} : { stacks: Stacks }),
+    ...(HideOthers ? { hideOthers: true } : {}),
+  };
 }
 
 export const isCurrent = ({ ExpiresAt }: { readonly ExpiresAt: string }, nowMs: number): boolean =>

@@ -3,7 +3,7 @@ import { FleetError, kindOf, messageOf } from "../../../base/errors.ts";
 import { findPerson } from "../core/users.ts";
 import { rolesOf } from "../../../core/pki/route_roles.ts";
 import { decodeFromNode } from "../../../model/calls/from_agent.ts";
-import { obj, opt, str } from "../../../model/json.ts";
+import { int, obj, opt, str } from "../../../model/json.ts";
 import type { RouteTable } from "../../../model/calls/rpc.ts";
 import type { View } from "../../../model/view.ts";
 import type { Manager } from "../../../roles/manager/manager.ts";
@@ -12,11 +12,13 @@ import { callLeader } from "../../../roles/node/leader_dial.ts";
 import type { StateFiles } from "../../../roles/node/ports.ts";
 import type { Running } from "../../../roles/node/running.ts";
 import type { FoundPerson, Proof } from "../../../model/access/person.ts";
+import { LIMITED_LEVEL } from "../model/user.ts";
 
 /** The parts of a running node that are needed to find an account. */
 type AccountsNode = Pick<Running, "manager" | "dialer" | "identity">;
 
-const ProofBody = obj({ name: opt(str), token: opt(str) });
+/** `level` is the asking node's level of `accounts`. Nodes before 0.7.0 send none. */
+const ProofBody = obj({ name: opt(str), token: opt(str), level: opt(int) });
 /** Timeout for a manager's response. The client's request is blocked in the meantime. */
 const TIMEOUT_MS = 5_000;
 /** How long a worker caches a manager's response about a client. */
@@ -121,7 +123,8 @@ export class Accounts {
     try {
       const addresses = storedAddresses(identity);
       const limits = { signal: late.signal };
-      const answer = await callLeader(dialer, addresses, "accounts.find", proof, limits) as Answer;
+      const body = { ...proof, level: LIMITED_LEVEL };
+      const answer = await callLeader(dialer, addresses, "accounts.find", body, limits) as Answer;
       this.#remember(identity.nodeId, answer.some);
       return answer;
     } finally {
@@ -160,8 +163,12 @@ export function registerAccountRoute(
 ): void {
   table.route("accounts.find", rolesOf("accounts.find"), (body) => {
     if (!manager().leaderWork) throw new FleetError("unavailable", "this manager does not lead");
-    const { name, token } = decodeFromNode(ProofBody, body, "accounts.find");
+    const { name, token, level = 0 } = decodeFromNode(ProofBody, body, "accounts.find");
     const proof = token === undefined ? { name: name ?? "" } : { token };
-    return Promise.resolve(answerTo(manager().store, proof, clock.now()));
+    const { found, some } = answerTo(manager().store, proof, clock.now());
+    // An older node would show a limited account all events and networks of its engine. It takes
+    // an error for a lost manager, and then serves a certificate as a viewer's.
+    const isRefused = found?.person.hideOthers && level < LIMITED_LEVEL;
+    return Promise.resolve({ found: isRefused ? { ...found, disabled: true } : found, some });
   });
 }

@@ -2,8 +2,12 @@ import assert from "node:assert/strict";
 import { FleetError } from "../../../base/errors.ts";
 import type { RpcCaller, RpcDialer } from "../../../model/calls/rpc.ts";
 import { ManualClock } from "../../../../tests/support/manual_clock.ts";
-import { Accounts } from "./accounts.ts";
+import { Accounts, registerAccountRoute } from "./accounts.ts";
 import type { Running } from "../../../roles/node/running.ts";
+import { world } from "../../../../tests/scenario/access/accounts_world.ts";
+import type { RouteTable } from "../../../model/calls/rpc.ts";
+import type { FoundPerson } from "../../../model/access/person.ts";
+import type { Manager } from "../../../roles/manager/manager.ts";
 
 function worker() {
   const clock = new ManualClock();
@@ -70,4 +74,17 @@ Deno.test("without managers, a worker refuses only if somebody had an account, a
   const late = assert.rejects(accounts().find({ name: "ann" }), /no answer within 5 s/);
   await clock.advance(5_000);
   await late;
+});
+
+Deno.test("a worker of 0.6.0 learns that a limited account is disabled", async () => {
+  const { root, store } = await world();
+  await root("POST", "/fleet/users", { Name: "tom", Stacks: ["blog"], HideOthers: true });
+  let find = (_: object) => Promise.resolve({ found: {} as FoundPerson });
+  const table = { route: (_name: string, _roles: unknown, serve: typeof find) => find = serve };
+  const manager = { store, leaderWork: {} } as unknown as Manager;
+  registerAccountRoute(table as unknown as RouteTable, () => manager, new ManualClock());
+  const isDisabled = async (body: object) => (await find(body)).found.disabled;
+  assert.equal(await isDisabled({ name: "tom" }), true);
+  assert.equal(await isDisabled({ name: "tom", level: 7 }), false);
+  assert.equal(await isDisabled({ name: "viewer" }), false);
 });

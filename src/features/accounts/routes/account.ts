@@ -41,12 +41,14 @@ async function withPassword(
 export const accountRoutes: readonly Route[] = [
   route("GET /fleet/account", "Show your account", {
     right: "account",
+    sight: "none",
     dashboard: "account",
     serve: (c, { backend, person }) =>
       read(c, backend, (view) => shownUser(findUser(view, own(person).id), own(person).session)),
   }),
   route("POST /fleet/account/password", "Change your password", {
     right: "account",
+    sight: "none",
     dashboard: "account",
     body: [PasswordBody, "password"],
     async serve(c, parts) {
@@ -69,6 +71,7 @@ export const accountRoutes: readonly Route[] = [
   }),
   route("POST /fleet/account/factor", "Add a second factor to your password", {
     right: "account",
+    sight: "none",
     dashboard: "account",
     body: [obj({ Password: str, Secret: str, Code: str }), "second factor"],
     async serve(c, parts) {
@@ -93,6 +96,7 @@ export const accountRoutes: readonly Route[] = [
   }),
   route("POST /fleet/account/factor/remove", "Remove your second factor", {
     right: "account",
+    sight: "none",
     dashboard: "account",
     body: [obj({ Password: str, Code: str }), "second factor"],
     async serve(c, parts) {
@@ -106,6 +110,7 @@ export const accountRoutes: readonly Route[] = [
   }),
   route("POST /fleet/account/tokens", "Create an API token for yourself", {
     right: "account",
+    sight: "none",
     dashboard: "account",
     body: [TokenBody, "token"],
     serve: (c, { backend, person, body }) =>
@@ -113,6 +118,7 @@ export const accountRoutes: readonly Route[] = [
   }),
   route("DELETE /fleet/account/tokens/:token", "Revoke one of your API tokens", {
     right: "account",
+    sight: "none",
     dashboard: "account",
     async serve(c, { backend, person }) {
       const args = { id: own(person).id, token: c.req.param("token") };
@@ -123,6 +129,7 @@ export const accountRoutes: readonly Route[] = [
   // Ends all sessions except the one that sends this request.
   route("DELETE /fleet/account/sessions", "End your other sessions", {
     right: "account",
+    sight: "none",
     dashboard: "account",
     async serve(c, { backend, person }) {
       const { id, session } = own(person);
@@ -133,6 +140,7 @@ export const accountRoutes: readonly Route[] = [
   }),
   route("DELETE /fleet/account/sessions/:session", "End one of your sessions", {
     right: "account",
+    sight: "none",
     dashboard: "account",
     async serve(c, { backend, person }) {
       const args = { id: own(person).id, session: c.req.param("session") };

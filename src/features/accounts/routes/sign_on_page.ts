@@ -123,11 +123,14 @@ export class SignOns<Begun> {
       throw new FleetError("forbidden", `${signOn.Name} no longer gives ${name} a role here`);
     }
     if (!rule) throw new FleetError("forbidden", noAccount(name, signOn, claims));
+    // A limited account keeps its stacks under a rule that names none.
+    const staysLimited = user?.Spec.HideOthers && rule.Role !== "administrator";
+    const stacks = rule.Stacks ?? (staysLimited ? user.Spec.Stacks : undefined);
     const spec: UserSpec = {
       Name: user?.Spec.Name ?? newName(signOn, claims),
       Role: rule.Role,
       SignOn: subject,
-      ...(rule.Stacks ? { Stacks: rule.Stacks } : {}),
+      ...(stacks ? { Stacks: stacks } : {}),
     };
     let id = user?.ID;
     if (user === undefined) {
@@ -135,7 +138,7 @@ export class SignOns<Begun> {
     } else if (!hasRights(user.Spec, spec)) {
       const args = updateArgs(user, {
         Role: rule.Role,
-        Stacks: rule.Stacks ?? [],
+        Stacks: stacks ?? [],
         SignOn: subject,
       });
       await this.#backend.call("user.update", args, signal, ACTOR);

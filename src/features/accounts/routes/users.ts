@@ -1,8 +1,8 @@
 import type { Context } from "hono";
 import { NS_PER_MS } from "../../../base/duration.ts";
 import { FleetError } from "../../../base/errors.ts";
-import { updateArgs } from "../core/users.ts";
-import { int, list, obj, oneOf, opt, str } from "../../../model/json.ts";
+import { checkMayLimit, updateArgs } from "../core/users.ts";
+import { bool, int, list, obj, oneOf, opt, str } from "../../../model/json.ts";
 import { ROLES } from "../../../model/access/roles.ts";
 import { changedUserSpec, isCurrent, UserChange } from "../model/user.ts";
 import type { ShownUser, User } from "../model/user.ts";
@@ -19,6 +19,8 @@ const CreateBody = obj({
   Name: str,
   Role: opt(oneOf(ROLES)),
   Stacks: opt(list(str)),
+  /** Whether the person sees only `Stacks`. A manager before 0.7.0 ignores this. */
+  HideOthers: opt(bool),
   SignOn: opt(str),
   /**
    * The new password. If omitted, a password is generated and returned in the response. Pass an
@@ -56,6 +58,8 @@ export const userRoutes: readonly Route[] = [
     body: [CreateBody, "user"],
     async serve(c, { backend, passwords, body: { Name, Password, ...given } }) {
       const spec = changedUserSpec({ Name, Role: "viewer" }, given);
+      // An older leader would drop the field.
+      await backend.read((view) => checkMayLimit(view, spec));
       const made = Password ?? newPassword();
       const { id } = await backend.call("user.create", {
         spec,
@@ -68,6 +72,7 @@ export const userRoutes: readonly Route[] = [
     dashboard: "operator",
     body: [UserChange, "user"],
     async serve(c, { backend, body: change }) {
+      await backend.read((view) => checkMayLimit(view, change));
       await backend.call(
         "user.update",
         updateArgs(await userOf(backend, c), change),

@@ -16,6 +16,9 @@ import { PROXY_CALLS } from "../model/proxy_calls.ts";
 import { DASHBOARD_SERVICE } from "../core/web_assignments.ts";
 import { checkConfirmed, watchAccess } from "./enforced_access.ts";
 import { servedRoute } from "./served.ts";
+import { seenBy, withoutHiddenNames } from "../../../api/sight/narrowed_view.ts";
+import type { Person } from "../../../model/access/person.ts";
+import type { ListedDomain } from "../model/listed_domain.ts";
 
 const SettingsBody = obj({
   Email: opt(str),
@@ -33,8 +36,9 @@ const hostOf = (c: Context) => hostName(c.req.param("host") ?? "");
 export const domainRoutes: readonly Route[] = [
   route("GET /fleet/domains", "List domains", {
     right: "see",
+    sight: "route",
     dashboard: "read-only",
-    serve: (c, { backend }) => read(c, backend, (view) => listDomains(view, Date.now())),
+    serve: (c, { backend, person }) => read(c, backend, (view) => ownDomains(view, person)),
   }),
   servedRoute,
   route("GET /fleet/domains/settings", "Show the settings of domains", {
@@ -55,6 +59,7 @@ export const domainRoutes: readonly Route[] = [
   /** The root certificate of the cluster's own authority, for import into browsers. */
   route("GET /fleet/domains/root", "Get the cluster's root certificate", {
     right: "see",
+    sight: "none",
     async serve(c, { backend }) {
       const { value } = await backend.read((view) => clusterOf(view)?.Web?.RootCert);
       if (value !== undefined) {
@@ -84,6 +89,15 @@ export const domainRoutes: readonly Route[] = [
     },
   }),
 ];
+
+/** The state of a domain needs the whole store, because it depends on the cluster's proxy. */
+function ownDomains(view: View, person: Person | undefined): ListedDomain[] {
+  const all = listDomains(view, Date.now());
+  if (!person?.hideOthers) return all;
+  const seen = seenBy(view, person);
+  const own = all.filter(({ ServiceID }) => seen.get("service", ServiceID));
+  return withoutHiddenNames(own, { view, person });
+}
 
 function namesWithDomains(view: View): string[] {
   const services = [...view.all("service")].filter(({ Domains }) => Domains);

@@ -8,6 +8,7 @@ import type { View } from "../../../model/view.ts";
 import { servedOf, whomToAsk } from "../core/served.ts";
 import { PROXY_CALLS } from "../model/proxy_calls.ts";
 import type { Served } from "../model/served.ts";
+import { seenBy } from "../../../api/sight/narrowed_view.ts";
 
 function serviceOf(view: View, id: string): Service {
   const service = view.get("service", id) ?? view.byName("service", id);
@@ -20,10 +21,11 @@ export const servedRoute: Route = route(
   "Check which ports and domains of a service are served now",
   {
     right: "see",
-    async serve(c, { backend }) {
+    sight: "stack",
+    async serve(c, { backend, person }) {
       const [id, { signal }, link] = [c.req.param("id") ?? "", c.req.raw, nodeLink(backend)];
       const { value: asked } = await backend.read(
-        (view) => whomToAsk(view, serviceOf(view, id)),
+        (view) => whomToAsk(view, serviceOf(seenBy(view, person), id)),
         signal,
       );
       const proxies = new Map<string, string[]>();
@@ -42,7 +44,8 @@ export const servedRoute: Route = route(
         })),
       ]);
       const { value } = await backend.read(
-        (view): Served => servedOf(view, serviceOf(view, id), { sockets, proxies }, Date.now()),
+        (view): Served =>
+          servedOf(view, serviceOf(seenBy(view, person), id), { sockets, proxies }, Date.now()),
         signal,
       );
       return c.json(value);

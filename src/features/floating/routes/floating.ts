@@ -18,6 +18,7 @@ const AddBody = obj({ Address: str, Nodes: opt(list(str)), Force: opt(bool) });
 export const floatingRoutes: readonly Route[] = [
   route("GET /fleet/floating", "List floating addresses", {
     right: "see",
+    sight: "view",
     dashboard: "read-only",
     serve: (c, { backend }) => read(c, backend, (view) => listFloating(view, Date.now())),
   }),

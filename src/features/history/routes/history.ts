@@ -11,6 +11,7 @@ export const historyRoute: Route = route(
   "List what has happened to the apps, newest first",
   {
     right: "see",
+    sight: "view",
     dashboard: "read-only",
     query: {
       app: plainText,

@@ -20,6 +20,7 @@ const QUICK_TIMEOUT_MS = 2_500;
 /** With `quick`, CPU is an average over up to five minutes, and nodes get less time to answer. */
 export const statsRoute: Route = route("GET /fleet/stats", "Measure what services and nodes use", {
   right: "see",
+  sight: "view",
   dashboard: "read-only",
   query: { quick: looseBoolean },
   async serve(c, { backend, query: { quick } }) {

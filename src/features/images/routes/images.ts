@@ -27,11 +27,13 @@ const SWEEP_TIMEOUT_MS = 60_000;
 export const imageRoutes: readonly Route[] = [
   route("GET /fleet/images", "List the cluster's images", {
     right: "see",
+    sight: "view",
     dashboard: "read-only",
     serve: (c, { backend }) => read(c, backend, listImages),
   }),
   route("GET /fleet/images/:reference{.+}", "Show an image", {
     right: "see",
+    sight: "view",
     serve: (c, { backend }) =>
       read(c, backend, (view) => {
         const { image } = lookUpImage(view, c.req.param("reference"));

@@ -12,6 +12,7 @@ import { FleetError } from "../../../base/errors.ts";
 import type { Infer } from "../../../model/json.ts";
 import { loginKey } from "../../../model/images/registry_login.ts";
 import { registryNamed } from "../model/logins.ts";
+import { checkImages } from "./rights.ts";
 
 const LoginBody = obj({ Server: str, Username: opt(str), Password: opt(str), Helper: opt(str) });
 
@@ -50,8 +51,13 @@ export const registryRoutes: readonly Route[] = [
   }),
   route("GET /distribution/:image{.+}/json", "Ask a registry about an image", {
     right: "files",
-    async serve(c, { backend, engine }) {
+    sight: "route",
+    async serve(c, { backend, engine, person }) {
       const { signal } = c.req.raw;
+      if (person?.hideOthers) {
+        const spec = { TaskTemplate: { ContainerSpec: { Image: c.req.param("image") } } };
+        await backend.read((view) => checkImages(view, person, spec, undefined), signal);
+      }
       const response = await askWithLogins(
         c.req.param("image"),
         lookupLogins(backend, c.req.header("x-registry-auth"), signal),

@@ -49,6 +49,7 @@ export const jobRoutes: readonly Route[] = [
     "List the deployments, updates, moves, backups, restores and checks under way",
     {
       right: "see",
+      sight: "view",
       dashboard: "read-only",
       serve: (c, { backend }) => read(c, backend, (view) => listJobs(view, Date.now())),
     },
@@ -56,6 +57,7 @@ export const jobRoutes: readonly Route[] = [
   // The guard has checked the person's rights to the stack.
   route("POST /fleet/stacks/:stack/jobs/cancel", "Cancel the jobs of a stack and of its volumes", {
     right: "deploy",
+    sight: "stack",
     dashboard: "operator",
     body: [obj({ IDs: opt(list(str)) }), "jobs"],
     async serve(c, parts) {

@@ -50,11 +50,13 @@ const idOf = async (backend: Backend, reference: string) =>
 export const repoRoutes: readonly Route[] = [
   route("GET /fleet/repos", "List Git repositories", {
     right: "see",
+    sight: "view",
     dashboard: "read-only",
     serve: (c, { backend }) => read(c, backend, (view) => listed(view)),
   }),
   route("GET /fleet/repos/:name", "Show a Git repository", {
     right: "see",
+    sight: "view",
     serve: (c, { backend }) =>
       read(c, backend, (view) => shown(view, lookUp(view, "repo", c.req.param("name")))),
   }),

@@ -190,6 +190,7 @@ async function storeVersion(
 export const stackRoutes: readonly Route[] = [
   route("GET /fleet/stacks", "List the stacks that have versions", {
     right: "see",
+    sight: "view",
     dashboard: "read-only",
     serve: (c, { backend }) =>
       read(c, backend, (view) => stacksWithVersions(view).map((name) => listedStack(view, name))),
@@ -200,6 +201,7 @@ export const stackRoutes: readonly Route[] = [
   }),
   route("GET /fleet/stacks/:stack", "Read a stack with its list of data", {
     right: "see",
+    sight: "view",
     dashboard: "read-only",
     async serve(c, parts) {
       const { backend } = parts;
@@ -213,6 +215,7 @@ export const stackRoutes: readonly Route[] = [
   }),
   route("POST /fleet/stacks/:stack/plan", "Plan a deployment, without asking registries", {
     right: "deploy",
+    sight: "stack",
     dashboard: "operator",
     body: [DeployRequest, "compose file"],
     async serve(c, parts) {
@@ -223,6 +226,7 @@ export const stackRoutes: readonly Route[] = [
   }),
   route("POST /fleet/stacks/:stack/deploy", "Deploy a compose file", {
     right: "deploy",
+    sight: "stack",
     dashboard: "operator",
     body: [DeployRequest, "compose file"],
     async serve(c, parts) {
@@ -232,6 +236,7 @@ export const stackRoutes: readonly Route[] = [
   }),
   route("POST /fleet/stacks/:stack/files", "Store a project's edited files for a restart", {
     right: "deploy",
+    sight: "stack",
     body: [DeployRequest, "compose file"],
     async serve(c, parts) {
       const { storeEditedFiles } = await import("../project_files/routes/edited_files.ts");
@@ -240,6 +245,7 @@ export const stackRoutes: readonly Route[] = [
   }),
   route("POST /fleet/stacks/:stack/runs/:id", "Start a one-off container, and attach to it", {
     right: "deploy",
+    sight: "stack",
     query: { detachKeys: (c: Context, name: string) => c.req.query(name) },
     async serve(c, { unaudited, person, actor, query }) {
       const args = { name: stackIn(c), id: c.req.param("id"), client: clientOf({ person, actor }) };
@@ -254,6 +260,7 @@ export const stackRoutes: readonly Route[] = [
   }),
   route("POST /fleet/stacks/:stack/import", "Deploy a stack from the specs of its objects", {
     right: "deploy",
+    sight: "stack",
     body: [ImportBody, "stack"],
     async serve(c, parts) {
       const { importStack } = await import("../deploy/routes/import_swarm.ts");
@@ -264,6 +271,7 @@ export const stackRoutes: readonly Route[] = [
   }),
   route("POST /fleet/stacks/:stack/down", "Remove a stack's services, and keep its history", {
     right: "deploy",
+    sight: "stack",
     dashboard: "operator",
     body: [DownRequest, "services"],
     async serve(c, parts) {
@@ -288,6 +296,7 @@ export const stackRoutes: readonly Route[] = [
   }),
   route("POST /fleet/stacks/:stack/pull", "Pull an image for the stack's next deployment", {
     right: "deploy",
+    sight: "stack",
     body: [PullRequest, "image"],
     async serve(c, parts) {
       const { pullImage } = await import("../images/routes/pull.ts");
@@ -296,6 +305,7 @@ export const stackRoutes: readonly Route[] = [
   }),
   route("POST /fleet/stacks/:stack/cancel", "Cancel the deployment that is under way", {
     right: "deploy",
+    sight: "stack",
     dashboard: "operator",
     async serve(c, { own }) {
       await own.read(checkManagersStore);
@@ -308,6 +318,7 @@ export const stackRoutes: readonly Route[] = [
     "Follow a version's deployment, or `down`",
     {
       right: "see",
+      sight: "view",
       dashboard: "read-only",
       query: { after: queryNumber },
       async serve(c, { backend, query }) {
@@ -318,6 +329,7 @@ export const stackRoutes: readonly Route[] = [
   ),
   route("GET /fleet/stacks/:stack/changes", "Wait for a change of a stack's services or tasks", {
     right: "see",
+    sight: "view",
     query: { after: queryNumber },
     serve: async (c, { backend, query }) =>
       // The mark is a hash of the services and tasks. The answer waits until it differs from
@@ -326,6 +338,7 @@ export const stackRoutes: readonly Route[] = [
   }),
   route("DELETE /fleet/stacks/:stack", "Remove a stack", {
     right: "deploy",
+    sight: "stack",
     dashboard: "operator",
     async serve(c, parts) {
       const { removeStack } = await import("../operations/routes/remove_stack.ts");
@@ -335,6 +348,7 @@ export const stackRoutes: readonly Route[] = [
   }),
   route("GET /fleet/stacks/:stack/versions", "List a stack's compose files", {
     right: "see",
+    sight: "view",
     dashboard: "read-only",
     query: { all: looseBoolean },
     serve: (c, { backend, query }) =>
@@ -343,6 +357,7 @@ export const stackRoutes: readonly Route[] = [
   // For clients of 0.2.0, which change the services themselves.
   route("POST /fleet/stacks/:stack/versions", "Store a compose file", {
     right: "deploy",
+    sight: "stack",
     body: [VersionBody, "compose file"],
     async serve(c, parts) {
       const { File, Services } = parts.body;
@@ -359,11 +374,13 @@ export const stackRoutes: readonly Route[] = [
   }),
   route("POST /fleet/stacks/:stack/aborted", "Record a deployment that was not completed", {
     right: "deploy",
+    sight: "stack",
     body: [AbortedBody, "deployment"],
     serve: async (c, parts) => c.json({ Version: await storeVersion(c, parts, parts.body) }, 201),
   }),
   route("POST /fleet/stacks/:stack/versions/:version/result", "Record a deployment's result", {
     right: "deploy",
+    sight: "stack",
     body: [VerdictBody, "result"],
     async serve(c, { own, body: { Result: result, Reason: reason = "" } }) {
       const args = { name: stackIn(c), number: numberIn(c), result, reason };
@@ -374,11 +391,13 @@ export const stackRoutes: readonly Route[] = [
   }),
   route("GET /fleet/stacks/:stack/versions/:version/record", "Read a deployment's record", {
     right: "files",
+    sight: "view",
     dashboard: "operator",
     serve: (c, { backend }) => read(c, backend, (view) => recordOf(view, stackIn(c), versionIn(c))),
   }),
   route("GET /fleet/stacks/:stack/versions/:version/project", "Read variables and files", {
     right: "deploy",
+    sight: "view",
     dashboard: "operator",
     serve(c, { backend, person }) {
       const stack = stackIn(c);
@@ -397,6 +416,7 @@ export const stackRoutes: readonly Route[] = [
     "Read a compose file",
     {
       right: "files",
+      sight: "view",
       dashboard: "operator",
       async serve(c, { backend }) {
         const { fileOf } = await import("../versions/routes/written_file.ts");

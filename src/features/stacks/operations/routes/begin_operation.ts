@@ -21,6 +21,7 @@ import { readAs } from "../../routes/read_as.ts";
 import { graceFor } from "./grace_period.ts";
 import type { Request } from "./grace_period.ts";
 import { carryOut } from "./carry_out.ts";
+import { seenBy } from "../../../../api/sight/narrowed_view.ts";
 
 /** The record must fit in an entry of the log, beside the changes of a step. */
 const MAX_RECORD_CHARS = 500_000;
@@ -54,7 +55,9 @@ export async function operate(
 export function planOperation(view: View, parts: RouteParts, request: Request): NewOperation {
   // `graceFor` decides about `GraceSeconds` and `Kills`, so the request's values are left out here.
   const { Services: entries, GraceSeconds: _, Kills: __, ...options } = request;
-  const entryOf = new Map(entries.map((entry) => [lookUp(view, "service", entry.ID), entry]));
+  const seen = seenBy(view, parts.person);
+  const find = (reference: string) => view.get("service", lookUp(seen, "service", reference).ID)!;
+  const entryOf = new Map(entries.map((entry) => [find(entry.ID), entry]));
   const serviceNamed = (name: string) => view.byName("service", name);
   // Each group depends only on earlier groups. A stop takes them in the opposite order.
   const groups = dependencyGroups([...entryOf.keys()], serviceNamed);

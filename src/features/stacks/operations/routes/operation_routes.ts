@@ -70,6 +70,7 @@ export const operationRoutes: readonly Route[] = [
     "Stop, start or restart services in the order of their dependencies",
     {
       right: "operate",
+      sight: "stack",
       dashboard: "operator",
       body: [OperationRequest, "operation"],
       serve: async (c, parts) => c.json(await operate(parts, parts.body, c.req.raw.signal)),
@@ -77,6 +78,7 @@ export const operationRoutes: readonly Route[] = [
   ),
   route("GET /fleet/operations/:id", "Follow a stop, start or restart", {
     right: "see",
+    sight: "view",
     dashboard: "read-only",
     query: { after: plainNumber },
     async serve(c, { backend, query: { after = -1 } }) {
@@ -100,6 +102,7 @@ export const operationRoutes: readonly Route[] = [
   }),
   route("GET /fleet/readiness", "Tell whether services run, or wait for a change of that", {
     right: "see",
+    sight: "view",
     dashboard: "read-only",
     query: { ids: plainText, goal: plainText, since: plainText, after: plainNumber },
     async serve(c, { backend, query }) {

@@ -10,6 +10,7 @@ import { referencesOf } from "../../../../core/stack/plan/references.ts";
 import { fileIds } from "../../../../model/files/file_versions.ts";
 import type { View } from "../../../../model/view.ts";
 import type { CheckContext } from "./check_context.ts";
+import { accessFeatures } from "../../../../api/access/feature.ts";
 
 /**
  * One refusal for each secret or config of the service that was replaced after the stored version
@@ -20,8 +21,9 @@ export function untrustedFiles(
   { name, spec, step, current }: ServicePlan,
 ): string[] {
   if (!base?.Parts || step === "none") return [];
-  // There is nothing to protect if the cluster has no deployers, or lets them reach the hosts.
-  if (!hasDeployers(view) || deployersReachHosts(view)) return [];
+  // There is nothing to protect if the cluster has no deployers, or lets all of them reach the hosts.
+  const hasLimited = accessFeatures(view).some((feature) => feature.hasLimitedAccounts?.(view));
+  if (!hasDeployers(view) || (deployersReachHosts(view) && !hasLimited)) return [];
   // The words for the service's access to its host. Undefined if it has none.
   const access = hostAccessOf(view, spec);
   if (access === undefined) return [];

@@ -21,6 +21,7 @@ function stackIn(c: Context): string {
 export const standbyRoutes: readonly Route[] = [
   route("GET /fleet/stacks/:stack/standby", "Show whether a stack is ready on another node", {
     right: "see",
+    sight: "stack",
     dashboard: "read-only",
     serve: (c, { backend }) =>
       read(c, backend, (view) => {

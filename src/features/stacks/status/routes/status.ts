@@ -2,16 +2,35 @@ import { readAnswer } from "../../../../api/routes/read.ts";
 import { route } from "../../../../api/routes/route.ts";
 import type { Route } from "../../../../api/routes/route.ts";
 import { clusterStatus } from "../core/cluster_status.ts";
+import { withoutHiddenNames } from "../../../../api/sight/narrowed_view.ts";
+import { seesStack } from "../../../../model/access/person.ts";
+import type { Person } from "../../../../model/access/person.ts";
+import type { View } from "../../../../model/view.ts";
+
+type Status = ReturnType<typeof clusterStatus>;
+
+/** An app's outlook needs the whole store, because other apps take room on the machines. */
+function ownStatus(view: View, person: Person | undefined, status: Status): Status {
+  if (!person?.hideOthers) return status;
+  const apps = status.Apps.filter(({ Kind, Name }) => Kind === "stack" && seesStack(person, Name))
+    .map(({ OutsideContainers: _, ...app }) => app);
+  return {
+    ...status,
+    Apps: withoutHiddenNames(apps, { view, person }),
+    TakenDown: status.TakenDown.filter((stack) => seesStack(person, stack)),
+  };
+}
 
 export const statusRoutes: readonly Route[] = [
   route("GET /fleet/status", "Show each app, and what happens to it if its machine dies", {
     right: "see",
+    sight: "route",
     dashboard: "read-only",
-    async serve(c, { backend }) {
+    async serve(c, { backend, person }) {
       const { signal } = c.req.raw;
       const managers = await backend.managersHeard(signal);
       const { value, stale } = await backend.read(
-        (view) => clusterStatus(view, Date.now(), managers),
+        (view) => ownStatus(view, person, clusterStatus(view, Date.now(), managers)),
         signal,
       );
       return readAnswer(c, { ...value, HasLeader: !stale }, stale);

@@ -15,6 +15,7 @@ import { withFileLines } from "./image_places.ts";
 export const outdatedRoutes: readonly Route[] = [
   route("GET /fleet/outdated", "List the newer images and versions of services", {
     right: "see",
+    sight: "view",
     dashboard: "read-only",
     async serve(c, { backend, reader }) {
       const { value, stale } = await backend.read((view) => {
@@ -26,6 +27,7 @@ export const outdatedRoutes: readonly Route[] = [
   }),
   route("POST /fleet/outdated/check", "Ask the registries for newer images now", {
     right: "files",
+    sight: "stack",
     body: [obj({ Stacks: opt(list(str)), OnlyNew: opt(bool), OnlyDigests: opt(bool) }), "stacks"],
     async serve(c, { own, unaudited, person, body }) {
       const { Stacks: stacks = [], OnlyNew: onlyNew = false, OnlyDigests } = body;

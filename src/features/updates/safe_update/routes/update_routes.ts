@@ -44,17 +44,20 @@ const RollbackBody = obj({ DryRun: opt(bool), Overwrite: opt(bool) });
 export const updateRoutes: readonly Route[] = [
   route("GET /fleet/updates", "List the settings and results of the stacks' safe updates", {
     right: "see",
+    sight: "view",
     dashboard: "read-only",
     serve: (c, { backend, person }) => read(c, backend, (view) => listStatuses(view, person)),
   }),
   route("POST /fleet/stacks/:stack/update", "Take the newer images of a stack's tags, safely", {
     right: "deploy",
+    sight: "stack",
     dashboard: "operator",
     body: [UpdateBody, "update"],
     serve: async (c, parts) => c.json(await updateImages(c, parts, parts.body)),
   }),
   route("POST /fleet/stacks/:stack/update/settings", "Change how a stack is updated", {
     right: "deploy",
+    sight: "stack",
     dashboard: "operator",
     body: [SettingsBody, "settings"],
     async serve(c, parts) {
@@ -72,6 +75,7 @@ export const updateRoutes: readonly Route[] = [
     "Bring back the version and data before an update",
     {
       right: "deploy",
+      sight: "stack",
       dashboard: "operator",
       body: [RollbackBody, "rollback"],
       serve: async (c, parts) => c.json(await rollBack(c, parts, parts.body)),

@@ -13,6 +13,7 @@ import type { AsideVolume, ListedVolume } from "../model/volume_list.ts";
 import type { Backend } from "../../../../api/backend.ts";
 import { foldersForRequest } from "./data_name.ts";
 import { asideRows } from "../../set_aside/routes/leftover_routes.ts";
+import { nameOfAside } from "../model/volume_list.ts";
 
 /** How long a request waits for the nodes to measure their volumes. */
 const SIZES_TIMEOUT_MS = 15_000;
@@ -27,6 +28,8 @@ interface ListQuery {
   readonly brief: boolean;
   /** The id of a node. The rows then tell which data a drain of that node takes along. */
   readonly drain?: string | undefined;
+  /** Leaves out what the nodes tell of data that has no record in the backend's view. */
+  readonly onlyRecorded?: boolean;
 }
 
 function storedRows(view: View, { drain }: ListQuery): readonly ListedVolume[] {
@@ -40,24 +43,28 @@ export async function measuredVolumes(backend: Backend, query: ListQuery, caller
   const { value: stored } = await backend.read((view) => ({
     rows: storedRows(view, query),
     nodes: nodesWithVolumes(view),
+    names: new Set(Array.from(view.all("volume"), ({ ID }) => ID)),
   }), caller);
   const signal = AbortSignal.any([caller, AbortSignal.timeout(SIZES_TIMEOUT_MS)]);
   const nodes = query.brief ? [] : stored.nodes;
   const rows = new Map(stored.rows.map((row) => [rowKey(row.NodeID, row.Name), row]));
+  const isListed = (name: string) => !query.onlyRecorded || stored.names.has(name);
   const aside: AsideVolume[] = [];
   const problems: string[] = [];
   await Promise.all(nodes.map(async (node) => {
     try {
       const answer = await askForSizes(backend, node, stored.rows, signal);
-      for (const measured of answer.Volumes) {
+      for (const measured of answer.Volumes.filter(({ name }) => isListed(name))) {
         const key = rowKey(node.id, measured.name);
         rows.set(key, withSize(rows.get(key) ?? unreportedRow(measured.name, node), measured));
       }
       if (answer.Aside.length === 0) return;
       const { value: entries } = await backend.read((view) => asideRows(view, node, answer));
-      aside.push(...entries);
+      aside.push(...entries.filter(({ ID }) => isListed(nameOfAside(ID))));
     } catch (error) {
-      problems.push(`${node.name}: ${messageOf(error)}`);
+      // The node's own words can be about any of its data.
+      const reason = query.onlyRecorded ? "its data could not be measured" : messageOf(error);
+      problems.push(`${node.name}: ${reason}`);
     }
   }));
   const sortKey = ({ Name, Node }: ListedVolume) => `${Name} ${Node}`;

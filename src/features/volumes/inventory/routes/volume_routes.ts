@@ -36,10 +36,12 @@ const UpdateBody = obj({ Copies: opt(int), EveryMs: opt(int), TakeOverMs: opt(in
 export const volumeRoutes: readonly Route[] = [
   route("GET /fleet/volumes", "List the volumes of all nodes", {
     right: "see",
+    sight: "view",
     dashboard: "read-only",
     query: { brief: looseBoolean, drain: plainText },
-    async serve(c, { backend, query }) {
-      return c.json(await measuredVolumes(backend, query, c.req.raw.signal));
+    async serve(c, { backend, query, person }) {
+      const onlyRecorded = person?.hideOthers ?? false;
+      return c.json(await measuredVolumes(backend, { ...query, onlyRecorded }, c.req.raw.signal));
     },
   }),
   /**
@@ -48,11 +50,12 @@ export const volumeRoutes: readonly Route[] = [
    */
   route("GET /fleet/volumes/:name", "Show a volume", {
     right: "see",
+    sight: "view",
     dashboard: "operator",
-    async serve(c, { backend, own }) {
+    async serve(c, { backend, own, person }) {
       // `own` is the unrestricted backend. Recording the nodes' answers is no change by the person.
       const name = await dataNameOf(own, c.req.param("name"), c.req.raw.signal);
-      await ensureReported(own, name, c.req.raw.signal);
+      if (!person?.hideOthers) await ensureReported(own, name, c.req.raw.signal);
       const { value } = await backend.read((view) => volumeDetails(view, name), c.req.raw.signal);
       return c.json(value);
     },

@@ -81,17 +81,20 @@ export async function backupsOf(
 export const stackDataRoutes: readonly Route[] = [
   route("GET /fleet/stacks/:stack/data", "Show a stack's data, its schedule and its last backup", {
     right: "see",
+    sight: "view",
     dashboard: "read-only",
     serve: (c, { backend }) =>
       read(c, backend, (view) => stackStatus(view, stackIn(c), Date.now())),
   }),
   route("GET /fleet/stack-data", "List the data, schedules and last backups of all stacks", {
     right: "see",
+    sight: "view",
     dashboard: "read-only",
     serve: (c, { backend }) => read(c, backend, (view) => stackStatuses(view, Date.now())),
   }),
   route("GET /fleet/backup-schedules", "List the schedules of backups", {
     right: "see",
+    sight: "view",
     dashboard: "read-only",
     serve: (c, { backend }) => read(c, backend, (view) => backupSchedules(view, Date.now())),
   }),
@@ -101,6 +104,7 @@ export const stackDataRoutes: readonly Route[] = [
   }),
   route("GET /fleet/stacks/:stack/backups", "List a stack's backups", {
     right: "deploy",
+    sight: "stack",
     dashboard: "operator",
     async serve(c, { own, person }) {
       if (person) checkStack(person, stackIn(c));
@@ -109,6 +113,7 @@ export const stackDataRoutes: readonly Route[] = [
   }),
   route("POST /fleet/stacks/:stack/backup", "Back up all of a stack's data at one moment", {
     right: "deploy",
+    sight: "stack",
     dashboard: "operator",
     async serve(c, { own }) {
       await own.read(checkManagersKnowStackData);
@@ -118,6 +123,7 @@ export const stackDataRoutes: readonly Route[] = [
   }),
   route("POST /fleet/stacks/:stack/restore", "Restore a stack's data and its version", {
     right: "deploy",
+    sight: "stack",
     dashboard: "operator",
     body: [RestoreBody, "restore"],
     async serve(c, { own, person, recordSeal, body: { Backup: wanted = "", DryRun, Overwrite } }) {
@@ -132,6 +138,7 @@ export const stackDataRoutes: readonly Route[] = [
   }),
   route("POST /fleet/stacks/:stack/cancel-job", "Cancel a stack's backup or restore", {
     right: "deploy",
+    sight: "stack",
     dashboard: "operator",
     async serve(c, { own }) {
       await own.read(checkManagersKnowStackData);

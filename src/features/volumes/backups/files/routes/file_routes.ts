@@ -81,6 +81,7 @@ function attachmentHeaders(name: string): Record<string, string> {
 export const fileRoutes: readonly Route[] = [
   route("GET /fleet/stacks/:stack/backup-files", "List a folder of a stack's backup", {
     right: "deploy",
+    sight: "route",
     dashboard: "operator",
     query: { path: plainText, backup: plainText, pattern: plainText },
     async serve(c, parts) {
@@ -94,6 +95,7 @@ export const fileRoutes: readonly Route[] = [
     "Download a file of a stack's backup, or a folder as a tar archive",
     {
       right: "deploy",
+      sight: "route",
       dashboard: "operator",
       query: { path: plainText, backup: plainText, tar: looseBoolean },
       async serve(c, parts) {
@@ -120,6 +122,7 @@ export const fileRoutes: readonly Route[] = [
   ),
   route("POST /fleet/stacks/:stack/restore-path", "Restore a file or folder while the stack runs", {
     right: "deploy",
+    sight: "route",
     body: [PathRestoreBody, "restore"],
     async serve(c, parts) {
       const { Path: path, Backup: backup, DryRun = false } = parts.body;

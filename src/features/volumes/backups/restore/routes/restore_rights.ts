@@ -31,7 +31,7 @@ export function checkOwnData(view: View, person: Person, stack: string, name: st
   }
   const isHostFolder = isFolder(name) && !isInStackFolder(stack, name, places);
   // The cluster's policy can give deployers access to the hosts.
-  if (isHostFolder && !deployersReachHosts(view)) {
+  if (isHostFolder && !deployersReachHosts(view, person)) {
     throw refusal(person, `restore ${dataTitle(name)} of a host: ask an administrator`);
   }
 }
