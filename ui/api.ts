@@ -14,6 +14,8 @@ export interface Session {
     readonly name: string;
     readonly role: Role;
     readonly stacks: readonly string[] | null;
+    /** Set if the person also sees only these stacks. */
+    readonly hideOthers?: true;
   };
   readonly csrf: string;
   readonly expiresAt: number;
@@ -57,6 +59,9 @@ export function hasSecret(): boolean {
 export function isOperator(): boolean {
   return session?.role === "operator";
 }
+
+/** Whether the session is that of an account that sees only its own apps. */
+export const isLimited = (): boolean => session?.person?.hideOthers === true;
 
 /** True if the session may not change anything. */
 export function isReadOnly(): boolean {

@@ -6,13 +6,14 @@ import type { ShownUser, UserChange } from "../src/features/accounts/model/user.
  */
 export function changedRights(
   user: Pick<ShownUser, keyof UserChange>,
-  { Role, Stacks, SignOn, Disabled }: Required<UserChange>,
+  { Role, Stacks, HideOthers, SignOn, Disabled }: Required<UserChange>,
 ): UserChange {
   return {
     // When the role changes, always send the stack list too. A maintainer without a stack list
     // would be allowed to change every stack.
     ...(Role === user.Role ? {} : { Role, Stacks }),
     ...(Stacks.join() === (user.Stacks ?? []).join() ? {} : { Stacks }),
+    ...(HideOthers === (user.HideOthers ?? false) ? {} : { HideOthers, Stacks }),
     ...(SignOn === (user.SignOn ?? "") ? {} : { SignOn }),
     ...(Disabled === user.Disabled ? {} : { Disabled }),
   };

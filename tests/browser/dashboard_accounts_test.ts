@@ -14,8 +14,14 @@ import {
   visitor,
 } from "./support/account_actions.ts";
 import { launchBrowser } from "./support/browser.ts";
-import { openPage, pageWorld } from "./support/page_world.ts";
+import { openLoaded, openPage, pageWorld } from "./support/page_world.ts";
 import type { PageWorld } from "./support/page_world.ts";
+import {
+  breakSamples,
+  deploySamples,
+  friendPages,
+  logInAsFriend,
+} from "./support/sample_cluster.ts";
 
 Deno.test.beforeAll(() => bundleUi(fromRoot("dist/ui")));
 
@@ -167,6 +173,31 @@ Deno.test("a read-only session gets no hashes, and no values if the policy says 
       [true, false],
       path,
     );
+  }
+});
+
+Deno.test("a limited account gets every page without a refusal, and without another app", async () => {
+  const [browser, world] = [await launchBrowser(), await pageWorld()];
+  try {
+    await deploySamples(world);
+    breakSamples(world);
+    const page = await browser.newPage();
+    const refused: string[] = [];
+    page.on("response", (answer) => answer.status() === 403 && refused.push(answer.url()));
+    await logInAsFriend(page, world);
+    const others = [...world.store.all("service")].map(({ Spec }) => Spec.Name!)
+      .filter((name) => !name.startsWith("shop_"));
+    for (const hash of Object.values(friendPages(world))) {
+      await openLoaded(page, world, hash);
+      const text = await page.innerText("body");
+      assert.deepEqual(others.filter((name) => text.includes(name)), [], hash);
+    }
+    await openLoaded(page, world, "#/");
+    assert.equal(await page.locator("[data-app]").count(), 1);
+    assert.deepEqual(refused, []);
+  } finally {
+    await browser.close();
+    await world.close();
   }
 });
 

@@ -16,6 +16,8 @@ import type { PageWorld } from "./support/page_world.ts";
 import {
   breakSamples,
   deploySamples,
+  friendPages,
+  logInAsFriend,
   occupySamples,
   samplePages,
   undoSamples,
@@ -30,11 +32,13 @@ async function takeAll(page: Page, world: PageWorld, pattern: RegExp): Promise<v
     undone: undoSamples,
     busy: occupySamples,
     failing: breakSamples,
+    friend: () => logInAsFriend(page, world),
   };
   for (const [state, reach] of Object.entries(states)) {
     await reach(world);
     await page.reload();
-    for (const [name, hash] of Object.entries(samplePages(world))) {
+    const pages = state === "friend" ? friendPages(world) : samplePages(world);
+    for (const [name, hash] of Object.entries(pages)) {
       for (const colorScheme of ["light", "dark"] as const) {
         for (const width of [1360, 768, 390]) {
           const file = `${state}-${name}-${colorScheme}-${width}`;

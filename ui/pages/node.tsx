@@ -1,4 +1,4 @@
-import { getJson, isOperator } from "../api.ts";
+import { getJson, isLimited, isOperator } from "../api.ts";
 import { ago, bytes, counted, cpus } from "../format.ts";
 import type { Loaded } from "../loading.ts";
 import { backTo, showPage, useLoaded, useStore } from "../hooks.ts";
@@ -59,7 +59,8 @@ export function Node({ id, asked }: { id: string; asked: string }) {
   );
   const health = useLoaded(
     id,
-    (signal) => getJson<Health>(`/api/fleet/nodes/${id}/health`, signal),
+    async (signal) =>
+      isLimited() ? undefined : await getJson<Health>(`/api/fleet/nodes/${id}/health`, signal),
     HEALTH_PERIOD_MS,
   );
   if (!node) {
@@ -72,6 +73,7 @@ export function Node({ id, asked }: { id: string; asked: string }) {
   const tasks = store.tasksByNode.get(id) ?? [];
   const used = reserved(tasks, node.state);
   const state = nodeState(node, store.cluster?.silent.includes(id));
+  const tasksWord = isLimited() ? "your tasks" : "tasks";
   const days = daysLeft(node);
   const member = store.cluster?.managers.find((manager) => manager.node === id);
   return (
@@ -94,7 +96,7 @@ export function Node({ id, asked }: { id: string; asked: string }) {
       <div class="cards">
         <section class="card">
           <h2>Resources</h2>
-          <h3>Reserved by tasks</h3>
+          <h3>Reserved by {tasksWord}</h3>
           <Bar
             value={used.cpus}
             of={node.cpus}
@@ -105,7 +107,7 @@ export function Node({ id, asked }: { id: string; asked: string }) {
             of={node.memory}
             label={`${bytes(used.memory)} of ${bytes(node.memory)}`}
           />
-          <h3>Used by tasks</h3>
+          <h3>Used by {tasksWord}</h3>
           {usage.kind === "there"
             ? (
               <>
@@ -204,7 +206,7 @@ function Ask({ id, action, children }: { id: string; action: NodeAction; childre
  * Facts about the machine, mostly from the node's health report. Dashes are shown until the report
  * arrives, to avoid layout shift.
  */
-function machineFacts(node: NodeRow, health: Loaded<Health>) {
+function machineFacts(node: NodeRow, health: Loaded<Health | undefined>) {
   const said = health.kind === "there" ? health.value : undefined;
   const [disk] = said?.Disks ?? [];
   const or = (text: string | undefined) =>
@@ -223,9 +225,9 @@ function machineFacts(node: NodeRow, health: Loaded<Health>) {
   };
 }
 
-function driftOf(health: Loaded<Health>): string {
+function driftOf(health: Loaded<Health | undefined>): string {
   if (health.kind === "failed") return "the machine does not answer";
-  if (health.kind === "loading") return "–";
+  if (health.kind === "loading" || !health.value) return "–";
   const { Drift = 0, Audits = 0 } = health.value.Networks ?? {};
   return `${counted(Drift, "repair")} in ${counted(Audits, "check")}`;
 }

@@ -20,7 +20,7 @@ const ACTIONS = [
 ] as const;
 
 const WHAT: Readonly<Record<Role, string>> = {
-  viewer: "looks at everything",
+  viewer: "looks, and changes nothing",
   maintainer: "also restarts, scales and rolls back services",
   deployer: "changes the apps below",
   administrator: "may do everything",
@@ -76,8 +76,8 @@ export function People({ asked, id }: { asked: string; id: string }) {
  * Returns the component key for the form that edits a person's rights. If reloading the accounts
  * brings different rights, the key changes, which resets the form.
  */
-const rightsOf = ({ ID, Role, Stacks, SignOn, Disabled }: ShownUser) =>
-  JSON.stringify([ID, Role, Stacks, SignOn, Disabled]);
+const rightsOf = ({ ID, Role, Stacks, HideOthers, SignOn, Disabled }: ShownUser) =>
+  JSON.stringify([ID, Role, Stacks, HideOthers, SignOn, Disabled]);
 
 function All({ users }: { users: readonly ShownUser[] }) {
   return (
@@ -88,7 +88,10 @@ function All({ users }: { users: readonly ShownUser[] }) {
             <Name of={user.Name} /> {user.Disabled && <span class="soft">disabled</span>}
           </td>
           <td>{user.Role}</td>
-          <td>{user.Stacks?.join(", ") ?? "all"}</td>
+          <td>
+            {user.Stacks?.join(", ") ?? "all"}{" "}
+            {user.HideOthers && <span class="soft">sees no others</span>}
+          </td>
           <td class="number">{user.Sessions.length}</td>
           <td class="number">{user.Tokens.length}</td>
           <td class="actions">
@@ -118,7 +121,10 @@ function Edit({ user, onClose }: { user?: ShownUser; onClose: () => void }) {
   const [signOn, setSignOn] = useState(user?.SignOn ?? "");
   const [disabled, setDisabled] = useState(user?.Disabled ?? false);
   const [password, setPassword] = useState("");
-  const hasStacks = role === "maintainer" || role === "deployer";
+  const [hidesOthers, setHidesOthers] = useState(user?.HideOthers ?? false);
+  const isLimited = hidesOthers && role !== "administrator";
+  const hasStacks = role === "maintainer" || role === "deployer" || isLimited;
+  const needsStacks = role === "deployer" || isLimited;
   const patterns = hasStacks ? stacks.split(/[\s,]+/).filter(Boolean) : [];
   if (password !== "") {
     return (
@@ -128,7 +134,7 @@ function Edit({ user, onClose }: { user?: ShownUser; onClose: () => void }) {
     );
   }
   const save = async () => {
-    const rights = { Role: role, Stacks: patterns, SignOn: signOn.trim() };
+    const rights = { Role: role, Stacks: patterns, HideOthers: isLimited, SignOn: signOn.trim() };
     if (user) {
       const change = changedRights(user, { ...rights, Disabled: disabled });
       await send("POST", `${PATH}/${user.ID}/update`, change);
@@ -144,7 +150,7 @@ function Edit({ user, onClose }: { user?: ShownUser; onClose: () => void }) {
       keepOpen={!user}
       missing={name === ""
         ? "Enter a name."
-        : role === "deployer" && patterns.length === 0
+        : needsStacks && patterns.length === 0
         ? "Name the apps."
         : ""}
       onClose={onClose}
@@ -164,11 +170,19 @@ function Edit({ user, onClose }: { user?: ShownUser; onClose: () => void }) {
           {ROLES.map((one) => <option key={one} value={one}>{one}: {WHAT[one]}</option>)}
         </select>
       </label>
+      {role !== "administrator" && (
+        <>
+          <Check label="Hide all other apps" value={hidesOthers} onChange={setHidesOthers} />
+          <p class="soft">
+            {hidesOthers
+              ? "The person sees only the apps below."
+              : "The person can read the logs and settings of every app, which often have passwords."}
+          </p>
+        </>
+      )}
       {hasStacks && (
         <Field
-          label={`Apps, with * for any text${
-            role === "maintainer" ? "; leave empty for all apps" : ""
-          }`}
+          label={`Apps, with * for any text${needsStacks ? "" : "; leave empty for all apps"}`}
           value={stacks}
           example="shop-* blog"
           onChange={setStacks}

@@ -71,7 +71,7 @@ export async function everyAction(browser: Browser, world: PageWorld, width: num
   await root.page.fill("dialog input >> nth=0", "bob");
   await root.page.selectOption("dialog select", "deployer");
   await root.page.waitForSelector("dialog:has-text('Name the apps')");
-  await root.page.fill("dialog input >> nth=1", "shop*");
+  await root.page.getByLabel("Apps, with").fill("shop*");
   await check(root.page, "people-add", width);
   const first = await shownOnce(root.page);
   await root.page.waitForSelector("tr:has-text('bob'):has-text('shop*')");

@@ -248,6 +248,10 @@ export async function pageWorld(
     composeProjects,
     aside,
     link: (role: UiRole = "operator") => `${url}/#link=${sessions.createLink(role, "root")}`,
+    linkOf: (name: string) => {
+      const account = { id: store.byName("user", name)!.ID };
+      return `${url}/#link=${sessions.createLink("read-only", name, undefined, account)}`;
+    },
     /** Sends a request as if it came from a client of the agent's socket. */
     send: async (method: string, path: string, body: unknown) => {
       const response = await made.app(

@@ -5,6 +5,8 @@ import { withStop } from "../../../src/model/services/stopped.ts";
 import { DATA_MOVES } from "../../../src/model/tasks/task.ts";
 import { clusterOf } from "../../../src/model/view.ts";
 import type { PageWorld } from "./page_world.ts";
+import type { Page } from "playwright-core";
+import { filterValues } from "../../../src/base/records.ts";
 
 const site = (image: string, domain: string, replicas = 1) => ({
   image,
@@ -223,4 +225,19 @@ export function samplePages({ store }: PageWorld): Record<string, string> {
         stop: "#/stack/metrics/stop",
       }),
   };
+}
+
+/** Logs the page in as a deployer who sees only `shop`. */
+export async function logInAsFriend(page: Page, world: PageWorld): Promise<void> {
+  const friend = { Name: "tom", Role: "deployer", Stacks: ["shop"], HideOthers: true };
+  await world.send("POST", "/fleet/users", friend);
+  await page.goto("about:blank");
+  await page.goto(world.linkOf("tom"));
+  await page.waitForSelector("[data-link=live]");
+}
+
+/** The sample pages that this deployer can open. */
+export function friendPages(world: PageWorld): Record<string, string> {
+  const closed = ["people", "notifications", "moved", "down", "ports", "stop"];
+  return filterValues(samplePages(world), (_, name) => !closed.includes(name));
 }
