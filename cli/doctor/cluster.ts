@@ -23,12 +23,21 @@ interface Cluster {
 }
 
 export async function clusterFindings(context: VerbContext, cluster: Cluster): Promise<Finding[]> {
-  const { Problems, Fine } = await context.client.post<ProblemList>("/fleet/checkup").catch(
+  const list = await context.client.post<ProblemList>("/fleet/checkup").catch(
     (error) => {
       if (!isUnknownRoute(error)) throw error;
       return probeFromHere(context, cluster);
     },
   );
+  return findingsOf(list);
+}
+
+/** For a limited account, which may test no machine. */
+export async function ownFindings(client: ApiClient): Promise<Finding[]> {
+  return findingsOf(await storedList(client));
+}
+
+function findingsOf({ Problems, Fine }: ProblemList): Finding[] {
   // Notices are printed as warnings, and must not come before the real ones.
   const notices = Problems.filter(({ Severity }) => Severity === "notice");
   const serious = Problems.filter(({ Severity }) => Severity !== "notice");

@@ -1,13 +1,13 @@
 import { parseHostPort } from "../../src/base/addresses.ts";
 import { jsonText } from "../../src/base/printable.ts";
 import { FleetError, messageOf } from "../../src/base/errors.ts";
-import type { ApiInfo, ApiNode } from "../../src/client/api_types.ts";
+import type { ApiInfo, ApiNode, FleetInfo } from "../../src/client/api_types.ts";
 import { ConnectError } from "../../src/client/client.ts";
 import { EXIT } from "../exit_codes.ts";
 import { settledNodes } from "../node/settled.ts";
 import { choice } from "../spec/values.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
-import { appFindings, clusterFindings } from "./cluster.ts";
+import { appFindings, clusterFindings, ownFindings } from "./cluster.ts";
 import { findingOf, findingsText, ok, trouble, warning } from "./findings.ts";
 import type { Finding } from "./findings.ts";
 import { frozenNodes, infoUnlessFrozen } from "./frozen.ts";
@@ -93,7 +93,8 @@ async function look(context: VerbContext, local: boolean): Promise<Finding[]> {
     }
     return found;
   }
-  const info = await client.get<ManagerCounts & { Nodes?: number }>("/fleet/info");
+  const info = await client.get<FleetInfo & ManagerCounts & { Nodes?: number }>("/fleet/info");
+  if (info.OnlyStacks) return await ownFindings(client);
   const members = info.Nodes === 0
     ? trouble(here, WITHOUT_STATE.Sentence, WITHOUT_STATE.WayOut)
     : findingOf(quorumCheck(info));

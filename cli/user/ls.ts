@@ -27,7 +27,7 @@ export const verb = defineVerb({
     const rows = users.map((user) => ({
       Name: user.Name,
       Role: user.Role,
-      Stacks: user.Stacks?.join(", ") ?? "all",
+      Stacks: `${user.Stacks?.join(", ") ?? "all"}${user.HideOthers ? " (sees no others)" : ""}`,
       Login: loginOf(user),
       Sessions: String(user.Sessions.length),
       Tokens: String(user.Tokens.length),

@@ -5,6 +5,10 @@ import { segment } from "../../src/client/query.ts";
 import type { FlagsOf, FleetCommand } from "../fleet_command.ts";
 import { choice } from "../spec/values.ts";
 import type { VerbContext } from "../verb.ts";
+import { isOlder } from "../../src/base/versions.ts";
+import type { FleetInfo } from "../../src/client/api_types.ts";
+import { tooOldSentence } from "../../src/model/cluster/floor.ts";
+import { LIMITED_ACCOUNTS } from "../../src/features/accounts/model/user.ts";
 
 export const userPath = (name: string): string => `/fleet/users/${segment(name)}`;
 
@@ -18,12 +22,22 @@ export function addRightsFlags<F>(command: FleetCommand<F>, preset: string) {
       `viewer, maintainer, deployer or administrator${preset}`,
       choice(...ROLES),
     )
-    .list("--stack <pattern>", "Stack that the person may change, such as 'shop-*'")
+    .list("--stack <pattern>", "Stack of the person, such as 'shop-*'")
+    .flag("--hide-others", "Show the person only these stacks, and nothing of other apps")
     .value("--sign-on <login>", "Mail address or subject at the single sign-on provider");
 }
 
-export function rightsIn({ role, stack, signOn }: RightsFlags) {
+/** @throws FleetError unavailable if the manager would ignore `--hide-others`, and show all apps */
+export async function rightsIn(
+  { client }: VerbContext,
+  { role, stack, hideOthers, signOn }: RightsFlags,
+) {
+  const info = hideOthers ? await client.get<FleetInfo>("/fleet/info") : undefined;
+  if (info && isOlder(info.Version ?? "0", "0.7.0-0")) {
+    throw new FleetError("unavailable", tooOldSentence("the manager", LIMITED_ACCOUNTS));
+  }
   return {
+    ...(hideOthers === undefined ? {} : { HideOthers: hideOthers }),
     ...(role === undefined ? {} : { Role: role }),
     ...(stack === undefined ? {} : { Stacks: stack }),
     ...(signOn === undefined ? {} : { SignOn: signOn }),

@@ -16,6 +16,10 @@ services:
     image: busybox
     command: sleep 1000
 `;
+const GAME = `${SHOP.replace("sleep 1000", "sh -c 'echo hello; sleep 1000'")}    init: true
+    volumes: ["data:/data"]
+volumes: { data: {} }
+`;
 const MOUNTED = `${SHOP}    volumes: ["/:/host"]\n`;
 
 Deno.test("accounts have the same rights over TCP, on workers and on all managers", async (t) => {
@@ -36,7 +40,9 @@ Deno.test("accounts have the same rights over TCP, on workers and on all manager
     return path;
   };
   const paths: Record<string, string> = {};
-  for (const name of ["vic", "dora", "ops", "nobody"]) paths[name] = await certificates(name);
+  for (const name of ["vic", "dora", "tom", "ops", "nobody"]) {
+    paths[name] = await certificates(name);
+  }
   await Deno.writeTextFile(`${folder}/shop.yaml`, SHOP);
   await Deno.writeTextFile(`${folder}/mounted.yaml`, MOUNTED);
   try {
@@ -172,6 +178,42 @@ Deno.test("accounts have the same rights over TCP, on workers and on all manager
         const env = { FLEET_CERT_PATH: paths["nobody"]!, FLEET_TOKEN };
         assert.match(await fleetWith(env, "restart", "shop_web"), /^0 /);
         assert.match(await fleetWith(env, "restart", "s1"), /may only change the stacks shop/);
+      });
+
+      await t.step("a limited account works with its app, and sees no other", async () => {
+        const rights = ["--role", "deployer", "--stack", "game", "--hide-others"];
+        await lab.fleet("h1", "user", "add", "-q", ...rights, "tom");
+        await Deno.writeTextFile(`${folder}/game.yaml`, GAME);
+        const fleet = async (args: string[]) => {
+          const address = `tcp://${lab.host("h1").address}:2376`;
+          const env = { FLEET_CERT_PATH: paths["tom"]! };
+          const said = await capture([BINARY, "-H", address, ...args], { env, timeoutMs: 120_000 });
+          return `${said.code} ${said.stdout}${said.stderr}`;
+        };
+        const events = "events --since 1h --until 0s";
+        const commands = [
+          `fleet up -p game -f ${folder}/game.yaml`,
+          ...["status", "doctor", "logs game", "restart game_web", "history", "volume ls", "audit"]
+            .map((words) => `fleet ${words}`),
+          "docker service logs game_web",
+          `docker stack deploy -c ${folder}/game.yaml game`,
+          ...["info", "stack ls", "stack ps game", "network ls", "service ps game_web", events]
+            .map((words) => `docker ${words}`),
+          "docker stack rm game",
+        ];
+        for (const command of commands) {
+          const [program, ...args] = command.split(" ");
+          const said = await (program === "fleet" ? fleet(args) : docker("tom", "h1", args));
+          assert.match(said, /^0 /, command);
+          assert.doesNotMatch(said, /shop|\bs1\b/, command);
+        }
+        assert.match(
+          await docker("tom", "h1", ["service", "logs", "s1"]),
+          /no such task or service/,
+        );
+        for (const words of [events, "network ls"]) {
+          assert.doesNotMatch(await docker("tom", "h3", words.split(" ")), /shop|\bs1\b|bridge/);
+        }
       });
 
       await t.step("a node refuses a deployer an administrator's bound volume", async () => {
