@@ -1,8 +1,11 @@
 import type { PortConfig } from "../../model/services/service_spec.ts";
+import { wasMostlyFrozen } from "./freeze_times.ts";
 
 /** The part of `GET /containers/{id}/json` that fleet reads. */
 export interface Inspection {
   readonly Id: string;
+  /** With a leading slash. */
+  readonly Name?: string;
   readonly Mounts?: readonly ListedMount[] | null;
   readonly Config: {
     readonly Env?: readonly string[] | null;
@@ -28,7 +31,7 @@ export interface Inspection {
     readonly Health?: {
       readonly Status: string;
       readonly FailingStreak?: number;
-      readonly Log?: readonly { readonly ExitCode?: number; readonly Output: string }[] | null;
+      readonly Log?: readonly CheckResult[] | null;
     };
   };
   readonly NetworkSettings: {
@@ -36,6 +39,13 @@ export interface Inspection {
     /** By network name; also present before the container's first start. */
     readonly Networks?: Readonly<Record<string, InspectedEndpoint>> | null;
   };
+}
+
+interface CheckResult {
+  readonly Start?: string;
+  readonly End?: string;
+  readonly ExitCode?: number;
+  readonly Output: string;
 }
 
 interface InspectedEndpoint {
@@ -108,12 +118,17 @@ export function publishedPorts({ NetworkSettings }: Inspection): PortConfig[] {
 const HEALTH_RETRIES = 3;
 
 /**
- * The engine calls a container unhealthy from a pause until its next good check. Backups and copies
- * pause containers, so only failed checks count.
+ * The engine calls a container unhealthy from a pause until its next good check, so only failed
+ * checks count. Those that have failed because of a long freeze of fleet's do not.
  */
-export function healthOf({ State: { Health }, Config }: Inspection): string | undefined {
+export function healthOf({ Id, State: { Health }, Config }: Inspection): string | undefined {
   if (Health?.Status !== "unhealthy") return Health?.Status;
-  const { FailingStreak: streak = Infinity, Log } = Health;
-  if (streak >= (Config.Healthcheck?.Retries || HEALTH_RETRIES)) return "unhealthy";
-  return Log?.some(({ ExitCode }) => ExitCode === 0) ? "healthy" : "starting";
+  const { FailingStreak: streak = Infinity } = Health;
+  const log = Health.Log ?? [];
+  const lastFrozen = log.findLastIndex(({ Start = "", End = "" }) =>
+    wasMostlyFrozen(Id, Date.parse(Start), Date.parse(End))
+  );
+  const failures = lastFrozen < 0 ? streak : Math.min(streak, log.length - 1 - lastFrozen);
+  if (failures >= (Config.Healthcheck?.Retries || HEALTH_RETRIES)) return "unhealthy";
+  return log.some(({ ExitCode }) => ExitCode === 0) ? "healthy" : "starting";
 }

@@ -3,8 +3,8 @@ import { until } from "../../support/until.ts";
 import type { FleetLab } from "./fleet_lab.ts";
 
 /**
- * Runs a shell command in a container. A copy or a scheduled backup can freeze the container at any
- * time, and the engine then starts no command, so this waits for the thaw.
+ * Runs a shell command in a container. An older release pauses the container for a copy or a
+ * backup, and the engine then starts no command, so this waits for the thaw.
  */
 export async function inContainer(
   lab: FleetLab,

@@ -1,5 +1,5 @@
 /**
- * Reads a node's volumes and folders so that all files are of one moment. It freezes (pauses) the
+ * Reads a node's volumes and folders so that all files are of one moment. It freezes the
  * containers, or checks that none uses the data, and fails if one starts or stops during the read.
  * Backups, moves and standby copies all read this way.
  *
@@ -20,7 +20,7 @@ const MAX_FREEZES = 3;
 
 /**
  * Says what happens to a volume's containers while its data is read. With `use`, they keep running.
- * With `freeze`, they are paused. With `unused`, the read is refused if a running container uses
+ * With `freeze`, they are frozen. With `unused`, the read is refused if a running container uses
  * the volume.
  */
 export type Quiet = "use" | "freeze" | "unused";
@@ -88,35 +88,46 @@ export class ConsistentReads {
         const users = await this.#localData.users(data, signal);
         if (users.length > 0) throw stillUsed(names);
       }
-      const tryRead = (limit: AbortSignal) => this.#readWatchingWriters(reading, writerIds, limit);
-      const done = hasWriters && quiet === "freeze"
-        ? await this.#frozen.during(writerIds, () => withFreezeLimit(tryRead, signal))
-        : await tryRead(signal);
-      if (done) return done.result;
+      try {
+        return await this.#readWatchingWriters(reading, writerIds, quiet);
+      } catch (error) {
+        if (!(error instanceof NewWriterError)) throw error;
+      }
     }
     throw new FleetError("unavailable", `containers keep starting with ${titles(names)}`);
   }
 
   /**
-   * Reads the data, and checks that the same containers run before and after. Reads nothing, and
-   * returns undefined, if a writer outside `knownIds` has started. The caller then tries again.
+   * Reads the data, and checks that the same containers run before and after. Both lists are made
+   * outside of the freeze, so that the app does not wait for the engine.
+   * @throws NewWriterError, before it reads, if a writer outside `knownIds` has started
    * @throws FleetError unavailable if a writer starts or stops during the read
    */
   async #readWatchingWriters<T>(
     { names, data, read, signal }: Reading<T>,
     knownIds: readonly string[],
-    limit: AbortSignal,
-  ): Promise<{ result: T } | undefined> {
+    quiet: "freeze" | "unused",
+  ): Promise<T> {
     // Stopped containers are listed too, because one can start and stop again during the read.
     const listWithStopped = () => this.#localData.writers(data, signal, true);
-    const before = await listWithStopped();
-    const hasNewWriter = before.some(({ id, state }) => isAlive(state) && !knownIds.includes(id));
-    if (hasNewWriter) return undefined;
-    const result = await read(limit);
+    let before: readonly DataUser[] = [];
+    const listBefore = async () => {
+      before = await listWithStopped();
+      const hasNewWriter = before.some(({ id, state }) => isAlive(state) && !knownIds.includes(id));
+      if (hasNewWriter) throw new NewWriterError();
+    };
+    const readFrozen = (thawed: AbortSignal) =>
+      withFreezeLimit(read, AbortSignal.any([signal, thawed]));
+    const result = quiet === "freeze" && knownIds.length > 0
+      ? await this.#frozen.during(knownIds, readFrozen, listBefore)
+      : await listBefore().then(() => read(signal));
     checkNoWriterChanged(names, before, await listWithStopped());
-    return { result };
+    return result;
   }
 }
+
+/** A container has started since the writers were listed, so the read must begin again. */
+class NewWriterError extends Error {}
 
 const titles = (names: readonly string[]): string => names.map(dataTitle).join(", ");
 

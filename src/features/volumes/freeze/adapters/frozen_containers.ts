@@ -1,13 +1,19 @@
 /**
- * Freezes (pauses) containers while the last changes of their data are copied. The list of frozen
- * containers is on disk, so that the next agent can unfreeze them if this one is killed.
+ * Freezes containers while the last changes of their data are copied. The engine pauses only those
+ * that `unseen_freeze.ts` cannot reach, because its pause marks a container as unhealthy. The list
+ * of frozen containers is on disk, so that the next agent can unfreeze them if this one is killed.
  */
 import type { Logger } from "../../../../base/log.ts";
-import { messageOf } from "../../../../base/errors.ts";
+import { FleetError, messageOf } from "../../../../base/errors.ts";
 import { Semaphore } from "../../../../base/semaphore.ts";
 import { replaceFile } from "../../../../adapters/host/replace_file.ts";
 import type { EngineVolumes } from "../../inventory/adapters/engine_volumes.ts";
+import type { Inspection } from "../../../../adapters/docker/inspection.ts";
+import { FileLease } from "./file_lease.ts";
+import { findRuncContainer } from "./runc_container.ts";
 import { thawBriefly, thawProcesses } from "./thaw.ts";
+import { whileFrozenUnseen } from "./unseen_freeze.ts";
+import type { FreezeTarget } from "./unseen_freeze.ts";
 
 const CALL_TIMEOUT_MS = 10_000;
 /**
@@ -27,6 +33,7 @@ export class FrozenContainers {
   /** The containers of each call of `during` that runs or waits. */
   readonly #calls = new Map<Promise<unknown>, readonly string[]>();
   readonly #saving = new Semaphore(1);
+  readonly #closing = new AbortController();
 
   constructor(volumes: EngineVolumes, path: string, logger: Logger) {
     this.#volumes = volumes;
@@ -43,61 +50,75 @@ export class FrozenContainers {
       return;
     }
     for (const id of ids) this.#frozen.add(id);
-    void this.#thaw(ids, { isStirred: true });
+    const thaw = () => this.#thaw(ids, { isStirred: true }).then(() => this.#save());
+    void this.#inTurn(ids, thaw);
   }
 
   /**
    * Runs `work` while these containers are frozen. Calls with a common container take turns;
    * otherwise one call could unfreeze it while another still needs it frozen. A container that a
-   * person has paused stays paused.
-   * @throws the engine's error if a container cannot be frozen; `work` then does not run, because
-   * it would see files that change
+   * person has paused stays paused. The signal of `work` aborts if the freeze ends early.
+   * @param prepare runs in this call's turn, before the freeze
+   * @throws if a container cannot be frozen; `work` then does not run, because it would see files
+   * that change
+   * @throws FleetError unavailable if the freeze has ended early
    */
-  during<T>(ids: readonly string[], work: () => Promise<T>): Promise<T> {
+  during<T>(
+    ids: readonly string[],
+    work: (signal: AbortSignal) => Promise<T>,
+    prepare?: () => Promise<void>,
+  ): Promise<T> {
+    return this.#inTurn(ids, async () => {
+      await prepare?.();
+      return await this.#during([...new Set(ids)], work);
+    });
+  }
+
+  #inTurn<T>(ids: readonly string[], work: () => Promise<T>): Promise<T> {
     const overlappingCalls = [...this.#calls]
       .filter(([, otherIds]) => otherIds.some((id) => ids.includes(id)))
       .map(([otherCall]) => otherCall);
-    const call = Promise.allSettled(overlappingCalls).then(() => this.#during(ids, work));
+    const call = Promise.allSettled(overlappingCalls).then(work);
     this.#calls.set(call, ids);
     return call.finally(() => this.#calls.delete(call));
   }
 
-  async #during<T>(ids: readonly string[], work: () => Promise<T>): Promise<T> {
-    // Remember which containers an earlier agent left frozen, because they must be unpaused after
-    // `work`. Without this record they would be mistaken for containers that a user paused, and
-    // would stay paused.
-    const leftFrozen = new Set(this.#frozen);
-    const toThaw = new Set(ids);
-    // The list is stored before the first pause, in case this agent is killed during the freeze.
-    for (const id of ids) this.#frozen.add(id);
+  async #during<T>(ids: readonly string[], work: (signal: AbortSignal) => Promise<T>): Promise<T> {
+    const signal = AbortSignal.timeout(CALL_TIMEOUT_MS);
+    const found = await Promise.all(ids.map((id) => this.#volumes.inspect(id, signal)));
+    const targets = found.flatMap((container) => (container && targetOf(container)) ?? []);
+    const unreachable = ids.filter((id) => !targets.some((target) => target.id === id));
+    const running = ids.filter((_, i) => found[i]?.State.Status !== "paused");
+    // The list is stored before the freeze, in case this agent is killed during it.
+    for (const id of running) this.#frozen.add(id);
     try {
       await this.#save();
-    } catch (error) {
-      for (const id of ids) {
-        if (!leftFrozen.has(id)) this.#frozen.delete(id);
-      }
-      throw error;
+      const frozenWork = () => whileFrozenUnseen(targets, work, this.#closing.signal);
+      return await this.#whilePaused(unreachable, frozenWork);
+    } finally {
+      for (const id of ids) this.#frozen.delete(id);
+      await this.#save();
     }
+  }
+
+  /** Runs `work` while the engine has paused the containers. */
+  async #whilePaused<T>(ids: readonly string[], work: () => Promise<T>): Promise<T> {
+    const signal = AbortSignal.timeout(CALL_TIMEOUT_MS);
+    const pauses = await Promise.allSettled(ids.map(async (id) => {
+      // If a person has paused this container, it stays paused.
+      const answer = await this.#volumes.freeze(id, "pause", signal);
+      if (answer === "was-paused" && this.#frozen.delete(id)) await this.#save();
+      if (answer !== "was-paused") this.#frozen.add(id);
+    }));
     try {
-      const signal = AbortSignal.timeout(CALL_TIMEOUT_MS);
-      const paused = await Promise.allSettled(
-        [...toThaw].map(async (id) => {
-          const answer = await this.#volumes.freeze(id, "pause", signal);
-          if (answer !== "was-paused" || leftFrozen.has(id)) return;
-          // A person has paused this container, so it stays paused.
-          toThaw.delete(id);
-          this.#frozen.delete(id);
-        }),
-      );
       // Throw only after all pause requests have settled. Otherwise a pause could take effect after
       // `#thaw`, and leave the container frozen.
-      for (const result of paused) {
-        if (result.status === "rejected") throw result.reason;
+      for (const pause of pauses) {
+        if (pause.status === "rejected") throw pause.reason;
       }
-      if (toThaw.size < ids.length) await this.#save();
       return await work();
     } finally {
-      await this.#thaw([...toThaw]);
+      await this.#thaw(ids.filter((id) => this.#frozen.has(id)));
     }
   }
 
@@ -114,6 +135,7 @@ export class FrozenContainers {
    * agent unfreezes them.
    */
   async close(): Promise<void> {
+    this.#closing.abort(new FleetError("unavailable", "the node's agent is stopping: try again"));
     const signal = AbortSignal.timeout(CLOSE_TIMEOUT_MS);
     await Promise.all(
       [...this.#frozen].map((id) => this.#volumes.freeze(id, "unpause", signal).catch(() => {})),
@@ -130,7 +152,6 @@ export class FrozenContainers {
    */
   async #thaw(ids: readonly string[], { isStirred = false } = {}): Promise<void> {
     await Promise.all(ids.map((id) => this.#thawContainer(id, isStirred)));
-    await this.#save();
   }
 
   async #thawContainer(id: string, isStirred: boolean): Promise<void> {
@@ -159,4 +180,11 @@ export class FrozenContainers {
       await replaceFile(this.#path, JSON.stringify([...this.#frozen]))
     );
   }
+}
+
+/** Undefined if only the engine can freeze the container. */
+function targetOf({ Id, Name = Id, State }: Inspection): FreezeTarget | undefined {
+  const container = findRuncContainer(Id, State.Pid);
+  if (!container || !FileLease.isSupported(container.stateFile)) return undefined;
+  return { ...container, name: Name.replace(/^\//, ""), hasHealthCheck: !!State.Health };
 }

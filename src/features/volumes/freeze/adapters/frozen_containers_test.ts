@@ -12,6 +12,7 @@ Deno.test("no container stays frozen when another one cannot be frozen", async (
   try {
     const frozen = new Set<string>();
     const engine = {
+      inspect: () => Promise.resolve(undefined),
       async freeze(id: string, verb: "pause" | "unpause") {
         if (verb === "unpause") return void frozen.delete(id);
         if (id === "broken") throw new Error("cannot pause container broken");
@@ -36,6 +37,7 @@ function engineWith(paused: Set<string>): EngineVolumes {
       return Promise.resolve(Response.json([...paused].map((Id) => ({ Id }))));
     }
     const [, , id = "", verb] = path.split("/");
+    if (verb === "json") return Promise.resolve(Response.json({ Id: id, State: { Pid: 0 } }));
     if (paused.has(id) === (verb === "pause")) {
       const state = paused.has(id) ? "already paused" : "not paused";
       return Promise.reject(new EngineError(409, `Container ${id} is ${state}`));

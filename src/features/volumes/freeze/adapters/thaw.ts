@@ -1,7 +1,8 @@
 /**
  * Freezes and thaws a container's processes directly through their cgroup. This is the last resort
- * when the engine does not answer a request to unpause the container.
+ * when the engine does not answer a request to unpause the container, or knows of no freeze.
  */
+import { setFrozen } from "./freezer.ts";
 
 const CGROUPS = "/sys/fs/cgroup";
 /** How long to thaw a program that was frozen during startup, so that it can finish starting. */
@@ -19,14 +20,14 @@ const START_MS = 200;
  */
 export async function thawBriefly(id: string): Promise<void> {
   const files = await freezerFiles(id);
-  await setFrozen(files, false);
+  setAll(files, false);
   await new Promise((resolve) => setTimeout(resolve, START_MS));
-  await setFrozen(files, true);
+  setAll(files, true);
 }
 
 /** Lets a container's processes run, even if the engine does not know that they are frozen. */
 export async function thawProcesses(id: string): Promise<void> {
-  await setFrozen(await freezerFiles(id), false);
+  setAll(await freezerFiles(id), false);
 }
 
 async function freezerFiles(id: string): Promise<Set<string>> {
@@ -39,17 +40,12 @@ async function freezerFiles(id: string): Promise<Set<string>> {
   return files;
 }
 
-async function setFrozen(files: ReadonlySet<string>, isFrozen: boolean): Promise<void> {
-  await Promise.all([...files].map(async (file) => {
-    // Ignore a failure, because the container may have ended.
-    await Deno.writeTextFile(file, freezerValue(file, isFrozen), { create: false }).catch(() => {});
-  }));
-}
-
-function freezerValue(file: string, isFrozen: boolean): string {
-  const isCgroupV1 = file.endsWith(".state");
-  if (isCgroupV1) return isFrozen ? "FROZEN" : "THAWED";
-  return isFrozen ? "1" : "0";
+function setAll(files: ReadonlySet<string>, isFrozen: boolean): void {
+  for (const file of files) {
+    try {
+      setFrozen(file, isFrozen);
+    } catch { /* An agent that may not write the file has not frozen the cgroup either. */ }
+  }
 }
 
 /**
@@ -59,7 +55,10 @@ function freezerValue(file: string, isFrozen: boolean): string {
  */
 export function freezersOf(id: string, text: string): string[] {
   return text.split("\n").filter((line) => line.includes(id)).flatMap((line) => {
-    const [, controllers = "", path = ""] = /^\d+:([^:]*):(.*)$/.exec(line) ?? [];
+    const [, controllers = "", own = ""] = /^\d+:([^:]*):(.*)$/.exec(line) ?? [];
+    // A program such as systemd makes cgroups of its own below that of the container.
+    const parts = own.split("/");
+    const path = parts.slice(0, parts.findIndex((part) => part.includes(id)) + 1).join("/");
     if (controllers === "") return [`${CGROUPS}${path}/cgroup.freeze`];
     return controllers === "freezer" ? [`${CGROUPS}/freezer${path}/freezer.state`] : [];
   });

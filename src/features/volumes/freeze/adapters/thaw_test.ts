@@ -12,6 +12,8 @@ Deno.test("a container's freezer is found with both versions of cgroups", () => 
   assert.deepEqual(freezersOf("abc", unified), [
     "/sys/fs/cgroup/system.slice/docker-abc.scope/cgroup.freeze",
   ]);
+  const nested = "0::/system.slice/docker-abc.scope/init.scope\n";
+  assert.deepEqual(freezersOf("abc", nested), freezersOf("abc", unified));
   assert.deepEqual(freezersOf("def", old + unified), []);
 });
 

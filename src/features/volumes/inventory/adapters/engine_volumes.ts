@@ -185,16 +185,19 @@ export class EngineVolumes {
     return (await engineGet<ListedContainer[]>(this.#engine, path, signal)).map(({ Id }) => Id);
   }
 
+  /** Undefined if the container is gone. */
+  inspect(id: string, signal: AbortSignal): Promise<Inspection | undefined> {
+    return engineFind<Inspection>(this.#engine, `/containers/${id}/json`, signal);
+  }
+
   /** When the container last started; empty if it is gone. */
   async startedAt(id: string, signal: AbortSignal): Promise<string> {
-    const found = await engineFind<Inspection>(this.#engine, `/containers/${id}/json`, signal);
-    return found?.State.StartedAt ?? "";
+    return (await this.inspect(id, signal))?.State.StartedAt ?? "";
   }
 
   /** The id of the container's first process; 0 if it does not run. */
   async pidOf(id: string, signal: AbortSignal): Promise<number> {
-    const found = await engineFind<Inspection>(this.#engine, `/containers/${id}/json`, signal);
-    return found?.State.Pid ?? 0;
+    return (await this.inspect(id, signal))?.State.Pid ?? 0;
   }
 
   /**
