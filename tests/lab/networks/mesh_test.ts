@@ -65,6 +65,21 @@ Deno.test("published ports answer on every node", async (t) => {
       assert.equal(ports.trim(), "*:8080->80/tcp, *:30000->9000/tcp");
     });
 
+    await t.step("two nodes that only the third hears agree on a floating address", async () => {
+      const floating = lab.host("h1").address.replace(/\d+$/, "200");
+      const holders = async () => {
+        const shown = await Promise.all(["h2", "h3"].map((name) => on(lab, name, "ip -4 addr")));
+        return shown.filter((text) => text.includes(`${floating}/32`)).length;
+      };
+      await lab.fleet("h1", "floating", "add", "--node", "h2", "--node", "h3", floating);
+      await lab.lab.cut("h2", "h3");
+      await until("both hold it, while h1 does not watch it", async () => await holders() === 2);
+      await lab.fleet("h1", "floating", "add", "-d", floating);
+      await until("one holds it", async () => await holders() === 1);
+      await lab.lab.heal("h2", "h3");
+      await lab.fleet("h1", "floating", "rm", floating);
+    });
+
     await t.step("a port that is in use is refused, with its owner's name", async () => {
       const refused = async (port: string, sentence: RegExp) => {
         const { code, stderr } = await lab.tryDocker("h1", [

@@ -2,8 +2,15 @@
 import { exists, textOrEmpty } from "../../../adapters/host/maybe_file.ts";
 import { FleetError } from "../../../base/errors.ts";
 import { FLOATING_LABEL } from "../../../base/floating_label.ts";
-import { addressBytes, claimPacket, heardIn, macBytes, probePacket } from "../core/arp.ts";
-import type { Heard } from "../core/arp.ts";
+import {
+  addressBytes,
+  claimPacket,
+  heardIn,
+  hearsayPacket,
+  macBytes,
+  probePacket,
+} from "../core/arp.ts";
+import type { Heard, Holder } from "../core/arp.ts";
 import { cloudIn, LIFETIME_S } from "../core/lan.ts";
 import type { Lan } from "../core/lan.ts";
 import { isHostIn } from "../core/members.ts";
@@ -114,6 +121,10 @@ export class LanCard implements Lan {
 
   claim(fitness: number): void {
     this.#arp.send(claimPacket(this.mac, this.#address, fitness), this.#linkAddress(BROADCAST));
+  }
+
+  vouch(holder: Holder): void {
+    this.#arp.send(hearsayPacket(this.mac, this.#address, holder), this.#linkAddress(BROADCAST));
   }
 
   hold(): void {

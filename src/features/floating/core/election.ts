@@ -1,5 +1,5 @@
 /** Decides on one node whether it holds an address. Counts ticks, so a stalled agent misses nothing. */
-import type { Heard } from "./arp.ts";
+import type { Heard, Holder } from "./arp.ts";
 
 export const TICK_MS = 500;
 
@@ -28,6 +28,8 @@ export interface Orders {
   readonly probes: number;
   /** The MAC address for the probes; undefined for a broadcast. */
   readonly probeTo?: string | undefined;
+  /** The holder to tell the other nodes about, because one of them may not hear it. */
+  readonly vouchesFor?: Holder | undefined;
 }
 
 export class Election {
@@ -38,7 +40,10 @@ export class Election {
   #newsAt = 0;
   #silent = 0;
   #fitterFor = 0;
-  #claim: Required<Heard> | undefined;
+  /** The latest holder, also by hearsay. */
+  #claim: Holder | undefined;
+  /** The latest holder that this node has heard itself. */
+  #witnessed: Holder | undefined;
   /** A device that has answered since the last claim of another node. */
   #other: { readonly mac: string; readonly since: number; readonly last: number } | undefined;
 
@@ -59,24 +64,37 @@ export class Election {
   /** `heard` is what other devices have sent since the last tick. */
   tick(fitness: number, heard: readonly Heard[]): Orders {
     const now = ++this.#tick;
-    const claims = heard.filter((one): one is Required<Heard> => one.fitness !== undefined);
-    const best = claims.reduce((a, b) => a && a.mac !== b.mac && beats(a, b) ? a : b, claims[0]);
-    this.#watchOthers(heard[0], best !== undefined);
+    const best = bestOf(heard.filter((packet) => "fitness" in packet));
+    const answer = heard.find(({ kind }) => kind === "answer");
+    const witnessed = this.#witness(heard);
+    this.#watchOthers(answer, best !== undefined);
     this.#claim = best ?? this.#claim;
-    this.#silent = heard.length > 0 ? 0 : this.#silent + 1;
+    this.#silent = best || answer ? 0 : this.#silent + 1;
     if (!this.#holds || best || fitness !== this.#fitness) this.#newsAt = now;
     this.#fitness = fitness;
     this.#holds = this.#holds
       ? !(best && beats(best, { mac: this.#mac, fitness }))
       : this.#takes(fitness);
     if (!this.#holds) {
-      return this.#silent > 0
-        ? { claims: false, probes: PROBES_IN_DOUBT }
-        : { claims: false, probes: 1, probeTo: (best ?? heard[0])?.mac };
+      if (this.#silent > 0) return { claims: false, probes: PROBES_IN_DOUBT };
+      // A node that has only hearsay asks by broadcast, so the hearsay goes on.
+      const probeTo = (witnessed ?? answer)?.mac;
+      const isAsked = heard.some(({ kind, mac }) => kind !== "hearsay" && mac !== witnessed?.mac);
+      return { claims: false, probes: 1, probeTo, vouchesFor: isAsked ? witnessed : undefined };
     }
     this.#fitterFor = 0;
     const isDue = now % CLAIM_TICKS === 0;
     return { claims: isDue || now - this.#newsAt < CLAIM_TICKS, probes: Number(isDue) };
+  }
+
+  /** The best holder that has claimed or answered in this tick. Hearsay is never passed on. */
+  #witness(heard: readonly Heard[]): Holder | undefined {
+    const known = this.#witnessed;
+    const answers = known && heard.some(({ kind, mac }) => kind === "answer" && mac === known.mac);
+    const claims = heard.flatMap((packet) => packet.kind === "claim" ? [packet] : []);
+    const best = bestOf(answers ? [known, ...claims] : claims);
+    this.#witnessed = best ?? known;
+    return best;
   }
 
   #takes(fitness: number): boolean {
@@ -100,5 +118,9 @@ function patienceTicks(holder: number, own: number): number {
   return lacksOnlySession ? PATIENCE_TICKS.session : PATIENCE_TICKS.task;
 }
 
-const beats = (a: Required<Heard>, b: Required<Heard>): boolean =>
+/** A holder's later entry replaces its earlier one. */
+const bestOf = (holders: readonly Holder[]): Holder | undefined =>
+  holders.reduce((a, b) => a && a.mac !== b.mac && beats(a, b) ? a : b, holders[0]);
+
+const beats = (a: Holder, b: Holder): boolean =>
   a.fitness === b.fitness ? a.mac < b.mac : a.fitness > b.fitness;

@@ -1,4 +1,4 @@
-import type { Heard } from "./arp.ts";
+import type { Heard, Holder } from "./arp.ts";
 
 /** The kernel removes an address that the agent has not renewed for this long. */
 export const LIFETIME_S = 10;
@@ -12,6 +12,8 @@ export interface Lan {
   receive(): Heard[];
   probe(toMac?: string): void;
   claim(fitness: number): void;
+  /** Tells all nodes that this node has just heard the holder. */
+  vouch(holder: Holder): void;
   /** Gives the card the address for {@link LIFETIME_S}. @throws FleetError */
   hold(): void;
   release(): void;

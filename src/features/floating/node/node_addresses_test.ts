@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { ManualClock } from "../../../../tests/support/manual_clock.ts";
 import { silentLogger } from "../../../base/log.ts";
 import { SeededRandom } from "../../../base/random.ts";
-import { claimPacket, heardIn } from "../core/arp.ts";
+import { claimPacket, heardIn, hearsayPacket, probePacket } from "../core/arp.ts";
 import type { Heard } from "../core/arp.ts";
 import { NodeAddresses } from "./node_addresses.ts";
 
@@ -15,6 +15,9 @@ class Switch {
   readonly machines = [1, 2, 3].map((n) => new Machine(n, this));
   loss = 0;
   takes = 0;
+  hearsays = 0;
+  /** Two machines that do not hear each other. */
+  apart: readonly Machine[] = [];
 
   static async settled(): Promise<{ lan: Switch; holder: Machine }> {
     const lan = new Switch();
@@ -26,7 +29,8 @@ class Switch {
   }
 
   passes = (a: Machine, b: Machine) =>
-    a !== b && !a.isCut && !b.isCut && this.random.float() >= this.loss;
+    a !== b && !a.isCut && !b.isCut && !(this.apart.includes(a) && this.apart.includes(b)) &&
+    this.random.float() >= this.loss;
 
   async holdersAfter(ms: number): Promise<string> {
     await this.clock.advance(ms);
@@ -49,6 +53,12 @@ class Machine {
   constructor(readonly n: number, lan: Switch) {
     const mac = this.mac = `02:00:00:00:00:0${n}`;
     const reached = () => lan.machines.filter((other) => lan.passes(this, other));
+    const broadcast = (packet: Uint8Array) => {
+      const heard = heardIn(packet, ADDRESS)!;
+      // A card drops hearsay about itself.
+      const hearers = reached().filter((other) => other.mac !== heard.mac);
+      for (const other of hearers) lan.clock.after(1, () => other.inbox.push(heard));
+    };
     this.addresses = new NodeAddresses({
       clock: lan.clock,
       logger: silentLogger,
@@ -63,12 +73,14 @@ class Machine {
         probe: (to) => {
           for (const other of reached()) {
             const answers = other.has && (to ?? other.mac) === other.mac && lan.passes(other, this);
-            if (answers) this.inbox.push({ mac: other.mac });
+            if (answers) this.inbox.push({ kind: "answer", mac: other.mac });
           }
+          if (to === undefined) broadcast(probePacket(mac, ADDRESS));
         },
-        claim: (fitness) => {
-          const heard = heardIn(claimPacket(mac, ADDRESS, fitness), ADDRESS)!;
-          for (const other of reached()) lan.clock.after(1, () => other.inbox.push(heard));
+        claim: (fitness) => broadcast(claimPacket(mac, ADDRESS, fitness)),
+        vouch: (holder) => {
+          lan.hearsays++;
+          broadcast(hearsayPacket(mac, ADDRESS, holder));
         },
         hold: () => {
           lan.takes += Number(!this.has);
@@ -112,6 +124,45 @@ Deno.test("lost packets and a short loss of the session move nothing", async () 
   holder.contact = "session";
   assert.equal(await lan.holdersAfter(120_000), "3");
   assert.equal(lan.takes, 1);
+});
+
+for (const n of [1, 2]) {
+  Deno.test(`machine ${n} does not take the address from a holder that the third hears`, async () => {
+    const { lan, holder } = await Switch.settled();
+    lan.apart = [holder, lan.machines[n - 1]!];
+    assert.equal(await lan.holdersAfter(120_000), "3");
+    assert.equal(lan.takes, 1);
+    lan.apart = [];
+    await lan.clock.advance(2_000);
+    lan.hearsays = 0;
+    assert.equal(await lan.holdersAfter(60_000), "3");
+    assert.equal(lan.hearsays, 0);
+  });
+}
+
+for (const [served, winner] of [[[], "1"], [["dns"], "3"]] as const) {
+  Deno.test(`of two holders that only the third hears, ${winner} is left`, async () => {
+    const { lan, holder } = await Switch.settled();
+    holder.served = [...served];
+    holder.isCut = true;
+    assert.equal(await lan.holdersAfter(5_000), "1,3");
+    lan.apart = [holder, lan.machines[0]!];
+    holder.isCut = false;
+    assert.equal(await lan.holdersAfter(3_000), winner);
+    const { takes } = lan;
+    assert.equal(await lan.holdersAfter(60_000), winner);
+    assert.equal(lan.takes, takes);
+  });
+}
+
+Deno.test("the address follows a task, and leaves a dead holder, across a partial split", async () => {
+  const { lan, holder } = await Switch.settled();
+  const one = lan.machines[0]!;
+  lan.apart = [holder, one];
+  one.served = ["dns"];
+  assert.equal(await lan.holdersAfter(6_000), "1");
+  one.isCut = true;
+  assert.match(await lan.holdersAfter(3_600), /^1,[23]/);
 });
 
 const CAUSES: Record<string, [ms: number, cause: (holder: Machine) => unknown]> = {

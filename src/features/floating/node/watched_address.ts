@@ -63,12 +63,13 @@ export class WatchedAddress {
 
   #step(lan: Lan, election: Election, fitness: number): void {
     const held = election.holds;
-    const { claims, probes, probeTo } = election.tick(fitness, lan.receive());
+    const { claims, probes, probeTo, vouchesFor } = election.tick(fitness, lan.receive());
     if (claims) {
       lan.hold();
       lan.claim(fitness);
     }
     if (held && !election.holds) lan.release();
+    if (vouchesFor) lan.vouch(vouchesFor);
     for (let i = 0; i < probes; i++) lan.probe(probeTo);
     if (held === election.holds) return;
     this.#logger.log("info", `this node has ${held ? "given up" : "taken"} a floating address`);

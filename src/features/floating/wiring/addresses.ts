@@ -48,7 +48,8 @@ async function check(address: string, signal: AbortSignal): Promise<Sight> {
       card.probe();
       await sleep(realClock, CHECK_PAUSE_MS, signal);
     }
-    const [Cloud, Stranger] = [card.cloud(), card.receive()[0]?.mac];
+    const Cloud = card.cloud();
+    const Stranger = card.receive().find(({ kind }) => kind !== "probe")?.mac;
     return { ...(Cloud ? { Cloud } : {}), ...(Stranger ? { Stranger } : {}) };
   } catch (error) {
     return { Problem: messageOf(error) };
