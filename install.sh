@@ -684,7 +684,8 @@ systemd_unit() {
   # Add no setting that gives the service a mount namespace of its own: the engine must see the agent's mounts
   # (secrets on tmpfs). Add no MemoryDenyWriteExecute: V8 needs executable memory. Add no RestrictSUIDSGID: moves and
   # restores must keep the modes of files. Do not want docker.service: a restart of the agent would start a stopped
-  # engine. A test compares UMask and Environment with src/base/service_settings.ts.
+  # engine. KillMode leaves the agent its children for the last copy of a shutdown. The agent itself writes the unit
+  # that stops it first. A test compares UMask and Environment with src/base/service_settings.ts.
   cat <<TEXT
 [Unit]
 Description=fleet agent: services on a cluster of Docker hosts
@@ -706,6 +707,7 @@ Restart=always
 RestartSec=2
 TimeoutStartSec=120
 TimeoutStopSec=15
+KillMode=mixed
 WatchdogSec=60
 RuntimeDirectory=fleet
 RuntimeDirectoryPreserve=yes
@@ -899,6 +901,18 @@ leave() {
   run_quietly "$1" leave --force || ! may_be_member || warn "this node could not leave its cluster: run \"fleet node rm\" on a manager"
 }
 
+# Removes the files of src/adapters/host/shutdown_order.ts.
+remove_shutdown_unit() {
+  units=$(dirname "$UNIT")
+  [ -e "$units/fleet-shutdown.service" ] || return 0
+  run_quietly systemctl stop fleet-shutdown || true
+  for file in "$units"/*.d/fleet-shutdown.conf; do
+    run rm -f "$file"
+    [ -n "$dry_run" ] || rmdir "$(dirname "$file")" 2>/dev/null || true
+  done
+  run rm -f "$units/fleet-shutdown.service"
+}
+
 remove() {
   if is_package; then
     leave "$PACKAGED"
@@ -911,7 +925,10 @@ remove() {
   fi
   leave "$BIN"
   case $init in
-    systemd) [ ! -e "$UNIT" ] || run_quietly systemctl disable --now fleet || true ;;
+    systemd)
+      [ ! -e "$UNIT" ] || run_quietly systemctl disable --now fleet || true
+      remove_shutdown_unit
+      ;;
     openrc)
       if [ -e "$OPENRC" ]; then
         run_quietly rc-service fleet stop || true

@@ -223,6 +223,11 @@ export const FAULT_KINDS = {
     wayOut:
       "remove RestrictSUIDSGID from the unit, then restart its agent: systemctl restart fleet",
   },
+  "shutdown-unordered": {
+    ...LASTING,
+    sentence: "a shutdown can stop its VPN or its disks before the last copy of its data",
+    wayOut: "make /etc/systemd/system writable, then restart its agent: systemctl restart fleet",
+  },
   "agent-part-ended": {
     ...LASTING,
     sentence: "a part of its agent has ended",

@@ -1,4 +1,6 @@
 import { maybeBootEngine, ownUnitPath, realSystemctl } from "../adapters/host/own_unit.ts";
+import { exists } from "../adapters/host/maybe_file.ts";
+import { ensureShutdownOrder } from "../adapters/host/shutdown_order.ts";
 import { isSetIdForbidden, SET_ID_FORBIDDEN } from "../adapters/host/set_id_bits.ts";
 import { maybeUpdateUnit } from "../adapters/upgrade/old_unit.ts";
 import { isShuttingDown } from "../adapters/host/machine_state.ts";
@@ -21,8 +23,8 @@ export function prepareRequests(logger: Logger): void {
   });
 }
 
-/** systemd sets this variable for its services, so other agents need not ask it. */
-const mayBeService = (): boolean => Deno.env.has("INVOCATION_ID");
+/** systemd sets this variable for its services. A lab's host can inherit it, but lacks the folder. */
+const mayBeService = (): boolean => Deno.env.has("INVOCATION_ID") && exists("/run/systemd/system");
 
 /** Updates the unit of an earlier version. Returns true if the agent must start again for that. */
 export async function needsRestartForUnit(logger: Logger): Promise<boolean> {
@@ -45,9 +47,17 @@ async function updateUnit(logger: Logger): Promise<boolean> {
   }
 }
 
-/** Lets the system service bring the apps back after a boot that has not started the engine. */
+/**
+ * Makes the system service the first to stop at a shutdown, and lets it bring the apps back after a
+ * boot that has not started the engine.
+ */
 export async function completeBoot(logger: Logger): Promise<void> {
-  if (!mayBeService() || await ownUnitPath(realSystemctl) === undefined) return;
+  const unit = mayBeService() ? await ownUnitPath(realSystemctl) : undefined;
+  if (unit === undefined) return;
+  await ensureShutdownOrder(unit, realSystemctl).catch((error: unknown) => {
+    logger.faults?.note("shutdown-unordered", error);
+    logger.log("warn", `a shutdown may not stop the agent first: ${messageOf(error)}`);
+  });
   if (await maybeBootEngine(realSystemctl)) {
     logger.log("info", "asked systemd for docker.service, which has not run since the boot");
   }
@@ -62,6 +72,8 @@ export async function prepareEnd(
   serviceManager: ServiceManager,
   logger: Logger,
 ): Promise<void> {
+  // The question can take longer than the unit allows for a stop.
+  await serviceManager.extendTimeout(MAX_SHUTDOWN_MS);
   if (!await isShuttingDown(mayBeService() ? realSystemctl : undefined)) {
     return await local.prepareStop?.("agent");
   }

@@ -180,6 +180,7 @@ Deno.test("fleet works as it is installed: under systemd, with cgroup v2 and fir
         await machine.must(`${INSTALL} --uninstall --purge --yes`);
         const left = await machine.must(`docker ps -q; ip -o link | grep ' flx*-' || true
           { iptables -S; nft list tables; systemctl list-unit-files; } | grep 'fl-\\|fleet' || true
+          find /etc/systemd -name '*fleet*'
           ls -d /usr/local/bin/fleet* /var/lib/fleet /var/cache/fleet /etc/fleet 2>/dev/null || true`);
         assert.equal(left, "");
         assert.doesNotMatch(await machine.must(machine.firewall.settings), /\bfl-|fleet/);

@@ -1,5 +1,4 @@
-import { writeDurably } from "../host/data_directory.ts";
-import { ownUnitPath } from "../host/own_unit.ts";
+import { ownUnitPath, writeUnitFile } from "../host/own_unit.ts";
 import type { Systemctl } from "../host/own_unit.ts";
 
 /** Earlier versions wrote this line into their unit. Volumes with setgid folders cannot move then. */
@@ -8,11 +7,14 @@ const OLD_LINE = /^RestrictSUIDSGID=yes\n/m;
 const NEW_LINE = "OOMPolicy=continue\n";
 /** With this line of earlier versions, each restart of the agent starts a stopped engine. */
 const WANTS_ENGINE = /^Wants=network-online\.target docker\.service$/m;
+/** Without `KillMode` after this line, systemd signals the agent's children along with it. */
+const STOP_TIMEOUT = /^TimeoutStopSec=.*\n/m;
 
 function updatedText(unit: string): string {
   return unit
     .replace(OLD_LINE, /^OOMPolicy=/m.test(unit) ? "" : NEW_LINE)
-    .replace(WANTS_ENGINE, "Wants=network-online.target");
+    .replace(WANTS_ENGINE, "Wants=network-online.target")
+    .replace(STOP_TIMEOUT, /^KillMode=/m.test(unit) ? "$&" : "$&KillMode=mixed\n");
 }
 
 /**
@@ -30,9 +32,6 @@ export async function maybeUpdateUnit(
   const updated = updatedText(text);
   if (updated === text) return undefined;
   const { mode } = await Deno.stat(path);
-  const draft = `${path}.new`;
-  writeDurably(draft, updated);
-  await Deno.chmod(draft, mode! & 0o777);
-  await Deno.rename(draft, path);
+  await writeUnitFile(path, updated, mode! & 0o777);
   return await systemctl("daemon-reload") === undefined ? undefined : path;
 }

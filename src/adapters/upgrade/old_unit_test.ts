@@ -16,6 +16,20 @@ Deno.test("an old unit no longer wants the engine, and still starts after it", a
   }
 });
 
+Deno.test("an old unit spares the agent's children, unless a person has chosen otherwise", async () => {
+  const path = await Deno.makeTempFile();
+  try {
+    const systemctl = () => Promise.resolve(`MainPID=${Deno.pid}\nFragmentPath=${path}\n`);
+    await Deno.writeTextFile(path, "TimeoutStopSec=15\nNice=5\n");
+    await maybeUpdateUnit(systemctl);
+    assert.equal(await Deno.readTextFile(path), "TimeoutStopSec=15\nKillMode=mixed\nNice=5\n");
+    await Deno.writeTextFile(path, "TimeoutStopSec=15\nKillMode=process\n");
+    assert.equal(await maybeUpdateUnit(systemctl), undefined);
+  } finally {
+    await Deno.remove(path);
+  }
+});
+
 Deno.test("an old unit is updated once, and only by the agent that it runs", async () => {
   const path = await Deno.makeTempFile();
   try {
