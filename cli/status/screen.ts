@@ -15,6 +15,7 @@ import {
   crowdedText,
   outlookWords,
   standbyWords,
+  stretchWords,
   takeoverText,
 } from "../../src/features/stacks/status/model/words.ts";
 import type { Tone, Words } from "../../src/features/stacks/status/model/words.ts";
@@ -188,6 +189,8 @@ function notesOf(app: AppStatus, status: ClusterStatus, { isDetailed }: ScreenOp
     const { tone, text } = outlookWords(app, outlook, Date.parse(status.At));
     notes.push({ tone, text: `if ${outlook.Machine} dies: ${text}` });
   }
+  const stretch = stretchWords(app);
+  if (stretch) notes.push(stretch);
   const standby = status.IsSettling ? undefined : standbyWords(app);
   if (standby) notes.push(standby);
   for (const crowded of app.Crowded) notes.push({ tone: "busy", text: crowdedText(crowded) });

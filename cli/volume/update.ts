@@ -16,7 +16,7 @@ export const verb = defineVerb({
         .value("--copies <uint>", "Nodes with the data: 2 keeps one copy, 1 keeps none", parseUint)
         .value(
           "--every <duration>",
-          "Time between copies, at least 1m (default 5m)",
+          "Time between copies, at least 10s (default 5m)",
           parseNonNegativeDuration,
         )
         .value(

@@ -49,17 +49,19 @@ export function Move({ volume, all }: { volume: ListedVolume; all: readonly List
 
 export function Copies({ volume }: { volume: ListedVolume }) {
   const [count, setCount] = useState(String(volume.CopyPlan?.Count ?? 2));
-  const [minutes, setMinutes] = useState(String((volume.CopyPlan?.EveryMs ?? 300_000) / 60_000));
+  const [seconds, setSeconds] = useState(String((volume.CopyPlan?.EveryMs ?? 300_000) / 1_000));
   return (
     <Dialog
       title={`Copies of ${volume.Name}`}
       confirm="Save"
-      missing={Number(count) >= 1 && Number(minutes) >= 1 ? "" : "Enter numbers from 1."}
+      missing={Number(count) >= 1 && Number(seconds) >= 10
+        ? ""
+        : "Enter at least 1 machine and 10 seconds."}
       onClose={close}
       onConfirm={() =>
         send("POST", `${path(volume)}/update`, {
           Copies: Number(count),
-          EveryMs: Number(minutes) * 60_000,
+          EveryMs: Math.round(Number(seconds) * 1_000),
         })}
     >
       <label class="field">
@@ -73,12 +75,12 @@ export function Copies({ volume }: { volume: ListedVolume }) {
         />
       </label>
       <label class="field">
-        Minutes between copies
+        Seconds between copies
         <input
           type="number"
-          min="1"
-          value={minutes}
-          onInput={(event) => setMinutes(event.currentTarget.value)}
+          min="10"
+          value={seconds}
+          onInput={(event) => setSeconds(event.currentTarget.value)}
         />
       </label>
       <p class="plan">If the machine is lost, the service starts from the newest copy.</p>

@@ -10,6 +10,7 @@ import {
   crowdedText,
   outlookWords,
   standbyWords,
+  stretchWords,
 } from "../../src/features/stacks/status/model/words.ts";
 import { getJson } from "../api.ts";
 import { useLoaded } from "../hooks.ts";
@@ -41,6 +42,8 @@ export function survivalFacts(
     const { tone, text } = outlookWords(app, outlook, Date.now());
     rows[`If ${outlook.Machine} dies`] = <Dot tone={tone} label={withWholeTimes(text)} />;
   }
+  const stretch = stretchWords(app);
+  if (stretch) rows["Copies"] = <Dot tone={stretch.tone} label={withWholeTimes(stretch.text)} />;
   // The app's page has a card for its standby.
   const standby = machines === "worst" && standbyWords(app);
   if (standby) rows["Standby"] = <Dot tone={standby.tone} label={standby.text} />;

@@ -1,6 +1,7 @@
 /** Keeps the managers' versions and the cluster's data compatible. */
 import { FleetError } from "../../base/errors.ts";
 import { upgradeRefusal } from "../../model/cluster/floor.ts";
+import { COPY_PACE_LEVEL } from "../../model/data/volume.ts";
 import {
   lacking,
   levelsInUse,
@@ -33,6 +34,12 @@ export function checkManagersKnow(view: View, feature: string, what = feature, l
 export function checkSettingsKnown(view: View, spec: ServiceSpec): void {
   if (!hasNewSettings(spec)) return;
   checkManagersKnow(view, "kernel", `some settings of ${spec.Name ?? "the service"}`, 2);
+}
+
+/** @throws FleetError unavailable if a manager of 0.6.0 could not keep this time between copies */
+export function checkCopyIntervalKnown(view: View, everyMs: number): void {
+  if (everyMs >= 60_000) return;
+  checkManagersKnow(view, "volumes", "copies more often than each minute", COPY_PACE_LEVEL);
 }
 
 /** @throws FleetError invalid if the node could not read the cluster's data */

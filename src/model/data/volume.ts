@@ -139,6 +139,22 @@ export const VolumePlace = obj({
 });
 export type VolumePlace = Infer<typeof VolumePlace>;
 
+/** The level that all managers need for a copy's `Costs`, and for intervals below a minute. */
+export const COPY_PACE_LEVEL = 7;
+
+/** What one standby copy has taken. */
+export const CopyCost = obj({
+  /** From the time at which it should start until it had arrived, with any wait for its turn. */
+  TookMs: int,
+  /** How old its data was when it arrived. */
+  AgeMs: int,
+  /** How long the containers were frozen. */
+  FrozenMs: int,
+  /** How long it kept a disk or a core busy, on the busier machine. */
+  WorkMs: int,
+});
+export type CopyCost = Infer<typeof CopyCost>;
+
 /**
  * A standby copy of a volume's data on the node `NodeID`. `From` is the source node, and is empty
  * if the original data is lost. No task uses a copy until it replaces lost data. `At` is when the
@@ -157,6 +173,11 @@ export const VolumeCopy = obj({
   Stranger: opt(str),
   /** Set while the copy is of data that was emptied. Only a person starts from it. Needs level 7. */
   Lost: opt(CopyLoss),
+  /**
+   * The costs of this copy and of the one before, from which the time of the next one follows.
+   * Needs level 7.
+   */
+  Costs: opt(list(CopyCost)),
 });
 export type VolumeCopy = Infer<typeof VolumeCopy>;
 

@@ -29,12 +29,12 @@ export type StandbyTimes = Infer<typeof StandbyTimes>;
  */
 export const DEFAULT_STANDBY: StandbyTimes = { EveryMs: 60_000, TakeOverMs: 45_000 };
 
-/** With a shorter interval, copying might run nonstop. */
-const MIN_EVERY_MS = 60_000;
+/** With a shorter interval, even the copies of small data would run nonstop. */
+const MIN_EVERY_MS = 10_000;
 
 /** Checks the times of a standby, or of a volume's own plan for copies. @throws FleetError invalid */
 export function checkCopyTimes({ EveryMs, TakeOverMs }: StandbyTimes): void {
-  if (EveryMs < MIN_EVERY_MS) throw new FleetError("invalid", "every: at least 1m");
+  if (EveryMs < MIN_EVERY_MS) throw new FleetError("invalid", "every: at least 10s");
   if (TakeOverMs < 0) throw new FleetError("invalid", "failover: a duration, or 0 for never");
 }
 

@@ -3,6 +3,7 @@
  * `core/data/standby/standby_state.ts` works this out, and `standby_words.ts` puts it into words.
  * Nodes and services appear by their names.
  */
+import type { CopyStretch } from "../data/copy_stretch.ts";
 import type { Wait } from "../tasks/wait.ts";
 
 export type StandbyState =
@@ -26,7 +27,10 @@ export interface ReadyStandby {
   readonly Node: string;
   /** The time of the data in the node's copy. Absent for an app without data. */
   readonly CopiedAt?: string;
+  /** The chosen time between two copies. */
   readonly EveryMs: number;
+  /** Set if the copies' costs do not allow that time. */
+  readonly Stretch?: CopyStretch;
   /** Why there is no newer copy. The app can still start from the copy of `CopiedAt`. */
   readonly CopyProblem?: string;
   readonly Failover: StandbyFailover;

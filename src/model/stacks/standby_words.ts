@@ -1,5 +1,6 @@
 /** The words for the state of an app's standby, for the command line and the list of problems. */
 import { shellWord } from "../../base/shell_words.ts";
+import { stretchReason } from "../data/copy_stretch.ts";
 import { dataTitle } from "../data/data_title.ts";
 import type {
   PreparingStandby,
@@ -106,7 +107,8 @@ const shortDuration = (ms: number): string =>
   ms % 60_000 === 0 ? `${ms / 60_000} min` : `${Math.round(ms / 1000)} s`;
 
 /** `shop is ready on h2; its data is copied every 1 min`. */
-export function readyText(app: string, { Node, CopiedAt, EveryMs }: ReadyStandby): string {
+export function readyText(app: string, { Node, CopiedAt, EveryMs, Stretch }: ReadyStandby): string {
+  if (Stretch) return `${app} is ready on ${Node}; ${stretchReason(Stretch)}`;
   const data = CopiedAt ? `its data is copied every ${shortDuration(EveryMs)}` : "it has no data";
   return `${app} is ready on ${Node}; ${data}`;
 }

@@ -27,7 +27,7 @@ Deno.test("the command takes the folder's app, says what prevents it, and can en
   await world.fleet("stack standby -d --all --every 5m");
   await world.fleet("stack standby -d --failover 0 shop");
   assert.deepEqual(standby(world), { EveryMs: 300_000, TakeOverMs: 0 });
-  assert.match(await world.refused("stack standby --every 5s"), /every: at least 1m/);
+  assert.match(await world.refused("stack standby --every 5s"), /every: at least 10s/);
   assert.match(await world.refused("stack standby blog"), /there is no stack blog/);
   assert.match(await world.refused("volume update --copies 1 shop_db"), /the standby of shop/);
   await world.fleet("stack standby --off --all");
@@ -75,7 +75,7 @@ Deno.test("a restore brings back the standby of the backup's file", async () => 
 
 Deno.test("a wrong value is refused, and a key that is a file's own anchor is not", async () => {
   await using world = new World();
-  for (const key of ["sure", "{every: 10s}", "{failover: soon}", "[1]"]) {
+  for (const key of ["sure", "{every: 9s}", "{failover: soon}", "[1]"]) {
     world.write(fileWith(key));
     assert.match(await world.refused("up"), /x-standby: /);
   }
@@ -94,6 +94,24 @@ Deno.test("a deployer changes no standby, by command or by file", async () => {
   await up(world, PLAIN, "sam");
   await world.refused("stack standby --off shop", { as: "sam" });
   assert.deepEqual(standby(world), FROM_FILE);
+});
+
+Deno.test("copies every 10 s need managers that understand them", async () => {
+  await using world = new World();
+  await up(world, PLAIN);
+  const setLevel = (level: number) =>
+    world.change((tx) => {
+      const node = tx.get("node", "node1")!;
+      const Levels = levelsUpTo(level);
+      tx.update("node", { ...node, Description: { ...node.Description, Levels } });
+    });
+  world.write(fileWith("{every: 10s}"));
+  const lines = ["volume update --every 10s shop_db", "stack standby -d --every 10s", "up"];
+  setLevel(6);
+  for (const line of lines) assert.match(await world.refused(line), /too old.*each minute/);
+  setLevel(7);
+  for (const line of lines) await world.fleet(line);
+  assert.deepEqual(standby(world), { ...FROM_FILE, EveryMs: 10_000 });
 });
 
 Deno.test("a manager of 0.5.0 is named, and nothing is stored", async () => {

@@ -6,9 +6,11 @@ import { riskProblems } from "../../../src/features/stacks/status/core/problems.
 import {
   backupWords,
   outlookWords,
+  stretchWords,
   survivorsText,
 } from "../../../src/features/stacks/status/model/words.ts";
-import type { Volume, VolumePolicy } from "../../../src/model/data/volume.ts";
+import { problems } from "../../../src/features/volumes/core/problems.ts";
+import type { CopyCost, Volume, VolumePolicy } from "../../../src/model/data/volume.ts";
 import { IMAGE_REGISTRY } from "../../../src/model/images/cluster_image.ts";
 import { timeText } from "../../../src/model/meta.ts";
 import type { ServiceSpec } from "../../../src/model/services/service_spec.ts";
@@ -66,10 +68,10 @@ class Shop extends DataCluster {
   }
 
   /** A copy of `data` on n2, with the lease that the leader gives if there are witnesses. */
-  copy(ageMs: number): void {
+  copy(ageMs: number, Costs: CopyCost[] = []): void {
     this.setVolume("data", {
       CopyPlan: { Count: 2, EveryMs: MINUTE_MS, TakeOverMs: MINUTE_MS },
-      Copies: [{ NodeID: "n2", From: "n1", At: this.ago(ageMs), Bytes: 1 }],
+      Copies: [{ NodeID: "n2", From: "n1", At: this.ago(ageMs), Bytes: 1, Costs }],
     });
     if (this.store.count("node") < 3) return;
     const Witnesses = ["n2", "n3"].map((NodeID) => ({ NodeID, Addr: "" }));
@@ -145,6 +147,31 @@ Deno.test("the loss is a limit until the next copy is due, and then it grows", a
   assert(!shop.app.HasUnprotectedData);
   shop.copy(10.5 * MINUTE_MS);
   assert.equal(shop.outlook, "runs on n2 after 90 s, loses 11 min or more: its copy is late");
+});
+
+Deno.test("costly copies raise the loss, and status and doctor name what helps", async () => {
+  const shop = await Shop.start(["data"]);
+  const warnings = () =>
+    [...problems(shop.store, shop.nowMs)].flatMap((check) =>
+      "Kind" in check && check.Kind.includes("copy") ? `${check.Severity} ${check.Kind}` : []
+    );
+  const cheap = { TookMs: 10_000, AgeMs: 8_000, FrozenMs: 1_000, WorkMs: 4_000 };
+  shop.copy(0, [cheap, cheap]);
+  assert.equal(shop.outlook, "runs on n2 after 90 s, loses up to 90 s");
+  assert.deepEqual([stretchWords(shop.app), warnings()], [undefined, []]);
+
+  shop.copy(3 * MINUTE_MS, [{ ...cheap, FrozenMs: 6_000 }, cheap]);
+  assert.equal(shop.outlook, "runs on n2 after 90 s, loses up to 4 min");
+  assert.match(stretchWords(shop.app)!.text, /pauses the app for 6 s, .* 3 min apart.* XFS.* WAL/);
+  assert.deepEqual(warnings(), ["notice copy-interval"]);
+
+  const busy = { ...cheap, WorkMs: 9_000 };
+  shop.copy(0, [busy, busy]);
+  assert.match(stretchWords(shop.app)!.text, /busy for 9 s, .* 90 s apart.* faster link or disk/);
+  assert.deepEqual(warnings(), []);
+
+  shop.copy(60 * MINUTE_MS, [{ TookMs: 50_000, AgeMs: 48_000, FrozenMs: 45_000, WorkMs: 0 }]);
+  assert.deepEqual(warnings(), ["warning volume-copy", "warning copy-interval"]);
 });
 
 Deno.test("no failover is promised to a copy that is older than a planned stop", async () => {

@@ -56,14 +56,14 @@ Deno.test("a failover that only new data prevents names that data, and no backup
   assert.equal(Kind, "from-copies");
 });
 
-Deno.test("the copies go on while a backup waits for its turn", async () => {
+Deno.test("the copies go on while a backup waits for its turn, runs, or has stopped the app", async () => {
   const cluster = await (await new Cluster().up(SHOP)).withStandby();
-  const dueDuring = (Phase: "wait" | "run"): number => {
+  const dueDuring = (Phase: "wait" | "run" | "stop"): number => {
     const Job = { ID: "j", Kind: "backup", NodeID: "n1", StartedAt: "", Phase } as const;
     cluster.write((tx) => tx.update("volume", { ...tx.get("volume", "s_db")!, Job }));
     return dueCopies(cluster.store, cluster.nowMs + 60_000).length;
   };
-  assert.deepEqual([dueDuring("wait"), dueDuring("run")], [1, 0]);
+  assert.deepEqual([dueDuring("wait"), dueDuring("run"), dueDuring("stop")], [1, 1, 1]);
 });
 
 Deno.test("nothing promises a failover while a safe update holds the data", async () => {

@@ -31,6 +31,7 @@ import { placeOn, slotsWithDataOn } from "../location/places.ts";
 import { serviceOfSlot, STACK_LABEL } from "../location/task_data.ts";
 import { nameOfNode } from "../waits/phrases.ts";
 import { imageOfTask } from "./app_tasks.ts";
+import { paceOfSet } from "./copy_pace.ts";
 import { failoverMode, waitingMs } from "./failover_mode.ts";
 import { equipmentObstacles, standbyObstacles } from "./obstacles.ts";
 import { appLoad, chooseStandbyNode, copyTimeOn, otherNodes } from "./standby_node.ts";
@@ -135,10 +136,12 @@ function stateOn(view: View, choice: Choice, nowMs: number): StandbyState {
   if (Missing.length > 0) return { State: "preparing", ...common, Missing };
   const CopyProblem = failedCopy(view, load)?.CopyProblem;
   const EveryMs = load.set?.plan.EveryMs ?? standby.EveryMs;
+  const Stretch = load.set && paceOfSet(view, load.set, node.ID).stretch;
   return {
     State: "ready",
     ...common,
     EveryMs,
+    ...(Stretch && { Stretch }),
     Failover,
     ...(CopyProblem && { CopyProblem }),
     ...(maySpread(view, choice) && { MaySpread: true }),

@@ -28,15 +28,20 @@ import type { Figure } from "../../../model/metrics/figure.ts";
 import { action, fine } from "../../../model/problem.ts";
 import type { Check, Problem } from "../../../model/problem.ts";
 import { areBackupsInDoubt } from "../backups/checks/model/repository_check.ts";
+import { paceOfVolume } from "../../../core/data/standby/copy_pace.ts";
 import { appsCovering } from "../../../core/data/standby/covered_data.ts";
+import { paceProblems } from "../standby/core/pace_problems.ts";
 
-/** Copies are overdue if the newest is older than this many intervals. */
+/** A copy is overdue at this many times the age at which the next one should have arrived. */
 const LATE_INTERVALS = 2;
+/** With a short interval, a restart or an election must not be enough for a warning. */
+const MIN_LATE_MS = 2 * 60_000;
 /** Limit for the number of volumes with their own time series. */
 const MAX_SERIES = 2_000;
 
 export function* problems(view: View, nowMs: number): Iterable<Check> {
   yield* dataChecks(view, nowMs);
+  yield* paceProblems(view);
   yield* backupChecks(view, nowMs);
   yield* clusterNotices(view);
 }
@@ -123,7 +128,12 @@ function* copyProblems(view: View, row: ListedVolume, nowMs: number): Iterable<P
   const newestMs = Math.max(0, ...Copies.map(({ At }) => timeMs(At)));
   // An app's standby has one problem of its own until all its data has a first copy.
   if (newestMs === 0 && appsCovering(view, view.get("volume", Name), NodeID).length > 0) return;
-  const isRecent = nowMs - newestMs <= LATE_INTERVALS * CopyPlan.EveryMs;
+  const volume = view.get("volume", Name);
+  const copies = volume?.Copies?.filter(({ From }) => From === NodeID) ?? [];
+  const isRecent = copies.some((copy) => {
+    const { arrivalAgeMs } = paceOfVolume(volume, { from: NodeID, plan: CopyPlan }, copy.NodeID);
+    return nowMs - timeMs(copy.At) <= Math.max(LATE_INTERVALS * arrivalAgeMs, MIN_LATE_MS);
+  });
   if (CopyProblem === undefined && isRecent) {
     yield* leaseProblems(view, row);
     return;
@@ -132,7 +142,6 @@ function* copyProblems(view: View, row: ListedVolume, nowMs: number): Iterable<P
   const age = newestMs
     ? `the last copy is ${humanDuration(nowMs - newestMs)} old`
     : "there is no copy yet";
-  const copies = view.get("volume", Name)?.Copies?.filter(({ From }) => From === NodeID) ?? [];
   const Sentence = `${Cause}; ${age}${absentNodes(view, copies)}`;
   yield {
     ...warningAbout(Name, "inspect"),

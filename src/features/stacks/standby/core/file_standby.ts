@@ -2,6 +2,7 @@
  * Carries a compose file's `x-standby` through a deployment. The plan puts it into the new version,
  * and the leader applies the version. So rollbacks, undone updates and restores bring it back too.
  */
+import { checkCopyIntervalKnown } from "../../../../core/control/manager_versions.ts";
 import { sameValue } from "../../../../core/dispatcher/assignments.ts";
 import type { StackFile } from "../../../../core/stack/stack_file.ts";
 import { standbyInFile, standbyKeyWarnings } from "../../../../core/stack/standby_key.ts";
@@ -25,7 +26,7 @@ const fieldOf = (Standby: FileStandby | undefined) => Standby ? { Standby } : {}
 /**
  * The field `Standby` of the new version. A standby puts data on other nodes, as a move does, so a
  * deployer's file leaves it as it is.
- * @throws FleetError invalid
+ * @throws FleetError invalid, unavailable
  */
 export function plannedStandby(
   view: View,
@@ -35,6 +36,7 @@ export function plannedStandby(
   const asked = standbyInFile(file);
   const warnings = standbyKeyWarnings(file);
   if (person === undefined || person.role === "administrator") {
+    if (asked?.Switch === "on") checkCopyIntervalKnown(view, asked.EveryMs);
     return { field: fieldOf(asked), warnings };
   }
   const present = currentVersion(view, stack)?.Standby;

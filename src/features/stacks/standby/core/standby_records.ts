@@ -4,6 +4,7 @@
  */
 import { FleetError } from "../../../../base/errors.ts";
 import type { ControlContext } from "../../../../core/control/context.ts";
+import { checkCopyIntervalKnown } from "../../../../core/control/manager_versions.ts";
 import type { Transaction } from "../../../../core/store/transaction.ts";
 import { checkFloor } from "../../../../model/cluster/floor.ts";
 import { checkCopyTimes, DEFAULT_STANDBY } from "../../../../model/stacks/standby.ts";
@@ -45,6 +46,7 @@ export function switchStandby({ tx }: ControlContext, { name, off, times }: Stan
     DEFAULT_STANDBY;
   const standby = { ...earlier, ...times };
   checkCopyTimes(standby);
+  checkCopyIntervalKnown(tx, standby.EveryMs);
   storeStandby(tx, name, standby);
   return null;
 }

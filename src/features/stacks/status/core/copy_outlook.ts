@@ -6,17 +6,16 @@
 import { strangerOn } from "../../../../core/data/failover/copied_sets.ts";
 import type { CopiedSet } from "../../../../core/data/failover/copied_sets.ts";
 import { usableCopy } from "../../../../core/data/failover/failovers.ts";
+import type { UsableCopy } from "../../../../core/data/failover/failovers.ts";
 import { hasEveryWrite, stopAfterCopy } from "../../../../core/data/failover/last_copies.ts";
 import { witnessesToFailOver } from "../../../../core/data/failover/lease.ts";
 import { leasedMs } from "../../../../core/data/failover/stopped_writers.ts";
+import { paceOfSet } from "../../../../core/data/standby/copy_pace.ts";
 import { isGone } from "../../../../core/orchestrator/slots.ts";
 import { timeMs } from "../../../../model/meta.ts";
 import { isPassedOver, standbyOf } from "../../../../model/stacks/standby.ts";
 import type { View } from "../../../../model/view.ts";
 import type { Loss } from "../model/app_status.ts";
-
-/** A copy that is due must have arrived after this long. Otherwise it is late. */
-const ARRIVAL_MS = 30_000;
 
 export interface CopyOutlook {
   readonly nodeId: string;
@@ -37,7 +36,7 @@ export function copyOutlook(view: View, set: CopiedSet, nowMs: number): CopyOutl
   const isOlderThanPlannedStop = stopAfterCopy(view, set, copy.nodeId);
   return {
     nodeId: copy.nodeId,
-    loss: isLossless ? { CopyAt: copy.at, UpToMs: 0 } : lossOf(view, set, copy.at, nowMs),
+    loss: isLossless ? { CopyAt: copy.at, UpToMs: 0 } : lossOf(view, set, copy, nowMs),
     waitMs: isOlderThanPlannedStop ? "never" : failoverWaitMs(view, set),
     canRunApps: copy.appObstacle === undefined && !strangerOn(view, set, copy.nodeId) &&
       !isPassedOver(view, set.apps, copy.nodeId) &&
@@ -55,12 +54,13 @@ function isUnprepared(view: View, app: string): boolean {
  * The loss is largest just before the next copy arrives, so that is the limit. Once the next copy
  * is late, no limit holds, and only the copy's present age is known.
  */
-function lossOf(view: View, set: CopiedSet, CopyAt: string, nowMs: number): Loss {
-  const ageMs = nowMs - timeMs(CopyAt);
-  const limitMs = set.plan.EveryMs + ARRIVAL_MS;
-  if (ageMs > limitMs) return { CopyAt, UpToMs: ageMs, IsGrowing: true };
+function lossOf(view: View, set: CopiedSet, { at, nodeId }: UsableCopy, nowMs: number): Loss {
+  const { limitMs, stretch } = paceOfSet(view, set, nodeId);
+  const loss: Loss = { CopyAt: at, UpToMs: limitMs, ...(stretch && { Stretch: stretch }) };
+  const ageMs = nowMs - timeMs(at);
+  if (ageMs > limitMs) return { ...loss, UpToMs: ageMs, IsGrowing: true };
   const hasFailed = set.names.some((name) => view.get("volume", name)?.CopyProblem !== undefined);
-  return hasFailed ? { CopyAt, UpToMs: limitMs, IsGrowing: true } : { CopyAt, UpToMs: limitMs };
+  return hasFailed ? { ...loss, IsGrowing: true } : loss;
 }
 
 function failoverWaitMs(view: View, set: CopiedSet): number | "never" {

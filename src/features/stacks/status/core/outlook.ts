@@ -213,6 +213,6 @@ const union = (a: readonly string[], b: readonly string[]): string[] =>
 
 function larger(a: Loss, b: Loss): Loss {
   const CopyAt = a.CopyAt < b.CopyAt ? a.CopyAt : b.CopyAt;
-  const UpToMs = Math.max(a.UpToMs, b.UpToMs);
-  return a.IsGrowing || b.IsGrowing ? { CopyAt, UpToMs, IsGrowing: true } : { CopyAt, UpToMs };
+  const loss = { ...(a.UpToMs > b.UpToMs ? a : b), CopyAt };
+  return a.IsGrowing || b.IsGrowing ? { ...loss, IsGrowing: true } : loss;
 }

@@ -2,6 +2,7 @@
  * The answer to `GET /fleet/status`, which `fleet status --json` prints. An app is a stack, or a
  * service outside all stacks. Machines are given by their names. `words.ts` makes the sentences.
  */
+import type { CopyStretch } from "../../../../model/data/copy_stretch.ts";
 import type { OutsideContainers } from "../../../../model/networks/outside_words.ts";
 import type { StandbyState } from "../../../../model/stacks/standby_state.ts";
 
@@ -140,6 +141,8 @@ export interface Loss {
   readonly UpToMs: number;
   /** Set if that copy has failed or is overdue. The loss then grows beyond `UpToMs`. */
   readonly IsGrowing?: true;
+  /** Set if the copies' costs make `UpToMs` larger than the chosen interval would. */
+  readonly Stretch?: CopyStretch;
 }
 
 /** Why an app cannot run without its machine. */

@@ -2,6 +2,7 @@
  * The words for an app's status, which `fleet status`, `fleet doctor` and the dashboard share. The
  * dashboard loads this file, so it imports no schema.
  */
+import { stretchText } from "../../../../model/data/copy_stretch.ts";
 import { obstacleWords, preparingText } from "../../../../model/stacks/standby_words.ts";
 import { MAX_NAMED_MACHINES } from "./app_status.ts";
 import type {
@@ -104,6 +105,12 @@ function lossText({ UpToMs, IsGrowing }: Loss): string {
   if (UpToMs === 0) return "loses nothing";
   const limit = limitText(UpToMs);
   return IsGrowing ? `loses ${limit} or more: its copy is late` : `loses up to ${limit}`;
+}
+
+/** Why the app would lose more than its interval lets expect, and what helps; else undefined. */
+export function stretchWords({ IfMachineDies }: AppStatus): Words | undefined {
+  const [stretch] = IfMachineDies.flatMap((fate) => "Loss" in fate ? fate.Loss?.Stretch ?? [] : []);
+  return stretch && { tone: "busy", text: stretchText(stretch) };
 }
 
 /** Undefined for the ordinary cases, and where `standbyWords` explains more. */

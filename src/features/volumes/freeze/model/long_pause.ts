@@ -2,7 +2,7 @@
 import { humanDuration } from "../../../../base/duration.ts";
 
 /** After this time, visitors' requests begin to time out. */
-const LONG_PAUSE_MS = 30_000;
+export const LONG_PAUSE_MS = 30_000;
 
 /** `work` is the sentence's subject, such as "the last backup". Undefined for a short pause. */
 export function longPauseText(work: string, pauseMs: number = 0): string | undefined {

@@ -7,8 +7,10 @@ import { FleetError } from "../../../../base/errors.ts";
 import { timeMs } from "../../../../model/meta.ts";
 import { COPY_LOSS_LEVEL } from "../../../../model/data/data_loss.ts";
 import type { CopyLosses } from "../../../../model/data/data_loss.ts";
+import { COPY_PACE_LEVEL } from "../../../../model/data/volume.ts";
 import type { CopyPlan, VolumeCopy, VolumePlace } from "../../../../model/data/volume.ts";
 import type { ControlContext } from "../../../../core/control/context.ts";
+import { checkCopyIntervalKnown } from "../../../../core/control/manager_versions.ts";
 import type { ControlArgs } from "../../../../core/control/methods.ts";
 import { saveVolume } from "../../../../core/control/volume_places.ts";
 import { findVolume, storedSentence } from "../../inventory/core/volume_records.ts";
@@ -16,6 +18,7 @@ import { checkCopyTimes, STANDBY_LEVEL } from "../../../../model/stacks/standby.
 import { appsCovering } from "../../../../core/data/standby/covered_data.ts";
 import { dataTitle } from "../../../../model/data/task_data.ts";
 import { managerBelow } from "../../../../model/levels.ts";
+import type { View } from "../../../../model/view.ts";
 import { FAILED_COPIES_LEVEL, MAX_FAILED_COPIES } from "../../../../model/data/planned_stop.ts";
 import type { View } from "../../../../model/view.ts";
 
@@ -29,7 +32,7 @@ const COPY_WARNING_MS = 24 * 60 * 60_000;
 /**
  * Changes a volume's plan for standby copies. `plan.Count` includes the original data, so 1 means
  * that no copies are made.
- * @throws FleetError invalid, not-found, conflict
+ * @throws FleetError invalid, not-found, conflict, unavailable
  */
 export function planCopies(
   { tx }: ControlContext,
@@ -56,6 +59,7 @@ export function planCopies(
     );
   }
   checkCopyTimes(next);
+  checkCopyIntervalKnown(tx, next.EveryMs);
   tx.update("volume", { ...volume, ...(next.Count > 1 ? { CopyPlan: next } : {}) });
   return null;
 }
@@ -86,7 +90,7 @@ export function recordCopy(
           : withFailedCopy(tx, place, failedLastFrom)
       ),
       Copies: copy
-        ? [...otherCopies, { ...copy, Bytes, ...lossOf(volumeName, losses) }]
+        ? [...otherCopies, { ...storableCopy(tx, copy), Bytes, ...lossOf(volumeName, losses) }]
         : otherCopies,
       ...(problem === undefined ? {} : { CopyProblem: storedSentence(problem) }),
       ...(lacksRoom && !managerBelow(tx, "volumes", STANDBY_LEVEL) && { CopyLacksRoom: true }),
@@ -98,6 +102,12 @@ export function recordCopy(
 function lossOf(name: string, losses: CopyLosses): Pick<VolumeCopy, "Lost"> {
   const loss = losses.find(({ Name }) => Name === name);
   return loss ? { Lost: { Kind: loss.Kind, GoodAt: loss.GoodAt } } : {};
+}
+
+/** An older manager would forget the copy's costs. */
+function storableCopy(view: View, copy: VolumeCopy): VolumeCopy {
+  const { Costs: _, ...withoutCosts } = copy;
+  return managerBelow(view, "volumes", COPY_PACE_LEVEL) ? withoutCosts : copy;
 }
 
 /** Notes the node's last copy of stopped data, unless a task could start during that copy. */

@@ -1,5 +1,5 @@
 /**
- * Decides which standby copies the leader makes now. A standby copy is a copy of data on another
+ * Decides which standby copies the leader makes, and when. A standby copy is a copy of data on another
  * node, from which tasks can start if their own node fails. A "set" is the volumes and folders on
  * one node that must be copied at one moment, because the same tasks use them.
  */
@@ -9,8 +9,10 @@ import { copiedSets, copiesOn, momentOf } from "../../../../core/data/failover/c
 import type { CopiedSet } from "../../../../core/data/failover/copied_sets.ts";
 import { lacksLastCopy } from "../../../../core/data/failover/last_copies.ts";
 import { placeOn } from "../../../../core/data/location/places.ts";
-import { reservationOf } from "../../../../core/data/jobs/reservation.ts";
+import { mayBeReplaced } from "../../../../core/data/jobs/reservation.ts";
 import { projectData, projectOfData } from "../../../../core/data/location/project_data.ts";
+import { paceOfSet } from "../../../../core/data/standby/copy_pace.ts";
+import type { CopyPace } from "../../../../core/data/standby/copy_pace.ts";
 import { canCopy, targetsOf } from "./copy_targets.ts";
 
 /** A copy to make now, of all these volumes and folders at one moment. */
@@ -18,7 +20,7 @@ export interface DueCopy {
   readonly names: readonly string[];
   readonly from: string;
   readonly to: string;
-  /** The planned interval between copies. */
+  /** The time between two copies, which their costs can have stretched. */
   readonly everyMs: number;
   /**
    * - `regular`: the interval has passed.
@@ -27,25 +29,49 @@ export interface DueCopy {
   readonly kind: "regular" | "last";
 }
 
+/** The next copy of a set to one node. A copy that must not wait has 0 as both times. */
+export interface NextCopy {
+  readonly copy: DueCopy;
+  /** When it must start, to arrive when it is due. */
+  readonly startMs: number;
+  /** When the node's present copy gets older than `fleet status` has promised. */
+  readonly lateMs: number;
+}
+
 /** Returns the copies that must be made now. */
-export function dueCopies(view: View, nowMs: number): DueCopy[] {
+export const dueCopies = (view: View, nowMs: number): DueCopy[] =>
+  nextCopies(view).filter(({ startMs }) => startMs <= nowMs).map(({ copy }) => copy);
+
+/** The next copies of all data that can be read now. */
+export function nextCopies(view: View): NextCopy[] {
   const sets = copiedSets(view);
   const copies: KnownCopies = { load: copiesPerNode(view), sources: sourcesOfCopies(view, sets) };
-  const due: DueCopy[] = [];
+  const planned: NextCopy[] = [];
   for (const set of sets.filter((set) => isReadable(view, set))) {
-    const { names, from, plan } = set;
     for (const to of chooseNodes(view, set, copies)) {
       // Undefined unless the node has copies of the whole set, all of one moment.
       const copiedAt = momentOf(copiesOn(view, set, to));
       noteCopy(copies, set, to, { isNew: copiedAt === undefined });
-      const isFresh = copiedAt !== undefined && nowMs - timeMs(copiedAt) < plan.EveryMs;
-      const copy = { names, from, to, everyMs: plan.EveryMs };
-      if (lacksLastCopy(view, set, to)) due.push({ ...copy, kind: "last" });
-      if (!isFresh) due.push({ ...copy, kind: "regular" });
+      const pace = paceOfSet(view, set, to);
+      const copy = { names: set.names, from: set.from, to, everyMs: pace.everyMs };
+      if (lacksLastCopy(view, set, to)) {
+        planned.push({ copy: { ...copy, kind: "last" }, ...AT_ONCE });
+      }
+      const times = copiedAt === undefined ? AT_ONCE : timesAfter(timeMs(copiedAt), pace);
+      planned.push({ copy: { ...copy, kind: "regular" }, ...times });
     }
   }
-  return due;
+  return planned;
 }
+
+type Times = Pick<NextCopy, "startMs" | "lateMs">;
+
+const AT_ONCE: Times = { startMs: 0, lateMs: 0 };
+
+const timesAfter = (copiedMs: number, { startAgeMs, limitMs }: CopyPace): Times => ({
+  startMs: copiedMs + startAgeMs,
+  lateMs: copiedMs + limitMs,
+});
 
 /** The copies that exist, and those that were chosen for earlier sets. */
 interface KnownCopies {
@@ -105,16 +131,16 @@ function sourcesOfCopies(view: View, sets: readonly CopiedSet[]): Map<string, st
   return sources;
 }
 
-/** Whether the source can send the whole set: no job works on it, and none of it is missing. */
+/**
+ * Whether the source can send the whole set: no job may replace it, and none of it is missing. A
+ * backup only reads the data, and takes turns with a copy to freeze the containers.
+ */
 function isReadable(view: View, { names, from }: CopiedSet): boolean {
   const source = view.get("node", from);
   return source !== undefined && canCopy(source) && names.every((name) => {
     const volume = view.get("volume", name)!;
     // `GoneAt` marks missing data, and `Adopting` a failover that has yet to put the data in place.
     const { GoneAt, Adopting } = placeOn(volume, from)!;
-    const job = reservationOf(volume);
-    // The backups of a night can wait for their turn for hours.
-    const isFree = !job || (job.Kind === "backup" && job.Waits);
-    return isFree && !GoneAt && !Adopting;
+    return !mayBeReplaced(volume) && !GoneAt && !Adopting;
   });
 }

@@ -1,24 +1,26 @@
 /**
- * The leader's loop that keeps standby copies up to date. Every few seconds it starts the copies
- * that are due, and drops those that are no longer needed. Each copy briefly freezes the containers
- * that use the data, so the loop backs off after a failure or a long freeze.
+ * The leader's loop that keeps standby copies up to date. It starts each copy at its planned time,
+ * records what the copy has cost, and drops the copies that are no longer needed. Each copy briefly
+ * freezes the containers that use the data, so the loop backs off after a failure.
  */
 import { untilBeat } from "../../../../base/clock.ts";
-import { compareText } from "../../../../base/compare_text.ts";
 import { copiesOn, momentOf } from "../../../../core/data/failover/copied_sets.ts";
+import { copyPace, costsAfter } from "../../../../core/data/standby/copy_pace.ts";
 import { factsOf, messageOf } from "../../../../base/errors.ts";
 import { isBelowFloor } from "../../../../model/cluster/floor.ts";
 import { callNode } from "../../../../model/calls/call_node.ts";
-import { dueCopies } from "../core/due_copies.ts";
+import { untilTurn } from "../core/copy_turns.ts";
+import type { CopySort, RunningCopy } from "../core/copy_turns.ts";
+import { nextCopies } from "../core/due_copies.ts";
 import { unwantedCopies } from "../core/unwanted_copies.ts";
-import type { DueCopy } from "../core/due_copies.ts";
+import type { DueCopy, NextCopy } from "../core/due_copies.ts";
 import type { UnwantedCopy } from "../core/unwanted_copies.ts";
+import { timeMs } from "../../../../model/meta.ts";
 import { nodeName } from "../../../../model/nodes/node.ts";
 import type { Applied } from "../../../../model/view.ts";
 import { DATA_CALLS } from "../../model/data_calls.ts";
-import { longPauseText } from "../../freeze/model/long_pause.ts";
 import type { VolumeWork } from "../../jobs/leader/volume_work.ts";
-import type { VolumeCopy } from "../../../../model/data/volume.ts";
+import type { CopyCost, VolumeCopy } from "../../../../model/data/volume.ts";
 import { findStranger } from "../../jobs/calls/find_stranger.ts";
 import { stoppedData } from "./stopped_data.ts";
 import { ChangedDataSender } from "./unchanged_data.ts";
@@ -26,15 +28,12 @@ import type { SentCopy } from "./send_copy.ts";
 import { appsCovering } from "../../../../core/data/standby/covered_data.ts";
 import type { View } from "../../../../model/view.ts";
 
+/** A change of the plans, such as a new standby, is noticed after this time at the latest. */
 const POLL_MS = 5_000;
-/** A copy starts at the last poll before it is due, so that copies keep their interval. */
-const EARLY_MS = POLL_MS - 500;
-/**
- * How many copies of each sort run at once. A first copy can take hours, so it must not hold up
- * the later copies of other data. A machine waits for the last copies before it shuts down.
- */
-const MAX_RUNNING = { first: 2, later: 2, last: 8 } as const;
-type CopySort = keyof typeof MAX_RUNNING;
+/** Each poll plans all copies. So copies that are due within this time share one poll. */
+const MIN_POLL_MS = 500;
+/** A timer can fire this much before the clock shows its time. */
+const TIMER_ERROR_MS = 10;
 /**
  * Pause after the first failed copy. The pause doubles with each further failure. Its upper limit
  * is one minute or the volume's copy interval, whichever is longer.
@@ -42,8 +41,6 @@ type CopySort = keyof typeof MAX_RUNNING;
 const FIRST_RETRY_MS = 10_000;
 const MAX_RETRY_MS = 60_000;
 const MAX_BACKOFFS = 1_000;
-/** After a long freeze, the app runs for this many times as long before the next copy. */
-const REST_PER_PAUSE = 20;
 /**
  * A "stall" is a copy that has failed because its freeze reached the time limit. Each attempt would
  * stall the service again, so these longer limits hold for the pause after it.
@@ -51,90 +48,126 @@ const REST_PER_PAUSE = 20;
 const FIRST_STALL_RETRY_MS = 10 * 60_000;
 const MAX_STALL_RETRY_MS = 24 * 60 * 60_000;
 
+type CopySender = Pick<ChangedDataSender, "send">;
+
 /**
  * Keeps copies of volumes on other nodes. If a volume's data is lost, one of the copies replaces
  * the lost data.
  */
 export class VolumeCopies {
   readonly #work: VolumeWork;
-  /** The running operations, by a volume's name for a copy and by `NAME drop` for a removal. */
-  readonly #running = new Map<string, CopySort | "drop">();
-  /** Whether a due copy waits for the end of another one. */
-  #hasWaitingCopy = false;
-  /** By volume, target node and kind: the last pause between retries, and when a copy may start again. */
+  /** The running copies, by the first name of their data. */
+  readonly #running = new Map<string, RunningCopy & { readonly key: string }>();
+  /** The volumes of which a copy is being dropped. */
+  readonly #dropping = new Set<string>();
+  /** By {@link keyOf}, the monotonic time since which a due copy waits for another one. */
+  #waitingSince = new Map<string, number>();
+  /** The monotonic time of the next poll, and the function that cancels it. */
+  #nextPoll = { atMs: Infinity, cancel: () => {} };
+  /** By {@link keyOf}: the last pause between retries, and when a copy may start again. */
   readonly #backoffs = new Map<string, { readonly pauseMs: number; readonly untilMs: number }>();
 
-  readonly #sender: ChangedDataSender;
+  readonly #sender: CopySender;
 
-  constructor(work: VolumeWork) {
+  constructor(work: VolumeWork, sender: CopySender = new ChangedDataSender(work)) {
     this.#work = work;
-    this.#sender = new ChangedDataSender(work);
+    this.#sender = sender;
   }
 
   start(signal: AbortSignal): void {
-    const { clock, store } = this.#work.options;
-    let cancel = () => {};
-    const poll = () => {
-      this.#startDueWork(signal, pollNow);
-      cancel = clock.after(untilBeat(clock, POLL_MS), poll);
-    };
-    const pollNow = () => {
-      cancel();
-      if (!signal.aborted) cancel = clock.after(0, poll);
-    };
     // The last copy of data that has just stopped does not wait for the next poll.
-    const unsubscribe = store.onApply((changes) => {
-      if (changes.some(hasStoppedData)) pollNow();
+    const unsubscribe = this.#work.options.store.onApply((changes) => {
+      if (changes.some(hasStoppedData)) this.#pollWithin(0, signal);
     }, ["volume"]);
     signal.addEventListener("abort", () => {
       unsubscribe();
-      cancel();
+      this.#nextPoll.cancel();
     }, { once: true });
-    cancel = clock.after(POLL_MS, poll);
+    this.#pollWithin(POLL_MS, signal);
   }
 
-  #startDueWork(signal: AbortSignal, pollNow: () => void): void {
-    const { store, clock } = this.#work.options;
+  #pollWithin(ms: number, signal: AbortSignal): void {
+    const { clock } = this.#work.options;
+    const atMs = clock.monotonic() + ms;
+    if (signal.aborted || atMs >= this.#nextPoll.atMs) return;
+    this.#nextPoll.cancel();
+    const cancel = clock.after(ms, () => {
+      this.#nextPoll = { atMs: Infinity, cancel: () => {} };
+      this.#pollWithin(untilBeat(clock, POLL_MS), signal);
+      this.#dropUnwantedCopies(signal);
+      this.#startDueCopies(signal);
+    });
+    this.#nextPoll = { atMs, cancel };
+  }
+
+  #dropUnwantedCopies(signal: AbortSignal): void {
+    const { store } = this.#work.options;
     for (const copy of unwantedCopies(store)) {
       // A node of 0.1.0 would delete the last copy, and not set it aside.
       if (copy.isLast && isBelowFloor(store.get("node", copy.nodeId))) continue;
-      const key = `${copy.volume} drop`;
-      if (!this.#running.has(key)) this.#run(key, "drop", () => this.#drop(copy, signal));
-    }
-    this.#hasWaitingCopy = false;
-    for (const copy of mostUrgentFirst(store, dueCopies(store, clock.now() + EARLY_MS))) {
-      if (this.#running.has(copy.names[0]!)) continue;
-      // A regular copy fails if the tasks stop meanwhile, and that must not delay the last one.
-      const key = `${copy.names[0]!} ${copy.to} ${copy.kind}`;
-      if ((this.#backoffs.get(key)?.untilMs ?? 0) > clock.monotonic()) continue;
-      const sort = sortOf(store, copy);
-      if (!this.#hasRoomFor(sort)) {
-        this.#hasWaitingCopy = true;
-        continue;
-      }
-      this.#run(copy.names[0]!, sort, () => this.#copy(copy, key, signal)).then(() => {
-        if (this.#hasWaitingCopy) pollNow();
-      });
+      if (this.#dropping.has(copy.volume)) continue;
+      this.#dropping.add(copy.volume);
+      this.#logFailure(copy.volume, this.#drop(copy, signal))
+        .then(() => this.#dropping.delete(copy.volume));
     }
   }
 
-  #hasRoomFor(sort: CopySort): boolean {
-    return [...this.#running.values()].filter((other) => other === sort).length < MAX_RUNNING[sort];
+  /** Also sets the timer for the copies that cannot start yet. */
+  #startDueCopies(signal: AbortSignal): void {
+    const { store, clock } = this.#work.options;
+    const nowMs = clock.monotonic();
+    const waitingBefore = this.#waitingSince;
+    this.#waitingSince = new Map();
+    for (const { copy, startMs } of nextCopies(store).sort(mostUrgentFirst)) {
+      const key = keyOf(copy);
+      if (this.#running.get(copy.names[0]!)?.key === key) continue;
+      const untilRetryMs = (this.#backoffs.get(key)?.untilMs ?? nowMs) - nowMs;
+      const untilDueMs = Math.max(startMs - clock.now(), untilRetryMs);
+      if (untilDueMs > TIMER_ERROR_MS) {
+        this.#pollWithin(Math.max(untilDueMs, MIN_POLL_MS), signal);
+        continue;
+      }
+      const dueMs = waitingBefore.get(key) ?? nowMs;
+      const untilTurnMs = this.#untilTurn(copy, nowMs);
+      if (untilTurnMs > 0) {
+        this.#waitingSince.set(key, dueMs);
+        this.#pollWithin(untilTurnMs, signal);
+        continue;
+      }
+      this.#startCopy(copy, dueMs, signal);
+    }
+  }
+
+  /** The same data is never copied twice at once. */
+  #untilTurn(copy: DueCopy, nowMs: number): number {
+    if (this.#running.has(copy.names[0]!)) return Infinity;
+    return untilTurn(sortOf(this.#work.options.store, copy), [...this.#running.values()], nowMs);
+  }
+
+  #startCopy(copy: DueCopy, dueMs: number, signal: AbortSignal): void {
+    const { store, clock } = this.#work.options;
+    const name = copy.names[0]!;
+    const sort = sortOf(store, copy);
+    this.#running.set(name, { key: keyOf(copy), sort, beganMs: clock.monotonic() });
+    this.#logFailure(name, this.#copy(copy, dueMs, signal)).then(() => {
+      this.#running.delete(name);
+      this.#pollWithin(this.#waitingSince.size > 0 ? 0 : MIN_POLL_MS, signal);
+    });
   }
 
   /** Never rejects. */
-  #run(volume: string, sort: CopySort | "drop", act: () => Promise<void>): Promise<void> {
-    this.#running.set(volume, sort);
-    return act().catch((error: unknown) =>
+  #logFailure(volume: string, work: Promise<void>): Promise<void> {
+    return work.catch((error: unknown) =>
       this.#work.options.logger.log("warn", "a volume was not copied", {
         volume,
         error: messageOf(error),
       })
-    ).finally(() => this.#running.delete(volume));
+    );
   }
 
-  /** Makes one copy, and stores how it went. `key` is the copy's key in `#backoffs`. */
-  async #copy(due: DueCopy, key: string, signal: AbortSignal): Promise<void> {
+  /** Makes one copy, and stores how it went. `dueMs` is the monotonic time at which it was due. */
+  async #copy(due: DueCopy, dueMs: number, signal: AbortSignal): Promise<void> {
+    const key = keyOf(due);
     try {
       const settled = await stoppedData(this.#work, due, signal);
       if (due.kind === "last" && Object.keys(settled).length === 0) {
@@ -143,10 +176,37 @@ export class VolumeCopies {
       }
       const sent = await this.#sender.send(due, signal);
       const Stranger = await this.#strangerOnTarget(due, signal);
-      await this.#recordSuccess(due, key, { ...sent, ...(Stranger && { Stranger }) }, settled);
+      const Costs = this.#costsWith(sent, due, dueMs);
+      await this.#recordSuccess(
+        due,
+        key,
+        { ...sent, Costs, ...(Stranger && { Stranger }) },
+        settled,
+      );
+      this.#restIfCostsAreUnstored(due, Costs);
     } catch (error) {
       if (!signal.aborted) await this.#recordFailure(due, key, error);
     }
+  }
+
+  /** The costs to store with a copy that has just arrived. */
+  #costsWith({ At, frozenMs, workMs }: SentCopy, due: DueCopy, dueMs: number): CopyCost[] {
+    const { store, clock } = this.#work.options;
+    const TookMs = Math.round(clock.monotonic() - dueMs);
+    // The wall clock can have jumped meanwhile.
+    const AgeMs = Math.min(Math.max(0, Math.round(clock.now() - timeMs(At))), TookMs);
+    const cost = { TookMs, AgeMs, FrozenMs: Math.round(frozenMs), WorkMs: Math.round(workMs) };
+    const isFirst = copiedAt(store, due) === undefined;
+    return costsAfter(cost, isFirst ? undefined : storedCosts(store, due) ?? []);
+  }
+
+  /** Beside a manager of 0.6.0, only this leader's memory spares the app after a long freeze. */
+  #restIfCostsAreUnstored(due: DueCopy, costs: readonly CopyCost[]): void {
+    const { store, clock } = this.#work.options;
+    if (due.kind === "last" || storedCosts(store, due)) return;
+    const { stretch } = copyPace(due.everyMs, costs);
+    if (stretch?.Cause !== "freeze") return;
+    this.#backoffs.set(keyOf(due), { pauseMs: 0, untilMs: clock.monotonic() + stretch.EveryMs });
   }
 
   /** Only an app's standby promises to be ready, and all its managers keep the answer. */
@@ -159,15 +219,15 @@ export class VolumeCopies {
   async #recordSuccess(
     due: DueCopy,
     key: string,
-    { At, sizes, lost: losses, frozenMs, Stranger }: SentCopy & Pick<VolumeCopy, "Stranger">,
+    { At, sizes, lost: losses, Costs, Stranger }: SentCopy & Pick<VolumeCopy, "Costs" | "Stranger">,
     settled: Readonly<Record<string, string>>,
   ): Promise<void> {
-    const { clock, perform } = this.#work.options;
     const copy = {
       NodeID: due.to,
       From: due.from,
       At,
       Bytes: sizes[0] ?? 0,
+      ...(Costs && { Costs }),
       ...(Stranger && { Stranger }),
     };
     const record = {
@@ -178,18 +238,7 @@ export class VolumeCopies {
       losses,
     };
     this.#backoffs.delete(key);
-    // A sentence about the freeze, if it was long enough to matter to people.
-    const longFreeze = longPauseText("the copy", frozenMs);
-    const restMs = REST_PER_PAUSE * frozenMs;
-    if (longFreeze) this.#backoffs.set(key, { pauseMs: 0, untilMs: clock.monotonic() + restMs });
-    // The delay needs no warning if the chosen interval between copies is at least as long.
-    if (longFreeze && restMs > due.everyMs) {
-      const restMinutes = Math.ceil(restMs / 60_000);
-      const problem = `${longFreeze}, so the next one follows after ${restMinutes} min`;
-      await perform("volume.copied", { ...record, problem });
-    } else {
-      await perform("volume.copied", record);
-    }
+    await this.#work.options.perform("volume.copied", record);
   }
 
   /** Also delays the next attempt, because each attempt can freeze containers for a while. */
@@ -236,10 +285,16 @@ function sortOf(view: View, due: DueCopy): CopySort {
   return copiedAt(view, due) === undefined ? "first" : "later";
 }
 
-/** Last copies, and then the oldest. So all data gets its turn, even if the intervals are too short. */
-function mostUrgentFirst(view: View, copies: readonly DueCopy[]): DueCopy[] {
-  const timeOf = (due: DueCopy) => due.kind === "last" ? "" : copiedAt(view, due) ?? "";
-  return copies.toSorted((a, b) => compareText(timeOf(a), timeOf(b)));
+const storedCosts = (view: View, due: DueCopy): readonly CopyCost[] | undefined =>
+  copiesOn(view, due, due.to)[0]?.Costs;
+
+/** A regular copy fails if the tasks stop meanwhile, and that must not delay the last one. */
+const keyOf = ({ names, to, kind }: DueCopy): string => `${names[0]!} ${to} ${kind}`;
+
+/** Last copies, and then those whose promise ends first. So all data gets its turn. */
+function mostUrgentFirst(a: NextCopy, b: NextCopy): number {
+  const isLast = ({ copy }: NextCopy) => Number(copy.kind === "last");
+  return isLast(b) - isLast(a) || a.lateMs - b.lateMs;
 }
 
 const appsOf = (view: View, { names, from }: DueCopy): string[] =>

@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { ManualClock } from "../../../../../tests/support/manual_clock.ts";
-import { sleep } from "../../../../base/clock.ts";
 import { FleetError } from "../../../../base/errors.ts";
 import { resultLines } from "../../../../base/http/result_lines.ts";
 import { silentLogger } from "../../../../base/log.ts";
@@ -9,19 +8,18 @@ import { Transaction } from "../../../../core/store/transaction.ts";
 import { levelsOf } from "../../../../model/levels.ts";
 import type { Node } from "../../../../model/nodes/node.ts";
 import { VolumeCopies } from "./make_copies.ts";
-import { recordCopy } from "../core/copy_records.ts";
 import { VolumeWork } from "../../jobs/leader/volume_work.ts";
 import { FEATURES } from "../../../../wiring/features.ts";
 
-function storeWithPlan(names = ["db_data"], EveryMs = 300_000): MemoryStore {
+function storeWithPlan(): MemoryStore {
   const store = new MemoryStore(FEATURES);
   const tx = new Transaction(store, 0);
   for (const ID of ["node1", "node2"]) {
     const Description = { Hostname: ID, Levels: levelsOf(FEATURES), Volumes: {} };
     tx.create("node", { ID, Spec: {}, Status: { State: "ready" }, Description } as Node);
   }
-  const CopyPlan = { Count: 2, EveryMs, TakeOverMs: 0 };
-  for (const ID of names) tx.create("volume", { ID, Places: [{ NodeID: "node1" }], CopyPlan });
+  const CopyPlan = { Count: 2, EveryMs: 300_000, TakeOverMs: 0 };
+  tx.create("volume", { ID: "db_data", Places: [{ NodeID: "node1" }], CopyPlan });
   store.apply(store.index + 1, tx.changes());
   return store;
 }
@@ -95,63 +93,4 @@ Deno.test("a node learns whether its copy of another replica's data can be repla
     false,
     "after a reset, no node has the copy's data",
   );
-});
-
-Deno.test("a copy with a long pause counts, says so, and lets the app run before the next", async () => {
-  const [clock, store] = [new ManualClock(), storeWithPlan()];
-  const told: { copy?: unknown; problem?: string }[] = [];
-  const perform = (_: string, args: unknown) => Promise.resolve(told.push(args as never) as never);
-  const pass = () => Promise.resolve({ sizes: [1], pauseMs: 45_000 });
-  const work = { options: { store, clock, perform }, pass };
-  new VolumeCopies(work as unknown as VolumeWork).start(new AbortController().signal);
-  for (let second = 0; second < 1_000; second += 5) await clock.advance(5_000);
-  assert.equal(told.filter(({ copy }) => copy).length, 2);
-  assert.match(told[0]!.problem!, /paused the app for 45 seconds.* after 15 min/);
-});
-
-/**
- * The greatest age in seconds that the copy of each volume reaches in ten minutes, with a copy each
- * minute. `passSeconds` has the duration of a pass for each volume.
- */
-async function greatestAges(passSeconds: readonly number[]): Promise<number[]> {
-  const names = passSeconds.map((_, i) => `data${100 + i}`);
-  const clock = new ManualClock();
-  const store = storeWithPlan(names, 60_000);
-  const { signal } = new AbortController();
-  const perform = (_method: string, args: never) => {
-    const tx = new Transaction(store, clock.now());
-    recordCopy({ tx, nowMs: clock.now() } as never, args);
-    store.apply(store.index + 1, tx.changes());
-    return Promise.resolve(null);
-  };
-  const pass = async ({ names: [name] }: { names: string[] }) => {
-    await sleep(clock, 1_000 * passSeconds[names.indexOf(name!)]!, signal);
-    return { sizes: [1], pauseMs: 0 };
-  };
-  const beganMs = clock.now();
-  new VolumeCopies({ options: { store, clock, perform }, pass } as never).start(signal);
-  const ages = names.map(() => 0);
-  for (let second = 0; second < 600; second++) {
-    await clock.advance(1_000);
-    for (const [i, name] of names.entries()) {
-      const at = store.get("volume", name)!.Copies?.[0]?.At;
-      ages[i] = Math.max(ages[i]!, (clock.now() - (at ? Date.parse(at) : beganMs)) / 1_000);
-    }
-  }
-  return ages;
-}
-
-Deno.test("thirty quick copies keep their interval", async () => {
-  const ages = await greatestAges(Array(30).fill(1));
-  assert.ok(Math.max(...ages) <= 70, ages.join());
-});
-
-Deno.test("copies that cannot all keep their interval take turns", async () => {
-  const ages = await greatestAges(Array(30).fill(3));
-  assert.ok(Math.max(...ages) <= 120, ages.join());
-});
-
-Deno.test("first copies that take an hour hold up no later copy", async () => {
-  const [age] = await greatestAges([1, 3_600, 3_600]);
-  assert.ok(age! <= 70, `${age}`);
 });
