@@ -10,6 +10,7 @@ import type { Snapshot } from "../model/snapshot.ts";
 import type { StackBackup } from "../model/stack_backup.ts";
 import type { EngineApi } from "../../../../adapters/docker/engine.ts";
 import { runCommands } from "../save/adapters/container_commands.ts";
+import type { CommandHost } from "../save/adapters/container_commands.ts";
 import { shareDrive } from "../../disks/adapters/drives.ts";
 import type { NodeVolumes } from "../../adapters/node_volumes.ts";
 import { snapshotSource } from "../../replace/adapters/snapshot_source.ts";
@@ -159,7 +160,11 @@ export class NodeBackups {
     const found = await Promise.all(namesOf(backup).map(locate));
     const users = await data.mounting(found.filter((location) => location !== undefined), signal);
     const containerIds = users.map(({ id }) => id);
-    return await runCommands(this.#engine, containerIds, moment, backup.labels, signal);
+    const host: CommandHost = {
+      engine: this.#engine,
+      pausedByPeople: (signal) => this.#volumes.pausedByPeople(signal),
+    };
+    return await runCommands(host, containerIds, moment, backup.labels, signal);
   }
 
   /** Removes the snapshots that the keep rules no longer cover. Returns their ids. */
