@@ -34,7 +34,9 @@ for (const stop of ["false", "true"]) {
         const { Job, LastBackup } = volume();
         assert.equal(LastBackup?.Problem, undefined);
         if (LastBackup) backups.add(LastBackup.ID);
-        if (!Job) await world.passWhile(world.call("volume.start-job", { name: "data", kind: "backup" }));
+        if (!Job) {
+          await world.passWhile(world.call("volume.start-job", { name: "data", kind: "backup" }));
+        }
         await cluster.pass(1_000);
         const { truth } = world.managers;
         const { loss } = copyOutlook(truth, copiedSets(truth)[0]!, world.time.now())!;

@@ -20,7 +20,6 @@ import { dataTitle } from "../../../../model/data/task_data.ts";
 import { managerBelow } from "../../../../model/levels.ts";
 import type { View } from "../../../../model/view.ts";
 import { FAILED_COPIES_LEVEL, MAX_FAILED_COPIES } from "../../../../model/data/planned_stop.ts";
-import type { View } from "../../../../model/view.ts";
 
 const MAX_COPIES = 5;
 /**
