@@ -5,7 +5,7 @@ import { sourceOf } from "../../model/ports/port_source.ts";
 import { metaOf, timeMs, timeText, ZERO_TIME } from "../../model/meta.ts";
 import { workingScaling } from "../../model/services/scaling.ts";
 import { workingSchedule } from "../../model/services/schedule.ts";
-import { taskSpecJson, withoutZero } from "./task_spec.ts";
+import { taskSpecJson } from "./task_spec.ts";
 import { eachPort, type PortForm, withPorts } from "../../model/ports/port_ranges.ts";
 import { servedPorts } from "../../model/ports/served_ports.ts";
 
@@ -88,4 +88,11 @@ function endpointJson(service: Service, form: PortForm): Json {
     ...(Ports.length > 0 ? { Ports: shown.flatMap((port) => form([port])) } : {}),
     ...(VirtualIPs ? { VirtualIPs } : {}),
   };
+}
+
+/** Removes a duration field if it is 0, because Docker's responses omit it in that case. */
+function withoutZero<T extends object>(config: T, field: keyof T): Partial<T> {
+  if (config[field] !== 0) return config;
+  const { [field]: _, ...rest } = config;
+  return rest as Partial<T>;
 }

@@ -35,7 +35,7 @@ export function taskSpecJson(spec: TaskSpec | undefined): Json {
     ...(container ? { ContainerSpec: containerSpecJson(container) } : {}),
     ...rest,
     ...(Placement ? { Placement: withoutEmpty(Placement) } : {}),
-    ...(RestartPolicy ? { RestartPolicy: withoutZero(shownRestart(RestartPolicy), "Window") } : {}),
+    ...(RestartPolicy ? { RestartPolicy: shownRestart(RestartPolicy) } : {}),
     ForceUpdate: rest.ForceUpdate ?? 0,
     Runtime: rest.Runtime || "container",
   };
@@ -80,11 +80,4 @@ function isEmpty(value: unknown): boolean {
   if (Array.isArray(value)) return value.length === 0;
   if (typeof value !== "object" || value === null) return !value;
   return Object.keys(value).length === 0;
-}
-
-/** Removes a duration field if it is 0, because Docker's responses omit it in that case. */
-export function withoutZero<T extends object>(config: T, field: keyof T): Partial<T> {
-  if (config[field] !== 0) return config;
-  const { [field]: _, ...rest } = config;
-  return rest as Partial<T>;
 }

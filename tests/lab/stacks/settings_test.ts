@@ -127,7 +127,7 @@ Deno.test("containers get the settings and devices of their compose file", async
         },
       });
       assert.match(await deploy(SETTINGS, "--dry-run", "s"), /s_app: no change/);
-      assert.doesNotMatch(await lab.fleet("h1", "service", "inspect", "s_app"), /Window/);
+      assert.match(await lab.fleet("h1", "service", "inspect", "s_app"), /"Window": 0/);
     });
 
     await t.step(
