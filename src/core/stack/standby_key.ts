@@ -25,6 +25,10 @@ function foreignKey({ extensions }: File): string | undefined {
   return isMapping(value) ? Object.keys(value).find((key) => !TIME_KEYS.includes(key)) : undefined;
 }
 
+/** Whether a top-level entry of a file is fleet's `x-standby`. */
+export const isStandbyEntry = (key: string, value: unknown): boolean =>
+  key === STANDBY_KEY && foreignKey({ extensions: { [key]: value } }) === undefined;
+
 export function standbyKeyWarnings(file: File): string[] {
   const key = foreignKey(file);
   if (key === undefined) return [];
@@ -59,7 +63,7 @@ export function standbyInFile(file: File): FileStandby | undefined {
 }
 
 function durationMs(value: unknown): number | undefined {
-  if (value === undefined || value === null) return undefined;
+  if (value === undefined || value === null || value === "") return undefined;
   return Math.round(parseDuration(String(value)) / NS_PER_MS);
 }
 

@@ -63,6 +63,41 @@ Deno.test("the key comes through Git, an edit and a rollback", async () => {
   assert.deepEqual(standby(world), first);
 });
 
+Deno.test("the key takes variables, which an edit still has", async () => {
+  await using world = new World();
+  assert.match(await up(world, fileWith('{image: "${UNSET:?}"}')), /x-standby is ignored/);
+  await up(world, { ...fileWith("${READY}"), ".env": "READY=true\n" });
+  assert.deepEqual(standby(world), FROM_FILE);
+  const times = fileWith('{every: "${EVERY:?}", failover: "${UNSET:-}"}');
+  await up(world, { ...times, ".env": "EVERY=2m\n" });
+  const shown = await world.editor();
+  await world.deploy({ ...shown, File: shown.File!.replace("app:1", "app:2") });
+  assert.deepEqual(standby(world), { ...FROM_FILE, EveryMs: 120_000 });
+});
+
+Deno.test("a dry run says what happens to the standby", async () => {
+  await using world = new World();
+  const plan = async (files: Record<string, string>) => {
+    world.write(files);
+    const text = await world.fleet("up --dry-run");
+    return /^standby: .*(\n {4}.*)?/m.exec(text)?.[0];
+  };
+  assert.equal(
+    await plan(fileWith("true")),
+    "standby: is set up on another machine\n    copies the data every 1m0s, and fails over after 45s",
+  );
+  assert.equal(standby(world), undefined);
+  assert.equal(await plan(fileWith("false")), undefined);
+  await up(world, fileWith("true"));
+  assert.equal(await plan(fileWith("true")), "standby: no change");
+  assert.match((await plan(fileWith("{failover: 0}")))!, /other times\n.*failover to you/);
+  assert.equal(await plan(PLAIN), "standby: ends");
+  await up(world, PLAIN);
+  await world.fleet("stack standby -d");
+  assert.equal(await plan(PLAIN), undefined);
+  assert.equal(await plan(fileWith("false")), "standby: ends");
+});
+
 Deno.test("a restore brings back the standby of the backup's file", async () => {
   using world = await stackDataWorld();
   await world.deploy(JSON.stringify({ ...JSON.parse(shopFile()), "x-standby": true }));

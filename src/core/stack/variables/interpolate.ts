@@ -3,6 +3,7 @@
  * Docker Compose. It can also list the variables that a text uses.
  */
 import { FleetError } from "../../../base/errors.ts";
+import { isStandbyEntry } from "../standby_key.ts";
 import type { Expansion } from "../yaml/expansion.ts";
 import type { Path, Source, Value, Values } from "../yaml/yaml_source.ts";
 import { mapValues } from "../../../base/records.ts";
@@ -11,8 +12,8 @@ import { mapValues } from "../../../base/records.ts";
 export type Lookup = (name: string) => string | undefined;
 
 /**
- * Top-level sections whose values are interpolated. `version`, `x-…` sections and mapping keys are
- * never interpolated.
+ * Top-level sections whose values are interpolated. `version` and mapping keys are never
+ * interpolated, and of the `x-…` sections only `x-standby` is.
  */
 const SECTIONS = new Set([
   "name",
@@ -53,7 +54,11 @@ export function interpolateFile(
     if (value === null || typeof value !== "object") return value;
     return mapValues(value, (item, name) => walk(item, [...path, name]));
   };
-  return mapValues(source.root, (value, name) => SECTIONS.has(name) ? walk(value, [name]) : value);
+  return mapValues(
+    source.root,
+    (value, name) =>
+      SECTIONS.has(name) || isStandbyEntry(name, value) ? walk(value, [name]) : value,
+  );
 }
 
 /**

@@ -62,6 +62,8 @@ export interface Draft {
   readonly ran: ReadonlyMap<string, string>;
   /** The images of all versions of the stack, each with the time of its last deployment. */
   readonly earlier: ReadonlyMap<string, string>;
+  /** What the deployment does to the app's standby, as lines of the plan. */
+  readonly standbyLines?: readonly string[];
   /** Warnings for the person. */
   readonly notes: readonly string[];
   /**
@@ -115,6 +117,7 @@ export function draftPlan(view: View, input: PlanInput): Draft {
     plan,
     files: knownFiles(files, plan, request),
     current: currentVersion(view, stack),
+    standbyLines: standby.lines,
     notes: [...filesPlan.notes, ...tied.notes, ...protectionNotes, ...standby.warnings],
     opening: openedDomains(view, stack, {
       inFile: services,

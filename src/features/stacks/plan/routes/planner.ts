@@ -61,7 +61,7 @@ export async function makePlan(planning: Planning): Promise<Planned> {
   const version = await newVersion(planning, draft, checked, warnings);
   const { Folder, Takeover } = planning.input.request;
   return {
-    answer: answerOf(planning, checked, safety, warnings),
+    answer: answerOf(planning, draft, checked, safety, warnings),
     args: deployArguments(planning, draft, checked, version),
     draft,
     refusals: checked.refusals,
@@ -132,6 +132,7 @@ async function firewallWarnings(
  */
 function answerOf(
   { input, images }: Planning,
+  { standbyLines = [] }: Draft,
   { plan, undoes, failures }: CheckedPlan,
   { safeUpdate, offeredFor }: UpdateSafety,
   warnings: readonly string[],
@@ -141,7 +142,7 @@ function answerOf(
     Version: 0,
     Services: [],
     Warnings: warnings,
-    Plan: { ...shown, Lines: [...shown.Lines, ...safeUpdate?.Lines ?? []] },
+    Plan: { ...shown, Lines: [...shown.Lines, ...standbyLines, ...safeUpdate?.Lines ?? []] },
     Pulls: [...images.lacking],
     ...(offeredFor.length > 0 && { NewImages: offeredFor }),
     ...(safeUpdate && { IsSafe: true }),

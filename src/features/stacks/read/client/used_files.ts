@@ -50,7 +50,6 @@ export class Usage {
     // For example `services`, `web` and `environment`.
     const [section, entry, key] = path;
     if (!template.includes("$") || section === "secrets" || key === "build") return;
-    if (`${section}`.startsWith("x-")) return;
     const fault = emptyLoginFault(path, template, lookup);
     if (fault) this.emptyLogins.set(`${entry}`, fault);
     const service = section === "services" ? `${entry}` : undefined;

@@ -3,6 +3,7 @@
  * and the leader applies the version. So rollbacks, undone updates and restores bring it back too.
  */
 import { checkCopyIntervalKnown } from "../../../../core/control/manager_versions.ts";
+import { formatDuration, NS_PER_MS } from "../../../../base/duration.ts";
 import { sameValue } from "../../../../core/dispatcher/assignments.ts";
 import type { StackFile } from "../../../../core/stack/stack_file.ts";
 import { standbyInFile, standbyKeyWarnings } from "../../../../core/stack/standby_key.ts";
@@ -10,7 +11,7 @@ import type { Transaction } from "../../../../core/store/transaction.ts";
 import type { Person } from "../../../../model/access/person.ts";
 import { managerBelow } from "../../../../model/levels.ts";
 import { STANDBY_LEVEL } from "../../../../model/stacks/standby.ts";
-import type { FileStandby } from "../../../../model/stacks/standby.ts";
+import type { AppStandby, FileStandby } from "../../../../model/stacks/standby.ts";
 import type { View } from "../../../../model/view.ts";
 import type { Version } from "../../model/stack.ts";
 import { currentVersion } from "../../versions/core/history.ts";
@@ -18,6 +19,8 @@ import { storeStandby } from "./standby_records.ts";
 
 interface PlannedStandby {
   readonly field: Pick<Version, "Standby">;
+  /** The plan's line about the standby, if the file has one or ends one. */
+  readonly lines: readonly string[];
   readonly warnings: readonly string[];
 }
 
@@ -37,13 +40,36 @@ export function plannedStandby(
   const warnings = standbyKeyWarnings(file);
   if (person === undefined || person.role === "administrator") {
     if (asked?.Switch === "on") checkCopyIntervalKnown(view, asked.EveryMs);
-    return { field: fieldOf(asked), warnings };
+    return { field: fieldOf(asked), lines: standbyLines(view, stack, asked), warnings };
   }
   const present = currentVersion(view, stack)?.Standby;
   if (!sameValue(asked, present)) {
     warnings.push(`the change of x-standby has no effect: an administrator must deploy it`);
   }
-  return { field: fieldOf(present), warnings };
+  return { field: fieldOf(present), lines: standbyLines(view, stack, present), warnings };
+}
+
+function standbyLines(view: View, stack: string, asked: FileStandby | undefined): string[] {
+  const present = view.get("stack", stack)?.Standby;
+  if (asked?.Switch !== "on") return endsStandby(present, asked) ? ["standby: ends"] : [];
+  const { EveryMs, TakeOverMs } = asked;
+  if (present?.EveryMs === EveryMs && present.TakeOverMs === TakeOverMs) {
+    return ["standby: no change"];
+  }
+  const duration = (ms: number) => formatDuration(ms * NS_PER_MS);
+  const failover = TakeOverMs > 0
+    ? `fails over after ${duration(TakeOverMs)}`
+    : "leaves the failover to you";
+  return [
+    present ? "standby: gets other times" : "standby: is set up on another machine",
+    `    copies the data every ${duration(EveryMs)}, and ${failover}`,
+  ];
+}
+
+/** A file without the key ends no command's standby. */
+function endsStandby(present: AppStandby | undefined, asked: FileStandby | undefined): boolean {
+  if (!present) return false;
+  return asked ? asked.Switch === "off" : present.IsFromFile === true;
 }
 
 /** A version as the cluster can store it. An older manager would forget its standby. */
@@ -55,7 +81,7 @@ export function withStorableStandby<V extends Pick<Version, "Standby">>(
   return managerBelow(view, "stacks", STANDBY_LEVEL) ? withoutStandby : version;
 }
 
-/** Gives a stack the standby of its new version. A file without the key ends no command's standby. */
+/** Gives a stack the standby of its new version. */
 export function applyFileStandby(
   tx: Transaction,
   name: string,
@@ -65,7 +91,7 @@ export function applyFileStandby(
   if (asked?.Switch === "on") {
     const { EveryMs, TakeOverMs } = asked;
     storeStandby(tx, name, { ...present, EveryMs, TakeOverMs, IsFromFile: true });
-  } else if (asked || present?.IsFromFile) {
+  } else if (endsStandby(present, asked)) {
     storeStandby(tx, name, undefined);
   }
 }
