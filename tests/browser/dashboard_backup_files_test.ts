@@ -1,6 +1,7 @@
 /** An administrator browses a backup and downloads a file, on real engines. */
 import assert from "node:assert/strict";
 import { fromRoot } from "../../scripts/run.ts";
+import { readTar } from "../../src/base/tar_stream.ts";
 import { UI_ARGS } from "../lab/support/dashboard_attacks.ts";
 import { HOME } from "../lab/support/home_server/folders.ts";
 import { withHomeServer } from "../lab/support/home_server/home_server.ts";
@@ -24,6 +25,7 @@ Deno.test("a file of a backup is found and saved, and never rendered", () =>
     await h1.sh(
       `mkdir -p data/invoices; echo '<h1>hello</h1>' >'data/März "1".html'
       head -c 30M /dev/urandom >data/film.mp4; ln -s film.mp4 data/latest
+      echo old rows >data/app.db; echo new rows >data/app.db-wal
       echo ${PASSWORD} >../password; fleet up
       fleet volume repository --password-file ../password ${repository}; fleet stack backup shop`,
       { cwd },
@@ -36,9 +38,9 @@ Deno.test("a file of a backup is found and saved, and never rendered", () =>
       await page.screenshot({ path: fromRoot(`dist/screenshots/backup-files-${name}.png`) });
       assert.deepEqual(await violations(page), []);
     };
-    const download = async (name: string) => {
+    const download = async (name: RegExp) => {
       const started = page.waitForEvent("download");
-      await page.getByLabel(`Download ${name}`).click();
+      await page.getByRole("button", { name }).click();
       const file = await started;
       return { name: file.suggestedFilename(), bytes: await Deno.readFile(await file.path()) };
     };
@@ -48,11 +50,19 @@ Deno.test("a file of a backup is found and saved, and never rendered", () =>
     await look("top", "dialog td:has-text('compose.yaml')");
     await page.getByLabel("Open ./data").click();
     await look("folder", "dialog td:has-text('film.mp4')");
-    const html = await download("März");
+    const html = await download(/März/);
     assert.match(html.name, /^März .1.\.html$/);
     assert.equal(new TextDecoder().decode(html.bytes), "<h1>hello</h1>\n");
-    const film = await download("film.mp4");
+    const film = await download(/film\.mp4/);
     assert.deepEqual(film.bytes, await Deno.readFile(h1.path(`${cwd}/data/film.mp4`)));
+    assert.match(await page.innerText("dialog"), /such as app\.db has its newest rows/);
+    const database = await download(/app\.db$/);
+    const saved: Record<string, string> = {};
+    for await (const { path, body } of readTar(ReadableStream.from([database.bytes]))) {
+      saved[path] = await new Response(ReadableStream.from(body)).text();
+    }
+    assert.equal(database.name, "app.db.tar");
+    assert.deepEqual(saved, { "app.db": "old rows\n", "app.db-wal": "new rows\n" });
     await page.getByLabel("Only names with").fill("film");
     await page.keyboard.press("Enter");
     await page.waitForSelector("dialog tbody tr:only-child:has-text('film.mp4')");

@@ -1,6 +1,7 @@
 /** The dialog in which an administrator looks into a stack's backup, and downloads files. */
 import { useState } from "preact/hooks";
 import { shellWord } from "../../src/base/shell_words.ts";
+import { SQLITE_ENDINGS } from "../../src/features/volumes/backups/files/model/backup_files.ts";
 import type {
   BackupFile,
   BackupListing,
@@ -13,7 +14,8 @@ import { Command, Dialog, Failure, Name, Table, VERBATIM, WhenLoaded } from "../
 
 /** The browser saves the file itself, so its size does not matter to the page. */
 async function download(api: string, backup: string, { Path }: BackupFile): Promise<void> {
-  const path = `${api}/backup-download?${new URLSearchParams({ path: Path, backup })}`;
+  const query = new URLSearchParams({ path: Path, backup, logs: "1" });
+  const path = `${api}/backup-download?${query}`;
   const ticket = `/live/downloads?${new URLSearchParams({ path })}`;
   const { url } = await send<{ url: string }>("POST", ticket);
   Object.assign(document.createElement("a"), { href: url, download: "" }).click();
@@ -121,6 +123,10 @@ function Entries({ listing: { Entries: entries, Total }, onOpen, onSave }: {
   onSave: (file: BackupFile) => void;
 }) {
   if (entries.length === 0) return <p class="soft">No files.</p>;
+  const files = new Set(entries.filter(({ Type }) => Type === "file").map(({ Path }) => Path));
+  const hasLogs = ({ Path }: BackupFile) =>
+    files.has(Path) && SQLITE_ENDINGS.some((ending) => files.has(Path + ending));
+  const database = entries.find(hasLogs);
   return (
     <>
       <Table caption="Files" head={["Name", "Size", "Changed", ""]}>
@@ -154,6 +160,13 @@ function Entries({ listing: { Entries: entries, Total }, onOpen, onSave }: {
           </tr>
         ))}
       </Table>
+      {database && (
+        <p class="soft">
+          An SQLite file such as <Name of={database.Name} />{" "}
+          has its newest rows in the files beside it. It downloads as one archive with them: unpack
+          all into an empty folder.
+        </p>
+      )}
       {Total > entries.length && (
         <p class="soft">
           {Total - entries.length} more are not shown. Type a part of a name above.

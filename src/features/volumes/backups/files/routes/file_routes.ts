@@ -8,6 +8,7 @@ import { route } from "../../../../../api/routes/route.ts";
 import type { Route } from "../../../../../api/routes/route.ts";
 import { FleetError } from "../../../../../base/errors.ts";
 import { readTar, writeTar } from "../../../../../base/tar_stream.ts";
+import type { TarItem } from "../../../../../base/tar_stream.ts";
 import { bool, obj, opt, str } from "../../../../../model/json.ts";
 import { timeMs } from "../../../../../model/meta.ts";
 import { stackIn } from "../../../jobs/routes/stack_routes.ts";
@@ -59,6 +60,22 @@ async function archiveOf(
   return await askAnyNode(own, FILE_CALLS["backup-archive"], args, signal);
 }
 
+/** The file, and then the files in which SQLite keeps its newest writes, all of one snapshot. */
+async function* withSqliteLogs(
+  request: PathRequest,
+  found: FoundPath,
+  archive: AsyncIterable<Uint8Array>,
+): AsyncGenerator<TarItem> {
+  const { meaning, listing } = found;
+  yield* readTar(archive);
+  if (meaning.kind !== "data") return;
+  for (const Entry of listing.Entries.slice(1)) {
+    const inner = meaning.inner + Entry.Name.slice(listing.Entry.Name.length);
+    const log = { ...found, meaning: { ...meaning, inner }, listing: { ...listing, Entry } };
+    yield* readTar(await archiveOf(request, log));
+  }
+}
+
 /** The bytes of an archive's only file. The stream fails if the archive lacks its end. */
 async function* contentOf(archive: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   for await (const { body } of readTar(archive)) yield* body;
@@ -90,6 +107,7 @@ export const fileRoutes: readonly Route[] = [
       return c.json(listing);
     },
   }),
+  /** With `logs`, an SQLite file that has a `-wal` file or the like comes in one archive with it. */
   route(
     "GET /fleet/stacks/:stack/backup-download",
     "Download a file of a stack's backup, or a folder as a tar archive",
@@ -97,12 +115,12 @@ export const fileRoutes: readonly Route[] = [
       right: "deploy",
       sight: "route",
       dashboard: "operator",
-      query: { path: plainText, backup: plainText, tar: looseBoolean },
+      query: { path: plainText, backup: plainText, tar: looseBoolean, logs: looseBoolean },
       async serve(c, parts) {
         const request = requestOf(c, parts, parts.query);
         const { own, stack, signal } = request;
         const found = await findWhole(request);
-        const { Backup, Entry: { Name, Path, Type, Size } } = found.listing;
+        const { Backup, Entry: { Name, Path, Type, Size }, Entries } = found.listing;
         if (Type !== "file" && Type !== "folder") {
           const what = Type === "link" ? "a link" : "no regular file";
           throw new FleetError("invalid", `${Path} is ${what}: name a file, or a folder`);
@@ -110,6 +128,10 @@ export const fileRoutes: readonly Route[] = [
         await own.call("stack.download", { name: stack }, signal);
         own.log("info", `sending ${JSON.stringify(Path)} of ${stack} from backup ${Backup.ID}`);
         const archive = await archiveOf(request, found);
+        if (parts.query.logs && Type === "file" && Entries.length > 1) {
+          const whole = writeTar(withSqliteLogs(request, found, archive));
+          return c.body(ReadableStream.from(whole), 200, attachmentHeaders(`${Name}.tar`));
+        }
         if (parts.query.tar || Type === "folder") {
           const headers = attachmentHeaders(`${Name}.tar`);
           return c.body(ReadableStream.from(archive), 200, headers);
