@@ -28,6 +28,7 @@ Deno.test("the dashboard waits for its port, and keeps its sessions over a renew
     },
     open: () =>
       Promise.resolve({
+        routes: [],
         sessions,
         close() {},
         fetch: () => Promise.resolve(new Response(endless())),
