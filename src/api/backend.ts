@@ -147,10 +147,14 @@ export interface Backend {
 
   /**
    * Runs `read` on a linearizable view (read index). Without a quorum, it reads this node's last
-   * known state and sets `stale`.
+   * known state and sets `stale`. Stored times must be compared with `nowMs`, the cluster's time,
+   * because this machine's clock can differ.
    * @throws FleetError unavailable when this node is not a manager
    */
-  read<T>(read: (view: View) => T, signal?: AbortSignal): Promise<{ value: T; stale: boolean }>;
+  read<T>(
+    read: (view: View, nowMs: number) => T,
+    signal?: AbortSignal,
+  ): Promise<{ value: T; stale: boolean }>;
   /** Calls a control method on the leader; `actor` is the user, for the audit log. */
   call<M extends ControlMethod>(
     method: M,

@@ -26,6 +26,7 @@ import { FEATURES } from "./features.ts";
 import { datagrams } from "../adapters/host/datagrams.ts";
 import { realInterfaces } from "../adapters/host/real_interfaces.ts";
 import { wireguard } from "../adapters/wireguard/device.ts";
+import { uptimeMs } from "../adapters/host/uptime.ts";
 
 /** Time limit for the managers to confirm their leader. The asking node's session then ends. */
 const CONFIRM_LEAD_MS = 10_000;
@@ -64,6 +65,7 @@ export function createNode(parts: NodeParts, onFatal: (error: unknown) => void):
     interfaces: realInterfaces,
     datagrams,
     clock: realClock,
+    uptimeMs,
     random: realRandom,
     logger,
     meter: local.figures.meter,
@@ -92,7 +94,8 @@ export function createNode(parts: NodeParts, onFatal: (error: unknown) => void):
       startClusterWork(group, {
         store: manager.store,
         writer: manager.writer,
-        clock: realClock,
+        clock: manager.clock,
+        steadyMs: () => manager.clock.steadyMs,
         random: realRandom,
         logger,
         meter: local.figures.meter,

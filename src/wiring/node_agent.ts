@@ -27,6 +27,7 @@ import type { Awaited } from "../core/task/start_order.ts";
 import { WebPorts } from "../adapters/docker/web_ports.ts";
 import { Aliases } from "../adapters/docker/aliases.ts";
 import type { Task } from "../model/tasks/task.ts";
+import { bootId, uptimeMs } from "../adapters/host/uptime.ts";
 
 const ASK_TIMEOUT_MS = 10_000;
 
@@ -157,8 +158,10 @@ export async function startAgent(
       nodeId: host.nodeId,
       storage: leaseFiles,
       door: ports.witnessDoor(),
-      uptimeMs: () => Deno.osUptime() * 1000,
+      uptimeMs,
+      bootId,
     },
+    onTime: (steadyMs) => host.onTime(steadyMs),
     onSession: (session) => {
       upgrader.confirm();
       toldHostname = session.hostname;

@@ -117,8 +117,8 @@ export function api(
     }),
     managerState: () => ({ leaderId: "node1", managers: [] }),
     managersHeard: () => Promise.resolve({ leaderId: "node1", managers: [] }),
-    read: (look: (view: MemoryStore) => unknown) =>
-      Promise.resolve({ value: look(store), stale: false }),
+    read: (look: (view: MemoryStore, nowMs: number) => unknown) =>
+      Promise.resolve({ value: look(store, Date.now()), stale: false }),
     // Refusals get no entry in the audit log, so a refused request leaves the store's index alone.
     call: (method: ControlMethod, args: never, _signal?: AbortSignal, actor?: string) =>
       control((context) =>

@@ -87,8 +87,8 @@ export class FakeCluster {
       }),
       managerState: managers,
       managersHeard: () => Promise.resolve(managers()),
-      read: (look: (view: MemoryStore) => unknown) =>
-        Promise.resolve({ value: look(this.store), stale: false }),
+      read: (look: (view: MemoryStore, nowMs: number) => unknown) =>
+        Promise.resolve({ value: look(this.store, Date.now()), stale: false }),
       call: (method: string, args: unknown, _signal: unknown, actor?: string) => {
         this.calls.push({ method, args, actor });
         return Promise.resolve(null);

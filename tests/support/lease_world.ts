@@ -45,6 +45,9 @@ export class LeaseWorld {
   reaches: (from: string, to: string) => boolean = () => true;
   /** Time for which the machine of `n1` was suspended. Its monotonic clock has missed this time. */
   sleptMs = 0;
+  /** How far the wall clocks of the nodes are ahead. */
+  aheadMs = 0;
+  bootId = "first";
   readonly #random = new SeededRandom(1);
   #term: AbortController | undefined;
 
@@ -157,7 +160,7 @@ export class LeaseWorld {
     const { time } = this;
     const sleptMs = () => nodeId === "n1" ? this.sleptMs : 0;
     const clock: Clock = {
-      now: () => time.now() + sleptMs(),
+      now: () => time.now() + sleptMs() + this.aheadMs,
       monotonic: () => time.monotonic(),
       after: (ms, run) => time.after(ms, run),
     };
@@ -166,6 +169,7 @@ export class LeaseWorld {
       storage: machine.storage,
       door: this.doors.of(nodeId),
       uptimeMs: () => time.monotonic() + sleptMs(),
+      bootId: () => this.bootId,
       clock,
       random: this.#random,
       logger,

@@ -10,7 +10,7 @@ import { listResponse } from "../long_lists.ts";
 export async function read<T>(
   context: Context,
   backend: Backend,
-  look: (view: View) => T,
+  look: (view: View, nowMs: number) => T,
 ): Promise<Response & TypedResponse<T, 200, "json">> {
   const { value, stale } = await backend.read(look, context.req.raw.signal);
   return readAnswer(context, value, stale);

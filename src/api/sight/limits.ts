@@ -20,7 +20,8 @@ const INFO_FIELDS = [
 export function narrowedBackend(backend: Backend, person: Person | undefined): Backend {
   if (!person?.hideOthers) return backend;
   return withMethods(backend, {
-    read: (read, signal) => backend.read((view) => read(seenBy(view, person)), signal),
+    read: (read, signal) =>
+      backend.read((view, nowMs) => read(seenBy(view, person), nowMs), signal),
   });
 }
 

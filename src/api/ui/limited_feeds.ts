@@ -90,13 +90,13 @@ function watchedAs(
   let report = (_: readonly Applied[]): void => {};
   let isPlanned = false;
   const read: Backend["read"] = (look, signal) =>
-    backend.read((whole) => {
+    backend.read((whole, nowMs) => {
       const view = seenBy(whole, person);
       const now = objectsIn(view, tables);
       const changes = shown ? changesBetween(shown, now) : [];
       shown = now;
       if (changes.length > 0) report(changes);
-      return look(view);
+      return look(view, nowMs);
     }, signal);
   const planComparison = () => {
     if (isPlanned) return;

@@ -62,6 +62,8 @@ export interface ControlFeature extends StoredFeature {
   beforeLevels?(tx: Transaction, levels: Levels, before: View): void;
   /** Corrects what may have changed since the backup from which the cluster was restored. */
   afterRestore?(tx: Transaction): void;
+  /** Moves the stored times from which the feature counts, because the cluster's time steps. */
+  afterClockStep?(tx: Transaction, stepMs: number): void;
   /** The images of services that no other registry has, so that backups must keep them. */
   ownImages?(view: View): OwnImage[];
   /** Runs after all machines were lost. The only node has got `files` of those images back. */

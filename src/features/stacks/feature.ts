@@ -48,6 +48,7 @@ import { readLocalNetwork, removeLocalNetwork } from "./networks/adapters/local_
 import { finishSharing } from "./networks/leader/finish_sharing.ts";
 import { shareRoutes } from "./networks/routes/share_routes.ts";
 import { sight } from "./core/sight.ts";
+import { stepStackTimes } from "./deploy/core/clock_step.ts";
 
 /**
  * Whether a stored version still needs a secret or config. A rollback restores configs, and the
@@ -87,6 +88,7 @@ export const stacks: Feature<Pick<Host, "engine" | "tasks">> = {
   beforeRemoval: carryOverRemoved,
   // A cluster that is restored from a backup gives up the deployments that await their verdict.
   afterRestore: endJudging,
+  afterClockStep: stepStackTimes,
   // After the loss of all machines, the project's files come from a backup, and containers may be
   // unable to read them. Services then keep the cluster's copies of such files.
   afterLoss(tx) {

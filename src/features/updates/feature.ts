@@ -6,7 +6,7 @@
 import type { NodeCalls } from "../../roles/exchange/node_calls.ts";
 import type { Feature } from "../feature.ts";
 import { registriesOf } from "./newer_images/adapters/registries.ts";
-import { forgetJobs } from "./safe_update/core/steps.ts";
+import { forgetJobs, stepTrialTimes } from "./safe_update/core/steps.ts";
 import { beginUpdate } from "./safe_update/core/begin_job.ts";
 import { methods } from "./core/methods.ts";
 import { checkUnattended, sharesOfPlan } from "./safe_update/core/covered_data.ts";
@@ -57,6 +57,7 @@ export const updates: Feature<{ readonly registries: Registries; readonly calls:
   afterConfigRemoval: forgetResults,
   // Runs when the whole cluster has come from a backup.
   afterRestore: forgetJobs,
+  afterClockStep: stepTrialTimes,
   problems: (view, nowMs) => [...problems(view, nowMs), ...updateProblems(view, nowMs)],
   // The notification about newer images.
   notice,

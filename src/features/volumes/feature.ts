@@ -50,6 +50,7 @@ import { dropCheck } from "./backups/checks/core/check_records.ts";
 import { checkRoutes } from "./backups/checks/routes/check_routes.ts";
 import { composeReaderOf } from "../../wiring/file_reader.ts";
 import { sight } from "./core/sight.ts";
+import { stepCopyTimes } from "./standby/core/copy_records.ts";
 
 export const volumes: Feature<OwnVolumes> = {
   name: "volumes",
@@ -109,6 +110,8 @@ export const volumes: Feature<OwnVolumes> = {
   reach: (view, change) => [...anchorReach(view, change), ...dataReach(view, change)],
   // Runs before a service's new spec is stored, and can refuse it.
   settle: refuseDuringRestore,
+  // Keeps the ages of standby copies when the cluster's time steps.
+  afterClockStep: stepCopyTimes,
   // A cluster that has come from a backup cannot trust its records of jobs, data and leases. The
   // jobs are dropped, and the `doubt…` functions mark the other records as unconfirmed.
   afterRestore(tx) {

@@ -80,6 +80,8 @@ export type FromDispatcher =
   }
   /** The answer to `stopping`. The announcement is stored by then. */
   | { readonly type: "stop-answer"; readonly answer: StopAnswer }
+  /** The cluster's time, at each heartbeat of a manager; see `cluster_clock.ts`. Since 0.7.0. */
+  | { readonly type: "time"; readonly steadyMs: number }
   /** Acknowledges the first `count` status messages of this session. */
   | { readonly type: "ack"; readonly count: number }
   | { readonly type: "assignments"; readonly assignments: Assignments }

@@ -85,6 +85,8 @@ export interface AgentOptions extends Runtime {
   /** Asks the leader what this node's tasks wait for. If absent, only local dependencies count. */
   readonly askAwaited?: () => Promise<Awaited>;
   readonly onSession: (session: Extract<FromDispatcher, { type: "session" }>) => void;
+  /** Gets the cluster's time, if this node is a manager. */
+  readonly onTime?: (steadyMs: number) => void;
   /** This node's certificate; its details are included in the node's description. */
   readonly tls?: OwnCertificate;
 }
@@ -452,6 +454,9 @@ export class Agent {
         }
         case "ack":
           this.#reporter.acknowledged(message.count);
+          break;
+        case "time":
+          this.#options.onTime?.(message.steadyMs);
           break;
         case "stop-answer":
           this.#announcer.answered(message.answer);

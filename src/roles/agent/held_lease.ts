@@ -1,13 +1,12 @@
 import { FleetError, messageOf } from "../../base/errors.ts";
 import {
   aged,
-  elapsedMs,
   killAfterMs,
   renewed,
   renewEveryMs,
   witnessesToRenew,
 } from "../../core/data/failover/lease.ts";
-import type { Moment, Renewal } from "../../core/data/failover/lease.ts";
+import type { Renewal } from "../../core/data/failover/lease.ts";
 import { decode, list, num, obj, opt, str } from "../../model/json.ts";
 import { LeaseTerms } from "../../model/data/lease.ts";
 import { overlaps } from "../../model/data/task_data.ts";
@@ -21,7 +20,14 @@ const TICK_MS = 1_000;
 const WITNESS_TIMEOUT_MS = 5_000;
 const CUT_OFF = "its node was cut off, and stopped it before its data fails over to a copy";
 
-const StoredRenewal = obj({ at: opt(obj({ wallMs: num, uptimeMs: num })), over: list(str) });
+/** 0.6.0 stores no `bootId`, and needs `wallMs`. */
+const StoredRenewal = obj({
+  at: opt(obj({ wallMs: num, uptimeMs: num })),
+  bootId: opt(str),
+  over: list(str),
+});
+/** Without a `bootId`, the renewal is of this boot if both clocks have advanced about equally. */
+const SAME_BOOT_MS = 5_000;
 
 interface Parts extends LeasePorts, Runtime {
   /** Asks the leader. Its answer, even a late one, calls {@link HeldLease.renew}. */
@@ -36,7 +42,7 @@ interface Parts extends LeasePorts, Runtime {
 export class HeldLease {
   readonly #parts: Parts;
   #terms: LeaseTerms | undefined;
-  #renewal: Renewal = { over: [] };
+  #renewal: Renewal = { atMs: -Infinity, over: [] };
   #isRenewing = false;
   #wasOver = false;
   #cancelTick: () => void = () => {};
@@ -50,10 +56,6 @@ export class HeldLease {
     return this.#terms;
   }
 
-  now(): Moment {
-    return { wallMs: this.#parts.clock.now(), uptimeMs: this.#parts.uptimeMs() };
-  }
-
   /** Resumes the lease of the previous agent process. Without a known renewal, it is over. */
   start(): void {
     const { storage, clock } = this.#parts;
@@ -62,7 +64,18 @@ export class HeldLease {
     this.#terms = decode(LeaseTerms, JSON.parse(text), "the lease");
     this.#cancelTick = clock.after(0, () => this.#tick());
     const renewal = storage.read("renewal");
-    if (renewal) this.#renewal = decode(StoredRenewal, JSON.parse(renewal), "the renewal");
+    if (renewal) this.#renewal = this.#decodeRenewal(renewal);
+  }
+
+  /** A reboot ends the lease, because nothing tells for how long the machine was off. */
+  #decodeRenewal(text: string): Renewal {
+    const { clock, uptimeMs, bootId } = this.#parts;
+    const { at, over, ...stored } = decode(StoredRenewal, JSON.parse(text), "the renewal");
+    if (!at) return { atMs: -Infinity, over };
+    const isSameBoot = stored.bootId === undefined
+      ? Math.abs((clock.now() - at.wallMs) - (uptimeMs() - at.uptimeMs)) < SAME_BOOT_MS
+      : stored.bootId === bootId();
+    return { atMs: isSameBoot && at.uptimeMs <= uptimeMs() ? at.uptimeMs : -Infinity, over };
   }
 
   /**
@@ -77,11 +90,11 @@ export class HeldLease {
     this.#terms = terms;
     this.#cancelTick();
     if (!terms) {
-      this.#renewal = { over: [] };
+      this.#renewal = { atMs: -Infinity, over: [] };
       return storage.write("renewal", undefined);
     }
     // The leader counts from the confirmation, which comes later.
-    this.#keep({ at: this.now(), over: this.#renewal.over });
+    this.#keep({ atMs: this.#parts.uptimeMs(), over: this.#renewal.over });
     this.#tick();
   }
 
@@ -93,28 +106,32 @@ export class HeldLease {
     return isEnough ? undefined : messageOf(failures[0]!.reason);
   }
 
-  renew(by: "leader" | "witnesses", askedAt: Moment): void {
+  renew(by: "leader" | "witnesses", askedMs: number): void {
     if (!this.#terms || this.#parts.signal.aborted) return;
     // Tasks that have outlived the lease must stop first: there may have been a failover.
     this.#age();
-    this.#keep(renewed(this.#renewal, this.#terms.data, { by, askedAt, now: this.now() }));
+    this.#keep(
+      renewed(this.#renewal, this.#terms.data, { by, askedMs, nowMs: this.#parts.uptimeMs() }),
+    );
   }
 
   banOf(names: readonly string[]): Ban | undefined {
     if (!this.#terms) return undefined;
-    const now = this.now();
-    const { over, at } = aged(this.#renewal, this.#terms.data, now);
+    const nowMs = this.#parts.uptimeMs();
+    const { over, atMs } = aged(this.#renewal, this.#terms.data, nowMs);
     const times = this.#terms.data
       .filter(({ Name }) => over.includes(Name) && names.some((name) => overlaps(name, Name)))
       .map(({ TakeOverMs }) => killAfterMs(TakeOverMs));
     if (times.length === 0) return undefined;
-    return { graceMs: Math.max(0, Math.min(...times) - elapsedMs(at, now)), reason: CUT_OFF };
+    return { graceMs: Math.max(0, Math.min(...times) - (nowMs - atMs)), reason: CUT_OFF };
   }
 
   #keep(renewal: Renewal): void {
-    this.#renewal = renewal;
+    const { storage, clock, uptimeMs, bootId } = this.#parts;
+    const { atMs, over } = this.#renewal = renewal;
+    const at = { uptimeMs: atMs, wallMs: clock.now() - (uptimeMs() - atMs) };
     try {
-      this.#parts.storage.write("renewal", JSON.stringify(renewal));
+      storage.write("renewal", JSON.stringify({ at, bootId: bootId(), over }));
     } catch (error) {
       // The next agent process then finds an older renewal, which is safe.
       this.#parts.logger.log("debug", "a renewal was not stored", { error: messageOf(error) });
@@ -123,7 +140,7 @@ export class HeldLease {
 
   #age(): void {
     if (!this.#terms) return;
-    const { over } = this.#renewal = aged(this.#renewal, this.#terms.data, this.now());
+    const { over } = this.#renewal = aged(this.#renewal, this.#terms.data, this.#parts.uptimeMs());
     if (over.length > 0 && !this.#wasOver) {
       const message = "no leader has renewed the lease: stopping the tasks that use this data";
       this.#parts.logger.log("warn", message, { data: over.join(", ") });
@@ -137,7 +154,7 @@ export class HeldLease {
     this.#cancelTick = this.#parts.clock.after(TICK_MS, () => this.#tick());
     this.#age();
     const isDue = this.#wasOver ||
-      elapsedMs(this.#renewal.at, this.now()) >= renewEveryMs(terms.data);
+      this.#parts.uptimeMs() - this.#renewal.atMs >= renewEveryMs(terms.data);
     if (!isDue || this.#isRenewing) return;
     this.#isRenewing = true;
     void this.#tryRenewal(terms).finally(() => this.#isRenewing = false);
@@ -145,13 +162,13 @@ export class HeldLease {
 
   async #tryRenewal(terms: LeaseTerms): Promise<void> {
     if (await this.#parts.hearsLeader() || this.#renewal.over.length === terms.data.length) return;
-    const askedAt = this.now();
+    const askedMs = this.#parts.uptimeMs();
     let missing = witnessesToRenew(terms.witnesses.length);
     // A lost manager is often a witness too, so the renewal does not wait for all answers.
     await Promise.allSettled(
       this.#ask(terms).map(async (hasLeader) => {
         if (await hasLeader || --missing !== 0 || this.#terms !== terms) return;
-        this.renew("witnesses", askedAt);
+        this.renew("witnesses", askedMs);
       }),
     );
   }

@@ -39,6 +39,8 @@ export interface LeasePorts {
   readonly door: WitnessDoor;
   /** The time since the machine booted, including the time for which it was suspended. */
   readonly uptimeMs: () => number;
+  /** Differs after each boot of the machine. */
+  readonly bootId: () => string;
 }
 
 /** Keeps the records in memory, for tests and simulation. */

@@ -153,10 +153,10 @@ export class NodeLeases {
 
   /** Whether the leader answers now. An open session proves nothing: it can be half-open. */
   hearsLeader(): Promise<boolean> {
-    const askedAt = this.#held.now();
+    const askedMs = this.#parts.uptimeMs();
     this.#ping ??= this.#parts.ping().then((isHeard) => {
       this.#ping = undefined;
-      if (isHeard) this.#held.renew("leader", askedAt);
+      if (isHeard) this.#held.renew("leader", askedMs);
       for (const tell of this.#listeners) tell(isHeard);
       return isHeard;
     });

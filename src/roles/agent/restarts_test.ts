@@ -63,6 +63,7 @@ async function nodeWith(tasks: Task[], more: Assignment[] = [], hasOldManagers =
         storage: { read: (key) => key === "terms" ? JSON.stringify(LEASE) : undefined, write() {} },
         door: { open: () => 0, close() {}, ask: async () => false },
         uptimeMs: () => clock.monotonic(),
+        bootId: () => "boot",
       },
       onSession() {},
     });

@@ -38,6 +38,7 @@ async function rebooted(tasks: Task[], more: Assignment[] = []) {
         storage: { read: (record) => record === "terms" ? terms : undefined, write() {} },
         door: { open: () => 0, close() {}, ask: async () => false },
         uptimeMs: () => clock.monotonic(),
+        bootId: () => "boot",
       },
       askAwaited: async () => leader.awaited ?? Promise.reject(new Error("no answer")),
       onSession() {},

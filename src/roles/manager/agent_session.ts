@@ -209,6 +209,10 @@ export class AgentSession {
     this.#send({ type: "stop-answer", answer });
   }
 
+  tellTime(steadyMs: number): void {
+    this.#send({ type: "time", steadyMs });
+  }
+
   acknowledge(): void {
     this.#send({ type: "ack", count: ++this.#statuses });
   }

@@ -82,6 +82,8 @@ export interface DispatcherOptions extends SessionOptions, NewerNodesOptions {
   readonly machineAnswers?: MachineAnswers;
   /** Resolves once a quorum has confirmed that this manager still leads. */
   readonly confirmLead?: () => Promise<void>;
+  /** The cluster's time, which any manager must have when it answers a read or takes the lead. */
+  readonly steadyMs?: () => number;
   /** Set if this leader was elected after an outage of the managers. */
   readonly followsOutage?: boolean;
   /** The default is {@link MAX_WAITING_WRITES}. */
@@ -181,6 +183,7 @@ export class DispatcherServer implements LeaderWork {
         if (!message) continue;
         if (message.type === "heartbeat") this.#heartbeat(session, message);
         else await this.#receive(session, message, addr);
+        if (message.type === "heartbeat" || message.type === "hello") this.#maybeTellTime(session);
       }
     } catch (error) {
       // Send the reason, or the node would only see the end of the stream.
@@ -208,6 +211,12 @@ export class DispatcherServer implements LeaderWork {
     if (!/^(127\.|::1$)/.test(seen)) return seen;
     const advertised = this.#options.managers().find((each) => each.nodeId === nodeId)?.addr;
     return advertised ? parseHostPort(advertised, 0).host : seen;
+  }
+
+  #maybeTellTime(session: AgentSession): void {
+    const { store, steadyMs } = this.#options;
+    const isManager = store.get("node", session.nodeId)?.Role === "manager";
+    if (steadyMs && isManager) session.tellTime(steadyMs());
   }
 
   onHeartbeat(listener: HeartbeatListener): void {

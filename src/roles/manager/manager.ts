@@ -39,6 +39,8 @@ import { WriteContext } from "./write_context.ts";
 import type { ContextExtras } from "./write_context.ts";
 import { Writer } from "./writer.ts";
 import type { MeasuredRuntime } from "../runtime.ts";
+import { ClusterClock } from "./cluster_clock.ts";
+import type { MachineClocks } from "./cluster_clock.ts";
 
 export type RaftInbox = link.RaftInbox<Message>;
 export type ManagerTransport = link.RaftTransport<Message>;
@@ -46,6 +48,7 @@ export type ManagerTransport = link.RaftTransport<Message>;
 export interface ManagerOptions
   extends
     MeasuredRuntime,
+    MachineClocks,
     Pick<MembershipOptions, "nodeId" | "addr" | "tickMs" | "knownManagers" | "joinedIndex"> {
   readonly log: RaftLog & MemoryRecordStorage;
   readonly openTransport: (inbox: RaftInbox, run: link.Run) => ManagerTransport;
@@ -97,6 +100,7 @@ export class Manager {
   readonly runner: RaftRunner;
   readonly control: ControlCalls;
   readonly #options: ManagerOptions;
+  readonly clock: ClusterClock;
   readonly #transport: ManagerTransport;
   readonly #leaderCalls: LeaderCalls;
   readonly #memory: MemberMemory;
@@ -114,6 +118,7 @@ export class Manager {
   constructor(options: ManagerOptions) {
     this.#options = options;
     this.store = new MemoryStore(options.features);
+    this.clock = new ClusterClock(options, this.store);
     this.#outages = new Outages(options.clock);
     this.#membership = new Membership({
       ...options,
@@ -189,7 +194,8 @@ export class Manager {
         onFailure: (error) => options.onFailure(error),
       },
     });
-    const { clock, tracer, defer } = options;
+    const { tracer, defer } = options;
+    const { clock } = this;
     this.writer = new Writer({ store: this.store, proposer: this.runner, clock, tracer, defer });
     this.#leaderCalls = new LeaderCalls({
       ...options,
@@ -375,7 +381,8 @@ export class Manager {
    * Reads the store linearizably. When no majority answers, reads this node's own state, which may
    * be stale.
    */
-  async read<T>(read: (view: View) => T): Promise<{ value: T; stale: boolean }> {
+  async read<T>(readAt: (view: View, nowMs: number) => T): Promise<{ value: T; stale: boolean }> {
+    const read = (view: View) => readAt(view, this.clock.now());
     let stale = false;
     try {
       await this.runner.readBarrier(READ_TIMEOUT_MS);
@@ -463,6 +470,7 @@ export class Manager {
 
   #startLeaderWork(group: Group): LeaderWork {
     const { clock, logger, nodeId } = this.#options;
+    group.go("clock", (signal) => this.clock.lead(this.writer, signal));
     group.go("role manager", (signal) =>
       runRoleManager({
         nodeId,

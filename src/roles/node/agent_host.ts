@@ -68,6 +68,7 @@ export function agentHost(options: FleetNodeOptions, running: Running): AgentHos
     tlsInfo: () => tlsInfo(running.credentials.current(), clock.now()),
     onTlsChange: (listener) => running.credentials.onChange(listener),
     onUnreached: () => running.search.begin(),
+    onTime: (steadyMs) => running.manager?.clock.tell(steadyMs),
     onSession: ({ managers, role, renewCertificate, trustRoot, tunnel }) => {
       running.tunnel.tell(tunnel);
       running.search.end();

@@ -146,7 +146,7 @@ export class FleetNode implements Backend {
     return (await this.read((view) => clusterOf(view)?.UnlockKey ?? "")).value;
   }
 
-  async read<T>(read: (view: View) => T): Promise<{ value: T; stale: boolean }> {
+  async read<T>(read: (view: View, nowMs: number) => T): Promise<{ value: T; stale: boolean }> {
     return await this.#manager().read(read);
   }
 

@@ -31,6 +31,8 @@ export interface AgentHost {
   managers(): readonly string[];
   /** Called whenever the leader was not reached. */
   onUnreached(): void;
+  /** Called when the leader tells the cluster's time, which only managers get. */
+  onTime(steadyMs: number): void;
   /** Called when a session reports the managers and this node's role. */
   onSession(session: {
     managers: readonly { nodeId: string; addr: string }[];
@@ -54,7 +56,10 @@ export interface FleetNodeOptions
   extends
     Pick<Backend, "findPerson" | "registryLogin">,
     MeasuredRuntime,
-    Pick<ManagerOptions, "trust" | "random" | "defer" | "tickMs" | "features" | "startLeaderWork"> {
+    Pick<
+      ManagerOptions,
+      "trust" | "random" | "uptimeMs" | "defer" | "tickMs" | "features" | "startLeaderWork"
+    > {
   readonly build: Backend["build"];
   readonly files: StateFiles;
   /** Encrypts the keys in `files` with the cluster's unlock key. */

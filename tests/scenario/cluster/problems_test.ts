@@ -59,7 +59,7 @@ Deno.test("a list that no quorum has confirmed begins with the lost quorum", asy
   const { app } = api({
     backend: {
       managersHeard,
-      read: (look) => Promise.resolve({ value: look(storeWith({})), stale: true }),
+      read: (look) => Promise.resolve({ value: look(storeWith({}), Date.now()), stale: true }),
     },
   });
   assert.equal((await (await app(request())).json()).Problems[0].Kind, "quorum-lost");

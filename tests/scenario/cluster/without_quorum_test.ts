@@ -17,7 +17,8 @@ Deno.test("without a majority, only nodes that a manager can reach are shown as 
   ];
   const states = async (stale: boolean) => {
     const backend = {
-      read: (look: (view: View) => unknown) => Promise.resolve({ value: look(view), stale }),
+      read: (look: (view: View, nowMs: number) => unknown) =>
+        Promise.resolve({ value: look(view, Date.now()), stale }),
       managersHeard: () => Promise.resolve({ leaderId: "", managers }),
     } as unknown as Partial<Backend>;
     const response = await api({ backend }).app(new Request("http://fleet/v1.41/nodes"));

@@ -204,7 +204,7 @@ async function attached(stdin: string) {
   assert.equal(cluster.task(id).Status.State, "ready", "it waits for its client");
   const [[near, far], [toNode, container]] = [duplexPair(), duplexPair()];
   const backend: Partial<Backend> = {
-    read: (read) => Promise.resolve({ value: read(cluster.store), stale: false }),
+    read: (read) => Promise.resolve({ value: read(cluster.store, Date.now()), stale: false }),
     call: (method, args) => Promise.resolve(cluster.perform(method, args)),
     watch: (listener) => cluster.store.onApply(listener),
     exchange: () => Promise.resolve(toNode),

@@ -20,7 +20,7 @@ export class LiveWorld implements AsyncDisposable {
 
   private constructor(readonly sim: StackWorld) {
     const backend: Partial<Backend> = {
-      read: (look) => Promise.resolve({ value: look(sim.store), stale: false }),
+      read: (look) => Promise.resolve({ value: look(sim.store, Date.now()), stale: false }),
       call: (method, args) => {
         this.#waits++;
         return sim.managers.call(method, args).finally(() => this.#waits--);

@@ -85,6 +85,40 @@ Deno.test("no copy takes over while the machine answers without its agent", asyn
   assert(w.hasTakenOver);
 });
 
+Deno.test("a step of the wall clock neither ends a lease nor extends it", async () => {
+  const w = await started(3);
+  w.aheadMs = 10 * MINUTE;
+  await w.pass(MINUTE);
+  assert(w.writes);
+  w.cut("n1");
+  await w.stopAgent("n1");
+  w.aheadMs = -10 * MINUTE;
+  await w.startAgent("n1");
+  await w.pass(25_000);
+  assert(w.writes);
+  await w.pass(17_000);
+  assert(!w.writes);
+});
+
+Deno.test("a reboot ends the lease, and an upgrade from 0.6.0 does not", async () => {
+  const w = await started(3);
+  w.cut("n1");
+  await w.stopAgent("n1");
+  const { storage } = w.machines.get("n1")!;
+  const renewal = storage.read("renewal")!;
+  storage.write("renewal", JSON.stringify({ ...JSON.parse(renewal), bootId: undefined }));
+  await w.startAgent("n1");
+  await w.pass(2_000);
+  assert(w.writes);
+
+  await w.stopAgent("n1");
+  storage.write("renewal", renewal);
+  w.bootId = "second";
+  await w.startAgent("n1");
+  await w.pass(2_000);
+  assert(!w.writes);
+});
+
 Deno.test("the deadline holds across a restart of the agent and a suspension", async () => {
   const w = await started(3);
   w.cut("n1");

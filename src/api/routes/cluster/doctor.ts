@@ -107,10 +107,11 @@ async function problems(c: Context, backend: Backend, person: Person | undefined
   const { signal } = c.req.raw;
   const known = { ...await backend.managersHeard(signal), selfId: backend.localState().nodeId };
   const list = (stale: boolean) =>
-    backend.read((view) => {
-      const nowMs = Date.now();
-      return ownProblems(view, person, (seen) => listProblems(seen, nowMs, { ...known, stale }));
-    }, signal);
+    backend.read(
+      (view, nowMs) =>
+        ownProblems(view, person, (seen) => listProblems(seen, nowMs, { ...known, stale })),
+      signal,
+    );
   const { value, stale } = await list(false);
   if (!stale) return c.json(value);
   // The read may be the first sign that the quorum is lost.

@@ -49,7 +49,8 @@ async function ask(
   } as unknown as View;
   const app = new Hono();
   const backend = {
-    read: (what: (view: View) => unknown) => Promise.resolve({ value: what(view) }),
+    read: (what: (view: View, nowMs: number) => unknown) =>
+      Promise.resolve({ value: what(view, Date.now()) }),
   };
   const parts = { backend, probe: () => Promise.resolve(probed) } as unknown as RouteParts;
   for (const { path, serve } of doctorRoutes) app.get(path, (c) => serve(c, parts));

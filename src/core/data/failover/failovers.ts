@@ -184,7 +184,9 @@ const isStillInUse = (view: View, { names, from }: CopiedSet): boolean =>
   usersOn(view, names, from).some(({ Status }) => isOnNode(Status.State));
 
 function hasJustRejoined(view: View, nodeName: string, nowMs: number): boolean {
-  return [...view.nodesNamed(nodeName)].some((node) => nowMs - timeMs(node.CreatedAt) < REJOIN_MS);
+  // `CreatedAt` is in the future after the clock was set back.
+  const isNew = (node: Node) => Math.abs(nowMs - timeMs(node.CreatedAt)) < REJOIN_MS;
+  return [...view.nodesNamed(nodeName)].some(isNew);
 }
 
 function isDownLongEnough(

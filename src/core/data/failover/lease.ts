@@ -43,32 +43,20 @@ function stopAfterMs(failoverMs: number): number {
 export const renewEveryMs = (data: readonly LeasedData[]): number =>
   Math.min(MAX_RENEWAL_MS, ...data.map(({ TakeOverMs }) => TakeOverMs / 10));
 
-/** A time on both clocks that keep counting while the agent is stopped or the machine sleeps. */
-export interface Moment {
-  readonly wallMs: number;
-  readonly uptimeMs: number;
-}
-
-/**
- * The time between two moments, by the clock that has advanced more. It is infinite after a reboot,
- * and without `from`.
- */
-export function elapsedMs(from: Moment | undefined, to: Moment): number {
-  if (!from || to.uptimeMs < from.uptimeMs) return Infinity;
-  return Math.max(to.wallMs - from.wallMs, to.uptimeMs - from.uptimeMs);
-}
-
 /** What a node knows about the renewals of its lease. */
 export interface Renewal {
-  /** When the node sent the question whose answers renewed the lease. Absent before any renewal. */
-  readonly at?: Moment;
+  /**
+   * When the node sent the question whose answers renewed the lease; `-Infinity` if no renewal is
+   * known. It is the machine's uptime, which counts while the agent is stopped or the machine sleeps.
+   */
+  readonly atMs: number;
   /** The names of the data whose lease is over. */
   readonly over: readonly string[];
 }
 
 /** Ends the lease of the data whose time has run out. */
-export function aged(renewal: Renewal, data: readonly LeasedData[], now: Moment): Renewal {
-  const ageMs = elapsedMs(renewal.at, now);
+export function aged(renewal: Renewal, data: readonly LeasedData[], nowMs: number): Renewal {
+  const ageMs = nowMs - renewal.atMs;
   const over = data.filter(({ Name, TakeOverMs }) =>
     renewal.over.includes(Name) || ageMs >= stopAfterMs(TakeOverMs)
   );
@@ -76,19 +64,19 @@ export function aged(renewal: Renewal, data: readonly LeasedData[], now: Moment)
 }
 
 /**
- * Renews a lease from the moment `askedAt`, at which the node sent its question. Only the leader
+ * Renews a lease from the uptime `askedMs`, at which the node sent its question. Only the leader
  * revives a lease that is over, because witnesses do not know whether there was a failover
  * meanwhile.
  */
 export function renewed(
   renewal: Renewal,
   data: readonly LeasedData[],
-  { by, askedAt, now }: { by: "leader" | "witnesses"; askedAt: Moment; now: Moment },
+  { by, askedMs, nowMs }: { by: "leader" | "witnesses"; askedMs: number; nowMs: number },
 ): Renewal {
   // Answers can arrive out of order, and a late one must not set the renewal back.
-  const isNewer = elapsedMs(askedAt, now) <= elapsedMs(renewal.at, now);
-  const over = by === "leader" ? [] : aged(renewal, data, now).over;
-  return aged({ at: isNewer ? askedAt : renewal.at!, over }, data, now);
+  const atMs = Math.max(askedMs, renewal.atMs);
+  const over = by === "leader" ? [] : aged(renewal, data, nowMs).over;
+  return aged({ atMs, over }, data, nowMs);
 }
 
 /**

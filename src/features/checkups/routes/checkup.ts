@@ -38,7 +38,7 @@ export const checkupRoute = (witness: (signal: AbortSignal) => Witness): Route =
       }
       const after = await managers();
       const { value: listed } = await backend.read(
-        (view) => listProblems(view, Date.now(), after),
+        (view, nowMs) => listProblems(view, nowMs, after),
         signal,
       );
       const answer: ProblemList = withFreshChecks(listed, round.withRules);

@@ -20,7 +20,7 @@ export const floatingRoutes: readonly Route[] = [
     right: "see",
     sight: "view",
     dashboard: "read-only",
-    serve: (c, { backend }) => read(c, backend, (view) => listFloating(view, Date.now())),
+    serve: (c, { backend }) => read(c, backend, (view, nowMs) => listFloating(view, nowMs)),
   }),
   route("POST /fleet/floating", "Add a floating address, or change its nodes", {
     body: [AddBody, "floating address"],

@@ -51,7 +51,7 @@ export const jobRoutes: readonly Route[] = [
       right: "see",
       sight: "view",
       dashboard: "read-only",
-      serve: (c, { backend }) => read(c, backend, (view) => listJobs(view, Date.now())),
+      serve: (c, { backend }) => read(c, backend, (view, nowMs) => listJobs(view, nowMs)),
     },
   ),
   // The guard has checked the person's rights to the stack.

@@ -95,6 +95,7 @@ export class Machine {
           storage: new MemoryLeaseStorage(),
           door: this.world.witnessDoors.of(id),
           uptimeMs: () => time.monotonic() - this.bootedMs,
+          bootId: () => String(this.bootedMs),
         },
         answers: { answer: async (path, signal) => answer(this, path, signal) },
         listVolumes: async () => volumeNames(this),

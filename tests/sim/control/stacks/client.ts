@@ -27,8 +27,8 @@ export class StackClient {
   ) {
     const backend = {
       localState: () => ({ state: "active", nodeId, manager: true }),
-      read: (look: (view: unknown) => unknown) =>
-        Promise.resolve({ value: look(managers.truth), stale: false }),
+      read: (look: (view: unknown, nowMs: number) => unknown) =>
+        Promise.resolve({ value: look(managers.truth, managers.clock.now()), stale: false }),
       call: (method: never, args: never) => passWhile(managers.call(method, args)),
       ...more,
     };

@@ -24,9 +24,9 @@ export const standbyRoutes: readonly Route[] = [
     sight: "stack",
     dashboard: "read-only",
     serve: (c, { backend }) =>
-      read(c, backend, (view) => {
+      read(c, backend, (view, nowMs) => {
         checkAppExists(view, stackIn(c));
-        return standbyState(view, stackIn(c), Date.now());
+        return standbyState(view, stackIn(c), nowMs);
       }),
   }),
   // Like a move, a standby puts data on other nodes, so the right to deploy is not enough.

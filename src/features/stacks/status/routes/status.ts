@@ -30,7 +30,7 @@ export const statusRoutes: readonly Route[] = [
       const { signal } = c.req.raw;
       const managers = await backend.managersHeard(signal);
       const { value, stale } = await backend.read(
-        (view) => ownStatus(view, person, clusterStatus(view, Date.now(), managers)),
+        (view, nowMs) => ownStatus(view, person, clusterStatus(view, nowMs, managers)),
         signal,
       );
       return readAnswer(c, { ...value, HasLeader: !stale }, stale);

@@ -24,6 +24,7 @@ import { heldDeployment, specsOf } from "../model/held_deployment.ts";
 import { pastField } from "../../undo/core/return_to_checkpoint.ts";
 import { beginUndo } from "../../undo/core/undo_steps.ts";
 import { beginTrial } from "./begin_trial.ts";
+import { steppedTime } from "../../../../model/cluster/clock_steps.ts";
 
 /**
  * Ends the step `prepare`: closes the entrances, and begins to stop the services. A stack without
@@ -85,5 +86,13 @@ export function forgetJobs(tx: Transaction): void {
   for (const { ID: stack, Job } of [...tx.all("update")]) {
     if (Job) releaseServices(tx, stack, { areStopped: false });
     changeRecord(tx, stack, { Checkpoint: undefined });
+  }
+}
+
+/** Keeps the time limits of trials as long as they were, when the cluster's time steps. */
+export function stepTrialTimes(tx: Transaction, stepMs: number): void {
+  for (const { ID: stack, Job } of [...tx.all("update")]) {
+    if (!Job?.JudgedUntil) continue;
+    changeRecord(tx, stack, { Job: { ...Job, JudgedUntil: steppedTime(Job.JudgedUntil, stepMs) } });
   }
 }

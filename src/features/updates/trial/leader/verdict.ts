@@ -71,9 +71,9 @@ interface Poll {
 /** Polls until the new version has worked for long enough, or has failed. */
 export async function verdict(run: Run): Promise<Verdict> {
   const { store, clock, stack, job, signal } = run;
-  const timeoutAtMs = timeMs(job.JudgedUntil);
+  const leftMs = timeMs(job.JudgedUntil) - clock.now();
   // After the deadline, the first poll with any failure ends the trial.
-  const deadlineMs = clock.now() < timeoutAtMs ? timeoutAtMs : clock.now() + RETURN_MS;
+  const deadlineMs = clock.monotonic() + (leftMs > 0 ? leftMs : RETURN_MS);
   let trial: Trial = { passesAtMs: clock.monotonic() + TRIAL_MS };
 
   for (;; await sleep(clock, POLL_MS, signal)) {
@@ -106,7 +106,7 @@ async function pollServices(
   deadlineMs: number,
 ): Promise<Poll> {
   const beganMs = run.clock.monotonic();
-  const isPastDeadline = run.clock.now() >= deadlineMs;
+  const isPastDeadline = beganMs >= deadlineMs;
   const observations = await observeServices(run, deployment);
   return { beganMs, isPastDeadline, observations, ...summarize(observations, trial.observations) };
 }

@@ -56,7 +56,10 @@ export const volumeRoutes: readonly Route[] = [
       // `own` is the unrestricted backend. Recording the nodes' answers is no change by the person.
       const name = await dataNameOf(own, c.req.param("name"), c.req.raw.signal);
       if (!person?.hideOthers) await ensureReported(own, name, c.req.raw.signal);
-      const { value } = await backend.read((view) => volumeDetails(view, name), c.req.raw.signal);
+      const { value } = await backend.read(
+        (view, nowMs) => volumeDetails(view, name, nowMs),
+        c.req.raw.signal,
+      );
       return c.json(value);
     },
   }),
@@ -147,7 +150,7 @@ export const volumeRoutes: readonly Route[] = [
 ];
 
 /** The volume's record, with its rows in the list of volumes, its services and its failovers. */
-function volumeDetails(view: View, name: string) {
+function volumeDetails(view: View, name: string, nowMs: number) {
   const volume = foundVolume(view, name);
   const { Reserved, ...record } = volume;
   return {
@@ -155,10 +158,10 @@ function volumeDetails(view: View, name: string) {
     // Clients know a stack's reservation of the volume only in the form of a job.
     ...(Reserved && { Job: inLevel3Form(Reserved) }),
     Name: name,
-    Data: listVolumes(view, Date.now()).filter((row) => row.Name === name),
+    Data: listVolumes(view, nowMs).filter((row) => row.Name === name),
     Services: servicesWith(view, name),
     With: companionsOf(view, volume),
-    ...failoverNotes(view, volume),
+    ...failoverNotes(view, volume, nowMs),
   };
 }
 
@@ -223,11 +226,11 @@ function companionsOf(view: View, volume: Volume): string[] {
  * lease, so they stop their tasks by themselves if they are cut off. `MayStillRun` warns of nodes
  * that are down, but may still write.
  */
-function failoverNotes(view: View, volume: Volume) {
+function failoverNotes(view: View, volume: Volume, nowMs: number) {
   const sets = sourcesOf(volume).flatMap((id) => copiedSetOf(view, volume.ID, id) ?? []);
-  const TakeOverNotes = sets.flatMap((set) => failoverNote(view, set, Date.now()) ?? []);
-  const MayStillRun = sets.flatMap((set) => mayStillRun(view, set, Date.now()) ?? []);
-  const LeasedOn = sets.filter((set) => hasCurrentLease(view, set, Date.now()))
+  const TakeOverNotes = sets.flatMap((set) => failoverNote(view, set, nowMs) ?? []);
+  const MayStillRun = sets.flatMap((set) => mayStillRun(view, set, nowMs) ?? []);
+  const LeasedOn = sets.filter((set) => hasCurrentLease(view, set, nowMs))
     .map(({ from }) => nameOfNode(view, from));
   return {
     ...(LeasedOn.length > 0 ? { LeasedOn } : {}),

@@ -84,19 +84,19 @@ export const stackDataRoutes: readonly Route[] = [
     sight: "view",
     dashboard: "read-only",
     serve: (c, { backend }) =>
-      read(c, backend, (view) => stackStatus(view, stackIn(c), Date.now())),
+      read(c, backend, (view, nowMs) => stackStatus(view, stackIn(c), nowMs)),
   }),
   route("GET /fleet/stack-data", "List the data, schedules and last backups of all stacks", {
     right: "see",
     sight: "view",
     dashboard: "read-only",
-    serve: (c, { backend }) => read(c, backend, (view) => stackStatuses(view, Date.now())),
+    serve: (c, { backend }) => read(c, backend, (view, nowMs) => stackStatuses(view, nowMs)),
   }),
   route("GET /fleet/backup-schedules", "List the schedules of backups", {
     right: "see",
     sight: "view",
     dashboard: "read-only",
-    serve: (c, { backend }) => read(c, backend, (view) => backupSchedules(view, Date.now())),
+    serve: (c, { backend }) => read(c, backend, (view, nowMs) => backupSchedules(view, nowMs)),
   }),
   route("GET /fleet/repository/stacks", "List the backups of all stacks", {
     dashboard: "operator",

@@ -4,7 +4,8 @@
  * list the nodes that have the data itself.
  */
 import { FleetError } from "../../../../base/errors.ts";
-import { timeMs } from "../../../../model/meta.ts";
+import { steppedTime } from "../../../../model/cluster/clock_steps.ts";
+import { timeMs, timeText } from "../../../../model/meta.ts";
 import { COPY_LOSS_LEVEL } from "../../../../model/data/data_loss.ts";
 import type { CopyLosses } from "../../../../model/data/data_loss.ts";
 import { COPY_PACE_LEVEL } from "../../../../model/data/volume.ts";
@@ -72,7 +73,8 @@ export function recordCopy(
   { tx, nowMs }: ControlContext,
   args: ControlArgs<"volume.copied">,
 ): null {
-  const { name, copy, problem, lacksRoom, failedLastFrom, lost, others = {}, settled = {} } = args;
+  const copy = args.copy && notAfter(args.copy, nowMs);
+  const { name, problem, lacksRoom, failedLastFrom, lost, others = {}, settled = {} } = args;
   const losses = managerBelow(tx, "volumes", COPY_LOSS_LEVEL) ? [] : args.losses ?? [];
   const sizes: [string, number][] = [[name, copy?.Bytes ?? 0], ...Object.entries(others)];
   for (const [volumeName, Bytes] of sizes) {
@@ -107,6 +109,19 @@ function lossOf(name: string, losses: CopyLosses): Pick<VolumeCopy, "Lost"> {
 function storableCopy(view: View, copy: VolumeCopy): VolumeCopy {
   const { Costs: _, ...withoutCosts } = copy;
   return managerBelow(view, "volumes", COPY_PACE_LEVEL) ? withoutCosts : copy;
+}
+
+/** A copy's time is in the future if the clock was set back while the copy ran. */
+const notAfter = (copy: VolumeCopy, nowMs: number): VolumeCopy =>
+  timeMs(copy.At) > nowMs ? { ...copy, At: timeText(nowMs) } : copy;
+
+/** Keeps the ages of all copies as they were, when the cluster's time steps. */
+export function stepCopyTimes(tx: ControlContext["tx"], stepMs: number): void {
+  for (const volume of [...tx.all("volume")]) {
+    if (!volume.Copies?.length) continue;
+    const Copies = volume.Copies.map((copy) => ({ ...copy, At: steppedTime(copy.At, stepMs) }));
+    tx.update("volume", { ...volume, Copies });
+  }
 }
 
 /** Notes the node's last copy of stopped data, unless a task could start during that copy. */

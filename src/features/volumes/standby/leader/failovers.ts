@@ -83,7 +83,9 @@ export class Failovers {
     );
     if (isDecided) this.#startAdoptions(signal);
     for (const { op, table, object } of changes) {
-      if (op !== "remove" || table !== "node" || object.Status.State === "down") continue;
+      if (table !== "node") continue;
+      this.#lapses.noteChange(object);
+      if (op !== "remove" || object.Status.State === "down") continue;
       this.#stopsUntil.set(object.ID, clock.monotonic() + REMOVED_MS);
     }
   }

@@ -23,7 +23,7 @@ export class Lapses {
   readonly #machineAnswers: MachineAnswers | undefined;
   /**
    * Since when this leader has had no sign of each node, in monotonic time, by {@link keyOf}.
-   * `DownSince` is of no use here, because it can come from the clock of another leader. Each
+   * `DownSince` is of no use here, because an earlier leader may have renewed the lease since. Each
    * measurement drops old entries.
    */
   #silentSince = new Map<string, number>();
@@ -31,6 +31,11 @@ export class Lapses {
   constructor(work: VolumeWork, machineAnswers: MachineAnswers | undefined) {
     this.#work = work;
     this.#machineAnswers = machineAnswers;
+  }
+
+  /** Call this at each change of a node. A node that is not down ends its count. */
+  noteChange(node: Node): void {
+    if (node.Status.State !== "down") this.#silentSince.delete(keyOf(node));
   }
 
   /** Returns the lapses by node id. Calls must not overlap. */
@@ -70,7 +75,7 @@ export class Lapses {
       return undefined;
     }
     const beganMs = clock.monotonic();
-    const downMs = beganMs - this.#silentSince.get(keyOf(node))!;
+    const downMs = beganMs - (this.#silentSince.get(keyOf(node)) ?? beganMs);
     if (downMs < leaseMs) {
       await this.#recordDoubt(node, undefined);
       return undefined;
@@ -116,5 +121,5 @@ function shortestLeases(view: View): Map<string, number> {
   return shortestMs;
 }
 
-/** Identifies one outage under one lease, so that a new outage or lease starts the count again. */
-const keyOf = ({ ID, DownSince, Lease }: Node) => `${ID} ${DownSince} ${Lease?.ID}`;
+/** A new lease starts the count again. */
+const keyOf = ({ ID, Lease }: Node) => `${ID} ${Lease?.ID}`;

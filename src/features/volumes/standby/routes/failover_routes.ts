@@ -16,10 +16,13 @@ export const failoverRoutes: readonly Route[] = [
     dashboard: "operator",
     async serve(c, { backend }) {
       // The plans depend on whether the read has found a leader. Nothing is awaited after it.
-      const { value: view, stale } = await backend.read((view) => view, c.req.raw.signal);
+      const { value, stale } = await backend.read(
+        (view, nowMs) => ({ view, nowMs }),
+        c.req.raw.signal,
+      );
       const { managers } = backend.managerState();
       const selfId = backend.localState().nodeId;
-      return c.json(failoverPlans(view, { selfId, managers, stale }, Date.now()));
+      return c.json(failoverPlans(value.view, { selfId, managers, stale }, value.nowMs));
     },
   }),
   route("POST /fleet/stacks/:stack/failover", "Replace all of a stack's lost data with copies", {
@@ -42,9 +45,9 @@ async function failOver(
   app: string,
   signal: AbortSignal,
 ): Promise<AppFailoverPlan> {
-  const decide = (view: View) => {
+  const decide = (view: View, nowMs: number) => {
     checkStackExists(view, app);
-    const plan = failoverPlan(view, app, { nowMs: Date.now(), silent: [] });
+    const plan = failoverPlan(view, app, { nowMs, silent: [] });
     return { plan, failover: appFailover(view, app) };
   };
   const { value: { plan, failover } } = await backend.read(decide, signal);

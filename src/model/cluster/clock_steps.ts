@@ -1,0 +1,14 @@
+/** The steps of the cluster's time; see `roles/manager/cluster_clock.ts`. */
+import { timeMs, timeText } from "../meta.ts";
+import { clusterOf } from "../view.ts";
+import type { View } from "../view.ts";
+
+/** The level of the kernel that stores them. */
+export const CLOCK_STEPS_LEVEL = 7;
+
+/** The sum of all steps so far. */
+export const clockStepsMs = (view: View): number => clusterOf(view)?.ClockStepsMs ?? 0;
+
+/** The same moment, as a clock that has stepped by `stepMs` names it. */
+export const steppedTime = (time: string, stepMs: number): string =>
+  timeText(timeMs(time) + stepMs);
