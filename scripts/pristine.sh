@@ -81,6 +81,7 @@ alone() {
 
 # Containers do not start in a chroot, so use pivot_root. The shell stays as process 1, which has to reap
 # orphans. /run/lock is shared, because all labs of a machine use one lock to choose their subnets.
+# /tmp is in memory, as on Debian 13.
 ENTER='
 set -e
 root=$0
@@ -88,6 +89,7 @@ mount --bind "$root" "$root"
 for folder in sys dev; do mount --rbind "/$folder" "$root/$folder"; done
 mount -t proc proc "$root/proc"
 mount -t tmpfs -o mode=0755 run "$root/run"
+mount -t tmpfs -o mode=1777,nosuid,nodev tmp "$root/tmp"
 mkdir -p /run/lock "$root/run/lock" "$root/old"
 mount --bind /run/lock "$root/run/lock"
 cd "$root"

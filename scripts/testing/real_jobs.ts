@@ -40,6 +40,12 @@ const ALONE: readonly string[] = [
 /** This emulated machine uses less than one core. */
 const ONE_CORE = "vm/mesh_kernel";
 
+/**
+ * The temporary folders of these jobs stand for people's disks. `/tmp` can be in memory, and fleet
+ * expects data there to go at a reboot.
+ */
+const ON_DISK = { TMPDIR: Deno.env.get("TMPDIR") ?? "/var/tmp" };
+
 const MACHINES_DEADLINE_SECONDS = 1_800;
 /** Each can take half an hour on a busy machine. */
 const LONGEST: readonly string[] = [
@@ -74,6 +80,7 @@ export function realJob(...names: readonly string[]): RealJob {
   return {
     ...testJob(names.join(", "), files),
     area,
+    env: ON_DISK,
     runsAlone: (area === "vm" && names[0] !== ONE_CORE) || ALONE.includes(names[0]!),
     readsDocs: files.some((file) => readsDocs(file)),
     needsCore: names[0] === ONE_CORE,
@@ -84,7 +91,7 @@ export function realJob(...names: readonly string[]): RealJob {
 
 export function volumeAdaptersJob(): RealJob {
   const files = plainTests().filter(isVolumeAdapterTest);
-  return { ...testJob("volumes/adapters", files), area: "volumes" };
+  return { ...testJob("volumes/adapters", files), area: "volumes", env: ON_DISK };
 }
 
 /** The same job with other engines. The hosts of a lab get them in turn. */

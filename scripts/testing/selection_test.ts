@@ -5,7 +5,7 @@ import { restAreas, select } from "./selection.ts";
 
 const names = (...words: string[]) => select(words).map(({ name }) => name);
 const filesOf = (...words: string[]) =>
-  select(words).filter(({ env }) => !env).flatMap(({ files = [] }) => files);
+  select(words).filter(({ env }) => !env?.FLEET_LAB_ENGINE).flatMap(({ files = [] }) => files);
 
 Deno.test("CI and the release tier together run every test file once", () => {
   assert.deepEqual([...names(), ...names("rest"), ...names("release")].sort(), names("all").sort());
