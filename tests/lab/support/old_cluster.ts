@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import type { FleetLab } from "./fleet_lab.ts";
 import {
+  CLOCK_STANDBY,
   MAIL_STOPPED,
   PAD_STOPPED,
   STACK_USES,
@@ -57,7 +58,17 @@ const SCRIPTS: Record<Release, readonly string[]> = {
   b97e407: [FIRST, IMAGE, WIKI_UPDATE, SECOND, WIKI_BACKUP, THIRD],
   "89a5b0b": [FIRST, IMAGE, WIKI_UPDATE, SECOND, PAD_STOPPED, WIKI_BACKUP, THIRD],
   bd9fb79: [FIRST, IMAGE, WIKI_UPDATE, SECOND, PAD_STOPPED, MAIL_STOPPED, WIKI_BACKUP, THIRD],
-  "6e96b7d": [FIRST, IMAGE, WIKI_UPDATE, SECOND, PAD_STOPPED, MAIL_STOPPED, WIKI_BACKUP, THIRD],
+  "6e96b7d": [
+    FIRST,
+    IMAGE,
+    WIKI_UPDATE,
+    SECOND,
+    PAD_STOPPED,
+    MAIL_STOPPED,
+    CLOCK_STANDBY,
+    WIKI_BACKUP,
+    THIRD,
+  ],
 };
 
 /** Further content for a cluster: a script that adds it, and the words of a verb that lists it. */
@@ -130,8 +141,9 @@ export async function useStacks(
   lab: FleetLab,
   release: Release,
 ): Promise<void> {
+  const upgrade = { release, endedAtMs: Date.now() };
   for (const { script, name, run } of STACK_USES) {
-    if (SCRIPTS[release].includes(script)) await t.step(name, () => run(lab));
+    if (SCRIPTS[release].includes(script)) await t.step(name, () => run(lab, upgrade));
   }
 }
 

@@ -1,6 +1,18 @@
 /** The stacks in a cluster of a release: scripts that deploy them, and their use after an upgrade. */
 import assert from "node:assert/strict";
+import type { StandbyState } from "../../../src/model/stacks/standby_state.ts";
+import { until } from "../../support/until.ts";
 import type { FleetLab } from "./fleet_lab.ts";
+import { isBefore, type Release } from "./released.ts";
+
+interface Upgrade {
+  /** The release that has stored the stacks. */
+  readonly release: Release;
+  readonly endedAtMs: number;
+}
+
+/** A standby's interval is a minute, and longer on a busy machine. */
+const NEXT_COPY_MS = 300_000;
 
 /** Each version has its own file and variable. */
 const PROJECT = `
@@ -68,6 +80,21 @@ END
 docker -H "$FLEET_DOCKER_HOST" stop mail-app-1
 echo new >mail/motd`;
 
+/** Level 6: an app with a standby. It keeps writing, so its copies go on during the upgrade. */
+export const CLOCK_STANDBY = `
+mkdir clock
+cat >clock/compose.yaml <<'END'
+services:
+  app:
+    image: busybox:latest
+    command: sh -c 'while date >>/data/times; do sleep 1; done'
+    init: true
+    restart: always
+    volumes: [data:/data]
+volumes: { data: }
+END
+(cd clock; fleet up --quiet --pull never; fleet stack standby)`;
+
 /** The file, the data and the variable. */
 const readWiki = (lab: FleetLab): Promise<string> =>
   lab.fleet("h1", "exec", "wiki_web.1", "--", "sh", "-c", "echo $(cat /page /notes/all) $WORD");
@@ -80,10 +107,12 @@ async function rollBackWiki(lab: FleetLab): Promise<void> {
 }
 
 /** Brings back the version and the checkpoint from before {@link WIKI_UPDATE}. */
-async function undoWikiUpdate(lab: FleetLab): Promise<void> {
+async function undoWikiUpdate(lab: FleetLab, { release }: Upgrade): Promise<void> {
   assert.equal(await readWiki(lab), "second kept second\n");
   await lab.fleet("h1", "stack", "rollback", "--data", "--yes", "--quiet", "wiki");
-  assert.equal(await readWiki(lab), "first checkpoint first\n");
+  // A checkpoint of 0.6.0 or newer leaves the edit of a file in place.
+  const page = isBefore(release, "6e96b7d") ? "first" : "second";
+  assert.equal(await readWiki(lab), `${page} checkpoint first\n`);
 }
 
 /** Brings back the version and the data of {@link WIKI_BACKUP}. */
@@ -110,11 +139,20 @@ async function startMail(lab: FleetLab): Promise<void> {
   assert.equal(await lab.docker("h1", "exec", "mail-app-1", "cat", "/motd"), "new\n");
 }
 
+/** Waits for a copy of {@link CLOCK_STANDBY} that upgraded nodes have made. */
+async function awaitClockCopy(lab: FleetLab, { endedAtMs }: Upgrade): Promise<void> {
+  await until("the standby has a new copy", async () => {
+    const standby = await lab.get<StandbyState>("h1", "/fleet/stacks/clock/standby");
+    if (standby.State === "ready" && Date.parse(standby.CopiedAt!) > endedAtMs) return true;
+    throw new Error(JSON.stringify(standby));
+  }, NEXT_COPY_MS);
+}
+
 interface StackUse {
   /** The script whose data this step needs. */
   readonly script: string;
   readonly name: string;
-  readonly run: (lab: FleetLab) => Promise<void>;
+  readonly run: (lab: FleetLab, upgrade: Upgrade) => Promise<void>;
 }
 
 /** The steps of a test after the upgrade, in their order. */
@@ -132,4 +170,5 @@ export const STACK_USES: readonly StackUse[] = [
   },
   { script: PAD_STOPPED, name: "a container that the old release has kept starts", run: startPad },
   { script: MAIL_STOPPED, name: "a stop at the engine holds until a start", run: startMail },
+  { script: CLOCK_STANDBY, name: "a standby of the old release gets copies", run: awaitClockCopy },
 ];
