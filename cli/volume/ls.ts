@@ -67,9 +67,10 @@ export const verb = defineVerb({
   },
 });
 
-function asideNote({ Kind, Until, NeededBy, LastBecause }: AsideVolume): string {
+function asideNote({ Kind, Until, NeededBy, LastBecause, IsPartial }: AsideVolume): string {
   if (Kind === "previous") return "the previous copy";
   if (Kind === "changes") return "set aside: only the files that a restore has changed";
+  if (IsPartial) return "set aside: only the files of a copy that later copies lacked";
   if (Kind === "copy") return "set aside: the last copy before its source lost data";
   if (Kind === "unfinished" && NeededBy) return `part of a running ${NeededBy}`;
   const why = Kind === "checkpoint" ? "before an update" : "by a move";

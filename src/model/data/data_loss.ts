@@ -8,6 +8,13 @@ import type { Infer } from "../json.ts";
 
 const LossKind = oneOf(["emptied", "shrunk", "replaced"]);
 
+/** Each continues a sentence after the name of the data. */
+export const LOSS_TEXTS: Readonly<Record<Infer<typeof LossKind>, string>> = {
+  emptied: "was emptied",
+  shrunk: "lost most of its data",
+  replaced: "was made anew",
+};
+
 /** Data that a backup lacks, although an earlier backup has it. */
 export const DataLoss = obj({
   Name: str,

@@ -15,6 +15,7 @@ import { isOnNode } from "../../../model/tasks/task_transitions.ts";
 import type { View } from "../../../model/view.ts";
 import { copiedSets, copiesOn, hasOtherData, momentOf } from "./copied_sets.ts";
 import type { CopiedSet } from "./copied_sets.ts";
+import { emptiedData } from "./emptied_copies.ts";
 import { placeOn } from "../location/places.ts";
 import { hasEveryWrite, stopAfterCopy } from "./last_copies.ts";
 import { MIN_FAILOVER_MS } from "./lease.ts";
@@ -56,9 +57,13 @@ export function dueFailovers(
   return due;
 }
 
-/** A person must judge a copy that mixes moments, cannot run, or is older than a planned stop. */
+/**
+ * A person must judge a copy that mixes moments, cannot run, is older than a planned stop, or is of
+ * emptied data.
+ */
 function needsNoPerson(view: View, set: CopiedSet, copy: UsableCopy): boolean {
-  return copy.isOneMoment && copy.mayRun && !stopAfterCopy(view, set, copy.nodeId);
+  return copy.isOneMoment && copy.mayRun && !stopAfterCopy(view, set, copy.nodeId) &&
+    emptiedData(view, set).length === 0;
 }
 
 /** The copies on one node that can replace a set's data. */

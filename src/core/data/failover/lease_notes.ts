@@ -12,6 +12,7 @@ import { nodeName } from "../../../model/nodes/node.ts";
 import type { View } from "../../../model/view.ts";
 import type { CopiedSet } from "./copied_sets.ts";
 import { MIN_FAILOVER_MS, MIN_WITNESSES, witnessesToFailOver } from "./lease.ts";
+import { emptiedData, emptiedText } from "./emptied_copies.ts";
 import { usableCopy } from "./failovers.ts";
 import { hasEveryWrite, olderCopyText, stopAfterCopy } from "./last_copies.ts";
 import { placeOn } from "../location/places.ts";
@@ -28,6 +29,8 @@ export function whyNotAutomatic(view: View, set: CopiedSet, nowMs: number): stri
   const isLost = !node || node.Status.State === "down";
   const olderCopy = isLost && whyCopyIsTooOld(view, set);
   if (olderCopy) return olderCopy;
+  const emptied = whyCopyIsEmptied(view, set);
+  if (emptied) return emptied;
   if (!node || !wantsAutomaticFailover(set) || !needsLease(node)) return undefined;
   if (node.Status.State === "down") return whyNotProvenStopped(view, set, node);
   return whyNoLease(view, node, nowMs);
@@ -75,6 +78,12 @@ export function whyCopyIsTooOld(view: View, set: CopiedSet): string | undefined 
   if (!cause) return undefined;
   const formerName = placeOn(view.get("volume", set.names[0]!), set.from)?.NodeName;
   return olderCopyText(cause, node ? nodeName(node) : formerName ?? "its node");
+}
+
+/** Says that the set's copy is of emptied data, unless no automatic failover is wanted. */
+export function whyCopyIsEmptied(view: View, set: CopiedSet): string | undefined {
+  const [emptied] = emptiedData(view, set);
+  return emptied && wantsAutomaticFailover(set) ? emptiedText(emptied) : undefined;
 }
 
 function tooFewNodesText(view: View, name: string): string {

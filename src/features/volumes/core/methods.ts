@@ -54,7 +54,8 @@ import {
 import { endJob, progressJob } from "../jobs/core/volume_job_ends.ts";
 import { startJob } from "../jobs/core/volume_jobs.ts";
 import { beginFailover, endFailover } from "../standby/core/failover_records.ts";
-import { planCopies, recordCopy } from "../standby/core/copy_records.ts";
+import { correctCopies, planCopies, recordCopy } from "../standby/core/copy_records.ts";
+import type { CopyStates } from "../model/data_calls.ts";
 import {
   endLoss,
   recordDoubt,
@@ -164,6 +165,8 @@ interface Methods {
     };
     result: null;
   };
+  /** Corrects the records of a node's standby copies by what that node says of them. */
+  "volume.copies-checked": { args: { nodeId: string; states: CopyStates }; result: null };
   /**
    * Switches the tasks that use a volume over to the copies on the node `nodeId`. With `isDue`, the
    * call is refused unless the data is still lost for good. For a node that is down, `lapse` must
@@ -372,6 +375,7 @@ export const methods: Handlers<keyof Methods> = {
   "volume.reset": resetVolume,
   "volume.update": planCopies,
   "volume.copied": recordCopy,
+  "volume.copies-checked": correctCopies,
   "volume.take-over": beginFailover,
   "volume.taken-over": endFailover,
   "volume.lease": recordLease,

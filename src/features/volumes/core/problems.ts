@@ -6,6 +6,7 @@
  */
 import type { Volume } from "../../../model/data/volume.ts";
 import type { ListedVolume } from "../inventory/model/volume_list.ts";
+import { copyLossProblems } from "../standby/core/loss_problems.ts";
 import { reasonOf } from "../jobs/core/job_reasons.ts";
 import { listVolumes, tasksWith } from "../inventory/core/volume_list.ts";
 import { dataFlaw } from "../../../core/data/waits/data_flaws.ts";
@@ -42,6 +43,7 @@ const MAX_SERIES = 2_000;
 export function* problems(view: View, nowMs: number): Iterable<Check> {
   yield* dataChecks(view, nowMs);
   yield* paceProblems(view);
+  yield* copyLossProblems(view);
   yield* backupChecks(view, nowMs);
   yield* clusterNotices(view);
 }

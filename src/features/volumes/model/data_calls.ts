@@ -7,6 +7,7 @@
 import { CopyLosses } from "../../../model/data/data_loss.ts";
 import { DataRecord } from "../../../model/data/data_records.ts";
 import { bool, int, labels, list, obj, oneOf, opt, str } from "../../../model/json.ts";
+import type { Infer } from "../../../model/json.ts";
 import {
   callTable,
   maybe,
@@ -23,6 +24,13 @@ import { CHECKPOINT_STEPS, CheckpointRequest } from "../checkpoints/model/checkp
 export const DataName = textThat(isDataName, "is neither a volume name nor a folder for data");
 /** A time in ISO form. The check is strict, because the node makes it a part of a path. */
 export const Time = textThat((text) => /^[\d:.TZ-]{24}$/.test(text), "is no time");
+
+/** The answer to `copy-state`. */
+const CopyStates = obj({
+  Copies: list(obj({ Name: str, At: opt(str), IsChanged: opt(bool) })),
+  Lost: CopyLosses,
+});
+export type CopyStates = Infer<typeof CopyStates>;
 
 // Fields that several calls have.
 const name = DataName;
@@ -53,7 +61,9 @@ export const DATA_CALLS = callTable("volumes", {
     args: obj({ names }),
     answer: obj({
       Volumes: maybe(list(obj({ name: str, bytes: opt(int), createdAt: maybe(str, "") })), []),
-      Aside: list(obj({ id: str, bytes: int, kind: opt(str), until: opt(str) })),
+      Aside: list(
+        obj({ id: str, bytes: int, kind: opt(str), until: opt(str), isPartial: opt(bool) }),
+      ),
     }),
   },
   /** Pulls an image. */
@@ -177,6 +187,17 @@ export const DATA_CALLS = callTable("volumes", {
     timeoutMs,
     args: obj({ names }),
     answer: obj({ fingerprint: opt(str) }),
+  },
+  /**
+   * What the node really has of these standby copies. `At` is absent if the copy is gone. With
+   * `examines`, the node lists all files, and `IsChanged` says that something other than a transfer
+   * has touched one. The next transfer then compares the whole copy with its source.
+   */
+  "copy-state": {
+    level: 7,
+    timeoutMs,
+    args: obj({ names, examines: flag }),
+    answer: CopyStates,
   },
   /** The name of a running container that writes to some of the data, and belongs to no service. */
   "data-stranger": { level: 6, timeoutMs, args: obj({ names }), answer: obj({ name: opt(str) }) },

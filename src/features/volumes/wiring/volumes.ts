@@ -185,6 +185,8 @@ export class OwnVolumes {
         const fingerprint = await volumes.readAll(names, "use", fingerprintOf, signal);
         return fingerprint === undefined ? {} : { fingerprint };
       },
+      "copy-state": ({ names, examines }, { signal }) =>
+        volumes.received.copyStates(names, examines, signal),
       "data-offer": async ({ names, quiet }, { signal }) => {
         await this.guard.checkSource(names, signal);
         // `unused` marks the last pass of a move, for which the data's tasks must have stopped.

@@ -68,6 +68,13 @@ const ANSWERS: Readonly<Record<string, (request: Request) => unknown>> = {
   "data-untouched": isUntouched,
   "data-tasks": writingTasks,
   "data-fingerprint": fingerprint,
+  "copy-state": ({ machine: { disk }, query }) => ({
+    Copies: namesIn(query).map((Name) => ({
+      Name,
+      ...(disk.copies.has(Name) && { At: disk.copyTimes.get(Name) }),
+    })),
+    Lost: [],
+  }),
   "data-stranger": () => ({}),
   "port-users": () => ({}),
   "data-aside": () => ({ Aside: [] }),
@@ -208,8 +215,10 @@ async function fetchData(request: Request) {
   for (const { name } of parts) {
     if (quiet === "use") source.disk.write();
     const { history } = dirOf(source, name);
-    if (store === "copies" && query.has("at")) disk.copies.set(name, history);
-    else disk.received.set(`${store} ${name}`, history);
+    if (store === "copies" && query.has("at")) {
+      disk.copies.set(name, history);
+      disk.copyTimes.set(name, query.get("at")!);
+    } else disk.received.set(`${store} ${name}`, history);
   }
   return { Bytes: 1, Labels: parts.map(() => ({})) };
 }

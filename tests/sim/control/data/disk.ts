@@ -13,6 +13,8 @@ export class Disk {
   readonly received = new Map<string, History>();
   /** Complete standby copies, by name. */
   readonly copies = new Map<string, History>();
+  /** The time of the last copy that has arrived, by name. */
+  readonly copyTimes = new Map<string, string>();
   /** The time in the request that has put received data in place, by `STORE NAME`. */
   readonly adopted = new Map<string, string>();
   /** The last move that has sent each volume or folder to another machine. */

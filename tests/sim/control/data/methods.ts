@@ -10,6 +10,7 @@ export const LEADER_METHODS: readonly ControlMethod[] = [
   "volume.progress",
   "volume.moved",
   "volume.copied",
+  "volume.copies-checked",
   "volume.taken-over",
   "volume.lease",
   "volume.witness-released",

@@ -5,6 +5,7 @@
  */
 import { strangerOn } from "../../../../core/data/failover/copied_sets.ts";
 import type { CopiedSet } from "../../../../core/data/failover/copied_sets.ts";
+import { emptiedData } from "../../../../core/data/failover/emptied_copies.ts";
 import { usableCopy } from "../../../../core/data/failover/failovers.ts";
 import type { UsableCopy } from "../../../../core/data/failover/failovers.ts";
 import { hasEveryWrite, stopAfterCopy } from "../../../../core/data/failover/last_copies.ts";
@@ -24,6 +25,8 @@ export interface CopyOutlook {
   readonly waitMs: number | "never";
   /** False if the node lacks something that an app with a standby needs. */
   readonly canRunApps: boolean;
+  /** Whether the copy lacks data that an earlier copy has. A person must then start the failover. */
+  readonly isEmptied: boolean;
 }
 
 /** Undefined if no ready node has a copy of the whole set, from one moment. */
@@ -41,6 +44,7 @@ export function copyOutlook(view: View, set: CopiedSet, nowMs: number): CopyOutl
     canRunApps: copy.appObstacle === undefined && !strangerOn(view, set, copy.nodeId) &&
       !isPassedOver(view, set.apps, copy.nodeId) &&
       !set.apps.some((app) => isUnprepared(view, app)),
+    isEmptied: emptiedData(view, set).length > 0,
   };
 }
 

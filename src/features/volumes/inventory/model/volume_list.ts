@@ -97,6 +97,8 @@ export interface AsideVolume {
    * update, or `unfinished`. Absent for replaced data.
    */
   readonly Kind?: string;
+  /** Set for a `copy` that has only the files which later copies lacked. It cannot be restored. */
+  readonly IsPartial?: boolean;
   /** When the node deletes the data by itself. */
   readonly Until?: string;
   /** `move`, `restore` or `copy`, while such work may need the data. */

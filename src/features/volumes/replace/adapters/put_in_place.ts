@@ -79,7 +79,7 @@ export async function putInPlace(
   // If a move has once sent this data away, a late request of that move must not set the new data
   // aside.
   for (const name of job.names) await forgetSent(node.ownFolder, name);
-  await job.beforeSwap?.();
+  await job.beforeSwap?.(areasToSwap.flatMap(({ taken }) => taken ?? []), signal);
 
   await node.swaps.swap(staging.record, areasToSwap, {
     at: job.at,

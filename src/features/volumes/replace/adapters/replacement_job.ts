@@ -35,8 +35,11 @@ export interface Replacement {
   readonly receipts?: readonly Receipt[];
   /** Temporary folders that hold the source. They are deleted once the new data is in place. */
   readonly spent?: readonly string[];
-  /** Runs when the replacement is certain to begin. */
-  beforeSwap?(): Promise<void>;
+  /**
+   * Runs when the replacement is certain to begin. `taken` has the source's trees that become the
+   * data by a rename, and so keep their hard links.
+   */
+  beforeSwap?(taken: readonly string[], signal: AbortSignal): Promise<void>;
 }
 
 /** Enough of a job to recognise it. */

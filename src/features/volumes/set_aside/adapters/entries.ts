@@ -18,12 +18,6 @@ import { silentMounts } from "../../disks/adapters/silent_mounts.ts";
 import { diskOf } from "../../replace/adapters/places.ts";
 import { treeOrItsWorkFolder } from "../../replace/adapters/work_folders.ts";
 
-/**
- * A standby copy is set aside when its source has lost data. For each volume or folder, this many
- * of the oldest and the newest such copies stay.
- */
-const OLDEST_KEPT = 2;
-const NEWEST_KEPT = 3;
 /** Sizes are measured only for a message about missing room, which must not wait long. */
 const MEASURE_MS = 5_000;
 
@@ -34,6 +28,8 @@ export interface AsideNote {
    * has replaced or removed, and so cannot be restored itself. Other old data has no kind.
    */
   readonly kind?: "moved" | "copy" | "checkpoint" | "changes";
+  /** Set for a `copy` that has only the files which later copies lacked. It cannot be restored. */
+  readonly isPartial?: boolean;
   /** When the data is deleted. Without it, the data stays until a person prunes it. */
   readonly until?: string;
   readonly labels?: Readonly<Record<string, string>>;
@@ -71,6 +67,12 @@ export function newAside(ownFolder: string, name: string, at: string, note: Asid
 
 /** The time in the id of the entry for which {@link newAside} has returned this path. */
 export const timeOfAside = (path: string): string => basename(dirname(path)).split("@")[1]!;
+
+/** Records that an entry is about to lose some of its files. */
+export function markPartial({ trees }: Aside): void {
+  const file = `${trees.at(-1)}/note.json`;
+  writeNote(file, { ...readNote<AsideNote>(file), isPartial: true });
+}
 
 /** The trees of an entry in `aside`, by their paths below the data. */
 export function piecesOf(folder: string): Readonly<Record<string, string>> {
@@ -146,12 +148,11 @@ export async function removeAside({ trees }: Pick<Aside, "trees">): Promise<void
   }
 }
 
-/** Deletes the set-aside data whose time `until` is over, and the surplus standby copies. */
+/** Deletes the set-aside data whose time `until` is over. */
 export async function expireAside(ownFolder: string, nowMs: number): Promise<void> {
   await checkAsideMounts(ownFolder);
-  const entries = listAside(ownFolder);
-  const copies = Map.groupBy(entries.filter(({ kind }) => kind === "copy"), ({ name }) => name);
-  const surplus = [...copies.values()].flatMap((group) => group.slice(OLDEST_KEPT, -NEWEST_KEPT));
-  const expired = entries.filter(({ until }) => until !== undefined && Date.parse(until) <= nowMs);
-  for (const aside of [...surplus, ...expired]) await removeAside(aside);
+  const expired = listAside(ownFolder).filter(({ until }) =>
+    until !== undefined && Date.parse(until) <= nowMs
+  );
+  for (const aside of expired) await removeAside(aside);
 }

@@ -17,10 +17,12 @@ type RestorableData =
   /** Other data has replaced this data. It can have lain unused for months before TIME. */
   | { readonly id: string; readonly writtenAt: string };
 
-/** The ids of the entries that have only the files which a restore has changed. */
+/** The ids of the entries that have only some of the files. */
 export const partialAsideIds = (ownFolder: string, names: readonly string[]): string[] =>
   listLeftovers(ownFolder, () => false)
-    .filter(({ name, kind }) => kind === "changes" && names.includes(name))
+    .filter(({ name, kind, isPartial }) =>
+      (kind === "changes" || isPartial) && names.includes(name)
+    )
     .map(({ id }) => id);
 
 export class AsideTimes {
@@ -41,9 +43,10 @@ export class AsideTimes {
     const isTransferRunning = () => false;
     const found: RestorableData[] = [];
     for (
-      const { id, name, path, kind = "replaced" } of listLeftovers(ownFolder, isTransferRunning)
+      const leftover of listLeftovers(ownFolder, isTransferRunning)
     ) {
-      const hasOnlySomeFiles = kind === "unfinished" || kind === "changes";
+      const { id, name, path, kind = "replaced", isPartial } = leftover;
+      const hasOnlySomeFiles = kind === "unfinished" || kind === "changes" || isPartial;
       if (hasOnlySomeFiles || !names.includes(name)) continue;
       if (kind === "replaced") {
         found.push({

@@ -25,7 +25,7 @@ export function leftoverSource(ownFolder: string, ids: ReadonlyMap<string, strin
   const origins = new Map<string, Origin>();
   for (const [name, id] of ids) {
     // `pieces` has the trees of data that spanned several disks, or of which only changes are kept.
-    const { kind, path, pieces = {} } = find(name) ?? {};
+    const { kind, path, isPartial, pieces = {} } = find(name) ?? {};
     if (path === undefined) continue;
     if (kind === "changes") {
       const trees = Object.values(pieces).filter(exists).join(" and ");
@@ -33,6 +33,12 @@ export function leftoverSource(ownFolder: string, ids: ReadonlyMap<string, strin
       throw new FleetError(
         "invalid",
         `${id} has only the files that a restore has changed in ${title}: copy those that you need from ${trees}`,
+      );
+    }
+    if (isPartial) {
+      throw new FleetError(
+        "invalid",
+        `${id} has only the files that later copies lacked: copy those that you need from ${path}`,
       );
     }
     if (!Object.values(pieces).every(exists)) throw lacks(name);

@@ -37,7 +37,7 @@ export function asideRows(
 ): AsideVolume[] {
   // An unfinished transfer to this node is needed if a standby copy that is due can continue it.
   const copying = dueCopies(view, Date.now()).filter(({ to }) => to === node.id);
-  return Aside.map(({ id: ID, bytes: Bytes, kind, until }) => {
+  return Aside.map(({ id: ID, bytes: Bytes, kind, until, isPartial }) => {
     const name = nameOfAside(ID);
     const volume = view.get("volume", name);
     const isCopied = ID.endsWith("@unfinished") && copying.some((due) => due.names.includes(name));
@@ -51,6 +51,7 @@ export function asideRows(
       Node: node.name,
       Bytes,
       ...(kind === undefined ? {} : { Kind: kind }),
+      ...(isPartial && { IsPartial: true }),
       ...(until === undefined ? {} : { Until: until }),
       ...(neededBy === "" ? {} : { NeededBy: neededBy }),
       ...(loss === undefined ? {} : { LastBecause: loss }),
@@ -130,5 +131,22 @@ async function deleteOnNode(
 ): Promise<boolean> {
   const call = DATA_CALLS["data-prune"];
   const ids = await callNode(nodeLink(backend), node.id, call, { ids: [row.ID] }, { signal });
+  if (ids.length > 0) await endLossOf(backend, node.id, nameOfAside(row.ID), signal);
   return ids.length > 0;
+}
+
+/** Deleting the last good copy accepts the loss. If this fails, the next copy ends the problem. */
+async function endLossOf(
+  backend: Backend,
+  nodeId: string,
+  name: string,
+  signal: AbortSignal,
+): Promise<void> {
+  const { value: hasLoss } = await backend.read((view) =>
+    view.get("volume", name)?.Copies?.some(({ NodeID, Lost }) => NodeID === nodeId && Lost)
+  );
+  if (!hasLoss) return;
+  await callNode(nodeLink(backend), nodeId, DATA_CALLS["copy-state"], { names: [name] }, { signal })
+    .then((states) => backend.call("volume.copies-checked", { nodeId, states }, signal))
+    .catch(() => {});
 }

@@ -6,10 +6,11 @@
  */
 import type { CopyLoss, CopyLosses } from "../../../../model/data/data_loss.ts";
 import { newAside, timeOfAside } from "../../set_aside/adapters/entries.ts";
-import { exists, firstFolder, removeTree } from "../../disks/adapters/folders.ts";
+import { exists, firstFolder, isEmpty, removeTree } from "../../disks/adapters/folders.ts";
 import { readNote } from "../../inventory/adapters/own_folder.ts";
 import type { Parent } from "../../disks/adapters/parents.ts";
 import type { Content } from "../../backups/save/model/losses.ts";
+import type { LowMark } from "../core/copy_losses.ts";
 
 /** What the source node reported about its data at the moment of a copy. */
 export interface CopyFacts extends Content {
@@ -23,9 +24,9 @@ export interface CopyFacts extends Content {
 /** A loss of data between two copies. */
 export interface NotedLoss {
   readonly kind: CopyLoss["Kind"];
-  /** The data in the last copy before the loss, and in the first one after it. */
-  readonly good: CopyFacts;
-  readonly bad: CopyFacts;
+  /** The data in the last copy before the loss. */
+  readonly good: Content;
+  readonly isDatabase: boolean;
   /** The tree of the good copy, which was set aside. */
   readonly aside: string;
 }
@@ -36,6 +37,7 @@ export interface CopyNote {
   readonly previous?: CopyFacts | undefined;
   /** The losses after which the data has not come back, oldest first. */
   readonly losses?: readonly NotedLoss[];
+  readonly low?: LowMark;
 }
 
 export const copyNote = (place: string): CopyNote => readNote(`${place}/note.json`) ?? {};
@@ -65,9 +67,19 @@ export const landingOf = (place: string): string => readNote(`${place}/landing`)
 export const currentCopy = (place: string): string | undefined =>
   firstFolder(`${place}/current`, `${place}/old`);
 
+/** Like {@link currentCopy}, but undefined too if somebody has deleted all files of the copy. */
+export function presentCopy(place: string): string | undefined {
+  const copy = currentCopy(place);
+  const isEmptied = copy !== undefined && !!copyNote(place).current?.files && isEmpty(copy);
+  return isEmptied ? undefined : copy;
+}
+
+/** The file whose mtime is the end of fleet's last work on the current copy. */
+export const stampOf = (place: string): string => `${place}/kept`;
+
 /** Sets the current copy aside, and deletes the other trees of its place. */
 export async function setCopyAside(own: string, name: string, place: string): Promise<void> {
-  const copy = currentCopy(place);
+  const copy = presentCopy(place);
   const { at = new Date().toISOString(), labels = {} } = copyNote(place).current ?? {};
   // The other trees share files with the copy, and must never become a volume's data.
   await removeTree(`${place}/next`);

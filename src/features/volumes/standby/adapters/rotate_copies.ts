@@ -2,25 +2,25 @@
  * Makes standby copies that have arrived the current ones. Each volume or folder has a `place`, a
  * directory in fleet's own folder `own`. There the tree `next` becomes `current`, and `current`
  * becomes `previous`. If the source seems to have lost data, the old copy is set aside instead,
- * which keeps it for a later restore.
+ * which keeps it for a later restore. It goes on sharing its unchanged files with the newer copies.
  */
 import { dirname } from "node:path";
 import { syncDirectory } from "../../../../adapters/host/replace_file.ts";
 import type { CopyLosses } from "../../../../model/data/data_loss.ts";
-import { newAside } from "../../set_aside/adapters/entries.ts";
-import {
-  copyTree,
-  discardTree,
-  exists,
-  flush,
-  isEmpty,
-  removeTree,
-} from "../../disks/adapters/folders.ts";
-import { linkParts } from "../../disks/adapters/mirror.ts";
+import { listAside, newAside, removeAside } from "../../set_aside/adapters/entries.ts";
+import { discardTree, exists, flush, removeTree } from "../../disks/adapters/folders.ts";
 import { notesIn, readNote, writeNote } from "../../inventory/adapters/own_folder.ts";
-import { lossBetween } from "../../backups/save/core/compare_content.ts";
+import { findLosses, lowMarkAfter, remainingLosses } from "./find_copy_losses.ts";
+import type { NewLoss } from "./find_copy_losses.ts";
 import type { CopyFacts, CopyNote } from "./kept_copies.ts";
-import { copyNote, currentCopy, lossesOf } from "./kept_copies.ts";
+import { copyNote, currentCopy, lossesOf, presentCopy, stampOf } from "./kept_copies.ts";
+
+/**
+ * Of the set-aside copies of each volume or folder, this many of the oldest and of the newest stay.
+ * So do the last good copies of data that is still lost.
+ */
+const OLDEST_KEPT = 2;
+const NEWEST_KEPT = 3;
 
 /** A complete copy in the tree `next` of its place. */
 export interface ArrivedCopy {
@@ -44,46 +44,23 @@ interface JournalEntry {
  * Returns the losses, also earlier ones, after which the data has not come back.
  */
 export async function keepCopies(own: string, copies: readonly ArrivedCopy[]): Promise<CopyLosses> {
-  const isLoss = copies.some(wouldLoseData);
-  if (isLoss) await unshare(copies.map(({ place }) => `${place}/next`));
+  const losses = await findLosses(copies);
+  const setsAside = losses.some((loss) => loss !== undefined);
   for (const { place } of copies) await removeStaleTrees(place);
   await flush(own);
-  const now = new Date().toISOString();
-  const journal = copies.map((copy) => journalEntryOf(own, copy, { isLoss, now }));
+  const journal: JournalEntry[] = [];
+  for (const [index, copy] of copies.entries()) {
+    journal.push(await journalEntryOf(own, copy, { setsAside, loss: losses[index] }));
+  }
   // Once this journal is written, `finishKeeping` does all its renames, even after a crash.
   writeNote(`${own}/keeping/${crypto.randomUUID()}`, journal);
   finishKeeping(own);
   for (const { place } of copies) await discardTree(`${place}/trash`);
+  // This only frees room, so its failure does not fail the copy.
+  if (setsAside) await removeSurplusAside(own, copies).catch(() => {});
+  // The stamp comes last, because deleting a hard link changes the ctime of the file that stays.
+  for (const { place } of copies) await Deno.writeTextFile(stampOf(place), "");
   return lossesOf(copies);
-}
-
-/** Whether the current copy has data that the source seems to have lost since. */
-function wouldLoseData({ place, facts }: ArrivedCopy): boolean {
-  const current = currentCopy(place);
-  if (current === undefined || isEmpty(current)) return false;
-  return isEmpty(`${place}/next`) || hasLostData(copyNote(place).current ?? {}, facts);
-}
-
-/**
- * Whether the data was emptied, replaced or has shrunk a lot between two copies. `lossBetween`
- * compares creation times only within one `generation`, which here is one source node.
- */
-const hasLostData = (old: CopyFacts, now: CopyFacts): boolean =>
-  !!lossBetween({ ...old, generation: old.from ?? "" }, { ...now, generation: now.from ?? "" });
-
-/**
- * Copies the trees, so that they share no hard-linked files with the old copies. Otherwise tasks
- * would write into the set-aside copy after a failover.
- */
-async function unshare(trees: readonly string[]): Promise<void> {
-  const parts = trees.map((from) => ({ from, to: `${from}.own` }));
-  for (const { from, to } of parts) await copyTree(from, to);
-  // The trees were copied one by one, so the hard links between them must be made again.
-  await linkParts(parts, new AbortController().signal);
-  for (const { from, to } of parts) {
-    await removeTree(from);
-    await Deno.rename(to, from);
-  }
 }
 
 /**
@@ -96,15 +73,34 @@ async function removeStaleTrees(place: string): Promise<void> {
   if (exists(`${place}/current`)) await removeTree(`${place}/old`);
 }
 
-function journalEntryOf(
+async function journalEntryOf(
   own: string,
-  { name, place, facts }: ArrivedCopy,
-  { isLoss, now }: { readonly isLoss: boolean; readonly now: string },
-): JournalEntry {
+  copy: ArrivedCopy,
+  { setsAside, loss }: { readonly setsAside: boolean; readonly loss: NewLoss | undefined },
+): Promise<JournalEntry> {
+  const { name, place, facts } = copy;
+  const now = new Date().toISOString();
   const old = copyNote(place).current ?? { at: now };
-  if (!isLoss || !currentCopy(place)) return { place, note: { current: facts, previous: old } };
+  const common = { current: facts, low: await lowMarkAfter(copy, facts.at ?? now) };
+  if (!setsAside || !presentCopy(place)) {
+    // Without a whole old copy, no tree is the state of the time `old.at`.
+    const previous = presentCopy(place) ? old : undefined;
+    return { place, note: { ...common, previous, losses: remainingLosses(copy) } };
+  }
   const aside = newAside(own, name, old.at ?? now, { kind: "copy", labels: old.labels ?? {} });
-  return { place, note: { current: facts }, aside };
+  const losses = remainingLosses(copy, loss && { ...loss, aside });
+  return { place, note: { ...common, losses }, aside };
+}
+
+async function removeSurplusAside(own: string, copies: readonly ArrivedCopy[]): Promise<void> {
+  const neededTimes = lossesOf(copies).map(({ GoodAt }) => GoodAt);
+  const entries = listAside(own).filter(({ kind }) => kind === "copy");
+  for (const { name } of copies) {
+    const surplus = entries.filter((aside) => aside.name === name)
+      .slice(OLDEST_KEPT, -NEWEST_KEPT)
+      .filter(({ id }) => !neededTimes.some((time) => id === `${name}@${time}`));
+    for (const aside of surplus) await removeAside(aside);
+  }
 }
 
 /** Finishes the journals of {@link keepCopies}. Must run before any other use of a copy. */

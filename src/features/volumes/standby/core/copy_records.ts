@@ -9,13 +9,14 @@ import { timeMs, timeText } from "../../../../model/meta.ts";
 import { COPY_LOSS_LEVEL } from "../../../../model/data/data_loss.ts";
 import type { CopyLosses } from "../../../../model/data/data_loss.ts";
 import { COPY_PACE_LEVEL } from "../../../../model/data/volume.ts";
-import type { CopyPlan, VolumeCopy, VolumePlace } from "../../../../model/data/volume.ts";
+import type { CopyPlan, Volume, VolumeCopy, VolumePlace } from "../../../../model/data/volume.ts";
 import type { ControlContext } from "../../../../core/control/context.ts";
 import { checkCopyIntervalKnown } from "../../../../core/control/manager_versions.ts";
 import type { ControlArgs } from "../../../../core/control/methods.ts";
 import { saveVolume } from "../../../../core/control/volume_places.ts";
 import { findVolume, storedSentence } from "../../inventory/core/volume_records.ts";
 import { checkCopyTimes, STANDBY_LEVEL } from "../../../../model/stacks/standby.ts";
+import { placeOn } from "../../../../core/data/location/places.ts";
 import { appsCovering } from "../../../../core/data/standby/covered_data.ts";
 import { dataTitle } from "../../../../model/data/task_data.ts";
 import { managerBelow } from "../../../../model/levels.ts";
@@ -98,6 +99,35 @@ export function recordCopy(
     });
   }
   return null;
+}
+
+/** Stores what a node has said of its copies. */
+export function correctCopies(
+  { tx }: ControlContext,
+  args: ControlArgs<"volume.copies-checked">,
+): null {
+  for (const volume of correctedVolumes(tx, args)) saveVolume(tx, volume);
+  return null;
+}
+
+/** The records that the node contradicts, without the copies that are gone and with its losses. */
+export function correctedVolumes(
+  view: View,
+  { nodeId, states }: ControlArgs<"volume.copies-checked">,
+): Volume[] {
+  const losses = managerBelow(view, "volumes", COPY_LOSS_LEVEL) ? [] : states.Lost;
+  return states.Copies.flatMap(({ Name, At }) => {
+    const volume = view.get("volume", Name);
+    const copy = volume?.Copies?.find(({ NodeID }) => NodeID === nodeId);
+    // A failover takes the copy out of its place, and ends the record itself.
+    if (!volume || !copy || placeOn(volume, nodeId)?.Adopting) return [];
+    const others = volume.Copies!.filter((other) => other !== copy);
+    if (At === undefined) return [{ ...volume, Copies: others }];
+    const { Lost: stored, ...rest } = copy;
+    const found = lossOf(Name, losses);
+    if (found.Lost?.GoodAt === stored?.GoodAt) return [];
+    return [{ ...volume, Copies: [...others, { ...rest, ...found }] }];
+  });
 }
 
 function lossOf(name: string, losses: CopyLosses): Pick<VolumeCopy, "Lost"> {

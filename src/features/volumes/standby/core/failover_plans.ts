@@ -8,6 +8,11 @@ import {
   olderCopyText,
   stopAfterCopy,
 } from "../../../../core/data/failover/last_copies.ts";
+import {
+  bringBackCommand,
+  emptiedData,
+  emptiedText,
+} from "../../../../core/data/failover/emptied_copies.ts";
 import { isHeldByUpdate } from "../../../../core/data/failover/failovers.ts";
 import { mayStillRun } from "../../../../core/data/failover/lease_notes.ts";
 import { STACK_LABEL } from "../../../../core/data/location/task_data.ts";
@@ -103,6 +108,12 @@ function planFromCopies(
   for (const { set, copy } of sets) {
     const cause = stopAfterCopy(view, set, copy.nodeId);
     if (cause) warnings.add(olderCopyText(cause, nameOfNode(view, set.from)));
+    for (const data of emptiedData(view, set)) {
+      warnings.add(
+        `${emptiedText(data)}, and ${App} would start without what was lost; ` +
+          `start from that earlier copy with ${bringBackCommand(view, data)}`,
+      );
+    }
   }
   const isOneMoment = sets.every(({ copy }) => copy.isOneMoment && copy.at === sets[0]!.copy.at);
   if (!isOneMoment) {

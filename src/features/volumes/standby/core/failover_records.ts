@@ -18,6 +18,7 @@ import type { CopiedSet } from "../../../../core/data/failover/copied_sets.ts";
 import type { View } from "../../../../model/view.ts";
 import { hasLeft, hasStopped } from "../../../../core/data/failover/stopped_writers.ts";
 import { nameOfNode } from "../../../../core/data/waits/phrases.ts";
+import { emptiedData, emptiedText } from "../../../../core/data/failover/emptied_copies.ts";
 import { isLostForGood } from "../../../../core/data/failover/failovers.ts";
 import { hasEveryWrite, stopAfterCopy } from "../../../../core/data/failover/last_copies.ts";
 import { withPlace } from "../../../../core/data/location/uses.ts";
@@ -91,6 +92,8 @@ function checkFailover(view: View, request: FailoverRequest, nowMs: number): voi
       `the copy of ${name} on ${nameOfNode(view, nodeId)} is older than a planned stop`,
     );
   }
+  const [emptied] = emptiedData(view, set);
+  if (isAutomatic && emptied) throw new FleetError("conflict", emptiedText(emptied));
 }
 
 /**

@@ -7,10 +7,12 @@ import { untilBeat } from "../../../../base/clock.ts";
 import { kindOf, messageOf } from "../../../../base/errors.ts";
 import type { Random } from "../../../../base/random.ts";
 import { dueFailovers, endedLosses } from "../../../../core/data/failover/failovers.ts";
+import type { Failover } from "../../../../core/data/failover/failovers.ts";
 import type { Lapse } from "../../../../model/data/lease.ts";
 import type { Applied } from "../../../../model/view.ts";
 import type { MachineAnswers } from "../../../../roles/manager/lost_agents.ts";
 import type { JobLimits } from "../../jobs/calls/job_link.ts";
+import { checkCopies } from "./check_copies.ts";
 import { Lapses } from "./lease_lapses.ts";
 import { Leases } from "./leases.ts";
 import type { VolumeWork } from "../../jobs/leader/volume_work.ts";
@@ -61,7 +63,7 @@ export class Failovers {
       this.#runUnlessBusy("leases", () => this.#leases.round(signal));
       this.#runUnlessBusy(
         "lapses",
-        async () => this.#startDueFailovers(await this.#lapses.measure(signal)),
+        async () => this.#startDueFailovers(await this.#lapses.measure(signal), signal),
       );
       this.#startAdoptions(signal);
       cancel = clock.after(untilBeat(clock, POLL_MS), poll);
@@ -91,21 +93,40 @@ export class Failovers {
   }
 
   /** @param lapses by node id, the proof that a lease has run out */
-  #startDueFailovers(lapses: ReadonlyMap<string, Lapse>): void {
+  #startDueFailovers(lapses: ReadonlyMap<string, Lapse>, signal: AbortSignal): void {
     const { store, clock, perform } = this.#work.options;
     for (const [id, ms] of this.#stopsUntil) {
       if (ms <= clock.monotonic()) this.#stopsUntil.delete(id);
     }
-    for (const { set, nodeId } of dueFailovers(store, clock.now(), lapses)) {
+    for (const failover of dueFailovers(store, clock.now(), lapses)) {
+      const { set, nodeId } = failover;
       if (this.#stopsUntil.has(set.from)) continue;
-      const name = set.names[0]!;
-      const lapse = lapses.get(set.from);
-      const args = { name, nodeId, isDue: true, ...(lapse ? { lapse } : {}) };
-      this.#runUnlessBusy(`${nodeId} ${name}`, () => perform("volume.take-over", args));
+      const begin = () => this.#begin(failover, lapses.get(set.from), signal);
+      this.#runUnlessBusy(`${nodeId} ${set.names[0]}`, begin);
     }
     // These are earlier failovers whose lost node has now certainly stopped writing.
     for (const loss of endedLosses(store)) {
       this.#runUnlessBusy(`${loss.nodeId} ${loss.name}`, () => perform("volume.loss-ended", loss));
+    }
+  }
+
+  /**
+   * Asks the node first. A copy of emptied data can have arrived so late that it has no record, and
+   * the next poll then decides with the corrected records.
+   */
+  async #begin(
+    { set: { names, from }, nodeId }: Failover,
+    lapse: Lapse | undefined,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { store, clock, perform } = this.#work.options;
+    await checkCopies(this.#work, { nodeId, names, examines: false }, signal);
+    const lapses = new Map(lapse ? [[from, lapse]] : []);
+    const name = names[0]!;
+    const isStillDue = dueFailovers(store, clock.now(), lapses)
+      .some((due) => due.nodeId === nodeId && due.set.names[0] === name);
+    if (isStillDue) {
+      await perform("volume.take-over", { name, nodeId, isDue: true, ...(lapse && { lapse }) });
     }
   }
 

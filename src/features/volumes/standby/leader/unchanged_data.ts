@@ -1,7 +1,7 @@
 /**
  * Spares data that has not changed its next standby copy, and its containers the freeze. The source
- * node computes a fingerprint of the files before each copy. While that stays the same, the
- * existing copy is as good as a new one, and only its recorded time advances.
+ * node computes a fingerprint of the files before each copy. While that stays the same, and the
+ * target vouches for its copy, that copy is as good as a new one, and only its recorded time advances.
  */
 import { copiesOn, momentOf } from "../../../../core/data/failover/copied_sets.ts";
 import { callNode } from "../../../../model/calls/call_node.ts";
@@ -9,11 +9,13 @@ import { knowsCall } from "../../../../model/calls/node_call.ts";
 import { timeText } from "../../../../model/meta.ts";
 import type { VolumeWork } from "../../jobs/leader/volume_work.ts";
 import { DATA_CALLS } from "../../model/data_calls.ts";
+import type { CopyStates } from "../../model/data_calls.ts";
+import { checkCopies } from "./check_copies.ts";
 import type { DueCopy } from "../core/due_copies.ts";
 import { sendCopy } from "./send_copy.ts";
 import type { SentCopy } from "./send_copy.ts";
 
-/** A real copy follows after this time in any case. It mends a copy that its node has lost. */
+/** A real copy follows after this time in any case. It finds damage that changes no ctime. */
 const MAX_SKIPPED_MS = 60 * 60_000;
 const MAX_KNOWN = 10_000;
 
@@ -22,6 +24,8 @@ interface KnownCopy {
   readonly fingerprint: string;
   /** The monotonic time at which it was sent. */
   readonly sentMs: number;
+  /** The time that the target has for the copy. Only the time in the store advances. */
+  readonly sentAt: string;
   readonly copy: SentCopy;
 }
 
@@ -42,15 +46,21 @@ export class ChangedDataSender {
     const At = timeText(clock.now());
     const fingerprint = await this.#fingerprint(due, signal);
     const known = this.#known.get(key);
-    if (known && known.fingerprint === fingerprint && this.#isUsable(known, due)) {
-      const copy = { ...known.copy, At, frozenMs: 0, workMs: 0 };
+    const maySkip = !!known && known.fingerprint === fingerprint && this.#isUsable(known, due);
+    // A real copy can take hours, and meanwhile no record may promise a copy that is gone.
+    const question = { nodeId: due.to, names: due.names, examines: maySkip };
+    const states = await checkCopies(this.#work, question, signal);
+    if (maySkip && states && isIntact(states, known)) {
+      const copy = { ...known.copy, At, lost: states.Lost, frozenMs: 0, workMs: 0 };
       this.#known.set(key, { ...known, copy });
       return copy;
     }
     this.#known.delete(key);
     const copy = await sendCopy(this.#work, due, signal);
     if (this.#known.size >= MAX_KNOWN) this.#known.clear();
-    if (fingerprint) this.#known.set(key, { fingerprint, sentMs: clock.monotonic(), copy });
+    if (fingerprint) {
+      this.#known.set(key, { fingerprint, sentMs: clock.monotonic(), sentAt: copy.At, copy });
+    }
     return copy;
   }
 
@@ -72,3 +82,6 @@ export class ChangedDataSender {
     return answer?.fingerprint;
   }
 }
+
+const isIntact = ({ Copies }: CopyStates, { sentAt }: KnownCopy): boolean =>
+  Copies.every(({ At, IsChanged }) => At === sentAt && !IsChanged);

@@ -3,11 +3,18 @@
  * data waits in a store, `incoming` after a move and `copies` for a failover. A `place` is the
  * store's directory for one volume or folder.
  */
+import { basename } from "node:path";
+import { separateAside } from "../../set_aside/adapters/shared_files.ts";
 import { nothingReceived } from "./incoming_stores.ts";
 import { exists, firstFolder } from "../../disks/adapters/folders.ts";
-import { copyNote, currentCopy, landingOf } from "../../standby/adapters/kept_copies.ts";
+import {
+  copyNote,
+  currentCopy,
+  landingOf,
+  openLosses,
+} from "../../standby/adapters/kept_copies.ts";
 import { contentOf, readNote } from "../../inventory/adapters/own_folder.ts";
-import { marker } from "./receive_requests.ts";
+import { marker, ownOf } from "./receive_requests.ts";
 import type { Store } from "./receive_requests.ts";
 import type { Replacement } from "../../replace/adapters/replacement_job.ts";
 import type { Origin } from "../../replace/adapters/source.ts";
@@ -40,11 +47,25 @@ export function adoptionJob(
     }),
     receipts: pendingPlaces.map((place) => ({ path: marker(place, "adopted"), value: at })),
     spent: pendingPlaces.filter((place) => landingOf(place) !== place).map(landingOf),
-    beforeSwap: async () => {
+    beforeSwap: async (trees, signal) => {
+      await separateFromAside(pendingPlaces, trees, signal);
       if (store !== "incoming") return;
       for (const [name, place] of pending) await endCopy(name, place);
     },
   };
+}
+
+/** Tasks must not write to a file of a set-aside copy. Moved data has links to the copies too. */
+async function separateFromAside(
+  places: readonly string[],
+  trees: readonly string[],
+  signal: AbortSignal,
+): Promise<void> {
+  const [first] = places;
+  if (first === undefined) return;
+  const own = ownOf(first);
+  const losses = places.flatMap((place) => openLosses(`${own}/copies/${basename(place)}`));
+  await separateAside(own, { trees, scratch: `${first}/separating`, losses }, signal);
 }
 
 /**

@@ -13,7 +13,9 @@ import type { Leftover } from "../../set_aside/adapters/leftovers.ts";
  */
 export const SIZE_TIMEOUT_MS = 10_000;
 
-export type ListedAside = Pick<Leftover, "id" | "kind" | "until"> & { readonly bytes: number };
+export type ListedAside = Pick<Leftover, "id" | "kind" | "until" | "isPartial"> & {
+  readonly bytes: number;
+};
 
 /**
  * Lists leftover data with its size. The id is `NAME@TIME` for data that was set aside and for a
@@ -27,12 +29,18 @@ export async function measureLeftovers(
   const own = await stores.ownFolder(signal);
   const sized: ListedAside[] = [];
   // Data that is kept in several trees, as when it spanned several disks, lists them in `pieces`.
-  for (const { id, path, pieces, kind, until } of await currentLeftovers(stores, own)) {
+  for (const { id, path, pieces, kind, until, isPartial } of await currentLeftovers(stores, own)) {
     let bytes = 0;
     for (const tree of pieces ? Object.values(pieces) : [path]) {
       bytes += await sizeOf(tree, limit) ?? 0;
     }
-    sized.push({ id, bytes, ...(kind ? { kind } : {}), ...(until ? { until } : {}) });
+    sized.push({
+      id,
+      bytes,
+      ...(kind ? { kind } : {}),
+      ...(until ? { until } : {}),
+      ...(isPartial && { isPartial }),
+    });
   }
   return sized.sort((a, b) => a.id < b.id ? -1 : 1);
 }

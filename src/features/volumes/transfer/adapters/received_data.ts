@@ -10,7 +10,9 @@ import { DataFetcher } from "./incoming_data.ts";
 import { Stores } from "./incoming_stores.ts";
 import type { EngineVolumes, LocalVolume } from "../../inventory/adapters/engine_volumes.ts";
 import { exists } from "../../disks/adapters/folders.ts";
-import { removeCopy, setCopyAside } from "../../standby/adapters/kept_copies.ts";
+import { copyState } from "../../standby/adapters/copy_state.ts";
+import type { CopyStates } from "../../model/data_calls.ts";
+import { lossesOf, removeCopy, setCopyAside } from "../../standby/adapters/kept_copies.ts";
 import type { LocalData } from "../../inventory/adapters/local_data.ts";
 import { readNote } from "../../inventory/adapters/own_folder.ts";
 import { marker, ownOf } from "./receive_requests.ts";
@@ -196,6 +198,25 @@ export class ReceivedData {
       if (isLast) await setCopyAside(ownOf(place), name, place);
       else await removeCopy(place);
     });
+  }
+
+  /** Answers the call `copy-state`. It takes no lock, because that would cancel a transfer. */
+  async copyStates(
+    names: readonly string[],
+    examines: boolean,
+    signal: AbortSignal,
+  ): Promise<CopyStates> {
+    const copies: { name: string; place: string }[] = [];
+    for (const name of names) {
+      copies.push({ name, place: await this.#stores.place("copies", name, signal) });
+    }
+    const Copies: CopyStates["Copies"][number][] = [];
+    for (const { name, place } of copies) {
+      const state = await copyState(place, examines, signal);
+      if (state.At === undefined || state.IsChanged) this.fetcher.distrustCopy(place);
+      Copies.push({ Name: name, ...state });
+    }
+    return { Copies, Lost: lossesOf(copies) };
   }
 
   /** Lists the set-aside data, earlier copies and unfinished transfers, with their sizes. */

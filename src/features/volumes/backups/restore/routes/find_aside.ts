@@ -35,7 +35,7 @@ export async function asidePlan(
   const asked = nodeId === undefined ? nodes : nodes.filter((node) => node.id === nodeId);
   const answers = await Promise.all(asked.map(async (node) => ({
     node,
-    names: await namesSetAsideAt(backend, node.id, time, signal),
+    names: await namesSetAsideAt(backend, node.id, { id, time }, signal),
   })));
   const [found, ...others] = answers.filter(({ names }) => names?.includes(name));
   if (!found) {
@@ -52,11 +52,14 @@ export async function asidePlan(
   return (await backend.read((view) => planAsideRestore(view, aside))).value;
 }
 
-/** The names of the data that a node has set aside at `time`. Undefined if it does not answer. */
+/**
+ * The names of the data that a node has set aside at `time`. Undefined if it does not answer. A
+ * copy that is not whole is left out, so that it does not hold up the restore of the others.
+ */
 async function namesSetAsideAt(
   backend: Backend,
   nodeId: string,
-  time: string,
+  wanted: { readonly id: string; readonly time: string },
   signal: AbortSignal,
 ): Promise<string[] | undefined> {
   const call = DATA_CALLS["volume-sizes"];
@@ -67,6 +70,7 @@ async function namesSetAsideAt(
     });
   // The answer's `Aside` lists all set-aside data of the node, with ids of the form `NAME@TIME`.
   return sizes?.Aside
-    .filter(({ id }) => id.endsWith(`@${time}`))
+    .filter(({ id }) => id.endsWith(`@${wanted.time}`))
+    .filter(({ id, isPartial }) => !isPartial || id === wanted.id)
     .map(({ id }) => ASIDE.exec(id)![1]!);
 }

@@ -4,6 +4,7 @@
  */
 import { takeLines } from "../../../../../adapters/host/child_output.ts";
 import type { Content } from "../model/losses.ts";
+import { isRewrittenFile, isRewrittenFolder, LOG_PATTERNS } from "./database_logs.ts";
 import { LOST_AND_FOUND } from "../../../disks/adapters/folders.ts";
 import { birthOf } from "../../../inventory/adapters/describe_data.ts";
 import { literal } from "../../../replace/adapters/entries.ts";
@@ -20,26 +21,46 @@ const MAX_WRAPPERS = 4;
 /** find's arguments that skip fleet's own temporary folders. */
 const SKIP_WORK_FOLDERS = WORK_PATTERNS.flatMap((pattern) => ["-name", pattern, "-prune", "-o"]);
 
-/** Counts the files and bytes at `path`, without the paths `skipped`, and adds the births. */
+/** find's arguments that print a file's size, and after it a mark if the file is a log. */
+const PRINT_SIZE = [
+  ...["(", "-false", ...LOG_PATTERNS.flatMap((pattern) => ["-o", "-name", pattern]), ")"],
+  ...["-printf", "%s log\n", "-o", "-printf", "%s\n"],
+];
+
+type Sizes = Record<"bytes" | "files" | "logBytes" | "logFiles", number>;
+
+/** The sizes and the births of the data at `path`, without the paths `skipped`. */
 export async function contentOf(
   path: string,
   signal: AbortSignal,
   skipped: readonly string[] = [],
 ): Promise<Content> {
+  return { ...await sizesOf(path, signal, skipped), ...await birthsIn(path) };
+}
+
+/** Counts the files and bytes at `path`, without the paths `skipped`. */
+export async function sizesOf(
+  path: string,
+  signal: AbortSignal,
+  skipped: readonly string[] = [],
+): Promise<Sizes> {
   const pruned = skipped.flatMap((skip) => ["-path", literal(skip), "-prune", "-o"]);
   const find = new MeasuredCommand("find", {
-    args: [path, ...SKIP_WORK_FOLDERS, ...pruned, "-type", "f", "-printf", "%s\n"],
+    args: [path, ...SKIP_WORK_FOLDERS, ...pruned, "-type", "f", "(", ...PRINT_SIZE, ")"],
     stdout: "piped",
     stderr: "null",
     signal,
   }).spawn();
-  let bytes = 0;
-  let files = 0;
-  await takeLines("find", find, signal, (size) => {
-    bytes += Number(size);
-    files++;
+  const sizes = { bytes: 0, files: 0, logBytes: 0, logFiles: 0 };
+  await takeLines("find", find, signal, (line) => {
+    const bytes = parseInt(line);
+    sizes.bytes += bytes;
+    sizes.files++;
+    if (!line.endsWith("log")) return;
+    sizes.logBytes += bytes;
+    sizes.logFiles++;
   });
-  return { bytes, files, ...await birthsIn(path) };
+  return sizes;
 }
 
 /**
@@ -64,13 +85,14 @@ export async function birthsIn(
 async function topBirths(folder: string, wrappersLeft: number): Promise<string[]> {
   const entries: { name: string; info: Deno.FileInfo }[] = [];
   for await (const { name } of Deno.readDir(folder)) {
-    if (name === LOST_AND_FOUND || isWorkName(name)) continue;
+    if (name === LOST_AND_FOUND || isWorkName(name) || isRewrittenFile(name)) continue;
     if (entries.length >= MAX_TOP_ENTRIES) return [];
     entries.push({ name, info: await Deno.lstat(`${folder}/${name}`) });
   }
   // An empty hidden file such as `.gitkeep` survives `rm -r *`, so it must not count as old data.
   const counted = entries.filter(({ name, info }) => !name.startsWith(".") || info.size > 0);
-  const isWrapper = counted.length === 1 && counted[0]!.info.isDirectory;
+  const isWrapper = counted.length === 1 && counted[0]!.info.isDirectory &&
+    !isRewrittenFolder(counted[0]!.name);
   if (isWrapper && wrappersLeft > 0) {
     return await topBirths(`${folder}/${counted[0]!.name}`, wrappersLeft - 1);
   }

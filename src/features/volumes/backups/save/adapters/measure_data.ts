@@ -20,7 +20,7 @@ export async function measureData(
   signal: AbortSignal,
 ): Promise<{ tags: string[]; total: Content }> {
   const parts = [];
-  const total = { bytes: 0, files: 0 };
+  const total = { bytes: 0, files: 0, logBytes: 0, logFiles: 0 };
   for (const [index, data] of dataOf(backup).entries()) {
     const path = folders[index]!;
     const content = await contentOf(path, signal, skipped);
@@ -31,6 +31,8 @@ export async function measureData(
     if (isRepeated || isNested) continue;
     total.bytes += content.bytes ?? 0;
     total.files += content.files ?? 0;
+    total.logBytes += content.logBytes ?? 0;
+    total.logFiles += content.logFiles ?? 0;
   }
   const isPreliminary = false;
   return { tags: tagsOf(backup, parts, isPreliminary), total };

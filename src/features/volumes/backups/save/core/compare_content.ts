@@ -26,11 +26,25 @@ export function lossBetween(old: Content, now: Content): DataLoss["Kind"] | unde
 }
 
 export function hasShrunk(old: Content, now: Content): boolean {
-  if (isLessThanHalf(old.bytes, now.bytes, FEW_BYTES)) return true;
-  if (isLessThanHalf(old.files, now.files, FEW_FILES)) return true;
+  // A database that stays recycles its logs. If it is deleted, the writes in its logs go with it.
+  const countsLogs = old.logBytes === undefined || hasOnlyNewEntries(old, now);
+  const before = countsLogs ? old : withoutLogs(old);
+  const after = countsLogs ? now : withoutLogs(now);
+  if (isLessThanHalf(before.bytes, after.bytes, FEW_BYTES)) return true;
+  if (isLessThanHalf(before.files, after.files, FEW_FILES)) return true;
   // Data that is too small for the rules above has still shrunk if nothing is left.
   return Boolean(old.bytes) && now.bytes === 0;
 }
+
+function withoutLogs({ bytes, files, logBytes = 0, logFiles = 0 }: Content): Content {
+  return {
+    ...(bytes !== undefined && { bytes: bytes - logBytes }),
+    ...(files !== undefined && { files: files - logFiles }),
+  };
+}
+
+/** Whether the data is known to have only a few bytes. */
+export const isTrifle = ({ bytes }: Content): boolean => bytes !== undefined && bytes < FEW_BYTES;
 
 /** False if a number is unknown, or if `before` is below `few` and so proves nothing. */
 function isLessThanHalf(
@@ -57,9 +71,13 @@ function isReplaced(old: Content, now: Content): boolean {
   const hasNewFolder = old.birth && now.birth && old.birth !== now.birth;
   if (hasNewFolder) return true;
   // A program that replaces its few files by renames also leaves no old entry.
-  if ((old.files ?? 0) < FEW_FILES || !old.lastBirth) return false;
-  const areAllEntriesNew = (now.firstBirth ?? "") > old.lastBirth;
-  return areAllEntriesNew;
+  return (old.files ?? 0) >= FEW_FILES && hasOnlyNewEntries(old, now);
+}
+
+/** Whether none of the old entries at the top of the data is left. False if births cannot tell. */
+function hasOnlyNewEntries(old: Content, now: Content): boolean {
+  if (old.generation !== now.generation || !old.lastBirth) return false;
+  return (now.firstBirth ?? "") > old.lastBirth;
 }
 
 /**

@@ -2,6 +2,7 @@
  * What a snapshot records about its data, and the texts for a loss. A loss means that the data was
  * emptied, shrank or was replaced between two snapshots; `../core/find_losses.ts` detects it.
  */
+import { LOSS_TEXTS } from "../../../../../model/data/data_loss.ts";
 import type { DataLoss } from "../../../../../model/data/data_loss.ts";
 import { obj, opt, str, uint } from "../../../../../model/json.ts";
 import type { Infer } from "../../../../../model/json.ts";
@@ -25,6 +26,9 @@ export const Content = obj({
   ...Lineage.entries,
   bytes: opt(uint),
   files: opt(uint),
+  /** The share of `bytes` and `files` that is logs which databases recycle. Since 0.7.0. */
+  logBytes: opt(uint),
+  logFiles: opt(uint),
   /** The creation time of the data's folder. */
   birth: opt(str),
   /** The first and the last creation time among the entries at the top of the folder. */
@@ -33,16 +37,10 @@ export const Content = obj({
 });
 export type Content = Infer<typeof Content>;
 
-const KIND_TEXTS: Readonly<Record<DataLoss["Kind"], string>> = {
-  emptied: "was emptied",
-  shrunk: "lost most of its data",
-  replaced: "was made anew",
-};
-
 /** Such as `volume shop_db was emptied after backup 1a2b3c4d of 2026-05-01 04:00 UTC`. */
 export function lossText({ Name, Kind, Good, GoodAt }: DataLoss): string {
   const minute = minuteText(GoodAt);
-  return `${dataTitle(Name)} ${KIND_TEXTS[Kind]} after backup ${Good} of ${minute}`;
+  return `${dataTitle(Name)} ${LOSS_TEXTS[Kind]} after backup ${Good} of ${minute}`;
 }
 
 /** Leaves out the losses that happen again and again, as when an inbox is emptied. */
@@ -74,6 +72,6 @@ export function lossNote({ Lost = [], LastGoodOf = [], Missing }: ListedBackup):
   const remarks: string[] = [];
   if (Missing) remarks.push(`not whole: lacks ${Missing.join(", ")}`);
   if (LastGoodOf.length > 0) remarks.push(`last good of ${LastGoodOf.join(", ")}`);
-  const losses = new Set(Lost.map((loss) => `${loss.Name} ${KIND_TEXTS[loss.Kind]}`));
+  const losses = new Set(Lost.map((loss) => `${loss.Name} ${LOSS_TEXTS[loss.Kind]}`));
   return [...remarks, ...losses].join("; ");
 }

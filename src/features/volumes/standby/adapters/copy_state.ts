@@ -1,0 +1,32 @@
+/**
+ * Tells what this node really has of a standby copy. Nothing but a transfer may change a copy. Any
+ * other write, removal or rename gives a file or its folder a new ctime, which no program can set
+ * back. So a copy is untouched while none of its entries is newer than the stamp of its place.
+ */
+import { bytePath } from "../../disks/adapters/byte_paths.ts";
+import { exists } from "../../disks/adapters/folders.ts";
+import { find } from "../../disks/adapters/walk.ts";
+import { copyNote, presentCopy, stampOf } from "./kept_copies.ts";
+
+/** `At` is the time of the copy, and absent if it is gone. Only `examines` can find it changed. */
+export async function copyState(
+  place: string,
+  examines: boolean,
+  signal: AbortSignal,
+): Promise<{ At?: string; IsChanged?: true }> {
+  const tree = presentCopy(place);
+  if (tree === undefined) return {};
+  // A copy whose note is lost still has its files, and a real copy writes the note again.
+  const At = copyNote(place).current?.at ?? "";
+  const isChanged = examines && await hasChangedSince(tree, stampOf(place), signal);
+  return isChanged ? { At, IsChanged: true } : { At };
+}
+
+/** A copy without a stamp, or with a folder that cannot be read, counts as changed. */
+async function hasChangedSince(tree: string, stamp: string, signal: AbortSignal): Promise<boolean> {
+  if (!exists(stamp)) return true;
+  let isFound = false;
+  const firstNewer = ["-cnewer", stamp, "-print0", "-quit"];
+  const errorCount = await find([bytePath(tree)], firstNewer, signal, () => isFound = true);
+  return isFound || errorCount > 0;
+}

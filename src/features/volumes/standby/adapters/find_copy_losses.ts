@@ -1,0 +1,95 @@
+/**
+ * Compares standby copies that have arrived (the tree `next` of a place) with the current ones, to
+ * find the data that their source has lost. The facts that the source has sent settle an ordinary
+ * copy. The trees are only read once those facts suggest a loss.
+ */
+import { timeMs } from "../../../../model/meta.ts";
+import { sizesOf } from "../../backups/save/adapters/data_facts.ts";
+import { isTrifle, lossBetween } from "../../backups/save/core/compare_content.ts";
+import type { Content } from "../../backups/save/model/losses.ts";
+import { bytePath } from "../../disks/adapters/byte_paths.ts";
+import { isEmpty } from "../../disks/adapters/folders.ts";
+import { find } from "../../disks/adapters/walk.ts";
+import { holdsDatabase } from "../../inventory/adapters/data_traits.ts";
+import {
+  emptyBefore,
+  hasOnlyPassedThrough,
+  keepsMostData,
+  nextLowMark,
+  PASSING_MS,
+  stillLacks,
+} from "../core/copy_losses.ts";
+import type { LowMark } from "../core/copy_losses.ts";
+import { copyNote, currentCopy, openLosses } from "./kept_copies.ts";
+import type { CopyFacts, NotedLoss } from "./kept_copies.ts";
+
+interface Arrival {
+  readonly place: string;
+  readonly facts: CopyFacts;
+}
+
+/** A loss whose good copy is not set aside yet. */
+export type NewLoss = Omit<NotedLoss, "aside">;
+
+/** Work on a copy that has arrived is not given up halfway. */
+const NEVER = new AbortController().signal;
+
+/** For each of the copies of one moment, what it has lost since the current copy, if anything. */
+export async function findLosses(copies: readonly Arrival[]): Promise<(NewLoss | undefined)[]> {
+  const parts = copies.map(({ place, facts }) => ({
+    place,
+    old: contentOf(copyNote(place).current ?? {}),
+    now: contentOf(facts),
+  }));
+  const mayHaveInbox = keepsMostData(parts);
+  const losses: (NewLoss | undefined)[] = [];
+  for (const part of parts) losses.push(await findLoss(part, mayHaveInbox));
+  return losses;
+}
+
+async function findLoss(
+  { place, old, now }: { place: string; old: Content; now: Content },
+  mayBeInbox: boolean,
+): Promise<NewLoss | undefined> {
+  const current = currentCopy(place);
+  const next = `${place}/next`;
+  if (current === undefined || isEmpty(current)) return undefined;
+  if (!isEmpty(next) && !lossBetween(old, now)) return undefined;
+  const isDatabase = await holdsDatabase(current, []);
+  if (mayBeInbox && !isDatabase && hasOnlyPassedThrough(copyNote(place).low, now)) return undefined;
+  // The source's totals include the logs of databases, and these sizes tell them apart.
+  const good = { ...old, ...await sizesOf(current, NEVER) };
+  const kind = lossBetween(good, { ...now, ...await sizesOf(next, NEVER) });
+  // Files without bytes count too, because their names can be the data.
+  if (!kind && isEmpty(next) && good.files > 0) return { kind: "emptied", good, isDatabase };
+  return kind && { kind, good, isDatabase };
+}
+
+/** The earlier losses and the `added` one, without those whose data is there in the new copy. */
+export function remainingLosses({ place, facts }: Arrival, added?: NotedLoss): NotedLoss[] {
+  return [...openLosses(place), ...(added ? [added] : [])]
+    .filter(({ good, isDatabase }) => stillLacks(good, contentOf(facts), isDatabase));
+}
+
+/** The mark that goes with the new copy, which is of the time `at`. */
+export async function lowMarkAfter({ place, facts }: Arrival, at: string): Promise<LowMark> {
+  const { low } = copyNote(place);
+  const now = contentOf(facts);
+  // The first copy has no history. An inbox may just then hold a few small files.
+  const hasOnlyNewTrifles = !low && isTrifle(now) && !await hasOldFile(`${place}/next`, at);
+  return nextLowMark(hasOnlyNewTrifles ? emptyBefore(at) : low, now, at);
+}
+
+async function hasOldFile(tree: string, at: string): Promise<boolean> {
+  const limit = `@${Math.floor((timeMs(at) - PASSING_MS) / 1_000)}`;
+  const firstOld = ["-type", "f", "!", "-newermt", limit, "-print0", "-quit"];
+  let isFound = false;
+  const errorCount = await find([bytePath(tree)], firstOld, NEVER, () => isFound = true);
+  return isFound || errorCount > 0;
+}
+
+/** Creation times are compared only within one `generation`, which here is one source node. */
+function contentOf(facts: CopyFacts): Content {
+  const { at: _, labels: __, parents: ___, from = "", ...content } = facts;
+  return { ...content, generation: from };
+}

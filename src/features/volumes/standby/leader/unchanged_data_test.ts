@@ -1,0 +1,88 @@
+import assert from "node:assert/strict";
+import { levelsUpTo } from "../../../../../tests/support/levels.ts";
+import { ManualClock } from "../../../../../tests/support/manual_clock.ts";
+import { resultLines } from "../../../../base/http/result_lines.ts";
+import { MemoryStore } from "../../../../core/store/memory_store.ts";
+import { Transaction } from "../../../../core/store/transaction.ts";
+import type { Node } from "../../../../model/nodes/node.ts";
+import { FEATURES } from "../../../../wiring/features.ts";
+import type { CopyStates } from "../../model/data_calls.ts";
+import { correctCopies, recordCopy } from "../core/copy_records.ts";
+import { ChangedDataSender } from "./unchanged_data.ts";
+
+/** The data `db` on n1 never changes, and n2 has its copy. */
+class IdleData {
+  readonly clock = new ManualClock();
+  readonly store = new MemoryStore(FEATURES);
+  /** What n2 says of its copy. */
+  held: Omit<CopyStates["Copies"][number], "Name"> = {};
+  /** For each real copy, whether the store had a record of a copy meanwhile. */
+  readonly realCopies: boolean[] = [];
+  readonly #sender: ChangedDataSender;
+
+  constructor(targetLevel = 7) {
+    this.#write((tx) => {
+      for (const [ID, level] of [["n1", 7], ["n2", targetLevel]] as const) {
+        const Description = { Hostname: ID, Levels: levelsUpTo(level) };
+        tx.create("node", { ID, Spec: {}, Status: { State: "ready" }, Description } as Node);
+      }
+      tx.create("volume", { ID: "db", Places: [{ NodeID: "n1" }] });
+    });
+    const answer = (path: string) =>
+      path.startsWith("copy-state")
+        ? { Copies: [{ Name: "db", ...this.held }], Lost: [] }
+        : { fingerprint: "same" };
+    const ask = (_: string, path: string) =>
+      Promise.resolve(resultLines(() => Promise.resolve(answer(path))));
+    const perform = (_: string, args: never) =>
+      this.#write((tx) => correctCopies({ tx } as never, args));
+    const pass = ({ at }: { at?: string }) => {
+      if (at) {
+        this.held = { At: at };
+        this.realCopies.push(!!this.store.get("volume", "db")!.Copies?.length);
+      }
+      return Promise.resolve({ sizes: [1], pauseMs: 0, lost: [] });
+    };
+    const options = { store: this.store, clock: this.clock, ask, perform };
+    this.#sender = new ChangedDataSender({ options, pass } as never);
+  }
+
+  #write(change: (tx: Transaction) => unknown): void {
+    const tx = new Transaction(this.store, this.clock.now());
+    change(tx);
+    this.store.apply(this.store.index + 1, tx.changes());
+  }
+
+  async copy(times: number): Promise<void> {
+    for (let i = 0; i < times; i++) {
+      await this.clock.advance(60_000);
+      const due = { names: ["db"], from: "n1", to: "n2" };
+      const { At } = await this.#sender.send(due as never, new AbortController().signal);
+      const copy = { NodeID: "n2", From: "n1", At, Bytes: 1 };
+      this.#write((tx) =>
+        recordCopy({ tx, nowMs: this.clock.now() } as never, { name: "db", copy })
+      );
+    }
+  }
+}
+
+Deno.test("idle data is copied again once its copy is changed, or gone and so unrecorded", async () => {
+  const data = new IdleData();
+  await data.copy(3);
+  assert.deepEqual(data.realCopies, [false]);
+  data.held = { ...data.held, IsChanged: true };
+  await data.copy(3);
+  assert.deepEqual(data.realCopies, [false, true]);
+  data.held = {};
+  await data.copy(3);
+  assert.deepEqual(data.realCopies, [false, true, false]);
+  data.held = { At: "2020-01-01T00:00:00.000Z" };
+  await data.copy(3);
+  assert.equal(data.realCopies.length, 4);
+});
+
+Deno.test("a node of 0.6.0 cannot vouch for its copy, so it always gets a real one", async () => {
+  const data = new IdleData(6);
+  await data.copy(3);
+  assert.equal(data.realCopies.length, 3);
+});
