@@ -7,6 +7,7 @@ import type { ControlContext } from "./context.ts";
 import { find, findVersion } from "./lookup.ts";
 import { controlFeatures } from "./feature.ts";
 import { fileIds } from "../../model/files/file_versions.ts";
+import { editIds } from "../../model/project_files/stored_edits.ts";
 import { checkStackNotHeld } from "../../model/stacks/stack_hold.ts";
 
 /** SwarmKit's limits: a secret must be smaller than 500 KiB, a config smaller than 1,000 KiB. */
@@ -106,6 +107,8 @@ export function removeFileObject({ tx }: ControlContext, kind: Kind, id: string)
 /** Names of the services that reference a secret or config, sorted. */
 function usersOf(view: View, kind: Kind, id: string): string[] {
   return [...view.all("service")]
-    .filter(({ Spec }) => fileIds(Spec.TaskTemplate?.ContainerSpec, kind).includes(id))
+    .filter(({ Spec, StoredEdits }) =>
+      [...fileIds(Spec.TaskTemplate?.ContainerSpec, kind), ...editIds(StoredEdits)].includes(id)
+    )
     .map(({ ID, Spec }) => Spec.Name ?? ID).sort();
 }

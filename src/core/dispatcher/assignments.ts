@@ -2,6 +2,7 @@ import type { Assignment, Assignments } from "../../model/calls/session.ts";
 import { compareStates, isTerminal } from "../../model/tasks/task_state.ts";
 import type { Task } from "../../model/tasks/task.ts";
 import { commonMounts, writtenSources } from "../../model/data/task_data.ts";
+import { withStoredEdits } from "../../model/project_files/stored_edits.ts";
 import { networksOfTask } from "../../model/relations.ts";
 import { isOnNode } from "../../model/tasks/task_transitions.ts";
 import { clusterOf } from "../../model/view.ts";
@@ -40,9 +41,10 @@ export function assignmentsOf(view: View, nodeId: string): Map<string, Assignmen
     a.ID < b.ID ? -1 : 1
   );
   for (const task of tasks) {
-    set.set(`task/${task.ID}`, { kind: "task", id: task.ID, task: withLabelsForNode(view, task) });
+    const forNode = taskForNode(view, task);
+    set.set(`task/${task.ID}`, { kind: "task", id: task.ID, task: forNode });
     if (isTerminal(task.Status.State) || compareStates(task.DesiredState, "complete") > 0) continue;
-    const container = task.Spec.ContainerSpec;
+    const container = forNode.Spec.ContainerSpec;
     for (const { SecretID } of container?.Secrets ?? []) addFile(set, view, "secret", SecretID);
     for (const { ConfigID } of container?.Configs ?? []) addFile(set, view, "config", ConfigID);
   }
@@ -50,6 +52,9 @@ export function assignmentsOf(view: View, nodeId: string): Map<string, Assignmen
   for (const feature of assigning(view.features)) feature.assign!(set, view, tasks, nodeId);
   return set;
 }
+
+const taskForNode = (view: View, task: Task): Task =>
+  withLabelsForNode(view, withStoredEdits(view, task));
 
 function isAssigned({ Status }: Task): boolean {
   return compareStates(Status.State, "assigned") >= 0;
@@ -108,7 +113,7 @@ export function refreshParts(
     refresh(
       "task",
       id,
-      isOwn ? { kind: "task", id, task: withLabelsForNode(view, task) } : undefined,
+      isOwn ? { kind: "task", id, task: taskForNode(view, task) } : undefined,
     );
     refresh("endpoint", id, task && taskEndpoint(view, task, isKnown));
   }

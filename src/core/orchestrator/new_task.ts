@@ -10,6 +10,7 @@ import { isOfVersion } from "./restart.ts";
 import type { Network } from "../../model/networks/network.ts";
 import { isLan } from "../../model/networks/node_networks.ts";
 import { originalsOfNextTask } from "../../model/project_files/originals.ts";
+import { editsOfNextTask } from "../../model/project_files/stored_edits.ts";
 
 /**
  * For this long after a service was changed, its new tasks belong to the trace of the request that
@@ -41,6 +42,7 @@ export function newTask(
     clusterOf(view)?.Spec.TaskDefaults?.LogDriver;
   const attachments = attachmentsOf(view, service);
   const Originals = originalsOfNextTask(view, service);
+  const StoredEdits = editsOfNextTask(view, service);
   const now = timeText(nowMs);
   return {
     ID: situation.newId(),
@@ -58,6 +60,7 @@ export function newTask(
     ...(service.Spec.EndpointSpec ? { EndpointSpec: service.Spec.EndpointSpec } : {}),
     ...(service.JobStatus ? { JobIteration: service.JobStatus.JobIteration } : {}),
     ...(Originals ? { Originals } : {}),
+    ...(StoredEdits ? { StoredEdits } : {}),
     ...(logDriver ? { LogDriver: logDriver } : {}),
     ...(attachments.length > 0 ? { NetworksAttachments: attachments } : {}),
     ...(getsPlainTasks(view, service.Spec) ? { Plain: true } : {}),

@@ -37,6 +37,9 @@ import { Operation } from "./operations/model/operation.ts";
 import { operationRoutes } from "./operations/routes/operation_routes.ts";
 import { detachedMounts } from "./project_files/adapters/detached_mounts.ts";
 import { staleFileProblems } from "./project_files/core/stale_file_problems.ts";
+import { readContent } from "./project_files/adapters/read_content.ts";
+import { unstoredEditProblems } from "./project_files/core/stored_edits.ts";
+import { storeEdits } from "./project_files/leader/store_edits.ts";
 import { watchFiles } from "./project_files/leader/stale_files.ts";
 import { riskProblems } from "./status/core/problems.ts";
 import { statusRoutes } from "./status/routes/status.ts";
@@ -115,6 +118,7 @@ export const stacks: Feature<Pick<Host, "engine" | "tasks">> = {
   // the standbys that are not ready, and the apps that would not survive their machine.
   problems: (view, nowMs) => [
     ...staleFileProblems(view),
+    ...unstoredEditProblems(view),
     ...standbyProblems(view, nowMs),
     ...riskProblems(view, nowMs),
   ],
@@ -136,6 +140,7 @@ export const stacks: Feature<Pick<Host, "engine" | "tasks">> = {
           .filter(({ task }) => !stack || task.ServiceAnnotations?.Labels?.[STACK_LABEL] === stack);
         return detachedMounts(engine, stackTasks, signal);
       },
+      "project-content": readContent,
       "find-image": (args, { signal }) => findImage(engine, args, signal),
       "equipment": async (_, { signal }) => equipmentText(await tasks()?.describe(signal)),
       "local-network": ({ name }, { signal }) => readLocalNetwork(engine, name, signal),
@@ -145,6 +150,7 @@ export const stacks: Feature<Pick<Host, "engine" | "tasks">> = {
   // Starts each time that this node becomes the leader.
   lead(leader) {
     leader.group.go("files of projects", (signal) => watchFiles(leader, signal));
+    leader.group.go("edits of projects", (signal) => storeEdits(leader, signal));
     leader.group.go("shared networks", (signal) => finishSharing(leader, signal));
     new StandbyNodes(leader).start(leader.group.signal);
   },

@@ -56,7 +56,7 @@ export const KNOWN_LABELS: readonly KnownLabel[] = [
   ...written(["container"], "io.fleet.relabel", "io.fleet.container-name", "io.fleet.pushed"),
   ...written(["container"], "io.fleet.pushed-mounts"),
   ...written(["secret"], "io.fleet.file"),
-  ...written(["secret", "config"], "io.fleet.stack-project"),
+  ...written(["secret", "config"], "io.fleet.stack-project", "io.fleet.edit"),
   ...written(["container"], "io.fleet.secret-env", "io.fleet.proxies"),
   ...written(["service"], "fleet.stopped.replicas", "io.fleet.depends-on", "io.fleet.repo"),
   ...written(["service"], "io.fleet.plain-volumes", "io.fleet.restarts-with", "io.fleet.optional"),

@@ -16,6 +16,8 @@ export const MAX_PACKED_ENTRIES = 2_000;
 export const MAX_PACKED_DEPTH = 64;
 /** The limit of all services together: a node gets all of its secrets in one message. */
 export const MAX_CLUSTER_PACKED_MIB = 16;
+/** The size of one part: 480 KiB in base64. A secret has less than 500 KiB. */
+export const PART_CHARS = 640 * 1024;
 /** Marks the secrets that hold packed files. The value is the path as the project names it. */
 export const PACKED_LABEL = "io.fleet.file";
 /** The file that marks a folder of `fleet stack checkout`. It is never packed. */

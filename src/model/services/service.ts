@@ -10,6 +10,7 @@ import { metaFields, Version } from "../meta.ts";
 import { EndpointSpec, PortConfig, ServiceSpec } from "./service_spec.ts";
 import { OneOff } from "./one_off.ts";
 import { Originals } from "../project_files/originals_schema.ts";
+import { StoredEdits } from "../project_files/stored_edits_schema.ts";
 
 export const Endpoint = obj({
   Spec: opt(EndpointSpec),
@@ -164,6 +165,8 @@ export const Service = obj({
    * their stored copies. Since 0.5.0.
    */
   Originals: opt(Originals),
+  /** Internal: the edits of those files, for containers on other nodes. Since 0.7.0. */
+  StoredEdits: opt(StoredEdits),
 });
 export type Service = Infer<typeof Service>;
 

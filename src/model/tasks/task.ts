@@ -14,6 +14,7 @@ import { NetworkSpec } from "../networks/network.ts";
 import { Wait } from "./wait.ts";
 import { ONE_OFF_LABEL } from "../services/one_off.ts";
 import { Originals } from "../project_files/originals_schema.ts";
+import { StoredEdits } from "../project_files/stored_edits_schema.ts";
 
 const State = oneOf(TASK_STATES);
 
@@ -243,6 +244,8 @@ export const Task = obj({
    * their stored copies. Since 0.5.0.
    */
   Originals: opt(Originals),
+  /** Internal: the edits of those files, which the container gets on another node. Since 0.7.0. */
+  StoredEdits: opt(StoredEdits),
   /**
    * Why a pending task waits; `Status.Err` is made from it. Absent while a manager lacks level 3.
    */

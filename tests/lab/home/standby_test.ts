@@ -17,20 +17,21 @@ x-writer: &writer
   command: [sh, -c, "echo start >>/data/starts; exec httpd -f -h /data"]
 services:
   db: { <<: *writer, volumes: ["db:/data"] }
-  files: { <<: *writer, volumes: ["./data:/data"] }
+  files: { <<: *writer, volumes: ["./data:/data", "./note:/data/note"] }
   cache: { <<: *writer, volumes: ["/data"] }
   web:
     image: own-app:1
     init: true
     restart: always
     depends_on: [db]
-    volumes: ["./page.txt:/page.txt:ro"]
+    volumes: ["./page.txt:/page.txt:ro", "./html:/html:ro"]
     command: [/bin/sh, -c, "exec sleep 9999"]
 volumes: { db: {} }
 `;
 const SERVICES = ["db", "files", "cache", "web"];
-/** What `web` sees of its file, and of the three other services over the app's network. */
-const LOOK = "cat /page.txt; for name in db files cache; do " +
+/** What `web` sees of its files, and of the three other services over the app's network. */
+const LOOK = "cat /page.txt /html/*; timeout 3 wget -qO- http://files/note || exit 1; " +
+  "for name in db files cache; do " +
   "timeout 3 wget -qO- http://$name/starts || exit 1; done";
 
 Deno.test("an app with a standby runs on another machine within 90 s of a power cut", async () => {
@@ -40,8 +41,9 @@ Deno.test("an app with a standby runs on another machine within 90 s of a power 
     await server.form({ managers: 3 });
     await h1.sh("docker export $(docker create busybox:latest true) | docker import - own-app:1");
     await h1.write(`${FOLDER}/compose.yaml`, FILE);
-    await h1.write(`${FOLDER}/page.txt`, "hello\n");
-    await h1.sh("fleet up", { cwd: FOLDER });
+    await h1.sh("mkdir html; echo deployed | tee page.txt html/a note; fleet up", { cwd: FOLDER });
+    // Like most editors, `sed -i` replaces a file by a new one.
+    await h1.sh("sed -i s/deployed/edited/ page.txt html/a note", { cwd: FOLDER });
 
     const said = await h1.sh("fleet stack standby", { cwd: FOLDER });
     const [, spare] = /shop is ready on (h[23])/.exec(said) ?? assert.fail(said);
@@ -58,7 +60,7 @@ Deno.test("an app with a standby runs on another machine within 90 s of a power 
       const seen = await server.host(spare!)
         .must(["docker", "exec", running.at(-1)!.id, "/bin/sh", "-c", LOOK]);
       // Each writer has found the line of its first start.
-      assert.equal(seen, `hello\n${"start\n".repeat(6)}`);
+      assert.equal(seen, "edited\n".repeat(3) + "start\n".repeat(6));
       return true;
     }, PROMISED_MS).catch(async (error) => {
       console.log(await server.host(spare!).sh("fleet stack ps --no-trunc shop; fleet volume ls"));

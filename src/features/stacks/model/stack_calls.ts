@@ -7,6 +7,7 @@ import type { Infer } from "../../../model/json.ts";
 import type { NodeDescription } from "../../../model/nodes/node.ts";
 import { callTable, maybe, noArgs } from "../../../model/calls/node_call.ts";
 import { FoundProject } from "../takeover/model/compose_projects.ts";
+import { FileContent, STORED_EDITS_LEVEL } from "../project_files/model/file_content.ts";
 import { DetachedMount, STALE_FILES_LEVEL } from "../project_files/model/stale_files.ts";
 import { LocalNetwork, SHARING_LEVEL } from "../networks/model/local_network.ts";
 
@@ -48,6 +49,13 @@ export const STACK_CALLS = callTable("stacks", {
     timeoutMs: 5_000,
     args: obj({ stack: maybe(str, "") }),
     answer: list(DetachedMount),
+  },
+  /** A piece of a project's file or folder, unless its content has one of the `known` digests. */
+  "project-content": {
+    level: STORED_EDITS_LEVEL,
+    timeoutMs: 30_000,
+    args: obj({ path: str, isPacked: bool, known: list(str), piece: uint }),
+    answer: FileContent,
   },
   "find-image": {
     level: 4,

@@ -12,6 +12,7 @@ import {
   matchingOriginals,
 } from "../../../../model/project_files/originals.ts";
 import type { Originals } from "../../../../model/project_files/originals_schema.ts";
+import { editsInUse } from "../../../../model/project_files/stored_edits.ts";
 import { forced } from "../../../../model/services/service.ts";
 import type { Service } from "../../../../model/services/service.ts";
 import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
@@ -31,9 +32,10 @@ export function backToOriginals(
   const service = view.byName("service", plan.name);
   const wanted = planned[plan.name];
   if (!service?.Originals || !wanted) return plan;
-  if (!hasContainerOn(view, service, wanted.NodeID, plan.spec)) return plan;
-  if (mountsAlready(service, wanted)) return plan;
-  const after = "mounted from the project's folder";
+  const lacksOriginals = hasContainerOn(view, service, wanted.NodeID, plan.spec) &&
+    !mountsAlready(service, wanted);
+  if (!lacksOriginals && !keepsEdits(view, service, plan)) return plan;
+  const after = `${lacksOriginals ? "mounted" : "copied"} from the project's folder`;
   return {
     ...plan,
     step: "update",
@@ -42,6 +44,16 @@ export function backToOriginals(
     changes: [...plan.changes, { field: "files", before: "", after, replaces: true }],
     replaces: plan.current?.tasks ?? 0,
   };
+}
+
+/**
+ * Whether the plan would keep a container on another node that has a stored edit. The project's
+ * file then equals its copy again, so a person has taken the edit back.
+ */
+function keepsEdits(view: View, service: Service, plan: ServicePlan): boolean {
+  if (plan.changes.some(({ replaces }) => replaces)) return false;
+  return [...view.tasksOfService(service.ID)]
+    .some((task) => task.DesiredState === "running" && editsInUse(view, task).length > 0);
 }
 
 /**

@@ -8,7 +8,7 @@
 import type { FileRequest } from "../../../../core/stack/convert/convert_files.ts";
 import { fileIds, SUPERSEDED_LABEL } from "../../../../model/files/file_versions.ts";
 import type { Secret } from "../../../../model/files/secret.ts";
-import { PACKED_LABEL } from "../../../../model/project_files/packed_files.ts";
+import { PACKED_LABEL, PART_CHARS } from "../../../../model/project_files/packed_files.ts";
 import type { PlannedBind } from "./planned_bind.ts";
 import { withStoredOwners } from "./stored_owners.ts";
 import type { Surroundings } from "./surroundings.ts";
@@ -25,8 +25,6 @@ interface PackedSecrets {
   readonly packed: NewPart[];
 }
 
-/** 480 KiB in base64. A secret has less than 500 KiB. */
-const PART_CHARS = 640 * 1024;
 /** The room in a secret's name for STACK and NAME together. NAME is cut to fit. */
 const NAME_CHARS = 49;
 

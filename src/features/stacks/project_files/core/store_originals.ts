@@ -13,6 +13,7 @@ import type { View } from "../../../../model/view.ts";
 import { stackOf } from "../../versions/core/old_versions.ts";
 import { originalsAfterUndo, withoutEdits } from "../model/way_back.ts";
 import type { StackOriginals } from "./planned_originals.ts";
+import { recordEdits } from "./stored_edits.ts";
 
 /** Call this after the services' specs were written, because it reads their copies' ids. */
 export function storeOriginals(tx: Transaction, stack: string, planned: StackOriginals): void {
@@ -22,8 +23,11 @@ export function storeOriginals(tx: Transaction, stack: string, planned: StackOri
     const granted = withCopyIds(service, originals.Files);
     const earlier = entriesForWayBack(tx, service, { ...originals, Files: granted });
     const Originals = { ...originals, Files: [...granted, ...earlier] };
-    if (JSON.stringify(trimmed(Originals)) === JSON.stringify(trimmed(service.Originals))) continue;
-    tx.update("service", { ...service, Originals });
+    const isSame =
+      JSON.stringify(trimmed(Originals)) === JSON.stringify(trimmed(service.Originals));
+    if (!isSame) tx.update("service", { ...service, Originals });
+    // The copies now have the content of the project's files, so earlier edits are outdated.
+    recordEdits(tx, service.ID, undefined);
   }
 }
 

@@ -5,6 +5,7 @@
 import { mountsOf, pathOf } from "../../../../core/stack/convert/unnamed_volumes.ts";
 import { copyIds, originalsOn } from "../../../../model/project_files/originals.ts";
 import { PACKED_LABEL, packedMounts } from "../../../../model/project_files/packed_files.ts";
+import { editsInUse } from "../../../../model/project_files/stored_edits.ts";
 import type { Service } from "../../../../model/services/service.ts";
 import type { Task } from "../../../../model/tasks/task.ts";
 import { isInside } from "../../../../model/data/task_data.ts";
@@ -42,12 +43,13 @@ export function usedCopies(
     // target.
     const packed = packedMounts(task.Spec.ContainerSpec);
     const inPlace = targetsInPlace(task, detached);
+    const edits = editsInUse(view, task);
     for (const [target, id] of copyIds(task.Spec.ContainerSpec)) {
       if (inPlace.includes(target)) continue;
       const source = projectPathOf(view, service, version, target, id);
       if (!source) continue;
-      const ids = packed.get(target) ?? [id];
-      copies.set(`${id} ${source}`, { nodeId, source, ids, isPacked: packed.has(target) });
+      const ids = edits.find(({ Target }) => Target === target)?.IDs ?? packed.get(target) ?? [id];
+      copies.set(`${ids[0]} ${source}`, { nodeId, source, ids, isPacked: packed.has(target) });
     }
   }
   return [...copies.values()];

@@ -1,0 +1,36 @@
+/** Fetches the content of a project's file or folder from its node, unless the cluster has it. */
+import { digestOf } from "../../../../base/digest.ts";
+import { callNode } from "../../../../model/calls/call_node.ts";
+import type { NodeLink } from "../../../../model/calls/call_node.ts";
+import { STACK_CALLS } from "../../model/stack_calls.ts";
+import type { SeenFile } from "../core/stored_edits.ts";
+import type { FileContent } from "../model/file_content.ts";
+
+/** Enough for the largest archive, with the list of its files. */
+const MAX_PIECES = 12;
+
+export type FetchedContent =
+  | Exclude<FileContent, { State: "new" }>
+  | { readonly State: "new"; readonly pieces: readonly string[] }
+  /** Somebody has written to the path between two pieces. */
+  | { readonly State: "changing" };
+
+/** @param known the digests of the contents that the cluster has */
+export async function fetchContent(
+  link: NodeLink,
+  { nodeId, Source: path, isPacked }: SeenFile,
+  known: readonly string[],
+  signal: AbortSignal,
+): Promise<FetchedContent> {
+  const pieces: string[] = [];
+  for (let piece = 0; piece < (isPacked ? MAX_PIECES : 1); piece++) {
+    const args = { path, isPacked, known, piece };
+    const answer = await callNode(link, nodeId, STACK_CALLS["project-content"], args, { signal });
+    if (answer.State !== "new") return answer;
+    pieces.push(answer.Piece);
+    if (!answer.IsLast) continue;
+    const isWhole = await digestOf(pieces.join("")) === answer.Digest;
+    return isWhole ? { State: "new", pieces } : { State: "changing" };
+  }
+  return { State: "unfit", Obstacle: "is too large" };
+}

@@ -1,0 +1,17 @@
+/** A node's answer about the content of a project's file or folder, in the format of its copy. */
+import { bool, obj, oneOf, str, variant } from "../../../../model/json.ts";
+import type { Infer } from "../../../../model/json.ts";
+
+/** The level of the feature `stacks`, and of the kernel, that knows stored edits. */
+export const STORED_EDITS_LEVEL = 7;
+
+export const FileContent = variant("State", [
+  /** The content has one of the digests that the leader has sent. */
+  obj({ State: oneOf(["known"]), Digest: str }),
+  /** One piece of other content, in base64. `Digest` is that of all pieces together. */
+  obj({ State: oneOf(["new"]), Digest: str, Piece: str, IsLast: bool }),
+  /** The path is missing or an empty folder, as when its disk is not mounted. */
+  obj({ State: oneOf(["absent"]) }),
+  obj({ State: oneOf(["unfit"]), Obstacle: str }),
+]);
+export type FileContent = Infer<typeof FileContent>;
