@@ -59,7 +59,11 @@ export const OPERATIONS = {
   async "a stack's restore"(trial: Trial) {
     const { server, subject } = trial;
     await run(forPart(trial, "a stack's backup"), `fleet stack backup ${subject.stack}`);
-    assert.deepEqual(await subject.containers(server.host("h1"), "-f status=paused"), []);
+    // The engine does not list a frozen container as paused, but it starts no command there.
+    for (const id of await subject.containers(server.host("h1"))) {
+      const { stdout, stderr } = await server.host("h1").try(`docker exec ${id} true`);
+      assert.doesNotMatch(stdout + stderr, /paused/);
+    }
     await subject.damage(server.host("h1"));
     subject.damaged = await subject.print(server.host("h1"));
     await run(trial, `fleet stack restore --yes ${subject.stack}`);
