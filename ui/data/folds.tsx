@@ -19,13 +19,17 @@ const KINDS: Readonly<Record<string, readonly [title: string, content: string]>>
   moved: ["Set aside by a move", "the data before the move"],
   previous: ["Previous copy", "the copy before the current one"],
   copy: ["Last copy before a loss", "a copy whose source has lost data"],
+  partial: ["Last copy before a loss", "only the files that later copies lacked"],
   unfinished: ["Unfinished transfer", "a part of the data"],
   changes: ["Replaced data", "only the files that were changed"],
   replaced: ["Replaced data", "set aside when other data took its place"],
 };
 
-const kindOf = ({ ID, Kind = "" }: AsideVolume): string =>
-  ID.endsWith("@unfinished") ? "unfinished" : Kind in KINDS ? Kind : "replaced";
+function kindOf({ ID, Kind = "", IsPartial }: AsideVolume): string {
+  if (ID.endsWith("@unfinished")) return "unfinished";
+  if (IsPartial) return "partial";
+  return Kind in KINDS ? Kind : "replaced";
+}
 
 /** `on h1, 2.8 GiB`. */
 function extent(all: readonly Pick<ListedVolume, "Node" | "Bytes">[]): string {
@@ -166,7 +170,7 @@ function AsideRow({ part }: { part: AsideVolume }) {
         {LastBecause && <div class="wrong">{LastBecause}</div>}
       </td>
       <td class="actions">
-        {isOperator() && kind !== "unfinished" && (
+        {isOperator() && kind !== "unfinished" && kind !== "partial" && (
           <button
             type="button"
             onClick={() => showPage(`${DATA_PAGE}/back/${Node}/${encodeURIComponent(ID)}`)}
