@@ -199,25 +199,34 @@ test("a move separates the set-aside copy too", async (standby) => {
   );
 });
 
-/** Adds more files than a failover copies. */
-const addMany = (standby: Standby, part: string) => {
-  const folder = `${standby.root}/source/${part}/many`;
-  Deno.mkdirSync(folder);
-  for (let i = 0; i <= 10_000; i++) Deno.writeTextFileSync(`${folder}/${i}`, "");
-};
+/** Lets the current and the set-aside copy share more bytes than a failover copies. */
+async function shareFilm(standby: Standby): Promise<void> {
+  const film = `${standby.place("main")}/current/film`;
+  await standby.sh(`fallocate -l 257M ${film}; ln ${film} ${standby.aside("main")[0]!.path}`);
+}
 
 test("a failover does not wait for a large copy, which keeps only what was lost", async (standby) => {
-  addMany(standby, "main");
   await standby.copy("seq 9000 >main/photo");
   await standby.copy("rm main/photo");
+  await shareFilm(standby);
   await standby.failOver();
   const { path, id } = standby.aside("main")[0]!;
   assert.equal((await standby.sh(`find '${path}' -type f`)).trim(), `${path}/photo`);
-  assert.ok(exists(`${standby.name("main")}/many/1`));
+  assert.ok(exists(`${standby.name("main")}/film`));
   await assert.rejects(
     standby.node.received.fetcher.fillFromAside(standby.name("main"), id, signal),
     /has only the files that later copies lacked/,
   );
+});
+
+test("the last good copy of a database stays whole, however large it is", async (standby) => {
+  await standby.copy("echo 17 >main/PG_VERSION; seq 9000 >main/table");
+  await standby.copy("rm main/table");
+  await shareFilm(standby);
+  await standby.failOver();
+  const { path } = standby.aside("main")[0]!;
+  await standby.sh(`echo 18 >${standby.name("main")}/PG_VERSION`);
+  assert.equal(Deno.readTextFileSync(`${path}/PG_VERSION`), "17\n");
 });
 
 test("a node vouches only for a copy that is there and untouched", async (standby) => {
