@@ -34,6 +34,7 @@ const BENCHES: Readonly<Record<string, () => Promise<{ run(): Promise<void> }>>>
   restart: () => import("../tests/bench/restart.ts"),
   failover: () => import("../tests/bench/failover.ts"),
   standby: () => import("../tests/bench/standby.ts"),
+  "standby-outages": () => import("../tests/bench/standby_outages.ts"),
   "lost-nodes": () => import("../tests/bench/lost_nodes.ts"),
   "power-cut": () => import("../tests/bench/power_cut.ts"),
   "vm-power-cut": async () => {
@@ -71,6 +72,7 @@ const ON_NEWEST_ENGINE = [
   "full-node",
   "memory",
   "standby",
+  "standby-outages",
   "up",
   "years",
 ];

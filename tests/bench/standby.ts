@@ -1,74 +1,112 @@
 /**
- * What an app's standby costs and what it gives, with PostgreSQL behind nginx on three managers:
- * the pause of each copy, and the outage and the loss of a power cut, a shutdown and a drain.
+ * What each copy of a standby costs after the first, on ext4 and XFS, with `btrfs send` of the same
+ * changes beside it as the limit. Then the loss at a power cut.
+ *
+ *     deno task bench standby [--rows postgres,files,sqlite,power-cut] [--on ext4,xfs,btrfs-send]
+ *                             [--mib 3072] [--files 200000] [--copies 3] [--every 10s]
+ *
+ * `--on btrfs` measures fleet on Btrfs. The changes of a minute are made between two copies, so a
+ * short interval only saves time. Each app gets new machines in each column.
  */
-import { Connection } from "../lab/support/databases/connection.ts";
-import { liveContainers } from "../lab/support/databases/containers.ts";
-import { type EventKind, EVENTS } from "../lab/support/year/events.ts";
-import { type HomeLab, withHomeLab } from "../lab/support/year/home_lab.ts";
-import { median, printTable, timed } from "./figures.ts";
+import { parseArgs } from "node:util";
+import type { FileSystem } from "../lab/support/home_server/disks.ts";
+import { median, printTable } from "./figures.ts";
+import { type App, manyFiles, POSTGRES, sqliteFile } from "./standby/apps.ts";
+import { btrfsSendCosts } from "./standby/btrfs_send.ts";
+import type { CopyCost, Pace } from "./standby/copy_cost.ts";
+import { fleetCosts } from "./standby/fleet_copies.ts";
+import { lossAtPowerCut } from "./standby/power_cut.ts";
 
-const MINUTES = 3;
-const POWER_CUTS = 3;
-/** Each event comes at the worst time, shortly before the next copy. */
-const COPY_AGE_MS = 57_000;
-const PSQL = ["/pg/psql", "-XqtA", "-v", "ON_ERROR_STOP=1", "-h", "127.0.0.1", "-U", "postgres"];
-/** Each commit writes 1 KiB, and the server rests for 10 ms before it answers. */
-const COMMIT = "INSERT INTO load VALUES (repeat(md5(random()::text), 32)); SELECT pg_sleep(0.01);";
+type Column = FileSystem | "btrfs-send";
+const COLUMNS: readonly Column[] = ["ext4", "xfs", "btrfs", "btrfs-send"];
+const ROWS = ["postgres", "files", "sqlite", "power-cut"] as const;
 
-const seconds = (ms: number): string => `${(ms / 1000).toFixed(1)} s`;
+const seconds = (ms: number): string => `${(ms / 1000).toFixed(2)} s`;
+const mib = (bytes: number): string => `${(bytes / 2 ** 20).toFixed(1)} MiB`;
 
-/** The slowest commit of each minute, while one client commits without a pause. */
-async function slowestCommitsMs(lab: HomeLab): Promise<number[]> {
-  const containers = liveContainers(lab.server.lab.lab.hosts);
-  const database = containers.find(({ service }) => service === "shop_db")!;
-  await using connection = new Connection({ client: PSQL }, database);
-  await connection.ask("CREATE TABLE IF NOT EXISTS load (filler text);");
-  const slowest: number[] = [];
-  for (let minute = 0; minute < MINUTES; minute++) {
-    const endMs = Date.now() + 60_000;
-    let slowestMs = 0;
-    while (Date.now() < endMs) {
-      slowestMs = Math.max(slowestMs, await timed(() => connection.ask(COMMIT)));
-    }
-    slowest.push(slowestMs);
-  }
-  return slowest;
+/** The table shows the median of the copies, and the worst in brackets. */
+const FIGURES: readonly [title: string, field: keyof CopyCost, show: (value: number) => string][] =
+  [
+    ["written on the other machine", "writtenBytes", mib],
+    ["room on the other machine", "roomFactor", (factor) => `${factor.toFixed(1)} x`],
+    ["processor time of both machines", "cpuMs", seconds],
+    ["longest freeze", "frozenMs", seconds],
+    ["time since the copy before", "intervalMs", seconds],
+  ];
+
+function chosen<T extends string>(flag: string, text: string, known: readonly T[]): T[] {
+  return text.split(",").map((word) => {
+    const found = known.find((name) => name === word);
+    if (!found) throw new Error(`--${flag} does not take ${word}: choose from ${known.join(",")}`);
+    return found;
+  });
 }
 
-/** Strikes the shop's machine. @returns the table's row */
-async function measure(lab: HomeLab, kind: EventKind): Promise<string[]> {
-  await lab.untilProtected();
-  await lab.untilCopyHasAge(COPY_AGE_MS);
-  const machine = (await lab.app("shop")).Machines[0]!;
-  const startMs = Date.now();
-  const losses = await EVENTS[kind](lab, lab.server.host(machine));
-  await lab.untilAppsRun();
-  const lost = await lab.checkBooks(losses);
-  const before = lab.customer.confirmedMs.filter((ms) => ms <= (losses[0]?.toMs ?? 0));
-  const lostMs = lost === 0 ? 0 : before.at(-1)! - before.at(-lost)!;
-  return [kind, seconds(lab.customer.longestGapMs(startMs)), `${lost}`, seconds(lostMs)];
+function count(flag: string, text: string): number {
+  if (!/^[1-9]\d*$/.test(text)) throw new Error(`--${flag} does not take ${text}: give a number`);
+  return Number(text);
+}
+
+function readArguments() {
+  const { values } = parseArgs({
+    args: Deno.args.slice(1),
+    options: {
+      rows: { type: "string", default: ROWS.join(",") },
+      on: { type: "string", default: "ext4,xfs,btrfs-send" },
+      mib: { type: "string", default: "3072" },
+      files: { type: "string", default: "200000" },
+      copies: { type: "string", default: "3" },
+      every: { type: "string", default: "10s" },
+    },
+  });
+  return {
+    rows: chosen("rows", values.rows, ROWS),
+    columns: chosen("on", values.on, COLUMNS),
+    apps: {
+      postgres: POSTGRES,
+      files: manyFiles(count("files", values.files)),
+      sqlite: sqliteFile(count("mib", values.mib)),
+    },
+    pace: {
+      copies: count("copies", values.copies),
+      everySeconds: count("every", values.every.replace(/s$/, "")),
+    },
+  };
+}
+
+async function printCosts(app: App, columns: readonly Column[], pace: Pace): Promise<void> {
+  const results: CopyCost[][] = [];
+  for (const column of columns) {
+    console.error(`${new Date().toISOString().slice(11, 19)} ${app.title}: ${column}`);
+    const isLimit = column === "btrfs-send";
+    results.push(isLimit ? await btrfsSendCosts(app, pace) : await fleetCosts(app, column, pace));
+  }
+  const rows = FIGURES.map(([title, field, show]) => {
+    const cells = results.map((costs) => {
+      const values = costs.flatMap((cost) => cost[field] ?? []);
+      if (values.length === 0) return "-";
+      return `${show(median(values))} (${show(Math.max(...values))})`;
+    });
+    return [`  ${title}`, ...cells];
+  });
+  printTable([[app.title, ...columns], ...rows]);
+  console.log();
+}
+
+async function printLoss(pace: Pace): Promise<void> {
+  const { promisedMs, oldestMs, lostMs } = await lossAtPowerCut(pace);
+  printTable([
+    [`a power cut with --every ${pace.everySeconds}s`, "ext4"],
+    ["  loss that status promises", seconds(promisedMs)],
+    ["  greatest age of a copy", seconds(oldestMs)],
+    ["  writes lost, shortly before the next copy", seconds(lostMs)],
+  ]);
 }
 
 export async function run(): Promise<void> {
-  const pauses = [["slowest commit of a minute", "median", "worst"]];
-  const outages = [["event", "no order for", "orders lost", "of the last"]];
-  await withHomeLab("bench-standby", console.error, async (lab) => {
-    const addPauses = async (name: string) => {
-      const slowest = await slowestCommitsMs(lab);
-      pauses.push([
-        name,
-        `${median(slowest).toFixed()} ms`,
-        `${Math.max(...slowest).toFixed()} ms`,
-      ]);
-    };
-    await addPauses("without a standby");
-    await lab.type("fleet stack standby --all");
-    await addPauses("with a copy each minute");
-    outages.push(await measure(lab, "drain"), await measure(lab, "long-shutdown"));
-    for (let round = 0; round < POWER_CUTS; round++) outages.push(await measure(lab, "power-cut"));
-  });
-  printTable(pauses);
-  console.log();
-  printTable(outages);
+  const { rows, columns, apps, pace } = readArguments();
+  for (const row of rows) {
+    if (row === "power-cut") await printLoss(pace);
+    else await printCosts(apps[row], columns, pace);
+  }
 }

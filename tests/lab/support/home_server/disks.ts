@@ -41,8 +41,8 @@ mount -o loop "$disk" "${at}"`;
 }
 
 /** The part of the boot script that puts the engine, the agent and the home folder on one disk. */
-export function mountSystemDisk(mib: number): string {
-  return `${mountDisk({ name: "system", mib }, "$host/system")}
+export function mountSystemDisk(mib: number, fileSystem: FileSystem = "ext4"): string {
+  return `${mountDisk({ name: "system", mib, fileSystem }, "$host/system")}
 for folder in docker fleet; do
   mkdir -p -m 700 "$host/system/$folder" "$host/$folder"
   mount --bind "$host/system/$folder" "$host/$folder"

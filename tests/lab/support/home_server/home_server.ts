@@ -23,6 +23,7 @@ export interface HomeServerOptions {
   /** Every host gets the disks and "engine dns". Only h1 gets the other parts. Default: none. */
   readonly parts?: readonly Part[];
   readonly systemDiskMib?: number;
+  readonly systemFileSystem?: FileSystem;
   readonly dataDisk?: { readonly mib?: number; readonly fileSystem?: FileSystem };
   readonly agentArgs?: readonly string[];
   /** More settings for every engine's `daemon.json`. */
@@ -44,7 +45,9 @@ export class HomeServer {
   static async up(name: string, options: HomeServerOptions = {}): Promise<HomeServer> {
     const { hosts = 1, parts = [], systemDiskMib = SYSTEM_DISK_MIB } = options;
     await fetchCompose();
-    const systemDisk = parts.includes("system disk") ? mountSystemDisk(systemDiskMib) : "";
+    const systemDisk = parts.includes("system disk")
+      ? mountSystemDisk(systemDiskMib, options.systemFileSystem)
+      : "";
     const boot = `host=$1; umask 022\n${systemDisk}\n${MOUNT_FOLDERS}\n`;
     const lab = await FleetLab.up(name, hosts, {
       agentArgs: [...options.agentArgs ?? []],
