@@ -143,6 +143,7 @@ const RELEASE_TESTS: readonly string[] = [
   "volumes/contract_services",
   // CI has the rules in tests/scenario, and a real failover in volumes/leases.
   "home/standby",
+  "home/standby_databases",
 ];
 
 /** CI has the same inputs at an eighth of their size. */

@@ -28,11 +28,12 @@ programs=$(echo "$work"/pkg/usr/lib/postgresql/*/bin)
 share=$(echo "$work"/pkg/usr/share/postgresql/*)
 folder=\${programs#"$work/pkg"}
 mkdir -p "$work/root$folder" "$work/root\${folder%/bin}/lib" "$work/root\${share#"$work/pkg"}"
-cp -L "$programs"/postgres "$programs"/initdb "$programs"/psql "$programs"/pgbench "$programs"/pg_dump "$work/root$folder/"
+cp -L "$programs"/postgres "$programs"/initdb "$programs"/psql "$programs"/pgbench "$programs"/pg_dump \\
+  "$programs"/pg_amcheck "$programs"/pg_checksums "$work/root$folder/"
 cp -rL "$share/." "$work/root\${share#"$work/pkg"}/"
 for name in amcheck.so dict_snowball.so plpgsql.so; do cp -L "$programs/../lib/$name" "$work/root\${folder%/bin}/lib/"; done
 export LD_LIBRARY_PATH=$(find "$work/pkg" -name '*.so*' -printf '%h\\n' | sort -u | grep -v postgresql | paste -sd:)
-for program in postgres initdb psql pgbench pg_dump; do
+for program in postgres initdb psql pgbench pg_dump pg_amcheck pg_checksums; do
   ldd "$programs/$program" | grep 'not found' >&2 && exit 1
   for library in $(ldd "$programs/$program" | grep -o '/[^ ]*'); do
     target=\${library#"$work/pkg"}
@@ -64,7 +65,7 @@ mv "$1.$$" "$1"`;
 
 /** Loads the PostgreSQL image on the hosts. The image archive is kept for later runs. */
 export async function loadPostgresImage(hosts: readonly LabHost[]): Promise<void> {
-  const file = fromRoot(`${CACHE}/postgres-4.tar`);
+  const file = fromRoot(`${CACHE}/postgres-5.tar`);
   await Deno.mkdir(fromRoot(CACHE), { recursive: true });
   try {
     await Deno.stat(file);
