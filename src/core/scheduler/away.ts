@@ -35,9 +35,9 @@ export function arrivedOn(
   if (!stored || !keepsAway(view)) return { NodeID: nodeId };
   const { Away: away, Losses } = stored;
   const sameHome = { NodeID: nodeId, ...(Losses && { Losses }) };
-  const homeId = away ? homeNodeOf(view, away)?.ID : stored.NodeID;
-  if (nodeId === homeId) return sameHome;
-  if (cause === "person") return { NodeID: nodeId };
+  if (nodeId === (away?.HomeID ?? stored.NodeID)) return sameHome;
+  const isNamesake = away !== undefined && nodeId === homeNodeOf(view, away)?.ID;
+  if (isNamesake || cause === "person") return { NodeID: nodeId };
   // After a failover, the home may have writes that no other node has. A drain does not change that.
   if (away) return { ...sameHome, Away: cause === "loss" ? { ...away, Cause: cause } : away };
 
@@ -104,10 +104,11 @@ export function withStateOfHome(view: View, stored: ProjectHome, nowMs: number):
   if (!away || (home && isAwaited(home))) return stored;
   const { BackSince, AwaitsDrain, ...absence } = away;
   if (home && home.ID !== away.HomeID) {
-    const { Away: _, ...atHome } = stored;
+    // A new machine has taken the home's name. The losses were the old machine's.
+    const { Away: _away, Losses: _losses, ...atHome } = stored;
     return home.ID === stored.NodeID
       ? atHome
-      : { ...stored, Away: { ...absence, HomeID: home.ID } };
+      : { ...atHome, Away: { ...absence, HomeID: home.ID } };
   }
   if (home && isAvailable({ node: home })) {
     if (BackSince || AwaitsDrain) return stored;

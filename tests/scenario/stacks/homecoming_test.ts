@@ -427,6 +427,21 @@ Deno.test("a machine that joins under the name of a removed home is the home", a
   assert.equal(app.where(), "at home on n2");
 });
 
+Deno.test("a new machine does not inherit the waiting time of its namesake", async () => {
+  const app = await App.start(WEB);
+  for (let losses = 0; losses < 3; losses++) {
+    app.setNodeState("n2", "ready");
+    await app.run();
+    app.lose("n2");
+    await app.run();
+  }
+  app.join("new", new Map(), "n2");
+  await app.run();
+  await app.advance(MINUTE_MS);
+  assert.equal(await app.nodes(WEB), "new");
+  assert.equal(app.store.get("stack", "s")!.Home!.Losses, undefined);
+});
+
 Deno.test("while a manager runs 0.5.0, no app is away and no drain moves data", async () => {
   for (const services of [WEB, SHOP]) {
     const app = await App.start(services, { hasStandby: true });
