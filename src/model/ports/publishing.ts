@@ -9,7 +9,7 @@ import { nodeLevel } from "../levels.ts";
 import { optionsOf } from "../networks/endpoint_options.ts";
 import { portKey } from "./free_ports.ts";
 import { NAME_SOCKET_PORT } from "../networks/network.ts";
-import { type Node, nodeName } from "../nodes/node.ts";
+import type { Node } from "../nodes/node.ts";
 import { isLan } from "../networks/node_networks.ts";
 import { isLoopback, portAddresses } from "./port_addresses.ts";
 import { eachPort } from "./port_ranges.ts";
@@ -123,21 +123,13 @@ export function canPublish(kept: Task, { Publishing: wanted }: Task): boolean {
 }
 
 /**
- * Advice for a move of the service `name` to the node `target`. The service sees its clients'
- * addresses only if they connect to its own node, so the home router must forward there. Empty if
- * the move does not affect that.
+ * Whether the service sees its clients' addresses on another node than `target`. It sees them only
+ * if they connect to its own node, so a move to `target` changes where they must connect.
  */
-export function routerAdvice(view: View, name: string, target: Node): string[] {
-  const service = view.byName("service", name);
-  if (!service) return [];
+export function seesClientsElsewhere(view: View, service: Service, target: Node): boolean {
   const addressesOf = portAddresses(service.Spec);
-  const seesClients = [...view.tasksOfService(service.ID)].some((task) =>
+  return [...view.tasksOfService(service.ID)].some((task) =>
     task.DesiredState === "running" && task.NodeID !== target.ID &&
     task.Publishing?.Ports.some((port) => !addressesOf(port))
   );
-  if (!seesClients) return [];
-  const address = target.Status.Addr ?? nodeName(target);
-  return [
-    `service ${name}: point your router to ${address}, because other nodes hide the clients' addresses`,
-  ];
 }

@@ -4,7 +4,7 @@ import { MAX_MEMBERS } from "../model/floating.ts";
 import type { Member } from "../model/floating.ts";
 import type { ServiceSpec } from "../../../model/services/service_spec.ts";
 import { stoppedSpec } from "../../../model/services/stopped.ts";
-import { appAddress, followingAdvice } from "../model/app_address.ts";
+import { appAddress, visitorsAdvice } from "../model/app_address.ts";
 import { followedBy } from "../model/followed.ts";
 import { cloudIn } from "./lan.ts";
 import { checkSights, methods } from "./methods.ts";
@@ -185,9 +185,23 @@ Deno.test("messages name the floating address if it leads to the app", () => {
   run("proxy", 443, "n1");
   run("shop", 8080, "n2");
   assert.equal(addressOf("shop"), `http://${name}:8080`);
-  assert.match(followingAdvice(tx, "proxy", n2, ["proxy"])!, /192.168.1.250 follows it to n2/);
-  assert.equal(followingAdvice(tx, "shop", n2, ["shop"]), undefined);
+  assert.match(visitorsAdvice(tx, "proxy", n2, ["proxy"])!, /192.168.1.250 follows it to n2/);
+  assert.equal(visitorsAdvice(tx, "shop", n2, ["shop"]), undefined);
   run("mail", 25, "n2");
   assert.equal(addressOf("mail"), "192.168.1.2:25");
-  assert.equal(followingAdvice(tx, "proxy", tx.get("node", "n1")!, ["proxy"]), undefined);
+  assert.equal(visitorsAdvice(tx, "proxy", tx.get("node", "n1")!, ["proxy"]), undefined);
+});
+
+Deno.test("a move sends the router to one machine only if there is no floating address", () => {
+  const { tx, run } = homeLab();
+  run("proxy", 443, "n1");
+  run("shop", 8080, "n1");
+  const Publishing = { Ports: [{ PublishedPort: 8080, TargetPort: 8080 }] };
+  tx.update("task", { ...tx.get("task", "shop")!, Publishing });
+  const advice = (service: string) =>
+    visitorsAdvice(tx, service, tx.get("node", "n2")!, [service])!;
+  assert.doesNotMatch(advice("proxy") + advice("shop"), /router/);
+  assert.match(advice("shop"), /sees the clients' addresses only while n2 holds that address/);
+  tx.remove("floating", name);
+  assert.match(advice("shop"), /point your router to /);
 });

@@ -6,6 +6,7 @@ import { hasLocalMesh } from "../../../model/ports/node_mesh.ts";
 import { portAddresses } from "../../../model/ports/port_addresses.ts";
 import { isLocalPort } from "../../../model/ports/port_source.ts";
 import { portUrl } from "../../../model/ports/port_url.ts";
+import { seesClientsElsewhere } from "../../../model/ports/publishing.ts";
 import { servedPorts } from "../../../model/ports/served_ports.ts";
 import type { Service } from "../../../model/services/service.ts";
 import type { PortConfig } from "../../../model/services/service_spec.ts";
@@ -50,23 +51,44 @@ const nodesOf = (view: View, { ID }: Service): string[] =>
   [...view.tasksOfService(ID)].filter(({ DesiredState }) => DesiredState === "running")
     .flatMap(({ NodeID }) => NodeID ?? []).sort();
 
-/** Tells a person that the router can stay as it is, if a floating address follows a move. */
-export function followingAdvice(
+/**
+ * Tells how visitors reach the service `name` after its move to `target`. Undefined if the move
+ * changes nothing for them. A router that points to a floating address must stay as it is, or it
+ * would miss the next failover.
+ * @param moving the names of all services that move
+ */
+export function visitorsAdvice(
   view: View,
   name: string,
   target: Node,
   moving: readonly string[],
 ): string | undefined {
   const service = view.byName("service", name);
-  if (!service || service.ID !== preferredService(view)?.ID) return undefined;
+  if (!service) return undefined;
+  const machine = nodeName(target);
+  const following = followingAddress(view, service, target, moving);
+  if (following) {
+    return `service ${name}: the floating address ${following} follows it to ${machine}`;
+  }
+  if (!seesClientsElsewhere(view, service, target)) return undefined;
+  if (view.count("floating") > 0) {
+    return `service ${name}: at a floating address, it sees the clients' addresses only while ${machine} holds that address`;
+  }
+  const address = target.Status.Addr ?? machine;
+  return `service ${name}: point your router to ${address}, because other nodes hide the clients' addresses`;
+}
+
+function followingAddress(
+  view: View,
+  service: Service,
+  target: Node,
+  moving: readonly string[],
+): string | undefined {
+  if (service.ID !== preferredService(view)?.ID) return undefined;
   const staysAway = (other: Service): boolean =>
     !moving.includes(other.Spec.Name ?? "") && !nodesOf(view, other).includes(target.ID);
-  const following = heldAddresses(view).find(({ Address, Holders, Standby }) =>
+  return heldAddresses(view).find(({ Address, Holders, Standby }) =>
     [...Holders, ...Standby].some(({ ID }) => ID === target.ID) &&
     !followedBy(view, Address).some(staysAway)
-  );
-  return following &&
-    `service ${name}: the floating address ${following.Address} follows it to ${
-      nodeName(target)
-    }: point your router to that address`;
+  )?.Address;
 }

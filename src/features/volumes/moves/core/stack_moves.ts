@@ -21,8 +21,7 @@ import { jobInTheWay } from "../../../../core/control/jobs.ts";
 import { busyWith } from "../../../../model/job.ts";
 import { maybeMoveHome } from "./project_moves.ts";
 import { projectOf } from "../../../../model/stacks/project_home.ts";
-import { followingAdvice } from "../../../floating/model/app_address.ts";
-import { routerAdvice } from "../../../../model/ports/publishing.ts";
+import { visitorsAdvice } from "../../../floating/model/app_address.ts";
 import type { View } from "../../../../model/view.ts";
 import type { NodeMove, OwnMove, StackMove } from "./stack_volume_moves.ts";
 import { mergeMovesByNode, startVolumeMoves } from "./stack_volume_moves.ts";
@@ -94,10 +93,8 @@ function adviceLines(tx: Transaction, request: StackMove, followers: string[]): 
   const { stack, to, target } = request;
   const lines: string[] = [];
   for (const name of followers) {
-    // Visitors reach the service through an address that follows it, or else the router must
-    // forward to the target.
-    const addressAdvice = followingAdvice(tx, name, target, followers);
-    lines.push(...addressAdvice ? [addressAdvice] : routerAdvice(tx, name, target));
+    const forVisitors = visitorsAdvice(tx, name, target, followers);
+    if (forVisitors) lines.push(forVisitors);
     lines.push(...copiesAdvice(tx, name, to));
   }
   return [
