@@ -150,6 +150,7 @@ const CASES: readonly (readonly string[])[] = [
   ["stack", "failover", "--dry-run", "--all"],
   ["stack", "failover", "blog"],
   ["stack", "failover"],
+  ["stack", "home", "nope"],
   ["stack", "standby", "--off", "shop"],
   ["volume", "reset", "db_data"],
   ["volume", "rm", "old_data", "nope"],

@@ -60,6 +60,39 @@ Deno.test("the output about a stack's data matches the golden file", async () =>
   assertGolden("stack_data.txt", text);
 });
 
+Deno.test("one command brings the stacks home, and names those that stay away", async () => {
+  const app = (Name: string, Machine: string, Kind = "away") => (
+    { Name, Kind: "stack", Home: { Kind, Machine } }
+  );
+  const Machines = [["h1", "down"], ["h1", "ready"], ["h2", "down"]]
+    .map(([Name, State]) => ({ Name, State }));
+  const Apps = [app("blog", "h2"), app("notes", "h1", "at-home"), app("wiki", "h1")];
+  const answers: Readonly<Record<string, unknown>> = {
+    ...ANSWERS,
+    "/fleet/status": { Machines, Apps: [...Apps, app("shop", "h1")] },
+  };
+  await using agent = new FakeAgent((request) =>
+    answers[request.path.replace("/fleet/stacks/", "")] ?? answerMore(request)
+  );
+  const home = async (...args: string[]) => {
+    const env = new FakeEnvironment({ variables: { HOME: "/home/ann", FLEET_HOST: agent.host } });
+    const code = await runCli(["stack", "home", ...args], env);
+    return `${env.out.text}${env.err.text}exit ${code}`;
+  };
+  const moves = () =>
+    agent.writes.filter(({ body }) => (body as { DryRun?: boolean })?.DryRun === false)
+      .map(({ path, body }) => `${path} ${(body as { Node: string }).Node}`);
+  assert.equal(await home("notes"), "notes is at home on h1\nexit 0");
+  assert.match(await home("nope"), /there is no stack nope.*exit 1/s);
+  assert.match(await home("--dry-run", "shop"), /shop would return to h1.*exit 0/s);
+  assert.deepEqual(moves(), []);
+  assert.match(
+    await home("--yes"),
+    /blog stays away, because its home h2 is down.*wiki_db cannot move.*exit 1/s,
+  );
+  assert.deepEqual(moves(), ["/fleet/stacks/shop/move h1"]);
+});
+
 Deno.test("a backup of all stacks names those with data that it skips", async () => {
   const answers: Readonly<Record<string, unknown>> = {
     ...ANSWERS,

@@ -48,11 +48,11 @@ export function aloneLines({ Own, Lost }: OneOfTwo): string[] {
 
 /** The commands for the day on which the lost machine is back. */
 export function returnLines(done: readonly AppFailoverPlan[], leader: LeaderState): string[] {
-  const moves = done.flatMap((plan) =>
-    plan.Kind === "from-copies"
-      ? `fleet stack move ${shellWord(plan.App)} ${shellWord(plan.Copies[0]!.From)}`
-      : []
-  );
+  const moves = new Set(done.flatMap((plan) => {
+    if (plan.Kind !== "from-copies") return [];
+    if (plan.HasHome) return "fleet stack home";
+    return `fleet stack move ${shellWord(plan.App)} ${shellWord(plan.Copies[0]!.From)}`;
+  }));
   const promotion = leader.Kind === "one-of-two"
     ? [`fleet node promote ${shellWord(leader.Lost)}`]
     : [];

@@ -1,13 +1,7 @@
 import { FleetError } from "../../src/base/errors.ts";
-import { nodeReference } from "../../src/client/nodes.ts";
-import type { StackMoveAnswer } from "../../src/features/volumes/backups/model/stack_backup.ts";
-import { confirm } from "../confirm.ts";
-import { warnOfFailure } from "../several.ts";
 import { defineVerb } from "../verb.ts";
-import { showPlan, stackPath } from "./follow_data.ts";
-import { followJob } from "../jobs/follow.ts";
-import { movedText, moveJob } from "../jobs/data_jobs.ts";
-import { tasksBefore, untilRunningAgain } from "../jobs/running_again.ts";
+import { stackPath } from "./follow_data.ts";
+import { moveStack } from "./move_stack.ts";
 
 export const verb = defineVerb({
   define: (command) =>
@@ -24,46 +18,13 @@ export const verb = defineVerb({
           "The command returns when the services run again.",
       )
       .examples("fleet stack move shop h2", "fleet stack move --dry-run shop h2"),
-  async run(context, [stack = "", node], { dryRun, detach, cancel, yes }) {
-    const { client, env, print } = context;
+  async run(context, [stack = "", node], { cancel, ...flags }) {
+    const { client, print } = context;
     if (cancel) {
       await client.post(`${stackPath(stack)}/cancel-move`);
       return print(stack);
     }
     if (node === undefined) throw new FleetError("invalid", `name the node that ${stack} goes to`);
-    const Node = await nodeReference(client, node);
-    const ask = (DryRun: boolean) =>
-      client.post<StackMoveAnswer>(`${stackPath(stack)}/move`, { body: { Node, DryRun } });
-    const plan = await ask(true);
-    showPlan(context, plan);
-    const stays = plan.Warnings.length > 0;
-    if (plan.Moves.length === 0 && !plan.Project?.Followers.length) {
-      if (stays) throw new FleetError("conflict", `no part of ${stack} can move`);
-      if (plan.Project) {
-        if (!dryRun) await ask(false);
-        return print(
-          `${stack} ${dryRun ? "would start" : "starts"} on ${node} from now on: that is its home`,
-        );
-      }
-      return print(`${stack} has no data on other nodes than ${node}`);
-    }
-    if (dryRun) return;
-    if (stays) await confirm(env, `Move the rest of ${stack}?`, yes);
-    const before = detach ? [] : await tasksBefore(context);
-    const { Moves, Project } = await ask(false);
-    if (detach) return;
-    let code = 0;
-    for (const { ID, Names } of Moves) {
-      try {
-        print(movedText(Names, node, await followJob(context, moveJob(context, Names, ID, stack))));
-      } catch (error) {
-        warnOfFailure(context, error);
-        code = 1;
-      }
-    }
-    const names = Moves.flatMap(({ Names }) => Names);
-    if (code) return code;
-    const done = Moves.length > 0 ? "the data has moved" : `${stack} is moving to ${node}`;
-    return await untilRunningAgain(context, before, names, done, Project) ? 0 : 1;
+    return await moveStack(context, stack, node, flags);
   },
 });

@@ -76,6 +76,10 @@ export const STACK: Entries = {
     summary: "Start the stacks of a lost machine from their standby copies",
     load: () => import("./failover.ts"),
   },
+  home: {
+    summary: "Bring the stacks that are away back to their own machines",
+    load: () => import("./home.ts"),
+  },
   rm: {
     summary: "Remove stacks, and with --volumes their data",
     aliases: ["remove", "down"],

@@ -89,7 +89,7 @@ Deno.test("of two managers, the survivor takes an app and its project over", (t)
     });
 
     await t.step("the app goes home with its newer data", async () => {
-      await say(h1, "fleet stack move shop h1");
+      await say(h1, "fleet stack home");
       assert.equal(await h1.read(`${cwd}/data/rows`), "row\nnewer\n");
     });
   }));

@@ -20,6 +20,7 @@ import { namesThatBlockFailover } from "../../../../core/data/waits/give_up.ts";
 import { nameOfNode } from "../../../../core/data/waits/phrases.ts";
 import type { Managers } from "../../../../model/cluster/tolerance.ts";
 import { dataTitle } from "../../../../model/data/task_data.ts";
+import { keepsAway, recordOfProject } from "../../../../model/stacks/project_home.ts";
 import { slotName } from "../../../../model/tasks/task.ts";
 import type { View } from "../../../../model/view.ts";
 import { tasksWith } from "../../inventory/core/volume_list.ts";
@@ -120,7 +121,14 @@ function planFromCopies(
     warnings.add(`the copies of ${App} are of different moments, so they may not fit together`);
   }
   for (const warning of outsideWarnings(view, App, Copies[0]!.To)) warnings.add(warning);
-  return { App, Kind: "from-copies", Copies, Warnings: [...warnings] };
+  const hasHome = keepsAway(view) && recordOfProject(view, App) !== undefined;
+  return {
+    App,
+    Kind: "from-copies",
+    Copies,
+    Warnings: [...warnings],
+    ...(hasHome && { HasHome: true }),
+  };
 }
 
 function hasLostTasks(view: View, app: string, { silent }: Moment): boolean {

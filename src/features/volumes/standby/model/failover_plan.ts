@@ -23,6 +23,8 @@ export type AppFailoverPlan =
       readonly Kind: "from-copies";
       readonly Copies: readonly PlannedCopy[];
       readonly Warnings: readonly string[];
+      /** Set if the app has a home, to which `fleet stack home` brings it back. */
+      readonly HasHome?: true;
     }
   );
 
