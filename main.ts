@@ -13,6 +13,8 @@ if (import.meta.main) {
     )
     : Deno.args[0] === "__read-files"
     ? await (await import("./src/wiring/reader_jobs.ts")).readFiles()
+    : Deno.args[0] === "__patch"
+    ? await (await import("./src/features/volumes/wiring/patch_helper.ts")).patchHelper()
     : Deno.args[0] === "__levels"
     ? (await import("./src/wiring/levels.ts")).printLevels()
     : await runCli(Deno.args, cliEnvironment(buildInfo()));

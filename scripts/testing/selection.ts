@@ -12,7 +12,7 @@ import {
   volumeAdaptersJob,
 } from "./real_jobs.ts";
 import type { RealJob } from "./real_jobs.ts";
-import { DAMAGE_JOB, FULL_LIMITS_JOB, releaseJobs } from "./tiers.ts";
+import { DAMAGE_JOB, FULL_LIMITS_JOB, PATCH_JOB, releaseJobs } from "./tiers.ts";
 
 /**
  * Beside `release` or `rest`, other words choose among its jobs. Beside `long`, they add theirs.
@@ -53,7 +53,7 @@ function named(words: readonly string[]): Job[] {
   const simulations = [...simulationJobs("short"), ...simulationJobs("long")];
   const isElsewhere = isIn([...usual(), ...releaseJobs()]);
   const groups = new Map<string, readonly Job[]>([
-    ["all", [...okJobs(), ...simulations, FULL_LIMITS_JOB, DAMAGE_JOB, ...real]],
+    ["all", [...okJobs(), ...simulations, FULL_LIMITS_JOB, DAMAGE_JOB, PATCH_JOB, ...real]],
     ["rest", real.filter((job) => !isElsewhere(job))],
     ["long", releaseJobs()],
     ["simulations", simulations],

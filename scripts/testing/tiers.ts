@@ -162,12 +162,20 @@ export const DAMAGE_JOB: Job = {
   env: { FLEET_FUZZ_SEED: "2" },
 };
 
+/** CI has one seed, and a power cut at every few steps. */
+export const PATCH_JOB: Job = {
+  name: "patches with many seeds, and a power cut at each step",
+  args: [...TEST, "src/features/volumes/patch"],
+  env: { FLEET_FUZZ_SEED: "2" },
+};
+
 /** The jobs of `deno task test release`. */
 export function releaseJobs(): Job[] {
   return [
     ...RELEASE_TESTS.map((name) => realJob(name)),
     FULL_LIMITS_JOB,
     DAMAGE_JOB,
+    PATCH_JOB,
     ...oldestEngineJobs(),
     ...simulationJobs("long"),
   ];

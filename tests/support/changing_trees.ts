@@ -23,7 +23,8 @@ def show(path, name):
     s = os.lstat(path)
     content = os.readlink(path) if stat.S_ISLNK(s.st_mode) else ""
     if stat.S_ISREG(s.st_mode): content = hashlib.md5(open(path, "rb").read()).hexdigest()
-    attributes = [(key, os.getxattr(path, key)) for key in os.listxattr(path, follow_symlinks=False)]
+    keys = sorted(key for key in os.listxattr(path, follow_symlinks=False) if "SGI_ACL" not in key)
+    attributes = [(key, os.getxattr(path, key)) for key in keys]
     same = first.setdefault((s.st_dev, s.st_ino), name)
     print(name, oct(s.st_mode), s.st_uid, s.st_gid, s.st_mtime_ns, content, attributes, same)
     if stat.S_ISDIR(s.st_mode):

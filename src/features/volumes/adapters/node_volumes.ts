@@ -28,10 +28,20 @@ import { ReceivedData } from "../transfer/adapters/received_data.ts";
 import { SIZE_TIMEOUT_MS } from "../transfer/adapters/leftover_data.ts";
 import { sendData } from "../transfer/adapters/send_data.ts";
 import { maybeLeave, staysInProject } from "../moves/adapters/left_files.ts";
+import type { Quietly } from "../patch/adapters/agent/hold.ts";
+import type { PatchSender } from "../patch/adapters/agent/patch_sender.ts";
 import { ConsistentReads, stillUsed } from "./consistent_reads.ts";
 import type { Quiet } from "./consistent_reads.ts";
 
 const RECOVER_TIMEOUT_MS = 2_000;
+
+interface PatchOffer {
+  readonly sender: PatchSender;
+  /** The id of the other node. */
+  readonly to: string;
+  /** Fails unless the node still has the real data. A patch can reach its freeze after hours. */
+  readonly checkSource: (signal: AbortSignal) => Promise<void>;
+}
 
 export class NodeVolumes {
   /** The Docker Engine's volumes. */
@@ -127,12 +137,14 @@ export class NodeVolumes {
    * Lets another node fetch these volumes and folders once, with the ticket in the result. `sizes`
    * has the bytes of each name in `use` mode, and is empty otherwise. `strangers` has the names of
    * the containers without a service that use the data.
+   * @param patch set if the other node takes a patch
    * @throws FleetError not-found, conflict, invalid
    */
   async offerAll(
     names: readonly string[],
     quiet: Quiet,
     signal: AbortSignal,
+    patch?: PatchOffer,
   ): Promise<Ticket & { sizes: number[]; strangers: string[] }> {
     const data = await Promise.all(names.map((name) => this.data.find(name, signal)));
     const users = await this.data.users(data, signal);
@@ -142,14 +154,20 @@ export class NodeVolumes {
     if (isLive) {
       for (const { folder } of data) sizes.push(await sizeOf(folder, signal) ?? 0);
     }
-    const ticket = await this.listener.admit((connection) =>
-      sendData(connection, {
-        listener: this.listener,
-        listings: this.#listings,
-        data,
-        isLive,
-        quietly: (work, open) => this.readAll(names, quiet, (_, limit) => work(limit), open),
-      })
+    const quietly: Quietly = async (work, open) => {
+      await patch?.checkSource(open);
+      await this.readAll(names, quiet, async (folders, limit) => {
+        if (folders.every((folder, i) => folder === data[i]!.folder)) return await work(limit);
+        throw new FleetError("unavailable", "the data got another path meanwhile: try again");
+      }, open);
+    };
+    const own = await this.engine.ownFolder(signal);
+    const parts = data.map(({ folder, labels }) => ({ path: folder, labels }));
+    const { listener } = this;
+    const ticket = await listener.admit((connection) =>
+      patch
+        ? patch.sender.send(connection, { to: patch.to, own, parts, quiet, quietly })
+        : sendData(connection, { listener, listings: this.#listings, data, isLive, quietly })
     );
     const strangers = users.filter(({ isTask }) => !isTask).map(({ name }) => name);
     return { ...ticket, sizes, strangers };

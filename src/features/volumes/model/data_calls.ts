@@ -21,6 +21,9 @@ import { isDataName } from "../../../model/data/task_data.ts";
 import { NodeData } from "../../../model/data/volume.ts";
 import { CHECKPOINT_STEPS, CheckpointRequest } from "../checkpoints/model/checkpoint.ts";
 
+/** From this level on, nodes send each other patches, and no longer run rsync. */
+export const PATCH_LEVEL = 7;
+
 export const DataName = textThat(isDataName, "is neither a volume name nor a folder for data");
 /** A time in ISO form. The check is strict, because the node makes it a part of a path. */
 export const Time = textThat((text) => /^[\d:.TZ-]{24}$/.test(text), "is no time");
@@ -104,12 +107,13 @@ export const DATA_CALLS = callTable("volumes", {
   "data": { level: 2, timeoutMs, args: obj({ folders: texts }), answer: list(NodeData) },
   /**
    * Lets another node fetch the data once, with the ticket in the answer. `strangers` are the
-   * containers that use the data and are no tasks.
+   * containers that use the data and are no tasks. With `to`, the id of the other node, it sends a
+   * patch. Both nodes need {@link PATCH_LEVEL} for that.
    */
   "data-offer": {
     level: 2,
     timeoutMs,
-    args: obj({ names, quiet }),
+    args: obj({ names, quiet, to: opt(str) }),
     answer: obj({ ...ticket, sizes: list(int), strangers: list(str) }),
     isVerbatim: true,
   },
@@ -127,8 +131,16 @@ export const DATA_CALLS = callTable("volumes", {
       parts: list(obj({ name, continues: bool, isSpare: bool })),
       at: opt(str),
       from: maybe(str, ""),
+      isPatch: opt(bool),
     }),
-    answer: obj({ Bytes: int, Labels: list(labels), PauseMs: opt(int), Lost: opt(CopyLosses) }),
+    answer: obj({
+      Bytes: int,
+      Labels: list(labels),
+      PauseMs: opt(int),
+      Lost: opt(CopyLosses),
+      /** The data's sizes, the time from `at` to the copied moment, and the busier node's work. */
+      Patch: opt(obj({ Sizes: list(int), AfterMs: int, WorkMs: int })),
+    }),
   },
   /**
    * Tells the source that the move with the id `move` has sent all this data, which allows

@@ -2,6 +2,10 @@
  * The node's side of the feature `volumes`. It creates the adapters, starts their background work,
  * and connects each call from the leader to the adapter that answers it.
  */
+import { ownCommand } from "../../../wiring/own_command.ts";
+import { helperStarter } from "../patch/adapters/agent/helper_process.ts";
+import { PatchSender } from "../patch/adapters/agent/patch_sender.ts";
+import type { FetchAll } from "../transfer/adapters/receive_requests.ts";
 import { fingerprintOf } from "../freeze/adapters/fingerprint.ts";
 import { machineFamily, missingOf } from "../../../base/installed.ts";
 import { installCommand, programsOf } from "../../../base/programs.ts";
@@ -47,6 +51,8 @@ export class OwnVolumes {
   readonly #logger: Host["logger"];
   readonly #backups: OwnBackups;
   readonly #checkpoints: Checkpoints;
+  readonly #startHelper = helperStarter(ownCommand());
+  readonly #patches = new PatchSender(this.#startHelper);
   readonly #asideTimes = new AsideTimes();
   #endWatch = (): void => {};
   #expiry: ReturnType<typeof setInterval> | undefined;
@@ -91,11 +97,14 @@ export class OwnVolumes {
   async #expire(nowMs: number, signal: AbortSignal): Promise<void> {
     await this.#volumes.expire(nowMs, signal);
     await this.#checkpoints.expire(nowMs, signal);
+    const own = await this.#volumes.engine.ownFolder(signal).catch(() => undefined);
+    if (own !== undefined) await this.#patches.expire(own, nowMs);
   }
 
   async close(): Promise<void> {
     clearInterval(this.#expiry);
     this.#endWatch();
+    await this.#patches.close();
     await this.#volumes.close();
   }
 
@@ -187,11 +196,13 @@ export class OwnVolumes {
       },
       "copy-state": ({ names, examines }, { signal }) =>
         volumes.received.copyStates(names, examines, signal),
-      "data-offer": async ({ names, quiet }, { signal }) => {
-        await this.guard.checkSource(names, signal);
+      "data-offer": async ({ names, quiet, to }, { signal }) => {
+        const checkSource = (open: AbortSignal) => this.guard.checkSource(names, open);
+        await checkSource(signal);
         // `unused` marks the last pass of a move, for which the data's tasks must have stopped.
         if (quiet === "unused") this.guard.checkUnused(names);
-        return await volumes.offerAll(names, quiet, signal);
+        const patch = to === undefined ? undefined : { sender: this.#patches, to, checkSource };
+        return await volumes.offerAll(names, quiet, signal, patch);
       },
       "data-fetch": (args, { signal, say }) => this.#fetch(args, say, signal),
       "data-sent": ({ names, move, at, inProject }, { signal }) =>
@@ -238,6 +249,7 @@ export class OwnVolumes {
     // Only the last pass of a transfer has `at`, the time of the copied data.
     const last = at === undefined ? undefined : { at, from };
     const request = { ...rest, ticket: { port, ticket, certificate }, last };
+    if (request.isPatch) return await this.#fetchPatch(request, reportProgress, signal);
     // The time for which the source has frozen its containers, if it has.
     let PauseMs = 0;
     const onPause = (ms: number) => {
@@ -248,6 +260,21 @@ export class OwnVolumes {
       (onBytes) => this.#volumes.received.fetcher.fetchAll(request, onBytes, signal, onPause),
     );
     return { Labels, Bytes, PauseMs, ...(lost.length > 0 && { Lost: lost }) };
+  }
+
+  async #fetchPatch(request: FetchAll, reportProgress: CallContext["say"], signal: AbortSignal) {
+    const { fetcher } = this.#volumes.received;
+    const { result: { parts, pauseMs, afterMs, workMs, lost }, Bytes } = await countingBytes(
+      reportProgress,
+      (onBytes) => fetcher.patchAll(request, { start: this.#startHelper, onBytes }, signal),
+    );
+    return {
+      Labels: parts.map(({ facts }) => facts.labels),
+      Bytes,
+      PauseMs: pauseMs,
+      Patch: { Sizes: parts.map(({ diskBytes }) => diskBytes), AfterMs: afterMs, WorkMs: workMs },
+      ...(lost.length > 0 && { Lost: lost }),
+    };
   }
 
   /**

@@ -27,6 +27,14 @@ export function foldersAbove(path: BytePath): BytePath[] {
   return folders;
 }
 
+/** Whether any of `paths` is a folder above `path`. */
+export const isBelow = (path: BytePath, paths: ReadonlySet<BytePath>): boolean =>
+  foldersAbove(path).some((folder) => paths.has(folder));
+
+/** The paths that lie in no other of the paths. */
+export const outermost = (paths: ReadonlySet<BytePath>): BytePath[] =>
+  [...paths].filter((path) => !isBelow(path, paths));
+
 export const isWithin = (path: BytePath, folder: BytePath): boolean =>
   path === folder || path.startsWith(`${folder}/`);
 

@@ -3,7 +3,14 @@
  * because another machine or disk refuses them. SELinux also refuses to remove its label.
  */
 
-const PREFIXES = ["security.selinux", "btrfs.", "system.nfs4", "user.mergerfs."];
+/** The last is how XFS stores an access list, which is copied under its usual name. */
+const PREFIXES = [
+  "security.selinux",
+  "btrfs.",
+  "system.nfs4",
+  "user.mergerfs.",
+  "trusted.SGI_ACL_",
+];
 
 export const isLocationAttribute = (name: string): boolean =>
   PREFIXES.some((prefix) => name.startsWith(prefix));

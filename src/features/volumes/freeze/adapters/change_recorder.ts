@@ -5,7 +5,7 @@
  */
 import { basename, dirname } from "node:path";
 import { isWorkName } from "../../disks/adapters/work_folder_names.ts";
-import { bytePath, foldersAbove } from "../../disks/adapters/byte_paths.ts";
+import { bytePath, isBelow, outermost } from "../../disks/adapters/byte_paths.ts";
 import type { BytePath } from "../../disks/adapters/byte_paths.ts";
 import { flushAll, mountsOf } from "../../disks/adapters/file_systems.ts";
 import { Inotify } from "./inotify.ts";
@@ -154,13 +154,6 @@ export class ChangeRecorder {
     if (paths.size > MAX_CHANGES) this.close();
   }
 }
-
-const isBelow = (path: BytePath, paths: ReadonlySet<BytePath>): boolean =>
-  foldersAbove(path).some((folder) => paths.has(folder));
-
-/** The paths that lie in no other of the paths. */
-export const outermost = (paths: ReadonlySet<BytePath>): BytePath[] =>
-  [...paths].filter((path) => !isBelow(path, paths));
 
 /** Differs once a path leads to another inode, or has other mounts. No watch reports that. */
 const identityOf = (paths: readonly string[]): string =>

@@ -8,7 +8,10 @@ import { bytePath } from "../../disks/adapters/byte_paths.ts";
 import { MARGIN_MS, provesByTime } from "../../disks/adapters/file_systems.ts";
 import { walk } from "../../disks/adapters/walk.ts";
 
-/** Undefined if the file system proves nothing, or if a file has changed in the last moments. */
+/** With more entries, a patch that finds nothing costs less than this walk. */
+const MAX_ENTRIES = 5_000;
+
+/** Undefined if the file system proves nothing, if a file has just changed, or if there are many. */
 export async function fingerprintOf(
   paths: readonly string[],
   signal: AbortSignal,
@@ -18,10 +21,11 @@ export async function fingerprintOf(
   const hash = createHash("sha256");
   const busy = new AbortController();
   const options = { signal: AbortSignal.any([signal, busy.signal]) };
+  let entries = 0;
   try {
     const isWhole = await walk(paths.map(bytePath), options, ({ path, id, ctime, size }) => {
       // Timestamps are coarse, so the file could change again and keep this ctime.
-      if (1_000 * Number(ctime) >= settledMs) busy.abort();
+      if (1_000 * Number(ctime) >= settledMs || ++entries > MAX_ENTRIES) busy.abort();
       hash.update(`${ctime} ${size} ${id} ${path}\0`);
     });
     return isWhole && !busy.signal.aborted ? hash.digest("hex") : undefined;

@@ -13,6 +13,7 @@ const CLOSE_WRITE = 0x8;
 const MOVE_CREATE_DELETE = 0x40 | 0x80 | 0x100 | 0x200;
 const UNMOUNT = 0x2000;
 const OVERFLOW = 0x4000;
+const IGNORED = 0x8000;
 const DONT_FOLLOW = 0x0200_0000;
 const IS_FOLDER = 0x4000_0000;
 
@@ -36,6 +37,10 @@ const MEMORY_PER_WATCH = 8 * 1_500;
 const LIMIT_FACTOR = 4;
 /** The memory and the kernel's limit are checked ahead, for this many new watches at a time. */
 const WATCHES_PER_CHECK = 1_000;
+/** A renamed entry keeps its old paths. A file has at most this many names on ext4. */
+const MAX_PATHS = 65_000;
+/** Containers share root's limit of queues, of which a node needs one for each watched app. */
+const LEAST_QUEUES = 1_024;
 
 /**
  * - `changed`: the entry was written, created, deleted or renamed.
@@ -57,11 +62,12 @@ export class Inotify {
   readonly #libc = Deno.dlopen("libc.so.6", CALLS);
   readonly #buffer = Buffer.alloc(READ_BYTES);
   /** The paths of each watch. An inode has several if it has hard links, or is mounted twice. */
-  readonly #paths = new Map<number, BytePath[]>();
+  readonly #paths = new Map<number, Set<BytePath>>();
   readonly #descriptor: number;
   #isOpen = true;
 
   constructor() {
+    if (setting("max_user_instances") < LEAST_QUEUES) maybeSet("max_user_instances", LEAST_QUEUES);
     // The kernel reads this setting only when it creates a queue. So it is raised for this one
     // queue, and set back at once.
     const usual = setting("max_queued_events");
@@ -78,21 +84,24 @@ export class Inotify {
 
   /** Watches a file, or a folder with its direct entries. Returns whether that has worked. */
   add(path: BytePath): boolean {
+    return this.watch(path) !== "failed";
+  }
+
+  /** Like {@link add}, and also tells whether that entry was watched under this path before. */
+  watch(path: BytePath): "new" | "known" | "failed" {
     const count = Inotify.#allWatches;
     const isCheckDue = count % WATCHES_PER_CHECK === 0;
     if (isCheckDue && !ensureRoom(count + WATCHES_PER_CHECK)) this.close();
-    if (!this.#isOpen) return false;
+    if (!this.#isOpen) return "failed";
     const { inotify_add_watch } = this.#libc.symbols;
     const watch = inotify_add_watch(this.#descriptor, packed([path]), EVENTS | DONT_FOLLOW);
-    if (watch < 0) return false;
-    const paths = this.#paths.get(watch);
-    if (paths) {
-      paths.push(path);
-    } else {
-      this.#paths.set(watch, [path]);
-      Inotify.#allWatches++;
-    }
-    return true;
+    if (watch < 0) return "failed";
+    if (!this.#paths.has(watch)) Inotify.#allWatches++;
+    const paths = this.#paths.get(watch) ?? new Set();
+    if (paths.has(path)) return "known";
+    this.#paths.set(watch, paths.add(path));
+    if (paths.size > MAX_PATHS) this.close();
+    return "new";
   }
 
   /** Passes on all notices from before the call. */
@@ -122,6 +131,7 @@ export class Inotify {
       const nameStart = at + HEADER_BYTES;
       at = nameStart + nameBytes;
       if (mask & (UNMOUNT | OVERFLOW)) return false;
+      if (mask & IGNORED && this.#paths.delete(watch)) Inotify.#allWatches--;
       if (!(mask & EVENTS)) continue;
       // An event about the watched path itself has no name. A name is padded with zero bytes.
       const suffix = nameBytes > 0

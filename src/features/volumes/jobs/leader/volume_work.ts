@@ -9,7 +9,8 @@ import type { CopyLosses } from "../../../../model/data/data_loss.ts";
 import { timeMs } from "../../../../model/meta.ts";
 import { tunnelAddressOf } from "../../../../model/networks/tunnel_plan.ts";
 import type { Leader } from "../../../../roles/manager/cluster_work.ts";
-import { DATA_CALLS } from "../../model/data_calls.ts";
+import { nodeLevel } from "../../../../model/levels.ts";
+import { DATA_CALLS, PATCH_LEVEL } from "../../model/data_calls.ts";
 import type { RecordSeal } from "../../backups/model/stack_backup.ts";
 import type { Job } from "../../../../model/job.ts";
 import type { NodeLink } from "../../../../model/calls/call_node.ts";
@@ -47,6 +48,14 @@ export class VolumeWork {
     return timeMs(store.get("volume", name)?.UpdatedAt) || clock.now();
   }
 
+  /** Whether a pass between these nodes is a patch. */
+  canPatch(...nodeIds: readonly string[]): boolean {
+    return nodeIds.every((id) => {
+      const node = this.options.store.get("node", id);
+      return node !== undefined && nodeLevel(node, "volumes") >= PATCH_LEVEL;
+    });
+  }
+
   /**
    * Runs one pass over several volumes and folders. A pass with `at` is the last one: it is of one
    * moment, and ends with the data on the target's disk.
@@ -57,29 +66,39 @@ export class VolumeWork {
     signal: AbortSignal,
     onBytes: (bytes: number, total: number) => void = () => {},
   ): Promise<Passed> {
+    const isPatch = this.canPatch(from, to);
     // The source offers the data under a ticket, and the target fetches it from there.
     const { sizes, strangers, ...ticket } = await callNode(
       this.options,
       from,
       DATA_CALLS["data-offer"],
-      { names, quiet },
+      { names, quiet, ...(isPatch && { to }) },
       { signal },
     );
     const total = sizes.reduce((sum, bytes) => sum + bytes, 0);
     const parts = names.map((name) => ({ name, ...this.#heldCopy(name, from, to) }));
     const last = at === undefined ? {} : { at, from };
     const query = { parts, store, first, address: this.#addressOf(from), ...ticket, ...last };
-    const { Bytes, Labels, PauseMs = 0, Lost = [] } = await callNode(
+    const { Bytes, Labels, PauseMs = 0, Lost = [], Patch } = await callNode(
       this.options,
       to,
       DATA_CALLS["data-fetch"],
-      query,
+      { ...query, ...(isPatch && { isPatch }) },
       {
         signal,
         onProgress: ({ Bytes = 0 }) => onBytes(Bytes, total),
       },
     );
-    return { bytes: Bytes, sizes, labels: Labels, strangers, pauseMs: PauseMs, lost: Lost };
+    return {
+      bytes: Bytes,
+      sizes: Patch?.Sizes ?? sizes,
+      labels: Labels,
+      strangers,
+      pauseMs: PauseMs,
+      afterMs: Patch?.AfterMs ?? 0,
+      workMs: Patch?.WorkMs ?? 0,
+      lost: Lost,
+    };
   }
 
   #addressOf(nodeId: string): string {
@@ -123,12 +142,15 @@ interface Pass {
 
 /**
  * The result of a pass. `bytes` counts what was sent. `sizes` and `labels` describe each volume or
- * folder, in the order of the names. A last pass has no sizes.
+ * folder, in the order of the names. The last pass of rsync has no sizes.
  */
 export interface Passed {
   readonly bytes: number;
   /** How long containers were frozen; 0 with a node of 0.4.0. */
   readonly pauseMs: number;
+  /** Of a patch: how much later than `at` its moment was, and how long the busier node worked. */
+  readonly afterMs: number;
+  readonly workMs: number;
   readonly sizes: readonly number[];
   readonly labels: readonly Readonly<Record<string, string>>[];
   /** Containers that use the data but belong to no service, so the cluster cannot stop them. */

@@ -17,6 +17,8 @@ interface Room {
   readonly free: number;
   /** What fleet may take. It leaves some room for the disk's other users. */
   readonly usable: number;
+  /** That room. */
+  readonly reserve: number;
   /** `free` with the blocks that are reserved for root. */
   readonly forRoot: number;
 }
@@ -71,7 +73,8 @@ export function diskOf(path: string): string {
 export function roomAt(path: string): Room {
   const { bavail, bfree, blocks, bsize } = statfsSync(nearestFolder(path));
   const free = bavail * bsize;
-  return { free, usable: Math.max(0, free - spareBytes(blocks * bsize)), forRoot: bfree * bsize };
+  const reserve = spareBytes(blocks * bsize);
+  return { free, usable: Math.max(0, free - reserve), reserve, forRoot: bfree * bsize };
 }
 
 /** Creates the missing folders around `path`. `owners` begins with the owner of the nearest. */

@@ -19,6 +19,8 @@ export interface CopyFacts extends Content {
   readonly from?: string;
   readonly labels?: Readonly<Record<string, string>>;
   readonly parents?: readonly Parent[];
+  /** Names the state in which a patch has left the tree. The source's index has the same name. */
+  readonly token?: string;
 }
 
 /** A loss of data between two copies. */

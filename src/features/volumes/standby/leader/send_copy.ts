@@ -1,6 +1,6 @@
 /**
- * Makes one standby copy of data on another node. That takes several "passes", each of which sends
- * what has changed since the one before.
+ * Makes one standby copy of data on another node. That is one patch. With a node of 0.6.0 it takes
+ * several passes of rsync, each of which sends what has changed since the one before.
  */
 import type { DueCopy } from "../core/due_copies.ts";
 import type { CopyLosses } from "../../../../model/data/data_loss.ts";
@@ -25,11 +25,27 @@ export interface SentCopy {
   readonly lost: CopyLosses;
 }
 
+/** The copy is of one moment, like a disk after a power cut. */
+export async function sendCopy(
+  work: VolumeWork,
+  due: DueCopy,
+  signal: AbortSignal,
+): Promise<SentCopy> {
+  const { names, from, to } = due;
+  if (!work.canPatch(from, to)) return await sendWithRsync(work, due, signal);
+  // The patch counts from a later moment than this, so a copy never seems newer than it is.
+  const beganMs = work.options.clock.now();
+  const pass = { names, from, to, store: "copies", quiet: "freeze", first: true } as const;
+  const passed = await work.pass({ ...pass, at: timeText(beganMs) }, signal);
+  const { sizes, lost, pauseMs, afterMs, workMs } = passed;
+  return { At: timeText(beganMs + afterMs), sizes, lost, frozenMs: pauseMs, workMs };
+}
+
 /**
  * First copies the data while the tasks are running, then freezes the containers once and copies
- * the remaining changes. The copy is therefore crash-consistent, like a disk after a power cut.
+ * the remaining changes.
  */
-export async function sendCopy(
+async function sendWithRsync(
   work: VolumeWork,
   { names, from, to }: DueCopy,
   signal: AbortSignal,

@@ -8,7 +8,7 @@ import { FleetError } from "../../../../base/errors.ts";
 import { advanced } from "../../../../adapters/host/progress.ts";
 
 export const MAX_FRAME_BYTES = 16 * 1024 * 1024;
-/** Each side waits for an answer after a few frames, so more unread frames are a fault. */
+/** With more unread frames, nothing is read, which slows the sender down. */
 const MAX_UNREAD = 8;
 const KEEP_ALIVE_MS = 5_000;
 const SILENCE_MS = 60_000;
@@ -23,17 +23,21 @@ export class Channel {
   /** Runs when the other node says that its work advances. */
   onProgress: () => void = advanced;
   readonly #connection: Duplex;
+  readonly #endText: string;
   readonly #ended = new AbortController();
   readonly #unread: Uint8Array[] = [];
   readonly #timer: ReturnType<typeof setInterval>;
   #wake = () => {};
+  #readOn = () => {};
   #writing: Promise<void> = Promise.resolve();
   #silentMs = 0;
 
-  constructor(connection: Duplex) {
+  /** @param endText the message of the error with which the channel ends */
+  constructor(connection: Duplex, endText = "the connection between the nodes was lost") {
     this.#connection = connection;
+    this.#endText = endText;
     this.#timer = setInterval(() => {
-      this.#silentMs += KEEP_ALIVE_MS;
+      if (this.#unread.length < MAX_UNREAD) this.#silentMs += KEEP_ALIVE_MS;
       if (this.#silentMs > SILENCE_MS) this.close();
       else void this.sendBytes(new Uint8Array());
     }, KEEP_ALIVE_MS);
@@ -86,17 +90,28 @@ export class Channel {
       await promise;
       either.removeEventListener("abort", wake);
     }
+    this.#readOn();
     return this.#unread.shift()!;
+  }
+
+  /** Discards frames until the other side closes the connection, or `signal` aborts. */
+  async untilClosed(signal?: AbortSignal): Promise<void> {
+    try {
+      for (;;) await this.receiveBytes(signal);
+    } catch {
+      this.close();
+    }
   }
 
   close(): void {
     clearInterval(this.#timer);
     close(this.#connection);
-    this.#ended.abort(new FleetError("unavailable", "the connection between the nodes was lost"));
+    this.#ended.abort(new FleetError("unavailable", this.#endText));
   }
 
   async #read(): Promise<void> {
-    while (this.#unread.length <= MAX_UNREAD) {
+    while (true) {
+      if (this.#unread.length >= MAX_UNREAD) await new Promise<void>((go) => this.#readOn = go);
       const length = new DataView((await this.#readExactly(4)).buffer).getUint32(0);
       if (length === PROGRESS_MARK) this.onProgress();
       if (length === 0 || length === PROGRESS_MARK) continue;

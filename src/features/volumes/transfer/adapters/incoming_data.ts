@@ -5,6 +5,13 @@
  * changed since the one before.
  */
 import type { CopyLosses } from "../../../../model/data/data_loss.ts";
+import { dirname } from "node:path";
+import { dataTitle } from "../../../../model/data/task_data.ts";
+import { timeMs, timeText } from "../../../../model/meta.ts";
+import { fetchPatch } from "../../patch/adapters/agent/fetch_patch.ts";
+import type { IncomingPatch } from "../../patch/adapters/agent/fetch_patch.ts";
+import type { Received, ReceivedPart } from "../../patch/adapters/jobs.ts";
+import { distrustMarker } from "../../patch/adapters/target/markers.ts";
 import { expireAside } from "../../set_aside/adapters/entries.ts";
 import { Channel } from "./framed_channel.ts";
 import { connectWithTicket } from "./transfer_listener.ts";
@@ -18,7 +25,7 @@ import { keyOf, storeAs, writeNote } from "../../inventory/adapters/own_folder.t
 import { pullData } from "./pull_data.ts";
 import type { ArrivedCopy } from "../../standby/adapters/rotate_copies.ts";
 import type { Part } from "./transfer_messages.ts";
-import type { FetchAll } from "./receive_requests.ts";
+import type { FetchAll, Store } from "./receive_requests.ts";
 import { failTransfer } from "../../disks/adapters/space.ts";
 import { bytePath } from "../../disks/adapters/byte_paths.ts";
 import type { Replacer } from "../../replace/adapters/replacer.ts";
@@ -119,6 +126,56 @@ export class DataFetcher {
     return this.#stores.withLocks(parts.map(({ name }) => name), store, caller, runPass);
   }
 
+  /**
+   * Like {@link fetchAll}, from a node that sends a patch. One patch makes a whole standby copy. It
+   * is dated `afterMs` later than the request says.
+   */
+  patchAll(
+    request: FetchAll,
+    { start, onBytes }: Pick<IncomingPatch, "start" | "onBytes">,
+    caller: AbortSignal,
+  ): Promise<Received & { lost: CopyLosses }> {
+    const { parts, store, address, ticket } = request;
+    const run = async (signal: AbortSignal) => {
+      const peer = new Channel(await connectWithTicket(address, ticket));
+      try {
+        const places: NamedPlace[] = [];
+        for (const part of parts) {
+          const landing = await prepareLanding(this.#landingContext, part, request, signal);
+          places.push(placeOf(landing, store));
+        }
+        const isMove = store === "incoming";
+        const received = await fetchPatch({ start, peer, parts: places, isMove, onBytes, signal });
+        return { ...received, lost: await this.#finishPatch(request, places, received, signal) };
+      } finally {
+        peer.close();
+      }
+    };
+    return this.#stores.withLocks(parts.map(({ name }) => name), store, caller, run);
+  }
+
+  async #finishPatch(
+    { store, last }: FetchAll,
+    places: readonly NamedPlace[],
+    { parts, token, afterMs }: Received,
+    signal: AbortSignal,
+  ): Promise<CopyLosses> {
+    if (!last) return [];
+    const own = await this.#stores.ownFolder(signal);
+    if (store === "incoming") {
+      for (const [i, { name }] of places.entries()) noteArrival(own, name, parts[i]!.facts);
+      return [];
+    }
+    const ofAll = { ...last, at: timeText(timeMs(last.at) + afterMs), token };
+    const copies = places.map((place, i) => ({
+      ...place,
+      facts: { ...parts[i]!.facts, ...ofAll },
+    }));
+    const lost = await this.#makeCurrent(own, copies);
+    for (const { place } of places) await Deno.remove(distrustMarker(place)).catch(() => {});
+    return lost;
+  }
+
   /** Records what a pass has brought. The last pass of a copy also makes it the current copy. */
   async #finishPass(
     { store, last }: FetchAll,
@@ -136,7 +193,7 @@ export class DataFetcher {
       return await this.#makeCurrent(own, copies);
     }
     for (const { name, place, facts } of arrived) {
-      if (last) writeNote(`${own}/incoming/${keyOf(own, name)}/note.json`, { current: facts });
+      if (last) noteArrival(own, name, facts);
       await flush(place);
     }
     return [];
@@ -148,6 +205,7 @@ export class DataFetcher {
    */
   distrustCopy(place: string): void {
     this.#bases.delete(`${place}/current`);
+    if (exists(place)) writeNote(distrustMarker(place), true);
   }
 
   #setBase(tree: string, listing: string): void {
@@ -166,6 +224,17 @@ export class DataFetcher {
     return lost;
   }
 }
+
+type NamedPlace = ReceivedPart & { readonly name: string };
+
+function placeOf({ name, place, olderCopy }: NamedLanding, store: Store): NamedPlace {
+  const copyPlace = store === "copies" ? place : olderCopy && dirname(olderCopy);
+  return { name, title: dataTitle(name), place, copyPlace };
+}
+
+/** Notes that all of a move's data has arrived. */
+const noteArrival = (own: string, name: string, facts: Part["facts"]): void =>
+  writeNote(`${own}/incoming/${keyOf(own, name)}/note.json`, { current: facts });
 
 /** Writes the path `from` of a backup or of set-aside data to `next`. Returns its size in bytes. */
 async function writeFromSource(

@@ -16,6 +16,7 @@ import { checkReplaceable } from "../../replace/adapters/read_only_paths.ts";
 import { makeWorkFolder, newWorkPath, placeFor } from "../../replace/adapters/work_folders.ts";
 import { below } from "../../disks/adapters/byte_paths.ts";
 import type { Replacer } from "../../replace/adapters/replacer.ts";
+import { removeLag } from "../../patch/adapters/target/lag.ts";
 import type { Stores } from "./incoming_stores.ts";
 
 /** Its field `place` is the landing, which is not always the directory in fleet's own folder. */
@@ -36,7 +37,7 @@ export interface LandingContext {
 export async function prepareLanding(
   context: LandingContext,
   part: FetchAll["parts"][number],
-  { store, first }: Pick<FetchAll, "store" | "first">,
+  { store, first, isPatch = false }: Pick<FetchAll, "store" | "first" | "isPatch">,
   signal: AbortSignal,
 ): Promise<NamedLanding> {
   const { name, continues } = part;
@@ -47,12 +48,14 @@ export async function prepareLanding(
   // This marker says that the received data was put in place, which is not true of the new data.
   await Deno.remove(marker(place, "adopted")).catch(() => {});
   // Both calls clear away earlier data that this transfer must not build on.
-  if (store === "copies" && first) await beginCopy(place, part);
+  if (store === "copies" && first) await beginCopy(place, part, isPatch);
   if (store === "incoming") await beginMove(place, continues);
   const folder = store === "incoming"
     ? await ensureLanding(context, place, name, path, signal)
     : place;
   const next = `${folder}/next`;
+  // rsync changes the trees without a note of what it does.
+  if (!isPatch) removeLag(folder);
   const own = ownOf(place);
   const standbyCopy = `${own}/copies/${basename(place)}/current`;
   if (!exists(next)) context.bases.delete(next);

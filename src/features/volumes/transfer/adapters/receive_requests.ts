@@ -35,6 +35,8 @@ export interface FetchAll {
   readonly ticket: Ticket;
   /** True for the first pass of a transfer. A move copies the volume in several passes. */
   readonly first: boolean;
+  /** Set if the source sends a patch. A node of 0.6.0 runs rsync instead. */
+  readonly isPatch?: boolean | undefined;
   /**
    * Set for the last pass, while the source's containers are frozen or stopped. `at` is the time of
    * the copy, and `from` is the id of the source node.
@@ -59,9 +61,8 @@ export const marker = (place: string, kind: typeof MARKERS[number]): string => `
 export const ownOf = (place: string): string => dirname(dirname(place));
 
 /**
- * Prepares to receive a standby copy in the folder `next`. If an earlier copy exists in the
- * folder `current`, a leftover `next` is removed first: its files are hard links into `current`,
- * so writing to them would damage the earlier copy.
+ * Prepares to receive a standby copy in the folder `next`. A leftover `next` has hard links into
+ * `current`, through which rsync would damage the earlier copy. So only a patch builds on it.
  *
  * If `continues` is false, `current` is unrelated to the incoming data and must go. It is deleted
  * if another node also has its data (`isSpare`), and set aside otherwise.
@@ -69,8 +70,9 @@ export const ownOf = (place: string): string => dirname(dirname(place));
 export async function beginCopy(
   place: string,
   { name, continues, isSpare = false }: FetchAll["parts"][number],
+  isPatch: boolean,
 ): Promise<void> {
-  if (!exists(`${place}/current`)) return;
+  if (!exists(`${place}/current`) || (continues && isPatch)) return;
   await removeTree(`${place}/next`);
   if (continues) return;
   if (isSpare) await removeCopy(place);

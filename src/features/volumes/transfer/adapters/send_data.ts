@@ -76,8 +76,7 @@ export async function sendData(connection: Duplex, sending: Sending): Promise<vo
   } finally {
     listings.release(obsolete);
     // The target closes first. Otherwise a TCP reset could discard the result.
-    await untilClosed(channel);
-    channel.close();
+    await channel.untilClosed();
   }
 }
 
@@ -122,15 +121,6 @@ async function sendParts(pass: Pass, { differences, isStill }: Comparison): Prom
       "unavailable",
       "the data has changed while it was copied: stop the program that writes to it",
     );
-  }
-}
-
-/** Discards frames until the other node closes the connection. */
-async function untilClosed(channel: Channel): Promise<void> {
-  try {
-    for (;;) await channel.receiveBytes();
-  } catch {
-    // The connection has ended.
   }
 }
 

@@ -1,0 +1,112 @@
+/** The source's agent in a patch: it starts the helper, and watches and freezes at its request. */
+import { hash } from "node:crypto";
+import type { Duplex } from "../../../../../base/duplex.ts";
+import { NewestWins } from "../../../../../base/newest_wins.ts";
+import { Channel } from "../../../transfer/adapters/framed_channel.ts";
+import { encodeMessage, failureOf, frameFor } from "../frames.ts";
+import type { Request, SendJob } from "../jobs.ts";
+import { runHelper } from "./helper_process.ts";
+import type { StartHelper } from "./helper_process.ts";
+import { Hold } from "./hold.ts";
+import type { Quietly } from "./hold.ts";
+import { IndexFiles } from "./index_files.ts";
+import { Watches } from "./watches.ts";
+
+/** Is part of an index's name, so that no helper opens one with other tables or blocks. */
+const INDEX_FORMAT = 1;
+/** The orders of a freeze may take this share of the machine's memory, within these limits. */
+const SPOOL = { share: 1 / 16, leastBytes: 64 * 1024 * 1024, mostBytes: 512 * 1024 * 1024 };
+
+export interface OutgoingPatch extends Pick<SendJob, "parts" | "quiet"> {
+  /** The id of the target. */
+  readonly to: string;
+  /** fleet's own folder. */
+  readonly own: string;
+  readonly quietly: Quietly;
+}
+
+export class PatchSender {
+  readonly #start: StartHelper;
+  readonly #spoolBytes: number;
+  readonly #watches = new Watches();
+  readonly #indexes = new IndexFiles();
+  readonly #sending = new NewestWins();
+  readonly #closed = new AbortController();
+
+  constructor(start: StartHelper, spoolBytes: number = usualSpoolBytes()) {
+    this.#start = start;
+    this.#spoolBytes = spoolBytes;
+  }
+
+  /** Sends one patch to the target at the other end. The target reports how it went. */
+  async send(connection: Duplex, patch: OutgoingPatch): Promise<void> {
+    const peer = new Channel(connection);
+    const paths = patch.parts.map(({ path }) => path);
+    const key = hash("sha256", JSON.stringify([INDEX_FORMAT, patch.to, paths])).slice(0, 32);
+    try {
+      await this.#sending.run(
+        key,
+        this.#closed.signal,
+        (signal) => this.#run(key, patch, peer, signal),
+      );
+    } catch (error) {
+      void peer.sendBytes(frameFor("peer", [encodeMessage(failureOf(error))]));
+      // The target closes first. Otherwise a TCP reset could discard the reason.
+      await peer.untilClosed(this.#closed.signal);
+    } finally {
+      peer.close();
+    }
+  }
+
+  /** Ends the watches and deletes the indexes that no patch has used for long. */
+  async expire(own: string, nowMs: number): Promise<void> {
+    this.#watches.expire();
+    await this.#indexes.expire(own, nowMs);
+  }
+
+  async close(): Promise<void> {
+    this.#closed.abort();
+    this.#watches.close();
+    await this.#indexes.close();
+  }
+
+  async #run(key: string, patch: OutgoingPatch, peer: Channel, caller: AbortSignal): Promise<void> {
+    const { parts, quiet, own, quietly } = patch;
+    const index = await this.#indexes.pathOf(own, key);
+    const job: SendJob = { role: "send", index, parts, quiet, spoolBytes: this.#spoolBytes };
+    const failed = new AbortController();
+    const signal = AbortSignal.any([caller, failed.signal]);
+    let hold: Hold | undefined;
+    const answer = async (request: Request): Promise<object> => {
+      switch (request.want) {
+        case "notices":
+          return this.#watches.notices(key, request.identity);
+        case "watch":
+          return { isNew: this.#watches.get(key)?.watch(request.paths) ?? false };
+        case "hold":
+          hold = new Hold(quietly, signal);
+          hold.ended.catch((error: unknown) => failed.abort(error));
+          return await hold.begun.then(() => ({}));
+        case "release":
+          return { pauseMs: await hold!.release() };
+      }
+    };
+    // The thaw must not wait for the end of a helper that has failed.
+    const onFailure = (error: unknown) => failed.abort(error);
+    const onProgress = () => hold?.advanced();
+    let hasSucceeded = false;
+    try {
+      await runHelper({ start: this.#start, job, peer, answer, onProgress, onFailure, signal });
+      hasSucceeded = true;
+    } finally {
+      await hold?.ended.catch(() => {});
+      this.#watches.get(key)?.endPatch({ hasSucceeded });
+    }
+  }
+}
+
+const usualSpoolBytes = (): number =>
+  Math.min(
+    Math.max(SPOOL.share * Deno.systemMemoryInfo().total, SPOOL.leastBytes),
+    SPOOL.mostBytes,
+  );

@@ -1,0 +1,209 @@
+/**
+ * An open folder. Its entries are read and changed through its descriptor, so that no symbolic link
+ * can lead elsewhere. All names are byte paths.
+ */
+import { Buffer } from "node:buffer";
+import { bytePath } from "../../../disks/adapters/byte_paths.ts";
+import type { BytePath } from "../../../disks/adapters/byte_paths.ts";
+import { isWorkName } from "../../../disks/adapters/work_folder_names.ts";
+import { isLocationAttribute } from "../../../disks/adapters/location_attributes.ts";
+import { AT_FDCWD, check, cText, ERRNO, libc, OPEN, scratch, SYS_MKNODAT } from "./libc.ts";
+import { OpenFile } from "./open_file.ts";
+import { statusAt } from "./status.ts";
+import type { Facts, Status } from "./status.ts";
+
+const FOLDER_FLAGS = OPEN.DIRECTORY | OPEN.CLOSE_ON_EXEC;
+const AT_SYMLINK_NOFOLLOW = 0x100;
+const AT_REMOVEDIR = 0x200;
+/** In place of nanoseconds, this leaves a time as it is. */
+const UTIME_OMIT = (1n << 30n) - 2n;
+/** Offsets in `struct linux_dirent64`. */
+const DIRENT = { length: 16, name: 19 } as const;
+const SCRATCH_BYTES = BigInt(scratch.length);
+
+export class Folder {
+  readonly #fd: number;
+  /** Only for messages and watches. */
+  readonly path: BytePath;
+
+  private constructor(fd: number, path: BytePath) {
+    this.#fd = fd;
+    this.path = path;
+  }
+
+  static at(text: string): Folder {
+    const path = bytePath(text);
+    const fd = libc.openat(AT_FDCWD, cText(path), FOLDER_FLAGS, 0);
+    check(fd, path);
+    return new Folder(fd, path === "/" ? "" : path);
+  }
+
+  [Symbol.dispose](): void {
+    libc.close(this.#fd);
+  }
+
+  /** Undefined unless the entry is a folder. */
+  open(name: BytePath): Folder | undefined {
+    const fd = libc.openat(this.#fd, cText(name), FOLDER_FLAGS | OPEN.NO_FOLLOW, 0);
+    const isOpen = this.#check(fd, name, [ERRNO.ENOENT, ERRNO.ENOTDIR, ERRNO.ELOOP]);
+    return isOpen ? new Folder(fd, this.#pathOf(name)) : undefined;
+  }
+
+  /** The names of all entries, without fleet's work folders. */
+  names(): BytePath[] {
+    const names: BytePath[] = [];
+    libc.lseek(this.#fd, 0n, 0);
+    while (true) {
+      const count = libc.getdents64(this.#fd, scratch, scratch.length);
+      if (!check(count, this.path, [ERRNO.ENOENT]) || count === 0) return names;
+      for (let at = 0; at < count; at += scratch.readUInt16LE(at + DIRENT.length)) {
+        const start = at + DIRENT.name;
+        const name = scratch.toString("latin1", start, scratch.indexOf(0, start));
+        if (name !== "." && name !== ".." && !isWorkName(name)) names.push(name);
+      }
+    }
+  }
+
+  status(name: BytePath): Status | undefined {
+    return statusAt(this.#fd, name, this.#pathOf(name));
+  }
+
+  /** The facts of the entry with this status. An entry that has just vanished gets some of them. */
+  facts(name: BytePath, { type, mode, uid, gid, mtime, device }: Status): Facts {
+    const facts = { type, mode, uid, gid, mtime, attributes: this.#attributes(name) };
+    if (type === "other") return { ...facts, device };
+    if (type !== "link") return facts;
+    const size = libc.readlinkat(this.#fd, cText(name), scratch, SCRATCH_BYTES);
+    const isRead = this.#check(size, name, [ERRNO.ENOENT, ERRNO.EINVAL]);
+    return { ...facts, target: isRead ? scratch.toString("latin1", 0, size) : "." };
+  }
+
+  setFacts(name: BytePath, { uid, gid, mode, mtime, attributes }: Facts): void {
+    const entry = cText(name);
+    // A change of the owner removes capabilities and the bit setuid, so it comes first.
+    this.#check(libc.fchownat(this.#fd, entry, uid, gid, AT_SYMLINK_NOFOLLOW), name);
+    const handle = this.#handleOf(name);
+    const wanted = new Set(attributes.map(({ name }) => name));
+    // A new entry inherits access lists from its folder.
+    for (const unwanted of this.#attributeNames(name).filter((found) => !wanted.has(found))) {
+      this.#check(libc.lremovexattr(handle, cText(unwanted)), name);
+    }
+    for (const attribute of attributes) {
+      const value = Buffer.from(attribute.value, "latin1");
+      const size = BigInt(value.length);
+      this.#check(libc.lsetxattr(handle, cText(attribute.name), value, size, 0), name);
+    }
+    // A symbolic link has no mode of its own, and chmod would follow it.
+    if (this.status(name)?.type !== "link") {
+      this.#check(libc.fchmodat(this.#fd, entry, mode & 0o7777, 0), name);
+    }
+    this.#setTime(name, mtime);
+  }
+
+  /** Runs `change`, which adds or removes entries, and gives the folder its mtime back. */
+  keepingTime<T>(change: () => T): T {
+    const { mtime } = this.status("")!;
+    try {
+      return change();
+    } finally {
+      this.#setTime(".", mtime);
+    }
+  }
+
+  /** Opens the entry for reading. Undefined unless it is a file: to open a device has effects. */
+  readFile(name: BytePath): OpenFile | undefined {
+    const flags = OPEN.PATH | OPEN.NO_FOLLOW | OPEN.CLOSE_ON_EXEC;
+    const pin = libc.openat(this.#fd, cText(name), flags, 0);
+    if (!this.#check(pin, name, [ERRNO.ENOENT])) return undefined;
+    try {
+      if (statusAt(pin, "", this.#pathOf(name))?.type !== "file") return undefined;
+      const handle = cText(`/proc/self/fd/${pin}`);
+      const fd = libc.openat(AT_FDCWD, handle, OPEN.NO_ATIME | OPEN.CLOSE_ON_EXEC, 0);
+      if (this.#check(fd, name, [ERRNO.EPERM])) return this.#asFile(fd, name);
+      // A network share may let only a file's owner keep its access time.
+      return this.#asFile(libc.openat(AT_FDCWD, handle, OPEN.CLOSE_ON_EXEC, 0), name);
+    } finally {
+      libc.close(pin);
+    }
+  }
+
+  /** Opens a file for writing. With `isNew`, the name must be free. */
+  writeFile(name: BytePath, { isNew }: { readonly isNew: boolean }): OpenFile {
+    const flags = OPEN.READ_WRITE | OPEN.NO_FOLLOW | OPEN.CLOSE_ON_EXEC | (isNew ? OPEN.NEW : 0);
+    return this.#asFile(libc.openat(this.#fd, cText(name), flags, 0o600), name);
+  }
+
+  /** A file without a name, which vanishes when it is closed. Undefined if the disk has none. */
+  temporaryFile(): OpenFile | undefined {
+    const flags = OPEN.TEMPORARY | OPEN.READ_WRITE | FOLDER_FLAGS;
+    const fd = libc.openat(this.#fd, cText("."), flags, 0o600);
+    return fd < 0 ? undefined : new OpenFile(fd, this.path);
+  }
+
+  /** Creates an entry that is no file, without its facts. */
+  create(name: BytePath, { type, mode, target = "", device = 0 }: Facts): void {
+    if (type === "folder") return this.createFolder(name);
+    const result = type === "link"
+      ? libc.symlinkat(cText(target), this.#fd, cText(name))
+      : libc.mknodat(SYS_MKNODAT, this.#fd, cText(name), mode, device);
+    this.#check(result, name);
+  }
+
+  createFolder(name: BytePath): void {
+    this.#check(libc.mkdirat(this.#fd, cText(name), 0o700), name);
+  }
+
+  /** Gives an entry another name. Returns false if that is on another disk, or one too many. */
+  link(name: BytePath, to: Folder, newName: BytePath): boolean {
+    const result = libc.linkat(this.#fd, cText(name), to.#fd, cText(newName), 0);
+    return to.#check(result, newName, [ERRNO.EXDEV, ERRNO.EMLINK]);
+  }
+
+  /** Removes an entry. A folder must be empty. */
+  remove(name: BytePath, { type }: Status): void {
+    this.#check(libc.unlinkat(this.#fd, cText(name), type === "folder" ? AT_REMOVEDIR : 0), name);
+  }
+
+  /** Writes everything on the folder's file system to the disk. Returns false after an error. */
+  async flushDisk(): Promise<boolean> {
+    return await libc.syncfs(this.#fd) === 0;
+  }
+
+  #setTime(name: BytePath, mtime: string): void {
+    const times = new BigInt64Array([0n, UTIME_OMIT, ...mtime.split(".").map(BigInt)]);
+    this.#check(libc.utimensat(this.#fd, cText(name), times, AT_SYMLINK_NOFOLLOW), name);
+  }
+
+  #attributes(name: BytePath): Facts["attributes"] {
+    return this.#attributeNames(name).sort().flatMap((attribute) => {
+      const size = libc.lgetxattr(this.#handleOf(name), cText(attribute), scratch, SCRATCH_BYTES);
+      if (!this.#check(size, name, [ERRNO.ENOENT, ERRNO.ENODATA])) return [];
+      return [{ name: attribute, value: scratch.toString("latin1", 0, size) }];
+    });
+  }
+
+  #attributeNames(name: BytePath): BytePath[] {
+    const size = libc.llistxattr(this.#handleOf(name), scratch, SCRATCH_BYTES);
+    if (!this.#check(size, name, [ERRNO.ENOENT, ERRNO.ENOTSUP, ERRNO.ENOSYS])) return [];
+    return scratch.toString("latin1", 0, size).split("\0")
+      .filter((attribute) => attribute !== "" && !isLocationAttribute(attribute));
+  }
+
+  /** The calls for attributes take no descriptor of a folder, but this path leads through it. */
+  #handleOf(name: BytePath): Buffer<ArrayBuffer> {
+    return cText(`/proc/self/fd/${this.#fd}/${name}`);
+  }
+
+  #asFile(fd: number, name: BytePath): OpenFile {
+    this.#check(fd, name);
+    return new OpenFile(fd, this.#pathOf(name));
+  }
+
+  #pathOf(name: BytePath): BytePath {
+    return `${this.path}/${name}`;
+  }
+
+  #check(result: number, name: BytePath, allowed?: readonly number[]): boolean {
+    return check(result, this.#pathOf(name), allowed);
+  }
+}

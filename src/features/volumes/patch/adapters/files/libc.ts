@@ -1,0 +1,98 @@
+/**
+ * The calls of libc that a patch needs. Deno has none for names as bytes, for paths below a file
+ * descriptor, for extended attributes or for holes. They block, so only a helper process uses them.
+ */
+import { Buffer } from "node:buffer";
+import { FleetError } from "../../../../../base/errors.ts";
+import { textPath } from "../../../disks/adapters/byte_paths.ts";
+import type { BytePath } from "../../../disks/adapters/byte_paths.ts";
+
+export const ERRNO = {
+  EPERM: 1,
+  ENOENT: 2,
+  ENXIO: 6,
+  EXDEV: 18,
+  ENOTDIR: 20,
+  EINVAL: 22,
+  ENOSPC: 28,
+  EMLINK: 31,
+  ENOSYS: 38,
+  ELOOP: 40,
+  ENODATA: 61,
+  ENOTSUP: 95,
+  EDQUOT: 122,
+} as const;
+
+const isArm = Deno.build.arch === "aarch64";
+export const OPEN = {
+  READ_WRITE: 0o2,
+  NEW: 0o300,
+  DIRECTORY: isArm ? 0o40000 : 0o200000,
+  NO_FOLLOW: isArm ? 0o100000 : 0o400000,
+  NO_ATIME: 0o1000000,
+  CLOSE_ON_EXEC: 0o2000000,
+  PATH: 0o10000000,
+  TEMPORARY: 0o20000000,
+} as const;
+export const AT_FDCWD = -100;
+
+export const libc = Deno.dlopen("libc.so.6", {
+  __errno_location: { parameters: [], result: "pointer" },
+  strerror: { parameters: ["i32"], result: "pointer" },
+  openat: { parameters: ["i32", "buffer", "i32", "u32"], result: "i32" },
+  close: { parameters: ["i32"], result: "i32" },
+  getdents64: { parameters: ["i32", "buffer", "u32"], result: "i32" },
+  statx: { parameters: ["i32", "buffer", "i32", "u32", "buffer"], result: "i32" },
+  mkdirat: { parameters: ["i32", "buffer", "u32"], result: "i32" },
+  unlinkat: { parameters: ["i32", "buffer", "i32"], result: "i32" },
+  linkat: { parameters: ["i32", "buffer", "i32", "buffer", "i32"], result: "i32" },
+  symlinkat: { parameters: ["buffer", "i32", "buffer"], result: "i32" },
+  readlinkat: { parameters: ["i32", "buffer", "buffer", "usize"], result: "i32" },
+  // glibc has `mknodat` only since 2.33.
+  mknodat: { name: "syscall", parameters: ["i64", "i32", "buffer", "u32", "u32"], result: "i32" },
+  fchownat: { parameters: ["i32", "buffer", "u32", "u32", "i32"], result: "i32" },
+  fchmodat: { parameters: ["i32", "buffer", "u32", "i32"], result: "i32" },
+  utimensat: { parameters: ["i32", "buffer", "buffer", "i32"], result: "i32" },
+  llistxattr: { parameters: ["buffer", "buffer", "usize"], result: "i32" },
+  lgetxattr: { parameters: ["buffer", "buffer", "buffer", "usize"], result: "i32" },
+  lsetxattr: { parameters: ["buffer", "buffer", "buffer", "usize", "i32"], result: "i32" },
+  lremovexattr: { parameters: ["buffer", "buffer"], result: "i32" },
+  pread: { parameters: ["i32", "buffer", "usize", "i64"], result: "i32" },
+  pwrite: { parameters: ["i32", "buffer", "usize", "i64"], result: "i32" },
+  lseek: { parameters: ["i32", "i64", "i32"], result: "i64" },
+  ftruncate: { parameters: ["i32", "i64"], result: "i32" },
+  fallocate: { parameters: ["i32", "i32", "i64", "i64"], result: "i32" },
+  copy_file_range: {
+    parameters: ["i32", "buffer", "i32", "buffer", "usize", "u32"],
+    result: "i32",
+  },
+  sync_file_range: { parameters: ["i32", "i64", "i64", "u32"], result: "i32" },
+  // These two can take minutes, in which the connections must stay alive.
+  ioctl: { parameters: ["i32", "u64", "i32"], result: "i32", nonblocking: true },
+  syncfs: { parameters: ["i32"], result: "i32", nonblocking: true },
+}).symbols;
+
+export const SYS_MKNODAT = isArm ? 33n : 259n;
+
+const errno = new Int32Array(Deno.UnsafePointerView.getArrayBuffer(libc.__errno_location()!, 4));
+
+/** Takes the output of a call. All calls share it, so it must be read before the next one. */
+export const scratch: Buffer<ArrayBuffer> = Buffer.alloc(65_536);
+
+export const cText = (path: BytePath): Buffer<ArrayBuffer> => Buffer.from(`${path}\0`, "latin1");
+
+/**
+ * Whether the last call has succeeded. A negative `result` is a failure, and throws unless its
+ * error number is in `allowed`.
+ * @throws FleetError unavailable, which names `path`
+ */
+export function check(result: number, path: BytePath, allowed: readonly number[] = []): boolean {
+  const code = errno[0]!;
+  if (result >= 0) return true;
+  if (allowed.includes(code)) return false;
+  const reason = Deno.UnsafePointerView.getCString(libc.strerror(code)!);
+  const lacksRoom = code === ERRNO.ENOSPC || code === ERRNO.EDQUOT;
+  throw new FleetError("unavailable", `${textPath(path)} cannot be copied: ${reason}`, {
+    facts: { lacksRoom },
+  });
+}

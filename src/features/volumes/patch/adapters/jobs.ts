@@ -1,0 +1,61 @@
+/** What an agent and its helper process say to each other. */
+import type { Quiet } from "../../adapters/consistent_reads.ts";
+import type { BytePath } from "../../disks/adapters/byte_paths.ts";
+import type { Summary } from "./messages.ts";
+
+/** The agent's first message to the helper of a source. */
+export interface SendJob {
+  readonly role: "send";
+  /** The file of the index. */
+  readonly index: string;
+  readonly parts: readonly {
+    readonly path: string;
+    readonly labels: Readonly<Record<string, string>>;
+  }[];
+  /** `freeze` makes a standby copy. `use` is a pass of a move, and `unused` its last one. */
+  readonly quiet: Quiet;
+  /** The most that waits in memory for the end of a freeze. */
+  readonly spoolBytes: number;
+}
+
+/** One volume or folder on the target. */
+export interface ReceivedPart {
+  /** How messages name it. */
+  readonly title: string;
+  /** The folder in which the tree `next` arrives. */
+  readonly place: string;
+  /** The place of this node's standby copy of the same data, if it has one. */
+  readonly copyPlace?: string | undefined;
+}
+
+/** The agent's first message to the helper of a target. */
+export interface ReceiveJob {
+  readonly role: "receive";
+  readonly parts: readonly ReceivedPart[];
+  readonly isMove: boolean;
+}
+
+/** The result of a {@link ReceiveJob}. The trees `next` are whole, and on the disk. */
+export interface Received extends Summary {
+  readonly token: string;
+}
+
+/** What a source's helper asks of its agent. */
+export type Request =
+  /** Is answered with {@link Notices}. Without an `identity`, the data needs no watch. */
+  | { readonly want: "notices"; readonly identity: string | undefined }
+  /** Is answered with whether any of the paths was not watched yet. */
+  | { readonly want: "watch"; readonly paths: readonly BytePath[] }
+  /** Keeps the containers quiet until `release`, which is answered with the pause in ms. */
+  | { readonly want: "hold" }
+  | { readonly want: "release" };
+
+/** The paths on this machine that may have changed since the last notices. */
+export interface Notices {
+  /** `none`: there is no watch. `lost`: it may have missed changes. Both concern all paths. */
+  readonly watch: "none" | "lost" | "whole";
+  /** At and below these, anything may differ. */
+  readonly changed: readonly BytePath[];
+  /** Folders with other facts. */
+  readonly touched: readonly BytePath[];
+}

@@ -1,0 +1,84 @@
+/** Sends the orders that make the target's entries equal to the due ones, and updates the index. */
+import type { BytePath } from "../../../disks/adapters/byte_paths.ts";
+import { keyOfFacts } from "../files/status.ts";
+import type { Status } from "../files/status.ts";
+import { parentOf } from "../files/trees.ts";
+import type { Clones } from "./clones.ts";
+import { RANKS } from "./copy_index.ts";
+import type { DuePath } from "./copy_index.ts";
+import { isSettled, recordEntry, rowOf } from "./found_entry.ts";
+import type { FoundEntry } from "./found_entry.ts";
+import { baseOf, sendFile, sendNames } from "./send_file.ts";
+import type { Source } from "./source.ts";
+import { checkRoot } from "./walk_changes.ts";
+
+/** @param clones set during a freeze, in which no time is spent on what can wait */
+export async function sendChanges(source: Source, clones?: Clones): Promise<void> {
+  for (let due; (due = source.index.takeDue());) {
+    await source.breathe();
+    await sendDue(source, due, clones);
+  }
+}
+
+/** The entry can have changed since the walk, so only its present status counts. */
+async function sendDue(source: Source, due: DuePath, clones: Clones | undefined): Promise<void> {
+  const { trees, index } = source;
+  const { path } = due;
+  if (trees.isRoot(path)) checkRoot(source, path);
+  if (!hasParent(source, path)) return;
+  const status = trees.status(path);
+  if (!status) return sendRemoval(source, due);
+  const names = namesOf(source, path, status);
+  for (const name of names) index.markSent(name);
+  const { folder, name } = trees.spotOf(path)!;
+  const facts = folder.facts(name, status);
+  const entry = { names, status, facts, isProven: isSettled(status) };
+  if (status.type === "folder") return sendFolder(source, entry);
+  if (status.type !== "file") return sendSpecial(source, entry);
+  using file = folder.readFile(name);
+  // The next round finds a file that has just been replaced.
+  if (file?.status().id !== status.id) return;
+  if (await clones?.maybeTake(entry, file)) return;
+  // To prove a file takes a flush of its pages.
+  const read = clones ? { ...entry, isProven: false } : entry;
+  await sendFile(source, read, { file, base: baseOf(source, entry), writesBack: !clones });
+}
+
+/** Whether the target has the folder of the path. If not, the next round finds both. */
+const hasParent = ({ trees, index }: Source, path: BytePath): boolean =>
+  trees.isRoot(path) || index.get(parentOf(path))?.type === "folder";
+
+/** All names that the entry has in the data, with `path` first. */
+function namesOf(source: Source, path: BytePath, { links, inode, id }: Status): BytePath[] {
+  if (links === 1) return [path];
+  const { trees, index } = source;
+  const candidates = [path, ...index.pathsOfInode(inode), ...index.duePathsOfInode(inode)];
+  const isName = (name: BytePath) =>
+    name === path || (hasParent(source, name) && trees.status(name)?.id === id);
+  return [...new Set(candidates)].filter(isName);
+}
+
+function sendRemoval({ index, send }: Source, due: DuePath): void {
+  if (due.rank !== RANKS.gone) return index.markDue({ ...due, rank: RANKS.gone, growth: 0 });
+  if (!index.get(due.path)) return;
+  send({ kind: "remove", path: due.path });
+  index.remove(due.path);
+}
+
+function sendFolder({ index, send }: Source, entry: FoundEntry): void {
+  const row = rowOf(entry, entry.names[0]!, "");
+  if (index.get(row.path)?.facts !== row.facts) {
+    send({ kind: "folder", path: row.path, facts: entry.facts });
+  }
+  index.put(row);
+}
+
+function sendSpecial(source: Source, entry: FoundEntry): void {
+  const { names, facts } = entry;
+  const base = baseOf(source, entry);
+  if (base?.facts === keyOfFacts(facts) && sendNames(source, entry, base)) {
+    return recordEntry(source, entry, { copy: base.copy });
+  }
+  source.send({ kind: "special", names, facts });
+  recordEntry(source, entry, {});
+}

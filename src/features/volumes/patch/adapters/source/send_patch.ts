@@ -1,0 +1,110 @@
+/** The job of a source's helper: one patch, from its first message to the commit of the index. */
+import { basename } from "node:path";
+import { birthsIn } from "../../../backups/save/adapters/data_facts.ts";
+import { bytePath } from "../../../disks/adapters/byte_paths.ts";
+import type { BytePath } from "../../../disks/adapters/byte_paths.ts";
+import { provesByTime } from "../../../disks/adapters/file_systems.ts";
+import { parentsOf } from "../../../disks/adapters/parents.ts";
+import { SINGLE_FILE } from "../../../inventory/adapters/own_folder.ts";
+import { partOf, Trees } from "../files/trees.ts";
+import type { SendJob } from "../jobs.ts";
+import type { Line } from "../line.ts";
+import { Done, Holdings, MIN_BUSY_BYTES } from "../messages.ts";
+import type { Summary } from "../messages.ts";
+import { audit, auditMsAfter, FIRST_CURSOR } from "./audit.ts";
+import { CopyIndex } from "./copy_index.ts";
+import type { IndexState } from "./copy_index.ts";
+import { ChangeFinder } from "./find_changes.ts";
+import { learnDoubts } from "./learn_target.ts";
+import { sendMoment, sendWhileUnused, sendWhileUsed } from "./rounds.ts";
+import type { Source } from "./source.ts";
+
+/** A move that builds on a standby copy first audits it for at most this long. */
+const MOVE_AUDIT_MS = 20_000;
+
+export async function sendPatch(job: SendJob, line: Line): Promise<void> {
+  const beganMs = performance.now();
+  const locals = job.parts.map(({ path }) => Deno.realPathSync(path));
+  const fileNames = locals.map((local) =>
+    Deno.statSync(local).isFile ? bytePath(basename(local)) : ""
+  );
+  using trees = new Trees(locals.map((local, part) => ({
+    local,
+    path: fileNames[part] ? `${part}/${SINGLE_FILE}/${fileNames[part]}` : `${part}`,
+  })));
+  using index = new CopyIndex(job.index);
+  const source: Source = {
+    ...{ trees, index, line },
+    provesByTime: locals.map(provesByTime),
+    suspects: new Set(),
+    send: (order, bytes) => line.send(order, bytes),
+    breathe: () => line.breathe(),
+  };
+  line.send({ fileNames });
+  const holdings = await line.receive(Holdings);
+  const audited = await learnTarget(source, job, holdings);
+
+  const finder = new ChangeFinder(source);
+  const busyFiles = async () => holdings.isFirst ? await largeOpenFiles(source, finder) : [];
+  const checkRoom = async () => askForRoom(source, await busyFiles());
+  const rounds = { source, finder, checkRoom };
+  const { atMs, pauseMs } = job.quiet === "freeze"
+    ? await sendMoment(rounds, job.spoolBytes)
+    : await (job.quiet === "use" ? sendWhileUsed : sendWhileUnused)(rounds);
+
+  const token = crypto.randomUUID();
+  const busy = (await busyFiles()).map(({ path }) => path);
+  const parts = await describeParts(source, job);
+  const summary = { parts, afterMs: Math.floor(atMs - beganMs), pauseMs, workMs: line.workMs };
+  source.send({ kind: "finish", token, busy, summary });
+  await line.receive(Done);
+  index.commit({ ...audited, token });
+}
+
+/** Makes the index true where the target has doubts, and audits a slice of the rest. */
+async function learnTarget(source: Source, job: SendJob, holdings: Holdings): Promise<IndexState> {
+  const { state } = source.index;
+  const unknown = source.trees.roots
+    .filter((_, part) => state.token === "" || holdings.tokens[part] !== state.token)
+    .map(({ path }) => ({ path, isDeep: true }));
+  await learnDoubts(source, [...holdings.doubts, ...unknown]);
+  if (unknown.length > 0) return { ...state, auditedAtMs: Date.now() };
+  if (holdings.isFromCopy && job.quiet === "use") await audit(source, FIRST_CURSOR, MOVE_AUDIT_MS);
+  if (job.quiet !== "freeze") return state;
+  const [cursor = FIRST_CURSOR, other = FIRST_CURSOR] = state.cursors;
+  const next = await audit(source, cursor, auditMsAfter(Date.now() - state.auditedAtMs));
+  return { ...state, cursors: [other, next], auditedAtMs: Date.now() };
+}
+
+interface BusyFile {
+  readonly path: BytePath;
+  readonly bytes: number;
+}
+
+/** These will change in place, so the target needs them twice. */
+async function largeOpenFiles({ trees }: Source, finder: ChangeFinder): Promise<BusyFile[]> {
+  return (await finder.openPaths()).flatMap((path) => {
+    const { size = 0, diskBytes = 0, links } = trees.status(path) ?? {};
+    const bytes = Math.min(size, diskBytes);
+    return bytes >= MIN_BUSY_BYTES && links === 1 ? [{ path, bytes }] : [];
+  });
+}
+
+/** Fails before anything is sent that the target would have to delete again. */
+async function askForRoom(source: Source, busy: readonly BusyFile[]): Promise<void> {
+  const bytes = source.trees.roots.map((_, part) => source.index.dueGrowthOf(part));
+  for (const file of busy) bytes[partOf(file.path)]! += file.bytes;
+  source.send({ kind: "room", bytes });
+  await source.line.receive(Done);
+}
+
+async function describeParts({ trees, index }: Source, job: SendJob): Promise<Summary["parts"]> {
+  const parts = [];
+  for (const [part, { local }] of trees.roots.entries()) {
+    const { diskBytes, ...counts } = index.totalsOf(part);
+    const { labels, path } = job.parts[part]!;
+    const facts = { labels, parents: parentsOf(path), ...counts, ...await birthsIn(local) };
+    parts.push({ facts, diskBytes });
+  }
+  return parts;
+}

@@ -1,0 +1,27 @@
+/** What all steps of the source's helper share. */
+import type { BytePath } from "../../../disks/adapters/byte_paths.ts";
+import type { Trees } from "../files/trees.ts";
+import type { Line } from "../line.ts";
+import type { Order } from "../messages.ts";
+import type { CopyIndex } from "./copy_index.ts";
+
+export interface Source {
+  readonly trees: Trees;
+  readonly index: CopyIndex;
+  readonly line: Line;
+  /** For each part, whether its file system changes the ctime with every write after a flush. */
+  readonly provesByTime: readonly boolean[];
+  /** The paths that the next round walks, besides those that the watch names. */
+  readonly suspects: Set<BytePath>;
+  readonly send: (order: Order, bytes?: Uint8Array) => void;
+  /** Every loop awaits this between two pieces of work. */
+  readonly breathe: () => Promise<void>;
+}
+
+const MAX_SUSPECTS = 100_000;
+
+/** Has the next round walk this path. Too many become one walk over everything. */
+export function suspect({ suspects, trees }: Source, path: BytePath): void {
+  if (suspects.size < MAX_SUSPECTS) suspects.add(path);
+  else for (const root of trees.roots) suspects.add(root.path);
+}

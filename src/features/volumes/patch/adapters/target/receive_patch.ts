@@ -1,0 +1,111 @@
+/** The job of a target's helper: one patch of the trees `next`, until they are on the disk. */
+import { FleetError } from "../../../../../base/errors.ts";
+import { currentCopy } from "../../../standby/adapters/kept_copies.ts";
+import { Trees } from "../files/trees.ts";
+import type { Received, ReceiveJob } from "../jobs.ts";
+import type { Line } from "../line.ts";
+import { Hello, Order } from "../messages.ts";
+import type { Holdings, OrderOf } from "../messages.ts";
+import { OrderApplier } from "./apply_orders.ts";
+import { describeEntry } from "./describe_entry.ts";
+import { writeLag } from "./lag.ts";
+import { prepareNext, shapeForFile } from "./next_tree.ts";
+import type { NextTree } from "./next_tree.ts";
+import { Room } from "./room.ts";
+import { makeSpareTrees } from "./spare_trees.ts";
+import { DamagedTree, flushDisk, TreeEdits } from "./tree_edits.ts";
+
+export async function receivePatch(job: ReceiveJob, line: Line): Promise<Received> {
+  const { parts, isMove } = job;
+  using stack = new DisposableStack();
+  for (const { place } of parts) stack.use(lock(place));
+  const trees = stack.use(
+    new Trees(parts.map(({ place }, i) => ({ path: `${i}`, local: `${place}/next` }))),
+  );
+  const edits = new TreeEdits(trees, new Room(parts), () => line.breathe());
+  // The previous copy stays as it is until the source has answered.
+  const { fileNames } = await line.receive(Hello);
+  const nexts: NextTree[] = [];
+  for (const [part, received] of parts.entries()) {
+    const next = await prepareNext(edits, part, received);
+    if (fileNames[part]) {
+      await shapeForFile(edits, { part, fileName: fileNames[part], lag: next.lag });
+    }
+    nexts.push(next);
+  }
+  const isFirst = !isMove && parts.every(({ place }) => !currentCopy(place));
+  const holdings: Holdings = {
+    tokens: nexts.map(({ token }) => token),
+    doubts: nexts.flatMap(({ doubts }) => doubts),
+    isFirst,
+    isFromCopy: isMove && nexts.some(({ hasCaughtUp }) => hasCaughtUp),
+  };
+  line.send(holdings);
+
+  const { token, summary, busy } = await applyOrders(edits, line, nexts).catch(async (error) => {
+    const isDamaged = error instanceof DamagedTree;
+    const failed = nexts.map((next) => isDamaged ? { ...next, token: "" } : next);
+    await saveLags(job, failed, false).catch(() => {});
+    throw error;
+  });
+  if (isFirst) await makeSpareTrees(edits, parts, new Set(busy));
+  const finished = nexts.map((next) => isFirst ? withSpare(token) : { ...next, token });
+  await saveLags(job, finished, true);
+  line.send({});
+  await line.flush();
+  return { ...summary, token, workMs: Math.max(summary.workMs, line.workMs) };
+}
+
+/** The spare tree lacks nothing. */
+const withSpare = (token: string): SavedTree => ({
+  token,
+  lag: { isOpenEnded: false, differences: [] },
+});
+
+/** Returns the last order, with all files that are known to be busy. */
+async function applyOrders(
+  edits: TreeEdits,
+  line: Line,
+  nexts: readonly NextTree[],
+): Promise<OrderOf<"finish">> {
+  using applier = new OrderApplier(edits, nexts.map(({ lag }) => lag));
+  while (true) {
+    const order = await line.receive(Order);
+    if (order.kind === "finish") return { ...order, busy: [...order.busy, ...applier.busy] };
+    if (order.kind === "describe") {
+      for (const question of order.questions) await describeEntry(edits.trees, line, question);
+    } else if (order.kind === "room" || order.kind === "sync") {
+      if (order.kind === "room") edits.room.checkAll(order.bytes);
+      line.send({});
+    } else {
+      await applier.apply(order, order.bytes);
+    }
+    await line.breathe();
+  }
+}
+
+interface SavedTree extends Pick<NextTree, "token"> {
+  readonly lag: Pick<NextTree["lag"], "isOpenEnded" | "differences">;
+}
+
+/** Flushes the trees, and only then writes what they hold. */
+async function saveLags(
+  { parts }: ReceiveJob,
+  trees: readonly SavedTree[],
+  isFinished: boolean,
+): Promise<void> {
+  const disks = new Map(parts.map(({ place }) => [Deno.statSync(place).dev, place]));
+  for (const place of disks.values()) await flushDisk(place);
+  for (const [part, { token, lag }] of trees.entries()) {
+    const { isOpenEnded, differences } = lag;
+    writeLag(parts[part]!.place, { token, isFinished, isOpenEnded, differences });
+  }
+}
+
+/** The helper of an agent that has died can still be at work for a moment. */
+function lock(place: string): Disposable {
+  const folder = Deno.openSync(place);
+  if (folder.tryLockSync(true)) return folder;
+  folder.close();
+  throw new FleetError("unavailable", `an earlier copy still writes to ${place}: try again`);
+}
