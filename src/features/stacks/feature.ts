@@ -8,6 +8,7 @@ import { serveCalls } from "../../roles/exchange/node_calls.ts";
 import type { Feature } from "../feature.ts";
 import { carryOverRemoved, updateCarryovers } from "./protection/core/carryovers.ts";
 import { Carryover } from "./protection/model/carryover.ts";
+import { withLastLogin } from "./protection/model/protection.ts";
 import { noteEdit } from "./versions/core/edits.ts";
 import { endJudging } from "./deploy/core/deployment_step.ts";
 import { methods } from "./core/methods.ts";
@@ -89,6 +90,7 @@ export const stacks: Feature<Pick<Host, "engine" | "tasks">> = {
   // is about to be stored or removed.
   settle: updateCarryovers,
   beforeRemoval: carryOverRemoved,
+  withLastLogin,
   // A cluster that is restored from a backup gives up the deployments that await their verdict.
   afterRestore: endJudging,
   afterClockStep: stepStackTimes,

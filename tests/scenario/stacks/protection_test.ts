@@ -1,6 +1,8 @@
 /** No deployment opens a protected app, unless its file or the person says so. */
 import assert from "node:assert/strict";
 import { filterValues } from "../../../src/base/records.ts";
+import { problems } from "../../../src/features/domains/core/problems.ts";
+import { isProblem } from "../../../src/model/problem.ts";
 import { levelsOf } from "../../../src/model/levels.ts";
 import type { ServiceSpec } from "../../../src/model/services/service_spec.ts";
 import { FEATURES } from "../../../src/wiring/features.ts";
@@ -75,6 +77,54 @@ Deno.test("a login survives the removal of its service, until the person removes
   await world.fleet("down");
   assert.doesNotMatch(await world.fleet("up"), /keeps/);
   assert.equal(loginsOf(world), undefined);
+});
+
+Deno.test("docker stack deploy keeps a login, until its file or service update removes it", async () => {
+  await using world = new World();
+  const spec: ServiceSpec = {
+    Name: "shop_web",
+    Labels: { "com.docker.stack.namespace": "shop", "fleet.domain": `${HOST}:80` },
+    TaskTemplate: { ContainerSpec: { Image: "app:1" } },
+  };
+  const update = (next: ServiceSpec, query = "") => {
+    const { ID, Version } = world.store.byName("service", "shop_web")!;
+    return world.postAsDocker(`/services/${ID}/update?version=${Version.Index}${query}`, next);
+  };
+  await world.postAsDocker("/services/create", spec);
+  await world.fleet(SET_LOGIN);
+  assert.match(await update(spec), /shop_web keeps its login/);
+  assert.deepEqual(loginsOf(world), [ANN]);
+
+  await update({ ...spec, Labels: { "com.docker.stack.namespace": "shop" } });
+  assert.deepEqual(domainsOf(world), []);
+  await update(spec);
+  assert.deepEqual(loginsOf(world), [ANN]);
+  await world.fleet("service rm shop_web");
+  await world.postAsDocker("/services/create", spec);
+  assert.deepEqual(loginsOf(world), [ANN]);
+
+  await update(withLabels({ "fleet.domain.logins": "" })(spec));
+  assert.equal(loginsOf(world), undefined);
+  await world.fleet(SET_LOGIN);
+  assert.match(await update(spec, "&registryAuthFrom=spec"), /no longer asks for a login/);
+});
+
+Deno.test("up and doctor name a published port that bypasses a login", async () => {
+  await using world = await running(fileWith('ports: ["8080:80"]'));
+  const bypassed = () =>
+    [...problems(world.store, 0)].filter(isProblem)
+      .filter(({ Kind }) => Kind === "domain-login-bypassed").map(({ Sentence }) => Sentence);
+  assert.deepEqual(bypassed(), []);
+  const sentence = `port 8080 opens shop_web without the login of ${HOST}`;
+  assert.ok((await world.fleet(SET_LOGIN)).includes(sentence));
+  assert.ok((await world.fleet("up")).includes(sentence));
+  assert.deepEqual(bypassed(), [sentence]);
+  const changed = await up(world, fileWith('ports: ["8080:80"], command: [other]'));
+  assert.equal(changed.split(sentence).length, 2);
+
+  const harmless = fileWith('ports: ["127.0.0.1:8080:80", "2222:22", "8080:80/udp"]');
+  assert.doesNotMatch(await up(world, harmless), /without the login/);
+  assert.deepEqual(bypassed(), []);
 });
 
 Deno.test("a login follows its domain to another service, and waits while the domain is gone", async () => {

@@ -256,6 +256,16 @@ export class World implements AsyncDisposable {
     return answer;
   }
 
+  /** Sends a request as Docker's client, and returns the warnings. */
+  async postAsDocker(path: string, body: unknown): Promise<string> {
+    const headers = { "content-type": "application/json", "user-agent": "Docker-Client/28.0.0" };
+    const init = { method: "POST", headers, body: JSON.stringify(body) };
+    const response = await this.#app("root")(new Request(`http://h1${path}`, init));
+    const { message, Warnings } = await response.json();
+    if (!response.ok) throw new Error(message);
+    return Warnings?.join("\n") ?? "";
+  }
+
   deploy(request: DeployRequest, as?: string): Promise<DeployAnswer> {
     return this.ask("POST", `${STACK}/deploy`, request, as);
   }

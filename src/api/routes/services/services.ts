@@ -1,6 +1,7 @@
 import type { Context, Hono } from "hono";
 import { FleetError } from "../../../base/errors.ts";
 import { isDirty } from "../../../core/orchestrator/dirty.ts";
+import { STACK_LABEL } from "../../../core/stack/naming.ts";
 import { withDefaults } from "../../../model/services/defaults.ts";
 import { modeOf, UPDATE_ORDERS } from "../../../model/services/service.ts";
 import { withoutStalePlatforms } from "../../../model/images/pinned_image.ts";
@@ -26,7 +27,7 @@ import {
   strictBoolean,
   versionOf,
 } from "../query.ts";
-import { watchAccess } from "../../proxy_feature.ts";
+import { watchAccess, withLastLogin } from "../../proxy_feature.ts";
 import { read } from "../read.ts";
 import { checkNoneHidden, withStoredLogins } from "../../sight/restore.ts";
 import { serviceStatus } from "../../../model/services/service_status.ts";
@@ -44,6 +45,9 @@ import { shownDesiredState } from "../../../model/containers/kept_containers.ts"
 
 /** The first API version whose service lists include task counts. */
 const STATUS_VERSION = "1.41";
+
+const isDockerClient = (c: Context): boolean =>
+  c.req.header("user-agent")?.startsWith("Docker-Client/") ?? false;
 
 export function serviceRoutes(app: Hono, backend: Backend, engine: EngineFetch): void {
   app.get("/services", (c) =>
@@ -75,6 +79,15 @@ export function serviceRoutes(app: Hono, backend: Backend, engine: EngineFetch):
     if (hasNewSettings(spec)) await backend.read((view) => checkSettingsKnown(view, spec));
   };
 
+  /**
+   * `docker stack deploy` replaces all labels, also a login that its file never had. Unlike
+   * `docker service update`, which can remove a label on purpose, it names no source of credentials.
+   */
+  const keepLogin = async (c: Context, spec: ServiceSpec) =>
+    isDockerClient(c) && !c.req.query("registryAuthFrom") && STACK_LABEL in (spec.Labels ?? {})
+      ? await withLastLogin(backend, spec, c.req.raw.signal)
+      : { spec, notes: [] };
+
   app.post("/services/create", async (c) => {
     const auth = c.req.header("x-registry-auth");
     const sent = await specBodyOf(c, ServiceSpec, "service spec");
@@ -82,8 +95,9 @@ export function serviceRoutes(app: Hono, backend: Backend, engine: EngineFetch):
     checkNoneHidden(given);
     const { spec, warnings } = await pinImage(c, engine, given, logins(c, auth));
     await checkVersions(spec);
-    const created = await backend.call("service.create", { spec }, c.req.raw.signal);
-    warnings.push(...sent.warnings, ...created.warnings);
+    const kept = await keepLogin(c, spec);
+    const created = await backend.call("service.create", { spec: kept.spec }, c.req.raw.signal);
+    warnings.push(...sent.warnings, ...kept.notes, ...created.warnings);
     return c.json({
       ID: created.id,
       ...(warnings.length > 0 ? { Warnings: warnings } : {}),
@@ -135,11 +149,10 @@ export function serviceRoutes(app: Hono, backend: Backend, engine: EngineFetch):
       );
     // `docker stack deploy` drops the label of a stop, and `docker service scale` keeps it. Only the
     // client's name tells that deployment from `fleet start`.
-    const isDeployment = c.req.header("user-agent")?.startsWith("Docker-Client/") &&
-      spec.Labels?.[STOPPED] === undefined;
+    const isDeployment = isDockerClient(c) && spec.Labels?.[STOPPED] === undefined;
     const next = isDeployment ? keepStopped(spec, service.Spec) : spec;
     if (isDeployment) warnings.push(...stopWarnings(next));
-    const whole = withStoredLogins(next, service.Spec);
+    const { spec: whole, notes } = await keepLogin(c, withStoredLogins(next, service.Spec));
     if (rollback !== "previous") {
       checkNoneHidden(whole);
       await checkVersions(spec);
@@ -153,7 +166,7 @@ export function serviceRoutes(app: Hono, backend: Backend, engine: EngineFetch):
       ...(rollback === "previous" ? { rollback } : {}),
       ...(order ? { order } : {}),
     }, c.req.raw.signal);
-    warnings.push(...sent.warnings, ...updated.warnings);
+    warnings.push(...sent.warnings, ...notes, ...updated.warnings);
     // An error would tell Docker's clients that nothing has changed.
     const { failure, warning } = await access.confirmChanged();
     warnings.push(...[failure, warning].filter((text) => text !== undefined));

@@ -24,6 +24,7 @@ import { EVERYBODY, LOCAL } from "../../../model/networks/address_lists.ts";
 import type { View } from "../../../model/view.ts";
 import { isLocalName, withAccess } from "../model/local_names.ts";
 import { openedByOlderManager } from "./left_open.ts";
+import { openPortWarnings } from "../../../model/domains/open_ports.ts";
 
 type Context = Pick<ControlContext, "tx" | "newId">;
 
@@ -76,6 +77,7 @@ export function settleDomains(
   if (!isOwn && !hadProxy) {
     warnings.push(`the labels for Traefik of ${spec.Name} start fleet's proxy, which ${OPENS_WEB}`);
   }
+  warnings.push(...openPortWarnings(spec, domains));
   warnings.push(...openedByOlderManager(tx, domains, id));
   warnings.push(...openedDomains(tx.get("service", id)?.Domains ?? [], domains));
   const Domains = dropsSticky ? domains.map(({ Sticky: _, ...domain }) => domain) : domains;

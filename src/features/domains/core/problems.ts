@@ -15,6 +15,7 @@ import type { Check, Problem } from "../../../model/problem.ts";
 import { ALLOW_LEVEL } from "../../../model/domains/domain.ts";
 import { accessOf, allDomains } from "../model/local_names.ts";
 import { leftOpenProblems } from "./left_open.ts";
+import { openPortProblems } from "../../../model/domains/open_ports.ts";
 
 /** At most this many working domains are listed. */
 const MAX_NAMED = 50;
@@ -36,6 +37,7 @@ export function* problems(view: View, nowMs: number): Iterable<Check> {
   yield* unsentEmail(view);
   yield* olderProxies(view);
   yield* leftOpenProblems(view);
+  yield* openPortProblems(view);
   const told = new Set(failed.map((certificate) => certificate.Problem));
   let named = 0;
   for (

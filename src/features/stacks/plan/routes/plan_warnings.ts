@@ -4,6 +4,7 @@
  */
 import { stackWarnings } from "../../../../core/stack/check/warnings.ts";
 import { rulesOf, rulesOfServices } from "../../../../core/stack/rules.ts";
+import { openPortWarnings } from "../../../../model/domains/open_ports.ts";
 import { publicPortWarnings } from "../../../../model/ports/public_port_warnings.ts";
 import { clusterOf } from "../../../../model/view.ts";
 import type { Loss } from "../../data/core/lost_data.ts";
@@ -93,15 +94,19 @@ function rollbackWarnings(
   ];
 }
 
-/** The ports that become public, and the ports that another program has on a service's node. */
+/** The ports that become public, bypass a login, or belong to another program on their node. */
 function portWarnings(
   { input: { takenPorts = new Map() } }: CheckContext,
-  { plan, tried, rehearsal: { after } }: RehearsedPlan,
+  { plan, tried, rehearsal: { after, warnings } }: RehearsedPlan,
   firstNodes: FirstNodes,
 ): string[] {
   const services = plan.services.flatMap(({ name }) => after.byName("service", name) ?? []);
+  // The rehearsal has warned only for the services that change.
+  const bypasses = services.flatMap(({ Spec, Domains = [] }) => openPortWarnings(Spec, Domains))
+    .filter((bypass) => !warnings.some((warning) => warning.endsWith(bypass)));
   return [
     ...publicPortWarnings(after, services),
+    ...bypasses,
     ...tried.flatMap((service) => firstNodes.portWarning(service, takenPorts) ?? []),
   ];
 }

@@ -7,14 +7,14 @@
  */
 import { domainName, parseDomain } from "../../../../model/domains/domain.ts";
 import { ownLabel, withOwnLabel } from "../../../../model/labels/own_labels.ts";
-import { DOMAIN_LABEL } from "../../../../model/domains/service_domains.ts";
+import { DOMAIN_LABEL, LOGINS_LABEL } from "../../../../model/domains/service_domains.ts";
 import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
 import type { View } from "../../../../model/view.ts";
 import { lastRoutes } from "./carryover.ts";
 import type { LastRoutes } from "./carryover.ts";
 import { isRestricted, undeclaredDomains, withDomainProtection } from "./kept_domains.ts";
 import { hasGuards, replacedCaddyLogins, withGuards } from "./kept_guards.ts";
-import { domainsOf } from "./routing.ts";
+import { domainsOf, hasRoutes } from "./routing.ts";
 import type { Protected } from "./routing.ts";
 
 /** Whether the service has any login, list of allowed addresses or guard. */
@@ -69,6 +69,25 @@ export function withProtection(
     }
     return result;
   });
+}
+
+/**
+ * Gives the spec of Docker's client the login that its service has now, or had before its removal.
+ * No earlier file is known, so every login stays until a spec has an empty list of logins.
+ */
+export function withLastLogin(view: View, spec: ServiceSpec): Protected {
+  const stack = spec.Labels?.["com.docker.stack.namespace"];
+  if (stack === undefined || !hasRoutes(spec)) return unchanged(spec);
+  const names = new Set(domainsOf(spec).map(domainName));
+  const sources = [...lastRoutes(view, stack).values()]
+    .filter((source) => ownLabel(source.spec.Labels, LOGINS_LABEL));
+  const source = sources.find((source) => source.spec.Name === spec.Name) ??
+    sources.find((source) => domainsOf(source.spec).some((one) => names.has(domainName(one))));
+  if (!source) return unchanged(spec);
+  const withDomains = withLastDomains(spec, source, [], { earlier: undefined, served: names });
+  const logins = domainsOf(source.spec).map(({ Allow: _, ...domain }) => domain);
+  const kept = withDomainProtection(withDomains.spec, logins);
+  return { spec: kept.spec, notes: [...withDomains.notes, ...kept.notes] };
 }
 
 const unchanged = (spec: ServiceSpec): Protected => ({ spec, notes: [] });
