@@ -9,13 +9,14 @@ const POLL_MS = 50;
 
 /**
  * Starts an agent in the background if none answers on the local unix socket, and tells the user.
+ * @returns whether it has started one
  * @throws FleetError unavailable if a remote or TCP agent does not answer, timeout if the newly
  * started agent does not answer
  */
-export async function ensureAgent(context: VerbContext): Promise<void> {
+export async function ensureAgent(context: VerbContext): Promise<boolean> {
   const { env, client, via } = context;
   const { socket } = parseHost(client.host);
-  if (await client.ping()) return;
+  if (await client.ping()) return false;
   // The socket of an SSH tunnel is local, but its agent runs on the other machine. So do not start
   // an agent here.
   if (via !== undefined) {
@@ -42,4 +43,5 @@ export async function ensureAgent(context: VerbContext): Promise<void> {
     }
     await env.sleep(POLL_MS);
   }
+  return true;
 }

@@ -74,6 +74,9 @@ export async function runProgram(argv: readonly string[], env: CliEnvironment): 
       if (!(error instanceof InterruptedError)) throw error;
       exitCode = EXIT.interrupted;
     } finally {
+      if (env.build.buildKind === "npm" && !COMMANDS[noun]?.local) {
+        await (await import("./older_agent.ts")).warnOfOlderAgent(context);
+      }
       client.close();
       tunnel?.close();
     }

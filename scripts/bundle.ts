@@ -1,3 +1,4 @@
+import { writeArchive } from "../src/adapters/upgrade/held_program.ts";
 import { bundleUi } from "./bundle_ui.ts";
 import { withLazyBuiltins } from "./lazy_builtins.ts";
 import { fromRoot } from "./run.ts";
@@ -38,9 +39,9 @@ export const RUN_FLAGS: readonly string[] = [
 export const COMMAND_FLAGS: readonly string[] = ["--unstable-lazy-dynamic-imports"];
 
 /**
- * Fills `folder` with the bundle of `main.ts`, that of the name server's thread, `install.sh` and
- * the dashboard (in the subfolder `ui`). `values` contains the text for each placeholder in
- * `build_info.ts`.
+ * Fills `folder` with the bundle of `main.ts`, that of the name server's thread, `install.sh`, the
+ * dashboard (in the subfolder `ui`), Deno's flags, and an archive of all these. `values` contains
+ * the text for each placeholder in `build_info.ts`.
  */
 export async function bundle(
   folder: string,
@@ -60,4 +61,6 @@ export async function bundle(
   }
   // `fleet machine add` copies this script to other machines.
   await Deno.copyFile(fromRoot("install.sh"), `${folder}/install.sh`);
+  await Deno.writeTextFile(`${folder}/flags.json`, JSON.stringify(RUN_FLAGS));
+  writeArchive(folder);
 }

@@ -3,6 +3,7 @@ import type { ApiSwarm } from "../../src/client/api_types.ts";
 import { callMachine } from "../../src/client/call_machine.ts";
 import { MACHINE_CALLS } from "../../src/model/calls/kernel_calls.ts";
 import { confirm } from "../confirm.ts";
+import { fleetInfo } from "../../src/client/fleet_info.ts";
 import { ensureAgent } from "../ensure_agent.ts";
 import { choice, parseUint } from "../spec/values.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
@@ -53,7 +54,7 @@ export const verb = defineVerb({
         "Continue alone? The other managers are removed from the cluster, and changes that only they have are lost.";
       await confirm(env, question, flags.yes);
     }
-    await ensureAgent(context);
+    const isNewAgent = await ensureAgent(context);
     const { autolock, ...settings } = flags;
     const id = await client.post<string>("/swarm/init", {
       body: {
@@ -68,7 +69,12 @@ export const verb = defineVerb({
         SubnetSize: flags.defaultAddrPoolMaskLength ?? (flags.defaultAddrPool ? 24 : 0),
         Spec: changedSettings({}, settings),
       },
+    }).catch(async (error: unknown) => {
+      // Without a system service, this command also brings the agent back after a reboot or upgrade.
+      if (!isNewAgent || flags.forceNewCluster || !(await fleetInfo(client))?.NodeID) throw error;
+      return undefined;
     });
+    if (id === undefined) return context.print("This node is back in its cluster, as it was.");
     context.print(`Swarm initialized: current node (${id}) is now a manager.`);
     const [swarm, { address }] = await Promise.all([
       client.get<ApiSwarm>("/swarm"),

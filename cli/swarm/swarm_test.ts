@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { FakeAgent } from "../testing/fake_agent.ts";
+import { FakeAgent, refusal } from "../testing/fake_agent.ts";
 import { runFleet } from "../testing/fake_environment.ts";
 import { answerFixture, SWARM } from "../testing/fixture.ts";
 import { rotatedConfig } from "./ca.ts";
@@ -29,6 +29,25 @@ Deno.test("init starts an agent when none answers, and prints its process id and
         HINT,
     );
     assert.match(out, /^Swarm initialized: current node \(n1a+1\) is now a manager\./);
+  } finally {
+    await agent?.[Symbol.asyncDispose]();
+    await Deno.remove(folder, { recursive: true });
+  }
+});
+
+Deno.test("init brings back the agent of a node that is in a cluster", async () => {
+  const folder = await Deno.makeTempDir();
+  let agent: FakeAgent | undefined;
+  const answer: typeof answerFixture = (request) =>
+    request.path === "/swarm/init" ? refusal(503, "already part of a swarm") : { NodeID: "n1" };
+  try {
+    const host = `unix://${folder}/fleet.sock`;
+    const { code, out } = await runFleet(["init"], {
+      host,
+      startAgent: (options) => agent = new FakeAgent(answer, options.socket),
+    });
+    assert.deepEqual([code, out], [0, "This node is back in its cluster, as it was.\n"]);
+    assert.match((await runFleet(["init"], { host })).err, /already part of a swarm/);
   } finally {
     await agent?.[Symbol.asyncDispose]();
     await Deno.remove(folder, { recursive: true });

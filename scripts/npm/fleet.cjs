@@ -106,7 +106,8 @@ function bundled(deno) {
       );
     }
     for (const name of fs.readdirSync(cache)) {
-      if (name.startsWith(place) || isLeftOver(path.join(cache, name))) {
+      const isReplaced = name.startsWith(place) && !isRunning(path.join(cache, name));
+      if (isReplaced || isLeftOver(path.join(cache, name))) {
         fs.rmSync(path.join(cache, name), { recursive: true, force: true });
       }
     }
@@ -122,6 +123,19 @@ function bundled(deno) {
     clean();
   }
   return folder;
+}
+
+/** Whether a process runs this bundle. An agent of 0.6.0 or earlier cannot do without its files. */
+function isRunning(folder) {
+  if (process.platform !== "linux") return false;
+  return fs.readdirSync("/proc").some((pid) => {
+    try {
+      return fs.readFileSync(`/proc/${pid}/cmdline`, "utf8").includes(`${folder}/main.js`);
+    } catch {
+      // The entry is no process, or the process has ended.
+      return false;
+    }
+  });
 }
 
 /** Whether an interrupted first start has left this folder. */

@@ -44,16 +44,33 @@ Deno.test("a failed first start from npm leaves no copy of the sources in the ca
   });
 });
 
-Deno.test("a first start from npm removes what an interrupted one has left", async () => {
-  // A stub for Deno. It writes the flags file when asked to bundle, and otherwise prints `started`.
-  const deno = `#!/bin/sh
+/** A stub for Deno. It writes the flags file when asked to bundle, and otherwise prints `started`. */
+const DENO = `#!/bin/sh
 for last; do :; done
 case $* in
   *bundle.ts*) mkdir "$last" && echo '["run"]' >"$last/flags.json" ;;
   *) echo started ;;
 esac
 `;
-  await withPackage(deno, async (start, cache) => {
+
+Deno.test("an upgrade with npm keeps the bundle of a running agent, and removes others", async () => {
+  await withPackage(DENO, async (start, cache) => {
+    await start();
+    const [own] = await Array.fromAsync(Deno.readDir(cache));
+    const place = own!.name.replace(/\w+$/, "");
+    await Deno.rename(`${cache}/${own!.name}`, `${cache}/${place}running`);
+    await Deno.mkdir(`${cache}/${place}unused`);
+    const args = ["-c", "read line", `${cache}/${place}running/main.js`];
+    await using agent = new Deno.Command("sh", { args, stdin: "piped" }).spawn();
+    await start();
+    await agent.stdin.close();
+    const names = (await Array.fromAsync(Deno.readDir(cache))).map(({ name }) => name).sort();
+    assert.deepEqual(names, [own!.name, `${place}running`]);
+  });
+});
+
+Deno.test("a first start from npm removes what an interrupted one has left", async () => {
+  await withPackage(DENO, async (start, cache) => {
     for (const name of [".npm-old", ".npm-new"]) {
       await Deno.mkdir(`${cache}/${name}`, { recursive: true });
     }

@@ -13,6 +13,7 @@ import { createNode } from "./node.ts";
 import { ANNOUNCE_TIMEOUT_MS, databasesIn } from "./node_parts.ts";
 import type { Local } from "./node_parts.ts";
 import { tracerOf } from "./tracing.ts";
+import { holdOwnProgram } from "./own_command.ts";
 import { agentUpgrader, beginTrial, levelsNeeded } from "./upgrades.ts";
 import { kernelCalls } from "./node_answers.ts";
 import { settingsLogLevel } from "./settings_file.ts";
@@ -77,6 +78,7 @@ export async function runAgent(options: AgentOptions, env: CliEnvironment): Prom
   prepareRequests(logger);
   ensurePrivateDirectory(options.dataDir, options);
   const lock = lockDirectory(options.dataDir);
+  holdOwnProgram(options.dataDir);
   const engine = new Engine(socketPath(options.dockerHost));
   const stopped = Promise.withResolvers<number>();
   const figures = new Figures(

@@ -14,7 +14,7 @@ import type {
 import { runHelper } from "../adapters/host/run_helper.ts";
 import { FleetError } from "../base/errors.ts";
 import { END_OF_INPUT, typeKey } from "./hidden_line.ts";
-import { ownCommand } from "./own_command.ts";
+import { installedCommand } from "./installed_command.ts";
 import { onInterrupt, requireLinux } from "./platform.ts";
 
 /**
@@ -72,7 +72,7 @@ export function cliEnvironment(build: BuildInfo): CliEnvironment {
     ssh: async (...given) => (await import("./ssh_tunnel.ts")).runBySsh(...given),
     login: async (login) => (await import("./ssh_tunnel.ts")).logIn(login),
     executable: () => {
-      const { command, args } = ownCommand();
+      const { command, args } = installedCommand();
       return args.length === 0 ? command : undefined;
     },
     installScript,
@@ -302,7 +302,7 @@ async function startAgentInBackground(options: AgentOptions): Promise<Background
   requireLinux("an agent");
   await Deno.mkdir(options.dataDir, { recursive: true, mode: 0o700 });
   const logFile = `${options.dataDir}/agent.log`;
-  const { command, args } = ownCommand();
+  const { command, args } = installedCommand();
   const flags = [
     ["--data-dir", options.dataDir],
     ["--socket", options.socket],

@@ -16,12 +16,14 @@ export interface ReaderJobs {
 /** `src/adapters/reader/DESIGN.md` explains these limits. */
 const LIMITS = { memoryMib: 512, cpuSeconds: 60, timeoutMs: 5 * 60_000, idleMs: 15_000 };
 
-const { command, args } = ownCommand();
-
 /** Reads users' files outside the agent's process. There is one, so its limits hold for the node. */
 export const fileReader = new Reader<Readonly<ReaderJobs>>({
-  command,
-  args: [...args, "__read-files"],
+  get command() {
+    return ownCommand().command;
+  },
+  get args() {
+    return [...ownCommand().args, "__read-files"];
+  },
   ...LIMITS,
 });
 

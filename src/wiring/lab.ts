@@ -8,7 +8,7 @@ import { requireRoot } from "../adapters/lab_hosts/requirements.ts";
 import type { LabHost } from "../adapters/lab_hosts/host.ts";
 import { FleetError } from "../base/errors.ts";
 import { exportLines } from "../base/shell_words.ts";
-import { ownCommand } from "./own_command.ts";
+import { installedCommand } from "./installed_command.ts";
 import { onInterrupt } from "./platform.ts";
 
 /**
@@ -47,7 +47,7 @@ async function makeLab(
   options: Omit<LabOptions, "signal" | "binary">,
   work: (lab: Lab) => Promise<void>,
 ): Promise<Lab> {
-  const { command, args } = ownCommand();
+  const { command, args } = installedCommand();
   const controller = new AbortController();
   const { signal } = controller;
   const ignore = onInterrupt(() =>

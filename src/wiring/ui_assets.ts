@@ -1,5 +1,6 @@
 import type { UiAsset } from "../api/ui/app.ts";
 import { FleetError } from "../base/errors.ts";
+import { ownFolder } from "./own_command.ts";
 
 const TYPES: Readonly<Record<string, string>> = {
   html: "text/html; charset=utf-8",
@@ -15,9 +16,7 @@ const TYPES: Readonly<Record<string, string>> = {
  * @throws FleetError unimplemented when there are none
  */
 export async function loadUiAssets(): Promise<ReadonlyMap<string, UiAsset>> {
-  for (
-    const folder of [new URL("./ui/", import.meta.url), new URL("../../dist/ui/", import.meta.url)]
-  ) {
+  for (const folder of [`${ownFolder()}/ui`, `${ownFolder()}/../../dist/ui`]) {
     const assets = await readFolder(folder);
     if (assets.size > 0) return assets;
   }
@@ -27,7 +26,7 @@ export async function loadUiAssets(): Promise<ReadonlyMap<string, UiAsset>> {
   );
 }
 
-async function readFolder(folder: URL): Promise<Map<string, UiAsset>> {
+async function readFolder(folder: string): Promise<Map<string, UiAsset>> {
   const assets = new Map<string, UiAsset>();
   try {
     for await (const { name } of Deno.readDir(folder)) {
@@ -35,7 +34,7 @@ async function readFolder(folder: URL): Promise<Map<string, UiAsset>> {
       const path = name.slice(0, -".gz".length);
       const type = TYPES[path.slice(path.lastIndexOf(".") + 1)] ?? "application/octet-stream";
       const [gzip, brotli] = await Promise.all(
-        [name, `${path}.br`].map((file) => Deno.readFile(new URL(file, folder))),
+        [name, `${path}.br`].map((file) => Deno.readFile(`${folder}/${file}`)),
       );
       assets.set(path, { type, gzip: gzip!, brotli: brotli! });
     }

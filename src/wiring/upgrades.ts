@@ -5,7 +5,7 @@ import { liftAllBars } from "../adapters/docker/start_bar.ts";
 import { Upgrader } from "../adapters/upgrade/upgrader.ts";
 import type { Logger } from "../base/log.ts";
 import type { FleetNode } from "../roles/node/fleet_node.ts";
-import { ownCommand } from "./own_command.ts";
+import { installedCommand } from "./installed_command.ts";
 import type { Needs } from "../adapters/upgrade/going_back.ts";
 import { levelsInUse, levelsOf } from "../model/levels.ts";
 import { taskLevels } from "../model/tasks/task_levels.ts";
@@ -26,7 +26,7 @@ export function agentUpgrader(
   needs: () => Promise<Needs>,
   stop: () => void,
 ): Upgrader {
-  const { command, args } = ownCommand();
+  const { command, args } = installedCommand();
   return new Upgrader({
     executable: args.length === 0 ? command : undefined,
     agentArgs: Deno.args.slice(Deno.args.indexOf("agent") + 1),

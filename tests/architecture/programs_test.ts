@@ -59,8 +59,8 @@ const BY_NAME = new Map([
   ["src/features/volumes/replace/adapters/tree_source.ts", "program!"],
   // fleet itself.
   ["src/adapters/reader/reader_process.ts", "command"],
-  ["src/features/images/adapters/pack_process.ts", "command"],
   ["src/features/volumes/patch/adapters/agent/helper_process.ts", "own.command"],
+  ["src/features/images/adapters/pack_process.ts", "own.command"],
   ["src/adapters/host/progress.ts", "this.#program"],
   ["src/adapters/lab_hosts/host.ts", "command!"],
   ["src/adapters/lab_hosts/process.ts", "command!"],

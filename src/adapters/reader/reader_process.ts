@@ -34,6 +34,8 @@ export class ReaderProcess {
     this.#options = options;
     this.#child = new Deno.Command(command, {
       args: [...args],
+      // The runtime does not start in a folder that was deleted.
+      cwd: "/",
       env: { DENO_V8_FLAGS: `--max-old-space-size=${memoryMib / 2}`, OTEL_DENO: "false" },
       stdin: "piped",
       stdout: "piped",

@@ -102,7 +102,7 @@ export class Upgrader {
     if (executable === undefined) {
       throw new FleetError(
         "unavailable",
-        "this agent has no executable to swap: it was started by npm or from source, so upgrade it there",
+        "this agent has no executable to swap: it was started by npm or from source, so upgrade it there, and restart it",
       );
     }
     if (this.#busy) throw new FleetError("conflict", "this node is being upgraded already");

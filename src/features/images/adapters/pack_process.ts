@@ -2,11 +2,11 @@ import type { Pack } from "./classic_store.ts";
 
 /** Packs each layer in a child process. `command` and `args` start fleet itself. */
 export function packInProcess(
-  { command, args }: { readonly command: string; readonly args: readonly string[] },
+  own: { readonly command: string; readonly args: readonly string[] },
 ): Pack {
   return async function* ({ id, outline, folder }, signal) {
-    await using child = new Deno.Command(command, {
-      args: [...args, "__pack-layer", id, outline, folder],
+    await using child = new Deno.Command(own.command, {
+      args: [...own.args, "__pack-layer", id, outline, folder],
       stdin: "null",
       stdout: "piped",
       stderr: "piped",
