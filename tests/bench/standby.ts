@@ -59,17 +59,18 @@ function readArguments() {
       every: { type: "string", default: "10s" },
     },
   });
+  const everySeconds = count("every", values.every.replace(/s$/, ""));
   return {
     rows: chosen("rows", values.rows, ROWS),
     columns: chosen("on", values.on, COLUMNS),
     apps: {
       postgres: POSTGRES,
       files: manyFiles(count("files", values.files)),
-      sqlite: sqliteFile(count("mib", values.mib)),
+      sqlite: sqliteFile(count("mib", values.mib), everySeconds),
     },
     pace: {
       copies: count("copies", values.copies),
-      everySeconds: count("every", values.every.replace(/s$/, "")),
+      everySeconds,
     },
   };
 }

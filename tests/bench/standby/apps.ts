@@ -23,8 +23,12 @@ const TOOLS = { image: TOOLS_IMAGE, loadImage: loadToolsImage, user: "0" };
 const ROWS_PER_MIB = 128;
 const CHANGED_MIB = 3;
 
-export function sqliteFile(mib: number): App {
+const COMMITS_PER_SECOND = 4;
+
+/** It is written all the time, so every freeze finds it changed. */
+export function sqliteFile(mib: number, everySeconds: number): App {
   const rows = mib * ROWS_PER_MIB;
+  const rowsPerCommit = Math.ceil(CHANGED_MIB * ROWS_PER_MIB / everySeconds / COMMITS_PER_SECOND);
   const numbersUpTo = (last: number) =>
     `WITH RECURSIVE numbers(n) AS (VALUES (1) UNION ALL SELECT n + 1 FROM numbers WHERE n < ${last})`;
   return {
@@ -33,10 +37,11 @@ export function sqliteFile(mib: number): App {
     mib,
     fill: `sqlite3 /data/db 'PRAGMA page_size = 8192;
       CREATE TABLE pages (id INTEGER PRIMARY KEY, content BLOB);
-      ${numbersUpTo(rows)} INSERT INTO pages SELECT n, randomblob(7000) FROM numbers'`,
-    change: `sqlite3 /data/db '${numbersUpTo(CHANGED_MIB * ROWS_PER_MIB)}
-      UPDATE pages SET content = randomblob(7000)
-      WHERE id IN (SELECT 1 + abs(random()) % ${rows} FROM numbers)'`,
+      ${numbersUpTo(rows)} INSERT INTO pages SELECT n, randomblob(7000) FROM numbers'
+      while busybox sleep ${1 / COMMITS_PER_SECOND}; do echo '${numbersUpTo(rowsPerCommit)}
+        UPDATE pages SET content = randomblob(7000)
+        WHERE id IN (SELECT 1 + abs(random()) % ${rows} FROM numbers);'
+      done 2>/dev/null | sqlite3 /data/db >/dev/null 2>&1 &`,
   };
 }
 
