@@ -6,8 +6,8 @@ import xxhash from "xxhash-wasm";
 import { PIECE_BYTES } from "./open_file.ts";
 import type { OpenFile, Range } from "./open_file.ts";
 
-/** A changed page of a database costs one block. A gibibyte needs 256 KiB of hashes. */
-export const BLOCK_BYTES = 32 * 1024;
+/** A changed page of a database costs one block. A gibibyte needs 512 KiB of hashes. */
+export const BLOCK_BYTES = 16 * 1024;
 /** Stands for a block whose content is unknown. */
 export const NO_HASH = 0n;
 

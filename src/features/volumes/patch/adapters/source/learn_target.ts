@@ -16,7 +16,7 @@ import type { Source } from "./source.ts";
 import { markTouched } from "./walk_changes.ts";
 
 export const MAX_QUESTIONS = 200;
-/** The hashes of 8 GiB, which take 2 MiB. */
+/** The hashes of 4 GiB, which take 2 MiB. */
 const MAX_BLOCKS = 256 * 1024;
 
 export interface Answer {

@@ -8,6 +8,8 @@ import { recordEntry } from "./found_entry.ts";
 import type { FoundEntry } from "./found_entry.ts";
 import type { Source } from "./source.ts";
 
+const BLOCKS_PER_BREATH = 32;
+
 /** What the target has under one of the entry's names, or under its name before a rename. */
 export function baseOf({ index }: Source, { names, status }: FoundEntry): Row | undefined {
   const firstOf = (paths: readonly string[]) =>
@@ -48,7 +50,7 @@ export async function sendFile(source: Source, entry: FoundEntry, content: Conte
   ) {
     hashes[index] = hash;
     if (hash !== known[index]) orders.change(index * BLOCK_BYTES, bytes, isHole);
-    await source.breathe();
+    if (index % BLOCKS_PER_BREATH === 0) await source.breathe();
   }
   const isEqual = !orders.hasBegun && base?.size === size && base.facts === keyOfFacts(entry.facts);
   if (isEqual && sendNames(source, entry, base)) {
