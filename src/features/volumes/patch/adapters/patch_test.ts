@@ -51,7 +51,9 @@ const disk = (folder: string, mkfs: string, size: string) =>
 const fill = (path: string, mib: number) => `head -c ${mib}M /dev/urandom >${path}`;
 const poke = (path: string, block: number) =>
   `dd if=/dev/urandom of=${path} bs=8k count=1 seek=${block} conv=notrunc status=none`;
-const writtenBytes = () => Number(/wchar: (\d+)/.exec(Deno.readTextFileSync("/proc/self/io"))![1]);
+const ioBytes = (counter: string) =>
+  parseInt(Deno.readTextFileSync("/proc/self/io").split(`${counter}:`)[1]!);
+const writtenBytes = () => ioBytes("wchar");
 
 const SEEDS = Deno.env.has("FLEET_FUZZ_SEED") ? 10 : 1;
 for (
@@ -179,6 +181,16 @@ for (
       );
     }));
 }
+
+withMounts.test("the copies of idle data read none of its files, so that its disk can sleep", () =>
+  withPair(async ({ sh, pair, names }) => {
+    await sh(fill("data/a/film", 4));
+    for (let i = 0; i < 2; i++) await pair.copy(names);
+    const before = ioBytes("rchar");
+    await pair.copy(names);
+    // The audit reads the target's file in this process too.
+    assert(ioBytes("rchar") - before < 6 * MIB);
+  }));
 
 withMounts.test("a lost or damaged index costs no data on the network", () =>
   withPair(async ({ sh, pair, names, checkCopy }) => {

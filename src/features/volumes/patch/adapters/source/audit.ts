@@ -4,6 +4,7 @@
  * patch has done: a failing disk, or a person who has changed the copy.
  */
 import { BLOCK_BYTES, blocksIn } from "../files/blocks.ts";
+import { partOf } from "../files/trees.ts";
 import type { Question } from "../messages.ts";
 import type { Cursor } from "./copy_index.ts";
 import { askTarget, learn, learnDoubts, MAX_QUESTIONS } from "./learn_target.ts";
@@ -22,8 +23,16 @@ export const FIRST_CURSOR: Cursor = { path: "", block: 0 };
 export const auditMsAfter = (elapsedMs: number): number =>
   Math.min(Math.max(SHARE * elapsedMs, LEAST_MS), MOST_MS);
 
-/** Audits for about `ms`, or up to the last entry. Returns where the next audit begins. */
-export async function audit(source: Source, from: Cursor, ms: number): Promise<Cursor> {
+interface Audit {
+  readonly from: Cursor;
+  /** It takes about this long, or ends at the last entry. */
+  readonly ms: number;
+  /** Whether the source reads its files of the slice too. Otherwise it compares their stamps. */
+  readonly readsSource: boolean;
+}
+
+/** Returns where the next audit begins. */
+export async function audit(source: Source, { from, ms, readsSource }: Audit): Promise<Cursor> {
   const endMs = performance.now() + ms;
   // The tops come first each time, so that an emptied tree is found at once.
   const tops = source.trees.roots.map(({ path }) => ({
@@ -32,11 +41,11 @@ export async function audit(source: Source, from: Cursor, ms: number): Promise<C
     count: 0,
     wantsNames: false,
   }));
-  let isWhole = await compare(source, tops);
+  let isWhole = await compare(source, tops, readsSource);
   let cursor: Cursor | undefined = from;
   while (isWhole && cursor && performance.now() < endMs) {
     const { questions, next } = questionsFrom(source, cursor);
-    isWhole = await compare(source, questions);
+    isWhole = await compare(source, questions, readsSource);
     cursor = next;
   }
   if (isWhole) return cursor ?? FIRST_CURSOR;
@@ -64,7 +73,11 @@ function questionsFrom(
 }
 
 /** Returns whether the target has the content that the index says. */
-async function compare(source: Source, questions: readonly Question[]): Promise<boolean> {
+async function compare(
+  source: Source,
+  questions: readonly Question[],
+  readsSource: boolean,
+): Promise<boolean> {
   const { index } = source;
   let isWhole = true;
   for await (const answer of askTarget(source, questions)) {
@@ -74,9 +87,9 @@ async function compare(source: Source, questions: readonly Question[]): Promise<
     } else if (entry.facts.type === "folder") {
       isWhole &&= entry.size === index.countIn(path);
     } else if (from + count >= blocksIn(entry.size)) {
-      // The source reads its file too, in case a change has left no trace.
-      index.distrust(path);
-      suspect(source, path);
+      // A change of the source's file can have left no trace. A walk reads what no stamp proves.
+      if (readsSource) index.distrust(path);
+      if (readsSource || source.provesByTime[partOf(path)]) suspect(source, path);
     }
   }
   return isWhole;

@@ -61,6 +61,8 @@ export interface IndexState {
   /** The target's two trees take turns, so each has its cursor. The first is the next tree's. */
   readonly cursors: readonly Cursor[];
   readonly auditedAtMs: number;
+  /** Whether the last patch has changed no file. */
+  readonly wasIdle?: boolean;
 }
 
 /** The order in which due paths are sent. What is gone can serve as a base until the end. */

@@ -33,11 +33,15 @@ export async function sendPatch(job: SendJob, line: Line): Promise<void> {
     path: fileNames[part] ? `${part}/${SINGLE_FILE}/${fileNames[part]}` : `${part}`,
   })));
   using index = new CopyIndex(job.index);
+  let wasIdle = true;
   const source: Source = {
     ...{ trees, index, line },
     provesByTime: locals.map(provesByTime),
     suspects: new Set(),
-    send: (order, bytes) => line.send(order, bytes),
+    send: (order, bytes) => {
+      if (order.kind === "begin") wasIdle = false;
+      line.send(order, bytes);
+    },
     breathe: () => line.breathe(),
   };
   line.send({ fileNames });
@@ -58,7 +62,7 @@ export async function sendPatch(job: SendJob, line: Line): Promise<void> {
   const summary = { parts, afterMs: Math.floor(atMs - beganMs), pauseMs, workMs: line.workMs };
   source.send({ kind: "finish", token, busy, summary });
   await line.receive(Done);
-  index.commit({ ...audited, token });
+  index.commit({ ...audited, token, wasIdle });
 }
 
 /** Makes the index true where the target has doubts, and audits a slice of the rest. */
@@ -69,10 +73,14 @@ async function learnTarget(source: Source, job: SendJob, holdings: Holdings): Pr
     .map(({ path }) => ({ path, isDeep: true }));
   await learnDoubts(source, [...holdings.doubts, ...unknown]);
   if (unknown.length > 0) return { ...state, auditedAtMs: Date.now() };
-  if (holdings.isFromCopy && job.quiet === "use") await audit(source, FIRST_CURSOR, MOVE_AUDIT_MS);
+  if (holdings.isFromCopy && job.quiet === "use") {
+    await audit(source, { from: FIRST_CURSOR, ms: MOVE_AUDIT_MS, readsSource: false });
+  }
   if (job.quiet !== "freeze") return state;
   const [cursor = FIRST_CURSOR, other = FIRST_CURSOR] = state.cursors;
-  const next = await audit(source, cursor, auditMsAfter(Date.now() - state.auditedAtMs));
+  const ms = auditMsAfter(Date.now() - state.auditedAtMs);
+  // The disk of idle data must be able to sleep.
+  const next = await audit(source, { from: cursor, ms, readsSource: !state.wasIdle });
   return { ...state, cursors: [other, next], auditedAtMs: Date.now() };
 }
 
