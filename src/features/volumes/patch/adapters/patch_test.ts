@@ -52,7 +52,7 @@ const fill = (path: string, mib: number) => `head -c ${mib}M /dev/urandom >${pat
 const poke = (path: string, block: number) =>
   `dd if=/dev/urandom of=${path} bs=8k count=1 seek=${block} conv=notrunc status=none`;
 const ioBytes = (counter: string) =>
-  parseInt(Deno.readTextFileSync("/proc/self/io").split(`${counter}:`)[1]!);
+  parseInt(Deno.readTextFileSync("/proc/thread-self/io").split(`${counter}:`)[1]!);
 const writtenBytes = () => ioBytes("wchar");
 
 const SEEDS = Deno.env.has("FLEET_FUZZ_SEED") ? 10 : 1;
