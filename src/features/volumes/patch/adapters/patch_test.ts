@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { ownCommand } from "../../../../wiring/own_command.ts";
 import { exists, namesIn } from "../../disks/adapters/folders.ts";
+import { contentOf } from "../../inventory/adapters/own_folder.ts";
 import { landingOf } from "../../standby/adapters/kept_copies.ts";
 import { helperStarter } from "./agent/helper_process.ts";
 import {
@@ -138,6 +139,55 @@ withMounts.test("a single file is copied, also after an editor has replaced it",
     }
   }, { prepare: "mount -t tmpfs none data" }));
 
+withMounts.test("a part can turn from a folder into a file, and back", () =>
+  withPair(async ({ root, sh, pair }) => {
+    const names = [`${root}/data/conf`];
+    const place = pair.placeOf(names[0]!, "incoming");
+    const folder = "mkdir conf; echo 1 >conf/a; echo 2 >conf/b";
+    for (const [make, files] of [[folder, 2], ["echo 3 >conf", 1], [folder, 2]] as const) {
+      await sh(`cd data; rm -rf conf; ${make}`);
+      assert.equal((await pair.patch(names, "use")).parts[0]!.facts.files, files);
+      const arrived = contentOf(`${landingOf(place)}/next`, names[0]!);
+      assert.deepEqual(await describeTree([arrived]), await describeTree(names));
+    }
+  }));
+
+withMounts.test("a watched single file is sent again if its copy and the index are lost", () =>
+  withPair(async ({ root, sh, pair, checkCopy }) => {
+    const names = [`${root}/data/Caddyfile`];
+    await sh("echo one >data/Caddyfile");
+    await pair.copy(names);
+    await sh("rm -r source/fleet-volumes/outgoing target/fleet-volumes/copies");
+    await pair.copy(names);
+    await checkCopy(names);
+  }, { prepare: "mount -t tmpfs none data" }));
+
+withMounts.test("a file can take the place of its folder", () =>
+  withPair(async ({ sh, pair, names, checkCopy }) => {
+    await sh("cd data/a; mkdir tool; echo 1 >tool/tool");
+    await pair.copy(names);
+    await sh("cd data/a; mv tool/tool new; rmdir tool; mv new tool");
+    await pair.copy(names);
+    await checkCopy();
+  }));
+
+needing("mount rights", "python3", "bindfs").test(
+  "files keep their times on a FUSE disk",
+  () =>
+    withPair(async ({ sh, pair, names, checkCopy }) => {
+      await sh("echo 1 >data/a/file");
+      await pair.copy(names);
+      await checkCopy();
+    }, { prepare: "mkdir disk; bindfs disk target" }),
+);
+
+withMounts.test("an attribute that the target cannot store is not called a full disk", () =>
+  withPair(async ({ sh, pair, names }) => {
+    await sh(`cd data/a; touch file
+      python3 -c 'import os; os.setxattr("file", "trusted.stream", bytes(20000))'`);
+    await assert.rejects(pair.copy(names), /does not take its attribute trusted.stream/);
+  }, { prepare: `mount -t tmpfs none data; ${disk("target", "mkfs.ext4", "40M")}` }));
+
 withMounts.test("a copy that rsync has made goes on without being sent again", () =>
   withPair(async ({ sh, pair, names, checkCopy }) => {
     await sh(`${fill("data/a/db", 4)}; ln data/a/db data/b/link; echo old >data/a/small`);
@@ -252,6 +302,21 @@ withMounts.test("data leaves a source whose disk is full", () =>
     await pair.copy(names);
     await checkCopy();
   }, { prepare: "mount -t tmpfs -o size=1M none source; mkdir source/fleet-volumes" }));
+
+for (
+  const [title, damage] of [
+    ["has no inode left", "rm -r source/*/outgoing; seq -f source/%g 50 | xargs touch || true"],
+    ["has become read-only", "mount -o remount,ro source"],
+  ] as const
+) {
+  withMounts.test(`data leaves a source whose disk ${title}`, () =>
+    withPair(async ({ sh, pair, names, checkCopy }) => {
+      await pair.copy(names);
+      await sh(`echo 1 >data/a/file; ${damage}`);
+      await pair.copy(names);
+      await checkCopy();
+    }, { prepare: "mount -t tmpfs -o nr_inodes=20 none source" }));
+}
 
 withMounts.test("a move builds on the standby copy, mends it, and leaves it as it was", () =>
   withPair(async ({ sh, pair, names }) => {

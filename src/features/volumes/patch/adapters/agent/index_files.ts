@@ -8,7 +8,7 @@ const LEAST_ROOM_BYTES = 64 * 1024 * 1024;
 const MAX_IDLE_MS = 7 * 24 * 3_600_000;
 
 export class IndexFiles {
-  /** A folder in memory, for the time in which the disk is full: data must be able to leave it. */
+  /** A folder in memory, for the time in which the disk takes nothing: data must be able to leave. */
   #inMemory: string | undefined;
 
   /** The file of an index. It need not exist. */
@@ -17,9 +17,11 @@ export class IndexFiles {
     const moved = this.#inMemory && `${this.#inMemory}/${key}`;
     const present = moved && exists(moved) ? moved : onDisk;
     const bytes = (await Deno.stat(present).catch(() => undefined))?.size ?? 0;
-    const hasRoom = roomAt(own).forRoot > LEAST_ROOM_BYTES + 2 * bytes;
-    if (hasRoom) await Deno.mkdir(`${own}/outgoing`, { recursive: true, mode: 0o700 });
-    else this.#inMemory ??= await Deno.makeTempDir({ dir: "/dev/shm", prefix: "fleet-index-" });
+    const hasRoom = roomAt(own).forRoot > LEAST_ROOM_BYTES + 2 * bytes &&
+      await takesFiles(`${own}/outgoing`);
+    if (!hasRoom) {
+      this.#inMemory ??= await Deno.makeTempDir({ dir: "/dev/shm", prefix: "fleet-index-" });
+    }
     const wanted = hasRoom ? onDisk : `${this.#inMemory}/${key}`;
     if (wanted !== present) await moveIndex(present, wanted);
     return wanted;
@@ -37,6 +39,17 @@ export class IndexFiles {
   async close(): Promise<void> {
     if (this.#inMemory) await Deno.remove(this.#inMemory, { recursive: true });
     this.#inMemory = undefined;
+  }
+}
+
+/** A disk with free bytes can still be read-only after an error, or have no inode left. */
+async function takesFiles(folder: string): Promise<boolean> {
+  try {
+    await Deno.mkdir(folder, { recursive: true, mode: 0o700 });
+    await Deno.remove(await Deno.makeTempFile({ dir: folder }));
+    return true;
+  } catch {
+    return false;
   }
 }
 

@@ -3,7 +3,8 @@
  * can lead elsewhere. All names are byte paths.
  */
 import { Buffer } from "node:buffer";
-import { bytePath } from "../../../disks/adapters/byte_paths.ts";
+import { FleetError } from "../../../../../base/errors.ts";
+import { bytePath, textPath } from "../../../disks/adapters/byte_paths.ts";
 import type { BytePath } from "../../../disks/adapters/byte_paths.ts";
 import { isWorkName } from "../../../disks/adapters/work_folder_names.ts";
 import { isLocationAttribute } from "../../../disks/adapters/location_attributes.ts";
@@ -15,8 +16,8 @@ import type { Facts, Status } from "./status.ts";
 const FOLDER_FLAGS = OPEN.DIRECTORY | OPEN.CLOSE_ON_EXEC;
 const AT_SYMLINK_NOFOLLOW = 0x100;
 const AT_REMOVEDIR = 0x200;
-/** In place of nanoseconds, this leaves a time as it is. */
-const UTIME_OMIT = (1n << 30n) - 2n;
+/** In place of nanoseconds, this stands for the present time. */
+const UTIME_NOW = (1n << 30n) - 1n;
 /** Offsets in `struct linux_dirent64`. */
 const DIRENT = { length: 16, name: 19 } as const;
 const SCRATCH_BYTES = BigInt(scratch.length);
@@ -88,11 +89,7 @@ export class Folder {
     for (const unwanted of this.#attributeNames(name).filter((found) => !wanted.has(found))) {
       this.#check(libc.lremovexattr(handle, cText(unwanted)), name);
     }
-    for (const attribute of attributes) {
-      const value = Buffer.from(attribute.value, "latin1");
-      const size = BigInt(value.length);
-      this.#check(libc.lsetxattr(handle, cText(attribute.name), value, size, 0), name);
-    }
+    for (const attribute of attributes) this.#setAttribute(name, attribute);
     // A symbolic link has no mode of its own, and chmod would follow it.
     if (this.status(name)?.type !== "link") {
       this.#check(libc.fchmodat(this.#fd, entry, mode & 0o7777, 0), name);
@@ -170,8 +167,22 @@ export class Folder {
   }
 
   #setTime(name: BytePath, mtime: string): void {
-    const times = new BigInt64Array([0n, UTIME_OMIT, ...mtime.split(".").map(BigInt)]);
+    // Some FUSE file systems ignore an mtime that comes without an access time.
+    const times = new BigInt64Array([0n, UTIME_NOW, ...mtime.split(".").map(BigInt)]);
     this.#check(libc.utimensat(this.#fd, cText(name), times, AT_SYMLINK_NOFOLLOW), name);
+  }
+
+  #setAttribute(name: BytePath, attribute: Facts["attributes"][number]): void {
+    const value = Buffer.from(attribute.value, "latin1");
+    const size = BigInt(value.length);
+    const result = libc.lsetxattr(this.#handleOf(name), cText(attribute.name), value, size, 0);
+    // ext4 has one block for all attributes of a file, and answers more like a full disk.
+    if (this.#check(result, name, [ERRNO.ENOSPC, ERRNO.ENOTSUP])) return;
+    throw new FleetError(
+      "unavailable",
+      `${textPath(this.#pathOf(name))} cannot be copied, because this disk does not take its ` +
+        `attribute ${textPath(attribute.name)}: remove that from the original, or use another disk`,
+    );
   }
 
   #attributes(name: BytePath): Facts["attributes"] {

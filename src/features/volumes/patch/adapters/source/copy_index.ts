@@ -15,6 +15,7 @@ import { parentOf } from "../files/trees.ts";
 const TABLES = `
   pragma locking_mode = exclusive;
   pragma journal_mode = truncate;
+  pragma temp_store = memory;
   create table if not exists state (json text not null);
   create table if not exists entries (
     path text not null unique, parent text not null, type text not null, size integer not null,
@@ -103,6 +104,12 @@ export class CopyIndex {
     this.#run("commit");
   }
 
+  /** Forgets all about the target's trees. */
+  clear(): void {
+    this.#run("delete from state");
+    this.#run("delete from entries");
+  }
+
   get(path: BytePath): Row | undefined {
     return this.#all<Row>(`select ${COLUMNS} from entries where path = ?`, path)[0];
   }
@@ -138,6 +145,11 @@ export class CopyIndex {
   /** All names of one inode on the target. */
   namesOfCopy(copy: string): BytePath[] {
     return this.#paths("select path from entries where copy = ?", copy);
+  }
+
+  hasOtherName(copy: string, path: BytePath): boolean {
+    const others = "select 1 from entries where copy = ? and path <> ?";
+    return this.#number(`select exists (${others})`, copy, path) === 1;
   }
 
   /** The paths at which the source had an inode with this number, on any of its disks. */

@@ -98,13 +98,12 @@ export function learn(source: Source, answer: Answer, copy?: string): boolean {
   const isSame = hasSameContent && row.facts === facts;
   if (isSame && !copy) return false;
   const learnt = { path, type, size: entry.size, facts, copy: copy ?? row?.copy ?? newCopyName() };
-  // Only the source can tell whether it has the same hard links.
-  const otherNames = [...index.namesOfCopy(learnt.copy), ...row ? index.namesOfCopy(row.copy) : []]
-    .filter((name) => name !== path);
+  // Only the source can tell whether it has the same hard links. It sends all names at once.
+  const isLinked = [learnt, row ?? learnt].some(({ copy }) => index.hasOtherName(copy, path));
   index.put({ ...(row ?? UNREAD), ...learnt }, hashes);
-  for (const name of isSame && otherNames.length === 0 ? [] : [path, ...otherNames]) {
-    index.distrust(name);
-    suspect(source, name);
+  if (!isSame || isLinked) {
+    index.distrust(path);
+    suspect(source, path);
   }
   return !hasSameContent;
 }

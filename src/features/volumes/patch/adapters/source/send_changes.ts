@@ -30,7 +30,10 @@ async function sendDue(source: Source, due: DuePath, clones: Clones | undefined)
   if (!status) return sendRemoval(source, due);
   const names = namesOf(source, path, status);
   for (const name of names) index.markSent(name);
-  const { folder, name } = trees.spotOf(path)!;
+  const spot = trees.spotOf(path);
+  // The next round finds a folder that has just been removed.
+  if (!spot) return;
+  const { folder, name } = spot;
   const facts = folder.facts(name, status);
   const entry = { names, status, facts, isProven: isSettled(status) };
   if (status.type === "folder") return sendFolder(source, entry);

@@ -1,4 +1,5 @@
 /** Sends the blocks in which one file differs from its base: a file that the target has. */
+import { isWithin } from "../../../disks/adapters/byte_paths.ts";
 import { BLOCK_BYTES, blocksIn, blocksOf } from "../files/blocks.ts";
 import type { OpenFile, Range } from "../files/open_file.ts";
 import { keyOfFacts } from "../files/status.ts";
@@ -14,8 +15,10 @@ const BLOCKS_PER_BREATH = 32;
 export function baseOf({ index }: Source, { names, status }: FoundEntry): Row | undefined {
   const firstOf = (paths: readonly string[]) =>
     paths.values().map((path) => index.get(path)).find((row) => row?.type === status.type);
-  const isInSamePart = (path: string) => partOf(path) === partOf(names[0]!);
-  return firstOf(names) ?? firstOf(index.pathsOfInode(status.inode).filter(isInSamePart));
+  // A folder in the place of a name is removed first, with all that is in it.
+  const canServe = (path: string) =>
+    partOf(path) === partOf(names[0]!) && !names.some((name) => isWithin(path, name));
+  return firstOf(names) ?? firstOf(index.pathsOfInode(status.inode).filter(canServe));
 }
 
 /**

@@ -17,6 +17,7 @@ import type { IndexState } from "./copy_index.ts";
 import { ChangeFinder } from "./find_changes.ts";
 import { learnDoubts } from "./learn_target.ts";
 import { sendMoment, sendWhileUnused, sendWhileUsed } from "./rounds.ts";
+import { suspect } from "./source.ts";
 import type { Source } from "./source.ts";
 
 /** A move that builds on a standby copy first audits it for at most this long. */
@@ -67,11 +68,15 @@ export async function sendPatch(job: SendJob, line: Line): Promise<void> {
 
 /** Makes the index true where the target has doubts, and audits a slice of the rest. */
 async function learnTarget(source: Source, job: SendJob, holdings: Holdings): Promise<IndexState> {
+  // A part that has become a file, or a folder, has other paths than its rows.
+  if (source.trees.roots.some(({ path }) => !source.index.get(path))) source.index.clear();
   const { state } = source.index;
   const unknown = source.trees.roots
     .filter((_, part) => state.token === "" || holdings.tokens[part] !== state.token)
     .map(({ path }) => ({ path, isDeep: true }));
   await learnDoubts(source, [...holdings.doubts, ...unknown]);
+  // No watch names what both the index and the target lack.
+  for (const { path } of unknown) suspect(source, path);
   if (unknown.length > 0) return { ...state, auditedAtMs: Date.now() };
   if (holdings.isFromCopy && job.quiet === "use") {
     await audit(source, { from: FIRST_CURSOR, ms: MOVE_AUDIT_MS, readsSource: false });
