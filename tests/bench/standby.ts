@@ -95,12 +95,13 @@ async function printCosts(app: App, columns: readonly Column[], pace: Pace): Pro
 }
 
 async function printLoss(pace: Pace): Promise<void> {
-  const { promisedMs, oldestMs, lostMs } = await lossAtPowerCut(pace);
+  const { promisedMs, oldestMs, lostMs, outageMs } = await lossAtPowerCut(pace);
   printTable([
     [`a power cut with --every ${pace.everySeconds}s`, "ext4"],
     ["  loss that status promises", seconds(promisedMs)],
     ["  greatest age of a copy", seconds(oldestMs)],
     ["  writes lost, shortly before the next copy", seconds(lostMs)],
+    ["  time until the app runs again, with --failover 30s", seconds(outageMs)],
   ]);
 }
 

@@ -9,6 +9,7 @@ export interface PowerCutLoss {
   readonly promisedMs: number;
   readonly oldestMs: number;
   readonly lostMs: number;
+  readonly outageMs: number;
 }
 
 const POLL_MS = 100;
@@ -77,7 +78,8 @@ export async function lossAtPowerCut({ copies, everySeconds }: Pace): Promise<Po
     const cutAtMs = uptimeMs();
     await h1.labHost.crash();
     const lostMs = cutAtMs - await lastSavedWriteMs(server);
-    result = { promisedMs: UpToMs, oldestMs: Math.max(...ages), lostMs };
+    const outageMs = uptimeMs() - cutAtMs;
+    result = { promisedMs: UpToMs, oldestMs: Math.max(...ages), lostMs, outageMs };
   });
   return result!;
 }
