@@ -248,6 +248,7 @@ export const PROGRAMS: readonly Program[] = [
     ["mkfs.xfs", "xfsprogs"],
     ["mkfs.btrfs", "btrfs-progs"],
     ["btrfs", "btrfs-progs"],
+    ["bindfs", "bindfs"],
     ["systemd-socket-activate", "systemd"],
   ]),
   ...checked(["tests"], "tests fail", [
@@ -271,7 +272,6 @@ export const PROGRAMS: readonly Program[] = [
     ["nginx", "nginx-light"],
     ["patchelf", "patchelf"],
     ["dnsmasq", "dnsmasq-base"],
-    ["bindfs", "bindfs"],
     ["s6-svscan", "s6"],
     ["strace", "strace"],
     // Runs the arm64 build. The last package provides the C library that the build needs.
