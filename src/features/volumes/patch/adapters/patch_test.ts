@@ -54,6 +54,7 @@ const poke = (path: string, block: number) =>
   `dd if=/dev/urandom of=${path} bs=8k count=1 seek=${block} conv=notrunc status=none`;
 const ioBytes = (counter: string) =>
   parseInt(Deno.readTextFileSync("/proc/thread-self/io").split(`${counter}:`)[1]!);
+const readBytes = () => Number(/rchar: (\d+)/.exec(Deno.readTextFileSync("/proc/self/io"))![1]);
 const writtenBytes = () => ioBytes("wchar");
 
 const SEEDS = Deno.env.has("FLEET_FUZZ_SEED") ? 10 : 1;
@@ -317,6 +318,24 @@ for (
       await checkCopy();
     }, { prepare: "mount -t tmpfs -o nr_inodes=20 none source" }));
 }
+
+withMounts.test("a copy does not take the target's last inodes", () =>
+  withPair(async ({ sh, pair, names }) => {
+    await sh("cd data/a; seq 3300 | xargs touch");
+    await assert.rejects(pair.copy(names), /data\/a has more files than .* inodes/);
+  }, { prepare: "mount -t tmpfs -o nr_inodes=3150 none target" }));
+
+withMounts.test("only a move's first pass reads a distrusted copy", () =>
+  withPair(async ({ sh, pair, names }) => {
+    await sh(fill("data/a/film", 8));
+    await pair.copy(names);
+    pair.target.received.fetcher.distrustCopy(pair.placeOf(names[0]!));
+    for (const [quiet, readsAll] of [["use", true], ["unused", false]] as const) {
+      const before = readBytes();
+      await pair.patch(names, quiet);
+      assert.equal(readBytes() - before > 8 * MIB, readsAll, quiet);
+    }
+  }));
 
 withMounts.test("a move builds on the standby copy, mends it, and leaves it as it was", () =>
   withPair(async ({ sh, pair, names }) => {

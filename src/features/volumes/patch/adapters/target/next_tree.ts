@@ -48,7 +48,9 @@ export async function prepareNext(
 
   // A lag with the copy's own token is from before the last rotation, and says nothing of `next`.
   const isAboutNext = lag && exists(next) && !(lag.isFinished && lag.token === currentToken);
-  if (isAboutNext && !isDistrusted) return resumed(part, lag);
+  // Only a new copy ends the distrust, but a move's tasks must not wait for a second comparison.
+  const isLaterPass = place !== copyPlace && !!lag?.isFinished;
+  if (isAboutNext && (!isDistrusted || isLaterPass)) return resumed(part, lag);
 
   const older = exists(next) ? undefined : firstFolder(`${place}/spare`, `${place}/previous`);
   const isLagTrue = !!older && !!lag?.isFinished && lag.token === currentToken;

@@ -1,4 +1,5 @@
 /** Keeps a patch from taking the last room of the target's disks. */
+import { statfsSync } from "node:fs";
 import { FleetError } from "../../../../../base/errors.ts";
 import { diskOf, roomAt } from "../../../replace/adapters/places.ts";
 import { roomText } from "../../../replace/model/replacement.ts";
@@ -13,6 +14,8 @@ const STEP_BYTES = 4 * 1024 * 1024;
 const SMALL_BYTES = 8 * 1024 * 1024;
 /** What an entry takes without its content, at most. */
 export const ENTRY_BYTES = 4_096;
+/** The inodes that stay free: this share of a disk's, up to this number. */
+const INODE_RESERVE = { share: 0.05, most: 10_000 };
 
 export class Room {
   readonly #parts: readonly ReceivedPart[];
@@ -54,11 +57,22 @@ export class Room {
   check(part: number, bytes: number): number {
     const { title, place } = this.#parts[part]!;
     const { free, reserve } = roomAt(place);
-    const left = this.#taken + bytes <= SMALL_BYTES ? reserve / 2 : reserve;
+    const isSmall = this.#taken + bytes <= SMALL_BYTES;
+    if (!isSmall && lacksInodes(place)) {
+      const message = `${title} has more files than this node's disk has inodes: make room on it`;
+      throw new FleetError("unavailable", message, { facts: { lacksRoom: true } });
+    }
+    const left = isSmall ? reserve / 2 : reserve;
     if (bytes + left <= free) return free - left;
     const shortage = roomText({ needed: bytes + reserve, free });
     throw new FleetError("unavailable", `${title} ${shortage} on this node: make room on it`, {
       facts: { lacksRoom: true },
     });
   }
+}
+
+/** A disk without a fixed number of inodes, such as Btrfs, reports none at all. */
+function lacksInodes(place: string): boolean {
+  const { files, ffree } = statfsSync(place);
+  return ffree < Math.min(INODE_RESERVE.share * files, INODE_RESERVE.most);
 }
