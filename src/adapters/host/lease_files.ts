@@ -6,6 +6,7 @@ const FILES = {
   renewal: "lease-renewal",
   duties: "witness",
   shutdown: "shutdown",
+  boot: "boot",
 } as const;
 type LeaseRecord = keyof typeof FILES;
 

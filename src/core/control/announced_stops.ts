@@ -17,6 +17,7 @@ import {
 } from "../data/failover/planned_stops.ts";
 import { placeOn } from "../data/location/places.ts";
 import type { Transaction } from "../store/transaction.ts";
+import { outlastsManagers } from "../data/failover/lease_terms.ts";
 
 /**
  * Stores what the node has announced, or with `undefined`, that it is in service again. The stops
@@ -43,14 +44,19 @@ export function recordNodeStop(
 
 /**
  * When machines shut down together, each can be the target or the quorum for another one's last
- * copy. So all of them wait for all last copies.
+ * copy. So all of them wait for all last copies. They also wait until the leader has withdrawn the
+ * leases of the machines that stay on.
  */
 export function answerToStop(view: View, nodeId: string): StopAnswer {
   if (!view.get("node", nodeId)?.Stopping) return { data: [], isCopying: false };
   const data = [...view.all("volume")].filter((volume) => isCopiedFrom(volume, nodeId));
-  const isCopying = copiedSets(view).some((set) => awaitsLastCopy(view, set));
+  const isCopying = copiedSets(view).some((set) => awaitsLastCopy(view, set)) ||
+    [...view.all("node")].some((node) => mustGiveUpLease(view, node));
   return { data: data.map(({ ID }) => ID), isCopying };
 }
+
+const mustGiveUpLease = (view: View, node: Node): boolean =>
+  node.Lease !== undefined && node.Status.State !== "down" && outlastsManagers(view, node);
 
 function awaitsLastCopy(view: View, set: CopiedSet): boolean {
   const source = view.get("node", set.from);

@@ -58,6 +58,11 @@ export interface ControlFeature extends StoredFeature {
   afterConfigRemoval?(tx: Transaction, config: Config): void;
   /** Lets tasks start without data that its node has lost. */
   giveUpData?(context: ControlContext, data: DataOnNode, asker?: Asker): void;
+  /**
+   * Runs before a standby copy of the time `at` replaces the data `names`.
+   * @throws FleetError to refuse the failover
+   */
+  beforeFailover?(context: ControlContext, copy: { names: readonly string[]; at: string }): void;
   /** Runs in the transaction that raises the cluster's levels. `before` is the state without it. */
   beforeLevels?(tx: Transaction, levels: Levels, before: View): void;
   /** Corrects what may have changed since the backup from which the cluster was restored. */

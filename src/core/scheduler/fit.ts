@@ -46,9 +46,17 @@ export function misfitText({ problem, command }: Misfit): string {
   return command ? `${problem}: first run ${command}` : problem;
 }
 
-/** Whether the successors of all these tasks could run on the node together. */
-export function fitOfTasks(view: View, tasks: readonly Task[], node: Node): Fit {
-  return ruledOut(view, tasks, node) ?? filtered(view, tasks, node) ?? { fits: true };
+/**
+ * Whether the successors of all these tasks could run on the node together.
+ * @param ahead tasks that would get their room on the node first
+ */
+export function fitOfTasks(
+  view: View,
+  tasks: readonly Task[],
+  node: Node,
+  ahead: readonly Task[] = [],
+): Fit {
+  return ruledOut(view, tasks, node) ?? filtered(view, tasks, node, ahead) ?? { fits: true };
 }
 
 /**
@@ -88,7 +96,12 @@ function ruledOut(view: View, tasks: readonly Task[], node: Node): Misfit | unde
 }
 
 /** Places the tasks on the node one after the other, so that each sees the load of those before. */
-function filtered(view: View, tasks: readonly Task[], node: Node): Misfit | undefined {
+function filtered(
+  view: View,
+  tasks: readonly Task[],
+  node: Node,
+  ahead: readonly Task[] = [],
+): Misfit | undefined {
   const bySlot = new Map(tasks.map((task) => [slotKey(task), task]));
   const needs = [...bySlot.values()].map((present) => {
     const task = successorOf(view, present);
@@ -99,9 +112,17 @@ function filtered(view: View, tasks: readonly Task[], node: Node): Misfit | unde
   const info = new NodeInfo(node);
   // Most tasks reserve nothing, and then the node's load does not matter.
   if (needs.some(({ filters }) => filters.some(({ dynamic }) => dynamic))) {
+    const bookedSlots = new Set<string>();
     for (const other of ownAndComingTasks(view, node.ID)) {
       const stays = compareStates(other.DesiredState, "complete") <= 0;
-      if (stays && !bySlot.has(slotKey(other))) info.book(other);
+      if (!stays || bySlot.has(slotKey(other))) continue;
+      info.book(other);
+      bookedSlots.add(slotKey(other));
+    }
+    for (const other of ahead) {
+      if (bySlot.has(slotKey(other)) || bookedSlots.has(slotKey(other))) continue;
+      info.count(successorOf(view, other), 1);
+      bookedSlots.add(slotKey(other));
     }
   }
   for (const { slot, task, filters } of needs) {

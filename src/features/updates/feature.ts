@@ -28,6 +28,7 @@ import { historyEntriesOfUpdate } from "./core/events.ts";
 import { updateJobs } from "./safe_update/core/running_jobs.ts";
 import { assignClosedApps, nodesOfClosedApps } from "./safe_update/core/closed_networks.ts";
 import { sight } from "./core/sight.ts";
+import { yieldToFailover } from "./undo/core/failover.ts";
 
 export const updates: Feature<{ readonly registries: Registries; readonly calls: NodeCalls }> = {
   name: "updates",
@@ -55,6 +56,7 @@ export const updates: Feature<{ readonly registries: Registries; readonly calls:
   // Protects the secrets and configs that a return to the old version needs from clean-ups.
   keeps: keepsFile,
   afterConfigRemoval: forgetResults,
+  beforeFailover: yieldToFailover,
   // Runs when the whole cluster has come from a backup.
   afterRestore: forgetJobs,
   afterClockStep: stepTrialTimes,

@@ -7,7 +7,7 @@ import { parseCidr } from "../../base/cidr.ts";
 import type { GenericSchema } from "valibot";
 import { FleetError } from "../../base/errors.ts";
 import { printableLine, printableSentence, withTexts } from "../../base/printable.ts";
-import { decode, int, obj, opt, str } from "../json.ts";
+import { bool, decode, int, obj, opt, str } from "../json.ts";
 import type { Infer } from "../json.ts";
 import { boundedDescription, boundedStatus, MAX_DESCRIPTION } from "./bounded_reports.ts";
 import { NodeStop } from "../data/planned_stop.ts";
@@ -28,7 +28,12 @@ const MAX_HOSTNAME = 253;
 const CONTAINER_ID = /^(?:[0-9a-f]{64})?$/;
 
 const Update = obj({ taskId: str, status: TaskStatus });
-const Hello = obj({ description: NodeDescription, past: opt(NodePast), stop: opt(NodeStop) });
+const Hello = obj({
+  description: NodeDescription,
+  past: opt(NodePast),
+  stop: opt(NodeStop),
+  isAfterPowerCut: opt(bool),
+});
 const Stopping = obj({ stop: NodeStop });
 const Applied = obj({ sequence: int });
 
@@ -68,12 +73,13 @@ export function decodeFromAgent(raw: unknown, skip?: (error: FleetError) => void
     case "applied":
       return { type, sequence: decode(Applied, raw, "applied").sequence };
     case "hello": {
-      const { description, past, stop } = decodeFromNode(Hello, raw, "hello");
+      const { description, past, stop, isAfterPowerCut } = decodeFromNode(Hello, raw, "hello");
       return {
         type,
         description: checkedDescription(description),
         ...(past && { past }),
         ...(stop && { stop }),
+        ...(isAfterPowerCut && { isAfterPowerCut }),
       };
     }
     case "status": {

@@ -24,6 +24,8 @@ export type FromAgent =
     readonly past?: NodePast;
     /** The stop that the agent is announcing. A first hello without it ends the stored one. */
     readonly stop?: NodeStop;
+    /** Set if the machine has just booted, and its last boot had ended without a shutdown. */
+    readonly isAfterPowerCut?: boolean;
   }
   /** Once a minute, `volumes` has the fingerprint of the node's volumes (see `volume.ts`). */
   | { readonly type: "heartbeat"; readonly volumes?: number }

@@ -24,6 +24,9 @@ export const MAX_FAILED_COPIES = 3;
  */
 export const OUTAGE_MS = 15_000;
 
+/** After a power cut of all machines, a missing one has this long to boot before a failover. */
+export const SLOW_BOOT_MS = 5 * 60_000;
+
 /**
  * What a node announces before its agent ends.
  * - `shutdown`: the machine reboots or powers off. The node stops its tasks with copied data.
@@ -69,6 +72,6 @@ export type PlannedStop = Infer<typeof PlannedStop>;
 export interface StopAnswer {
   /** The node's volumes and folders that have standby copies. */
   readonly data: readonly string[];
-  /** Whether a last copy is still to come, from this node or from another one that stops. */
+  /** Whether the node must wait, as for a last copy from itself or another node that stops. */
   readonly isCopying: boolean;
 }

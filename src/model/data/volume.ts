@@ -38,6 +38,9 @@ export const VolumeUser = obj({
 });
 export type VolumeUser = Infer<typeof VolumeUser>;
 
+/** The level that all managers need for a place's `DiskFailed`. */
+export const DISK_FAILURE_LEVEL = 7;
+
 /** The number of mounts that are recorded for one volume or folder. */
 export const MAX_DATA_MOUNTS = 16;
 const PathText = v.pipe(str, v.maxLength(4_096));
@@ -89,6 +92,8 @@ export const VolumePlace = obj({
   Other: opt(bool),
   /** Set with `GoneAt` if the node has named the mount point whose disk is gone. Since 0.4.0. */
   Unmounted: opt(str),
+  /** Set with `GoneAt` if the data's disk is mounted, but fails. Needs level 7. */
+  DiskFailed: opt(bool),
   /**
    * When tasks began to use different data under this name, as after the volume was deleted and
    * made anew. Copies and backups of the earlier data are kept.
@@ -363,9 +368,12 @@ export const NodeData = obj({
   traits: opt(DataTraits),
   /**
    * Set if the node's own check has found the data missing or replaced. The finding applies only
-   * while the data has this `generation`. `mount` is the mount point whose disk is gone.
+   * while the data has this `generation`. `mount` is the mount point whose disk is gone, and
+   * `hasDiskFailed` marks a disk that is mounted but fails.
    */
-  flaw: opt(obj({ kind: DataFlaw, generation: str, mount: opt(PathText) })),
+  flaw: opt(
+    obj({ kind: DataFlaw, generation: str, mount: opt(PathText), hasDiskFailed: opt(bool) }),
+  ),
   /**
    * Set if the node's own check has found no flaw, to the generation that it has checked. A node of
    * 0.3.0 omits it.

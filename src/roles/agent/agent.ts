@@ -48,6 +48,7 @@ import type { Runtime } from "../runtime.ts";
 import { Restarts } from "./restarts.ts";
 import { takesTraffic } from "../../model/tasks/task_restarts.ts";
 import { withWholeAssignments } from "./whole_assignments.ts";
+import { PowerCuts } from "./power_cuts.ts";
 
 export interface AgentOptions extends Runtime {
   readonly transport: SessionOpener;
@@ -120,6 +121,7 @@ export class Agent {
   readonly #restarts: Restarts;
   readonly #order: StartOrder;
   readonly #announcer: StopAnnouncer;
+  readonly #powerCuts: PowerCuts | undefined;
   /** The node's own tasks whose traffic it has changed since it lost the managers, by id. */
   readonly #serving = new Map<string, boolean>();
   /** Whether the open session has brought a complete set of assignments. */
@@ -196,6 +198,7 @@ export class Agent {
       },
       ...(draining ? { drain: (task, status, signal) => draining.wait(task, status, signal) } : {}),
     });
+    this.#powerCuts = options.leases && new PowerCuts(options.leases);
     this.#announcer = new StopAnnouncer({
       clock,
       logger,
@@ -209,6 +212,7 @@ export class Agent {
   /** Resumes the stored tasks and starts to look for the managers. */
   async start(): Promise<void> {
     this.#leases?.start();
+    this.#powerCuts?.noteStart();
     this.#resume();
     await this.worker.start();
     const group = new Group();
@@ -302,6 +306,7 @@ export class Agent {
 
   /** Announces that the agent ends, and makes a shutdown's last copy. Call `stop` afterwards. */
   prepareStop(stop: NodeStop): Promise<void> {
+    this.#powerCuts?.noteEnd();
     return this.#announcer.run(stop);
   }
 
@@ -375,7 +380,8 @@ export class Agent {
     this.#session = session;
     try {
       const past = this.#past();
-      const { inHello } = this.#announcer;
+      const isAfterPowerCut = this.#powerCuts?.isRecent;
+      const inHello = { ...this.#announcer.inHello, ...(isAfterPowerCut && { isAfterPowerCut }) };
       await session.send({ type: "hello", description, ...(past && { past }), ...inHello });
       const opened = Promise.withResolvers<number>();
       group.go("messages", (inner) =>
@@ -447,6 +453,7 @@ export class Agent {
             group.go("heartbeat", (inner) => this.#beat(session, () => heartbeatPeriodMs, inner));
             this.#tellVolumes(session, group);
             this.#leases?.sessionOpened();
+            this.#powerCuts?.noteSession();
           }
           onSession(heartbeatPeriodMs);
           this.#options.onSession(message);

@@ -2,7 +2,7 @@
 import type { Witness } from "../../model/data/lease.ts";
 
 /** `renewal` changes often, and may be lost in a power cut. The other records must survive it. */
-export type LeaseRecord = "terms" | "duties" | "renewal" | "shutdown";
+export type LeaseRecord = "terms" | "duties" | "renewal" | "shutdown" | "boot";
 
 /** Texts that outlive the agent. */
 export interface LeaseStorage {

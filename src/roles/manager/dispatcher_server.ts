@@ -8,7 +8,11 @@ import type { Random } from "../../base/random.ts";
 import { Semaphore } from "../../base/semaphore.ts";
 import { ensureIngress } from "../../core/control/networks.ts";
 import { answerToStop, recordNodeStop } from "../../core/control/announced_stops.ts";
-import { stopsAfterOutage } from "../../core/data/failover/planned_stops.ts";
+import {
+  placesStoppedByOutage,
+  stopsAfterOutage,
+  withoutOutageStops,
+} from "../../core/data/failover/planned_stops.ts";
 import type { NodeStop } from "../../model/data/planned_stop.ts";
 import { findReach } from "../../core/dispatcher/reach.ts";
 import type { Part } from "../../core/dispatcher/assignments.ts";
@@ -41,7 +45,7 @@ import type { NewerNodesOptions } from "./newer_nodes.ts";
 import { withDifferences } from "../../core/dispatcher/newer_state.ts";
 import type { Writer } from "./writer.ts";
 import { assignedTables } from "../../core/dispatcher/assignments.ts";
-import { tunnelAddressOf } from "../../model/networks/tunnel_plan.ts";
+import { SLOW_BOOT_MS } from "../../model/data/planned_stop.ts";
 
 /** Maximum number of changes in one transaction; the same as in SwarmKit. */
 const MAX_CHANGES = 200;
@@ -116,6 +120,8 @@ export class DispatcherServer implements LeaderWork {
   #lookAtDeadlines: () => void = () => {};
   /** The settings that all sessions have in common, as they were last sent to every node. */
   #toldAll = "";
+  /** Whether a node has connected to this leader that has not just lost its power. */
+  #hasSurvivor = false;
   #group: Group | undefined;
 
   constructor(options: DispatcherOptions) {
@@ -195,8 +201,8 @@ export class DispatcherServer implements LeaderWork {
       if (this.#connected.get(nodeId) === session) this.#connected.delete(nodeId);
       if (this.#sessions.closed(nodeId, session.id, this.#now())) {
         this.#lookAtDeadlines();
-        const inTunnel = tunnelAddressOf(this.#options.store.get("node", nodeId));
-        this.#group?.go("lost agent", (signal) => this.#lost.ask(nodeId, inTunnel ?? addr, signal));
+        const node = this.#options.store.get("node", nodeId);
+        if (node) this.#group?.go("lost agent", (signal) => this.#lost.ask(node, addr, signal));
       }
     }
   }
@@ -255,6 +261,7 @@ export class DispatcherServer implements LeaderWork {
         }
         session.hold = await this.#newer.examine(session.nodeId, message.past, this.#group?.signal);
         session.open = true;
+        if (!message.isAfterPowerCut) this.#hasSurvivor = true;
         this.#connected.get(session.nodeId)?.end("the node opened another session");
         this.#connected.set(session.nodeId, session);
         const description = withDifferences(message.description, session.hold?.differences);
@@ -383,14 +390,28 @@ export class DispatcherServer implements LeaderWork {
     this.#outdated.add(session);
   }
 
+  /**
+   * Keeps the data of missing nodes from failing over, because they may have shut down unheard. If
+   * all other nodes have lost their power, so have these, and they only get the time to boot.
+   */
+  async #recordOutage(signal: AbortSignal): Promise<void> {
+    const { store, clock } = this.#options;
+    const places = placesStoppedByOutage(store);
+    while (await this.#commitSome(stopsAfterOutage(store), signal));
+    if (places.length === 0) return;
+    this.#group?.go("slow boots", async (inner) => {
+      await sleep(clock, SLOW_BOOT_MS, inner);
+      if (this.#hasSurvivor) return;
+      while (await this.#commitSome(withoutOutageStops(store, places), inner));
+    });
+  }
+
   async #watchDeadlines(signal: AbortSignal): Promise<void> {
     const { store, clock } = this.#options;
     signal.addEventListener("abort", () => this.#lookAtDeadlines(), { once: true });
     while (await this.#commitSome(this.#sessions.takeOver(store, this.#now()), signal));
     // From here on, a node is ready only if this leader has heard it.
-    if (this.#options.followsOutage) {
-      while (await this.#commitSome(stopsAfterOutage(store), signal));
-    }
+    if (this.#options.followsOutage) await this.#recordOutage(signal);
     this.#group?.go("missing agents", (inner) => this.#lost.askMissing(store, inner));
     for (;;) {
       signal.throwIfAborted();

@@ -4,6 +4,8 @@ import { ASK_AFTER_LEADER_CHANGE_MS } from "../../core/dispatcher/sessions.ts";
 import type { Now, Sessions } from "../../core/dispatcher/sessions.ts";
 import type { View } from "../../model/view.ts";
 import { tunnelAddressOf } from "../../model/networks/tunnel_plan.ts";
+import { machineAddressOf } from "../../model/networks/data_path.ts";
+import type { Node } from "../../model/nodes/node.ts";
 
 /** Probes the machine at an address. True if the machine responds, even if its agent is down. */
 export type MachineAnswers = (address: string, signal: AbortSignal) => Promise<boolean>;
@@ -32,9 +34,14 @@ export class LostAgents {
     this.#options = options;
   }
 
-  /** Probes one machine until its agent has reconnected or the leader stops waiting for it. */
-  async ask(nodeId: string, addr: string, signal: AbortSignal): Promise<void> {
+  /**
+   * Probes one machine until its agent has reconnected or the leader stops waiting for it.
+   * @param seen the address from which the node's last session came
+   */
+  async ask(node: Node, seen: string, signal: AbortSignal): Promise<void> {
     const { sessions, machineAnswers, clock, now, onAnswer } = this.#options;
+    const nodeId = node.ID;
+    const addr = tunnelAddressOf(node) ?? machineAddressOf(node, seen);
     if (!machineAnswers || !sessions.askMachine(nodeId, now())) return;
     for (;;) {
       const answered = await machineAnswers(addr, signal);
@@ -56,8 +63,7 @@ export class LostAgents {
     await sleep(clock, ASK_AFTER_LEADER_CHANGE_MS, signal);
     await Promise.all(sessions.silent.map((nodeId) => {
       const node = view.get("node", nodeId);
-      const addr = tunnelAddressOf(node) ?? node?.Status.Addr;
-      return addr ? this.ask(nodeId, addr, signal) : undefined;
+      return node?.Status.Addr ? this.ask(node, node.Status.Addr, signal) : undefined;
     }));
   }
 }

@@ -66,10 +66,15 @@ Deno.test("the copies go on while a backup waits for its turn, runs, or has stop
   assert.deepEqual([dueDuring("wait"), dueDuring("run"), dueDuring("stop")], [1, 1, 1]);
 });
 
-Deno.test("nothing promises a failover while a safe update holds the data", async () => {
+Deno.test("nothing promises a failover while a safe update also holds data without a copy", async () => {
   const cluster = await (await new Cluster().up(SHOP)).withStandby();
   const Reserved = { ID: "u", Kind: "update", Stack: "s", StartedAt: "", NodeID: "n1" } as const;
   cluster.write((tx) => tx.update("volume", { ...tx.get("volume", "s_db")!, Reserved }));
+  assert.equal(
+    clusterStatus(cluster.store, cluster.nowMs).Apps[0]!.IfMachineDies[0]!.Kind,
+    "fails-over",
+  );
+  cluster.write((tx) => tx.create("volume", { ID: "other", Places: [{ NodeID: "n3" }], Reserved }));
   const [app] = clusterStatus(cluster.store, cluster.nowMs).Apps;
   assert.deepEqual(app!.IfMachineDies, [
     { Machine: "n1", Kind: "stays-down", Obstacle: { Kind: "updating" } },

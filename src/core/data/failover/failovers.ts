@@ -13,7 +13,7 @@ import type { Node } from "../../../model/nodes/node.ts";
 import { dataNames, overlaps } from "../../../model/data/task_data.ts";
 import { isOnNode } from "../../../model/tasks/task_transitions.ts";
 import type { View } from "../../../model/view.ts";
-import { copiedSets, copiesOn, hasOtherData, momentOf } from "./copied_sets.ts";
+import { copiedSets, copiesOn, hasOtherData, momentOf, sourcesOf } from "./copied_sets.ts";
 import type { CopiedSet } from "./copied_sets.ts";
 import { emptiedData } from "./emptied_copies.ts";
 import { placeOn } from "../location/places.ts";
@@ -163,21 +163,40 @@ function appObstacle(
   return obstacle && obstacleWords(apps[0]!, obstacle).Sentence;
 }
 
-/** A safe update waits for a lost node, because only that node has the checkpoint. */
-export const isHeldByUpdate = (view: View, { names }: CopiedSet): boolean =>
-  names.some((name) => reservationOf(view.get("volume", name))?.Kind === "update");
+const isUpdating = (volume: Volume | undefined): boolean =>
+  reservationOf(volume)?.Kind === "update";
+
+/**
+ * Whether a safe update has the set's data together with other data. No copy is made during an
+ * update, so the set's copy would take only a part of the app back to the old version.
+ */
+export function isHeldByUpdate(view: View, { names }: CopiedSet): boolean {
+  const updating = names.map((name) => view.get("volume", name)).filter(isUpdating);
+  if (updating.length === 0) return false;
+  const updateIds = updating.map((volume) => reservationOf(volume)!.ID);
+  return [...view.all("volume")]
+    .filter((volume) => updateIds.includes(reservationOf(volume)?.ID ?? ""))
+    .some((volume) => !names.includes(volume.ID) || sourcesOf(volume).length > 1);
+}
+
+/** A volume of the set whose job, such as a move or a restore, must end before a failover. */
+export function busyVolume(view: View, set: CopiedSet): Volume | undefined {
+  return set.names.map((name) => view.get("volume", name))
+    .find((volume) => isUpdating(volume) ? isHeldByUpdate(view, set) : mayBeReplaced(volume));
+}
 
 /** Whether the data is gone, or its node was removed, or is down and has stopped its tasks. */
 export function isLostForGood(view: View, set: CopiedSet, nowMs: number, lapse?: Lapse): boolean {
   const volumes = set.names.map((name) => view.get("volume", name)!);
-  // A job such as a move or a restore is at work on the data, and must end first.
-  if (volumes.some(mayBeReplaced)) return false;
+  if (busyVolume(view, set)) return false;
   const node = view.get("node", set.from);
   if (!node) {
     // The node was removed. Its machine can still bring the data back as a node of the same name.
     const formerName = placeOn(volumes[0], set.from)?.NodeName ?? "";
     return !hasJustRejoined(view, formerName, nowMs);
   }
+  // 0 turns the automatic failover off.
+  if (set.plan.TakeOverMs === 0) return false;
   if (node.Status.State === "down") return isDownLongEnough(view, set, { node, nowMs, lapse });
   if (node.Status.State !== "ready") return false;
   // If only a part of the data is missing, the copy would replace the rest with older data.
@@ -200,8 +219,6 @@ function isDownLongEnough(
   { node, nowMs, lapse }: { node: Node; nowMs: number; lapse: Lapse | undefined },
 ): boolean {
   const failoverMs = set.plan.TakeOverMs;
-  // 0 turns the automatic failover off.
-  if (failoverMs === 0) return false;
   const downMs = nowMs - timeMs(node.DownSince);
   // A node that has left the cluster removes its tasks by itself, so no lapse is needed.
   if (hasLeft(node)) return downMs >= Math.max(failoverMs, MIN_FAILOVER_MS);
@@ -213,6 +230,7 @@ function isDownLongEnough(
 function hasVanished(volume: Volume, nodeId: string): boolean {
   const place = placeOn(volume, nodeId);
   if (!place?.GoneAt) return false;
+  if (place.DiskFailed) return true;
   // A missing folder may be on a disk that is not mounted yet.
   if (volume.ID.startsWith("/")) return false;
   // A person may have put other data there on purpose.

@@ -50,9 +50,22 @@ function wantedTerms(
   { nowMs, unfit }: { readonly nowMs: number; readonly unfit: ReadonlySet<string> },
 ): Terms {
   // A node without the data level has a version of fleet that knows no leases.
-  const Data = hasDataLevel(node) ? leasedData(sets) : [];
+  const Data = hasDataLevel(node) && !outlastsManagers(view, node) ? leasedData(sets) : [];
   const Witnesses = Data.length > 0 ? chooseWitnesses(view, node, nowMs, unfit) : [];
   return Witnesses.length >= MIN_WITNESSES ? { Data, Witnesses } : { Data: [], Witnesses: [] };
+}
+
+/**
+ * Whether the node stays on while a shutdown ends the managers' majority. Nothing can fail over
+ * without them, so a lease would only stop the node's tasks once its witnesses are off too.
+ */
+export function outlastsManagers(view: View, node: Node): boolean {
+  const isShuttingDown = ({ Stopping }: Node) => Stopping === "shutdown";
+  const managers = [...view.all("node")].filter(({ Role }) => Role === "manager");
+  const isUp = ({ Status }: Node) => Status.State !== "down";
+  const staying = managers.filter((manager) => isUp(manager) && !isShuttingDown(manager));
+  const isLeaving = (manager: Node) => isUp(manager) && isShuttingDown(manager);
+  return !isShuttingDown(node) && managers.some(isLeaving) && staying.length <= managers.length / 2;
 }
 
 export const hasTerms = (lease: Terms, terms: Terms): boolean =>

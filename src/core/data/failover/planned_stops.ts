@@ -79,6 +79,35 @@ export function stopsAfterOutage(view: View): Change[] {
   return changes;
 }
 
+/** A volume's data on one node. */
+interface PlaceId {
+  readonly name: string;
+  readonly nodeId: string;
+}
+
+/** The places that get their stop from this outage, and so not from an earlier one. */
+export function placesStoppedByOutage(view: View): PlaceId[] {
+  return [...view.all("volume")].flatMap((volume) =>
+    volume.Places
+      .filter((place) => !place.Stop && withOutageStop(view, volume, place).Stop)
+      .map(({ NodeID }) => ({ name: volume.ID, nodeId: NodeID }))
+  );
+}
+
+/** The changes that end the stops of an outage that was a power cut of all machines. */
+export function withoutOutageStops(view: View, places: readonly PlaceId[]): Change[] {
+  const changes: Change[] = [];
+  for (const [name, ofVolume] of Map.groupBy(places, ({ name }) => name)) {
+    const volume = view.get("volume", name);
+    const isOver = ({ NodeID, Stop }: VolumePlace) =>
+      Stop?.Cause === "managers" && ofVolume.some(({ nodeId }) => nodeId === NodeID);
+    if (!volume?.Places.some(isOver)) continue;
+    const Places = volume.Places.map((place) => isOver(place) ? withStop(place, undefined) : place);
+    changes.push({ op: "update", table: "volume", object: { ...volume, Places } });
+  }
+  return changes;
+}
+
 function withOutageStop(view: View, volume: Volume, place: VolumePlace): VolumePlace {
   const node = view.get("node", place.NodeID);
   const isMissing = node !== undefined && node.Status.State !== "ready";

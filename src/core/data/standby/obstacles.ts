@@ -17,9 +17,9 @@ import { STANDBY_LEVEL } from "../../../model/stacks/standby.ts";
 import type { StandbyObstacle } from "../../../model/stacks/standby_state.ts";
 import type { Task } from "../../../model/tasks/task.ts";
 import type { View } from "../../../model/view.ts";
-import { fitOfTasks } from "../../scheduler/fit.ts";
 import { placeOn } from "../location/places.ts";
 import { isLabelledAnywhere } from "../location/task_data.ts";
+import { fitAfterLoss } from "./shared_room.ts";
 
 /** The tasks that a failover starts, and the names of the data that is copied for them. */
 export interface Load {
@@ -76,7 +76,7 @@ function lackOfMachine(
 
 /** The scheduler's reason to refuse the tasks on the node, such as a constraint. Empty if none. */
 function placementObstacles(view: View, tasks: readonly Task[], node: Node): StandbyObstacle[] {
-  const fit = fitOfTasks(view, tasks, node);
+  const fit = fitAfterLoss(view, tasks, node);
   if (fit.fits) return [];
   const advice = fit.command === undefined ? {} : { Command: fit.command };
   const Node = nodeName(node);

@@ -11,6 +11,7 @@ import type { CopiedSet } from "../failover/copied_sets.ts";
 import { nodeWithTasks, tasksToTakeOver } from "./app_tasks.ts";
 import { standbyObstacles } from "./obstacles.ts";
 import type { Load } from "./obstacles.ts";
+import { standbyApps } from "./shared_room.ts";
 
 /** What a standby must provide for. */
 export interface AppLoad extends Load {
@@ -47,23 +48,41 @@ export const chooseStandbyNode = (view: View, load: AppLoad): Node | undefined =
  * 1. a node that the leader has not passed over as blocked
  * 2. a node with a copy of the data
  * 3. the present choice, which has the images
- * 4. the node with the fewest tasks
+ * 4. the node with the fewest standbys of other apps, and then with the fewest tasks
  */
 export function rankStandbyNodes(view: View, load: AppLoad): IteratorObject<Node, undefined> {
   const present = standbyNodeOf(view, load.app);
-  const ranked = otherNodes(view, load).map((node) => ({
+  const ranked = leastBusyFirst(view, load).map((node) => ({
     node,
     isBlocked: Number(isPassedOver(view, load.set?.apps ?? [load.app], node.ID)),
     hasCopy: Number(copyTimeOn(view, load, node) !== undefined),
     isPresent: Number(node.ID === present?.ID),
-    tasks: [...view.tasksOfNode(node.ID)].filter((task) => task.DesiredState === "running").length,
   }));
   ranked.sort((a, b) =>
-    a.isBlocked - b.isBlocked || b.hasCopy - a.hasCopy || b.isPresent - a.isPresent ||
-    a.tasks - b.tasks
+    a.isBlocked - b.isBlocked || b.hasCopy - a.hasCopy || b.isPresent - a.isPresent
   );
   const isFree = ({ ID }: Node) => !load.set || !hasOtherData(view, load.set, ID);
   // The iterator checks only the nodes that the caller takes.
   return ranked.values().map(({ node }) => node)
     .filter((node) => isFree(node) && standbyObstacles(view, load, node).length === 0);
+}
+
+/** Apps that get their standbys at the same time have no node yet, and take turns by their names. */
+function leastBusyFirst(view: View, load: AppLoad): Node[] {
+  const ownApps = load.set?.apps ?? [];
+  const others = standbyApps(view).filter((app) => app !== load.app && !ownApps.includes(app));
+  const chosenIds = others.map((app) => standbyNodeOf(view, app)?.ID);
+  const nodes = otherNodes(view, load).map((node) => ({
+    node,
+    standbys: chosenIds.filter((id) => id === node.ID).length,
+    tasks: [...view.tasksOfNode(node.ID)].filter((task) => task.DesiredState === "running").length,
+  }));
+  const sorted = () => nodes.toSorted((a, b) => a.standbys - b.standbys || a.tasks - b.tasks);
+  if (nodes.length > 1 && !standbyNodeOf(view, load.app)) {
+    const firstApp = ownApps[0] ?? load.app;
+    for (const app of others) {
+      if (app < firstApp && !standbyNodeOf(view, app)) sorted()[0]!.standbys++;
+    }
+  }
+  return sorted().map(({ node }) => node);
 }

@@ -65,6 +65,7 @@ export function waitsForData(view: View, task: Task, blocked: Blocked, nowMs: nu
     return lostWait(waiting, "data-node-down", why);
   }
   if (place.Other) return otherDataWait(waiting);
+  if (place.DiskFailed) return lostWait(waiting, "data-missing", "where its disk has failed");
   if (place.GoneAt) {
     const since = `where it is missing since ${clockText(place.GoneAt, nowMs)}`;
     const cause = place.Unmounted ? `, because ${place.Unmounted} is not mounted` : "";

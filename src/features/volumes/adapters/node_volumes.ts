@@ -6,7 +6,7 @@
  */
 import { FleetError } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log.ts";
-import { dataTitle, isFolder } from "../../../model/data/task_data.ts";
+import { dataTitle, isFolder, overlaps } from "../../../model/data/task_data.ts";
 import type { NodeData } from "../../../model/data/volume.ts";
 import type { EngineApi } from "../../../adapters/docker/engine.ts";
 import { inPlace, relabel } from "../../../adapters/docker/relabel.ts";
@@ -216,7 +216,13 @@ export class NodeVolumes {
     if (lastSent(ownFolder, name)?.move === move) await forgetSent(ownFolder, name);
   }
 
-  /** Deletes the data that moves and abandoned jobs have left behind, if its time is over. */
+  /** Deletes what moves have left behind, if its time is over and it is not among `needed`. */
+  async expireMoved(nowMs: number, needed: readonly string[], signal: AbortSignal): Promise<void> {
+    const isSpare = (name: string) => !needed.some((other) => overlaps(name, other));
+    await expireAside(await this.engine.ownFolder(signal), nowMs, isSpare);
+  }
+
+  /** Deletes the data that abandoned jobs have left behind, if its time is over. */
   async expire(nowMs: number, signal: AbortSignal): Promise<void> {
     await this.received.replacer.expire(nowMs);
     // An engine that does not answer is reported elsewhere, so the error is ignored here.

@@ -15,6 +15,7 @@ import type { Leader } from "../../../roles/manager/cluster_work.ts";
 import type { RecordSeal } from "../backups/model/stack_backup.ts";
 import { RepositoryChecks } from "../backups/checks/leader/run_checks.ts";
 import type { LeaderVolumesOptions } from "../jobs/leader/volume_work.ts";
+import { expireMovedData } from "../set_aside/leader/expire_moved.ts";
 
 /**
  * @param source provides the cluster's own state for its backups. Without it, the state is not
@@ -43,6 +44,7 @@ export function leadVolumes(
   if (source) new RepositoryChecks(work, backups).start(signal);
   // For lost data, this searches the nodes for older states that they have set aside.
   new AsideSearch(work).start(signal);
+  leader.group.go("moved data", (inner) => expireMovedData(work.options, inner));
   new Failovers(work, leader).start(signal);
   // A heartbeat's `volumes` is a hash of the names of the node's volumes.
   leader.onHeartbeat((nodeId, { volumes }) => {

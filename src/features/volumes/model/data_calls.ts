@@ -182,6 +182,8 @@ export const DATA_CALLS = callTable("volumes", {
       Partial: opt(list(str)),
     }),
   },
+  /** Deletes the expired data that moves have set aside, except that of `names`. */
+  "moved-expire": { level: 7, timeoutMs, args: obj({ names }), answer: noAnswer },
   /** The other names of the same data. */
   "data-aliases": {
     level: 3,

@@ -175,6 +175,7 @@ export class OwnVolumes {
         const Aside = await this.#asideTimes.list(own, names, signal);
         return { Aside, Partial: partialAsideIds(own, names) };
       },
+      "moved-expire": ({ names }, { signal }) => volumes.expireMoved(Date.now(), names, signal),
       "data-aliases": ({ name, folders }, { signal }) =>
         volumes.data.aliases(name, folders, signal),
       "data-mounts": async ({ names }, { signal }) => {

@@ -73,7 +73,8 @@ function lossOf(view: View, needs: readonly UnmetNeed[], nowMs: number): Loss {
   };
 }
 
-function stateText({ Unmounted, Other }: VolumePlace): string {
+function stateText({ Unmounted, DiskFailed, Other }: VolumePlace): string {
+  if (DiskFailed) return "is on a disk that has failed";
   if (Unmounted) return `is missing, because ${Unmounted} is not mounted`;
   return Other === true ? "has other content than before" : "is missing or empty";
 }

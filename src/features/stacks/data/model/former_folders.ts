@@ -11,8 +11,9 @@ import { storedStack, versionInUse } from "../../versions/model/stack_lookups.ts
 
 /** Whether nothing is left at this path on the place's node, and all its apps have moved on. */
 export function isFormerFolder(view: View, volume: Volume, place: VolumePlace): boolean {
-  // With `Unmounted` or `Other`, the path may still have files.
-  const isVacant = place.GoneAt !== undefined && !place.Unmounted && !place.Other;
+  // With `Unmounted`, `DiskFailed` or `Other`, the path may still have files.
+  const mayHaveFiles = place.Unmounted || place.DiskFailed || place.Other;
+  const isVacant = place.GoneAt !== undefined && !mayHaveFiles;
   if (!isFolder(volume.ID) || !isVacant) return false;
   const hasCopiesOrPlan = !!(volume.Copies?.length || volume.CopyPlan || volume.BackupPlan);
   if (hasCopiesOrPlan || servicesMounting(view, volume.ID).length > 0) return false;

@@ -11,7 +11,7 @@ import { foundData } from "../../../../core/data/location/whereabouts.ts";
 import type { Whereabouts } from "../../../../core/data/location/whereabouts.ts";
 import { nameOfNode } from "../../../../core/data/waits/phrases.ts";
 import { mayMove } from "../../../../core/orchestrator/restart.ts";
-import { fitOfApp, fitOfTasks, misfitText } from "../../../../core/scheduler/fit.ts";
+import { fitOfApp, misfitText } from "../../../../core/scheduler/fit.ts";
 import { isScratch } from "../../../../model/data/task_data.ts";
 import { nodeName } from "../../../../model/nodes/node.ts";
 import type { Node } from "../../../../model/nodes/node.ts";
@@ -25,6 +25,7 @@ import type { Fate, Loss, Obstacle } from "../model/app_status.ts";
 import { serviceName } from "./apps.ts";
 import type { App } from "./apps.ts";
 import type { CopyOutlook } from "./copy_outlook.ts";
+import { fitAfterLoss } from "../../../../core/data/standby/shared_room.ts";
 
 /** The cluster without the node `deadId`. */
 export interface Death {
@@ -191,7 +192,7 @@ function startOn(
   const To: string[] = [];
   let Reason: string | undefined;
   for (const node of nodes) {
-    const fit = fitOfTasks(view, tasks, node);
+    const fit = fitAfterLoss(view, tasks, node);
     if (fit.fits) To.push(nodeName(node));
     else Reason ??= misfitText(fit);
     if (To.length === MAX_NAMED_MACHINES) break;

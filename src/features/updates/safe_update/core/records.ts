@@ -17,6 +17,8 @@ import { isTerminal } from "../../../../model/tasks/task_state.ts";
 import type { Version } from "../../../stacks/model/stack.ts";
 import type { DeploymentOrder } from "../../../stacks/deploy/model/deploy_arguments.ts";
 import { savedNetwork } from "../../../../model/networks/shared_networks.ts";
+import { sourcesOf } from "../../../../core/data/failover/copied_sets.ts";
+import { placeOn } from "../../../../core/data/location/places.ts";
 
 type Fields = {
   readonly [K in Exclude<keyof StackUpdates, "ID">]?: StackUpdates[K] | undefined;
@@ -55,6 +57,15 @@ export function setHold(
 
 /** Whether the job's checkpoint has any volume or folder. */
 export const hasData = (job: Job): boolean => job.Before.Parts.length > 0;
+
+/** Whether standby copies on another node have replaced all data of the job's checkpoint. */
+export function hasFailedOver(view: View, job: Job): boolean {
+  return hasData(job) && job.Before.Parts.every(({ Name, NodeID }) => {
+    const volume = view.get("volume", Name);
+    const place = volume && placeOn(volume, sourcesOf(volume)[0] ?? "");
+    return place?.FromCopy !== undefined && !place.Adopting && place.NodeID !== NodeID;
+  });
+}
 
 /** The hooks of the feature "volumes", which finds and reserves the data of a checkpoint. */
 export const checkpointHooks = (view: View) =>

@@ -10,7 +10,7 @@ import { whenStackStopped } from "../../../volumes/jobs/calls/job_link.ts";
 import { keptNote, undoneNote } from "../../../volumes/replace/model/old_data_words.ts";
 import { replaceOnNodes } from "../../../volumes/replace/calls/replace_steps.ts";
 import { nextToStop } from "../core/steps.ts";
-import { hasData, servicesOf } from "../core/records.ts";
+import { hasData, hasFailedOver, servicesOf } from "../core/records.ts";
 import type { Job } from "../model/update.ts";
 import { prepare } from "./prepare.ts";
 import { onCheckpoints, report, sharesToRestore } from "./update_run.ts";
@@ -108,6 +108,7 @@ async function judgeStep(run: Run): Promise<void> {
 async function undoStep(run: Run): Promise<void> {
   const { IsRollback } = run.job;
   if (hasData(run.job)) await stopServices(run);
+  if (hasFailedOver(run.store, run.job)) return await reportFailover(run);
   // `final.replace` returns undefined if it was interrupted before it changed any data. The
   // rollback then returns to the step `stop`. After a failed update, there is no step to return to.
   const results = IsRollback
@@ -117,6 +118,13 @@ async function undoStep(run: Run): Promise<void> {
   // The note tells the person what has become of the data that was replaced.
   const note = IsRollback ? keptNote(results) : undoneNote(results);
   await report(run, { kind: "restored", ...note });
+}
+
+/** The standby copy has the data from before the job, so a rollback has changed nothing. */
+function reportFailover(run: Run): Promise<void> {
+  const Note = "a standby copy has replaced the data";
+  if (run.job.IsRollback) return report(run, { kind: "untouched", failure: { Reason: Note } });
+  return report(run, { kind: "restored", Note });
 }
 
 /** Stops the services in the order of their dependencies, and waits until no task runs. */

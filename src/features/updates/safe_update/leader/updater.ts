@@ -14,6 +14,7 @@ import type { Job } from "../model/update.ts";
 import { limits, onCheckpoints } from "./update_run.ts";
 import type { LeaderParts, Run } from "./update_run.ts";
 import { workUntilNextStep } from "./step_work.ts";
+import { hasFailedOver } from "../core/records.ts";
 
 const SCHEDULE_POLL_MS = 60_000;
 
@@ -21,6 +22,8 @@ const SCHEDULE_POLL_MS = 60_000;
 interface Worker {
   readonly job: Job;
   readonly stop: AbortController;
+  /** Whether the job's data had failed over when the work began. */
+  readonly isFailedOver: boolean;
   /** Replaces the data of a rollback on the nodes, and remembers how far that has got. */
   readonly final: FinalSteps;
 }
@@ -32,10 +35,11 @@ export function runUpdates(parts: LeaderParts, leading: AbortSignal): void {
   const reconcile = () => {
     // The next step of a job inherits `final` from the worker of the previous step.
     const finalByJob = new Map<string, FinalSteps>();
-    // First, stop each worker whose job has ended, or has moved on to another step.
-    for (const [stack, { job, stop, final }] of workers) {
+    // First, stop each worker whose job has ended, is at another step, or has lost its node.
+    for (const [stack, { job, stop, final, isFailedOver }] of workers) {
       const stored = store.get("update", stack)?.Job;
-      if (stored?.ID === job.ID && stored.Step === job.Step) continue;
+      const isSameStep = stored?.ID === job.ID && stored.Step === job.Step;
+      if (isSameStep && isFailedOver === hasFailedOver(store, job)) continue;
       stop.abort();
       workers.delete(stack);
       finalByJob.set(job.ID, final);
@@ -46,13 +50,13 @@ export function runUpdates(parts: LeaderParts, leading: AbortSignal): void {
       if (!job || workers.has(stack)) continue;
       const stop = new AbortController();
       const final = finalByJob.get(job.ID) ?? new FinalSteps();
-      workers.set(stack, { job, stop, final });
+      workers.set(stack, { job, stop, final, isFailedOver: hasFailedOver(store, job) });
       const watch = parts.jobWatch.of({ ID: job.ID, Kind: "update" });
       const signal = AbortSignal.any([leading, stop.signal]);
       void workUntilNextStep({ ...parts, limits, watch, stack, job, final, signal });
     }
   };
-  const unsubscribe = store.onApply(reconcile, ["update"]);
+  const unsubscribe = store.onApply(reconcile, ["update", "volume"]);
   leading.addEventListener("abort", () => unsubscribe());
   reconcile();
   pollSchedules(parts, leading);

@@ -16,6 +16,7 @@ import type { Job } from "../../safe_update/model/update.ts";
 import {
   checkpointHooks,
   hasData,
+  hasFailedOver,
   releaseServices,
   reservationOf,
   servicesOf,
@@ -42,7 +43,7 @@ export function restoreServices(context: ControlContext, stack: string, job: Job
 
   // The job gives up its claims on the services and on the volumes, which would refuse the changes.
   releaseServices(tx, stack, { areStopped: hasData(job) });
-  const isRestored = true;
+  const isRestored = !hasFailedOver(tx, job);
   checkpointHooks(tx).release(context, reservationOf(stack, job), isRestored);
   removeOtherServices(context, stack, names);
   restoreSpecs(context, stack, specs, timeMs(checkpoint.At));

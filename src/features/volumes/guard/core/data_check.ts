@@ -19,6 +19,8 @@ export interface Flaw {
   readonly kind: DataFlaw;
   /** The mount point whose disk is gone. */
   readonly mount?: string | undefined;
+  /** Set if the disk is mounted, but fails. */
+  readonly hasDiskFailed?: boolean | undefined;
 }
 
 /**
@@ -35,6 +37,7 @@ export function flawOf(
   const { found } = inspection;
   // Shared data is not on this node, and data on a RAM disk is expected to go at a reboot.
   if (found?.isShared || last.traits?.IsOnRam) return undefined;
+  if (inspection.hasDiskFailed) return { kind: "missing", hasDiskFailed: true };
   if (found) return flawOfGoneDisk(last, found, inspection) ?? flawOfFiles(last, found, inspection);
   const hasEverExisted = isKnown(leaderRecord, last);
   return hasEverExisted ? flawOfAbsentData(last, inspection.vacancy) : undefined;

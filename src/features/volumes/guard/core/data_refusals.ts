@@ -16,8 +16,9 @@ import type { Flaw } from "./data_check.ts";
  */
 const dataWait = (Problem: string): Wait => ({ Kind: "data-busy", Problem });
 
-export function flawText(name: string, { kind, mount }: Flaw): string {
+export function flawText(name: string, { kind, mount, hasDiskFailed }: Flaw): string {
   const title = dataTitle(name);
+  if (hasDiskFailed) return `the disk with ${title} has failed`;
   if (mount) return `${title} is missing on its node, because ${mount} is not mounted`;
   if (kind === "other") return `${title} was replaced by other data on its node`;
   return `${title} is missing on its node, or was emptied`;

@@ -39,6 +39,8 @@ export interface Inspection {
   readonly isDatabase: boolean;
   /** Mount points inside the data that were deleted at the unmount, as those of USB disks are. */
   readonly removed: readonly string[];
+  /** Whether the disk with the data answers with errors, or takes no writes any more. */
+  readonly hasDiskFailed?: boolean;
   /** For data that does not exist: the mounts that hold its path now. */
   readonly vacancy?: DataTraits | undefined;
 }
@@ -114,5 +116,5 @@ export function seenAfterFlaw(last: Seen, inspection: Inspection): Seen {
   if (last.traits && inspection.isDatabase) {
     seen = { ...seen, traits: { ...last.traits, IsDatabase: true } };
   }
-  return inspection.found ? seen : { ...seen, hasVanished: true };
+  return inspection.found || inspection.hasDiskFailed ? seen : { ...seen, hasVanished: true };
 }

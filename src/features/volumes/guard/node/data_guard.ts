@@ -35,6 +35,7 @@ import { DataMonitor } from "./data_monitor.ts";
 import type { MonitorPorts } from "./data_monitor.ts";
 import { StartWaits } from "./start_waits.ts";
 import type { Step, WaitPorts } from "./start_waits.ts";
+import { DiskWatch } from "./disk_watch.ts";
 
 export interface DataPorts extends MonitorPorts, WaitPorts {
   readonly storage: LedgerStorage;
@@ -48,6 +49,7 @@ export class DataGuard implements AgentData {
   readonly #ledger: Ledger;
   readonly #monitor: DataMonitor;
   readonly #waits: StartWaits;
+  readonly #disks: DiskWatch;
 
   constructor(ports: DataPorts) {
     this.#ports = ports;
@@ -55,6 +57,7 @@ export class DataGuard implements AgentData {
     const folders = ports.folders && new FolderMounts(ports.folders, this.#ledger, ports.clock);
     this.#monitor = new DataMonitor(ports, this.#ledger, folders);
     this.#waits = new StartWaits(ports, this.#ledger, this.#monitor, folders);
+    this.#disks = new DiskWatch(ports, this.#ledger, this.#monitor);
   }
 
   /** Takes the records of this node's data from a message of the leader. */
@@ -153,7 +156,7 @@ export class DataGuard implements AgentData {
         // An earlier agent has started the task, and may not have recorded its folders.
         if (!this.#monitor.running.has(task)) this.#monitor.inspectSoon();
         this.#monitor.running.add(task);
-        const exit = await inner.wait(signal, runs);
+        const exit = await this.#disks.stopAtFailure(task, inner, () => inner.wait(signal, runs));
         await this.#ended(task, signal);
         return exit;
       },
@@ -252,8 +255,8 @@ export class DataGuard implements AgentData {
   }
 
   /** Follows the data of running tasks, and reports second writers, until the signal aborts. */
-  run(executor: Executor, signal: AbortSignal): Promise<void> {
-    return this.#monitor.run(executor, signal);
+  async run(executor: Executor, signal: AbortSignal): Promise<void> {
+    await Promise.all([this.#monitor.run(executor, signal), this.#disks.run(signal)]);
   }
 }
 

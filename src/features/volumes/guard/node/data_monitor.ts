@@ -34,6 +34,8 @@ export interface MonitorPorts extends Runtime {
   vacancyOf?(name: string, signal: AbortSignal): Promise<DataTraits | undefined>;
   /** Finds a container whose folder was renamed or covered by a mount after its start. */
   formerUser?(names: readonly string[], signal: AbortSignal): Promise<FormerUser | undefined>;
+  /** Those of the paths whose local disk answers with errors, or takes no writes any more. */
+  onFailedDisks?(paths: readonly string[]): Promise<string[]>;
   /** Those of the folders that are on a network file system now. */
   onNetwork(folders: readonly string[]): Promise<string[]>;
   secondWriters(
@@ -122,6 +124,8 @@ export class DataMonitor {
       vacancies.set(name, await this.#ports.vacancyOf?.(name, signal));
     }
 
+    const failed = await this.onFailedDisks([...generationsBefore.keys()].filter(isAsked));
+
     const tasks = starting ? [...this.running, starting] : [...this.running];
     const databases = tasks.flatMap(databasesOf);
     // Data counts as used if a task ran on it before or after the calls above.
@@ -136,7 +140,16 @@ export class DataMonitor {
       isDatabase: databases.includes(name),
       removed,
       vacancy: vacancies.get(name),
+      hasDiskFailed: failed.includes(name),
     }));
+  }
+
+  /** Those of the volumes and folders whose disk has failed. The ledger must be open. */
+  async onFailedDisks(names: readonly string[]): Promise<string[]> {
+    const pathOf = (name: string) => this.#ledger.last(name)?.traits?.Path;
+    const paths = names.flatMap((name) => pathOf(name) ?? []);
+    const failed = await this.#ports.onFailedDisks?.(paths) ?? [];
+    return names.filter((name) => failed.includes(pathOf(name) ?? ""));
   }
 
   #usedNames(): string[] {

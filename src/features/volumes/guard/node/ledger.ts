@@ -280,6 +280,16 @@ export class Ledger {
 
 const absentData = (name: string): NodeData => ({ name, isShared: false, isEmpty: true });
 
-function withFlaw(data: NodeData, { kind, mount }: Flaw, generation: string): NodeData {
-  return { ...data, flaw: mount ? { kind, generation, mount } : { kind, generation } };
+function withFlaw(
+  data: NodeData,
+  { kind, mount, hasDiskFailed }: Flaw,
+  generation: string,
+): NodeData {
+  const flaw = {
+    kind,
+    generation,
+    ...(mount && { mount }),
+    ...(hasDiskFailed && { hasDiskFailed }),
+  };
+  return { ...data, flaw };
 }

@@ -18,6 +18,7 @@ import { silentMounts } from "../../disks/adapters/silent_mounts.ts";
 import { onNetwork, readMounts } from "../../disks/adapters/mounts.ts";
 import { traitsOf } from "../../inventory/adapters/data_traits.ts";
 import { remainsOf, traitsOfFolder } from "../adapters/bare_folders.ts";
+import { onFailedDisks } from "../../disks/adapters/failed_disks.ts";
 
 const INSPECT_TIMEOUT_MS = 10_000;
 const STOP_TIMEOUT_MS = 60_000;
@@ -66,6 +67,7 @@ export function openDataGuard(engine: EngineApi, volumes: NodeVolumes, logger: L
       volumes.received.replacer.pathOf(name, withTimeout(signal))
         .then((path) => traitsOf(path, readMounts()), () => undefined),
     formerUser: (names, signal) => volumes.data.formerUser(names, signal),
+    onFailedDisks,
     onNetwork,
     folders: { traitsOf: traitsOfFolder, remainsOf },
     ensureFolder,

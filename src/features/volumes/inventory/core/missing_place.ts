@@ -26,6 +26,7 @@ import { COVER_LEVEL } from "../../../../model/data/uncovered.ts";
 import { reservationOf } from "../../../../core/data/jobs/reservation.ts";
 import { flawOf } from "./observation.ts";
 import type { Observation } from "./observation.ts";
+import { DISK_FAILURE_LEVEL } from "../../../../model/data/volume.ts";
 
 /** Handles data that the node does not have, or has only as a new, empty folder. */
 export function withMissingData(volume: Volume, observation: Observation): Volume {
@@ -55,16 +56,18 @@ export function markedGone(
   observation: Observation,
 ): VolumePlace {
   const { view, nowMs } = observation;
-  const Unmounted = flawOf(volume, observation)?.mount;
+  const { mount: Unmounted, hasDiskFailed } = flawOf(volume, observation) ?? {};
   return {
     ...withoutGoneMarks(place),
     GoneAt: place.GoneAt ?? timeText(nowMs),
     ...(Unmounted && !managerBelow(view, "volumes", COVER_LEVEL) ? { Unmounted } : {}),
+    ...(hasDiskFailed && !managerBelow(view, "volumes", DISK_FAILURE_LEVEL) &&
+      { DiskFailed: true }),
   };
 }
 
 export function withoutGoneMarks(place: VolumePlace): VolumePlace {
-  const { GoneAt: _goneAt, Other: _other, Unmounted: _unmounted, ...rest } = place;
+  const { GoneAt: _goneAt, Other: _other, Unmounted: _unmounted, DiskFailed: _, ...rest } = place;
   return rest;
 }
 

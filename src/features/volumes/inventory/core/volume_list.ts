@@ -175,6 +175,7 @@ export function lossOf(view: View, name: string): string | undefined {
 /** Completes the sentence "the data on NODE …". Undefined if that data is in order. */
 function troubleAt(view: View, volume: Volume, place: VolumePlace): string | undefined {
   if (place.Unmounted) return `is on ${place.Unmounted}, which is not mounted`;
+  if (place.DiskFailed) return "is on a disk that has failed";
   if (place.Other) return "was replaced by other data";
   if (place.GoneAt) return "is missing";
   if (place.AnewAt) return "was made anew";

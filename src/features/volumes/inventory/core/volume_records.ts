@@ -148,6 +148,7 @@ export function inNewFolder(place: VolumePlace): VolumePlace {
     Other: _other,
     Traits: _traits,
     Unmounted: _unmounted,
+    DiskFailed: _diskFailed,
     ...rest
   } = place;
   return rest;

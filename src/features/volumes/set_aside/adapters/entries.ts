@@ -148,11 +148,19 @@ export async function removeAside({ trees }: Pick<Aside, "trees">): Promise<void
   }
 }
 
-/** Deletes the set-aside data whose time `until` is over. */
-export async function expireAside(ownFolder: string, nowMs: number): Promise<void> {
+/**
+ * Deletes the set-aside data whose time `until` is over.
+ * @param isSpare whether the cluster has the data of this name. What a move has left can be all
+ * that remains, so it stays unless the leader says so.
+ */
+export async function expireAside(
+  ownFolder: string,
+  nowMs: number,
+  isSpare: (name: string) => boolean = () => false,
+): Promise<void> {
   await checkAsideMounts(ownFolder);
-  const expired = listAside(ownFolder).filter(({ until }) =>
-    until !== undefined && Date.parse(until) <= nowMs
+  const expired = listAside(ownFolder).filter(({ until, kind, name }) =>
+    until !== undefined && Date.parse(until) <= nowMs && (kind !== "moved" || isSpare(name))
   );
   for (const aside of expired) await removeAside(aside);
 }

@@ -86,8 +86,9 @@ function planFromCopies(
   const updated = sets.find(({ set }) => isHeldByUpdate(view, set));
   if (updated) {
     const node = nameOfNode(view, updated.set.from);
-    const Reason = `its safe update waits for ${node}: start ${node}, or give the update up ` +
-      `with fleet stack cancel ${shellWord(App)}`;
+    const Reason =
+      `its safe update also has data that the copy lacks: start ${node}, or give the ` +
+      `update up with fleet stack cancel ${shellWord(App)}`;
     return { App, Kind: "refused", Reason };
   }
   // On a node that works, only a part of a set may be missing, and tasks may use the rest.

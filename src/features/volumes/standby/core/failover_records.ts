@@ -19,7 +19,7 @@ import type { View } from "../../../../model/view.ts";
 import { hasLeft, hasStopped } from "../../../../core/data/failover/stopped_writers.ts";
 import { nameOfNode } from "../../../../core/data/waits/phrases.ts";
 import { emptiedData, emptiedText } from "../../../../core/data/failover/emptied_copies.ts";
-import { isLostForGood } from "../../../../core/data/failover/failovers.ts";
+import { busyVolume, isLostForGood } from "../../../../core/data/failover/failovers.ts";
 import { hasEveryWrite, stopAfterCopy } from "../../../../core/data/failover/last_copies.ts";
 import { withPlace } from "../../../../core/data/location/uses.ts";
 import type { ControlContext } from "../../../../core/control/context.ts";
@@ -32,7 +32,8 @@ import {
   runningUsers,
   storedSentence,
 } from "../../inventory/core/volume_records.ts";
-import { checkIdle, mayBeReplaced } from "../../../../core/data/jobs/reservation.ts";
+import { checkIdle } from "../../../../core/data/jobs/reservation.ts";
+import { controlFeatures } from "../../../../core/control/feature.ts";
 
 /**
  * Assigns the copies on the node `nodeId` to the tasks whose data is lost, for all their volumes at
@@ -41,17 +42,18 @@ import { checkIdle, mayBeReplaced } from "../../../../core/data/jobs/reservation
  * @throws FleetError not-found, or conflict if the lost node is back or has stopped on purpose
  */
 export function beginFailover(
-  { tx, nowMs }: ControlContext,
+  context: ControlContext,
   { name, nodeId, isDue = false, lapse }: ControlArgs<"volume.take-over">,
 ): null {
+  const { tx, nowMs } = context;
   const { set, copyTimes } = findCompleteCopy(tx, name, nodeId);
   const request = { name, set, nodeId, isAutomatic: isDue, lapse };
   checkFailover(tx, request, nowMs);
   const loss = lossMarks(tx, request);
+  const copy = { names: set.names, at: copyTimes.toSorted().at(-1)! };
+  for (const feature of controlFeatures(tx)) feature.beforeFailover?.(context, copy);
   for (const [index, volumeName] of set.names.entries()) {
     const volume = findVolume(tx, volumeName);
-    // This throws if a job such as a restore or a move has the volume. A backup is no obstacle.
-    if (mayBeReplaced(volume)) checkIdle(volume);
     // Users are warned that the writes between the copy's time `At` and `LostAt` are missing.
     const FromCopy = { At: copyTimes[index]!, LostAt: timeText(nowMs), ...loss };
     const place = placeForCopy(volume, { from: set.from, to: nodeId, nowMs }, FromCopy);
@@ -92,6 +94,8 @@ function checkFailover(view: View, request: FailoverRequest, nowMs: number): voi
       `the copy of ${name} on ${nameOfNode(view, nodeId)} is older than a planned stop`,
     );
   }
+  const busy = busyVolume(view, set);
+  if (busy) checkIdle(busy);
   const [emptied] = emptiedData(view, set);
   if (isAutomatic && emptied) throw new FleetError("conflict", emptiedText(emptied));
 }

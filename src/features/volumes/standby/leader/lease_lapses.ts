@@ -16,6 +16,7 @@ import type { View } from "../../../../model/view.ts";
 import type { MachineAnswers } from "../../../../roles/manager/lost_agents.ts";
 import type { VolumeWork } from "../../jobs/leader/volume_work.ts";
 import { tunnelAddressOf } from "../../../../model/networks/tunnel_plan.ts";
+import { machineAddressOf } from "../../../../model/networks/data_path.ts";
 
 /** Finds out for how long the leases of the nodes that are down have not been renewed. */
 export class Lapses {
@@ -59,7 +60,7 @@ export class Lapses {
 
   /** Either address counts, because the tunnel can fail on a machine that still writes. */
   async #machineResponds(node: Node, signal: AbortSignal): Promise<boolean> {
-    for (const address of [addressOf(node), tunnelAddressOf(node)]) {
+    for (const address of [machineAddressOf(node, addressOf(node)), tunnelAddressOf(node)]) {
       if (address !== undefined && await this.#machineAnswers?.(address, signal)) return true;
     }
     return false;

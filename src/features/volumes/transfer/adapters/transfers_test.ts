@@ -233,7 +233,11 @@ for (
       const counts = [];
       for (const afterMs of [MOVED_KEPT_MS - 600_000, MOVED_KEPT_MS]) {
         for (const node of [source, target]) {
+          const countBefore = (await node.received.aside(signal)).length;
           await node.expire(Date.now() + afterMs, signal);
+          await node.expireMoved(Date.now() + afterMs, [name], signal);
+          assert.equal((await node.received.aside(signal)).length, countBefore);
+          await node.expireMoved(Date.now() + afterMs, [], signal);
           counts.push((await node.received.aside(signal)).length);
         }
       }

@@ -1,0 +1,46 @@
+/** Recognises a local disk that is still mounted, but has failed. It writes nothing to the disk. */
+import { hasServer, mountOf, parseMounts, withMountTimeout } from "./mounts.ts";
+
+/** Those of the paths whose disk has failed. The paths must have no symbolic links. */
+export async function onFailedDisks(paths: readonly string[]): Promise<string[]> {
+  if (paths.length === 0) return [];
+  const mountInfo = Deno.readTextFileSync("/proc/self/mountinfo");
+  const mounts = parseMounts(mountInfo);
+  const stoppedIds = stoppedMountIds(mountInfo);
+  const failed: string[] = [];
+  for (const path of paths) {
+    const { id = "", type } = mountOf(mounts, path);
+    // A server can come back, and an access to an automounter's path would mount its disk.
+    if (hasServer(type) || type === "autofs") continue;
+    if (stoppedIds.includes(id) || await givesIoError(path)) failed.push(path);
+  }
+  return failed;
+}
+
+/**
+ * The writable mounts whose file system the kernel has stopped after an error. Such a file system
+ * still answers reads from its cache.
+ */
+export function stoppedMountIds(mountInfo: string): string[] {
+  return mountInfo.split("\n").flatMap((line) => {
+    // The fields are `ID PARENT DEVICE ROOT PATH OPTIONS [TAGS…] - TYPE SOURCE SUPER_OPTIONS`.
+    const fields = line.split(" ");
+    const isWritableMount = /^rw(,|$)/.test(fields[5] ?? "");
+    const isStopped = /(^|,)(ro|emergency_ro|shutdown)(,|$)/.test(fields.at(-1)!);
+    return isWritableMount && isStopped ? [fields[0]!] : [];
+  });
+}
+
+/** A disk that answers late may only be spinning up, so that does not count. */
+function givesIoError(path: string): Promise<boolean> {
+  return withMountTimeout(path, () => readStart(path))
+    .then(() => false, (error: unknown) => (error as { code?: string }).code === "EIO");
+}
+
+/** Opens a single file, or begins to list a folder. */
+async function readStart(path: string): Promise<void> {
+  const info = await Deno.stat(path);
+  if (info.isFile) return (await Deno.open(path)).close();
+  if (!info.isDirectory) return;
+  for await (const _entry of Deno.readDir(path)) return;
+}
