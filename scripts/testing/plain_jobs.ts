@@ -81,6 +81,7 @@ const SIMULATORS = [
     short: 60,
     all: 100,
   },
+  { subject: "promises", args: ["tests/sim/control/main.ts", "--promise"], short: 8, all: 150 },
 ];
 
 export function simulationJobs(length: "short" | "long"): Job[] {

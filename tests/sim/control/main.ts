@@ -2,15 +2,17 @@
  * Simulates the whole control plane on virtual time, once for each seed. Exit status 1 on a
  * failure.
  *
- *     deno task sim-control [--seed N] [--seeds K] [--from N] [--nodes N | --data | --placement] [--jobs J]
+ *     deno task sim-control [--seed N] [--seeds K] [--from N] [--nodes N | --data | --promise | --placement] [--jobs J]
  *
- * With `--data`, the clusters are small and their services have data. With `--placement`, each
+ * With `--data`, the clusters are small and their services have data. With `--promise`, apps
+ * meet faults, and `fleet status` must have said what happens. With `--placement`, each
  * seed deploys one project on unequal machines.
  */
 import { parseArgs } from "node:util";
 import { playManyWithData, playOneWithData } from "./data/play.ts";
 import { drawControlOptions } from "./options.ts";
 import { playPlacements } from "./placement/run.ts";
+import { playPromises } from "./promise/play.ts";
 import { simulateControl } from "./simulation.ts";
 
 const { values } = parseArgs({
@@ -21,6 +23,7 @@ const { values } = parseArgs({
     from: { type: "string", default: "1" },
     nodes: { type: "string", default: "50" },
     data: { type: "boolean", default: false },
+    promise: { type: "boolean", default: false },
     placement: { type: "boolean", default: false },
     jobs: { type: "string", default: "1" },
   },
@@ -30,6 +33,8 @@ const nodes = Number(values.nodes);
 const jobs = Number(values.jobs);
 if (values.placement) {
   await playPlacements(Number(values.seed ?? values.from), values.seed ? 1 : Number(values.seeds));
+} else if (values.promise && jobs === 1) {
+  await playPromises(Number(values.seed ?? values.from), values.seed ? 1 : Number(values.seeds));
 } else if (values.seed !== undefined) {
   await (values.data ? playOneWithData : playOne)(Number(values.seed));
 } else if (jobs > 1) await playInProcesses();
@@ -89,6 +94,7 @@ async function playInProcesses(): Promise<void> {
         ...["run", "-A", "--no-check", new URL(import.meta.url).pathname],
         ...["--from", String(from + i * each), "--seeds", String(share), "--nodes", String(nodes)],
         ...(values.data ? ["--data"] : []),
+        ...(values.promise ? ["--promise"] : []),
       ],
       stdin: "null",
     }).spawn();

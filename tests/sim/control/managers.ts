@@ -24,11 +24,26 @@ import { decodeChanges } from "../../support/codec.ts";
 import { FEATURES } from "../../../src/wiring/features.ts";
 import { leadVolumes } from "../../../src/features/volumes/leader/leader_volumes.ts";
 import { leadScaling } from "../../../src/features/schedules/leader/load_scaler.ts";
+import type { Leader } from "../../../src/roles/manager/cluster_work.ts";
+import type { MachineAnswers } from "../../../src/roles/manager/lost_agents.ts";
+import { ClusterClock } from "../../../src/roles/manager/cluster_clock.ts";
 
 /** This simulation needs no certificates. */
 const NO_ROOTS = {} as ControlContext["roots"];
 /** The longest simulated delay before an entry is committed. */
 const MAX_COMMIT_MS = 15;
+
+/** The process in which a manager runs, and its machine. */
+export interface Seat {
+  readonly id: string;
+  readonly clock: Clock;
+  readonly outages: Outages;
+  /** Without a majority, a leader commits nothing. */
+  hasMajority(): boolean;
+  /** Starts the loops of features. */
+  lead(leader: Leader): void;
+  readonly machineAnswers?: MachineAnswers;
+}
 
 /**
  * Managers with real stores, writers, control loops and dispatchers. The Raft log is simulated,
@@ -39,7 +54,7 @@ export class Managers {
   readonly #clock: Clock;
   readonly #random: SeededRandom;
   readonly #log: Change[][] = [];
-  readonly #members: Member[];
+  readonly members: Member[];
   /** The state after all committed entries, for checks. */
   readonly truth = new MemoryStore(FEATURES);
   /** Set if a control loop has ended unexpectedly, or a leader has taken its state for an old one. */
@@ -71,7 +86,25 @@ export class Managers {
     this.#clock = clock;
     this.outages = new Outages(clock);
     this.#random = random;
-    this.#members = Array.from({ length: count }, (_, i) => new Member(this, `m${i + 1}`));
+    this.members = Array.from(
+      { length: count },
+      (_, i) => new Member(this, () => this.#seatApart(`m${i + 1}`)),
+    );
+  }
+
+  /** A manager that is on no node's machine, and always reaches the others. */
+  #seatApart(id: string): Seat {
+    return {
+      id,
+      clock: this.#clock,
+      outages: this.outages,
+      hasMajority: () => true,
+      lead: (leader) => {
+        leadScaling(leader);
+        if (this.hasVolumes) leadVolumes(leader);
+      },
+      ...(this.hasVolumes && { machineAnswers: async (address) => this.machineAnswers(address) }),
+    };
   }
 
   get clock(): Clock {
@@ -87,7 +120,7 @@ export class Managers {
   }
 
   get leader(): Member | undefined {
-    return this.#members.find((member) => member.leading);
+    return this.members.find((member) => member.leading);
   }
 
   get work(): DispatcherServer | undefined {
@@ -95,7 +128,7 @@ export class Managers {
   }
 
   addresses() {
-    return this.#members.map(({ id }) => ({ nodeId: id, addr: `${id}:2377` }));
+    return this.members.map(({ id }) => ({ nodeId: id, addr: `${id}:2377` }));
   }
 
   /**
@@ -104,7 +137,7 @@ export class Managers {
    */
   async elect(crashed: boolean, survive?: boolean): Promise<void> {
     const old = this.leader;
-    const others = this.#members.filter((member) => member !== old);
+    const others = this.members.filter((member) => member !== old);
     const next = others[Math.floor(this.#random.float() * others.length)]!;
     if (old) await old.lose(crashed, survive);
     this.elections++;
@@ -113,7 +146,7 @@ export class Managers {
 
   /** Makes the first member the leader. */
   start(): void {
-    this.#members[0]!.lead();
+    this.members[0]!.lead();
   }
 
   append(data: Uint8Array): number {
@@ -149,7 +182,7 @@ export class Managers {
 
   /** Managers with the entries so far, as from the snapshot of a disk. None of them leads yet. */
   copy(): Managers {
-    const copy = new Managers(this.#clock, this.#random, this.#members.length, this);
+    const copy = new Managers(this.#clock, this.#random, this.members.length, this);
     for (const changes of this.#log) copy.truth.apply(copy.#log.push(changes), changes);
     return copy;
   }
@@ -192,29 +225,45 @@ export class Managers {
   }
 
   async stop(): Promise<void> {
-    for (const member of this.#members) await member.lose(false);
+    for (const member of this.members) await member.lose(false);
   }
 }
 
-class Member implements Proposer {
-  readonly id: string;
+export class Member implements Proposer {
   readonly #all: Managers;
+  readonly #seat: () => Seat;
   #store: MemoryStore;
   #writer: Writer;
+  /** The cluster's time, as this manager's process knows it. */
+  clock!: ClusterClock;
   #group: Group | undefined;
   #work: DispatcherServer | undefined;
   #term = 0;
   #waiting: { data: Uint8Array; reject: (error: Error) => void }[] = [];
 
-  constructor(all: Managers, id: string) {
+  constructor(all: Managers, seat: () => Seat) {
     this.#all = all;
-    this.id = id;
+    this.#seat = seat;
     this.#store = all.newStore();
+    this.restart();
     this.#writer = this.#newWriter();
   }
 
+  /** Forgets what only the process knew. */
+  restart(): void {
+    this.clock = new ClusterClock(this.#seat(), this.#store);
+  }
+
   #newWriter(): Writer {
-    return new Writer({ store: this.#store, proposer: this, clock: this.#all.clock });
+    return new Writer({ store: this.#store, proposer: this, clock: this.clock });
+  }
+
+  get id(): string {
+    return this.#seat().id;
+  }
+
+  get store(): MemoryStore {
+    return this.#store;
   }
 
   get leading(): boolean {
@@ -241,12 +290,16 @@ class Member implements Proposer {
   lead(): void {
     this.catchUp();
     this.#term++;
-    const { clock, random, outages } = this.#all;
+    const { random } = this.#all;
+    const { clock } = this;
+    const { outages, lead, machineAnswers, hasMajority } = this.#seat();
     outages.noteChange({ hasLeader: true });
     const group = new Group();
     this.#group = group;
-    const writer = this.#writer;
+    const writer = this.#writer = this.#newWriter();
+    group.go("clock", (signal) => clock.lead(writer, signal));
     this.#work = startClusterWork(group, {
+      steadyMs: () => clock.steadyMs,
       store: this.#store,
       writer: this.#writer,
       clock,
@@ -262,15 +315,14 @@ class Member implements Proposer {
       hash: (text) => String(fnv32(text)),
       caDigest: () => "",
       caIssuer: () => ({ Subject: "ca", PublicKey: "key" }),
-      ...(this.#all.hasVolumes &&
-        { machineAnswers: async (address: string) => this.#all.machineAnswers(address) }),
+      confirmLead: async () => {
+        if (!hasMajority()) throw new FleetError("unavailable", "no majority answers");
+      },
+      ...(machineAnswers && { machineAnswers }),
     }, {
       nodeId: this.id,
       perform: (method, args) => this.#all.call(method, args, writer),
-      lead: (leader) => {
-        leadScaling(leader);
-        if (this.#all.hasVolumes) leadVolumes(leader);
-      },
+      lead,
     });
     group.wait().catch((error: unknown) => {
       // "unavailable" only means that this manager is no longer the leader; any other error is a
@@ -284,7 +336,7 @@ class Member implements Proposer {
   async lose(crashed: boolean, survive?: boolean): Promise<void> {
     const group = this.#group;
     if (!group) return;
-    this.#all.outages.noteChange({ hasLeader: false });
+    this.#seat().outages.noteChange({ hasLeader: false });
     this.#group = undefined;
     this.#work = undefined;
     this.#term++;
@@ -300,6 +352,7 @@ class Member implements Proposer {
     await group.stop();
     if (!crashed) return;
     this.#store = this.#all.newStore();
+    this.restart();
     this.#writer = this.#newWriter();
   }
 
@@ -312,13 +365,15 @@ class Member implements Proposer {
     return new Promise((resolve, reject) => {
       const entry = { data, reject };
       this.#waiting.push(entry);
-      this.#all.clock.after(this.#all.random.float() * MAX_COMMIT_MS, () => {
+      const commit = () => {
         if (this.#term !== term) return;
+        if (!this.#seat().hasMajority()) return void this.#all.clock.after(MAX_COMMIT_MS, commit);
         this.#waiting = this.#waiting.filter((waiting) => waiting !== entry);
         const index = this.#all.append(data);
         this.catchUp();
         resolve(index);
-      });
+      };
+      this.#all.clock.after(this.#all.random.float() * MAX_COMMIT_MS, commit);
     });
   }
 }

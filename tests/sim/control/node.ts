@@ -62,6 +62,8 @@ export class SimNode {
   readonly #managers: Managers;
   readonly #parts: Partial<AgentOptions>;
   readonly #address: string;
+  readonly #reaches: (work: LeaderWork) => boolean;
+  #closeSession: () => void = () => {};
   #agent: Agent | undefined;
   #busy: Promise<void> = Promise.resolve();
 
@@ -76,6 +78,8 @@ export class SimNode {
       weather: Weather;
       /** The machine's IP address. */
       address?: string;
+      /** Whether the network has a path to this leader's machine. By default it has. */
+      reaches?: (work: LeaderWork) => boolean;
       /** The engine of a machine that was a node before. */
       executor?: FakeExecutor;
       /** The levels that it advertises. Without them, it counts as a node of 0.1.0. */
@@ -92,6 +96,7 @@ export class SimNode {
     this.#managers = managers;
     this.#address = options.address ?? "10.0.0.1";
     this.#parts = options.parts ?? {};
+    this.#reaches = (work) => this.connected && (options.reaches?.(work) ?? true);
     const executor = this.executor = options.executor ?? new FakeExecutor();
     executor.description = {
       Hostname: id,
@@ -121,6 +126,16 @@ export class SimNode {
 
   get running(): boolean {
     return this.#agent !== undefined;
+  }
+
+  /** Undefined while the agent does not run. */
+  get agent(): Agent | undefined {
+    return this.#agent;
+  }
+
+  /** Ends the session, as a manager's own agent does when Raft has elected another leader. */
+  leaveLeader(): void {
+    this.#closeSession();
   }
 
   start(): void {
@@ -169,13 +184,14 @@ export class SimNode {
   async #open(signal: AbortSignal): Promise<OpenSession> {
     await sleep(this.#clock, 1 + this.#random.float() * 20, signal);
     const { work } = this.#managers;
-    if (!this.connected || !work) {
+    if (!work || !this.#reaches(work)) {
       throw new FleetError("unavailable", "no leader can be reached");
     }
     if (this.#parts.leases && !this.#managers.truth.get("node", this.id)) {
       throw new FleetError("forbidden", removedSentence(this.id));
     }
-    const ends = link(this.#linkClock, this.#random, this.id, () => this.connected);
+    const ends = link(this.#linkClock, this.#random, this.id, () => this.#reaches(work));
+    this.#closeSession = () => ends.agent.cancel();
     ends.agent.onMessage = (message) => {
       if ((message as FromDispatcher).type === "assignments") this.assignedBy = work;
     };
@@ -198,10 +214,11 @@ export class SimNode {
   }
 
   async #openExchange(work: LeaderWork, requestId: string): Promise<BulkStream> {
-    if (!this.connected || work !== this.#managers.work) {
+    if (!this.#reaches(work) || work !== this.#managers.work) {
       throw new FleetError("unavailable", "the leader cannot be reached");
     }
-    const { agent, manager } = link(this.#linkClock, this.#random, this.id, () => this.connected);
+    const reachable = () => this.#reaches(work);
+    const { agent, manager } = link(this.#linkClock, this.#random, this.id, reachable);
     manager.meta = { requestId };
     const { peer, signal } = manager;
     const close = () => manager.cancel();

@@ -26,7 +26,7 @@ export interface Saved extends Snapshot {
 }
 
 /** The parts of a machine that its answers need. */
-interface Host {
+export interface Host {
   readonly name: string;
   readonly disk: Disk;
   readonly executor: FakeExecutor;

@@ -20,11 +20,20 @@ export const LEADER_METHODS: readonly ControlMethod[] = [
   "volume.job-ended",
 ];
 
+export const SIMULATED_WITH_PROMISES: readonly ControlMethod[] = [
+  "stack.operate",
+  "stack.deploy-safely",
+  "update.progress",
+  "stack.move",
+  "stack.backup",
+  "stack.job-progress",
+  "stack.job-ended",
+];
+
 /** These methods cannot touch tasks or data. */
 export const REASONS: Readonly<Record<string, readonly string[]>> = {
-  "gives data the same copies and failovers as volume.update": [
-    "stack.standby",
-  ],
+  "tests/sim/control/promise gives its apps standbys": ["stack.standby"],
+  "tests/sim/control/promise has them among its jobs": SIMULATED_WITH_PROMISES,
   "changes only who may join or log in": [
     "token.create",
     "token.revoke",
@@ -89,7 +98,6 @@ export const REASONS: Readonly<Record<string, readonly string[]>> = {
   ],
   "changes services with their own methods; tests/sim/control/stacks simulates the rest": [
     "stack.write",
-    "stack.operate",
     "stack.cancel",
     "stack.conclude",
     "stack.standby-node",
@@ -104,9 +112,7 @@ export const REASONS: Readonly<Record<string, readonly string[]>> = {
     ],
   "tests/scenario/updates/safe_update_test.ts has a new leader at each point, and a lab has power cuts":
     [
-      "stack.deploy-safely",
       "update.begin",
-      "update.progress",
       "update.roll-back",
       "update.schedule",
       "update.set",
@@ -116,13 +122,9 @@ export const REASONS: Readonly<Record<string, readonly string[]>> = {
   ],
   "joins the simulated moves, backups and restores; deno task faults databases has it on real engines":
     [
-      "stack.backup",
       "stack.restore",
-      "stack.move",
       "stack.cancel-job",
       "stack.cancel-move",
-      "stack.job-ended",
-      "stack.job-progress",
       "stack.plan-backups",
     ],
   "only writes an entry of the audit log": ["stack.download", "stack.restore-path"],

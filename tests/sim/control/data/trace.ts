@@ -3,7 +3,7 @@ import type { Applied } from "../../../../src/model/view.ts";
 import type { World } from "./world.ts";
 
 /** Adds the store's changes of tasks, nodes and volumes to the events of a run. */
-export function traceStore(world: World): void {
+export function traceStore(world: Pick<World, "managers" | "trace">): void {
   const last = new Map<string, string>();
   world.managers.truth.onApply((changes) => {
     for (const change of changes) {

@@ -1,0 +1,81 @@
+/** A machine's answers to node calls: those of `data/answers.ts`, and those of safe updates. */
+import { FleetError } from "../../../../src/base/errors.ts";
+import type { HttpAnswer } from "../../../../src/base/http/answer.ts";
+import { resultLines } from "../../../../src/base/http/result_lines.ts";
+import { BACKUP_CALLS } from "../../../../src/features/volumes/backups/model/backup_calls.ts";
+import { DATA_CALLS } from "../../../../src/features/volumes/model/data_calls.ts";
+import { decodeArgs } from "../../../../src/model/calls/node_call.ts";
+import { answer } from "../data/answers.ts";
+import type { Host } from "../data/answers.ts";
+import type { Machine } from "./machine.ts";
+
+const ANSWERS: Readonly<Record<string, (machine: Machine, query: URLSearchParams) => unknown>> = {
+  "backup-record": () => "record",
+  "backup-stacks": () => [],
+  "checkpoint": checkpoint,
+  "checkpoint-room": () => null,
+  "data-mounts": () => null,
+  "data-users": () => [],
+  "detached-mounts": () => [],
+  "moved-expire": () => null,
+  "update-image": () => [],
+  "update-log": () => "cannot start",
+  "update-ports": () => ({ Listening: [], Exposed: [] }),
+};
+
+/** The calls that fail on a dead disk. */
+const ON_DATA =
+  /^(data-(offer|fetch|replace|fingerprint|leave)|volume-(flush|adopt)|backup-|checkpoint)/;
+
+export function answerOf(machine: Machine, address: string, signal: AbortSignal): HttpAnswer {
+  const [call = "", rest = ""] = address.split("?");
+  const query = new URLSearchParams(rest);
+  if (machine.hasDeadDisk && ON_DATA.test(call)) {
+    return resultLines(() => Promise.reject(new Error("Input/output error")));
+  }
+  if (call === "data-replace") stageCheckpoint(machine, query);
+  const act = ANSWERS[call];
+  return act
+    ? resultLines(async () => act(machine, query))
+    : answer(hostOf(machine), address, signal);
+}
+
+/** The machine in a world in which only those machines are reachable that it reaches. */
+function hostOf(machine: Machine): Host {
+  const { world } = machine;
+  const machines = world.machines.map((other): Host =>
+    Object.create(other, {
+      isReachable: { get: () => other.hasAgent && world.reaches(machine, other) },
+    })
+  );
+  const { time, random, snapshots } = world;
+  const fail = (sentence: string) => world.fail(sentence);
+  const trace = (line: string) => world.trace(line);
+  return Object.create(machine, {
+    world: { value: { time, random, snapshots, machines, fail, trace } },
+  });
+}
+
+function checkpoint({ disk, checkpoints }: Machine, query: URLSearchParams): null {
+  const { step, request: { at, names } } = decodeArgs(DATA_CALLS.checkpoint, query);
+  for (const name of names) {
+    const key = `${at} ${name}`;
+    if (step === "finish") checkpoints.set(key, disk.dirs.get(name)?.history);
+    if (step === "drop") checkpoints.delete(key);
+    if (step === "check" && !checkpoints.has(key)) {
+      throw new FleetError("not-found", "the checkpoint was deleted");
+    }
+  }
+  return null;
+}
+
+/** Makes a checkpoint the received data, which the shared answer then puts in place. */
+function stageCheckpoint({ disk, checkpoints }: Machine, query: URLSearchParams): void {
+  const { request: { at, parts } } = decodeArgs(BACKUP_CALLS["data-replace"], query);
+  for (const { name, version } of parts) {
+    const key = `incoming ${name}`;
+    if (!checkpoints.has(`${version} ${name}`) || disk.adopted.get(key) === at) continue;
+    disk.received.set(key, checkpoints.get(`${version} ${name}`));
+    disk.adopted.delete(key);
+  }
+}

@@ -1,0 +1,242 @@
+/** What happens to the machines, and what must follow from it. All is well before each event. */
+import type { Machine } from "./machine.ts";
+import type { Person } from "./person.ts";
+import {
+  allowFailovers,
+  allowReportedLosses,
+  checkAutomatic,
+  checkCommands,
+  isRunning,
+  promisesAbout,
+} from "./promises.ts";
+import type { Promised } from "./promises.ts";
+import { replaceMachine } from "./repair.ts";
+import type { World } from "./world.ts";
+
+export interface Event {
+  readonly weight: number;
+  /** Whether a job can be under way when it begins. */
+  readonly meetsJobs?: true;
+  readonly happen: (person: Person) => Promise<void>;
+}
+
+/** Longer than every failover and every interval between copies. */
+const A_WHILE_MS = 240_000;
+/** After a power cut of the house, the managers wait this long for a slow boot. */
+const SLOW_BOOT_MS = 5 * 60_000;
+/** A node needs this long to be sure that its disk is dead. */
+const DISK_NOTICE_MS = 30_000;
+
+export const EVENTS: Readonly<Record<string, Event>> = {
+  "nothing": { weight: 1, happen: nothingHappens },
+  "power cut": { weight: 8, meetsJobs: true, happen: powerCut },
+  "power cut of the first machine": {
+    weight: 1,
+    happen: (person) => powerCut(person, person.world.machines[0]),
+  },
+  "short power cut": { weight: 2, meetsJobs: true, happen: shortPowerCut },
+  "machine dies for good": { weight: 2, meetsJobs: true, happen: deathForGood },
+  "cable is pulled": { weight: 3, meetsJobs: true, happen: cableIsPulled },
+  "partial split": { weight: 2, meetsJobs: true, happen: partialSplit },
+  "agent crashes": { weight: 1, meetsJobs: true, happen: agentCrashes },
+  "data disk dies": { weight: 3, happen: dataDiskDies },
+  "boot without Docker's disk": { weight: 2, happen: bootWithoutDisk },
+  "shutdown": { weight: 3, meetsJobs: true, happen: shutdown },
+  "drain": { weight: 2, meetsJobs: true, happen: drain },
+  "stop, then a power cut": { weight: 1, happen: stopThenPowerCut },
+  "the others shut down": { weight: 2, happen: othersShutDown },
+  "all shut down": { weight: 2, happen: allShutDown },
+  "power cut of the house": { weight: 3, happen: housePowerCut },
+};
+
+/** Mostly a machine with an app. */
+function victim(world: World): Machine {
+  const busy = world.machines.filter(({ disk }) => disk.programs.size > 0);
+  return world.pick(busy.length > 0 && world.chance(0.85) ? busy : world.machines);
+}
+
+const othersOf = (world: World, machine: Machine): Machine[] =>
+  world.machines.filter((other) => other !== machine);
+
+async function readPromises(person: Person, machine: Machine): Promise<Promised[]> {
+  return promisesAbout(person.world, await person.status(), machine);
+}
+
+/** Returns a check that the programs of these machines have run ever since. */
+function watchPrograms(world: World, machines: readonly Machine[]): () => void {
+  const programs = machines.flatMap(({ disk }) => [...disk.programs.values()]);
+  return () => {
+    const ended = programs.find(({ endedMs }) => endedMs !== undefined);
+    world.expect(!ended, `${ended?.slot} on ${ended?.machine} was stopped without a need`);
+  };
+}
+
+/** Only the clocks step. No program stops, and no promise changes. */
+async function nothingHappens(person: Person): Promise<void> {
+  const { world } = person;
+  const checkUndisturbed = watchPrograms(world, world.machines);
+  const readLines = async () => {
+    const status = await person.status();
+    return world.machines.flatMap((machine) => promisesAbout(world, status, machine))
+      .map(({ words }) => words).join("; ");
+  };
+  const before = await readLines();
+  for (let passedMs = 0; passedMs < A_WHILE_MS; passedMs += 20_000) {
+    await world.pass(20_000);
+    const lines = await readLines();
+    world.expect(lines === before, `the promise has changed from "${before}" to "${lines}"`);
+  }
+  checkUndisturbed();
+}
+
+async function powerCut(person: Person, machine = victim(person.world)): Promise<void> {
+  const { world } = person;
+  const promises = await readPromises(person, machine);
+  await world.passWhile(machine.losePower());
+  await checkAutomatic(world, promises, machine);
+  await checkCommands(person, promises, machine);
+}
+
+/** The machine is back at any point of the failover. */
+async function shortPowerCut(person: Person): Promise<void> {
+  const { world } = person;
+  const machine = victim(world);
+  allowFailovers(world, await readPromises(person, machine));
+  await world.passWhile(machine.losePower());
+  await world.pass(world.random.float() * 80_000);
+}
+
+async function deathForGood(person: Person): Promise<void> {
+  const { world } = person;
+  const machine = victim(world);
+  await powerCut(person, machine);
+  await world.pass(A_WHILE_MS);
+  if (othersOf(world, machine).some((other) => world.quorum.hasLeader(other))) {
+    await replaceMachine(person, machine);
+  }
+}
+
+async function cableIsPulled(person: Person): Promise<void> {
+  const { world } = person;
+  const machine = victim(world);
+  const promises = await readPromises(person, machine);
+  world.cut(machine, othersOf(world, machine));
+  await checkAutomatic(world, promises, machine, { isCutOff: true });
+}
+
+/** Two machines cannot hear each other. An app may fail over, and runs in any case. */
+async function partialSplit(person: Person): Promise<void> {
+  const { world } = person;
+  const machine = victim(world);
+  const other = world.pick(othersOf(world, machine));
+  for (const each of [machine, other]) {
+    allowFailovers(world, await readPromises(person, each), { isCutOff: true });
+  }
+  world.cut(machine, [other]);
+  await world.pass(A_WHILE_MS);
+}
+
+/** Its containers run on, so no copy may take over. */
+async function agentCrashes({ world }: Person): Promise<void> {
+  const machine = victim(world);
+  // Behind NAT, nothing shows that the machine is still there. The manual names this limit.
+  if (world.isBehindNat(machine)) return;
+  world.trace(`the agent of ${machine.name} crashes`);
+  await world.passWhile(machine.stopAgent());
+  await world.pass(world.random.float() * A_WHILE_MS);
+}
+
+async function dataDiskDies(person: Person): Promise<void> {
+  const { world } = person;
+  const machine = victim(world);
+  const promises = (await readPromises(person, machine))
+    .filter(({ outlook }) => "Loss" in outlook && outlook.Loss);
+  allowReportedLosses(world, promises);
+  machine.loseDataDisk();
+  await checkAutomatic(world, promises, machine, { delayMs: DISK_NOTICE_MS });
+  await checkCommands(person, promises, machine);
+}
+
+/** The data is still on its disk, so only an automatic failover may give writes up. */
+async function bootWithoutDisk(person: Person): Promise<void> {
+  const { world } = person;
+  const machine = victim(world);
+  allowReportedLosses(world, await readPromises(person, machine));
+  await world.passWhile(machine.losePower());
+  machine.unmountDockerDisk();
+  machine.boot();
+  await world.pass(A_WHILE_MS);
+  await world.passWhile(machine.shutDown());
+  machine.mountDockerDisk();
+}
+
+async function shutdown({ world }: Person): Promise<void> {
+  await world.passWhile(victim(world).shutDown());
+  await world.pass(world.random.float() * A_WHILE_MS);
+}
+
+async function drain(person: Person): Promise<void> {
+  const { world } = person;
+  const machine = victim(world);
+  await person.changeNode(machine, { Availability: "drain" });
+  await world.pass(world.random.float() * A_WHILE_MS);
+  await person.changeNode(machine, { Availability: "active" });
+}
+
+async function stopThenPowerCut(person: Person): Promise<void> {
+  const { world } = person;
+  const app = world.pick(world.options.apps);
+  const machine = world.machine(world.programsOf(app.name)[0]!.machine);
+  const others = (await readPromises(person, machine)).filter((promised) => promised.app !== app);
+  await person.operate(app.name, "stop");
+  await world.passUntil(A_WHILE_MS, () => world.programsOf(app.name).length === 0);
+  await world.pass(world.random.float() * 10_000);
+  allowFailovers(world, others);
+  await world.passWhile(machine.losePower());
+  await world.pass(A_WHILE_MS);
+  machine.boot();
+  await world.pass(60_000);
+  await person.operate(app.name, "start");
+}
+
+/** The machine that stays on keeps its apps running. */
+async function othersShutDown({ world }: Person): Promise<void> {
+  const machine = victim(world);
+  const checkUndisturbed = watchPrograms(world, [machine]);
+  await shutDownInAnyOrder(world, othersOf(world, machine));
+  await world.pass(A_WHILE_MS);
+  checkUndisturbed();
+}
+
+/** No write is lost, however long one machine stays off. */
+async function allShutDown({ world }: Person): Promise<void> {
+  await shutDownInAnyOrder(world, world.machines);
+  await world.pass(A_WHILE_MS);
+  for (const machine of othersOf(world, world.pick(world.machines))) machine.boot();
+  await world.pass(SLOW_BOOT_MS + A_WHILE_MS);
+}
+
+async function shutDownInAnyOrder(world: World, machines: readonly Machine[]): Promise<void> {
+  const longestPauseMs = world.pick([0, 10_000, 120_000]);
+  const shutdowns: Promise<void>[] = [];
+  for (const machine of world.shuffled(machines)) {
+    shutdowns.push(machine.shutDown());
+    await world.pass(world.random.float() * longestPauseMs);
+  }
+  await world.passWhile(Promise.all(shutdowns));
+}
+
+/** One machine stays dead. Its apps wait for a slow boot, and then start as promised. */
+async function housePowerCut(person: Person): Promise<void> {
+  const { world } = person;
+  const dead = victim(world);
+  const promises = (await readPromises(person, dead))
+    .filter(({ outlook }) => outlook.Kind === "fails-over");
+  await world.passWhile(Promise.all(world.machines.map((machine) => machine.losePower())));
+  await world.pass(A_WHILE_MS);
+  for (const machine of othersOf(world, dead)) machine.boot();
+  await world.pass(SLOW_BOOT_MS);
+  const early = promises.find(({ app }) => isRunning(world, app));
+  world.expect(!early, `${early?.app.name} has not waited for a slow boot`);
+  await checkAutomatic(world, promises, dead);
+}

@@ -1,0 +1,61 @@
+/** Simulates the cases that once ended otherwise than `fleet status` had said. */
+import assert from "node:assert/strict";
+import { SIMULATED_WITH_PROMISES } from "../data/methods.ts";
+import { JOBS } from "./jobs.ts";
+import type { AppOptions, PromiseOptions } from "./options.ts";
+import { simulatePromises } from "./run.ts";
+
+const SHOP: AppOptions = { name: "shop", home: 0, data: "volume", gibibytes: 0, standby: {} };
+const THREE_MANAGERS: PromiseOptions = {
+  seed: 1,
+  machines: 3,
+  managers: 3,
+  hasNat: false,
+  hasWrongClocks: false,
+  apps: [SHOP],
+  length: 1,
+  jobs: [],
+};
+
+const CASES: Readonly<Record<string, Partial<PromiseOptions>>> = {
+  "a dead data disk fails over": { apps: [{ ...SHOP, data: "both" }], events: ["data disk dies"] },
+  "a death during a safe update runs the old version from the standby": {
+    jobs: ["safe update in its trial"],
+    events: ["power cut"],
+  },
+  "a boot without Docker's disk obeys --failover 0": {
+    apps: [{ ...SHOP, standby: { TakeOverMs: 0 } }],
+    events: ["boot without Docker's disk"],
+  },
+  "two standbys do not count on the same memory": {
+    apps: [
+      { name: "wiki", home: 1, data: "volume", gibibytes: 4, standby: undefined },
+      { name: "photos", home: 2, data: "volume", gibibytes: 0, standby: undefined },
+      { ...SHOP, gibibytes: 3 },
+      { ...SHOP, name: "mail", gibibytes: 1 },
+      { ...SHOP, name: "notes", gibibytes: 3 },
+    ],
+    events: ["power cut of the first machine"],
+  },
+  "a router that answers prevents no failover": {
+    managers: 1,
+    hasNat: true,
+    apps: [{ ...SHOP, home: 2 }],
+    events: ["power cut"],
+  },
+  "apps run on while the other machines shut down": { events: ["the others shut down"] },
+  "a power cut of the house ends with a failover": { events: ["power cut of the house"] },
+  "a shutdown of all machines loses nothing": { events: ["all shut down"] },
+};
+
+for (const [name, options] of Object.entries(CASES)) {
+  Deno.test(`promises: ${name}`, async () => {
+    const { failure } = await simulatePromises({ ...THREE_MANAGERS, ...options });
+    assert.equal(failure, undefined);
+  });
+}
+
+Deno.test("promises: the jobs have the methods that the simulation of data leaves to them", () => {
+  const ofJobs = Object.values(JOBS).flatMap(({ methods }) => methods);
+  assert.deepEqual(ofJobs.toSorted(), SIMULATED_WITH_PROMISES.toSorted());
+});

@@ -1,0 +1,141 @@
+/** Reads what `fleet status` promises before a fault, and checks afterwards that it has happened. */
+import type {
+  AppStatus,
+  ClusterStatus,
+  Outlook,
+} from "../../../../src/features/stacks/status/model/app_status.ts";
+import { MAX_NAMED_MACHINES } from "../../../../src/features/stacks/status/model/app_status.ts";
+import { outlookWords } from "../../../../src/features/stacks/status/model/words.ts";
+import type { Machine } from "./machine.ts";
+import type { AppOptions } from "./options.ts";
+import { servicesOf } from "./person.ts";
+import type { Person } from "./person.ts";
+import { Refusal } from "./terminal.ts";
+import type { World } from "./world.ts";
+
+/** A person needs this long to notice a loss. It is longer than any failover of the runs. */
+const NOTICED_AFTER_MS = 170_000;
+/** After a command that has worked, the app must run within this time. */
+const COMMAND_MS = 60_000;
+
+/** What the status has said about an app and one machine. */
+export interface Promised {
+  readonly app: AppOptions;
+  readonly status: AppStatus;
+  readonly outlook: Outlook;
+  /** The line of `fleet status`. */
+  readonly words: string;
+}
+
+export function promisesAbout(world: World, status: ClusterStatus, machine: Machine): Promised[] {
+  return status.Apps.flatMap((appStatus) => {
+    const outlook = appStatus.IfMachineDies.find(({ Machine }) => Machine === machine.name);
+    if (!outlook) return [];
+    const app = world.options.apps.find(({ name }) => name === appStatus.Name)!;
+    const { text } = outlookWords(appStatus, outlook, Date.parse(status.At));
+    const words = `${app.name}, if ${machine.name} dies: ${text}`;
+    world.trace(words);
+    return [{ app, status: appStatus, outlook, words }];
+  });
+}
+
+/** The machines on which the app runs, apart from `lost`. Empty unless all its services run. */
+export function machinesOf(world: World, app: AppOptions, lost?: Machine): string[] {
+  const programs = world.programsOf(app.name).filter(({ machine }) => machine !== lost?.name);
+  const runs = (name: string) => programs.some(({ service }) => service === name);
+  return servicesOf(app).every(runs) ? [...new Set(programs.map(({ machine }) => machine))] : [];
+}
+
+export const isRunning = (world: World, app: AppOptions): boolean =>
+  machinesOf(world, app).length > 0;
+
+/** How much worse than a power cut another kind of loss may be. */
+export interface Allowance {
+  readonly delayMs?: number;
+  /** Set if the lost machine writes on until its lease ends. */
+  readonly isCutOff?: true;
+}
+
+/** For an event after which an app may or may not fail over by itself. */
+export function allowFailovers(
+  world: World,
+  promises: readonly Promised[],
+  { isCutOff }: Allowance = {},
+): void {
+  for (const promised of promises) {
+    const { app, outlook } = promised;
+    if (outlook.Kind !== "fails-over") continue;
+    world.writes.allowLoss(app.name, promisedLossMs(promised) + (isCutOff ? outlook.AfterMs : 0));
+  }
+}
+
+/** A machine that lives reports its lost data itself, so a failover needs no third machine. */
+export function allowReportedLosses(world: World, promises: readonly Promised[]): void {
+  for (const promised of promises) {
+    const { name, standby } = promised.app;
+    if (standby?.TakeOverMs !== 0) world.writes.allowLoss(name, promisedLossMs(promised));
+  }
+}
+
+function promisedLossMs({ outlook }: Promised): number {
+  if (!("Loss" in outlook) || !outlook.Loss) return 0;
+  return outlook.Loss.IsGrowing ? Infinity : outlook.Loss.UpToMs;
+}
+
+/** Call this at the moment of the loss. Apps that need no person must run in time. */
+export async function checkAutomatic(
+  world: World,
+  promises: readonly Promised[],
+  lost: Machine,
+  allowance: Allowance = {},
+): Promise<void> {
+  allowFailovers(world, promises, allowance);
+  const fromMs = world.time.now() + (allowance.delayMs ?? 0);
+  const open = new Map<Promised, number>();
+  for (const promised of promises) {
+    if ("AfterMs" in promised.outlook) open.set(promised, fromMs + promised.outlook.AfterMs);
+  }
+  await world.passUntil(Infinity, () => {
+    for (const [promised, dueMs] of open) {
+      const hasStarted = isOnPromisedMachine(world, promised, lost);
+      if (hasStarted) open.delete(promised);
+      world.expect(hasStarted || world.time.now() < dueMs, `it is late: ${promised.words}`);
+    }
+    return open.size === 0;
+  });
+}
+
+/** Apps that need a person wait for the named command, and run after it. */
+export async function checkCommands(
+  person: Person,
+  promises: readonly Promised[],
+  lost: Machine,
+): Promise<void> {
+  const { world } = person;
+  const waiting = promises.filter(({ outlook }) => outlook.Kind === "needs-person");
+  if (waiting.length > 0) await world.pass(NOTICED_AFTER_MS);
+  for (const promised of waiting) {
+    const { app, outlook, words } = promised;
+    if (outlook.Kind !== "needs-person") continue;
+    world.writes.allowLoss(app.name, promisedLossMs(promised));
+    await person.type(outlook.Command).catch((error: unknown) => {
+      if (!(error instanceof Refusal)) throw error;
+      world.expect(false, `the command is refused (${error.message}): ${words}`);
+    });
+    const runs = await world.passUntil(
+      COMMAND_MS,
+      () => isOnPromisedMachine(world, promised, lost),
+    );
+    world.expect(runs, `the command does not help: ${words}`);
+  }
+}
+
+/** False while the app does not run. It fails the run if the app runs on another machine. */
+function isOnPromisedMachine(world: World, promised: Promised, lost: Machine): boolean {
+  const { app, status, outlook, words } = promised;
+  const machines = machinesOf(world, app, lost);
+  if (!("To" in outlook) || outlook.To.length === MAX_NAMED_MACHINES) return machines.length > 0;
+  const named = [...outlook.To, ...status.Machines];
+  world.expect(machines.every((name) => named.includes(name)), `it runs on ${machines}: ${words}`);
+  return machines.length > 0;
+}
