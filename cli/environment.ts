@@ -132,7 +132,18 @@ export interface NewEntries {
   /** Whether the path is free, has this entry already, or has something else. */
   compareEntry(path: string, entry: PackedEntry): Promise<"missing" | "same" | "other">;
   /** Creates entries by their paths, and the folders above them. @throws if a path is taken */
-  createEntries(entries: ReadonlyMap<string, PackedEntry>): Promise<void>;
+  createEntries(
+    entries: ReadonlyMap<string, PackedEntry>,
+    options?: { readonly keepsOwners?: boolean },
+  ): Promise<void>;
+  /** Whether this user can create a private file that the user `uid` can read. */
+  canCreateFor(uid: number): boolean;
+  /** What has the path, without following a link there. */
+  kindAt(path: string): Promise<PackedEntry["kind"] | "other" | "missing">;
+  /** Moves a file or a link to the free path `kept`. */
+  setAside(path: string, kept: string): Promise<void>;
+  /** Changes a file in place, after it has copied the old content to the free path `kept`. */
+  rewriteFile(path: string, bytes: Uint8Array, kept: string): Promise<void>;
 }
 
 /** Destination and command of an `ssh` login. */
@@ -163,7 +174,7 @@ export interface CliEnvironment extends FileEnvironment, BuildEnvironment {
    * @throws when it cannot be written
    */
   replaceFile(path: string, bytes: Uint8Array, mode?: number | "same"): Promise<void>;
-  /** Loads the code that creates files, folders and links without replacing any. */
+  /** Loads the code that creates files, folders and links without losing any. */
   newEntries(): Promise<NewEntries>;
   /**
    * Unpacks a tar archive with one top entry as `folder/name`, and replaces nothing. Returns the

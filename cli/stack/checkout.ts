@@ -11,35 +11,44 @@ import { ago } from "../render/text.ts";
 import { defineVerb } from "../verb.ts";
 import { checkoutEntries, isMark } from "./checkout_entries.ts";
 import type { Entries } from "./checkout_entries.ts";
+import { writeOwnFolder } from "./checkout_own_folder.ts";
 
 export const verb = defineVerb({
   define: (command) =>
     command.argument("<stack>", "Name")
       .argument("[folder]", "Folder for the files (default the stack's name)")
+      .flag("-y, --yes", "Do not ask before files of the project's own folder are replaced")
       .addHelpText(
         "after",
-        "\nWrites the compose files, .env, secrets and mounted files, and replaces no file. The app's data stays\n" +
-          "where it is, and fleet up in the folder keeps using it. For administrators only.",
+        "\nWrites the compose files, .env, secrets and mounted files. The app's data stays where it is, and\n" +
+          "fleet up in the folder keeps using it. The project's own folder is brought up to date, and keeps the\n" +
+          "replaced files in .fleet-replaced. In any other folder, no file is replaced. For administrators only.",
       )
       .examples("fleet stack checkout shop", "fleet stack checkout shop ~/apps/shop"),
-  async run({ client, env, print, warn }, [stack = "", given = stack]) {
+  async run(context, [stack = "", given = stack], { yes }) {
+    const { client, env, print, warn } = context;
     const home = env.variable("HOME") ?? "/root";
     const folder = cleanPath(absolutePath(given, { folder: env.cwd(), home }));
-    const body = { FolderName: folder.split("/").at(-1) };
+    const body = { FolderName: folder.split("/").at(-1), Folder: folder };
     const path = `/fleet/stacks/${segment(stack)}/checkout`;
     const checkout = await client.post<Checkout>(path, { body });
 
-    const missing = await missingEntries(env, checkout, { folder, given });
-    const { createEntries } = await env.newEntries();
-    await createEntries(missing);
+    const { Mark, Time, Author, Notes, Project, Command, Own } = checkout;
+    // Files from a deployer go only into a new folder, and are never mounted in place.
+    const own = checkout.IsTrusted ? Own : undefined;
+    if (own) await writeOwnFolder(context, checkout, own, yes);
+    else {
+      const missing = await missingEntries(env, checkout, { folder, given });
+      await (await env.newEntries()).createEntries(missing);
+    }
 
-    const { Mark, Time, Author, Notes, Project, Command } = checkout;
     const version = `version ${Mark.Version}, deployed ${
       ago(Time, env.now()).toLowerCase()
     } by ${Author}`;
     print(printableLine(`Checked out ${stack} into ${given}: ${version}`));
     for (const note of Notes) warn(printableLine(`Note: ${note}`));
-    const project = Project ? `${given}/${Project}` : given;
+    const isProject = Project === "" || (own !== undefined && own.Root !== folder);
+    const project = isProject ? given : `${given}/${Project}`;
     print(printableLine(`To deploy it: cd ${shellWord(project)} && ${Command}`));
   },
 });
@@ -71,7 +80,7 @@ async function missingEntries(
     if (state === "other") others.push(name);
     hasOwnFiles ||= state !== "missing" && entry.kind === "file";
   }
-  // The mark of a checkout would end the mounts of the folder's own files.
+  // Here, a mark would end the mounts of the folder's own files. Managers before 0.7.0 name no `Own`.
   if (folder === checkout.From && hasOwnFiles && [...missing.keys()].some(isMark)) {
     throw refusal(`${given} is the project's own folder`);
   }

@@ -10,7 +10,7 @@ export type Entries = Map<string, PackedEntry>;
 const ABOUT = "Written by fleet stack checkout. Keep this file: with it, paths such as ./data " +
   "mean the data that the app has in the cluster, and not new folders here.";
 
-const joined = (...paths: string[]): string => paths.filter(Boolean).join("/");
+export const joined = (...paths: string[]): string => paths.filter(Boolean).join("/");
 
 export const isMark = (path: string): boolean => path.split("/").at(-1) === CHECKOUT_FILE;
 

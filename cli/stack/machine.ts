@@ -38,8 +38,8 @@ export async function thisMachine(
     for (const image of same) Logins[image] = login;
   }
   const { Paths = unsent } = Folder;
-  // A checkout has none of the app's data, so it counts as a folder on a machine outside the cluster.
-  if (Folder.CheckedOut !== undefined) {
+  // Such a checkout lacks the app's data, so it counts as a folder on a machine outside the cluster.
+  if (input.isCheckoutElsewhere) {
     checkNoNodePaths(unsent);
     return { ...Folder, Logins };
   }

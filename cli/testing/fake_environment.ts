@@ -114,6 +114,10 @@ export class FakeEnvironment implements CliEnvironment {
   newEntries(): Promise<NewEntries> {
     return Promise.resolve({
       compareEntry: () => Promise.resolve("missing"),
+      kindAt: () => Promise.resolve("missing"),
+      canCreateFor: () => true,
+      setAside: () => Promise.reject(new Error("no file exists")),
+      rewriteFile: () => Promise.reject(new Error("no file exists")),
       createEntries: async (entries) => {
         for (const [path, { bytes }] of entries) await this.replaceFile(path, bytes);
       },

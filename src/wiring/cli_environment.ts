@@ -52,10 +52,7 @@ export function cliEnvironment(build: BuildInfo): CliEnvironment {
       Deno.hostname() === hostname &&
       Deno.networkInterfaces().some((one) => one.address === address),
     replaceFile,
-    newEntries: async () => {
-      const { compareEntry, createEntries } = await import("../adapters/host/new_entries.ts");
-      return { compareEntry, createEntries };
-    },
+    newEntries: () => import("../adapters/host/new_entries.ts"),
     saveArchive: async (...args) => {
       const { saveArchive } = await import("../adapters/host/save_archive.ts");
       return await saveArchive(...args);

@@ -7,6 +7,7 @@ import {
   MAX_PACKED_MIB,
   MIB,
   pack,
+  REPLACED_FOLDER,
 } from "../../model/project_files/packed_files.ts";
 import type { PackedEntry } from "../../model/project_files/packed_files.ts";
 
@@ -101,7 +102,9 @@ function* walk(root: string, one: Listed): Generator<Listed, undefined> {
   yield one;
   if (!one.info.isDirectory) return;
   const names = Iterator.from(Deno.readDirSync(`${root}/${one.path}`)).map(({ name }) => name)
-    .filter((name) => name !== ".git" && name !== CHECKOUT_FILE).take(MAX_PACKED_ENTRIES).toArray()
+    .filter((name) => ![".git", CHECKOUT_FILE, REPLACED_FOLDER].includes(name)).take(
+      MAX_PACKED_ENTRIES,
+    ).toArray()
     .sort();
   for (const name of names) {
     const path = one.path === "" ? name : `${one.path}/${name}`;

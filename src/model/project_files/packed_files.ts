@@ -22,6 +22,8 @@ export const PART_CHARS = 640 * 1024;
 export const PACKED_LABEL = "io.fleet.file";
 /** The file that marks a folder of `fleet stack checkout`. It is never packed. */
 export const CHECKOUT_FILE = ".fleet-checkout";
+/** The folder in which that command keeps the files that it has replaced. It is never packed. */
+export const REPLACED_FOLDER = ".fleet-replaced";
 const PACKED_PREFIX = "/.fleet-files/";
 
 export interface PackedEntry {

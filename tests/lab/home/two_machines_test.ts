@@ -92,6 +92,15 @@ Deno.test("of two managers, the survivor takes an app and its project over", (t)
       await say(h1, "fleet stack home");
       assert.equal(await h1.read(`${cwd}/data/rows`), "row\nnewer\n");
     });
+
+    await t.step("its own folder gets the newer files, which are mounted in place", async () => {
+      const said = await say(h1, `cd ${cwd}; fleet stack checkout --yes shop .; fleet up`);
+      assert.match(said, /replaces html\/index/);
+      assert.doesNotMatch(said, /would undo/);
+      assert.equal(await exec(h1, "shop_web cat /html/index"), "second\n");
+      await say(h1, `echo third >${cwd}/html/index`);
+      assert.equal(await exec(h1, "shop_web cat /html/index"), "third\n");
+    });
   }));
 
 Deno.test("of three machines, a person takes over an app whose volumes have copies", () =>

@@ -1,6 +1,7 @@
 /** `fleet stack checkout`, and `fleet up` from a folder that a newer deployment has left behind. */
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
+import { matchingOriginals } from "../../../src/model/project_files/originals.ts";
 import { needing } from "../../support/needs.ts";
 import { type Files, World } from "./world.ts";
 
@@ -105,7 +106,85 @@ Deno.test("a checkout replaces no file, and can be repeated", async () => {
   await checkOut(world);
   await checkOut(world);
   assert.match(await world.refused("stack checkout shop app.env"), /app\.env is no folder/);
-  assert.match(await world.refused("stack checkout shop ."), /is the project's own folder/);
+});
+
+const own = ({ root }: World, name: string) => Deno.readTextFileSync(`${root}/shop/${name}`);
+const originals = (world: World) => world.store.byName("service", "shop_app")!.Originals;
+const mountedInPlace = (world: World) =>
+  matchingOriginals(originals(world), world.container("app")).map(({ Target }) => Target).sort();
+
+Deno.test("a checkout brings the project's own folder up to date, and keeps what it replaces", async () => {
+  await using world = await deployed({ ...SHOP, ".env": "A=5\nUNUSED=1\n", "conf/old.conf": "x" });
+  const inPlace = mountedInPlace(world);
+  assert.doesNotMatch(await world.fleet("stack checkout shop ."), /replaces|removes/);
+  await checkOut(world);
+  const newer = { "conf/site.conf": "listen 81\n", "conf/new.conf": "y", "secrets/key": "new" };
+  world.write({ ...newer, ".env": text(world, ".env").replace("A=5", "A=6") }, "copy");
+  Deno.removeSync(`${world.root}/copy/conf/old.conf`);
+  await world.fleet("up", COPY);
+  const { ino } = Deno.statSync(`${world.root}/shop/secrets/key`);
+
+  assert.match(await world.refused("stack checkout shop ."), /replaces conf\/site.conf.*--yes/s);
+  assert.equal(own(world, "conf/site.conf"), "listen 80\n");
+  const said = await world.fleet("stack checkout --yes shop .");
+  assert.match(said, /removes conf\/old.conf/);
+  for (const [name, content] of Object.entries(newer)) assert.equal(own(world, name), content);
+  assert.match(own(world, ".env"), /^A=.?6.*^UNUSED=.?1/ms);
+  assert.equal(own(world, "data/rows"), "precious");
+  assert.equal(Deno.statSync(`${world.root}/shop/secrets/key`).ino, ino);
+  assert(!existsSync(`${world.root}/shop/.fleet-checkout`));
+  const [, kept] = /kept in (\S+)/.exec(said)!;
+  assert.equal(Deno.readTextFileSync(`${kept}/conf/site.conf`), "listen 80\n");
+  assert.equal(Deno.readTextFileSync(`${kept}/conf/old.conf`), "x");
+
+  assert.doesNotMatch(await world.fleet("up"), /would undo/);
+  assert.deepEqual(mountedInPlace(world), inPlace);
+  assert.doesNotMatch(await world.fleet("stack checkout shop ."), /replaces|removes/);
+});
+
+Deno.test("a checkout at the project's old path mounts its files in place again", async () => {
+  await using world = await deployed();
+  const inPlace = mountedInPlace(world);
+  assert(inPlace.includes("/conf"));
+  await checkOut(world);
+  world.write({ "app.env": "B=3\n" }, "copy");
+  await world.fleet("up", COPY);
+  assert.deepEqual(mountedInPlace(world), []);
+  const { mode } = Deno.statSync(`${world.root}/shop/secrets/key`);
+  Deno.removeSync(`${world.root}/shop`, { recursive: true });
+  await world.fleet("stack checkout shop", { at: "" });
+  await world.fleet("up");
+  assert.deepEqual(mountedInPlace(world), inPlace);
+  assert.equal(Deno.statSync(`${world.root}/shop/secrets/key`).mode, mode);
+  assert.equal(world.mount("app", "/data")!.Source, `${world.root}/shop/data`);
+});
+
+Deno.test("a checkout that has deployed does not become the project's own folder", async () => {
+  await using world = await deployed();
+  await checkOut(world);
+  world.write({ "app.env": "B=3\n" }, "copy");
+  await world.fleet("up", COPY);
+  Deno.removeSync(`${world.root}/copy`, { recursive: true });
+  await checkOut(world);
+  await world.fleet("down", COPY);
+  await world.fleet("up", COPY);
+  assert.equal(world.mount("app", "/data")!.Source, `${world.root}/shop/data`);
+});
+
+Deno.test("the own folder gets its files beside it, and nothing through a link", async () => {
+  const mounts = 'volumes: ["../conf:/conf:ro", "./certs:/certs:ro"]';
+  await using world = await deployed({
+    "compose.yaml": app(mounts),
+    "../conf/a": "1",
+    "certs/pem": "old",
+  });
+  world.write({ a: "other" }, "conf");
+  world.write({ pem: "renewed" }, "live");
+  Deno.removeSync(`${world.root}/shop/certs`, { recursive: true });
+  Deno.symlinkSync("../live", `${world.root}/shop/certs`);
+  assert.match(await world.fleet("stack checkout --yes shop ."), /cd \. .*certs is a link/s);
+  assert.equal(own(world, "../conf/a"), "1");
+  assert.equal(own(world, "certs/pem"), "renewed");
 });
 
 Deno.test("only administrators get a checkout, and a deployer's files only in a new folder", async () => {

@@ -3,8 +3,9 @@
  * the app's data, so a file in it marks it as a checkout. With that mark, `./data` keeps meaning the
  * data that the app has, and not a new folder in the checkout.
  */
-import { map, obj, str, uint } from "../../../model/json.ts";
+import { map, obj, opt, str, uint } from "../../../model/json.ts";
 import type { Infer } from "../../../model/json.ts";
+import type { PathAccess } from "./stack.ts";
 
 /** The content of the file that marks a checkout. */
 export const CheckoutMark = obj({
@@ -13,6 +14,8 @@ export const CheckoutMark = obj({
   Version: uint,
   /** `HOME` and `PWD` as that version had them. Paths that are made of them must not change. */
   Variables: map(str),
+  /** Set if it was written at the project's own path. While it stays there, it mounts in place. */
+  OwnPath: opt(str),
 });
 export type CheckoutMark = Infer<typeof CheckoutMark>;
 
@@ -36,4 +39,23 @@ export interface Checkout {
   readonly Notes: readonly string[];
   /** The command that deploys the checkout, such as `fleet up`. */
   readonly Command: string;
+  /** Set if the client's folder is the project's own. */
+  readonly Own?: OwnFolder;
+}
+
+/**
+ * A folder from which the stack was deployed, and in which paths such as `./data` are the app's
+ * data. The lists have paths in the checkout.
+ */
+export interface OwnFolder {
+  /** The absolute path of the checkout. With a `Project`, it is above the project's folder. */
+  readonly Root: string;
+  /** The app's data, which a checkout never touches. */
+  readonly DataPaths: readonly string[];
+  /** The files that older versions had in the mounted folders, and that the newest lacks. */
+  readonly Dropped: readonly string[];
+  /** The owners and modes that the files had in this folder. */
+  readonly Access: readonly PathAccess[];
+  /** Whether the cluster has one merged text in place of the person's files. */
+  readonly IsMerged: boolean;
 }

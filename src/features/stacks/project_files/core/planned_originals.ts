@@ -26,7 +26,7 @@ interface Project {
   readonly binds: readonly PlannedBind[];
   /** The node that has the project's folder. */
   readonly NodeID: string;
-  readonly Folder: { readonly Path: string; readonly Home: string };
+  readonly Folder: { readonly Path: string; readonly Home: string; readonly CheckedOut?: number };
 }
 
 /**
@@ -68,7 +68,10 @@ function plannedForService(
   const Files = originalFiles(project, key, copied.map((bind) => bind.use));
   if (Files.length === 0 && !current?.Originals) return undefined;
   const originals = { NodeID: project.NodeID, Files };
-  return beginsOnCopies(view, current, spec) ? { ...originals, NeedsReadable: true } : originals;
+  // A checkout may have given a private file another owner than the container expects.
+  const needsReadable = project.Folder.CheckedOut !== undefined ||
+    beginsOnCopies(view, current, spec);
+  return needsReadable ? { ...originals, NeedsReadable: true } : originals;
 }
 
 /**

@@ -43,6 +43,8 @@ export interface StackInput {
   readonly inactive: readonly string[];
   /** In a checkout, the services whose build sources are missing. They keep their images. */
   readonly unbuilt: readonly string[];
+  /** Whether the folder is a checkout elsewhere than at the project's own path. */
+  readonly isCheckoutElsewhere: boolean;
   /** The mounted paths that the request lacks. By Swarm's rules, they are paths on the nodes. */
   readonly unsent: readonly ProjectPath[];
   /** The absolute paths of the compose files (none for standard input) and of the last env file. */
@@ -137,6 +139,7 @@ export async function readUncheckedInput(
     lookup: read.lookup,
     inactive: read.inactive ?? [],
     unbuilt,
+    isCheckoutElsewhere: mark !== undefined && mark.OwnPath !== read.folder,
     unsent: sendsPaths ? [] : mounted,
     paths: pathsOfFiles(project, flags),
     readAgain: (env) => readStackInput({ env, warn() {} }, stack, providers.laterFlags),

@@ -10,6 +10,7 @@ import type { StackFile } from "../../../../../core/stack/stack_file.ts";
 import type { Checkout, CheckoutMark } from "../../../../stacks/model/checkout.ts";
 import type { StackState } from "../../model/stack_backup.ts";
 import type { ProjectItem } from "../model/project_folder.ts";
+import { ownFolder } from "./own_folder.ts";
 import { projectItems } from "./project_items.ts";
 import { isWithin, outsideData } from "./project_plan.ts";
 import { isTrusted } from "./project_trust.ts";
@@ -25,6 +26,8 @@ interface CheckoutRequest {
   readonly inactive: readonly string[];
   /** The name of the folder that gets the files. Compose names a project after its folder. */
   readonly folderName: string;
+  /** The absolute path of that folder, if the client has told it. */
+  readonly folder?: string | undefined;
 }
 
 export function planCheckout(view: View, request: CheckoutRequest): Checkout {
@@ -38,13 +41,15 @@ export function planCheckout(view: View, request: CheckoutRequest): Checkout {
   const { items: all, command } = projectItems(project);
   const items = outsideData(view, state, all);
   const inside = items.filter(({ path }) => isWithin(path, root));
+  const projectPath = pathBelow(root, Folder.Path);
+  const Own = request.folder && ownFolder(view, project, request.folder, projectPath);
   return {
     Mark: markOf(project),
     Time: version.Time,
     Author: version.Author,
     From: version.Folder?.Path ?? "",
     IsTrusted: isTrusted(view, stack, state),
-    Project: pathBelow(root, Folder.Path),
+    Project: projectPath,
     Items: inside.map(({ path, packed }) => ({ Path: pathBelow(root, path), Packed: packed })),
     Notes: [
       ...pathNotes(project, inside),
@@ -53,6 +58,7 @@ export function planCheckout(view: View, request: CheckoutRequest): Checkout {
       ...originNotes(project),
     ],
     Command: command,
+    ...(Own && { Own }),
   };
 }
 

@@ -7,8 +7,11 @@ import { checkStackName } from "../../../../../core/stack/naming.ts";
 import { obj, opt, str } from "../../../../../model/json.ts";
 import { stateOf } from "../core/stack_state.ts";
 
-/** `FolderName` is the name of the folder that gets the files, by default the stack's. */
-const CheckoutBody = obj({ FolderName: opt(str) });
+/**
+ * `FolderName` is the name of the folder that gets the files, by default the stack's. `Folder` is
+ * its absolute path, by which the manager recognizes the project's own folder.
+ */
+const CheckoutBody = obj({ FolderName: opt(str), Folder: opt(str) });
 
 export const checkoutRoute: Route = route(
   "POST /fleet/stacks/:stack/checkout",
@@ -31,7 +34,8 @@ export const checkoutRoute: Route = route(
       const { readProject } = reader ??
         await import("../../../../../core/stack/load/pasted_project.ts");
       const { file, inactive = [] } = await readProject(stack, state.Version, NO_NEEDS);
-      const request = { stack, state, file, inactive, folderName: body.FolderName ?? stack };
+      const { FolderName: folderName = stack, Folder: folder } = body;
+      const request = { stack, state, file, inactive, folderName, folder };
       const { value } = await backend.read((view) => planCheckout(view, request), signal);
       return c.json(value);
     },
