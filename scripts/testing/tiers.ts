@@ -59,6 +59,8 @@ const RELEASE_TESTS: readonly string[] = [
   "home/alarms",
   // CI has these rules in the simulator.
   "home/placement",
+  // CI has the status in tests/scenario/stacks/status_test.ts.
+  "home/grown_cluster",
   // CI has the rules in tests/scenario/stacks/homecoming_test.ts, and real moves in volumes.
   "home/homecoming",
   // CI has the verdicts in tests/scenario/updates/trial_test.ts, and real ones in stacks/safe_update.

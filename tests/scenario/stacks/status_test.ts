@@ -253,6 +253,29 @@ Deno.test("an app whose image only its machine stores stays down", async () => {
   assert.match(shop.outlook, /^runs on/);
 });
 
+Deno.test("an image that may be only in the machine's engine is a condition, until it is stored", async () => {
+  const Digest = `sha256:${"1".repeat(64)}`;
+  const cases = [
+    {
+      Image: `mine:1@${Digest}`,
+      Name: "docker.io/library/mine",
+      Tags: [`engine-${"1".repeat(32)}`],
+    },
+    { Image: "mine:1", Name: "mine", Tags: ["1"] },
+  ];
+  for (const { Image, ...stored } of cases) {
+    const shop = await Shop.start([], {}, { TaskTemplate: { ContainerSpec: { Image } } });
+    shop.updateNode(
+      "n1",
+      (node) => ({ ...node, Description: { ...node.Description, Images: {} } }),
+    );
+    assert.match(shop.outlook, /^runs on .*, but only if that machine has or can pull mine:1$/);
+    const image = { ...stored, ID: "i", Digest, Blobs: [], Manifests: [], MediaType: "", Size: 1 };
+    shop.write((tx) => tx.create("image", { ...image, Nodes: ["n1", "n2"] }));
+    assert.equal(shop.outlook, "runs on n2 or n3 after 30 s");
+  }
+});
+
 Deno.test("replicas on one machine are named, and spread ones keep running", async () => {
   const shop = await Shop.start([], {}, { Mode: { Replicated: { Replicas: 3 } } });
   assert.equal(shop.doctor[0], "replicas-crowded: all 3 replicas of shop_app run on n1");

@@ -59,6 +59,13 @@ export class ImageCopies {
   start(group: Group): void {
     const { store, clock } = this.#options;
     const unsubscribe = store.onApply(() => this.#check(group), ["image", "node"]);
+    let readyNodes = 0;
+    // A node that has joined may need an image that so far only one engine has.
+    const unsubscribeNodes = store.onApply(() => {
+      const before = readyNodes;
+      readyNodes = [...store.all("node")].filter(({ Status }) => Status.State === "ready").length;
+      if (readyNodes > before) void this.#options.fetchMissing(group.signal);
+    }, ["node"]);
     let cancel = () => {};
     const regularly = () => {
       void this.#options.forget();
@@ -68,6 +75,7 @@ export class ImageCopies {
     };
     group.signal.addEventListener("abort", () => {
       unsubscribe();
+      unsubscribeNodes();
       cancel();
       this.#hasEnded = true;
       this.#wake();

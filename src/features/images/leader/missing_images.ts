@@ -8,6 +8,8 @@ import type { View } from "../../../model/view.ts";
  * because the layers do not fit on the disk.
  */
 const RETRY_MS = 6 * 3_600_000;
+/** An engine has no rate limit, and its node may have been away at the last attempt. */
+const ENGINE_RETRY_MS = 5 * 60_000;
 
 export interface MissingImagesOptions {
   readonly store: View;
@@ -28,6 +30,8 @@ export class MissingImages {
   readonly #options: MissingImagesOptions;
   /** The earliest time of the next attempt for each missing image (milliseconds since 1970). */
   readonly #dueMs = new Map<string, number>();
+  /** The same for the attempts to get an image from an engine. */
+  readonly #engineDueMs = new Map<string, number>();
   #isRunning = false;
 
   constructor(options: MissingImagesOptions) {
@@ -41,7 +45,7 @@ export class MissingImages {
   async fetch(signal: AbortSignal): Promise<void> {
     if (this.#isRunning) return;
     this.#isRunning = true;
-    const { store, clock, fetch, storeFromEngine } = this.#options;
+    const { store, fetch, storeFromEngine } = this.#options;
     try {
       const missing = missingImages(store);
       // A check of a stored index has its own key, so that it does not delay the fetch after a loss.
@@ -51,14 +55,26 @@ export class MissingImages {
         ) => [missing.has(image) ? image : `parts of ${image}`, { image, auth }]),
       );
       for (const key of this.#dueMs.keys()) if (!work.has(key)) this.#dueMs.delete(key);
+      for (const key of this.#engineDueMs.keys()) {
+        if (!missing.has(key)) this.#engineDueMs.delete(key);
+      }
       for (const [key, { image, auth }] of work) {
-        if (signal.aborted || (this.#dueMs.get(key) ?? 0) > clock.now()) continue;
-        this.#dueMs.set(key, clock.now() + RETRY_MS);
-        await fetch(image, auth);
-        if (missingImages(store).has(image)) await storeFromEngine(image, signal);
+        if (signal.aborted) return;
+        if (this.#beginAttempt(this.#dueMs, key, RETRY_MS)) await fetch(image, auth);
+        const asksEngine = missing.has(image) &&
+          this.#beginAttempt(this.#engineDueMs, image, ENGINE_RETRY_MS);
+        if (asksEngine && missingImages(store).has(image)) await storeFromEngine(image, signal);
       }
     } finally {
       this.#isRunning = false;
     }
+  }
+
+  /** Returns false if no attempt is due. Otherwise it notes when the next one is. */
+  #beginAttempt(dueMs: Map<string, number>, key: string, retryMs: number): boolean {
+    const nowMs = this.#options.clock.now();
+    if ((dueMs.get(key) ?? 0) > nowMs) return false;
+    dueMs.set(key, nowMs + retryMs);
+    return true;
   }
 }

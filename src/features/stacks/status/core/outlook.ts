@@ -13,13 +13,14 @@ import { nameOfNode } from "../../../../core/data/waits/phrases.ts";
 import { mayMove } from "../../../../core/orchestrator/restart.ts";
 import { fitOfApp, misfitText } from "../../../../core/scheduler/fit.ts";
 import { isScratch } from "../../../../model/data/task_data.ts";
+import { withoutDigest } from "../../../../model/images/image_digest.ts";
 import { nodeName } from "../../../../model/nodes/node.ts";
 import type { Node } from "../../../../model/nodes/node.ts";
 import { projectOf } from "../../../../model/stacks/project_home.ts";
 import { standbyNodeOf } from "../../../../model/stacks/standby.ts";
 import type { Task } from "../../../../model/tasks/task.ts";
 import type { View } from "../../../../model/view.ts";
-import { hasImageElsewhere } from "../../../images/model/image_elsewhere.ts";
+import { hasImageElsewhere, imageWithout } from "../../../images/model/image_elsewhere.ts";
 import { MAX_NAMED_MACHINES } from "../model/app_status.ts";
 import type { Fate, Loss, Obstacle } from "../model/app_status.ts";
 import { serviceName } from "./apps.ts";
@@ -77,7 +78,25 @@ export function fateOfApp(
     : fatesWithoutData(withStandbyOnly(death, app, others), others);
   // Of two equal fates the first is told, and a task with data explains more.
   const fate = [...ofData, ...ofOthers].sort(worstFirst).reduce(joined);
-  return death.managers === "one-of-two" ? withoutLeader(app, fate) : fate;
+  if (death.managers === "one-of-two") return withoutLeader(app, fate);
+  return withImageCondition(death, app, lost, fate);
+}
+
+/** Names an image that the other machine may fail to get. A standby has its own check of the images. */
+function withImageCondition(
+  { view, deadId }: Death,
+  app: App,
+  lost: readonly Task[],
+  fate: Fate,
+): Fate {
+  if (fate.Kind !== "moves" && fate.Kind !== "fails-over") return fate;
+  if (app.kind === "stack" && standbyNodeOf(view, app.name)) return fate;
+  // A node without a store of images gives the cluster no copies, so a missing copy shows nothing.
+  if (!view.get("node", deadId)?.Description?.Images) return fate;
+  const unproven = lost.map(({ ServiceID = "" }) => view.get("service", ServiceID)!)
+    .find((service) => imageWithout(view, service, deadId) === "unproven");
+  const image = unproven?.Spec.TaskTemplate?.ContainerSpec?.Image;
+  return image ? { ...fate, IfPulled: withoutDigest(image) } : fate;
 }
 
 /** The second of two managers moves nothing until a person lets it continue alone. */

@@ -114,13 +114,20 @@ export type Fate =
   /** Other replicas go on. */
   | { readonly Kind: "keeps-running"; readonly On: readonly string[] }
   /** It needs no data of the machine, and starts on one of `To`. */
-  | { readonly Kind: "moves"; readonly To: readonly string[]; readonly AfterMs: number }
+  | {
+    readonly Kind: "moves";
+    readonly To: readonly string[];
+    readonly AfterMs: number;
+    /** An image of which the cluster has no copy, and which no registry is known to serve. */
+    readonly IfPulled?: string;
+  }
   /** It starts from its standby copy by itself. */
   | {
     readonly Kind: "fails-over";
     readonly To: readonly string[];
     readonly AfterMs: number;
     readonly Loss: Loss;
+    readonly IfPulled?: string;
   }
   /** It starts when a person types `Command`. An app without data has no `Loss`. */
   | {

@@ -71,12 +71,13 @@ export function outlookWords(app: AppStatus, outlook: Outlook, nowMs: number): W
       return { tone: "ok", text: `keeps running on ${machinesText(outlook.On, ", ")}` };
     case "moves": {
       const machine = machinesText(outlook.To, " or ");
-      return { tone: "ok", text: `runs on ${machine} after ${limitText(outlook.AfterMs)}` };
+      const text = `runs on ${machine} after ${limitText(outlook.AfterMs)}`;
+      return withCondition({ tone: "ok", text }, outlook.IfPulled);
     }
     case "fails-over": {
       const start = `runs on ${outlook.To.join(" and ")} after ${limitText(outlook.AfterMs)}`;
       const tone = outlook.Loss.IsGrowing ? "busy" : "ok";
-      return { tone, text: `${start}, ${lossText(outlook.Loss)}` };
+      return withCondition({ tone, text: `${start}, ${lossText(outlook.Loss)}` }, outlook.IfPulled);
     }
     case "needs-person": {
       const wait = `stays down until you type "${outlook.Command}"`;
@@ -98,6 +99,11 @@ export function outlookWords(app: AppStatus, outlook: Outlook, nowMs: number): W
       return { tone: app.HasUnprotectedData ? "bad" : "busy", text };
     }
   }
+}
+
+function withCondition(words: Words, image: string | undefined): Words {
+  if (image === undefined) return words;
+  return { tone: "busy", text: `${words.text}, but only if that machine has or can pull ${image}` };
 }
 
 function machinesText(names: readonly string[], separator: ", " | " or "): string {
