@@ -52,7 +52,11 @@ export function cliEnvironment(build: BuildInfo): CliEnvironment {
       Deno.hostname() === hostname &&
       Deno.networkInterfaces().some((one) => one.address === address),
     replaceFile,
-    newEntries: () => import("../adapters/host/new_entries.ts"),
+    newEntries: async () => {
+      const { canCreateFor, compareEntry, createEntries, kindAt, rewriteFile, setAside } =
+        await import("../adapters/host/new_entries.ts");
+      return { canCreateFor, compareEntry, createEntries, kindAt, rewriteFile, setAside };
+    },
     saveArchive: async (...args) => {
       const { saveArchive } = await import("../adapters/host/save_archive.ts");
       return await saveArchive(...args);

@@ -8,6 +8,7 @@ import type { ProjectPath } from "../../../../core/stack/project_files/project_p
 import type { StackFile } from "../../../../core/stack/stack_file.ts";
 import type { View } from "../../../../model/view.ts";
 import type { Source, Version } from "../../model/stack.ts";
+import { contentOf } from "../../versions/model/stack_lookups.ts";
 
 /** What a version of the stack records of one path. */
 export type KeptPath = NonNullable<NonNullable<Source["Folder"]>["Paths"]>[number];
@@ -42,22 +43,6 @@ function fromKeptPath(view: View, version: Version, path: KeptPath): ProjectPath
     ...(path.Relative && { relative: path.Relative }),
     ...(packed && { packed }),
   };
-}
-
-/**
- * Joins the data of a version's secrets with these names. It finds them by their ids, because a
- * name can be reused. The result is empty without names, and undefined if a secret is gone.
- */
-export function contentOf(
-  view: View,
-  version: Version,
-  names: readonly string[],
-): string | undefined {
-  const pieces = names.map((name) => {
-    const file = version.Parts?.Files.find(({ Kind, Name }) => Kind === "secret" && Name === name);
-    return view.get("secret", file?.ID ?? "")?.Spec.Data;
-  });
-  return pieces.includes(undefined) ? undefined : pieces.join("");
 }
 
 export const lostFile = (version: Version, path: string): FleetError =>

@@ -7,7 +7,7 @@ import type { View } from "../../../../model/view.ts";
 import { hasRun, historyOf } from "../../versions/core/history.ts";
 import { droppedFilesWarning } from "./dropped_files.ts";
 import type { PlannedBind } from "./planned_bind.ts";
-import { contentOf } from "./kept_paths.ts";
+import { contentOf } from "../../versions/model/stack_lookups.ts";
 
 /** A warning if the new content lacks or replaces files that were sent before. */
 export function droppedFiles(view: View, stack: string, bind: PlannedBind): string | undefined {

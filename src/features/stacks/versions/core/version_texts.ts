@@ -5,7 +5,7 @@
 import { unpack } from "../../../../model/project_files/packed_files.ts";
 import type { View } from "../../../../model/view.ts";
 import type { Source, Version } from "../../model/stack.ts";
-import { contentOf } from "../../project_files/core/kept_paths.ts";
+import { contentOf } from "../model/stack_lookups.ts";
 
 export type Texts = ReadonlyMap<string, string>;
 

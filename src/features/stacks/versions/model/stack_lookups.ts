@@ -60,6 +60,28 @@ export const storedVersion = (
   number: number,
 ): Version | undefined => view.get("version", recordId(stack, number));
 
+/**
+ * Joins the data of a version's secrets with these names. It finds them by their ids, because a
+ * name can be reused. The result is empty without names, and undefined if a secret is gone.
+ */
+export function contentOf(
+  view: View,
+  version: Version,
+  names: readonly string[],
+): string | undefined {
+  const pieces = names.map((name) => {
+    const file = version.Parts?.Files.find(({ Kind, Name }) => Kind === "secret" && Name === name);
+    return view.get("secret", file?.ID ?? "")?.Spec.Data;
+  });
+  return pieces.includes(undefined) ? undefined : pieces.join("");
+}
+
+/** The stack's stored versions, newest first. */
+export const storedVersions = (view: View, stack: string): Version[] =>
+  [...view.all("version")].filter(({ Stack }) => Stack === stack).sort((a, b) =>
+    b.Number - a.Number
+  );
+
 export const deploymentOf = (
   view: View,
   stack: string,

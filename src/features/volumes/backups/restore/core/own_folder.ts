@@ -8,8 +8,7 @@ import { unpack } from "../../../../../model/project_files/packed_files.ts";
 import type { View } from "../../../../../model/view.ts";
 import type { OwnFolder } from "../../../../stacks/model/checkout.ts";
 import type { Version } from "../../../../stacks/model/stack.ts";
-import { contentOf } from "../../../../stacks/project_files/core/kept_paths.ts";
-import { historyOf } from "../../../../stacks/versions/core/history.ts";
+import { contentOf, storedVersions } from "../../../../stacks/versions/model/stack_lookups.ts";
 import { isWithin } from "./project_plan.ts";
 import type { Project } from "./stored_project.ts";
 
@@ -23,7 +22,7 @@ export function ownFolder(
   given: string,
   projectPath: string,
 ): OwnFolder | undefined {
-  const versions = historyOf(view, project.stack).map(({ version }) => version);
+  const versions = storedVersions(view, project.stack);
   const ending = projectPath && `/${projectPath}`;
   const folder = [given, given + ending]
     .find((path) => path.endsWith(ending) && isOwnPath(project, versions, path));
