@@ -52,23 +52,28 @@ export const verb = defineVerb({
       Ago: ago(entry.Time, now),
     }));
     const isTable = !flags.format || flags.format.startsWith("table");
-    show(env, renderList(SHAPE, isTable ? rows.map(readable) : rows, flags));
+    // A terminal has one clock for all of fleet's times, also for those inside the sentences.
+    const clock = env.stdout.isTTY ? utcTime : localTime;
+    show(env, renderList(SHAPE, isTable ? rows.map((row) => readable(row, clock)) : rows, flags));
   },
 });
 
-function readable<Row extends Omit<HistoryEntry, "Apps"> & { App: string }>(row: Row) {
+function readable<Row extends Omit<HistoryEntry, "Apps"> & { App: string }>(
+  row: Row,
+  clock: (time: string) => string,
+) {
   const [first = "", ...more] = row.App.split(",");
-  const until = localTime(row.Until) === localTime(row.Time)
-    ? ""
-    : ` (last at ${localTime(row.Until)})`;
+  const until = clock(row.Until) === clock(row.Time) ? "" : ` (last at ${clock(row.Until)})`;
   // A node's entry can concern dozens of apps, which would widen the column for all rows.
-  return more.length === 0 ? { ...row, Local: localTime(row.Time), Text: row.Sentence + until } : {
+  return more.length === 0 ? { ...row, Local: clock(row.Time), Text: row.Sentence + until } : {
     ...row,
-    Local: localTime(row.Time),
+    Local: clock(row.Time),
     App: `${more.length + 1} apps`,
     Text: `${row.Sentence} (${[first, ...more].join(", ")})`,
   };
 }
+
+const utcTime = (time: string): string => `${time.slice(0, 19).replace("T", " ")} UTC`;
 
 function localTime(time: string): string {
   const date = new Date(time);

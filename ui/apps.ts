@@ -10,16 +10,17 @@ import type { Finding } from "../src/features/stacks/verdict/model/finding.ts";
 import type { ServiceUpdates } from "../src/features/updates/newer_images/model/outdated.ts";
 import type { ListedVolume } from "../src/features/volumes/inventory/model/volume_list.ts";
 import { portUrl } from "../src/model/ports/port_url.ts";
-import type { Problem } from "../src/model/problem.ts";
+import { hasOutage, isAboutApp, STATE_WORDS } from "../src/model/app_words.ts";
+import type { AppState, AppVerdict } from "../src/model/app_verdict.ts";
+import type { Problem, ProblemList } from "../src/model/problem.ts";
 import { PROXY_NAME } from "../src/model/domains/proxy_folder.ts";
 import { ago } from "./format.ts";
 import { isStuck, jobsOf, leadingJob, onlyReads } from "./jobs.ts";
 import type { StackRow } from "./stack_rows.ts";
-import { isAbout, jobState, serviceState, state, WARNING } from "./states.ts";
+import { jobState, ROLLING_BACK, state, UPDATING, WARNING } from "./states.ts";
 import type { State } from "./states.ts";
 import type { Store } from "./store.ts";
 import { meshOf } from "../src/model/ports/node_mesh.ts";
-import { dataTitle } from "../src/model/data/data_title.ts";
 
 export interface App extends StackRow {
   /** `stack/NAME` or `service/ID`, as in the links to its page and its logs. */
@@ -39,39 +40,39 @@ export interface App extends StackRow {
 export function listApps(
   store: Store,
   allStacks: readonly StackRow[],
-  allProblems: readonly Problem[],
+  list: Pick<ProblemList, "Problems" | "Apps">,
   allVolumes: readonly ListedVolume[],
   allJobs: readonly ListedJob[],
 ): App[] {
   const stacks = allStacks.map((stack) => ({ ...stack, path: `stack/${stack.name}` }));
   const single = store.list("service").filter(({ stack, name }) => !stack && name !== PROXY_NAME)
     .map((one) => ({ name: one.name, services: [one], path: `service/${one.id}` }));
-  const serious = allProblems.filter(({ Severity }) => Severity !== "notice");
+  const serious = list.Problems.filter(({ Severity }) => Severity !== "notice");
   const uses = Map.groupBy(
     allVolumes.flatMap((volume) =>
       [...volume.Slots ?? [], ...volume.Tasks].map((slot) => ({ slot, volume }))
     ),
     ({ slot }) => slot.slice(0, slot.lastIndexOf(".")),
   );
+  const verdicts = new Map(
+    list.Apps?.map((verdict) => [`${verdict.Kind}/${verdict.Name}`, verdict]),
+  );
   return [...stacks, ...single].map((app: StackRow & Pick<App, "path">) => {
+    const isStack = app.path.startsWith("stack/");
+    const verdict = verdicts.get(isStack ? app.path : `service/${app.name}`);
     const used = app.services.flatMap(({ name }) => uses.get(name) ?? []);
     const volumes = [...new Set(used.map(({ volume }) => volume))];
-    const subjects = new Set([
-      ...volumes.flatMap(({ Name }) => [`volume ${Name}`, dataTitle(Name)]),
-      ...app.services.flatMap(({ urls }) => urls.map((url) => `domain ${withoutScheme(url)}`)),
-    ]);
+    // A stack without services has no verdict.
     const problems = serious.filter((problem) =>
-      subjects.has(problem.Subject) || `${problem.Page}/`.startsWith(`#/${app.path}/`) ||
-      app.services.some((service) => isAbout(problem, service))
+      verdict && isAboutApp(verdict, problem) || `${problem.Page}/`.startsWith(`#/${app.path}/`)
     );
-    const jobs = app.path.startsWith("stack/")
+    const jobs = isStack
       ? jobsOf(allJobs, app.name)
       : allJobs.filter(({ Names }) => volumes.some(({ Name }) => Names?.includes(Name)));
-    const states = app.services.map((one) =>
-      serviceState(one, store.count(one.id), problems, jobs)
-    );
-    const newest = app.kept?.Versions[0]?.Result;
-    const whole = withJobs(appState(states, problems, volumes, newest), jobs);
+    const judged = app.services.length > 0
+      ? appState(verdict)
+      : stateWithoutServices(app.kept?.Versions[0]?.Result, problems);
+    const whole = withJobs(judged, jobs);
     return { ...app, volumes, problems, jobs, state: whole, isResting: rests(whole, app.services) };
   });
 }
@@ -79,10 +80,12 @@ export function listApps(
 /** A job that changes an app names its state. It hides a failure only if it is the way back. */
 export function withJobs(whole: State, jobs: readonly ListedJob[]): State {
   const job = leadingJob(jobs);
-  if (!job || onlyReads(job)) return whole;
+  if (!job) return whole;
+  // A backup can stop the app for a moment.
+  if (onlyReads(job)) return PASSING.includes(whole) ? jobState(job) : whole;
   if (isStuck(job)) return state("bad", "Stuck");
   const goesBack = job.Undoes || job.Kind === "restore" || job.Kind === "rollback";
-  const saysMore = whole.tone === "bad" || whole.label === "Rolling back";
+  const saysMore = whole.tone === "bad" || whole === ROLLING_BACK;
   return saysMore && !goesBack ? whole : jobState(job);
 }
 
@@ -107,32 +110,34 @@ export function whereabouts(store: Store, { services, volumes }: App): string {
   return names && `on ${names}`;
 }
 
-export function appState(
-  services: readonly State[],
-  problems: readonly Problem[],
-  volumes: readonly ListedVolume[],
-  newest?: DeploymentResult,
-): State {
-  if (
-    volumes.some(({ Missing }) => Missing) || problems.some(({ Kind }) => Kind === "volume-data")
-  ) return state("bad", "Data missing");
-  const first = (wanted: State["tone"]) => services.find(({ tone }) => tone === wanted);
-  const worst = first("bad") ?? first("busy");
-  if (worst) {
-    return worst.label === "Down" && first("ok") ? state("bad", "Partly down") : worst;
-  }
-  if (problems.length > 0) return WARNING;
-  const stopped = services.find(({ label }) => label === "Stopped");
-  if (stopped && first("ok")) return state("idle", "Partly stopped");
-  return first("ok") ?? stopped ?? services[0] ?? stateWithoutServices(newest);
-}
-
+/** One object for each state, labelled as `fleet status` labels it. */
+const STATES = Object.fromEntries(
+  Object.entries(STATE_WORDS).map(([name, { tone }]) => [
+    name,
+    state(tone, name[0]!.toUpperCase() + name.slice(1).replace("-", " ")),
+  ]),
+) as Record<AppState, State>;
+const PASSING = [STATES.stopping, STATES.waiting, STATES.starting];
+const NOT_JUDGED = state("idle", "Not known yet");
 const TAKEN_DOWN = state("idle", "Taken down");
 
+/** Words the managers' verdict. It is missing until their list of problems has a new app. */
+export function appState(verdict: AppVerdict | undefined): State {
+  if (!verdict) return NOT_JUDGED;
+  const judged = STATES[verdict.State];
+  if (hasOutage(verdict)) return judged;
+  if (verdict.Rollout) return verdict.Rollout === "updating" ? UPDATING : ROLLING_BACK;
+  return verdict.Problems.length > 0 && judged.tone !== "busy" ? WARNING : judged;
+}
+
 /** A deployment that was not aborted has left services, so a person has removed them since. */
-function stateWithoutServices(newest: DeploymentResult | undefined): State {
+export function stateWithoutServices(
+  newest: DeploymentResult | undefined,
+  problems: readonly Problem[],
+): State {
   if (newest === "deploying") return state("busy", "Deploying");
-  return newest === "aborted" ? state("bad", "Not deployed") : TAKEN_DOWN;
+  if (newest === "aborted") return state("bad", "Not deployed");
+  return problems.length > 0 ? WARNING : TAKEN_DOWN;
 }
 
 /** An app with a failure, a problem or a schedule that still runs does not rest. */
@@ -141,7 +146,7 @@ export function rests(
   services: readonly Pick<ServiceRow, "stopped" | "scheduled">[],
 ): boolean {
   if (services.length === 0) return whole === TAKEN_DOWN;
-  return whole.label === "Stopped" &&
+  return whole === STATES.stopped &&
     services.every(({ stopped, scheduled }) => stopped || !scheduled);
 }
 
@@ -158,7 +163,7 @@ export function findingsState(all: readonly Finding[]): State {
   const [failed, unchecked] = [withResult(all, "failed"), withResult(all, "not-checked")];
   if (failed.length > 0) return state("bad", `${share(failed)}failed`);
   return unchecked.length > 0
-    ? state("idle", `${share(unchecked)}not checked`)
+    ? state("idle", `started, ${share(unchecked)}without a health check`)
     : state("ok", "works");
 }
 
@@ -183,6 +188,13 @@ export function backupState(
     return state("bad", `${age}; failed or overdue`);
   }
   return state(share ? "busy" : "ok", age);
+}
+
+/** The managers know of backups that the list of volumes lacks, such as that of empty data. */
+export function appBackupState({ volumes, problems, status }: App, now: number): State {
+  const listed = backupState(volumes, now, problems);
+  if (listed.tone !== "busy" || status?.Backup.Kind !== "whole") return listed;
+  return state("ok", `${ago(Date.parse(status.Backup.At), now)} ago`);
 }
 
 export const withoutScheme = (url: string): string => url.replace(/^https?:\/\//, "");

@@ -1,35 +1,46 @@
 import assert from "node:assert/strict";
 import type { ListedJob } from "../src/features/jobs/model/listed_job.ts";
-import { answeringNodes, appState, backupState, findingsState, rests, withJobs } from "./apps.ts";
+import {
+  answeringNodes,
+  appState,
+  backupState,
+  findingsState,
+  rests,
+  stateWithoutServices,
+  withJobs,
+} from "./apps.ts";
 import { state } from "./states.ts";
+import type { State } from "./states.ts";
+import type { AppState, AppVerdict } from "../src/model/app_verdict.ts";
 
 const volume = { Name: "v", Node: "h1", NodeID: "n", Available: true, Tasks: [], Copies: [] };
 
-Deno.test("an app has the state of its worst service, and is never well without its data", () => {
-  const running = state("ok", "Running");
-  assert.deepEqual(appState([state("idle", "Finished"), running], [], [volume]), running);
-  assert.equal(appState([running, state("bad", "Down")], [], []).label, "Partly down");
-  assert.equal(appState([running, state("idle", "Stopped")], [], []).label, "Partly stopped");
-  assert.equal(appState([running], [], [{ ...volume, Missing: true }]).tone, "bad");
+const judged = (State: AppState, more: Partial<AppVerdict> = {}): State =>
+  appState({ Name: "shop", Kind: "stack", State, Problems: [], ...more });
+
+Deno.test("a card words the managers' verdict, and no warning or update hides an outage", () => {
+  const Problems = [{ Kind: "update-failed", Subject: "stack shop" }];
+  assert.deepEqual(judged("running"), state("ok", "Running"));
+  assert.deepEqual(judged("running", { Problems }), state("busy", "Warning"));
+  assert.deepEqual(judged("running", { Rollout: "updating" }), state("busy", "Updating"));
+  const worst = judged("partly-down", { Problems, Rollout: "updating" });
+  assert.deepEqual(worst, state("bad", "Partly down"));
+  assert.equal(appState(undefined).tone, "idle");
 });
 
 Deno.test("only an app that a person has stopped or taken down rests", () => {
-  const [stopped, finished] = [state("idle", "Stopped"), state("idle", "Finished")];
   const [off, on] = [{ stopped: true, scheduled: false }, { stopped: false, scheduled: false }];
-  assert.ok(rests(appState([finished, stopped], [], []), [on, off]));
-  assert.ok(rests(appState([], [], [], "converged"), []));
-  assert.ok(rests(appState([], [], [], "failed"), []));
-
-  for (const newest of ["aborted", "deploying"] as const) {
-    assert.ok(!rests(appState([], [], [], newest), []), newest);
+  assert.ok(rests(judged("stopped"), [on, off]));
+  for (const newest of ["converged", "failed", "aborted", "deploying"] as const) {
+    const isTakenDown = newest === "converged" || newest === "failed";
+    assert.equal(rests(stateWithoutServices(newest, []), []), isTakenDown, newest);
   }
-  for (const other of [state("bad", "Down"), state("bad", "Failing"), state("ok", "Running")]) {
-    assert.ok(!rests(appState([stopped, other], [], []), [off, on]), other.label);
+  for (const other of ["down", "partly-stopped", "idle"] as const) {
+    assert.ok(!rests(judged(other), [off, on]), other);
   }
-  assert.ok(!rests(appState([finished], [], []), [on]));
-  assert.ok(!rests(appState([stopped], [], [{ ...volume, Missing: true }]), [off]));
-  const nightly = { stopped: false, scheduled: true };
-  assert.ok(!rests(appState([stopped, state("idle", "Scheduled")], [], []), [off, nightly]));
+  const Problems = [{ Kind: "volume-backup", Subject: "volume v" }];
+  assert.ok(!rests(judged("stopped", { Problems }), [off]));
+  assert.ok(!rests(judged("stopped"), [off, { stopped: false, scheduled: true }]));
 });
 
 Deno.test("a job names an app's state, and hides only the failure that it mends", () => {
@@ -39,7 +50,7 @@ Deno.test("a job names an app's state, and hides only the failure that it mends"
     [failing, [{ Kind: "move" }], "bad Failing"],
     [running, [{ Kind: "update", Undoes: true }], "busy Undoing the update"],
     [failing, [{ Kind: "deployment" }, { Kind: "restore" }], "busy Restoring"],
-    [appState([], [], [], "converged"), [{ Kind: "restore" }], "busy Restoring"],
+    [stateWithoutServices("converged", []), [{ Kind: "restore" }], "busy Restoring"],
     [running, [{ Kind: "restore", Problem: "disk full" }], "bad Stuck"],
     [running, [{ Kind: "restore", Waits: true }, { Kind: "backup" }], "ok Running"],
   ];
@@ -61,8 +72,8 @@ Deno.test("a card says that a deployment works only if all its services do", () 
   const label = (...results: ("works" | "failed" | "not-checked")[]) =>
     findingsState(results.map((Result) => ({ Service: "web", Result, Why: "" }))).label;
   assert.equal(label("works", "works"), "works");
-  assert.equal(label("works", "not-checked"), "1 of 2 services not checked");
-  assert.equal(label("not-checked"), "not checked");
+  assert.equal(label("works", "not-checked"), "started, 1 of 2 services without a health check");
+  assert.equal(label("not-checked"), "started, without a health check");
   assert.equal(label("not-checked", "failed"), "1 of 2 services failed");
 });
 

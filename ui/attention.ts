@@ -16,13 +16,16 @@ export interface Cause {
   readonly actions: readonly Action[];
 }
 
-/** Joins problems by cause, without notices. Of services, the cause of most tasks comes first. */
+/** Joins problems by cause, without notices. Errors of machines come first, then lost tasks. */
 export function needsAttention(all: readonly Problem[]): Cause[] {
   // Programs that end with the same message still have their own reasons.
   const keyOf = ({ Kind, Subject, LogOf, Log, Sentence, Cause = Sentence }: Problem) =>
     `${Kind} ${LogOf || Log || Kind === "update-paused" ? Subject : Cause.replace(IDS, "…")}`;
-  const rank = ({ problems, tasks }: Cause) =>
-    problems[0]!.Tasks === undefined ? Number.MAX_SAFE_INTEGER : tasks;
+  const rank = ({ problems, tasks }: Cause) => {
+    const { Severity, Tasks, IsDown, LacksData } = problems[0]!;
+    if (Tasks === undefined && Severity === "error") return Number.MAX_SAFE_INTEGER;
+    return Math.max(tasks, IsDown || LacksData ? 1 : 0);
+  };
   const groups = Map.groupBy(all.filter(({ Severity }) => Severity !== "notice"), keyOf);
   return [...groups].map(([key, problems]) => ({
     key,

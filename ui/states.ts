@@ -18,7 +18,8 @@ export const state = (tone: Tone, label: string): State => ({ tone, label });
 
 /** An app that works, although it has a problem, such as an update that was undone. */
 export const WARNING = state("busy", "Warning");
-const UPDATING = state("busy", "Updating");
+export const UPDATING = state("busy", "Updating");
+export const ROLLING_BACK = state("busy", "Rolling back");
 
 export const jobState = (job: ListedJob): State => ({
   tone: "busy",
@@ -90,7 +91,7 @@ export function serviceState(
   if (!own.every(isShort)) return running > 0 ? state("busy", "Degraded") : state("bad", "Failing");
   if (stopped) return state("busy", "Stopped at the engine");
   if (service.scheduled && readiness === "idle") return state("idle", "Scheduled");
-  if (service.update === "rollback_started") return state("busy", "Rolling back");
+  if (service.update === "rollback_started") return ROLLING_BACK;
   const job = leadingJob(jobs);
   if (job && PASSING.includes(readiness)) return jobState(job);
   return service.update === "updating" ? UPDATING : READINESS[readiness];

@@ -87,6 +87,15 @@ async function firewallChecks(client: ApiClient): Promise<Check[]> {
   }
 }
 
+export const NO_LIST: ProblemList = { Problems: [], Fine: [] };
+const VERDICTS_MS = 5_000;
+
+/** The list with the verdicts on apps. Without it, as on a worker, the findings stand alone. */
+export function appVerdicts(client: ApiClient): Promise<ProblemList> {
+  const signal = AbortSignal.timeout(VERDICTS_MS);
+  return client.get<ProblemList>("/fleet/problems", { signal }).catch(() => NO_LIST);
+}
+
 /** Says how many apps survive a machine, because the managers' line counts only managers. */
 export async function appFindings(client: ApiClient): Promise<Finding[]> {
   try {

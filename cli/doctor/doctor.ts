@@ -7,15 +7,21 @@ import { EXIT } from "../exit_codes.ts";
 import { settledNodes } from "../node/settled.ts";
 import { choice } from "../spec/values.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
-import { appFindings, clusterFindings, ownFindings } from "./cluster.ts";
-import { findingOf, findingsText, ok, trouble, warning } from "./findings.ts";
+import { appFindings, appVerdicts, clusterFindings, NO_LIST, ownFindings } from "./cluster.ts";
+import { findingOf, findingsText, note, trouble, warning } from "./findings.ts";
 import type { Finding } from "./findings.ts";
 import { frozenNodes, infoUnlessFrozen } from "./frozen.ts";
 import { doctorIngress } from "./ingress.ts";
 import { managerContact } from "./worker.ts";
-import { quorumCheck, WITHOUT_STATE } from "../../src/model/cluster/tolerance.ts";
+import {
+  quorumCheck,
+  stepWithoutQuorum,
+  WITHOUT_STATE,
+} from "../../src/model/cluster/tolerance.ts";
 import type { ManagerCounts } from "../../src/model/cluster/tolerance.ts";
 import { hostname } from "../../src/client/nodes.ts";
+import { screenWidth, showLines } from "../show.ts";
+import { doctorScreen } from "./screen.ts";
 import { unreached } from "./unreached.ts";
 import { checkOwnNode } from "./prober.ts";
 
@@ -48,9 +54,13 @@ export const verb = defineVerb({
     }
     const findings = await look(context, flags.local ?? false);
     const shown = findings.filter(({ level }) => !flags.quiet || level !== "ok");
-    context.env.stdout.write(
-      flags.format === "json" ? `${jsonText(shown, 2)}\n` : findingsText(findings, flags.quiet),
-    );
+    const { client, env } = context;
+    if (flags.format === "json") env.stdout.write(`${jsonText(shown, 2)}\n`);
+    else if (!env.stdout.isTTY) env.stdout.write(findingsText(findings, flags.quiet));
+    else {
+      const list = flags.local ? NO_LIST : await appVerdicts(client);
+      showLines(env, doctorScreen(findings, list, screenWidth(env)));
+    }
     return findings.some(({ level }) => level === "error") ? EXIT.failed : EXIT.ok;
   },
 });
@@ -85,11 +95,11 @@ async function look(context: VerbContext, local: boolean): Promise<Finding[]> {
     if (["active", "pending"].includes(state) && !Swarm?.ControlAvailable) {
       found.push(await managerContact(client, here, managers, health));
     }
-    if (Swarm?.LocalNodeState === "inactive") found.push(ok(here, "it is not in a cluster"));
+    if (Swarm?.LocalNodeState === "inactive") found.push(note(here, "it is not in a cluster"));
     else if (!local && state === "active") {
       const hosts = managers.map((address) => parseHostPort(address, 0).host);
       const at = hosts.length > 0 ? `, at ${hosts.join(" or ")}` : "";
-      found.push(ok(here, `it is a worker: to see all nodes, run this on a manager${at}`));
+      found.push(note(here, `it is a worker: to see all nodes, run this on a manager${at}`));
     }
     return found;
   }
@@ -101,13 +111,12 @@ async function look(context: VerbContext, local: boolean): Promise<Finding[]> {
   if (members.level === "error") {
     // Without a leader, this node cannot check the other nodes, and its list of nodes may be old.
     const others = (await client.get<ApiNode[]>("/nodes")).filter(({ ID }) => ID !== Swarm.NodeID);
+    const { Command } = stepWithoutQuorum(info.Voters ?? info.Managers ?? 0);
     return [
       ...found,
       members,
       ...(await checkOwnNode(context, here)).findings,
-      ...others.map((node) =>
-        warning(hostname(node), "not checked: the quorum is lost", "fleet recover --dry-run")
-      ),
+      ...others.map((node) => warning(hostname(node), "not checked: the quorum is lost", Command)),
     ];
   }
   const nodes = await settledNodes(context, await frozenNodes(client));

@@ -11,9 +11,17 @@ export interface Finding {
   readonly fix?: string;
   /** Set for a service that is down. It can be a warning, which keeps the exit code at 0. */
   readonly down?: true;
+  /** Its kind in the list of problems, if it comes from there. */
+  readonly kind?: string;
+  /** Set for a finding of the level `ok` that a terminal shows too. */
+  readonly note?: true;
 }
 
 export const ok = (subject: string, text: string): Finding => ({ level: "ok", subject, text });
+export const note = (subject: string, text: string): Finding => ({
+  ...ok(subject, text),
+  note: true,
+});
 export const warning = (subject: string, text: string, fix: string): Finding => ({
   level: "warning",
   subject,
@@ -33,8 +41,16 @@ export function findingOf(check: Check): Finding {
   const isError = check.Severity === "error" ||
     ["node-unknown", "engine-frozen"].includes(check.Kind) ||
     (check.Kind === "engine-stopped" && check.Severity !== "notice");
-  const finding = (isError ? trouble : warning)(check.Subject, check.Sentence, check.WayOut);
+  const { Subject, Sentence, WayOut, Kind: kind } = check;
+  const finding = { ...(isError ? trouble : warning)(Subject, Sentence, WayOut), kind };
   return check.IsDown ? { ...finding, down: true } : finding;
+}
+
+/** Sorts by level. Within a level, the services that are down come first. */
+export function worstFirst(findings: readonly Finding[]): Finding[] {
+  const rank = ({ level, down }: Finding) =>
+    2 * ["error", "warning", "ok"].indexOf(level) + (down ? 0 : 1);
+  return findings.toSorted((a, b) => rank(a) - rank(b));
 }
 
 /**
@@ -43,20 +59,17 @@ export function findingOf(check: Check): Finding {
  */
 export function findingsText(findings: readonly Finding[], quiet = false): string {
   const lines: string[] = [];
-  const downFirst = findings.toSorted((a, b) => Number(b.down ?? 0) - Number(a.down ?? 0));
-  const levels = ["error", "warning", "ok"] as const;
-  for (const level of quiet ? levels.slice(0, 2) : levels) {
-    for (const { subject, text, fix } of downFirst.filter((finding) => finding.level === level)) {
-      lines.push(`${level.padEnd(8)} ${subject}: ${text}`);
-      if (fix) lines.push(`${" ".repeat(8)} -> ${fix}`);
-    }
+  for (const { level, subject, text, fix } of worstFirst(findings)) {
+    if (quiet && level === "ok") break;
+    lines.push(`${level.padEnd(8)} ${subject}: ${text}`);
+    if (fix) lines.push(`${" ".repeat(8)} -> ${fix}`);
   }
   if (lines.length > 0) lines.push("");
   return [...lines, summaryOf(findings)].join("\n") + "\n";
 }
 
 /** Such as `30 checks are fine, 1 warning, 0 errors.` A service that is down is never "0 errors". */
-function summaryOf(findings: readonly Finding[]): string {
+export function summaryOf(findings: readonly Finding[]): string {
   const counted = (n: number, one: string, many: string) => `${n} ${n === 1 ? one : many}`;
   const countOf = (level: Finding["level"]) => findings.filter((f) => f.level === level).length;
   const downCount = new Set(findings.filter(({ down }) => down).map(({ subject }) => subject)).size;

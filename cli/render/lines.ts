@@ -40,6 +40,15 @@ export function wrapped(piece: Piece, width: number, indent: string): Line[] {
   return texts.map((text) => [typeof piece === "string" ? text : { ...piece, text }]);
 }
 
+/** Like {@link wrapped}. A command at the end stays on one line, so that it can be copied. */
+export function wrappedAdvice(piece: Piece, width: number, indent: string): Line[] {
+  const lines = wrapped(piece, width, indent);
+  const [, aim, command] = /^(.*:) ((?:fleet|systemctl) [^,;:]+)$/.exec(textOf(piece)) ?? [];
+  if (!aim || !command || textOf(lines.at(-1)![0]!).endsWith(command)) return lines;
+  const part = (text: string): Piece => typeof piece === "string" ? text : { ...piece, text };
+  return [...wrapped(part(aim), width, indent), ...wrapped(part(command), width, `${indent}  `)];
+}
+
 /** Texts can come from other nodes, so the colours are the only control sequences in the result. */
 export function linesText(lines: readonly Line[], hasColour: boolean): string {
   const paint = (piece: Piece): string => {

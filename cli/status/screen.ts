@@ -3,7 +3,6 @@
  * notes below, and the commands that help. No line is wider than the screen.
  */
 import type {
-  AppState,
   AppStatus,
   ClusterStatus,
   MachineStatus,
@@ -14,19 +13,25 @@ import {
   backupWords,
   crowdedText,
   outlookWords,
+  readyStandbyText,
   standbyWords,
   stretchWords,
   takeoverText,
+  tellingOutlooks,
 } from "../../src/features/stacks/status/model/words.ts";
-import type { Tone, Words } from "../../src/features/stacks/status/model/words.ts";
+import type { Words } from "../../src/features/stacks/status/model/words.ts";
+import { causeText, hasOutage, STATE_WORDS, stepText } from "../../src/model/app_words.ts";
+import { stepWithoutQuorum } from "../../src/model/cluster/tolerance.ts";
 import { outsideText } from "../../src/model/networks/outside_words.ts";
-import { shortened, widthOf, wrapped } from "../render/lines.ts";
+import { shortened, widthOf, wrapped, wrappedAdvice } from "../render/lines.ts";
 import type { Line } from "../render/lines.ts";
 
 export interface ScreenOptions {
   readonly width: number;
   /** Shows whole reasons, and the death of each of an app's machines. */
   readonly isDetailed: boolean;
+  /** A pipe gets the same lines for each app in every cluster, because scripts read them. */
+  readonly isTerminal: boolean;
 }
 
 const HEADERS = ["APP", "STATE", "MACHINE", "BACKUP"];
@@ -39,24 +44,18 @@ const INDENT = "  ";
 /** The line about the machines names them all if there are no more than this. */
 const MAX_LISTED = 6;
 
-const STATE_TONES: Readonly<Record<AppState, Tone>> = {
-  "running": "ok",
-  "starting": "busy",
-  "waiting": "busy",
-  "unhealthy": "bad",
-  "partly-down": "bad",
-  "down": "bad",
-  "stopping": "busy",
-  "partly-stopped": "idle",
-  "stopped": "idle",
-  "idle": "idle",
-  "unknown": "busy",
-};
+/** The problems that an app's row and its other notes tell already. */
+const TOLD_KINDS = ["standby", "app-away"];
+const MAX_PROBLEMS = 2;
+
+const wrapping = ({ isTerminal }: ScreenOptions): typeof wrapped =>
+  isTerminal ? wrappedAdvice : wrapped;
 
 export function statusScreen(status: ClusterStatus, options: ScreenOptions): Line[] {
-  const paragraph = (words: Words | string) => wrapped(words, options.width, "");
-  const takenDown = status.TakenDown.length > 0 && !options.isDetailed
-    ? [`Taken down: ${status.TakenDown.join(", ")}`]
+  const paragraph = (words: Words | string) => wrapping(options)(words, options.width, "");
+  const { JustTakenDown = status.TakenDown } = status;
+  const takenDown = JustTakenDown.length > 0 && !options.isDetailed
+    ? [`Taken down: ${JustTakenDown.join(", ")}`]
     : [];
   const blocks = [
     [machinesWords(status.Machines), ...leaderWords(status)].flatMap(paragraph),
@@ -89,10 +88,9 @@ function leaderWords({ HasLeader, IsSettling, Machines }: ClusterStatus): Words[
     }];
   }
   if (HasLeader) return [];
-  const hasTwoManagers = Machines.filter(({ IsManager }) => IsManager).length === 2;
-  const command = hasTwoManagers ? "fleet stack failover --all" : "fleet recover --dry-run";
+  const step = stepWithoutQuorum(Machines.filter(({ IsManager }) => IsManager).length);
   const text = "The cluster has no leader, so nothing can move, and this is the last known " +
-    `state. Start the silent managers. If they are gone: ${command}`;
+    `state. ${stepText(step)}`;
   return [{ tone: "bad", text }];
 }
 
@@ -126,14 +124,14 @@ function appLines(status: ClusterStatus, options: ScreenOptions): Line[] {
     return [
       ...hasOwnLine ? [[name]] : [],
       rowOf([hasOwnLine ? "" : name, ...rows[index]!], inRow),
-      ...notes.flatMap((note) => wrapped(note, options.width, INDENT)),
+      ...notes.flatMap((note) => wrapping(options)(note, options.width, INDENT)),
     ];
   });
   return [rowOf(HEADERS, ifFits("ADDRESS")), ...lines];
 }
 
 const cellsAfterName = (app: AppStatus, nowMs: number): Line => [
-  { tone: STATE_TONES[app.State], text: app.State.replace("-", " ") },
+  { tone: STATE_WORDS[app.State].tone, text: app.State.replace("-", " ") },
   machineCell(app),
   backupWords(app.Backup, nowMs),
 ];
@@ -173,19 +171,46 @@ function machineCell({ Machines, Home }: AppStatus): Words | string {
   return isAway ? { tone: "busy", text: marked(" (away)") } : marked("");
 }
 
-/** The lines below an app's row. */
-function notesOf(app: AppStatus, status: ClusterStatus, { isDetailed }: ScreenOptions): Words[] {
-  const notes: Words[] = [];
+/** What has happened to the app, and the command that helps. */
+function verdictNotes(app: AppStatus, status: ClusterStatus, isDetailed: boolean): Words[] {
+  // The line about the leader has the cause and the command for all apps.
+  if (!status.HasLeader && app.State === "unknown") return [];
   const takeover = status.HasLeader ? takeoverText(app, status.Machines) : undefined;
-  if (takeover) notes.push({ tone: "busy", text: takeover });
-  if (app.Trouble && (!takeover || isDetailed)) {
-    const { Service, Reason } = app.Trouble;
-    const text = `${Service}: ${Reason}`;
-    notes.push({ tone: STATE_TONES[app.State], text: isDetailed ? text : beginningOf(text) });
-  }
+  if (takeover && !isDetailed) return [{ tone: "busy", text: takeover }];
+  const tone = STATE_WORDS[app.State].tone === "bad" ? "bad" : "busy";
+  const causes = causesOf(app, isDetailed).map((text): Words => ({ tone, text }));
+  const step = takeover ?? (status.HasLeader && app.Next && stepText(app.Next));
+  // `fleet status APP` is the step of a failover, whose lines are on this screen already.
+  const isShown = !takeover && app.Next?.Command === `fleet status ${app.Name}`;
+  return step && !isShown ? [...causes, { tone: "busy", text: step }] : causes;
+}
+
+function causesOf(app: AppStatus, isDetailed: boolean): string[] {
+  const { Trouble, Problems = [] } = app;
+  const problems = Problems.filter(({ Kind }) => !TOLD_KINDS.includes(Kind));
+  const isTrouble = ({ Subject }: { Subject: string }) => Subject === Trouble?.Service;
+  const reason = problems.find(isTrouble)?.Cause ?? Trouble?.Reason;
+  const causes = [
+    ...Trouble ? [`${Trouble.Service}: ${reason}`] : [],
+    ...problems.filter((problem) => !isTrouble(problem))
+      .map(({ Subject, Cause }) =>
+        Subject === `stack ${app.Name}` ? Cause : causeText(Subject, Cause)
+      ),
+  ];
+  if (causes.length === 0 && app.State === "unreachable") return ["fleet's proxy does not run"];
+  return isDetailed ? causes : causes.slice(0, hasOutage(app) ? 1 : MAX_PROBLEMS).map(beginningOf);
+}
+
+/** The lines below an app's row. */
+function notesOf(app: AppStatus, status: ClusterStatus, options: ScreenOptions): Words[] {
+  const { isDetailed, isTerminal } = options;
+  const notes = verdictNotes(app, status, isDetailed);
   const away = awayText(app);
   if (away) notes.push({ tone: "busy", text: away });
-  for (const outlook of app.IfMachineDies.slice(0, isDetailed ? undefined : 1)) {
+  const ready = isTerminal && !hasOutage(app) && readyStandbyText(app);
+  if (ready) notes.push({ tone: "ok", text: `standby: ${ready}` });
+  const outlooks = isTerminal ? tellingOutlooks(app) : app.IfMachineDies;
+  for (const outlook of outlooks.slice(0, isDetailed ? undefined : 1)) {
     const { tone, text } = outlookWords(app, outlook, Date.parse(status.At));
     notes.push({ tone, text: `if ${outlook.Machine} dies: ${text}` });
   }

@@ -25,7 +25,12 @@ export const verb = defineVerb({
     const status = withOnly(names, await fetchStatus(context));
     if (flags.json || flags.format === "json") return printJson(context, status);
     const { env } = context;
-    showLines(env, statusScreen(status, { width: screenWidth(env), isDetailed: names.length > 0 }));
+    const options = {
+      width: screenWidth(env),
+      isDetailed: names.length > 0,
+      isTerminal: env.stdout.isTTY,
+    };
+    showLines(env, statusScreen(status, options));
   },
 });
 
@@ -53,5 +58,5 @@ function withOnly(names: readonly string[], status: ClusterStatus): ClusterStatu
     throw new FleetError("not-found", text);
   }
   const Apps = status.Apps.filter(({ Name }) => names.includes(Name));
-  return { ...status, Apps, TakenDown: [] };
+  return { ...status, Apps, TakenDown: [], JustTakenDown: [] };
 }

@@ -51,6 +51,15 @@ To keep an app ready on another machine: fleet stack standby shop
   assert.deepEqual(JSON.parse((await status(STATUS, ["--json"])).out), STATUS);
 });
 
+Deno.test("only a pipe gets the line about the only machine under each app", async () => {
+  const IfMachineDies = [
+    { Machine: "h1", Kind: "stays-down", Obstacle: { Kind: "only-machine" } },
+  ] as const;
+  const answer = { ...STATUS, Apps: [{ ...SHOP, IfMachineDies }] };
+  assert.match((await status(answer)).out, /if h1 dies/);
+  assert.doesNotMatch((await status(answer, [], { isTTY: true })).out, /if h1 dies/);
+});
+
 Deno.test("no line is wider than 80 columns, whatever the names are", async () => {
   const long = (word: string) => `${word}-`.repeat(20) + "end";
   const Machine = long("machine");

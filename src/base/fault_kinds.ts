@@ -7,6 +7,8 @@ export interface FaultRule {
   readonly forMs: number;
   /** Set if the fault is an error. The others are warnings. */
   readonly isError?: true;
+  /** The heading of the problem, for the faults that people meet most. */
+  readonly title?: string;
   /** The subject of both texts is the node. */
   readonly sentence: string;
   readonly wayOut: string;
@@ -139,16 +141,19 @@ export const FAULT_KINDS = {
   },
   "disk-low": {
     ...LASTING,
+    title: "A disk is filling up",
     sentence: "a disk is filling up",
     wayOut: "free space there, or enlarge the disk; to see what fills it: fleet doctor",
   },
   "disk-full": {
     ...LASTING,
+    title: "A disk is nearly full",
     sentence: "a disk is nearly full",
     wayOut: "free space there now, before databases fail; to see what fills it: fleet doctor",
   },
   "mount-silent": {
     ...LASTING,
+    title: "A mount does not answer",
     sentence: "a mount does not answer, so the apps, updates and backups that use it cannot work",
     wayOut: "check the server of that mount, and the network to it",
   },

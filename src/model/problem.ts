@@ -3,6 +3,7 @@
  * dashboard and notifications all show the same list of them.
  */
 import type { Role } from "./access/roles.ts";
+import type { AppVerdict, NextStep } from "./app_verdict.ts";
 import type { Way } from "./tasks/wait.ts";
 
 /**
@@ -27,6 +28,10 @@ export interface Problem extends Statement {
   /** A notice is a state that a person has chosen, or that usually passes by itself. */
   readonly Severity: "error" | "warning" | "notice";
   readonly WayOut: string;
+  /** The one command that helps first. Absent if the way out begins with work by hand. */
+  readonly Next?: NextStep;
+  /** The cause for a reader who knows no tasks, if `Sentence` is not that already. */
+  readonly Plain?: string;
   /** The heading, and the subject's page, in the dashboard. */
   readonly Title?: string;
   readonly Page?: string;
@@ -41,6 +46,10 @@ export interface Problem extends Statement {
   readonly Tasks?: number;
   /** Set if the subject is a service of which no task serves, whatever the severity is. */
   readonly IsDown?: true;
+  /** Set if tasks run without the newest data of the subject. */
+  readonly LacksData?: true;
+  /** The name of the app whose failover has put a standby copy in place of the subject's data. */
+  readonly Failover?: string;
   /** Id of a failed task whose last log lines may explain the problem. */
   readonly LogOf?: string | undefined;
   /** The last log lines of a container that is gone, without secret values. */
@@ -83,6 +92,8 @@ export interface ProblemList {
   readonly Problems: readonly Problem[];
   readonly Fine: readonly Statement[];
   readonly Recoveries?: readonly Recovery[];
+  /** What the problems mean for each app. Managers before 0.7.0 omit it. */
+  readonly Apps?: readonly AppVerdict[];
 }
 
 /** The result of a check that has found nothing wrong. */

@@ -187,7 +187,7 @@ Deno.test("the dashboard stays usable during problems", async (t) => {
         "Machine does not answer",
         "Tasks wait for a machine",
         "Tasks fail",
-        "Update is paused",
+        "The new version fails",
       ]);
       await page.click(".problems li:has-text('Tasks wait') >> text=Details");
       assert.equal(await page.locator(".problems >> text=insufficient resources").count(), 1);

@@ -76,9 +76,9 @@ export class DataCluster extends TestCluster {
     this.change(name, (spec) => ({ ...spec, Mode: { Replicated: { Replicas } } }));
   }
 
-  /** Lets a minute pass, in which tasks start and fill their data. */
-  async run(): Promise<void> {
-    for (let step = 0; step < 6; step++) {
+  /** Lets a minute or `ms` pass, in which tasks start and fill their data. */
+  async run(ms = 60_000): Promise<void> {
+    for (let passedMs = 0; passedMs < ms; passedMs += 10_000) {
       await this.advance(10_000, async () => {
         do await this.settleWithAgents((task) => this.#fill(task)); while (this.#answerLooks());
       });

@@ -16,7 +16,7 @@ import { useJobs } from "../jobs.ts";
 import type { Loaded } from "../loading.ts";
 import { Problems } from "../parts/attention.tsx";
 import { Empty, Failure, WhenLoaded } from "../parts/basics.tsx";
-import { useProblems } from "../problems.ts";
+import { useProblemList, useProblems } from "../problems.ts";
 import { useStacks } from "../stack_rows.ts";
 import { store } from "../store.ts";
 
@@ -87,7 +87,7 @@ function Overview(props: Props) {
 
 function ByApp({ data, asked, node, name }: Props & { data: ClusterData & Measured }) {
   const problems = useProblems();
-  const apps = listApps(store, useStacks(), problems, data.Volumes, useJobs());
+  const apps = listApps(store, useStacks(), useProblemList(), data.Volumes, useJobs());
   const { ofApps, rest } = dataByApp(apps, data);
   // Each app's card names the data that its backups lack.
   const ofBackups = problems.filter(({ Kind }) =>

@@ -15,7 +15,7 @@ import type { ListedVolume } from "../../src/features/volumes/inventory/model/vo
 import { getJson, isOperator, mayDeploy, mayMaintain } from "../api.ts";
 import {
   appAddresses,
-  backupState,
+  appBackupState,
   findingsState,
   isLocal,
   listApps,
@@ -26,7 +26,7 @@ import { useFloating } from "../floating.ts";
 import { ago } from "../format.ts";
 import { useLoaded } from "../hooks.ts";
 import { isStuck, jobText, useJobs } from "../jobs.ts";
-import { useProblems } from "../problems.ts";
+import { useProblemList } from "../problems.ts";
 import { currentFile, useStacks } from "../stack_rows.ts";
 import { haveAllFinished, UPKEEP, whySpared } from "../stack_upkeep.ts";
 import type { Upkeep } from "../stack_upkeep.ts";
@@ -48,7 +48,7 @@ export function useApps(): { apps: readonly App[]; knowsData: boolean } {
   const data = useLoaded(jobs.map(({ ID }) => ID).join(), load, VOLUMES_EVERY_MS);
   const knowsData = data.kind === "there";
   const volumes = knowsData ? data.value.Volumes : [];
-  const apps = listApps(store, useStacks(), useProblems(), volumes, jobs);
+  const apps = listApps(store, useStacks(), useProblemList(), volumes, jobs);
   const found = useUpdates();
   const statuses = useStatuses();
   return {
@@ -99,9 +99,9 @@ export function Addresses({ of, most = 12 }: { of: readonly ServiceRow[]; most?:
 
 /** The last deployment, the last backup and the death of its `machines`, as rows for `Facts`. */
 export function appFacts(app: App, knowsData: boolean, machines: "worst" | "all") {
-  const { kept, services, volumes, path, problems, updates } = app;
+  const { kept, services, volumes, path, updates } = app;
   const file = kept?.Versions[0];
-  const backup = backupState(volumes, Date.now(), problems);
+  const backup = appBackupState(app, Date.now());
   const findings = services.length > 0 && kept?.Findings;
   const result = file?.Result && file.Result !== "converged" ? `: ${file.Result}` : "";
   return {

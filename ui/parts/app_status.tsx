@@ -9,8 +9,10 @@ import {
   awayText,
   crowdedText,
   outlookWords,
+  readyStandbyText,
   standbyWords,
   stretchWords,
+  tellingOutlooks,
 } from "../../src/features/stacks/status/model/words.ts";
 import { getJson } from "../api.ts";
 import { useLoaded } from "../hooks.ts";
@@ -38,14 +40,18 @@ export function survivalFacts(
   const rows: Record<string, ComponentChildren> = {};
   const away = awayText(app);
   if (away) rows["Home"] = <Dot tone="busy" label={away} />;
-  for (const outlook of app.IfMachineDies.slice(0, machines === "worst" ? 1 : undefined)) {
+  for (
+    const outlook of machines === "worst" ? tellingOutlooks(app).slice(0, 1) : app.IfMachineDies
+  ) {
     const { tone, text } = outlookWords(app, outlook, Date.now());
     rows[`If ${outlook.Machine} dies`] = <Dot tone={tone} label={withWholeTimes(text)} />;
   }
   const stretch = stretchWords(app);
   if (stretch) rows["Copies"] = <Dot tone={stretch.tone} label={withWholeTimes(stretch.text)} />;
   // The app's page has a card for its standby.
-  const standby = machines === "worst" && standbyWords(app);
+  const ready = readyStandbyText(app);
+  const standby = machines === "worst" &&
+    (ready ? { tone: "ok", text: ready } as const : standbyWords(app));
   if (standby) rows["Standby"] = <Dot tone={standby.tone} label={standby.text} />;
   if (app.Crowded.length > 0) {
     rows["Replicas"] = <Dot tone="busy" label={app.Crowded.map(crowdedText).join("; ")} />;

@@ -6,8 +6,16 @@ import type { Cause } from "../attention.ts";
 import { inLocalTime, plain } from "../format.ts";
 import { useLoaded } from "../hooks.ts";
 import { readLogLines } from "../log_frames.ts";
+import {
+  hasOutage,
+  headlineOf,
+  isNamed,
+  stepBeyondList,
+  stepText,
+} from "../../src/model/app_words.ts";
+import type { AppVerdict } from "../../src/model/app_verdict.ts";
 import type { Problem, Recovery } from "../../src/model/problem.ts";
-import { KnownProblems, useRecoveries } from "../problems.ts";
+import { KnownProblems, useProblemList, useRecoveries } from "../problems.ts";
 import { givesUp, recoveryLabel, recoveryLoss, recoveryPage } from "../recovery_words.ts";
 import { KeptStacks, stackRollback } from "../stack_rows.ts";
 import { toneOfProblems } from "../states.ts";
@@ -93,7 +101,11 @@ export function Problems({ of }: { of: readonly Problem[] }) {
 /** One line with the problem's actions. Its whole text, its advice and its log unfold beneath. */
 function Item({ problem }: { problem: Cause }) {
   const { problems, tasks, actions } = problem;
-  const { Title, Sentence, Cause = Sentence } = problems[0]!;
+  const { Title, Sentence, Plain, Cause = Plain ?? Sentence } = problems[0]!;
+  const apps = (useProblemList().Apps ?? []).filter(({ Problems: [first] }) =>
+    first && problems.some((one) => isNamed(one, first))
+  );
+  const stricken = apps.filter(hasOutage);
   const [isOpen, setOpen] = useState(false);
   const places = [...new Map(problems.map((one) => [`${one.Page} ${one.Subject}`, one]))];
   const named = isOpen ? MAX_PLACES : PLACES_IN_LINE;
@@ -106,6 +118,7 @@ function Item({ problem }: { problem: Cause }) {
     <li>
       <div class="problem-line">
         <p class="problem-head">
+          {stricken.length > 0 && <b class="wrong">{headlineOf(stricken)}:</b>}
           <strong>{Title}</strong>
           {places.slice(0, named).map(([key, { Page = "#/nodes", Subject }]) => (
             <a class="chip" key={key} href={Page}>{Subject}</a>
@@ -122,14 +135,19 @@ function Item({ problem }: { problem: Cause }) {
           </button>
         </span>
       </div>
-      {isOpen && <Details problems={problems} />}
+      {isOpen && <Details problems={problems} apps={apps} />}
     </li>
   );
 }
 
-function Details({ problems }: { problems: readonly Problem[] }) {
+/** @param apps the apps for which one of `problems` is the gravest */
+function Details(
+  { problems, apps }: { problems: readonly Problem[]; apps: readonly AppVerdict[] },
+) {
   const { Sentence, Cause = Sentence, LogOf, Log = [] } = problems[0]!;
-  const ways = [...new Set(problems.map(({ WayOut }) => WayOut))].slice(0, MAX_WAYS);
+  const steps = apps.flatMap(({ Next }) => stepBeyondList(Next) ?? []).map(stepText);
+  const advice = problems.filter(({ Next }) => !stepBeyondList(Next) || steps.length === 0);
+  const ways = [...new Set(advice.map(({ WayOut }) => WayOut))].slice(0, MAX_WAYS);
   return (
     <>
       <p class="reason">{inLocalTime(problems.length > 1 ? Cause : Sentence)}</p>
@@ -138,6 +156,7 @@ function Details({ problems }: { problems: readonly Problem[] }) {
           What helps: {way.startsWith("fleet ") ? <code>{way}</code> : inLocalTime(way)}
         </p>
       ))}
+      {[...new Set(steps)].slice(0, MAX_WAYS).map((step) => <p class="soft" key={step}>{step}</p>)}
       {LogOf ? <LastLines task={LogOf} /> : <LogLines lines={Log} />}
     </>
   );

@@ -1,4 +1,6 @@
 /** Chooses the problems that a limited account sees. */
+import { isNamed } from "../../model/app_words.ts";
+import { seesStack } from "../../model/access/person.ts";
 import type { Person } from "../../model/access/person.ts";
 import type { Check, ProblemList } from "../../model/problem.ts";
 import type { View } from "../../model/view.ts";
@@ -27,10 +29,18 @@ export function ownProblems(
   const harmless = new Set(checksOf(narrowed).map((check) => JSON.stringify(check)));
   const shown = <C extends Check>(check: C): C =>
     harmless.has(JSON.stringify(check)) ? check : withoutHiddenNames(check, { view, person });
+  const Problems = all.Problems
+    .filter(({ Kind, Subject }) => Kind === "quorum-lost" || own.has(Subject)).map(shown);
+  const apps = (all.Apps ?? []).filter(({ Kind, Name }) =>
+    Kind === "stack" && seesStack(person, Name)
+  ).map((app) => ({
+    ...app,
+    Problems: app.Problems.filter((name) => Problems.some((one) => isNamed(one, name))),
+  }));
   return {
     ...(narrowed.Recoveries && { Recoveries: narrowed.Recoveries }),
-    Problems: all.Problems.filter(({ Kind, Subject }) => Kind === "quorum-lost" || own.has(Subject))
-      .map(shown),
+    Problems,
+    Apps: withoutHiddenNames(apps, { view, person }),
     Fine: all.Fine.filter(({ Subject }) => own.has(Subject)).map(shown),
   };
 }

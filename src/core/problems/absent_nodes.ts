@@ -1,6 +1,19 @@
+import { ENGINE_GONE } from "../../base/fault_kinds.ts";
+import type { Problem } from "../../model/problem.ts";
 import { nodeName } from "../../model/nodes/node.ts";
 import type { View } from "../../model/view.ts";
 import type { Task } from "../../model/tasks/task.ts";
+
+/** The kinds of problems that say that a node does not answer. */
+export const NODE_LOSSES: readonly string[] = [
+  "node-down",
+  "node-silent",
+  "node-unknown",
+  ...ENGINE_GONE,
+  "manager-unreachable",
+];
+
+export const isNodeLoss = ({ Kind }: Problem): boolean => NODE_LOSSES.includes(Kind);
 
 /** The end of a sentence that names the absent ones among these nodes, such as `; h2 is down`. */
 export function absentNodes(view: View, among: readonly { readonly NodeID: string }[]): string {

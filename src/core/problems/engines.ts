@@ -20,6 +20,10 @@ export function engineProblem(node: Node): Problem | undefined {
     Title: TITLES[Kind],
     Subject: nodeName(node),
     Sentence: `by its agent's last report, ${FAULT_KINDS[Kind].sentence}`,
+    Plain: FAULT_KINDS[Kind].sentence,
+    ...(Kind === "engine-stopped" && {
+      Next: { Aim: `To start it, type on ${nodeName(node)}`, Command: "systemctl start docker" },
+    }),
     WayOut: FAULT_KINDS[Kind].wayOut,
     Page: `#/node/${node.ID}`,
   };

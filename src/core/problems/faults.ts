@@ -8,13 +8,15 @@ import type { Problem } from "../../model/problem.ts";
 export function* faultsOf(node: Node): Iterable<Problem> {
   const reasons = node.Description?.Faults;
   if (!reasons) return;
-  for (const [Kind, { sentence, wayOut, isError }] of Object.entries<FaultRule>(FAULT_KINDS)) {
+  for (
+    const [Kind, { sentence, wayOut, isError, title }] of Object.entries<FaultRule>(FAULT_KINDS)
+  ) {
     const reason = reasons[Kind];
     if (reason === undefined) continue;
     yield {
       Kind,
       Severity: isError ? "error" : "warning",
-      Title: "A machine reports a failure",
+      Title: title ?? "A machine reports a failure",
       Subject: nodeName(node),
       Sentence: reason ? `${sentence}: ${reason}` : sentence,
       WayOut: wayOut,

@@ -3,7 +3,8 @@ import { nodeChecks } from "./nodes.ts";
 import { recoveries } from "./recoveries.ts";
 import { serviceChecks } from "./services.ts";
 import type { View } from "../../model/view.ts";
-import { managerCounts, quorumCheck } from "../../model/cluster/tolerance.ts";
+import { managerCounts, quorumCheck, silentNodeIds } from "../../model/cluster/tolerance.ts";
+import type { AppVerdict } from "../../model/app_verdict.ts";
 import type { Figure } from "../../model/metrics/figure.ts";
 import type { Check, Notice, Problem, ProblemList } from "../../model/problem.ts";
 import type { Managers } from "../../model/cluster/tolerance.ts";
@@ -17,6 +18,12 @@ export interface WatchedFeature extends StoredFeature {
   problems?(view: View, nowMs: number): Iterable<Check>;
   /** Problems that are listed only if none of the `others` tells the same. */
   lastProblems?(view: View, others: readonly Problem[]): Iterable<Problem>;
+  /** Decides what the whole list means for each app. */
+  judgeApps?(
+    view: View,
+    problems: readonly Problem[],
+    moment: { readonly nowMs: number; readonly silentIds: ReadonlySet<string> },
+  ): AppVerdict[];
   /** A summary of the news after `sinceMs`. Undefined if there are none, or more will follow soon. */
   notice?(view: View, sinceMs: number, nowMs: number): Notice | undefined;
   /** Why a node is down, if probes have found that out. */
@@ -46,12 +53,15 @@ export function listProblems(view: View, nowMs: number, managers: Managers): Pro
   );
   const problems = checks.filter((check): check is Problem => "Kind" in check);
   const Recoveries = recoveries(view, nowMs);
+  const Problems = [
+    ...problems,
+    ...features.flatMap((one) => [...one.lastProblems?.(view, problems) ?? []]),
+  ];
+  const moment = { nowMs, silentIds: silentNodeIds(managers) };
   return {
     ...(Recoveries.length > 0 ? { Recoveries } : {}),
-    Problems: [
-      ...problems,
-      ...features.flatMap((one) => [...one.lastProblems?.(view, problems) ?? []]),
-    ],
+    Problems,
+    Apps: features.flatMap((one) => one.judgeApps?.(view, Problems, moment) ?? []),
     Fine: checks.filter((check) => !("Kind" in check)),
   };
 }

@@ -6,7 +6,9 @@ import type { View } from "../../model/view.ts";
 import { hostNameNotes } from "../../model/networks/host_name_notes.ts";
 import { slotsInNeed } from "../data/location/slots_in_need.ts";
 import { action, fine } from "../../model/problem.ts";
+import { DOCTOR } from "../../model/app_words.ts";
 import type { Check } from "../../model/problem.ts";
+import type { NextStep } from "../../model/app_verdict.ts";
 import type { Managers } from "../../model/cluster/tolerance.ts";
 import { engineProblem } from "./engines.ts";
 import { faultsOf } from "./faults.ts";
@@ -49,7 +51,16 @@ function* ofNode(view: View, node: Node, known: Contacts, nowMs: number): Iterab
     // Every node is unknown for a moment after a change of leader.
     return yield State === "unknown"
       ? { ...said, Kind: "node-unknown", Severity: "notice", WayOut }
-      : { ...said, Kind: "node-down", WayOut, Actions };
+      : {
+        ...said,
+        Kind: "node-down",
+        ...(!dated && ID !== known.selfId && {
+          Plain: "the machine does not answer",
+          Next: firstAid(known.absenceOf(node), name),
+        }),
+        WayOut,
+        Actions,
+      };
   }
   if (known.silentNodes?.includes(ID)) {
     const Sentence = "its agent has sent no sign of life";
@@ -130,6 +141,20 @@ function cureOf(absence: Absence | undefined, name: string): string {
     case undefined:
       return `check that its machine is on, and run fleet doctor on ${name}`;
   }
+}
+
+/** The first step of {@link cureOf}. It never removes the node. */
+function firstAid(absence: Absence | undefined, name: string): NextStep {
+  if (absence === "agent-silent") {
+    return {
+      Aim: `It is on. To start its agent, type on ${name}`,
+      Command: "systemctl start fleet",
+    };
+  }
+  const Aim = absence === "agent-refused"
+    ? `Its agent runs and gets no session. Check its clock, and type on ${name}`
+    : "Check its power and its network. If it stays off";
+  return { Aim, Command: DOCTOR };
 }
 
 /** Never advises removing a node whose agent runs, or one with data that services need. */

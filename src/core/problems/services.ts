@@ -30,6 +30,10 @@ const reasonOf = ({ Status }: Task): string => Status.Err || Status.Message || S
 const reasonsOf = (tasks: readonly Task[]): string =>
   [...new Set(tasks.map(reasonOf))].sort().slice(0, NAMED_REASONS).join("; ");
 
+/** Docker's errors begin with `task:`, which tells a person nothing. */
+const failureText = (task: Task): string =>
+  reasonOf(task).replace(/^task: non-zero exit \((\d+)\)/, "its program ends with exit code $1");
+
 /** Whether enough tasks of a service run and, if not, why. */
 export function* serviceChecks(view: View, service: Service, nowMs: number): Iterable<Check> {
   const { ID, Spec, UpdateStatus: update } = service;
@@ -38,6 +42,7 @@ export function* serviceChecks(view: View, service: Service, nowMs: number): Ite
   const [Subject, Page] = [Spec.Name ?? ID, `#/service/${ID}`];
   const WayOut = `fleet diagnose ${shellWord(Subject)}`;
   const own = { Subject, Page, Severity: "warning", WayOut } as const;
+  const diagnose = { Aim: "To see why", Command: WayOut };
   const Stack = Spec.Labels?.[STACK_LABEL] ?? "";
   const change = { ...action("Change…", `${Page}/change`, "deployer"), Stack };
   const back = service.PreviousSpec && update?.State !== "rollback_paused"
@@ -67,8 +72,19 @@ export function* serviceChecks(view: View, service: Service, nowMs: number): Ite
     return yield {
       ...failing,
       Kind: "update-paused",
-      Title: update.State === "paused" ? "Update is paused" : "Rollback is paused",
+      Title: update.State === "paused" ? "The new version fails" : "The former version fails",
       Sentence: [update.Message || update.State, task?.Status.Err].filter(Boolean).join(": "),
+      ...(task?.Status.Err && {
+        Plain: `its ${update.State === "paused" ? "new" : "former"} version fails: ${
+          failureText(task)
+        }`,
+      }),
+      Next: back.length > 0
+        ? {
+          Aim: "To go back to the version before",
+          Command: `fleet service rollback ${shellWord(Subject)}`,
+        }
+        : diagnose,
       WayOut: `${back.length > 0 ? "roll back, or " : ""}update again with a spec that works`,
       Tasks: failed.length,
       Actions: [...back, change],
@@ -83,6 +99,7 @@ export function* serviceChecks(view: View, service: Service, nowMs: number): Ite
   const Sentence = last ? `${count}; last: ${reasonOf(last)} (${ago} ago)` : count;
   if (failed.length > 0) {
     const said = { ...failing, Sentence, Cause: reasonsOf(failed), Tasks: failed.length };
+    const Plain = failureText(failed[0]!);
     const LogOf = logOf(last);
     const logs = LogOf ? [action("Logs", `#/logs/service/${ID}`, "viewer")] : [];
     return yield failed.some(({ Status }) => Status.Fault?.Pull)
@@ -90,6 +107,7 @@ export function* serviceChecks(view: View, service: Service, nowMs: number): Ite
         ...said,
         Kind: "image-missing",
         Title: "Image cannot be pulled",
+        Plain: `its image cannot be pulled: ${Plain}`,
         WayOut:
           'check the image\'s name and that the machine reaches its registry, or log in with "fleet registry login"',
         Actions: [{ ...change, Label: "Change image…" }],
@@ -98,6 +116,8 @@ export function* serviceChecks(view: View, service: Service, nowMs: number): Ite
         ...said,
         Kind: "tasks-fail",
         Title: "Tasks fail",
+        Plain,
+        Next: diagnose,
         Actions: [...logs, ...back, change],
         LogOf,
       };
@@ -108,6 +128,8 @@ export function* serviceChecks(view: View, service: Service, nowMs: number): Ite
       Kind: "tasks-fail",
       Title: "Health check fails",
       Sentence: `${count}; ${reasonsOf(sick)}`,
+      Plain: `its health check fails: ${reasonsOf(sick)}`,
+      Next: diagnose,
       WayOut:
         `see why with "${WayOut}", and mend the app or its health check; if the app hangs: fleet restart ${
           shellWord(Subject)
@@ -136,7 +158,13 @@ export function* serviceChecks(view: View, service: Service, nowMs: number): Ite
   const starting = tasks.filter(isWanted);
   const isOverdue = (task: Task) => nowMs - sinceMs(task) > START_MS;
   if (isDown && starting.length > 0 && starting.every(isOverdue) && !starting.some(waitsByPlan)) {
-    return yield { ...failing, Kind: "tasks-missing", Title: "Tasks do not start", Sentence };
+    return yield {
+      ...failing,
+      Kind: "tasks-missing",
+      Title: "Tasks do not start",
+      Sentence,
+      Next: diagnose,
+    };
   }
   yield running < wanted
     ? { ...own, Kind: "tasks-missing", Severity: "notice", Sentence }

@@ -14,13 +14,13 @@ const send: Send = async (...args) => await (await import("./adapters/send.ts"))
 function managerOf(node: Host["node"]) {
   const { manager, identity } = node.running ?? {};
   if (!manager || !identity || manager.store.count("channel") === 0) return undefined;
-  const hasLeader = node.managerState().leaderId !== "";
-  return { view: manager.store, nodeId: identity.nodeId, hasLeader };
+  const { leaderId, managers } = node.managerState();
+  return { view: manager.store, nodeId: identity.nodeId, hasLeader: leaderId !== "", managers };
 }
 
 export const notifications: Feature<Pick<Host, "node">> = {
   name: "notifications",
-  level: 3,
+  level: 7,
   tables: { channel: Channel },
   methods,
   problems,

@@ -42,6 +42,7 @@ import { readContent } from "./project_files/adapters/read_content.ts";
 import { unstoredEditProblems } from "./project_files/core/stored_edits.ts";
 import { storeEdits } from "./project_files/leader/store_edits.ts";
 import { watchFiles } from "./project_files/leader/stale_files.ts";
+import { judgeApps } from "./status/core/verdicts.ts";
 import { riskProblems } from "./status/core/problems.ts";
 import { statusRoutes } from "./status/routes/status.ts";
 import { STACK_LABEL } from "../../core/stack/naming.ts";
@@ -126,6 +127,7 @@ export const stacks: Feature<Pick<Host, "engine" | "tasks">> = {
   ],
   // Failed deployments are listed only if no other problem says the same.
   lastProblems: failedDeployments,
+  judgeApps,
   // What the cluster's history records when a row of these tables changes.
   news: { deployment: historyEntriesOfDeployment, operation: removalNews, stack: homeNews },
   reconcilers: (

@@ -4,6 +4,7 @@
  */
 import { fine } from "../problem.ts";
 import type { Check } from "../problem.ts";
+import type { NextStep } from "../app_verdict.ts";
 
 /**
  * Returns a sentence that says how many managers the cluster can lose, such as
@@ -51,6 +52,18 @@ export interface Managers {
   readonly stale?: boolean;
 }
 
+/** The nodes that do not answer. A manager that has only lost its session is not among them. */
+export function silentNodeIds(
+  { managers, silentNodes = [] }: Pick<Managers, "managers" | "silentNodes">,
+): Set<string> {
+  const ids = new Set(silentNodes);
+  for (const { nodeId, reachable } of managers) {
+    if (reachable) ids.delete(nodeId);
+    else ids.add(nodeId);
+  }
+  return ids;
+}
+
 /** A part of `GET /fleet/info`. Older agents omit `Voters`. */
 export interface ManagerCounts {
   readonly Managers?: number;
@@ -79,6 +92,16 @@ export function managerCounts({ managers, stale }: Omit<Managers, "selfId">): Ma
 const WAY_FOR_ONE_OF_TWO = "start the other manager; if it is lost, take its apps over: " +
   "fleet stack failover --all; or only continue without it: fleet recover";
 
+/** What a person types on a manager that has lost the quorum. */
+export function stepWithoutQuorum(voters: number): NextStep {
+  return voters === 2
+    ? {
+      Aim: "Start the other manager. If it stays off, take its apps over",
+      Command: "fleet stack failover --all",
+    }
+    : { Aim: "Start the silent managers. If they are gone", Command: "fleet recover --dry-run" };
+}
+
 /**
  * The health check of the quorum. It is fine if there are at least three managers and all are
  * reachable. It is an error if the quorum is lost, and a notice otherwise.
@@ -93,6 +116,7 @@ export function quorumCheck(counts: ManagerCounts): Check {
       Title: "No leader: nothing can be changed",
       Severity: "error",
       WayOut: Voters === 2 ? WAY_FOR_ONE_OF_TWO : "fleet recover --dry-run",
+      Next: stepWithoutQuorum(Voters),
     };
   }
   if (ManagersReachable >= Math.max(3, Managers)) return statement;

@@ -76,7 +76,7 @@ Deno.test("only an undone update and a lost machine raise an alarm", async (t) =
       assert.equal((await host.try("fleet up --safe", { cwd })).code, 3);
       await server.host("h2").labHost.crash();
       const beganMs = performance.now();
-      await untilAlarm(/h2: Machine does not answer/);
+      await untilAlarm(/h2: (the )?machine does not answer/i);
       console.log(`The alarm came after ${Math.round((performance.now() - beganMs) / 1000)} s`);
       await untilAlarm(/An update was undone\n.*are back: shop_migrate/);
       await untilServes("two");

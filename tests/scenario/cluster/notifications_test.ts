@@ -40,7 +40,8 @@ async function cluster(...kinds: string[]) {
       managers: [{ nodeId: "1", addr: "", reachable: true, voter: true }],
     });
     const [writer, logger] = [{ write } as never, { log() {} } as never];
-    new Notifier({ group, store, clock, send, managers, nodeId: "1", writer, logger }).start();
+    const ask = () => Promise.reject(new Error("no answer"));
+    new Notifier({ group, store, clock, send, managers, nodeId: "1", writer, logger, ask }).start();
   };
   const set = (table: TableName, id: string, fields: object) =>
     apply((tx) => tx.update(table, { ...tx.get(table, id)!, ...fields }));
@@ -79,10 +80,10 @@ Deno.test("a dead node with 40 tasks is one message, also under a new leader, an
   }, c.store);
   c.setNode("down");
   const [message, ...others] = await c.within(5 * MINUTE);
-  assert.deepEqual([message?.title, others], [LOST, []]);
+  assert.deepEqual([message?.title, others], ["s0, s1, s10, s11, s12 and 35 more are down", []]);
   assert.match(
     message!.text,
-    /Affected: s0, .* and 35 more\nWhat helps: check that its machine is on/,
+    /^h2: the machine does not answer\n[^]*\nCheck its power .*: fleet doctor$/,
   );
   await c.newLeader();
   for (const state of ["unknown", "down"]) {
@@ -118,7 +119,14 @@ Deno.test("a dead node's floating address, copies and skipped runs join its mess
     ],
   }, c.store);
   c.setNode("down");
-  assert.deepEqual(await c.titles(10 * MINUTE), [LOST]);
+  assert.deepEqual(await c.titles(10 * MINUTE), ["job is down"]);
+});
+
+Deno.test("a manager of 0.6.0 gets no fields that it would drop", async () => {
+  const c = await cluster("ntfy");
+  storeWith({ service: [service("web")], task: [task("failed")] }, c.store);
+  c.set("node", "2", { Role: "manager" });
+  assert.deepEqual(await c.titles(MINUTE), ["web: Tasks fail"]);
 });
 
 Deno.test("a problem joins a dead node by its facts, not by a word in its sentence", async () => {
@@ -155,7 +163,7 @@ Deno.test("one crash is no news, and a crash loop is one message", async () => {
   await crash();
   assert.deepEqual(await c.titles(10 * MINUTE), []);
   for (let i = 0; i < 10; i++) await crash();
-  assert.deepEqual(await c.titles(10 * MINUTE), ["web: Tasks fail", "Over: web (Tasks fail)"]);
+  assert.deepEqual(await c.titles(10 * MINUTE), ["web is down", "Over: web (Tasks fail)"]);
 });
 
 Deno.test("a failed backup or job, a filling disk and an ending certificate are reported", async () => {
@@ -249,7 +257,10 @@ Deno.test("pings cost no writes, and stop while problems cannot be queued", asyn
 
 Deno.test("a manager without a leader reports that itself", async () => {
   const c = await cluster("ntfy");
-  const manager = { view: c.store, nodeId: "2", hasLeader: false };
+  const managers = ["1", "2"].map((nodeId) => (
+    { nodeId, addr: "", voter: true, reachable: nodeId === "2" }
+  ));
+  const manager = { view: c.store, nodeId: "2", hasLeader: false, managers };
   await new LeaderWatch({ ...c, manager: () => manager }).start();
   assert.deepEqual(await c.titles(30_000), []);
   assert.deepEqual(await c.titles(10 * MINUTE), ["h2: Manager finds no leader"]);

@@ -14,8 +14,13 @@ import { goodBackup } from "../jobs/backup_state.ts";
 import { placeOn } from "../location/places.ts";
 import { nameOfPlace } from "./phrases.ts";
 
-/** A flaw in a running task's data. `isMove` is set if `Command` moves the newer data here. */
-type Flaw = Pick<Wait, "Problem" | "Command"> & { readonly isMove?: true };
+/** A flaw in a running task's data. */
+interface Flaw extends Pick<Wait, "Problem" | "Command"> {
+  /** Set if `Command` moves the newer data here. */
+  readonly isMove?: true;
+  /** Set if the task has the copy of a failover, which is the best data that there is. */
+  readonly isCopy?: true;
+}
 
 /** Like {@link dataFlaw}, as one sentence. */
 export function dataNote(view: View, task: Task): string | undefined {
@@ -29,13 +34,12 @@ export function dataNote(view: View, task: Task): string | undefined {
  */
 export function dataFlaw(view: View, task: Task): Flaw | undefined {
   if (task.NodeID === undefined || task.Status.State !== "running") return undefined;
-  for (const name of dataNames(task)) {
+  const flaws = dataNames(task).flatMap((name) => {
     const volume = view.get("volume", name);
-    const place = placeOn(volume, task.NodeID);
-    const flaw = place && flawOfPlace(view, volume!, place);
-    if (flaw !== undefined) return flaw;
-  }
-  return undefined;
+    const place = placeOn(volume, task.NodeID!);
+    return (place && flawOfPlace(view, volume!, place)) ?? [];
+  });
+  return flaws.find(({ isCopy }) => !isCopy) ?? flaws[0];
 }
 
 const timeWithSeconds = (time: string) => `${time.slice(0, 19).replace("T", " ")} UTC`;
@@ -56,7 +60,7 @@ function flawOfPlace(view: View, volume: Volume, place: VolumePlace): Flaw | und
   if (place.GoneAt) {
     return withRestoreAdvice(volume, `${title} is missing since ${timeWithSeconds(place.GoneAt)}`);
   }
-  return place.FromCopy && startedFromCopy(view, volume, place.FromCopy);
+  return place.FromCopy && { ...startedFromCopy(view, volume, place.FromCopy), isCopy: true };
 }
 
 /** The task runs on `place`, although the data that it should have used is at `newer`. */

@@ -1,16 +1,17 @@
 /** Reduces the list of problems to their causes. */
-import { ENGINE_GONE } from "../../../base/fault_kinds.ts";
 import { printableSentence } from "../../../base/printable.ts";
+import { isNodeLoss, NODE_LOSSES as LOST } from "../../../core/problems/absent_nodes.ts";
+import { causeText, eventOf, hasOutage, namesText, plainCause } from "../../../model/app_words.ts";
+import type { AppVerdict } from "../../../model/app_verdict.ts";
 import type { Problem } from "../../../model/problem.ts";
 import type { View } from "../../../model/view.ts";
 import type { Cause, News } from "../model/channel.ts";
+import { alertOf } from "./alert.ts";
 import { shortened } from "./message.ts";
 
 const MAX_NAME_CHARS = 150;
 const MAX_SENTENCE_CHARS = 500;
-const NAMED_EFFECTS = 5;
 
-const LOST = ["node-down", "node-silent", "node-unknown", ...ENGINE_GONE, "manager-unreachable"];
 const FAILING = ["tasks-fail", "image-missing", "update-paused", "tasks-missing"];
 const WAITING = ["data-wait", "node-wait"];
 const RUNS = ["run-failed", "run-missed", "run-skipped"];
@@ -18,7 +19,12 @@ const DEPLOYMENTS = ["deployment-failed", "repo-stack"];
 /** One cause can pass through the kinds of a family, and lasts while it is only a notice. */
 const FAMILIES = [LOST, FAILING, WAITING, RUNS, DEPLOYMENTS, ["domain-port"]];
 
-export type Described = Cause & Pick<News, "Text" | "WayOut">;
+export interface Described extends Cause, Pick<News, "Text" | "WayOut" | "Headline" | "Next"> {
+  /** Whether it keeps an app from its visitors. */
+  readonly isOutage?: boolean;
+  /** The id of the task whose log may explain it. */
+  readonly logOf?: string | undefined;
+}
 
 export interface Findings {
   readonly causes: readonly Described[];
@@ -29,14 +35,19 @@ export interface Findings {
 const familyOf = (kind: string) => FAMILIES.find((kinds) => kinds.includes(kind));
 
 /** Channels store the keys of open causes, so a path keeps the prefix that 0.5.0 has given it. */
-function keyOf({ Kind, Subject }: Problem): string {
+function keyOf(problem: Problem): string {
+  const { Kind, Subject } = problem;
   const subject = Subject.startsWith("/") ? `folder ${Subject}` : Subject;
-  return `${familyOf(Kind)?.[0] ?? Kind} ${subject}`;
+  return eventOf(problem) ?? `${familyOf(Kind)?.[0] ?? Kind} ${subject}`;
 }
 
 export const isCrash = ({ Kind }: Cause): boolean => Kind === "tasks-fail";
 
-export function findCauses(view: View, problems: readonly Problem[]): Findings {
+export function findCauses(
+  view: View,
+  problems: readonly Problem[],
+  apps: readonly AppVerdict[] = [],
+): Findings {
   const serious = problems.filter(({ Severity }) => Severity !== "notice");
   const lost = problems.filter(({ Kind }) => LOST.includes(Kind));
   // A drained node that is off gets no message, so what it causes needs a message of its own.
@@ -55,7 +66,8 @@ export function findCauses(view: View, problems: readonly Problem[]): Findings {
   const roots = [...Map.groupBy(effects.get(undefined) ?? [], keyOf).values()];
   const listed = new Set([...serious, ...problems.filter(({ Kind }) => familyOf(Kind))].map(keyOf));
   return {
-    causes: roots.map(([root]) => described(root!, effects.get(root) ?? [])),
+    causes: roots.map(([root]) => described(root!, effects.get(root) ?? [], apps))
+      .sort((a, b) => Number(b.isOutage) - Number(a.isOutage)),
     mayLast: ({ Key, Kind, Subject }) =>
       listed.has(Key) ||
       // The list omits the other problems of a lost node, and a failed run during the next run.
@@ -65,23 +77,46 @@ export function findCauses(view: View, problems: readonly Problem[]): Findings {
   };
 }
 
-function described(problem: Problem, effects: readonly Problem[]): Described {
-  const line = (text: string, most = MAX_SENTENCE_CHARS) =>
-    shortened(printableSentence(text), most);
-  const subjects = [...new Set(effects.map(({ Subject }) => Subject))];
-  const more = subjects.length > NAMED_EFFECTS
-    ? ` and ${subjects.length - NAMED_EFFECTS} more`
-    : "";
-  const affected = `Affected: ${line(subjects.slice(0, NAMED_EFFECTS).join(", "))}${more}`;
-  const lastLine = problem.Log?.at(-1);
-  const log = lastLine ? `\nIts log ends: ${line(lastLine)}` : "";
-  return {
+const line = (text: string, most = MAX_SENTENCE_CHARS): string =>
+  shortened(printableSentence(text), most);
+
+export function withLogLine(cause: Described, lastLine: string | undefined): Described {
+  return lastLine ? { ...cause, Text: `${cause.Text}\nIts log ends: ${line(lastLine)}` } : cause;
+}
+
+/** @param effects the problems that follow from `problem` */
+export function described(
+  problem: Problem,
+  effects: readonly Problem[],
+  apps: readonly AppVerdict[],
+): Described {
+  const { headline, isOutage, visitors, next } = alertOf(problem, effects, apps);
+  const Title = problem.Title ?? "Needs attention";
+  // The headline of an outage names only the apps, and so the text begins with the cause's subject.
+  const text = isOutage ? causeText(problem.Subject, plainCause(problem)) : plainCause(problem);
+  const lines = [
+    visitors,
+    text,
+    isOutage ? undefined : affectedText(effects),
+    isNodeLoss(problem) && apps.length > 0 && !apps.some(hasOutage) ? "No app is down." : undefined,
+  ];
+  const cause: Described = {
     Key: keyOf(problem),
     Kind: problem.Kind,
     Severity: problem.Severity,
     Subject: line(problem.Subject, MAX_NAME_CHARS),
-    Title: problem.Title ?? "Needs attention",
-    Text: line(problem.Sentence) + log + (subjects.length > 0 ? `\n${affected}` : ""),
+    Title,
+    Text: lines.flatMap((text) => text ? line(text) : []).join("\n"),
     WayOut: line(problem.WayOut),
+    ...(headline && { Headline: line(headline, MAX_NAME_CHARS) }),
+    ...(next && { Next: { Aim: line(next.Aim), Command: line(next.Command) } }),
+    isOutage,
+    logOf: problem.LogOf,
   };
+  return withLogLine(cause, problem.Log?.at(-1));
+}
+
+function affectedText(effects: readonly Problem[]): string | undefined {
+  const subjects = [...new Set(effects.map(({ Subject }) => Subject))];
+  return subjects.length > 0 ? `Affected: ${namesText(subjects)}` : undefined;
 }

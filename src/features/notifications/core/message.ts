@@ -1,3 +1,4 @@
+import { DOCTOR, stepText } from "../../../model/app_words.ts";
 import { minuteText } from "../../../model/meta.ts";
 import { nodeName } from "../../../model/nodes/node.ts";
 import type { View } from "../../../model/view.ts";
@@ -5,6 +6,8 @@ import type { News } from "../model/channel.ts";
 
 /** With its title and last lines, a message stays below Discord's 2,000 characters. */
 const MAX_BODY_CHARS = 1_550;
+/** This leaves room for the advice. */
+const MAX_TEXT_CHARS = 1_100;
 const MAX_SENDER_CHARS = 64;
 
 export interface Message {
@@ -35,18 +38,33 @@ export function senderName(view: View, nodeId: string): string {
 export const isAlarm = ({ Type, Severity }: News): boolean =>
   Type === "problem" && Severity === "error";
 
-const titleOf = ({ Type, Subject, Title }: News): string =>
-  Type === "over" ? `Over: ${Subject} (${Title})` : `${Subject}: ${Title}`;
+const titleOf = ({ Type, Subject, Title, Headline }: News): string =>
+  Type === "over" ? `Over: ${Subject} (${Title})` : Headline ?? `${Subject}: ${Title}`;
 
-const bodyOf = ({ Type, Text, WayOut }: News): string =>
-  WayOut ? `${Text}\n${Type === "notice" ? "" : "What helps: "}${WayOut}` : Text;
+/** Decides only whether the layout adds a line. */
+const ENDS_WITH_COMMAND = /: (fleet|systemctl|journalctl) [^,;]+$/;
 
-/** One message for all of `news`, which must not be empty. */
+function adviceOf({ Type, WayOut, Next }: News): string {
+  if (Next) return stepText(Next);
+  return Type === "problem" ? `What helps: ${WayOut}` : WayOut;
+}
+
+const endingWithCommand = (advice: string): string =>
+  ENDS_WITH_COMMAND.test(advice) ? advice : `${advice}\nTo check the result: ${DOCTOR}`;
+
+/** One message for all of `news`, which must not be empty. An alert ends with its advice. */
 export function messageFor(news: readonly News[], sender: string): Message {
   const last = news.at(-1)!;
-  const [title, body] = news.length > 1 ? summary(news) : [titleOf(last), bodyOf(last)];
-  const time = minuteText(last.At);
-  return { title, text: `${body}\n\nfleet on ${sender}, ${time}`, sender, news };
+  const signature = `fleet on ${sender}, ${minuteText(last.At)}`;
+  if (news.length > 1) {
+    const [title, body] = summary(news);
+    return { title, text: `${body}\n\n${signature}`, sender, news };
+  }
+  const advice = adviceOf(last);
+  const parts = last.Type === "problem"
+    ? [`${shortened(last.Text, MAX_TEXT_CHARS)}\n(${signature})`, endingWithCommand(advice)]
+    : [advice ? `${last.Text}\n${advice}` : last.Text, signature];
+  return { title: titleOf(last), text: parts.join("\n\n"), sender, news };
 }
 
 /** Tells the last state of each cause, lasting causes first, and errors before warnings. */
@@ -57,7 +75,7 @@ function summary(news: readonly News[]): [title: string, body: string] {
     length === 0 ? [] : [`${length} ${length === 1 ? "problem is" : "problems are"} ${state}`];
   const parts = [
     ...problem.toSorted((a, b) => +isAlarm(b) - +isAlarm(a)).map((one) =>
-      `${titleOf(one)}\n${bodyOf(one)}`
+      `${titleOf(one)}\n${one.Text}\n${adviceOf(one)}`
     ),
     ...over.map(titleOf),
     ...notice.map((one) => `${titleOf(one)}\n${one.WayOut}`),
@@ -68,6 +86,8 @@ function summary(news: readonly News[]): [title: string, body: string] {
   const left = parts.length - shown.length;
   if (left > 0) shown.push(`And ${left} more. fleet doctor lists the open problems.`);
   const counts = [...count(problem, "new"), ...count(over, "over")];
-  const title = `fleet: ${[...counts, ...notice.map(({ Title }) => Title)].join(", ")}`;
-  return [title, shown.join("\n\n")];
+  const title = [...counts, ...notice.map(({ Title }) => Title)].join(", ");
+  // The causes of outages come first in the outbox.
+  const headline = problem.find(({ Headline }) => Headline)?.Headline;
+  return [headline ? `${headline} (${title})` : `fleet: ${title}`, shown.join("\n\n")];
 }

@@ -24,10 +24,20 @@ const MAX_ASKED_MS = 86_400_000;
 
 type Unstamped = Omit<News, "ID" | "At">;
 
-export const beginningOf = (cause: Described): Unstamped => ({ ...cause, Type: "problem" });
+export function beginningOf({ isOutage: _, logOf: __, ...cause }: Described): Unstamped {
+  return { ...cause, Type: "problem" };
+}
+
+/** The cause without the fields that a manager of 0.6.0 would drop. */
+export const forOlderManagers = ({ Headline: _, Next: __, ...cause }: Described): Described =>
+  cause;
+
+const causeOf = ({ Key, Kind, Severity, Subject, Title }: Cause): Cause => (
+  { Key, Kind, Severity, Subject, Title }
+);
 
 export const endOf = (cause: Cause): Unstamped => (
-  { ...cause, Type: "over", Text: "fleet no longer sees this problem.", WayOut: "" }
+  { ...causeOf(cause), Type: "over", Text: "fleet no longer sees this problem.", WayOut: "" }
 );
 
 export const testNews = (ID: string, nowMs: number): News => ({
@@ -42,6 +52,10 @@ export const testNews = (ID: string, nowMs: number): News => ({
   Text: "This channel works. It gets a message when something breaks, and one when it is over.",
   WayOut: "",
 });
+
+/** Whether the channel takes the news of a further cause. */
+export const hasRoom = ({ Spec, Open, Outbox }: Channel): boolean =>
+  Spec.Kind !== "ping" && Outbox.length < MAX_OUTBOX && Open.length < MAX_OPEN;
 
 /** Queues the beginnings and ends that the channel lacks. Returns undefined if there are none. */
 export function withNews(
@@ -64,7 +78,7 @@ export function withNews(
     ...channel,
     Open: [
       ...Open.filter((cause) => !ended.includes(cause)),
-      ...begun.map(({ Text: _text, WayOut: _wayOut, ...cause }) => cause),
+      ...begun.map(causeOf),
     ],
     Outbox: [...Outbox, ...news],
   };

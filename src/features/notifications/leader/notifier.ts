@@ -2,13 +2,25 @@ import { sleep, untilBeat } from "../../../base/clock.ts";
 import { messageOf } from "../../../base/errors.ts";
 import { listProblems } from "../../../core/problems/list.ts";
 import type { Managers } from "../../../model/cluster/tolerance.ts";
+import { managerBelow } from "../../../model/levels.ts";
 import type { Leader } from "../../../roles/manager/cluster_work.ts";
 import { findCauses } from "../core/causes.ts";
+import type { Described } from "../core/causes.ts";
 import { messageFor, senderName } from "../core/message.ts";
 import type { Message, Refusal } from "../core/message.ts";
 import { withNotices } from "../core/notices.ts";
-import { afterAttempt, dueNews, isPaused, testNews, withNews } from "../core/outbox.ts";
+import {
+  afterAttempt,
+  dueNews,
+  forOlderManagers,
+  hasRoom,
+  isPaused,
+  testNews,
+  withNews,
+} from "../core/outbox.ts";
 import { Sightings } from "../core/sightings.ts";
+import { ALERT_LEVEL } from "../model/channel.ts";
+import { withLastLines } from "./last_lines.ts";
 import type { Channel, ChannelSpec, News } from "../model/channel.ts";
 
 const LOOK_MS = 5_000;
@@ -24,7 +36,7 @@ export type Send = (
 ) => Promise<Refusal | undefined>;
 
 interface Options
-  extends Pick<Leader, "group" | "store" | "writer" | "clock" | "logger" | "nodeId"> {
+  extends Pick<Leader, "group" | "store" | "writer" | "clock" | "logger" | "nodeId" | "ask"> {
   readonly send: Send;
   readonly managers: () => Omit<Managers, "selfId">;
 }
@@ -76,11 +88,23 @@ export class Notifier {
   async #look(sightings: Sightings): Promise<void> {
     const { store, clock, managers, nodeId } = this.#options;
     const nowMs = clock.now();
-    const { Problems } = listProblems(store, nowMs, { ...managers(), selfId: nodeId });
-    const judgement = sightings.judge(findCauses(store, Problems), clock.monotonic());
+    const { Problems, Apps } = listProblems(store, nowMs, { ...managers(), selfId: nodeId });
+    const judged = sightings.judge(findCauses(store, Problems, Apps), clock.monotonic());
+    const judgement = { ...judged, lasting: await this.#readyToStore(judged.lasting) };
     const change = (channel: Channel) =>
       withNews(channel, judgement, nowMs) ?? withNotices(store, channel, nowMs);
     for (const { ID } of [...store.all("channel")].filter(change)) await this.#update(ID, change);
+  }
+
+  /** Only a cause that some channel lacks is worth a request for its log. */
+  async #readyToStore(causes: readonly Described[]): Promise<Described[]> {
+    const { store, group } = this.#options;
+    const channels = [...store.all("channel")].filter(hasRoom);
+    const untold = causes.filter((cause) =>
+      channels.some(({ Open }) => !Open.some(({ Key }) => Key === cause.Key))
+    );
+    const whole = await withLastLines(this.#options, untold, group.signal);
+    return managerBelow(store, "notifications", ALERT_LEVEL) ? whole.map(forOlderManagers) : whole;
   }
 
   #sendDue(): void {

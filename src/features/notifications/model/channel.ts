@@ -22,6 +22,8 @@ const causeFields = { Key: str, Kind: str, Severity: str, Subject: str, Title: s
 const Cause = obj(causeFields);
 export type Cause = Infer<typeof Cause>;
 
+export const ALERT_LEVEL = 7;
+
 /** The beginning or the end of a cause, or a notice. */
 const News = obj({
   ...causeFields,
@@ -30,6 +32,10 @@ const News = obj({
   Type: oneOf(["problem", "over", "test", "notice"]),
   Text: str,
   WayOut: str,
+  /** What has happened to the apps, as the title of the message. Needs {@link ALERT_LEVEL}. */
+  Headline: opt(str),
+  /** The command that ends the message. Needs {@link ALERT_LEVEL}. */
+  Next: opt(obj({ Aim: str, Command: str })),
 });
 export type News = Infer<typeof News>;
 

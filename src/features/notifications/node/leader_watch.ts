@@ -1,8 +1,12 @@
 import { Sleeper, untilBeat } from "../../../base/clock.ts";
 import type { Clock } from "../../../base/clock.ts";
 import { Group } from "../../../base/group.ts";
+import { listProblems } from "../../../core/problems/list.ts";
+import type { Managers } from "../../../model/cluster/tolerance.ts";
+import type { Problem } from "../../../model/problem.ts";
 import { timeText } from "../../../model/meta.ts";
 import type { View } from "../../../model/view.ts";
+import { described } from "../core/causes.ts";
 import type { Described } from "../core/causes.ts";
 import { messageFor, senderName } from "../core/message.ts";
 import type { Send } from "../leader/notifier.ts";
@@ -17,18 +21,29 @@ interface Options {
   readonly clock: Clock;
   readonly send: Send;
   /** Undefined unless this node is a manager of a cluster with channels. */
-  readonly manager: () => { view: View; nodeId: string; hasLeader: boolean } | undefined;
+  readonly manager: () => Manager | undefined;
 }
 
-const noLeader = (Subject: string): Described => ({
-  Key: `quorum-lost ${Subject}`,
-  Kind: "quorum-lost",
-  Severity: "error",
-  Subject,
-  Title: "Manager finds no leader",
-  Text: "it reaches no majority of the managers, so it can change nothing and report nothing else",
-  WayOut: "start the other managers; if they are lost for good: fleet recover --dry-run",
-});
+interface Manager extends Pick<Managers, "managers"> {
+  readonly view: View;
+  readonly nodeId: string;
+  readonly hasLeader: boolean;
+}
+
+/** The lost quorum as the other screens tell it, under the name of the manager that reports it. */
+function noLeader({ view, nodeId, managers }: Manager, nowMs: number): Described {
+  const list = listProblems(view, nowMs, { selfId: nodeId, managers, stale: true });
+  const Subject = senderName(view, nodeId);
+  const silent = managers.filter(({ reachable }) => !reachable)
+    .map((manager) => senderName(view, manager.nodeId));
+  const cause = silent.length > 0 ? `gets no answer from ${silent.join(", ")}` : "finds no leader";
+  const problem: Problem = {
+    ...list.Problems.find(({ Kind }) => Kind === "quorum-lost")!,
+    Title: "Manager finds no leader",
+    Plain: `${Subject} ${cause}, so nothing can be changed, and no app moves by itself`,
+  };
+  return { ...described(problem, [], list.Apps ?? []), Key: `quorum-lost ${Subject}`, Subject };
+}
 
 /** Reports the one problem that no leader can report. Without a quorum, nothing can be stored. */
 export class LeaderWatch {
@@ -67,10 +82,11 @@ export class LeaderWatch {
     const { sinceMs } = this.#streak;
     const name = senderName(manager.view, manager.nodeId);
     const stamp = { ID: `${manager.nodeId}-${sinceMs}`, At: timeText(sinceMs) };
-    const news = [{ ...(isLost ? beginningOf : endOf)(noLeader(name)), ...stamp }];
     const tell = async (stored: Channel) => {
       const known = this.#known.get(stored.ID) ?? { isTold: false, channel: stored };
       if (known.isTold === isLost || isPaused(known.channel, clock.now())) return known;
+      const cause = noLeader(manager, clock.now());
+      const news = [{ ...(isLost ? beginningOf : endOf)(cause), ...stamp }];
       const refusal = await send(stored.Spec, messageFor(news, name), signal);
       const channel = afterAttempt(known.channel, { news, refusal }, clock.now());
       return { isTold: refusal && !refusal.isPartial ? known.isTold : isLost, channel };

@@ -10,6 +10,7 @@ import { copyLossProblems } from "../standby/core/loss_problems.ts";
 import { reasonOf } from "../jobs/core/job_reasons.ts";
 import { listVolumes, tasksWith } from "../inventory/core/volume_list.ts";
 import { dataFlaw } from "../../../core/data/waits/data_flaws.ts";
+import { STACK_LABEL } from "../../../core/data/location/task_data.ts";
 import { shellWord } from "../../../base/shell_words.ts";
 import { humanDuration } from "../../../base/duration.ts";
 import { absentNodes, nodesOf } from "../../../core/problems/absent_nodes.ts";
@@ -111,14 +112,37 @@ function* missingDataProblems(view: View, row: ListedVolume): Iterable<Problem> 
   // the way out is to move that data here.
   const newerNodeId = place?.NewerOn;
   const movePage = `#/volumes/move/${newerNodeId}/${encodeURIComponent(Name)}?to=${NodeID}`;
+  if (flaw.isCopy) return yield failoverProblem(view, row, flaw.Problem);
   const moveNote = flaw.isMove ? "; a move sets aside what they wrote" : "";
   yield {
     ...warning,
     Kind: "volume-data",
     Title: "A service runs without its data",
+    LacksData: true,
     Sentence: `${Tasks.join(", ")}: ${flaw.Problem}${moveNote}`,
     WayOut: flaw.Command ?? warning.WayOut,
     Actions: flaw.isMove && newerNodeId ? [action("Move the data…", movePage)] : [],
+  };
+}
+
+/** The data of a failover that has worked. All data of the app has the same event. */
+function failoverProblem(view: View, row: ListedVolume, loss: string): Problem {
+  const { Name, Node, NodeID, Tasks } = row;
+  const [task] = tasksWith(view, NodeID, Name);
+  const service = view.get("service", task?.ServiceID ?? "")?.Spec;
+  const app = service?.Labels?.[STACK_LABEL] || service?.Name || Name;
+  return {
+    ...warningAbout(Name, "inspect"),
+    Kind: "volume-data",
+    Title: "Started from a standby copy",
+    Failover: app,
+    Sentence: `${Tasks.join(", ")}: ${loss}`,
+    Cause: `${app} has failed over to ${Node}`,
+    Plain: `the failover to ${Node} has worked: ${loss}`,
+    Next: {
+      Aim: "To see where it runs and how it comes home",
+      Command: `fleet status ${shellWord(app)}`,
+    },
   };
 }
 

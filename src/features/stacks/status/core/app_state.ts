@@ -1,29 +1,62 @@
 /** Sums up the states of an app's services in one word, and names the service that is in trouble. */
 import { readinessOf } from "../../../../core/orchestrator/readiness.ts";
+import type { AppState, AppVerdict } from "../../../../model/app_verdict.ts";
+import type { Problem } from "../../../../model/problem.ts";
 import { READINESS_STATES } from "../../../../model/services/readiness.ts";
 import type { Readiness } from "../../../../model/services/readiness.ts";
 import { isRunning } from "../../../../model/services/service_status.ts";
 import { waitOf } from "../../../../model/tasks/task.ts";
 import type { View } from "../../../../model/view.ts";
-import type { AppState, AppStatus } from "../model/app_status.ts";
 import { serviceName } from "./apps.ts";
 import type { App } from "./apps.ts";
 
 type ServiceReadiness = Readiness & { readonly Service: string };
 
-/** @param silentIds the nodes that do not answer, and are not marked as down */
-export function stateOfApp(
-  view: View,
-  app: App,
-  silentIds: ReadonlySet<string>,
-): Pick<AppStatus, "State" | "Trouble"> {
+const FAILURES = ["tasks-fail", "image-missing", "update-paused"];
+
+interface Circumstances {
+  /** The nodes that do not answer, and are not marked as down. */
+  readonly silentIds: ReadonlySet<string>;
+  /** The app's errors and warnings. */
+  readonly problems: readonly Problem[];
+  /** Whether the app has a domain, and no proxy runs. */
+  readonly isCutOff: boolean;
+}
+
+type Judged = Pick<AppVerdict, "State" | "Trouble">;
+
+export function stateOfApp(view: View, app: App, circumstances: Circumstances): Judged {
+  const { silentIds, problems, isCutOff } = circumstances;
   const isSilent = app.tasks.length > 0 && app.tasks.every(({ NodeID }) => silentIds.has(NodeID!));
   if (isSilent) return { State: "unknown" };
-  const worstFirst = app.services
-    .map((service) => ({ ...readinessOf(view, service), Service: serviceName(service) }))
-    .sort((a, b) => rankOf(view, a) - rankOf(view, b));
+  const judged = stateOfServices(view, app, problems);
+  if (judged.State !== "running") return judged;
+  if (problems.some(({ LacksData }) => LacksData)) return { State: "data-missing" };
+  const isUnreachable = isCutOff || problems.some(({ Kind }) => Kind === "domain-port");
+  return isUnreachable ? { State: "unreachable" } : judged;
+}
+
+/** A program in a crash loop runs now and then, and its problem outlasts these moments. */
+function withCrashLoop(readiness: Readiness, problem: Problem | undefined): Readiness {
+  const seemsWell = ["running", "checking", "starting"].includes(readiness.State);
+  if (!problem?.Tasks || !seemsWell) return readiness;
+  return { State: "restarting", Reason: problem.Cause ?? problem.Sentence };
+}
+
+function stateOfServices(view: View, app: App, problems: readonly Problem[]): Judged {
+  const failureOf = (name: string) =>
+    problems.find(({ Kind, Subject }) => Subject === name && FAILURES.includes(Kind));
+  const worstFirst = app.services.map((service) => {
+    const Service = serviceName(service);
+    return { ...withCrashLoop(readinessOf(view, service), failureOf(Service)), Service };
+  }).sort((a, b) => rankOf(view, a) - rankOf(view, b));
   const worst = worstFirst[0]!;
-  const someRun = app.tasks.some((task) => isRunning(view, task));
+  const servingIds = new Set(
+    app.services.filter((service) => !failureOf(serviceName(service))?.IsDown).map(({ ID }) => ID),
+  );
+  const someRun = app.tasks.some((task) =>
+    servingIds.has(task.ServiceID!) && isRunning(view, task)
+  );
   const State = stateByWorst(view, worst, someRun);
   if (State === "running" || !worst.Reason) return { State };
   // A wait's ways out stay with `fleet doctor`, because some of them give data up.

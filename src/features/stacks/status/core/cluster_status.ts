@@ -8,6 +8,11 @@ import { nameOfNode, nameOfPlace } from "../../../../core/data/waits/phrases.ts"
 import { outsideContainers } from "../../../../core/data/location/outside_containers.ts";
 import { isGone } from "../../../../core/orchestrator/slots.ts";
 import { homecomingText, homeStateOf } from "../../../../core/scheduler/homecoming.ts";
+import { listProblems } from "../../../../core/problems/list.ts";
+import { plainCause, problemsOf } from "../../../../model/app_words.ts";
+import type { AppVerdict } from "../../../../model/app_verdict.ts";
+import type { Problem } from "../../../../model/problem.ts";
+import { silentNodeIds } from "../../../../model/cluster/tolerance.ts";
 import type { Managers } from "../../../../model/cluster/tolerance.ts";
 import { timeText } from "../../../../model/meta.ts";
 import { isAwaited, nodeName } from "../../../../model/nodes/node.ts";
@@ -15,14 +20,16 @@ import type { Node } from "../../../../model/nodes/node.ts";
 import { standbyOf } from "../../../../model/stacks/standby.ts";
 import type { View } from "../../../../model/view.ts";
 import { appAddress } from "../../../floating/model/app_address.ts";
-import { stackNames } from "../../versions/model/stack_lookups.ts";
+import { stackNames, takenDownMs } from "../../versions/model/stack_lookups.ts";
 import type { AppHome, AppStatus, ClusterStatus, MachineStatus } from "../model/app_status.ts";
-import { stateOfApp } from "./app_state.ts";
 import { listApps } from "./apps.ts";
 import type { App } from "./apps.ts";
 import { crowdingIn } from "./crowding.ts";
 import { outlooksOf } from "./outlooks.ts";
 import { backupOfApp, hasUnprotectedData } from "./protection.ts";
+
+/** The screen names an app for this long after `fleet down`. */
+const JUST_DOWN_MS = 24 * 3_600_000;
 
 type Contacts = Pick<Managers, "managers" | "silentNodes">;
 
@@ -41,6 +48,8 @@ export function clusterStatus(
   const Machines = [...view.all("node")].map((node) => machineStatus(node, silentIds, IsSettling))
     .sort((a, b) => a.Name < b.Name ? -1 : 1);
   const crowdedServices = crowdingIn(view, nowMs);
+  const { Problems, Apps: judged = [] } = listProblems(view, nowMs, { ...managers, selfId: "" });
+  const verdicts = new Map(judged.map((verdict) => [`${verdict.Kind} ${verdict.Name}`, verdict]));
   const Apps = apps.map((app): AppStatus => {
     const Home = homeOf(view, app, nowMs);
     const Address = appAddress(view, app.services);
@@ -51,7 +60,7 @@ export function clusterStatus(
     return {
       Name: app.name,
       Kind: app.kind,
-      ...stateOfApp(view, app, silentIds),
+      ...toldVerdict(verdicts.get(`${app.kind} ${app.name}`)!, Problems),
       Machines: runsOn,
       ...(Home && { Home }),
       ...(Address && { Address }),
@@ -64,17 +73,28 @@ export function clusterStatus(
     };
   });
   const TakenDown = stackNames(view).filter((name) => !stacks.has(name)).sort();
-  return { At: timeText(nowMs), IsSettling, Machines, Apps, TakenDown };
+  const JustTakenDown = TakenDown.filter((name) => nowMs - takenDownMs(view, name) < JUST_DOWN_MS);
+  return { At: timeText(nowMs), IsSettling, Machines, Apps, TakenDown, JustTakenDown };
 }
 
-/** The nodes that do not answer. A manager that has only lost its session is not among them. */
-function silentNodeIds({ managers, silentNodes = [] }: Contacts): Set<string> {
-  const ids = new Set(silentNodes);
-  for (const { nodeId, reachable } of managers) {
-    if (reachable) ids.delete(nodeId);
-    else ids.add(nodeId);
-  }
-  return ids;
+/** The verdict with the words of its problems, because a reader of the status lacks their list. */
+function toldVerdict(
+  verdict: AppVerdict,
+  all: readonly Problem[],
+): Pick<AppStatus, "State" | "Trouble" | "Next" | "Problems"> {
+  const { State, Trouble, Next } = verdict;
+  const Problems = problemsOf(verdict, all)
+    .map((problem) => ({
+      Kind: problem.Kind,
+      Subject: problem.Subject,
+      Cause: plainCause(problem),
+    }));
+  return {
+    State,
+    ...(Trouble && { Trouble }),
+    ...(Problems.length > 0 && { Problems }),
+    ...(Next && { Next }),
+  };
 }
 
 /** A new leader awaits every node, also the managers that have elected it. */

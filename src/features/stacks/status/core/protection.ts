@@ -11,7 +11,7 @@ export function backupOfApp(view: View, app: App): AppBackup {
   if (app.data.length === 0) return { Kind: "no-data" };
   const wanted = dataToSave(view, app);
   if (wanted.length === 0) return { Kind: "left-out" };
-  const times = wanted.flatMap(({ volume, place }) => goodBackupAt(volume, place)?.At ?? []);
+  const times = wanted.flatMap((data) => savedAt(view, app, data) ?? []);
   const [At] = times.sort();
   if (At === undefined) return { Kind: "none" };
   if (wanted.some((data) => hasDamagedBackup(view, data))) return { Kind: "damaged", At };
@@ -25,8 +25,20 @@ export function backupOfApp(view: View, app: App): AppBackup {
 export function hasUnprotectedData(view: View, app: App): boolean {
   return dataToSave(view, app).some((data) => {
     if (hasCopyOf(data.volume, data.place.NodeID)) return false;
-    return !goodBackupAt(data.volume, data.place) || hasDamagedBackup(view, data);
+    return !savedAt(view, app, data) || hasDamagedBackup(view, data);
   });
+}
+
+/**
+ * The time of the data's last good backup. The record of empty data is dropped while no task uses
+ * it, as during a restart, and then only the app's record knows its backup.
+ */
+function savedAt(view: View, app: App, { volume, place }: AppData): string | undefined {
+  const own = goodBackupAt(volume, place);
+  if (own || volume.LastBackup) return own?.At;
+  const { GoodBackup, Filled = [] } = stackBackups(view, app) ?? {};
+  const wasSavedEmpty = GoodBackup?.Names?.includes(volume.ID) && !Filled.includes(volume.ID);
+  return wasSavedEmpty ? GoodBackup!.At : undefined;
 }
 
 const stackBackups = (view: View, { kind, name }: App) =>

@@ -2,6 +2,7 @@
  * The answer to `GET /fleet/status`, which `fleet status --json` prints. An app is a stack, or a
  * service outside all stacks. Machines are given by their names. `words.ts` makes the sentences.
  */
+import type { AppState, NextStep, ProblemName } from "../../../../model/app_verdict.ts";
 import type { CopyStretch } from "../../../../model/data/copy_stretch.ts";
 import type { OutsideContainers } from "../../../../model/networks/outside_words.ts";
 import type { StandbyState } from "../../../../model/stacks/standby_state.ts";
@@ -18,6 +19,8 @@ export interface ClusterStatus {
   readonly Apps: readonly AppStatus[];
   /** The stacks that have no services, as after `fleet down`. */
   readonly TakenDown: readonly string[];
+  /** Those of them that were taken down within the last day. Since 0.7.0. */
+  readonly JustTakenDown?: readonly string[];
 }
 
 export interface MachineStatus {
@@ -26,25 +29,16 @@ export interface MachineStatus {
   readonly State: "ready" | "drained" | "paused" | "silent" | "down";
 }
 
-export type AppState =
-  | "running"
-  | "starting"
-  | "waiting" // For another service, or for a move, backup or restore of its data.
-  | "unhealthy"
-  | "partly-down"
-  | "down"
-  | "stopping"
-  | "partly-stopped"
-  | "stopped"
-  | "idle" // Its work is done, or it rests between scheduled runs.
-  | "unknown"; // Its machine does not answer, and is not known to be down.
-
 export interface AppStatus {
   readonly Name: string;
   readonly Kind: "stack" | "service";
   readonly State: AppState;
   /** The service that does not run, and the cause as its node or the scheduler gives it. */
   readonly Trouble?: { readonly Service: string; readonly Reason: string };
+  /** Its errors and warnings, never empty. The first one explains `State`. Since 0.7.0. */
+  readonly Problems?: readonly (ProblemName & { readonly Cause: string })[];
+  /** The command that helps with the first problem. Since 0.7.0. */
+  readonly Next?: NextStep;
   /** Where its tasks run. Without such tasks, where its data is. */
   readonly Machines: readonly string[];
   /** Absent if the app has no home, as under Swarm's rules. */

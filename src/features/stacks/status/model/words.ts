@@ -2,6 +2,8 @@
  * The words for an app's status, which `fleet status`, `fleet doctor` and the dashboard share. The
  * dashboard loads this file, so it imports no schema.
  */
+import { namesText, STATE_WORDS } from "../../../../model/app_words.ts";
+import type { Tone } from "../../../../model/app_verdict.ts";
 import { stretchText } from "../../../../model/data/copy_stretch.ts";
 import { obstacleWords, preparingText } from "../../../../model/stacks/standby_words.ts";
 import { MAX_NAMED_MACHINES } from "./app_status.ts";
@@ -16,8 +18,7 @@ import type {
   Outlook,
 } from "./app_status.ts";
 
-/** How good the news is. A terminal and the dashboard choose the colour by it. */
-export type Tone = "ok" | "busy" | "bad" | "idle";
+export type { Tone };
 
 export interface Words {
   readonly tone: Tone;
@@ -166,6 +167,16 @@ export function standbyWords({ Name, Standby }: AppStatus): Words | undefined {
   return { tone: "bad", text: `its standby is not ready: ${Sentence}; ${WayOut}` };
 }
 
+/** Where the app's standby is. Undefined unless it is ready. */
+export const readyStandbyText = ({ Standby }: AppStatus): string | undefined =>
+  Standby.State === "ready" ? `ready on ${Standby.Node}` : undefined;
+
+/** The outlooks without the obvious one: that an app stays down with the cluster's only machine. */
+export const tellingOutlooks = ({ IfMachineDies }: AppStatus): Outlook[] =>
+  IfMachineDies.filter((outlook) =>
+    outlook.Kind !== "stays-down" || outlook.Obstacle.Kind !== "only-machine"
+  );
+
 /** How an app whose machine is down will run again. Undefined if it has no standby that is ready. */
 export function takeoverText(
   { Name, State, Standby, Machines: own }: AppStatus,
@@ -181,13 +192,6 @@ export function takeoverText(
 
 export const crowdedText = ({ Service, Replicas, Machine }: CrowdedService): string =>
   `all ${Replicas} replicas of ${Service} run on ${Machine}`;
-
-const MAX_NAMED_APPS = 5;
-
-export function namesText(apps: readonly string[]): string {
-  const names = apps.slice(0, MAX_NAMED_APPS).join(", ");
-  return apps.length > MAX_NAMED_APPS ? `${names} and ${apps.length - MAX_NAMED_APPS} more` : names;
-}
 
 /** How many apps need no person if a machine dies. Undefined if that is no question. */
 export function survivorsText(
@@ -212,15 +216,20 @@ export interface Advice {
 
 export function adviceOf({ Apps, Machines }: Pick<ClusterStatus, "Apps" | "Machines">): Advice[] {
   const advice: Advice[] = [];
-  if (Apps.some(({ State }) => ["down", "partly-down", "unhealthy"].includes(State))) {
+  if (
+    Apps.some(({ State, Problems, Next }) =>
+      !Next && (Problems || STATE_WORDS[State].tone === "bad")
+    )
+  ) {
     advice.push({ aim: "To see what helps", command: "fleet doctor" });
   }
   const unsaved = Apps.find(({ Backup }) => Backup.Kind === "none" || Backup.Kind === "partial");
   if (unsaved) {
     advice.push({ aim: "To back up data", command: backupCommand(unsaved.Kind, unsaved.Name) });
   }
-  if (Apps.some((app) => staysDownFor(app, "only-manager"))) {
-    const workers = Machines.filter(({ IsManager }) => !IsManager).slice(0, 2);
+  const workers = Machines.filter(({ IsManager, State }) => !IsManager && State !== "down")
+    .slice(0, 2);
+  if (workers.length > 0 && Apps.some((app) => staysDownFor(app, "only-manager"))) {
     const command = `fleet promote ${workers.map(({ Name }) => Name).join(" ")}`;
     advice.push({ aim: "To outlive the only manager", command });
   }

@@ -18,6 +18,7 @@ function ownStatus(view: View, person: Person | undefined, status: Status): Stat
     ...status,
     Apps: withoutHiddenNames(apps, { view, person }),
     TakenDown: status.TakenDown.filter((stack) => seesStack(person, stack)),
+    JustTakenDown: (status.JustTakenDown ?? []).filter((stack) => seesStack(person, stack)),
   };
 }
 

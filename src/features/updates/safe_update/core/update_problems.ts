@@ -87,6 +87,12 @@ function resultProblem(record: StackUpdates, result: UpdateResult): Problem | un
     Kind: "update-failed",
     Title,
     WayOut: `${wayOut} ${record.ID}`,
+    ...(Outcome !== "failed" && !result.NotBack && {
+      Next: {
+        Aim: "To try again, deploy a mended file, or type",
+        Command: `fleet stack update ${record.ID}`,
+      },
+    }),
     Severity: Outcome === "failed" || result.NotBack ? "error" : "warning",
     Sentence: resultText(result),
     ...(Failure && { Cause: Failure.Reason }),

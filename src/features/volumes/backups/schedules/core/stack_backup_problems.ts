@@ -74,13 +74,19 @@ function backupProblem(view: View, stack: string, nowMs: number): Problem | unde
     Kind: "stack-backup",
     ...finding,
     WayOut: wayOut(view, stack, last),
+    ...(last?.Problem !== undefined && {
+      Next: {
+        Aim: "Mend that before the next backup. To see the backups that you have",
+        Command: wayOut(view, stack, last),
+      },
+    }),
     Nodes: nodesOf(view, stackDatasets(view, stack).map(({ place }) => place)),
   };
 }
 
 function noWholeBackup(Sentence: string, last: StackResult | undefined): Finding {
   const isPartial = last?.Missing && !last.Problem;
-  const Title = isPartial ? "A backup lacks some data" : "An app has no new backup";
+  const Title = isPartial ? "A backup lacks some data" : "No new backup";
   return { Sentence, Severity: "warning", Title };
 }
 

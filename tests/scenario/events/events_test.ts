@@ -1,0 +1,198 @@
+/**
+ * The likeliest events of a home server. Each file in `testdata` has what a person then sees in the
+ * notifications, `fleet status`, `fleet doctor` and the dashboard. REWRITE=1 writes them anew.
+ */
+import assert from "node:assert/strict";
+import { assertGolden } from "../../../cli/testing/golden.ts";
+import { dueFailovers } from "../../../src/core/data/failover/failovers.ts";
+import { exitSentence } from "../../../src/core/task/controller.ts";
+import { recordId } from "../../../src/features/stacks/model/stack.ts";
+import { PROXY_NAME } from "../../../src/model/domains/proxy_folder.ts";
+import { timeText } from "../../../src/model/meta.ts";
+import { withStop } from "../../../src/model/services/stopped.ts";
+import { withShop } from "../updates/update_world.ts";
+import { DOMAIN, Home } from "./home.ts";
+import { Observer, STEP_MS } from "./observer.ts";
+
+const EXIT_1 = "task: non-zero exit (1)";
+
+/** Compares the outputs with their file, after the checks that hold for every event. */
+async function expect(name: string, observer: Observer, tidy = (text: string) => text) {
+  for (const { text } of observer.messages.filter(({ news }) => news[0]!.Type === "problem")) {
+    assert.match(text.split("\n").at(-1)!, /(fleet|systemctl) [^,;]+$/, "it ends with a command");
+  }
+  const outputs = tidy(await observer.outputs());
+  const screens = outputs.slice(outputs.indexOf("--- fleet"), outputs.indexOf("--- dashboard"));
+  assert.deepEqual(screens.split("\n").filter((line) => [...line].length > 80), []);
+  assertGolden(`${name}.txt`, outputs, "../tests/scenario/events");
+}
+
+function event(name: string, machines: number, cause: (home: Home) => unknown): void {
+  Deno.test(`a person understands: ${name.replaceAll("_", " ")}`, async () => {
+    await using home = await Home.start(machines);
+    await cause(home);
+    await home.observer.pass(2);
+    await expect(name, home.observer);
+  });
+}
+
+async function withStandby(home: Home): Promise<void> {
+  home.perform("stack.standby", { name: "shop" });
+  await home.prepare();
+}
+
+/** h1 loses its power, and its lease runs out. */
+async function failOver(home: Home): Promise<void> {
+  await withStandby(home);
+  home.lose("n1");
+  await home.observer.pass(1);
+  const downSince = home.store.get("node", "n1")!.DownSince!;
+  const lapse = { leaseId: "l", downSince, unrenewedMs: 45_000 };
+  for (const { set, nodeId } of dueFailovers(home.store, home.nowMs, new Map([["n1", lapse]]))) {
+    home.perform("volume.take-over", { name: set.names[0]!, nodeId, isDue: true, lapse });
+    for (const name of set.names) home.put(nodeId, name);
+    home.perform("volume.taken-over", { names: [...set.names], nodeId });
+  }
+}
+
+event("all_is_well", 1, () => {});
+
+event("app_crashes", 1, (home) => {
+  home.observer.log = "starting\nError: DATABASE_URL is not set";
+  home.crashes.set("blog_web", EXIT_1);
+});
+
+event("database_runs_out_of_memory", 1, (home) => {
+  home.observer.log = "LOG: checkpoint starting";
+  home.crashes.set("shop_db", exitSentence({ code: 137, reason: "out of memory" }));
+});
+
+event("health_check_fails", 1, (home) => {
+  home.observer.log = "GET /health 500";
+  home.tell("shop_web", { State: "running", Message: "unhealthy" });
+});
+
+event("new_version_crashes", 1, async (home) => {
+  home.observer.log = "Error: unknown setting 'theme'";
+  home.setImage("blog_web", "ghost:6");
+  await home.settleWithAgents();
+  home.crashes.set("blog_web", EXIT_1);
+});
+
+event("image_is_missing", 1, (home) => {
+  home.unpullable.set("wiki", "No such image: wikki:2");
+  home.addService({ Name: "wiki", TaskTemplate: { ContainerSpec: { Image: "wikki:2" } } });
+});
+
+event("app_fits_no_machine", 1, (home) => {
+  const Resources = { Reservations: { MemoryBytes: 2 ** 36 } };
+  home.addService({ Name: "llm", TaskTemplate: { ContainerSpec: { Image: "llm:1" }, Resources } });
+});
+
+event("app_is_stopped", 1, (home) => home.change("blog_web", withStop));
+
+event("proxy_is_down", 1, (home) => {
+  home.observer.log = "listen tcp :443: bind: address already in use";
+  home.crashes.set(PROXY_NAME, EXIT_1);
+});
+
+event("domain_has_the_wrong_port", 1, (home) => {
+  const SeenPorts = { Closed: [80], Listening: ["127.0.0.1:80"] };
+  home.write((tx) => tx.update("service", { ...home.service("shop_web"), SeenPorts }));
+});
+
+event("certificate_is_refused", 1, (home) => {
+  const Problem = `the authority cannot reach http://${DOMAIN}: forward port 80 to this machine`;
+  home.write((tx) => tx.update("certificate", { ...tx.get("certificate", DOMAIN)!, Problem }));
+});
+
+event("backup_fails", 1, (home) => {
+  const LastBackup = { ID: "b2", At: timeText(home.nowMs), Problem: "/mnt/nas is not mounted" };
+  home.write((tx) => tx.update("backup", { ...tx.get("backup", "shop")!, LastBackup }));
+});
+
+event("disk_is_nearly_full", 1, (home) => {
+  home.describe("n1", { Faults: { "disk-full": "/var/lib/docker has 2% free" } });
+});
+
+event("volume_is_deleted", 1, async (home) => {
+  home.disks.get("n1")!.delete("shop_db");
+  await home.observer.pass(1 / 6);
+  home.tell("shop_db", { State: "failed", Err: EXIT_1 });
+});
+
+event("docker_is_stopped", 3, (home) => {
+  home.describe("n1", { Faults: { "engine-stopped": "" } });
+  home.lose("n1");
+});
+
+event("machine_dies", 3, (home) => home.lose("n1"));
+
+event("spare_machine_dies", 3, (home) => home.lose("n2"));
+
+event("standby_is_ready", 3, withStandby);
+
+event("machine_dies_and_standby_takes_over", 3, failOver);
+
+event("home_returns_after_failover", 3, async (home) => {
+  await failOver(home);
+  await home.observer.pass(2);
+  home.observer.messages.length = 0;
+  home.setNodeState("n1", "ready");
+});
+
+event("worker_with_standby_dies", 2, async (home) => {
+  home.set("n1", { Role: "worker" });
+  await withStandby(home);
+  home.lose("n1");
+});
+
+event("one_of_two_managers_dies", 2, async (home) => {
+  await withStandby(home);
+  home.observer.silentIds.add("n1");
+});
+
+Deno.test("a person understands: update is undone", async () => {
+  using world = await withShop();
+  const { store, write, clock } = world;
+  world.push(8);
+  await world.ask("/fleet/stacks/shop/update");
+  assert.equal(await world.ended(), "undone");
+  const scene = { store, write, nowMs: () => clock.now(), step: () => world.pass(STEP_MS / 1000) };
+  await using observer = new Observer(scene, "node1");
+  await observer.pass(1);
+  // This world's clock begins at the real time.
+  const withoutTime = (text: string) => text.replace(/\d{4}-\d\d-\d\d \d\d:\d\d UTC/g, "TIME");
+  await expect("update_is_undone", observer, withoutTime);
+});
+
+Deno.test("the backup of an empty volume outlasts the volume's record", async () => {
+  await using home = await Home.start();
+  home.write((tx) => {
+    const { LastBackup: _, ...volume } = tx.get("volume", "shop_uploads")!;
+    tx.update("volume", volume);
+  });
+  assert.match(await home.observer.fleet("status"), /^shop .* partly, /m);
+  home.write((tx) => tx.update("backup", { ...tx.get("backup", "shop")!, Filled: ["shop_db"] }));
+  assert.match(await home.observer.fleet("status"), /^shop .*\(home\) +0 s ago/m);
+});
+
+Deno.test("status names an app that was taken down only for a day", async () => {
+  await using home = await Home.start();
+  home.write((tx) => {
+    tx.remove("service", "blog_web");
+    tx.create("deployment", {
+      ID: recordId("blog", "down"),
+      Stack: "blog",
+      Step: "done",
+      Until: timeText(home.nowMs),
+      TimeoutMs: 0,
+      Goal: "started",
+      Services: [],
+      Result: "converged",
+    });
+  });
+  assert.match(await home.observer.fleet("status"), /Taken down: blog/);
+  home.nowMs += 25 * 3_600_000;
+  assert.doesNotMatch(await home.observer.fleet("status"), /blog/);
+});
