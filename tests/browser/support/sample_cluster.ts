@@ -44,6 +44,12 @@ const STACKS = {
 
 const hoursAgo = (hours: number) => new Date(Date.now() - hours * 3_600_000).toISOString();
 
+/** A backup of two hours ago would be overdue soon after 3:00, so the schedule then gets another zone. */
+function zoneWithoutDueBackup(): { Zone?: string } {
+  const hour = new Date().getUTCHours();
+  return hour >= 2 && hour < 6 ? { Zone: "Pacific/Auckland" } : {};
+}
+
 export async function deploySamples(world: PageWorld): Promise<void> {
   for (const [name, services] of Object.entries(STACKS)) {
     const File = JSON.stringify(
@@ -76,7 +82,7 @@ export async function deploySamples(world: PageWorld): Promise<void> {
       tx.create("volume", {
         ID: Name.replace("_db", "_data"),
         Places: [{ NodeID, Filled: true, Users: [{ Slot: `${Name}.1`, At: hoursAgo(9) }] }],
-        BackupPlan: { Schedule: "0 3 * * *", Since: hoursAgo(2) },
+        BackupPlan: { Schedule: "0 3 * * *", Since: hoursAgo(2), ...zoneWithoutDueBackup() },
         LastBackup: { ID: Name, Snapshot: Name.slice(0, 8), NodeID, At: hoursAgo(2) },
       });
     }
