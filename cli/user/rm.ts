@@ -8,7 +8,7 @@ export const verb = defineVerb({
       .addHelpText(
         "after",
         "\nTheir sessions and tokens end at once. A client certificate with such a name then has all rights:\n" +
-          "if there is one, use fleet user set --disabled instead.",
+          "if there is one, use fleet user set --disabled instead. That of an account with --hide-others stays refused.",
       )
       .examples("fleet user rm bob"),
   run: (context, names) =>

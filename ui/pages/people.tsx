@@ -277,7 +277,10 @@ function Remove({ user, onClose }: UserProps) {
     >
       <p class="plan">
         The account, its sessions and its tokens end at once. A client certificate with this name
-        then has all rights: remove it, or disable the account instead.
+        {" "}
+        {user.HideOthers
+          ? "stays refused."
+          : "then has all rights: remove it, or disable the account instead."}
       </p>
     </Dialog>
   );

@@ -110,7 +110,7 @@ export function isWhollyVisible({ visible, whole }: Sight, table: TableName, id:
 }
 
 function showCluster(cluster: Cluster, { visible }: Sight): Cluster {
-  const { RemovedNetworks: _, Rebalances = [], ...rest } = cluster;
+  const { RemovedNetworks: _, BarredNames: __, Rebalances = [], ...rest } = cluster;
   const isVisible = (id: string | undefined) => !id || visible.get("service", id);
   return { ...rest, Rebalances: Rebalances.filter(({ ServiceID }) => isVisible(ServiceID)) };
 }

@@ -209,6 +209,8 @@ export const Cluster = obj({
   Web: opt(WebSettings),
   /** Internal, because it contains the client secret. */
   SignOn: opt(SignOn),
+  /** Internal: the names of removed limited accounts, whose certificates stay refused. Level 7. */
+  BarredNames: opt(list(str)),
   /** Internal: the sum of the steps of the cluster's time; see `clock_steps.ts`. Level 7. */
   ClockStepsMs: opt(int),
   /** Internal: the levels in use; see `levels.ts`. */

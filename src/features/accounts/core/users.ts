@@ -17,6 +17,7 @@ import { find } from "../../../core/control/lookup.ts";
 import type { ControlArgs } from "../../../core/control/methods.ts";
 import type { FoundPerson, Proof } from "../../../model/access/person.ts";
 import { checkManagersKnow } from "../../../core/control/manager_versions.ts";
+import { barredPerson, setBarred } from "./barred_names.ts";
 
 const MAX_USERS = 500;
 const MAX_TOKENS = 50;
@@ -166,8 +167,9 @@ export function updateUser(
 }
 
 export function removeUser({ tx }: ControlContext, { id }: ControlArgs<"user.remove">): null {
-  find(tx, "user", id);
+  const { Spec } = find(tx, "user", id);
   tx.remove("user", id);
+  setBarred(tx, Spec.Name, Spec.HideOthers === true);
   return null;
 }
 
@@ -295,7 +297,7 @@ export function endUserSessions(
 export function findPerson(view: View, proof: Proof, nowMs: number): FoundPerson | undefined {
   if ("name" in proof) {
     const user = view.byName("user", proof.name) ?? view.byName("user", meantName(proof.name));
-    return user && found(user);
+    return user ? found(user) : barredPerson(view, meantName(proof.name));
   }
   for (const user of view.all("user")) {
     const token = user.Tokens.find(({ Hash }) => Hash === proof.token);

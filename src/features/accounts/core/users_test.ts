@@ -2,6 +2,7 @@ import { deepEqual, equal, match, ok, throws } from "node:assert/strict";
 import { CONTROL_NOW, controlContext } from "../../../../tests/support/control_context.ts";
 import type { UserSpec } from "../model/user.ts";
 import type { ControlContext } from "../../../core/control/context.ts";
+import { hasAccounts } from "./barred_names.ts";
 import {
   createUser,
   createUserToken,
@@ -25,6 +26,20 @@ function world(spec: UserSpec = VIEWER) {
   const later = (ms: number): ControlContext => ({ ...context, nowMs: CONTROL_NOW + ms });
   return { context, id, user, later };
 }
+
+Deno.test("users: the certificate of a removed limited account gets no rights", () => {
+  const { context, id } = world({ ...VIEWER, Stacks: ["shop"], HideOthers: true });
+  context.tx.create("cluster", { ID: "c" } as never);
+  const certificate = () => findPerson(context.tx, { name: "Ann" }, 0);
+  removeUser(context, { id });
+  equal(certificate()?.disabled, true);
+  ok(hasAccounts(context.tx));
+  equal(findPerson(context.tx, { name: "bob" }, 0), undefined);
+  const again = createUser(context, { spec: VIEWER });
+  equal(certificate()?.disabled, false);
+  removeUser(context, again);
+  equal(certificate(), undefined);
+});
 
 Deno.test("users: names are unique whatever their case, and roles need fitting stacks", () => {
   const { context } = world();

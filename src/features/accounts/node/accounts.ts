@@ -1,5 +1,6 @@
 import type { Clock } from "../../../base/clock.ts";
 import { FleetError, kindOf, messageOf } from "../../../base/errors.ts";
+import { hasAccounts } from "../core/barred_names.ts";
 import { findPerson } from "../core/users.ts";
 import { rolesOf } from "../../../core/pki/route_roles.ts";
 import { decodeFromNode } from "../../../model/calls/from_agent.ts";
@@ -69,7 +70,7 @@ export class Accounts {
     if (manager) {
       // Fast path for clusters without accounts, the common case: skip `read`, which would first
       // contact the other managers.
-      if (manager.store.count("user") === 0 && this.#hadNone(running)) return undefined;
+      if (!hasAccounts(manager.store) && this.#hadNone(running)) return undefined;
       const { value, stale } = await manager.read((view) =>
         answerTo(view, proof, this.#clock.now())
       );
@@ -149,7 +150,7 @@ export class Accounts {
 
 const answerTo = (view: View, proof: Proof, nowMs: number): Answer => ({
   found: findPerson(view, proof, nowMs) ?? null,
-  some: view.count("user") > 0,
+  some: hasAccounts(view),
 });
 
 /**
