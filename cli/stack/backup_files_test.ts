@@ -88,6 +88,41 @@ Deno.test("in a subfolder of the project, a relative path means the file that th
   assert.match(err.text, /no backup of shop has \.\/data\/invoices\/c\.pdf/);
 });
 
+Deno.test("in a project's folder, files need no app's name, but a whole restore does", async () => {
+  await using agent = agentWith(["", "./a.pdf", "./data/invoices", "./data/invoices/b"]);
+  await inSubfolder(agent, "shop", "stack restore --yes --path b");
+  assert.deepEqual(agent.writes.map(({ path }) => path), ["/fleet/stacks/shop/restore-path"]);
+  for (
+    const [given, path] of [["", ""], [" shop", ""], [" b", "./data/invoices/b"], [
+      " ./a.pdf",
+      "./a.pdf",
+    ], [" *.pdf", "./data/invoices"]]
+  ) {
+    await inSubfolder(agent, "shop", `stack backups --files${given}`);
+    const last = agent.requests.at(-1)!;
+    assert.deepEqual([last.path, last.query["path"]], ["/fleet/stacks/shop/backup-files", path]);
+  }
+  assert.match((await inSubfolder(agent, "shop", "stack restore --yes")).err.text, /name the app/);
+  assert.match((await fleet(agent, "stack backups --files ./a.pdf")).err, /name the app/);
+});
+
+Deno.test("a list shows people each version of a file, and programs the newest", async () => {
+  const Time = "2026-01-02T03:04:05Z";
+  const file = (Name: string, Size: number) => ({ Name, Path: `./${Name}`, Type: "file", Size });
+  const old = { Backup: "9b07d3e1", BackupTime: Time };
+  await using agent = new FakeAgent(() => ({
+    Backup: { ID: "4f2a91c0", Time },
+    Entry: { Name: "shop", Type: "folder", Path: "." },
+    Entries: [file("a", 3)],
+    Total: 1,
+    Older: { Files: [{ ...file("gone", 1), ...old }, { ...file("a", 2), ...old }], IsCut: true },
+  }));
+  const { out, err } = await fleet(agent, "stack backups --files shop ./*");
+  assert.match(out, /\n\.\/a +3B +4f2a91c0 .*\n\.\/a +2B +9b07d3e1 .*\n\.\/gone +1B +9b07d3e1 /);
+  assert.match(err, /may have more[^]*restore shop --backup BACKUP --path PATH/);
+  assert.equal((await fleet(agent, "stack backups --files -q shop ./*")).out, "./a\n./gone\n");
+});
+
 Deno.test("each --path is restored, and none if the backups lack one", async () => {
   await using agent = agentWith(["./a", "./b"]);
   assert.equal((await fleet(agent, "stack restore shop --yes --path ./a --path ./c")).code, 1);

@@ -1,4 +1,3 @@
-import { FleetError } from "../../src/base/errors.ts";
 import { lossNote } from "../../src/features/volumes/backups/save/model/losses.ts";
 import type { StackBackup } from "../../src/features/volumes/backups/model/stack_backup.ts";
 import { addFormatFlags } from "../list_flags.ts";
@@ -8,7 +7,7 @@ import { ago, timeText } from "../render/text.ts";
 import { gapWarnings, withNotes } from "../volume/backup_gaps.ts";
 import { warnOfGrowth } from "../volume/backup_flags.ts";
 import { defineVerb } from "../verb.ts";
-import { listFiles } from "./backup_files.ts";
+import { listTypedFiles } from "./backup_files.ts";
 import { planText } from "./backup.ts";
 import { dataStatus, stackPath } from "./follow_data.ts";
 import { checkedText } from "../volume/repository_check.ts";
@@ -33,8 +32,8 @@ const SHAPE: ListShape = {
 export const verb = defineVerb({
   define: (command) =>
     addFormatFlags(
-      command.argument("[stack]", "Name (default all)")
-        .argument("[path]", "With --files: a folder in the backup; * in its last name filters")
+      command.argument("[stack]", "Name (default all; with --files, the project in this folder)")
+        .argument("[path]", "With --files: a file or folder; * in its last name filters")
         .flag("--files", "List the files in a backup")
         .value("--backup <id>", "With --files: this backup (default the newest with the path)"),
     )
@@ -42,6 +41,7 @@ export const verb = defineVerb({
         "after",
         "\nA path is written as in the project (./data), with a volume's name\n" +
           "(uploads/2026), or as in a container (/var/www, web:/var/www).\n" +
+          "For a file or a pattern, the list also has the versions in older backups.\n" +
           "fleet stack restore --path brings a file or folder back.",
       )
       .examples(
@@ -49,12 +49,12 @@ export const verb = defineVerb({
         "fleet stack backups shop",
         "fleet stack backups --files shop",
         "fleet stack backups --files shop ./data/invoices",
+        "fleet stack backups --files ./data/invoices/42.pdf",
         "fleet stack backups --files shop '/var/www/uploads/*.pdf'",
       ),
   async run(context, [stack, path], flags) {
     if (flags.files || path !== undefined || flags.backup !== undefined) {
-      if (stack !== undefined) return await listFiles(context, { stack, path: path ?? "" }, flags);
-      throw new FleetError("invalid", "name the app: fleet stack backups --files STACK");
+      return await listTypedFiles(context, { stack, path }, flags);
     }
     const { client, env, warn } = context;
     const found = await client.get<StackBackup[]>(

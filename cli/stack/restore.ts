@@ -8,6 +8,7 @@ import { OVERWRITE, overwriteConsent } from "../volume/overwrite.ts";
 import { followDeployment } from "./follow.ts";
 import { showPlan, stackPath } from "./follow_data.ts";
 import { restorePaths } from "./restore_path.ts";
+import { stackHere } from "./typed_path.ts";
 import { followRestores } from "../jobs/follow.ts";
 import { stackJob } from "../jobs/data_jobs.ts";
 
@@ -21,7 +22,7 @@ interface Flags {
 
 export const verb = defineVerb({
   define: (command) =>
-    command.argument("<stack>", "Name")
+    command.argument("[stack]", "Name (with --path: default the project in this folder)")
       .value("--backup <id>", "One of fleet stack backups (default the newest)")
       .list("--path <path>", "Bring back only this file or folder, while the app runs")
       .value("--to <folder>", "With --path: save it in this folder of this machine instead")
@@ -46,10 +47,15 @@ export const verb = defineVerb({
         "fleet stack restore shop",
         "fleet stack restore --backup 4f2a91c0 shop",
         "fleet stack restore shop --path ./data/invoices/42.pdf",
+        "fleet stack restore --path ./compose.yaml",
         "fleet stack restore shop --path web:/var/www/uploads --to ./recovered",
       ),
-  async run(context, [stack = ""], flags) {
+  async run(context, [named], flags) {
     const { path: paths = [] } = flags;
+    const stack = named ?? (paths.length > 0 ? await stackHere(context) : undefined);
+    if (stack === undefined) {
+      throw new FleetError("invalid", "name the app: fleet stack restore STACK");
+    }
     if (paths.length > 0) {
       if (paths.includes("")) {
         throw new FleetError("invalid", "--path is empty: name a file or folder");

@@ -7,6 +7,10 @@ import type {
   BackupListing,
   PathRestoreAnswer,
 } from "../../src/features/volumes/backups/files/model/backup_files.ts";
+import {
+  filesText,
+  resultLines,
+} from "../../src/features/volumes/backups/files/model/put_words.ts";
 import { confirm } from "../confirm.ts";
 import type { VerbContext } from "../verb.ts";
 import { backupLine, fetchListing, listExactPath } from "./backup_files.ts";
@@ -19,8 +23,6 @@ interface Flags {
   readonly dryRun?: boolean | undefined;
   readonly yes?: boolean | undefined;
 }
-
-const filesText = (count: number): string => count === 1 ? "1 file" : `${count} files`;
 
 /** Finds all paths first, so that a mistyped one changes nothing. */
 export async function restorePaths(
@@ -83,27 +85,6 @@ async function restorePath(
   const body = { Path: path, Backup: listing.Backup.ID, DryRun };
   const answer = await client.post<PathRestoreAnswer>(`${stackPath(stack)}/restore-path`, { body });
   for (const line of resultLines(answer, DryRun)) print(printableLine(line));
-}
-
-function resultLines(answer: PathRestoreAnswer, isDryRun: boolean): string[] {
-  const { Path, Node, Added, Replaced, Unchanged, Removed, Skipped, AsideIn } = answer;
-  const counts = [
-    [Added, "added"],
-    [Replaced, "replaced"],
-    [Unchanged, "unchanged"],
-    [Removed, "of the database set aside"],
-    [Skipped, "skipped (devices, sockets or pipes)"],
-  ] as const;
-  const summary = counts.filter(([count]) => count > 0)
-    .map(([count, what]) => `${filesText(count)} ${what}`).join(", ") || "no files";
-  const lines = [`${isDryRun ? "Would restore" : "Restored"} ${Path} on ${Node}: ${summary}`];
-  if (AsideIn) lines.push(`The former files stay in ${AsideIn} until fleet volume prune`);
-  if (answer.NeedsDeployment && !isDryRun) {
-    lines.push(
-      "The cluster's copy can lack comments and unused variables. Check it, and run fleet up",
-    );
-  }
-  return lines;
 }
 
 /** Saves the path in a folder of this machine. A file comes with SQLite's files of it. */

@@ -1,4 +1,4 @@
-/** Translates a path that a person has typed in a subfolder of a project. */
+/** Completes the app and the path that a person has typed in a project's folder. */
 import { absolutePath } from "../../src/core/stack/paths.ts";
 import { projectName } from "../../src/core/stack/load/project_name.ts";
 import { findCompose } from "../../src/features/stacks/read/client/find_compose.ts";
@@ -26,6 +26,11 @@ export async function pathFromProject(
   const path = `.${here.slice(project.folder.length)}/${typed}`;
   const absolute = absolutePath(path, project);
   return isInside(absolute, project.folder) ? `.${absolute.slice(project.folder.length)}` : path;
+}
+
+/** The stack of the project in whose folder, or subfolder, the command runs. */
+export async function stackHere(context: VerbContext): Promise<string | undefined> {
+  return (await projectAround(context).catch(() => undefined))?.name;
 }
 
 async function projectAround(context: VerbContext) {

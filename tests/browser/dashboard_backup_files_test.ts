@@ -1,4 +1,4 @@
-/** An administrator browses a backup and downloads a file, on real engines. */
+/** An administrator browses a backup downloads files and puts one back, on real engines. */
 import assert from "node:assert/strict";
 import { fromRoot } from "../../scripts/run.ts";
 import { readTar } from "../../src/base/tar_stream.ts";
@@ -23,7 +23,7 @@ Deno.test("a file of a backup is found and saved, and never rendered", () =>
     const web = idleService("./data:/var/www", "uploads:/uploads");
     await h1.writeProject(cwd, { services: { web }, volumes: { uploads: {} } });
     await h1.sh(
-      `mkdir -p data/invoices; echo '<h1>hello</h1>' >'data/März "1".html'
+      `mkdir -p data/invoices; echo bill >data/invoices/42.pdf; echo '<h1>hello</h1>' >'data/März "1".html'
       head -c 30M /dev/urandom >data/film.mp4; ln -s film.mp4 data/latest
       echo old rows >data/app.db; echo new rows >data/app.db-wal
       echo ${PASSWORD} >../password; fleet up
@@ -50,19 +50,30 @@ Deno.test("a file of a backup is found and saved, and never rendered", () =>
     await look("top", "dialog td:has-text('compose.yaml')");
     await page.getByLabel("Open ./data").click();
     await look("folder", "dialog td:has-text('film.mp4')");
-    const html = await download(/März/);
+    const html = await download(/Download März/);
     assert.match(html.name, /^März .1.\.html$/);
     assert.equal(new TextDecoder().decode(html.bytes), "<h1>hello</h1>\n");
-    const film = await download(/film\.mp4/);
+    const film = await download(/Download film\.mp4/);
     assert.deepEqual(film.bytes, await Deno.readFile(h1.path(`${cwd}/data/film.mp4`)));
     assert.match(await page.innerText("dialog"), /such as app\.db has its newest rows/);
-    const database = await download(/app\.db$/);
+    const database = await download(/Download app\.db$/);
     const saved: Record<string, string> = {};
     for await (const { path, body } of readTar(ReadableStream.from([database.bytes]))) {
       saved[path] = await new Response(ReadableStream.from(body)).text();
     }
     assert.equal(database.name, "app.db.tar");
     assert.deepEqual(saved, { "app.db": "old rows\n", "app.db-wal": "new rows\n" });
+    const folder = await download(/Download invoices/);
+    const paths: string[] = [];
+    for await (const { path } of readTar(ReadableStream.from([folder.bytes]))) paths.push(path);
+    assert.deepEqual([folder.name, paths], ["invoices.tar", ["invoices", "invoices/42.pdf"]]);
+
+    await h1.sh("rm -r data/invoices", { cwd });
+    await page.getByLabel("Put back invoices").click();
+    await page.getByRole("button", { name: "Put back", exact: true }).click();
+    await look("put-back", "dialog p:has-text('1 file added')");
+    assert.equal(await Deno.readTextFile(h1.path(`${cwd}/data/invoices/42.pdf`)), "bill\n");
+    await page.click("text=Back to the files");
     await page.getByLabel("Only names with").fill("film");
     await page.keyboard.press("Enter");
     await page.waitForSelector("dialog tbody tr:only-child:has-text('film.mp4')");

@@ -1,6 +1,5 @@
-/** The dialog in which an administrator looks into a stack's backup, and downloads files. */
+/** The dialog in which an administrator looks into a stack's backup, and gets files back. */
 import { useState } from "preact/hooks";
-import { shellWord } from "../../src/base/shell_words.ts";
 import { SQLITE_ENDINGS } from "../../src/features/volumes/backups/files/model/backup_files.ts";
 import type {
   BackupFile,
@@ -10,7 +9,8 @@ import type { StackBackup } from "../../src/features/volumes/backups/model/stack
 import { getJson, send } from "../api.ts";
 import { bytes, dateTime } from "../format.ts";
 import { useLoaded } from "../hooks.ts";
-import { Command, Dialog, Failure, Name, Table, VERBATIM, WhenLoaded } from "../parts/basics.tsx";
+import { Dialog, Failure, Name, Table, VERBATIM, WhenLoaded } from "../parts/basics.tsx";
+import { PutBack } from "./put_back.tsx";
 
 /** The browser saves the file itself, so its size does not matter to the page. */
 async function download(api: string, backup: string, { Path }: BackupFile): Promise<void> {
@@ -52,6 +52,7 @@ function Browser(
   const [trail, setTrail] = useState<readonly BackupFile[]>([]);
   const [filter, setFilter] = useState("");
   const [failure, setFailure] = useState("");
+  const [puttingBack, setPuttingBack] = useState<string>();
   const path = trail.at(-1)?.Path ?? "";
   const query = new URLSearchParams({ path, backup, pattern: `*${filter}*` }).toString();
   const loaded = useLoaded(query, async (signal) => ({
@@ -66,7 +67,10 @@ function Browser(
   };
   const save = (file: BackupFile) =>
     download(api, backup, file).then(() => setFailure(""), (error) => setFailure(error.message));
-  const example = path === "" ? "PATH" : shellWord(path);
+  if (puttingBack !== undefined) {
+    const close = () => setPuttingBack(undefined);
+    return <PutBack api={api} backup={backup} path={puttingBack} onClose={close} />;
+  }
   return (
     <>
       <label class="field">
@@ -107,20 +111,20 @@ function Browser(
             listing={listing}
             onOpen={(folder) => show([...trail, folder])}
             onSave={save}
+            onPutBack={({ Path }) => setPuttingBack(Path)}
           />
         )}
       </WhenLoaded>
       {failure && <Failure message={failure} />}
-      <p>To put files back in their place while the app runs:</p>
-      <Command text={`fleet stack restore ${stack} --backup ${backup} --path ${example}`} />
     </>
   );
 }
 
-function Entries({ listing: { Entries: entries, Total }, onOpen, onSave }: {
+function Entries({ listing: { Entries: entries, Total }, onOpen, onSave, onPutBack }: {
   listing: BackupListing;
   onOpen: (folder: BackupFile) => void;
   onSave: (file: BackupFile) => void;
+  onPutBack: (file: BackupFile) => void;
 }) {
   if (entries.length === 0) return <p class="soft">No files.</p>;
   const files = new Set(entries.filter(({ Type }) => Type === "file").map(({ Path }) => Path));
@@ -138,24 +142,35 @@ function Entries({ listing: { Entries: entries, Total }, onOpen, onSave }: {
             <td>{entry.Size === undefined ? entry.Type : bytes(entry.Size)}</td>
             <td>{entry.Time && dateTime(Date.parse(entry.Time))}</td>
             <td>
-              {(entry.Type === "folder" || entry.Type === "mount") && (
-                <button
-                  type="button"
-                  aria-label={`Open ${entry.Name}`}
-                  onClick={() => onOpen(entry)}
-                >
-                  Open
-                </button>
-              )}
-              {entry.Type === "file" && (
-                <button
-                  type="button"
-                  aria-label={`Download ${entry.Name}`}
-                  onClick={() => onSave(entry)}
-                >
-                  Download
-                </button>
-              )}
+              <div class="chips">
+                {(entry.Type === "folder" || entry.Type === "mount") && (
+                  <button
+                    type="button"
+                    aria-label={`Open ${entry.Name}`}
+                    onClick={() => onOpen(entry)}
+                  >
+                    Open
+                  </button>
+                )}
+                {entry.Type !== "link" && entry.Type !== "other" && (
+                  <button
+                    type="button"
+                    aria-label={`Download ${entry.Name}`}
+                    onClick={() => onSave(entry)}
+                  >
+                    Download
+                  </button>
+                )}
+                {entry.Type !== "other" && (
+                  <button
+                    type="button"
+                    aria-label={`Put back ${entry.Name}`}
+                    onClick={() => onPutBack(entry)}
+                  >
+                    Put back…
+                  </button>
+                )}
+              </div>
             </td>
           </tr>
         ))}

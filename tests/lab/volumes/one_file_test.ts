@@ -31,10 +31,11 @@ Deno.test("a file comes back while the app runs, by each of its names", () =>
       echo 15 >data/pg/PG_VERSION; echo WORD=first >.env; ln -s pg data/current
       echo bill >data/invoices/42.pdf; chown 1234:56 data/invoices/42.pdf; chmod 640 data/invoices/42.pdf
       touch -d @1000000000 data/invoices/42.pdf; head -c 20M /dev/urandom >data/large
+      macName=$(printf 'data/Ma\\314\\210rz.txt'); echo first >"$macName"; touch data/April.txt
       echo ${PASSWORD} >../password; fleet up
       fleet exec web sh -c 'echo photo >/uploads/a.jpg; echo note >/var/www/notes/a' </dev/null
       fleet volume repository --password-file ../password ${repository}; fleet stack backup shop
-      rm -r data/invoices; fleet stack backup shop`);
+      rm -r data/invoices data/April.txt; echo second >"$macName"; fleet stack backup shop`);
     const container = await sh("docker ps -q");
 
     assert.match(await sh("fleet stack backups --files shop"), /\.\/data +mount +web:\/var\/www/);
@@ -42,6 +43,11 @@ Deno.test("a file comes back while the app runs, by each of its names", () =>
       await sh("fleet stack backups --files shop /var/www"),
       /\.\/data\/large +file +20/,
     );
+    const versions = await sh("fleet stack backups --files './data/*.txt'");
+    const [, first] = /rz\.txt +7B .*\n.*rz\.txt +6B .* ([0-9a-f]{8}) .*\n.*April\.txt /
+      .exec(versions) ?? assert.fail(versions);
+    await sh(`fleet stack restore --yes --backup ${first} --path ./data/März.txt
+      grep first data/Ma*rz.txt`);
     assert.match(
       await sh("fleet stack restore shop --yes --path ./data/invoices/42.pdf"),
       /the newest that has .*\n.*1 file added/,

@@ -1,5 +1,6 @@
 /** Single files of a backup: the real routes, with fake nodes. */
 import assert from "node:assert/strict";
+import type { OlderFile } from "../../../src/features/volumes/backups/files/model/backup_files.ts";
 import type { Person } from "../../../src/model/access/person.ts";
 import { levelsUpTo } from "../../support/levels.ts";
 import { SHOP, shopFile, stackDataWorld } from "../volumes/stack_data_world.ts";
@@ -52,6 +53,29 @@ Deno.test("a path comes from the newest backup that has it, on the node that has
     Action === "stack.restore-path"
   );
   assert.deepEqual(entries.map(({ Actor, ObjectName }) => [Actor, ObjectName]), [["ann", "shop"]]);
+});
+
+Deno.test("a file's list has its older versions, and says if their search has failed", async () => {
+  using world = await backedUpShop();
+  await world.deploy(shopFile("app:2"));
+  await world.ask(`${SHOP}/backup`, {});
+  const [older, newest] = world.backups.map(({ ID }) => ID);
+  world.backups.forEach((backup, i) => Object.assign(backup, { Version: i + 1 }));
+  const olderOf = async (path: string) => {
+    const { Older } = await world.ask(`${SHOP}/backup-files?older=1&path=${path}`);
+    return [Older.Files.map((file: OlderFile) => `${file.Path} ${file.Backup}`), Older.IsCut];
+  };
+  world.answers.set("backup-versions", (request) => {
+    assert.deepEqual((request as { backups: string[] }).backups, [newest, older]);
+    return { Versions: [{ Name: "a", Type: "file", Size: 2, Backup: older }], IsCut: false };
+  });
+  assert.deepEqual(await olderOf("/media/a"), [[`shop_media/a ${older}`], false]);
+  assert.deepEqual(await olderOf("./compose.yaml"), [[`./compose.yaml ${older}`], false]);
+  assert.deepEqual(await olderOf("./word"), [[], false]);
+  world.answers.set("backup-versions", () => {
+    throw new Error("restic has failed");
+  });
+  assert.deepEqual(await olderOf("/media/a"), [[], true]);
 });
 
 Deno.test("a path through a link is not said to be missing", async () => {

@@ -5,7 +5,7 @@
 import { basename, dirname, relative } from "node:path";
 import { FleetError } from "../../../../../base/errors.ts";
 import { isInside } from "../../../../../model/data/task_data.ts";
-import { bytePath } from "../../../disks/adapters/byte_paths.ts";
+import type { BytePath } from "../../../disks/adapters/byte_paths.ts";
 import { flush } from "../../../disks/adapters/folders.ts";
 import { planChangedAside } from "../../../replace/adapters/old_data.ts";
 import { OpenFolder } from "../../../replace/adapters/open_folder.ts";
@@ -26,7 +26,7 @@ export interface PutJob {
   /** The real path of a folder. No link below it is followed. */
   readonly root: string;
   /** The path below `root` to restore: empty, or such as `/a/b.txt`. */
-  readonly inner: string;
+  readonly inner: BytePath;
   /** The folders that the stack's containers can write to. */
   readonly folders: readonly string[];
   /** The room that the fetched files take. */
@@ -108,7 +108,7 @@ async function merge(
   const mounted = (await job.writtenMounts()).filter((path) => isInside(path, root))
     .map((path) => relative(root, path));
   const planner = new ChangePlanner({ stack, isInUse, hasTimes, openFiles, mounted, signal });
-  const changes = await planner.plan(fetched, present, bytePath(inner).split("/").slice(1));
+  const changes = await planner.plan(fetched, present, inner.split("/").slice(1));
   checkRoomForCopies(root, place, planner.bytes);
   if (job.isDryRun) return planner.counts;
   if (!isInUse && await job.isInUse()) {

@@ -19,6 +19,7 @@ import { putFiles } from "./put_files.ts";
 import type { PutJob } from "./put_files.ts";
 import { savedBytes, savedRoot, withSqliteFiles } from "./saved_files.ts";
 import type { SavedPath } from "./saved_files.ts";
+import { savedSpelling } from "./saved_names.ts";
 
 type Common = Pick<PutJob, "stack" | "folders" | "isDryRun">;
 
@@ -53,9 +54,10 @@ async function savedJob(
   // A container with a folder around the data counts only if it is the app, and not a file manager.
   const findUsers = folders.some((folder) => isInside(name, folder)) ? "writers" : "users";
   const isInUse = async () => (await volumes.data[findUsers]([data], signal)).length > 0;
-  const paths = inner === "" ? [from] : withSqliteFiles(from + inner);
+  const top = await savedSpelling(restic, { snapshot, root: from, inner }, signal);
+  const paths = inner === "" ? [top] : withSqliteFiles(top);
   const fetchInto = async (work: string) => {
-    const sources = paths.map((path) => bytePath(`/${snapshot}${path}`));
+    const sources = paths.map((path) => `/${snapshot}${path}`);
     await restorePaths(restic, sources, work, signal);
     return `${work}/${snapshot}${from}`;
   };
@@ -63,6 +65,7 @@ async function savedJob(
   const job: PutJob = {
     ...request,
     root,
+    inner: top.slice(bytePath(from).length),
     bytes,
     hasTimes: true,
     isInUse,
@@ -76,7 +79,7 @@ async function savedJob(
   return {
     ...job,
     root: dirname(root),
-    inner: `/${basename(root)}`,
+    inner: bytePath(`/${basename(root)}`),
     async fetch(work) {
       const file = await fetchInto(work);
       // A link may have given the file another name since the backup.
@@ -126,7 +129,7 @@ export async function putProject(
     ...request,
     name,
     root,
-    inner: path.slice(name.length),
+    inner: bytePath(path.slice(name.length)),
     bytes: order.items.reduce((sum, { packed }) => sum + packed.length, 0),
     hasTimes: false,
     isInUse: () => Promise.resolve(false),

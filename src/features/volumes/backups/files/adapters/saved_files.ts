@@ -10,9 +10,12 @@ import { readTar, toTarPath, writeTar } from "../../../../../base/tar_stream.ts"
 import type { TarItem } from "../../../../../base/tar_stream.ts";
 import { advanced } from "../../../../../adapters/host/progress.ts";
 import { cleanPath, dataTitle } from "../../../../../model/data/task_data.ts";
+import { bytePath } from "../../../disks/adapters/byte_paths.ts";
+import type { BytePath } from "../../../disks/adapters/byte_paths.ts";
 import { entryOf } from "../../../replace/adapters/snapshot_listing.ts";
 import type { Line } from "../../../replace/adapters/snapshot_listing.ts";
 import { readSnapshot } from "../../checks/adapters/restorable.ts";
+import { byteArgument } from "../../repository/adapters/byte_arguments.ts";
 import { partIdsOf, partsOf } from "../../repository/adapters/read_tags.ts";
 import type { Restic } from "../../repository/adapters/restic.ts";
 import { listSnapshots } from "../../repository/adapters/snapshot_list.ts";
@@ -20,6 +23,7 @@ import type { Listed } from "../../repository/adapters/snapshot_list.ts";
 import { PART, RECORD } from "../../repository/adapters/tag_names.ts";
 import { fitsPattern, MAX_LISTED, SQLITE_ENDINGS } from "../model/backup_files.ts";
 import type { FileFacts } from "../model/backup_files.ts";
+import { eachEntry, readableName, savedSpelling } from "./saved_names.ts";
 
 const TYPES: Readonly<Record<string, FileFacts["Type"]>> = {
   dir: "folder",
@@ -64,39 +68,30 @@ export const withSqliteFiles = (path: string): string[] => [
   ...SQLITE_ENDINGS.map((ending) => path + ending),
 ];
 
-/** Calls `take` for the paths in `args`, and for the entries of those that are folders. */
-async function eachEntry(
-  restic: Restic,
-  args: readonly string[],
-  signal: AbortSignal,
-  take: (path: string, line: Line) => void,
-): Promise<void> {
-  const onLine = (text: string): void => {
-    const line = maybeJson(text) as Line | undefined;
-    if (line?.path !== undefined) take(line.path, line);
-  };
-  await restic.command(["ls", "--no-lock", "--json", ...args], { signal, onLine });
-}
-
-function factsOf(path: string, line: Line): FileFacts {
+function factsOf(path: BytePath, line: Line): FileFacts {
   const { size, mode, uid, gid } = entryOf(line);
   const Type = TYPES[line.type] ?? "other";
-  const facts = { Name: basename(path), Type, Time: line.mtime, Mode: mode, Uid: uid, Gid: gid };
+  const Name = readableName(basename(path));
+  const facts = { Name, Type, Time: line.mtime, Mode: mode, Uid: uid, Gid: gid };
   return Type === "file" ? { ...facts, Size: size } : facts;
 }
 
 async function listAt(
   restic: Restic,
-  { snapshot, top, pattern = "*" }: { snapshot: string; top: string; pattern?: string | undefined },
+  { snapshot, top, pattern = "*" }: {
+    snapshot: string;
+    top: BytePath;
+    pattern?: string | undefined;
+  },
   signal: AbortSignal,
 ): Promise<Listing> {
   const named = withSqliteFiles(top);
   const beside = new Map<string, FileFacts>();
   const Entries: FileFacts[] = [];
   let Total = 0;
-  await eachEntry(restic, [snapshot, ...named], signal, (path, line) => {
+  await eachEntry(restic, { snapshot, paths: named }, signal, (path, line) => {
     if (named.includes(path)) beside.set(path, factsOf(path, line));
-    if (dirname(path) !== top || !fitsPattern(basename(path), pattern)) return;
+    if (dirname(path) !== top || !fitsPattern(readableName(basename(path)), pattern)) return;
     Total++;
     if (Entries.length < MAX_LISTED) Entries.push(factsOf(path, line));
   });
@@ -106,14 +101,27 @@ async function listAt(
   return { Entry, Entries: files, Total: files.length };
 }
 
+/** Lists a path as it was typed, or else in the snapshot's spelling. `top` is the listed path. */
+async function listTyped(
+  restic: Restic,
+  typed: { snapshot: string; root: string; inner: string; pattern?: string | undefined },
+  signal: AbortSignal,
+): Promise<Listing & { readonly top: BytePath }> {
+  const exact = bytePath(typed.root + typed.inner);
+  const listing = await listAt(restic, { ...typed, top: exact }, signal);
+  const top = listing.Entry ? exact : await savedSpelling(restic, typed, signal);
+  if (top === exact) return { ...listing, top };
+  return { ...await listAt(restic, { ...typed, top }, signal), top };
+}
+
 /** Lists a folder, or describes a file together with SQLite's files of it. */
 export async function listSaved(
   restic: Restic,
   saved: SavedPath & { readonly pattern?: string | undefined },
   signal: AbortSignal,
 ): Promise<Listing> {
-  const top = await savedRoot(restic, saved, signal) + saved.inner;
-  const listing = await listAt(restic, { ...saved, top }, signal);
+  const root = await savedRoot(restic, saved, signal);
+  const { top: _, ...listing } = await listTyped(restic, { ...saved, root }, signal);
   // The files beside a volume or folder belong to other data.
   const isLoneFile = saved.inner === "" && listing.Entry && listing.Entry.Type !== "folder";
   return isLoneFile ? { ...listing, Entries: [listing.Entry!], Total: 1 } : listing;
@@ -123,43 +131,63 @@ export async function listSaved(
 export async function savedBytes(
   restic: Restic,
   snapshot: string,
-  paths: readonly string[],
+  paths: readonly BytePath[],
   signal: AbortSignal,
 ): Promise<number> {
   let bytes = 0;
-  await eachEntry(restic, ["--recursive", snapshot, ...paths], signal, (_, line) => {
-    bytes += entryOf(line).bytes;
-  });
+  const onLine = (text: string): void => {
+    const line = maybeJson(text) as Line | undefined;
+    if (line?.path !== undefined) bytes += entryOf(line).bytes;
+  };
+  const args = ["ls", "--no-lock", "--json", "--recursive", snapshot, ...paths.map(byteArgument)];
+  await restic.command(args, { signal, onLine });
   return bytes;
 }
 
-interface Search extends Omit<SavedPath, "snapshot"> {
+export interface Search extends Omit<SavedPath, "snapshot"> {
   /** The short ids of stacks' backups. */
   readonly backups: readonly string[];
   /** Tells replicas apart that have data with the same name. */
   readonly slots: readonly string[];
 }
 
-/** The first of the backups that has the path. */
-export async function firstWithPath(
+export interface SearchedSnapshot {
+  readonly backup: string;
+  readonly id: string;
+  /** Where the snapshot has the volume or folder. */
+  readonly root: string;
+}
+
+/** The snapshots that have the volume or folder, in the order of their backups. */
+export async function snapshotsToSearch(
   restic: Restic,
-  { backups, name, inner, slots }: Search,
+  { backups, name, slots }: Search,
   signal: AbortSignal,
-): Promise<string | undefined> {
+): Promise<SearchedSnapshot[]> {
   const all = await listSnapshots(restic, { tags: [RECORD, PART], signal });
   const withId = (id: string) => all.find((snapshot) => snapshot.id.startsWith(id));
   const isOfSlots = (snapshot: Listed) =>
     partsOf(snapshot).some((part) =>
       part.name === name && part.slots.some((slot) => slots.includes(slot))
     );
-  for (const backup of backups) {
+  return backups.flatMap((backup) => {
     const withName = partIdsOf(withId(backup)?.tags).flatMap((id) => withId(id) ?? [])
       .filter((snapshot) => rootIn(snapshot, name) !== undefined);
     const ofSlots = withName.filter(isOfSlots);
-    for (const snapshot of ofSlots.length > 0 ? ofSlots : withName) {
-      const top = rootIn(snapshot, name) + inner;
-      if ((await listAt(restic, { snapshot: snapshot.id, top }, signal)).Entry) return backup;
-    }
+    return (ofSlots.length > 0 ? ofSlots : withName)
+      .map((snapshot) => ({ backup, id: snapshot.id, root: rootIn(snapshot, name)! }));
+  });
+}
+
+/** The first of the backups that has the path. */
+export async function firstWithPath(
+  restic: Restic,
+  search: Search,
+  signal: AbortSignal,
+): Promise<string | undefined> {
+  for (const { backup, id: snapshot, root } of await snapshotsToSearch(restic, search, signal)) {
+    const { Entry } = await listTyped(restic, { snapshot, root, inner: search.inner }, signal);
+    if (Entry) return backup;
     advanced();
   }
   return undefined;
@@ -172,19 +200,19 @@ export async function savedArchive(
   signal: AbortSignal,
 ): Promise<AsyncIterable<Uint8Array>> {
   const { snapshot } = saved;
-  const top = await savedRoot(restic, saved, signal) + saved.inner;
-  const { Entry } = await listAt(restic, { snapshot, top }, signal);
+  const root = await savedRoot(restic, saved, signal);
+  const { Entry, top } = await listTyped(restic, { ...saved, root }, signal);
   if (!Entry) throw new FleetError("not-found", `snapshot ${snapshot} has no ${saved.as}`);
   const { Size: size = 0, Mode: mode = 0, Uid: uid = 0, Gid: gid = 0, Time = "" } = Entry;
   const path = toTarPath(saved.as);
   const header = { path, size, mode, uid, gid, mtime: Math.max(0, Date.parse(Time) / 1_000 || 0) };
-  const output = dump(restic, snapshot, top, signal);
+  const output = dump(restic, snapshot, byteArgument(top), signal);
   if (Entry.Type !== "folder") return writeTar([{ ...header, type: "file", body: output }]);
 
   // restic's archive lacks the folder itself, and names each entry by its whole path on the node.
   async function* items(): AsyncGenerator<TarItem> {
     yield { ...header, type: "folder", body: [] };
-    const prefix = `${toTarPath(top).slice(1)}/`;
+    const prefix = `${top.slice(1)}/`;
     for await (const item of readTar(output)) {
       if (!item.path.startsWith(prefix)) continue;
       yield { ...item, path: `${path}/${item.path.slice(prefix.length)}` };

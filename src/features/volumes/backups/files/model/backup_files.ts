@@ -31,6 +31,20 @@ export interface BackupFile extends Omit<FileFacts, "Type"> {
   readonly Mounts?: readonly string[];
 }
 
+/** A file or folder as an older backup has it. */
+export interface OlderFile extends BackupFile {
+  /** The newest backup that has this version. */
+  readonly Backup: string;
+  readonly BackupTime: string;
+}
+
+export interface OlderFiles {
+  /** Newest first, up to {@link MAX_LISTED}. */
+  readonly Files: readonly OlderFile[];
+  /** Set if the search has ended early, so that there may be more. */
+  readonly IsCut: boolean;
+}
+
 export interface BackupListing {
   readonly Backup: StackBackup;
   /** The newest backup, if it lacks the path and an older one was taken for that reason. */
@@ -43,6 +57,8 @@ export interface BackupListing {
   readonly Total: number;
   /** For a folder in a container: the paths of other data that is mounted below it. */
   readonly MountedBelow?: readonly string[];
+  /** On request, for a file or a pattern: the versions that only older backups have. */
+  readonly Older?: OlderFiles;
 }
 
 /** The numbers of files and links that a restore of a path has handled. */
@@ -70,9 +86,10 @@ export interface PathRestoreAnswer extends PutResult {
   readonly Node: string;
 }
 
-/** Whether a name fits a pattern in which `*` stands for any text. */
-export function fitsPattern(name: string, pattern: string): boolean {
-  const [first = "", ...middle] = pattern.split("*");
+/** Whether a name, composed or decomposed, fits a pattern in which `*` stands for any text. */
+export function fitsPattern(spelled: string, pattern: string): boolean {
+  const name = spelled.normalize();
+  const [first = "", ...middle] = pattern.normalize().split("*");
   const last = middle.pop();
   if (last === undefined) return name === first;
   if (!name.startsWith(first)) return false;

@@ -14,6 +14,7 @@ const inner = textThat(
   "is not a path inside data",
 );
 const saved = { access, snapshot, name: DataName, inner };
+const search = { access, backups: list(snapshot), name: DataName, inner, slots: list(str) };
 const putting = {
   stack: str,
   /** All folders that the stack's containers mount. A container can plant links in them. */
@@ -38,8 +39,16 @@ export const FILE_CALLS = callTable("volumes", {
   /** Answers with the first of the `backups` that has the path for one of the replicas `slots`. */
   "backup-find": {
     ...common,
-    args: obj({ access, backups: list(snapshot), name: DataName, inner, slots: list(str) }),
+    args: obj(search),
     answer: obj({ Backup: opt(str) }),
+  },
+  /** The versions of a file, or of a folder's entries that fit, which the first backup lacks. */
+  "backup-versions": {
+    ...common,
+    level: 7,
+    args: obj({ ...search, pattern: opt(str) }),
+    answer: obj({ Versions: list(obj({ ...FileFacts.entries, Backup: str })), IsCut: bool }),
+    isVerbatim: true,
   },
   /** Sends a file or folder as a tar archive, in which it has the name `as`. */
   "backup-archive": {

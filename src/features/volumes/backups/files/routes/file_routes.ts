@@ -17,6 +17,7 @@ import { pathOfPart } from "../core/backup_paths.ts";
 import { FILE_CALLS } from "../model/file_calls.ts";
 import { findPath, isBelow } from "./find_path.ts";
 import type { FoundPath, PathRequest } from "./find_path.ts";
+import { olderFiles } from "./older_files.ts";
 import { putPath } from "./put_path.ts";
 
 const PathRestoreBody = obj({ Path: str, Backup: opt(str), DryRun: opt(bool) });
@@ -100,11 +101,13 @@ export const fileRoutes: readonly Route[] = [
     right: "deploy",
     sight: "route",
     dashboard: "operator",
-    query: { path: plainText, backup: plainText, pattern: plainText },
+    query: { path: plainText, backup: plainText, pattern: plainText, older: looseBoolean },
     async serve(c, parts) {
       const { pattern } = parts.query;
-      const { listing } = await findPath({ ...requestOf(c, parts, parts.query), pattern });
-      return c.json(listing);
+      const request = { ...requestOf(c, parts, parts.query), pattern };
+      const found = await findPath(request);
+      const Older = parts.query.older ? await olderFiles(request, found) : undefined;
+      return c.json({ ...found.listing, ...(Older && { Older }) });
     },
   }),
   /** With `logs`, an SQLite file that has a `-wal` file or the like comes in one archive with it. */
@@ -145,6 +148,7 @@ export const fileRoutes: readonly Route[] = [
   route("POST /fleet/stacks/:stack/restore-path", "Restore a file or folder while the stack runs", {
     right: "deploy",
     sight: "route",
+    dashboard: "operator",
     body: [PathRestoreBody, "restore"],
     async serve(c, parts) {
       const { Path: path, Backup: backup, DryRun = false } = parts.body;

@@ -38,8 +38,8 @@ import { FILE_CALLS } from "../model/file_calls.ts";
 const FILES_WORK = "single files of a backup";
 
 /** The search for a missing path covers this many older backups, and opens this many of them. */
-const MAX_SEARCHED = 200;
-const MAX_OPENED = 20;
+export const MAX_SEARCHED = 200;
+export const MAX_OPENED = 20;
 /** The search for a link above a missing path goes up this many folders. */
 const MAX_PARENTS = 8;
 const MAX_PATH_CHARS = 4_096;
@@ -184,7 +184,7 @@ async function narrowed(
   return index < 0 ? [] : candidates.slice(index);
 }
 
-async function lookUp(request: PathRequest, backup: StackBackup): Promise<Lookup> {
+export async function lookUp(request: PathRequest, backup: StackBackup): Promise<Lookup> {
   const { own, stack, recordSeal, signal } = request;
   const record = await readRecord(own, backup, recordSeal, signal);
   checkSound({ name: stack, backup, record });
@@ -194,8 +194,15 @@ async function lookUp(request: PathRequest, backup: StackBackup): Promise<Lookup
   const ownFiles = await readOwnFiles(request, record);
   const path = await mountedPath(request, record, ownFiles) ?? meaning?.path;
   if (path === undefined) return { kind: "missing", record };
-  return await lookUpOnHost(request, { Backup: backup, record, ownFiles }, path);
+  const spelled = spellingIn(ownFiles.tree, path);
+  return await lookUpOnHost(request, { Backup: backup, record, ownFiles }, spelled);
 }
+
+/** macOS decomposes letters such as `ä`, which people type as one character. */
+const spellingIn = (tree: ProjectTree, path: string): string =>
+  tree.has(path)
+    ? path
+    : [...tree.keys()].find((other) => other.normalize() === path.normalize()) ?? path;
 
 /** The project's own file that a container sees at the request's path, if there is one. */
 async function mountedPath(

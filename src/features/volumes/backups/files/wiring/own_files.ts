@@ -8,6 +8,7 @@ import type { RepositoryAccess } from "../../repository/model/backup_repository.
 import { ArrivingOrders } from "../../restore/adapters/arriving_orders.ts";
 import { putProject, putSaved } from "../adapters/put_sources.ts";
 import { firstWithPath, listSaved, savedArchive } from "../adapters/saved_files.ts";
+import { olderVersions } from "../adapters/saved_versions.ts";
 import { FILE_CALLS } from "../model/file_calls.ts";
 
 interface Parts {
@@ -25,6 +26,8 @@ export function fileCalls({ volumes, restic, checkMounted, mayWriteProjectTo }: 
     "backup-find": async (request, { signal }) => ({
       Backup: await firstWithPath(restic(request.access), request, signal),
     }),
+    "backup-versions": (request, { signal }) =>
+      olderVersions(restic(request.access), request, signal),
     "backup-archive": (request, { signal }) =>
       savedArchive(restic(request.access), request, signal),
     "backup-put": async (request, { signal }) => {

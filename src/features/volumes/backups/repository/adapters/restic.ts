@@ -16,6 +16,7 @@ import type { Faults } from "../../../../../base/faults.ts";
 import { MeasuredCommand } from "../../../../../adapters/host/progress.ts";
 import { lastDocument, MAX_CHARS, readErrors, readOutput, tooLong } from "./restic_output.ts";
 import type { Receivers } from "./restic_output.ts";
+import { shellArguments } from "./byte_arguments.ts";
 import { stopWith } from "./stop_restic.ts";
 
 /**
@@ -111,9 +112,8 @@ export class Restic {
 
   #spawn(args: readonly string[], { cwd, input }: Run): Deno.ChildProcess {
     const { url, password, key = "", env } = this.#access;
-    // `MeasuredCommand` is a `Deno.Command` whose work counts as progress of the present node call.
-    const child = new MeasuredCommand("restic", {
-      args: ["--cache-dir", this.cache, "--cleanup-cache", ...args],
+    const words = ["--cache-dir", this.cache, "--cleanup-cache", ...args];
+    const options: Deno.CommandOptions = {
       env: {
         ...env,
         RESTIC_REPOSITORY: url,
@@ -126,7 +126,12 @@ export class Restic {
       stdin: input ? "piped" : "null",
       stdout: "piped",
       stderr: "piped",
-    }).spawn();
+    };
+    // `MeasuredCommand` is a `Deno.Command` whose work counts as progress of the present node call.
+    const command = words.every((word) => word.isWellFormed())
+      ? new MeasuredCommand("restic", { ...options, args: words })
+      : new MeasuredCommand("sh", { ...options, args: shellArguments(["restic", ...words]) });
+    const child = command.spawn();
     // If memory runs out, Linux must kill restic rather than a container.
     exposeToOomKiller(child);
     // If restic ends before it has read its input, its exit code says why.
