@@ -121,9 +121,18 @@ export const VolumePlace = obj({
    * Set if this data is a copy that replaced the data of a lost node. `At` is when the copy was
    * made, and the lost node wrote nothing after `LostAt`. While that is not certain, `MayRunOn` has
    * the lost node's id, and `LostAt` is the time of the failover. `HasEveryWrite` marks a copy
-   * that was made after the tasks had stopped, and needs level 6.
+   * that was made after the tasks had stopped, and needs level 6. `DownAt` is when the lost node
+   * was marked as down, so a node that has died wrote nothing after it. It needs level 7.
    */
-  FromCopy: opt(obj({ At: str, LostAt: opt(str), MayRunOn: opt(str), HasEveryWrite: opt(bool) })),
+  FromCopy: opt(
+    obj({
+      At: str,
+      LostAt: opt(str),
+      DownAt: opt(str),
+      MayRunOn: opt(str),
+      HasEveryWrite: opt(bool),
+    }),
+  ),
   /** Set while this data has a standby copy and is out of service on purpose. Needs level 6. */
   Stop: opt(PlannedStop),
   /**

@@ -13,6 +13,8 @@ import {
 import { withDrainMoves } from "../../../src/features/volumes/moves/core/drain_prospects.ts";
 import { ownMoveProblems } from "../../../src/features/volumes/moves/core/own_move_problems.ts";
 import { withRestoreResult } from "../../../src/features/volumes/jobs/core/restore_results.ts";
+import { problems as volumeProblems } from "../../../src/features/volumes/core/problems.ts";
+import { isProblem } from "../../../src/model/problem.ts";
 import { timeText } from "../../../src/model/meta.ts";
 import { FREE, on, Project, SHOP } from "./project_cluster.ts";
 import type { Services } from "./project_cluster.ts";
@@ -77,6 +79,10 @@ class App extends Project {
     this.copyData(from, nodeId);
     this.lose(from);
     await this.run();
+    await this.takeOver(nodeId);
+  }
+
+  async takeOver(nodeId: string): Promise<void> {
     for (const name of ["s_a", "s_b"]) {
       const isTaken = this.store.get("volume", name)!.Places
         .some((place) => place.NodeID === nodeId && place.Adopting);
@@ -412,6 +418,36 @@ Deno.test("down and up keep the home of an app that is away", async () => {
   app.write((tx) => startProjectOn(tx, "s", "n3"));
   assert.equal(await app.nodes(SHOP), "n3");
   assert.equal(app.where(), "n3, away from n2: after-failover");
+});
+
+Deno.test("a failover is one problem for its app, with the loss of a dead machine, and it ends", async () => {
+  const app = await App.start(SHOP);
+  const told = () =>
+    [...volumeProblems(app.store, app.nowMs), ...ownMoveProblems(app.store, app.nowMs)]
+      .filter(isProblem).filter(({ Kind }) => ["volume-data", "app-away"].includes(Kind))
+      .map(({ Severity, Sentence, WayOut }) => `${Severity}: ${Sentence} -> ${WayOut}`).join("\n");
+  app.copyData("n2", "n1");
+  await app.advance(50_000);
+  app.lose("n2");
+  app.updateNode("n2", (node) => ({ ...node, DownSince: timeText(app.nowMs) }));
+  await app.advance(MINUTE_MS);
+  await app.takeOver("n1");
+  assert.match(told(), /^warning: s has failed over to n1: .* -> .* fleet stack move s n2$/);
+  app.setNodeState("n2", "ready");
+  await app.run();
+  assert.match(
+    told(),
+    /^warning: it runs on n1, away .* is a copy of .* -> fleet stack move s n2$/,
+  );
+  app.perform("volume.loss-ended", { name: "s_a", nodeId: "n1" });
+  app.perform("volume.loss-ended", { name: "s_b", nodeId: "n1" });
+  assert.match(
+    told(),
+    /up to 5\d s older than what was lost, or \d{3} s if its machine kept running/,
+  );
+  app.lose("n2");
+  await app.advance(25 * 60 * MINUTE_MS);
+  assert.match(told(), /^notice: it runs on n1, away from its home n2, since a failover.*$/);
 });
 
 Deno.test("a machine that joins under the name of a removed home is the home", async () => {

@@ -94,7 +94,7 @@ function withRestoreAdvice(volume: Volume, Problem: string): Flaw {
 function startedFromCopy(
   view: View,
   volume: Volume,
-  { At, LostAt, MayRunOn, HasEveryWrite }: NonNullable<VolumePlace["FromCopy"]>,
+  { At, LostAt, DownAt, MayRunOn, HasEveryWrite }: NonNullable<VolumePlace["FromCopy"]>,
 ): Flaw {
   const isCopy = `${dataTitle(volume.ID)} is a copy of ${timeWithSeconds(At)}`;
   if (HasEveryWrite) {
@@ -102,11 +102,20 @@ function startedFromCopy(
   }
   const lostMs = LostAt === undefined ? -1 : timeMs(LostAt) - timeMs(At);
   if (lostMs < 0) return { Problem: isCopy };
-  const Problem = `${isCopy}, up to ${ageText(lostMs)} older than what was lost`;
-  if (MayRunOn === undefined) return { Problem };
+  const olderBy = (ms: number) => `${isCopy}, up to ${ageText(ms)} older than what was lost`;
+  // A machine that has died wrote nothing while the failover waited. fleet cannot tell it from one
+  // that was only cut off.
+  const untilDownMs = DownAt === undefined ? lostMs : timeMs(DownAt) - timeMs(At);
+  const hasWaited = untilDownMs >= 0 && ageText(untilDownMs) !== ageText(lostMs);
+  if (MayRunOn === undefined) {
+    if (!hasWaited) return { Problem: olderBy(lostMs) };
+    return {
+      Problem: `${olderBy(untilDownMs)}, or ${ageText(lostMs)} if its machine kept running`,
+    };
+  }
   const lost = placeOn(volume, MayRunOn);
   const node = lost ? nameOfPlace(view, lost) : "its node";
-  return { Problem: `${Problem}, or more if ${node} still ran after the failover` };
+  return { Problem: `${olderBy(lostMs)}, or more if ${node} still ran after the failover` };
 }
 
 /** Rounds up, because the text is an upper limit. */

@@ -6,11 +6,11 @@
  */
 import type { Volume } from "../../../model/data/volume.ts";
 import type { ListedVolume } from "../inventory/model/volume_list.ts";
+import { failoverProblems } from "../standby/core/failover_problems.ts";
 import { copyLossProblems } from "../standby/core/loss_problems.ts";
 import { reasonOf } from "../jobs/core/job_reasons.ts";
 import { listVolumes, tasksWith } from "../inventory/core/volume_list.ts";
 import { dataFlaw } from "../../../core/data/waits/data_flaws.ts";
-import { STACK_LABEL } from "../../../core/data/location/task_data.ts";
 import { shellWord } from "../../../base/shell_words.ts";
 import { humanDuration } from "../../../base/duration.ts";
 import { absentNodes, nodesOf } from "../../../core/problems/absent_nodes.ts";
@@ -51,7 +51,7 @@ export function* problems(view: View, nowMs: number): Iterable<Check> {
 
 function dataChecks(view: View, nowMs: number): Check[] {
   const rows = listVolumes(view, nowMs);
-  const found: Problem[] = [];
+  const found = failoverProblems(view, nowMs);
   for (const row of rows) {
     found.push(...missingDataProblems(view, row), ...copyProblems(view, row, nowMs));
   }
@@ -101,18 +101,18 @@ const warningAbout = (name: string, verb: string): Omit<Problem, "Kind" | "Sente
   Page: "#/volumes",
 });
 
-/** Warns if running tasks lack their newest data, or have started from a standby copy. */
+/** Warns if running tasks lack their newest data. */
 function* missingDataProblems(view: View, row: ListedVolume): Iterable<Problem> {
   const { Name, NodeID, Tasks } = row;
   const warning = warningAbout(Name, "inspect");
   const [flaw] = tasksWith(view, NodeID, Name).flatMap((task) => dataFlaw(view, task) ?? []);
-  if (!flaw) return;
+  // A failover that has worked is one problem for its whole app.
+  if (!flaw || flaw.isCopy) return;
   const place = view.get("volume", Name)?.Places.find((place) => place.NodeID === NodeID);
   // `NewerOn` is the node with the data that the tasks should have used. `flaw.isMove` says that
   // the way out is to move that data here.
   const newerNodeId = place?.NewerOn;
   const movePage = `#/volumes/move/${newerNodeId}/${encodeURIComponent(Name)}?to=${NodeID}`;
-  if (flaw.isCopy) return yield failoverProblem(view, row, flaw.Problem);
   const moveNote = flaw.isMove ? "; a move sets aside what they wrote" : "";
   yield {
     ...warning,
@@ -122,27 +122,6 @@ function* missingDataProblems(view: View, row: ListedVolume): Iterable<Problem> 
     Sentence: `${Tasks.join(", ")}: ${flaw.Problem}${moveNote}`,
     WayOut: flaw.Command ?? warning.WayOut,
     Actions: flaw.isMove && newerNodeId ? [action("Move the data…", movePage)] : [],
-  };
-}
-
-/** The data of a failover that has worked. All data of the app has the same event. */
-function failoverProblem(view: View, row: ListedVolume, loss: string): Problem {
-  const { Name, Node, NodeID, Tasks } = row;
-  const [task] = tasksWith(view, NodeID, Name);
-  const service = view.get("service", task?.ServiceID ?? "")?.Spec;
-  const app = service?.Labels?.[STACK_LABEL] || service?.Name || Name;
-  return {
-    ...warningAbout(Name, "inspect"),
-    Kind: "volume-data",
-    Title: "Started from a standby copy",
-    Failover: app,
-    Sentence: `${Tasks.join(", ")}: ${loss}`,
-    Cause: `${app} has failed over to ${Node}`,
-    Plain: `the failover to ${Node} has worked: ${loss}`,
-    Next: {
-      Aim: "To see where it runs and how it comes home",
-      Command: `fleet status ${shellWord(app)}`,
-    },
   };
 }
 

@@ -4,8 +4,10 @@ import type { Writers } from "./writers.ts";
 
 const TIME = String.raw`(\d{4}-\d\d-\d\d \d\d:\d\d:\d\d(?:\.\d+)?)`;
 const COPY = new RegExp(
-  String.raw`(\S+) is a copy of ${TIME} UTC, (?:up to )?(\d+) (s|min) older than what was lost` +
-    "(, or more)?",
+  String.raw`(\S+) is a copy of ${TIME} UTC, (?:up to )?` +
+    // Of two ages, the second is for a machine that was only cut off.
+    String.raw`(?:\d+ \w+ older than what was lost, or )?(\d+) (s|min) ` +
+    "(?:older than what was lost|if its machine kept running)(, or more)?",
   "g",
 );
 const RESTORED = new RegExp(String.raw`^Restored (.*?): .*as of ${TIME}`, "gm");

@@ -223,6 +223,13 @@ export function adviceOf({ Apps, Machines }: Pick<ClusterStatus, "Apps" | "Machi
   ) {
     advice.push({ aim: "To see what helps", command: "fleet doctor" });
   }
+  const isReady = (name: string) =>
+    Machines.some(({ Name, State }) => Name === name && State === "ready");
+  const waitsForPerson = ({ Home }: AppStatus) =>
+    Home?.Kind === "away" && Home.Return === "after-failover" && isReady(Home.Machine);
+  if (Apps.some(waitsForPerson)) {
+    advice.push({ aim: "To bring all apps home", command: "fleet stack home" });
+  }
   const unsaved = Apps.find(({ Backup }) => Backup.Kind === "none" || Backup.Kind === "partial");
   if (unsaved) {
     advice.push({ aim: "To back up data", command: backupCommand(unsaved.Kind, unsaved.Name) });

@@ -18,22 +18,33 @@ import { servicesOfProject } from "../../../../model/relations.ts";
 import { stacksThatMayMove, stuckMoveOf } from "../../../../model/stacks/stuck_move.ts";
 import type { StuckMove } from "../../../../model/stacks/stuck_move.ts";
 import type { View } from "../../../../model/view.ts";
+import { recentFailovers } from "../../standby/core/failover_problems.ts";
 import { isGivenUp } from "./stuck_moves.ts";
 
 export function* ownMoveProblems(view: View, nowMs: number): Iterable<Problem> {
+  const failovers = recentFailovers(view, nowMs);
   for (const app of stacksThatMayMove(view)) {
     const stuck = stuckMoveOf(view, app);
     if (stuck?.Cause === "drain") yield stuckDrainProblem(app, stuck);
     const state = homeStateOf(view, app);
     if (state.kind !== "away" || servicesOfProject(view, app).length === 0) continue;
-    yield stuck?.Cause === "return"
-      ? stuckReturnProblem(app, state, stuck)
-      : awayProblem(view, app, state, nowMs);
+    if (stuck?.Cause === "return") yield stuckReturnProblem(app, state, stuck);
+    else yield* withFailover(awayProblem(view, app, state, nowMs), state, failovers.get(app)?.loss);
   }
   for (const task of view.all("task")) {
     const hasMissedItsMove = task.Relocate && relocatesUntilMs(task, nowMs) === 0;
     if (hasMissedItsMove && task.DesiredState === "running") yield* leftBehind(view, task);
   }
+}
+
+/** A failover has a problem of its own until the home is back. From then on, `away` tells both. */
+function withFailover(
+  away: Problem,
+  { homecoming }: AwayFromHome,
+  loss: string | undefined,
+): Problem[] {
+  if (loss === undefined || homecoming.kind !== "after-failover") return [away];
+  return homecoming.isHomeBack ? [{ ...away, Sentence: `${away.Sentence}; ${loss}` }] : [];
 }
 
 /** A task runs on if its successor cannot start on the project's node, as without its image. */

@@ -22,13 +22,9 @@ import { dataTitle } from "../../../../model/data/task_data.ts";
 import { managerBelow } from "../../../../model/levels.ts";
 import type { View } from "../../../../model/view.ts";
 import { FAILED_COPIES_LEVEL, MAX_FAILED_COPIES } from "../../../../model/data/planned_stop.ts";
+import { COPY_WARNING_MS } from "./failover_problems.ts";
 
 const MAX_COPIES = 5;
-/**
- * After a service starts from a standby copy of its volume, users see a warning for at least this
- * long.
- */
-const COPY_WARNING_MS = 24 * 60 * 60_000;
 
 /**
  * Changes a volume's plan for standby copies. `plan.Count` includes the original data, so 1 means

@@ -15,6 +15,7 @@ import type { Volume, VolumePlace } from "../../../../model/data/volume.ts";
 import { copiedSetOf, copiesOn, hasOtherData } from "../../../../core/data/failover/copied_sets.ts";
 import { placeOn, slotsWithDataOn, timeOfUse } from "../../../../core/data/location/places.ts";
 import type { CopiedSet } from "../../../../core/data/failover/copied_sets.ts";
+import { managerBelow } from "../../../../model/levels.ts";
 import type { View } from "../../../../model/view.ts";
 import { hasLeft, hasStopped } from "../../../../core/data/failover/stopped_writers.ts";
 import { nameOfNode } from "../../../../core/data/waits/phrases.ts";
@@ -35,6 +36,9 @@ import {
 import { checkIdle } from "../../../../core/data/jobs/reservation.ts";
 import { controlFeatures } from "../../../../core/control/feature.ts";
 
+/** The level that all managers need for `FromCopy.DownAt`. */
+const DOWN_AT_LEVEL = 7;
+
 /**
  * Assigns the copies on the node `nodeId` to the tasks whose data is lost, for all their volumes at
  * once. The tasks wait until the node has put the copies in place. The original data is not
@@ -49,7 +53,7 @@ export function beginFailover(
   const { set, copyTimes } = findCompleteCopy(tx, name, nodeId);
   const request = { name, set, nodeId, isAutomatic: isDue, lapse };
   checkFailover(tx, request, nowMs);
-  const loss = lossMarks(tx, request);
+  const loss = { ...lossMarks(tx, request), ...downMark(tx, set.from) };
   const copy = { names: set.names, at: copyTimes.toSorted().at(-1)! };
   for (const feature of controlFeatures(tx)) feature.beforeFailover?.(context, copy);
   for (const [index, volumeName] of set.names.entries()) {
@@ -115,6 +119,12 @@ function lossMarks(
   const isNodeKnown = set.from !== "";
   const mayStillWrite = isNodeKnown && isAway(view, set.from) && !isProvenStopped(view, request);
   return mayStillWrite ? { MayRunOn: set.from } : {};
+}
+
+function downMark(view: View, nodeId: string): { DownAt?: string } {
+  const node = view.get("node", nodeId);
+  const DownAt = node?.Status.State === "down" ? node.DownSince : undefined;
+  return DownAt && !managerBelow(view, "volumes", DOWN_AT_LEVEL) ? { DownAt } : {};
 }
 
 /** Whether the lease has run out. For an automatic failover, a node that has left counts too. */

@@ -66,7 +66,8 @@ export function endLoss(
   const volume = tx.get("volume", name);
   const place = placeOn(volume, nodeId);
   if (!volume || !place?.FromCopy) return null;
-  const FromCopy = { At: place.FromCopy.At, LostAt: timeText(nowMs) };
+  const { MayRunOn: _, ...copy } = place.FromCopy;
+  const FromCopy = { ...copy, LostAt: timeText(nowMs) };
   tx.update("volume", withPlace(volume, { ...place, FromCopy }));
   return null;
 }

@@ -1,0 +1,70 @@
+/**
+ * Tells people about a failover that has worked: once for each app, however much data it has. An app
+ * is a stack, or a service outside all stacks.
+ */
+import { shellWord } from "../../../../base/shell_words.ts";
+import { STACK_LABEL } from "../../../../core/data/location/task_data.ts";
+import { dataFlaw } from "../../../../core/data/waits/data_flaws.ts";
+import { nameOfNode } from "../../../../core/data/waits/phrases.ts";
+import { homecomingText, homeStateOf } from "../../../../core/scheduler/homecoming.ts";
+import { dataTitle } from "../../../../model/data/task_data.ts";
+import { timeMs } from "../../../../model/meta.ts";
+import type { Problem } from "../../../../model/problem.ts";
+import type { View } from "../../../../model/view.ts";
+import { tasksWith } from "../../inventory/core/volume_list.ts";
+
+/** How long people are told that data has come from a copy. */
+export const COPY_WARNING_MS = 24 * 60 * 60_000;
+
+interface RecentFailover {
+  readonly app: string;
+  /** The volume or folder with the app's oldest copy, and the time of that copy. */
+  readonly name: string;
+  readonly copyAt: string;
+  readonly nodeId: string;
+  /** The sentence that says how much was lost. */
+  readonly loss: string;
+}
+
+/** By the names of the apps that run on the copy of a recent failover. */
+export function recentFailovers(view: View, nowMs: number): Map<string, RecentFailover> {
+  const byApp = new Map<string, RecentFailover>();
+  for (const { ID: name, Places } of view.all("volume")) {
+    for (const { NodeID: nodeId, FromCopy } of Places) {
+      if (!FromCopy || nowMs - timeMs(FromCopy.LostAt ?? FromCopy.At) > COPY_WARNING_MS) continue;
+      for (const task of tasksWith(view, nodeId, name)) {
+        const flaw = dataFlaw(view, task);
+        const spec = view.get("service", task.ServiceID ?? "")?.Spec;
+        const app = spec?.Labels?.[STACK_LABEL] || spec?.Name || name;
+        const known = byApp.get(app);
+        if (!flaw?.isCopy || (known && known.copyAt <= FromCopy.At)) continue;
+        byApp.set(app, { app, name, copyAt: FromCopy.At, nodeId, loss: flaw.Problem });
+      }
+    }
+  }
+  return byApp;
+}
+
+/** Once an app's home is back, the problem `app-away` takes over, because a person can act. */
+export function failoverProblems(view: View, nowMs: number): Problem[] {
+  return [...recentFailovers(view, nowMs).values()].flatMap(({ app, name, nodeId, loss }) => {
+    const state = homeStateOf(view, app);
+    const homecoming = state.kind === "away" ? state.homecoming : undefined;
+    if (homecoming?.kind === "after-failover" && homecoming.isHomeBack) return [];
+    const node = nameOfNode(view, nodeId);
+    const Command = `fleet status ${shellWord(app)}`;
+    return {
+      Kind: "volume-data",
+      Severity: "warning",
+      Subject: dataTitle(name),
+      Title: "Started from a standby copy",
+      Page: "#/volumes",
+      Failover: app,
+      Sentence: `${app} has failed over to ${node}: ${loss}`,
+      Cause: `${app} has failed over to ${node}`,
+      Plain: `the failover to ${node} has worked: ${loss}`,
+      WayOut: state.kind === "away" ? homecomingText(app, state, nowMs) : Command,
+      Next: { Aim: "To see where it runs and how it comes home", Command },
+    };
+  });
+}
