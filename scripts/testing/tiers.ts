@@ -146,6 +146,7 @@ const RELEASE_TESTS: readonly string[] = [
   // CI has the rules in tests/scenario, and a real failover in volumes/leases.
   "home/standby",
   "home/standby_databases",
+  "home/standby_faults",
 ];
 
 /** CI has the same inputs at an eighth of their size. */

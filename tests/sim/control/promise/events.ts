@@ -7,6 +7,7 @@ import {
   checkAutomatic,
   checkCommands,
   isRunning,
+  machinesOf,
   promisesAbout,
 } from "./promises.ts";
 import type { Promised } from "./promises.ts";
@@ -45,6 +46,7 @@ export const EVENTS: Readonly<Record<string, Event>> = {
   "drain": { weight: 2, meetsJobs: true, happen: drain },
   "stop, then a power cut": { weight: 1, happen: stopThenPowerCut },
   "the others shut down": { weight: 2, happen: othersShutDown },
+  "the others lose their power": { weight: 1, happen: othersLosePower },
   "all shut down": { weight: 2, happen: allShutDown },
   "power cut of the house": { weight: 3, happen: housePowerCut },
 };
@@ -206,6 +208,23 @@ async function othersShutDown({ world }: Person): Promise<void> {
   await shutDownInAnyOrder(world, othersOf(world, machine));
   await world.pass(A_WHILE_MS);
   checkUndisturbed();
+}
+
+/** The machine that stays on may stop its apps, and its status must then say so. */
+async function othersLosePower(person: Person): Promise<void> {
+  const { world } = person;
+  const machine = victim(world);
+  const others = othersOf(world, machine);
+  const apps = world.options.apps.filter((app) => machinesOf(world, app).join() === machine.name);
+  await world.passWhile(Promise.all(others.map((other) => other.losePower())));
+  await world.pass(A_WHILE_MS);
+  // A manager cannot tell whether the workers among its witnesses answer.
+  if (world.quorum.managers.length < world.machines.length) return;
+  const { Apps } = await person.status(machine);
+  for (const app of apps) {
+    const { State } = Apps.find(({ Name }) => Name === app.name)!;
+    world.expect((State === "running") === isRunning(world, app), `${app.name} is not ${State}`);
+  }
 }
 
 /** No write is lost, however long one machine stays off. */

@@ -44,6 +44,9 @@ const CASES: Readonly<Record<string, Partial<PromiseOptions>>> = {
     events: ["power cut"],
   },
   "apps run on while the other machines shut down": { events: ["the others shut down"] },
+  "a machine that is left alone says what it has stopped": {
+    events: ["the others lose their power"],
+  },
   "a power cut of the house ends with a failover": { events: ["power cut of the house"] },
   "a shutdown of all machines loses nothing": { events: ["all shut down"] },
 };

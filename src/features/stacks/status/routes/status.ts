@@ -6,6 +6,7 @@ import { withoutHiddenNames } from "../../../../api/sight/narrowed_view.ts";
 import { seesStack } from "../../../../model/access/person.ts";
 import type { Person } from "../../../../model/access/person.ts";
 import type { View } from "../../../../model/view.ts";
+import { withCutOffApps } from "../core/cut_off_apps.ts";
 
 type Status = ReturnType<typeof clusterStatus>;
 
@@ -30,10 +31,12 @@ export const statusRoutes: readonly Route[] = [
     async serve(c, { backend, person }) {
       const { signal } = c.req.raw;
       const managers = await backend.managersHeard(signal);
-      const { value, stale } = await backend.read(
-        (view, nowMs) => ownStatus(view, person, clusterStatus(view, nowMs, managers)),
-        signal,
-      );
+      const contacts = { ...managers, selfId: backend.localState().nodeId };
+      const { value, stale } = await backend.read((view, nowMs) => {
+        const status = clusterStatus(view, nowMs, managers);
+        const Apps = withCutOffApps(view, status.Apps, contacts);
+        return ownStatus(view, person, { ...status, Apps });
+      }, signal);
       return readAnswer(c, { ...value, HasLeader: !stale }, stale);
     },
   }),
