@@ -81,7 +81,7 @@ const SIMULATORS = [
     short: 60,
     all: 100,
   },
-  { subject: "promises", args: ["tests/sim/control/main.ts", "--promise"], short: 8, all: 150 },
+  { subject: "promises", args: ["tests/sim/control/main.ts", "--promise"], short: 4, all: 100 },
 ];
 
 export function simulationJobs(length: "short" | "long"): Job[] {

@@ -57,11 +57,13 @@ export function failures(view: View, { ID, Spec }: Service, nowMs: number): Task
     if (current.length > 0) alive++;
     // A stop for work on the data is no failure, and the failures before it are over.
     if (!failed || failed.Status.Err === DATA_MOVES) continue;
+    // A start can be in the future after the clock was set back.
+    const isSteady = (task: Task) => Math.abs(nowMs - sinceMs(task)) >= steadyMs(task);
     const isPast = (task: Task) =>
       task.Status.State === "complete" || isStoppedAtEngine(task) ||
       (task.Status.State === "pending" && task.DesiredState !== "ready") ||
       (isUp(task.Status) &&
-        (nowMs - sinceMs(task) >= steadyMs(task) || nowMs - sinceMs(failed) > SERIES_MS));
+        (isSteady(task) || nowMs - sinceMs(failed) > SERIES_MS));
     const node = view.get("node", failed.NodeID ?? "");
     const isActive = node?.Status.State === "ready" &&
       (node.Spec.Availability ?? "active") === "active";

@@ -19,6 +19,7 @@ import { placeOn } from "../location/places.ts";
 import { chooseWitnesses } from "./witnesses.ts";
 import { hasLeft, hasSignedOff, leasedMs } from "./stopped_writers.ts";
 import { hasDataLevel } from "../location/nodes_to_ask.ts";
+import { SLOW_BOOT_MS } from "../../../model/data/planned_stop.ts";
 
 /**
  * Why no standby copy would replace the set's data automatically when its node is down. Undefined
@@ -77,7 +78,11 @@ export function whyCopyIsTooOld(view: View, set: CopiedSet): string | undefined 
   const cause = copy && stopAfterCopy(view, set, copy.nodeId);
   if (!cause) return undefined;
   const formerName = placeOn(view.get("volume", set.names[0]!), set.from)?.NodeName;
-  return olderCopyText(cause, node ? nodeName(node) : formerName ?? "its node");
+  const text = olderCopyText(cause, node ? nodeName(node) : formerName ?? "its node");
+  if (cause !== "managers") return text;
+  return `${text} (after a power cut of all machines, it comes within ${
+    SLOW_BOOT_MS / 60_000
+  } min)`;
 }
 
 /** Says that the set's copy is of emptied data, unless no automatic failover is wanted. */

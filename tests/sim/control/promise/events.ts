@@ -113,9 +113,10 @@ async function deathForGood(person: Person): Promise<void> {
   const machine = victim(world);
   await powerCut(person, machine);
   await world.pass(A_WHILE_MS);
-  if (othersOf(world, machine).some((other) => world.quorum.hasLeader(other))) {
-    await replaceMachine(person, machine);
-  }
+  const hasLeader = othersOf(world, machine).some((other) => world.quorum.hasLeader(other));
+  // An update without a standby waits for its machine, and giving it up removes the app.
+  const hasUpdate = [...world.managers.truth.all("update")].some(({ Job }) => Job);
+  if (hasLeader && !hasUpdate) await replaceMachine(person, machine);
 }
 
 async function cableIsPulled(person: Person): Promise<void> {
@@ -153,7 +154,7 @@ async function dataDiskDies(person: Person): Promise<void> {
   const machine = victim(world);
   const promises = (await readPromises(person, machine))
     .filter(({ outlook }) => "Loss" in outlook && outlook.Loss);
-  allowReportedLosses(world, promises);
+  allowReportedLosses(world);
   machine.loseDataDisk();
   await checkAutomatic(world, promises, machine, { delayMs: DISK_NOTICE_MS });
   await checkCommands(person, promises, machine);
@@ -163,7 +164,7 @@ async function dataDiskDies(person: Person): Promise<void> {
 async function bootWithoutDisk(person: Person): Promise<void> {
   const { world } = person;
   const machine = victim(world);
-  allowReportedLosses(world, await readPromises(person, machine));
+  allowReportedLosses(world);
   await world.passWhile(machine.losePower());
   machine.unmountDockerDisk();
   machine.boot();

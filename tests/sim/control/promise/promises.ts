@@ -12,11 +12,13 @@ import { servicesOf } from "./person.ts";
 import type { Person } from "./person.ts";
 import { Refusal } from "./terminal.ts";
 import type { World } from "./world.ts";
+import { placeOn } from "../../../../src/core/data/location/places.ts";
 
 /** A person needs this long to notice a loss. It is longer than any failover of the runs. */
 const NOTICED_AFTER_MS = 170_000;
 /** After a command that has worked, the app must run within this time. */
 const COMMAND_MS = 60_000;
+const RETRY_MS = 30_000;
 
 /** What the status has said about an app and one machine. */
 export interface Promised {
@@ -69,11 +71,14 @@ export function allowFailovers(
   }
 }
 
-/** A machine that lives reports its lost data itself, so a failover needs no third machine. */
-export function allowReportedLosses(world: World, promises: readonly Promised[]): void {
-  for (const promised of promises) {
-    const { name, standby } = promised.app;
-    if (standby?.TakeOverMs !== 0) world.writes.allowLoss(name, promisedLossMs(promised));
+/**
+ * A machine that lives reports its lost data itself. So a failover needs no third machine, and
+ * also comes for an app that would stay down with the only manager.
+ */
+export function allowReportedLosses(world: World): void {
+  for (const { name, standby } of world.options.apps) {
+    if (!standby || standby.TakeOverMs === 0) continue;
+    world.writes.allowLoss(name, (standby.EveryMs ?? 60_000) + 30_000);
   }
 }
 
@@ -98,11 +103,18 @@ export async function checkAutomatic(
   await world.passUntil(Infinity, () => {
     for (const [promised, dueMs] of open) {
       const hasStarted = isOnPromisedMachine(world, promised, lost);
-      if (hasStarted) open.delete(promised);
-      world.expect(hasStarted || world.time.now() < dueMs, `it is late: ${promised.words}`);
+      if (hasStarted || wasStoppedOnPurpose(world, promised, lost)) open.delete(promised);
+      else world.expect(world.time.now() < dueMs, `it is late: ${promised.words}`);
     }
     return open.size === 0;
   });
+}
+
+/** A job can stop the app before the leader knows of the loss. The app then waits for a person. */
+function wasStoppedOnPurpose(world: World, { app }: Promised, lost: Machine): boolean {
+  return [...world.managers.truth.all("volume")]
+    .filter(({ ID }) => ID.includes(app.name))
+    .some((volume) => placeOn(volume, lost.id)?.Stop?.Cause === "tasks");
 }
 
 /** Apps that need a person wait for the named command, and run after it. */
@@ -118,7 +130,13 @@ export async function checkCommands(
     const { app, outlook, words } = promised;
     if (outlook.Kind !== "needs-person") continue;
     world.writes.allowLoss(app.name, promisedLossMs(promised));
-    await person.type(outlook.Command).catch((error: unknown) => {
+    // A move from the lost machine fails only a moment after a leader has found it down.
+    const typeAgain = async (error: unknown) => {
+      if (!(error instanceof Refusal)) throw error;
+      await world.pass(RETRY_MS);
+      await person.type(outlook.Command);
+    };
+    await person.type(outlook.Command).catch(typeAgain).catch((error: unknown) => {
       if (!(error instanceof Refusal)) throw error;
       world.expect(false, `the command is refused (${error.message}): ${words}`);
     });

@@ -78,7 +78,8 @@ async function giveUpUnprotectedData(person: Person, nodeId: string): Promise<vo
     const names = [...managers.truth.all("volume")]
       .filter((volume) => slotsWithDataOn(volume, nodeId).some((slot) => slot.startsWith(app.name)))
       .map(({ ID }) => ID);
-    if (names.length > 0) await person.type(`fleet volume reset ${names.join(" ")}`);
+    if (names.length === 0) continue;
+    await person.type(`fleet volume reset ${names.join(" ")}`);
   }
 }
 

@@ -4,7 +4,7 @@ import { perObject } from "../../../../base/per_object.ts";
 import type { CopiedSet } from "../../../../core/data/failover/copied_sets.ts";
 import { nameOfNode } from "../../../../core/data/waits/phrases.ts";
 import { MISSED_HEARTBEATS } from "../../../../core/dispatcher/sessions.ts";
-import { isGone } from "../../../../core/orchestrator/slots.ts";
+import { isGone, isLive, isStopping } from "../../../../core/orchestrator/slots.ts";
 import { CLUSTER_DEFAULTS } from "../../../../model/cluster/cluster.ts";
 import { isAwaited, nodeName } from "../../../../model/nodes/node.ts";
 import type { Node } from "../../../../model/nodes/node.ts";
@@ -95,12 +95,20 @@ function sharesOf(view: View, app: App): Share[] {
 
 /** For each service, one task of each node without which no replica of the service would run. */
 function tasksWithoutPeers(view: View, app: App): Task[] {
-  return [...Map.groupBy(app.tasks, ({ ServiceID }) => ServiceID).values()].flatMap((tasks) => {
+  const byService = Map.groupBy(app.tasks, ({ ServiceID }) => ServiceID);
+  const placed = app.services.map(({ ID }) => byService.get(ID) ?? tasksInRestart(view, ID));
+  return placed.flatMap((tasks) => {
     const running = tasks.filter((task) => isRunning(view, task));
     const byNode = Map.groupBy(running.length > 0 ? running : tasks, ({ NodeID }) => NodeID);
     if (running.length > 0 && byNode.size > 1) return [];
     return [...byNode.values()].map((onNode) => onNode[0]!);
   });
+}
+
+/** A successor gets its node only after the old task has stopped, so that task stands for it. */
+function tasksInRestart(view: View, serviceId: string): Task[] {
+  const tasks = [...view.tasksOfService(serviceId)];
+  return tasks.some(isLive) ? tasks.filter((task) => isStopping(view, task)) : [];
 }
 
 /** The sets, by the node's id and each name in the set. */

@@ -40,10 +40,10 @@ export interface NextCopy {
 
 /** Returns the copies that must be made now. */
 export const dueCopies = (view: View, nowMs: number): DueCopy[] =>
-  nextCopies(view).filter(({ startMs }) => startMs <= nowMs).map(({ copy }) => copy);
+  nextCopies(view, nowMs).filter(({ startMs }) => startMs <= nowMs).map(({ copy }) => copy);
 
 /** The next copies of all data that can be read now. */
-export function nextCopies(view: View): NextCopy[] {
+export function nextCopies(view: View, nowMs: number): NextCopy[] {
   const sets = copiedSets(view);
   const copies: KnownCopies = { load: copiesPerNode(view), sources: sourcesOfCopies(view, sets) };
   const planned: NextCopy[] = [];
@@ -57,7 +57,9 @@ export function nextCopies(view: View): NextCopy[] {
       if (lacksLastCopy(view, set, to)) {
         planned.push({ copy: { ...copy, kind: "last" }, ...AT_ONCE });
       }
-      const times = copiedAt === undefined ? AT_ONCE : timesAfter(timeMs(copiedAt), pace);
+      // A copy's time can be in the future after a restart of all managers with another clock.
+      const hasKnownAge = copiedAt !== undefined && timeMs(copiedAt) <= nowMs;
+      const times = hasKnownAge ? timesAfter(timeMs(copiedAt), pace) : AT_ONCE;
       planned.push({ copy: { ...copy, kind: "regular" }, ...times });
     }
   }

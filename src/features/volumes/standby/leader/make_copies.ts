@@ -118,7 +118,7 @@ export class VolumeCopies {
     const nowMs = clock.monotonic();
     const waitingBefore = this.#waitingSince;
     this.#waitingSince = new Map();
-    for (const { copy, startMs } of nextCopies(store).sort(mostUrgentFirst)) {
+    for (const { copy, startMs } of nextCopies(store, clock.now()).sort(mostUrgentFirst)) {
       const key = keyOf(copy);
       if (this.#running.get(copy.names[0]!)?.key === key) continue;
       const untilRetryMs = (this.#backoffs.get(key)?.untilMs ?? nowMs) - nowMs;
