@@ -15,6 +15,7 @@ import { replaceMachine } from "./repair.ts";
 import type { World } from "./world.ts";
 
 export interface Event {
+  /** How often it is drawn. An event with 0 occurs only in runs that name it. */
   readonly weight: number;
   /** Whether a job can be under way when it begins. */
   readonly meetsJobs?: true;
@@ -48,6 +49,7 @@ export const EVENTS: Readonly<Record<string, Event>> = {
   "the others shut down": { weight: 2, happen: othersShutDown },
   "the others lose their power": { weight: 1, happen: othersLosePower },
   "all shut down": { weight: 2, happen: allShutDown },
+  "shutdown after a power cut of two managers": { weight: 0, happen: shutdownAfterPowerCut },
   "power cut of the house": { weight: 3, happen: housePowerCut },
 };
 
@@ -233,6 +235,19 @@ async function allShutDown({ world }: Person): Promise<void> {
   await shutDownInAnyOrder(world, world.machines);
   await world.pass(A_WHILE_MS);
   for (const machine of othersOf(world, world.pick(world.machines))) machine.boot();
+  await world.pass(SLOW_BOOT_MS + A_WHILE_MS);
+}
+
+/** Two managers lose their power. The rest runs on, until the app's worker is shut down. */
+async function shutdownAfterPowerCut({ world }: Person): Promise<void> {
+  const [, ...lost] = world.quorum.managers;
+  const machine = world.machines.at(-1)!;
+  if (lost.length !== 2 || lost.includes(machine)) return;
+  if (lost.some(({ disk }) => disk.programs.size > 0)) return;
+  await world.passWhile(Promise.all(lost.map((manager) => manager.losePower())));
+  await world.pass(A_WHILE_MS);
+  await world.passWhile(machine.shutDown());
+  for (const manager of lost) manager.boot();
   await world.pass(SLOW_BOOT_MS + A_WHILE_MS);
 }
 

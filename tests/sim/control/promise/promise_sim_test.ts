@@ -48,6 +48,11 @@ const CASES: Readonly<Record<string, Partial<PromiseOptions>>> = {
     events: ["the others lose their power"],
   },
   "a power cut of the house ends with a failover": { events: ["power cut of the house"] },
+  "a machine that has outlasted a power cut loses nothing at its shutdown": {
+    machines: 5,
+    apps: [{ ...SHOP, home: 4 }],
+    events: ["shutdown after a power cut of two managers"],
+  },
   "a shutdown of all machines loses nothing": { events: ["all shut down"] },
 };
 

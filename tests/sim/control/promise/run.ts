@@ -62,9 +62,8 @@ interface Episode {
 
 function drawEpisode(world: World): Episode {
   const { events = Object.keys(EVENTS), jobs = Object.keys(JOBS) } = world.options;
-  const event = world.pick(
-    events.flatMap((name) => Array<string>(EVENTS[name]!.weight).fill(name)),
-  );
+  const weighted = events.flatMap((name) => Array<string>(EVENTS[name]!.weight).fill(name));
+  const event = world.pick(weighted.length > 0 ? weighted : events);
   const hasJob = EVENTS[event]!.meetsJobs && jobs.length > 0 &&
     (jobs.length === 1 || world.chance(0.5));
   return { event, job: hasJob ? world.pick(jobs) : undefined };

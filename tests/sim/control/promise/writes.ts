@@ -50,6 +50,9 @@ export class Writes {
     const app = appOfService(program.service);
     for (const [name, { history }] of program.dirs) {
       if (machine.hasDeadDisk) return world.fail(`${title} starts on a dead disk`);
+      const parts = world.managers.truth.get("update", app)?.Job?.Before.Parts ?? [];
+      const isAway = parts.some(({ Name, NodeID }) => Name === name && NodeID !== machine.id);
+      if (isAway) return world.fail(`${title} is on trial without its checkpoint`);
       const other = this.#programs().find(({ dirs }) => dirs.has(name));
       if (other) return world.fail(`two writers: ${title} and ${titleOf(other)} use ${name}`);
       const writer = entriesOf(history).find((entry) => entry.writer)?.writer;
