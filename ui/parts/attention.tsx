@@ -101,7 +101,8 @@ export function Problems({ of }: { of: readonly Problem[] }) {
 /** One line with the problem's actions. Its whole text, its advice and its log unfold beneath. */
 function Item({ problem }: { problem: Cause }) {
   const { problems, tasks, actions } = problem;
-  const { Title, Sentence, Plain, Cause = Plain ?? Sentence } = problems[0]!;
+  const { Title, Sentence, Plain, Cause = Sentence } = problems[0]!;
+  const cause = problems.length > 1 ? Cause : Plain ?? Cause;
   const apps = (useProblemList().Apps ?? []).filter(({ Problems: [first] }) =>
     first && problems.some((one) => isNamed(one, first))
   );
@@ -126,7 +127,7 @@ function Item({ problem }: { problem: Cause }) {
           {places.length > named && <span>and {places.length - named} more</span>}
           {tasks > 1 && <span class="soft">{tasks} tasks</span>}
         </p>
-        <p class="problem-cause soft">{!isOpen && cutAfterWord(inLocalTime(Cause), CAUSE_CHARS)}</p>
+        <p class="problem-cause soft">{!isOpen && cutAfterWord(inLocalTime(cause), CAUSE_CHARS)}</p>
         <span class="buttons">
           {usable.map(({ Label, Page }) => <a class="button" key={Page} href={Page}>{Label}</a>)}
           <button type="button" aria-expanded={isOpen} onClick={() => setOpen(!isOpen)}>
