@@ -22,9 +22,11 @@ export function needsAttention(all: readonly Problem[]): Cause[] {
   const keyOf = ({ Kind, Subject, LogOf, Log, Sentence, Cause = Sentence }: Problem) =>
     `${Kind} ${LogOf || Log || Kind === "update-paused" ? Subject : Cause.replace(IDS, "…")}`;
   const rank = ({ problems, tasks }: Cause) => {
-    const { Severity, Tasks, IsDown, LacksData } = problems[0]!;
-    if (Tasks === undefined && Severity === "error") return Number.MAX_SAFE_INTEGER;
-    return Math.max(tasks, IsDown || LacksData ? 1 : 0);
+    const { Kind, Page, Severity, IsDown, LacksData } = problems[0]!;
+    const isOfMachines = Kind === "quorum-lost" || Page?.startsWith("#/node/");
+    if (isOfMachines && Severity === "error") return Number.MAX_SAFE_INTEGER;
+    if (tasks > 0 || IsDown || LacksData) return 2 + tasks;
+    return Severity === "error" ? 1 : 0;
   };
   const groups = Map.groupBy(all.filter(({ Severity }) => Severity !== "notice"), keyOf);
   return [...groups].map(([key, problems]) => ({

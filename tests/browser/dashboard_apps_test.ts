@@ -284,7 +284,9 @@ Deno.test("the dashboard shows apps truthfully, at every width", async (t) => {
       await see(".health .tone-bad");
       await openLoaded(page, world, "#/");
       await see("[data-app=shop] .badge.tone-bad:text-is('Partly down')");
-      await see(".problems li:has-text('is partly down'), .problems li:has-text('are partly down')");
+      await see(
+        ".problems li:has-text('is partly down'), .problems li:has-text('are partly down')",
+      );
       await openLoaded(page, world, "#/?filter=shop_web");
       await see("[data-node=h3] .box.tone-bad:has-text('machine is down')");
       assert.equal(await page.locator(".box").count(), 3);

@@ -1,5 +1,5 @@
 import { shellWord } from "../../base/shell_words.ts";
-import { timeMs } from "../../model/meta.ts";
+import { minuteText, timeMs } from "../../model/meta.ts";
 import { nodeName } from "../../model/nodes/node.ts";
 import type { Node } from "../../model/nodes/node.ts";
 import type { View } from "../../model/view.ts";
@@ -47,6 +47,7 @@ function* ofNode(view: View, node: Node, known: Contacts, nowMs: number): Iterab
     const said = { ...lost, Sentence: now + dated };
     const WayOut = (dated && "check the managers' clocks (timedatectl); if they are right, ") +
       (ID === known.selfId ? log : wayBack(view, node, word, known.absenceOf(node)));
+    const since = node.DownSince ? ` since ${minuteText(node.DownSince)}` : "";
     const Actions = [action("Remove machine…", `${own.Page}/remove`)];
     // Every node is unknown for a moment after a change of leader.
     return yield State === "unknown"
@@ -55,7 +56,7 @@ function* ofNode(view: View, node: Node, known: Contacts, nowMs: number): Iterab
         ...said,
         Kind: "node-down",
         ...(!dated && ID !== known.selfId && {
-          Plain: "the machine does not answer",
+          Plain: `the machine does not answer${since}`,
           Next: firstAid(known.absenceOf(node), name),
         }),
         WayOut,

@@ -5,6 +5,7 @@
 import assert from "node:assert/strict";
 import { assertGolden } from "../../../cli/testing/golden.ts";
 import { dueFailovers } from "../../../src/core/data/failover/failovers.ts";
+import { listProblems } from "../../../src/core/problems/list.ts";
 import { exitSentence } from "../../../src/core/task/controller.ts";
 import { recordId } from "../../../src/features/stacks/model/stack.ts";
 import { PROXY_NAME } from "../../../src/model/domains/proxy_folder.ts";
@@ -164,6 +165,15 @@ Deno.test("a person understands: update is undone", async () => {
   // This world's clock begins at the real time.
   const withoutTime = (text: string) => text.replace(/\d{4}-\d\d-\d\d \d\d:\d\d UTC/g, "TIME");
   await expect("update_is_undone", observer, withoutTime);
+});
+
+Deno.test("after a failed deployment, the command takes the whole app back", async () => {
+  using world = await withShop();
+  world.push(8);
+  await world.deploy();
+  await world.pass(120);
+  const { Apps } = listProblems(world.store, world.clock.now(), { selfId: "", managers: [] });
+  assert.equal(Apps![0]!.Next?.Command, "fleet stack rollback shop");
 });
 
 Deno.test("the backup of an empty volume outlasts the volume's record", async () => {

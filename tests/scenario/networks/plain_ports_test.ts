@@ -3,7 +3,11 @@ import assert from "node:assert/strict";
 import { taskEndpoint } from "../../../src/core/dispatcher/network_assignments.ts";
 import { portByNode, reachablePorts } from "../../../src/core/problems/firewalls.ts";
 import type { NodeDescription } from "../../../src/model/nodes/node.ts";
-import { canPublish, publishingOn, routerAdvice } from "../../../src/model/ports/publishing.ts";
+import {
+  canPublish,
+  publishingOn,
+  seesClientsElsewhere,
+} from "../../../src/model/ports/publishing.ts";
 import { joinedNetworks } from "../../../src/model/ports/mesh_attachment.ts";
 import type { Task } from "../../../src/model/tasks/task.ts";
 import { StackWorld } from "../../sim/control/stacks/world.ts";
@@ -59,7 +63,8 @@ Deno.test("only the task's node has the engine's port, until the task has ended"
   const [task, { store }] = [await up(world, {}), world];
   const [port] = reachablePorts(store, store.get("service", task.ServiceID!)!);
   for (const node of store.all("node")) {
-    assert.equal(routerAdvice(store, "shop_web", node).length, Number(node.ID !== task.NodeID));
+    const service = store.byName("service", "shop_web")!;
+    assert.equal(seesClientsElsewhere(store, service, node), node.ID !== task.NodeID);
     assert.equal(
       portByNode(store, port!)(node).kind,
       node.ID === task.NodeID ? "engine" : "balanced",

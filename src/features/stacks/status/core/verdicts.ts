@@ -123,15 +123,18 @@ function nextStep(evidence: Evidence, app: App, problem: Problem): NextStep | un
   if (problem.Kind === "node-down") {
     return standbyStep(evidence, app, problem.Subject) ?? problem.Next;
   }
-  const deployment = currentDeployment(evidence.view, app.name);
-  const isDeployed = deployment?.Services.some(({ Name, Changed }) =>
-    Changed && Name === problem.Subject
-  );
-  if (problem.Kind !== "update-paused" || !isDeployed || deployment?.Result !== "failed") {
-    return problem.Next;
-  }
+  if (problem.Kind !== "update-paused") return problem.Next;
+  if (!isBrokenByDeployment(evidence.view, app, problem.Subject)) return problem.Next;
   const Command = `fleet stack rollback ${shellWord(app.name)}`;
   return { Aim: "To go back to the version before", Command };
+}
+
+/** A rollback of only this service would leave the app's file broken. */
+function isBrokenByDeployment(view: View, app: App, service: string): boolean {
+  const deployment = currentDeployment(view, app.name);
+  if (deployment?.Result !== "failed") return false;
+  return view.byName("service", service)?.UpdateStatus?.State === "paused" &&
+    deployment.Services.some(({ Name, Changed }) => Changed && Name === service);
 }
 
 function standbyStep({ view, nowMs }: Evidence, app: App, lost: string): NextStep | undefined {
