@@ -1,5 +1,7 @@
 /** Chooses the problems that a limited account sees. */
 import { isNamed } from "../../model/app_words.ts";
+import type { AppVerdict } from "../../model/app_verdict.ts";
+import { HIDDEN } from "../../model/access/hidden_values.ts";
 import { seesStack } from "../../model/access/person.ts";
 import type { Person } from "../../model/access/person.ts";
 import type { Check, ProblemList } from "../../model/problem.ts";
@@ -7,6 +9,13 @@ import type { View } from "../../model/view.ts";
 import { seenBy, withoutHiddenNames } from "./narrowed_view.ts";
 
 const checksOf = ({ Problems, Fine }: ProblemList): Check[] => [...Problems, ...Fine];
+
+/** A command that has lost a name, such as the proxy's, is not for this person to type. */
+export function withoutHiddenStep<A extends Pick<AppVerdict, "Next">>(app: A): A {
+  if (!app.Next?.Command.includes(HIDDEN)) return app;
+  const { Next: _, ...rest } = app;
+  return rest as A;
+}
 
 /**
  * The problems come from the whole store, because a hidden object can cause or prevent one. A
@@ -40,7 +49,7 @@ export function ownProblems(
   return {
     ...(narrowed.Recoveries && { Recoveries: narrowed.Recoveries }),
     Problems,
-    Apps: withoutHiddenNames(apps, { view, person }),
+    Apps: withoutHiddenNames(apps, { view, person }).map(withoutHiddenStep),
     Fine: all.Fine.filter(({ Subject }) => own.has(Subject)).map(shown),
   };
 }

@@ -4,10 +4,12 @@
  */
 import assert from "node:assert/strict";
 import { assertGolden } from "../../../cli/testing/golden.ts";
+import { ownProblems } from "../../../src/api/sight/own_problems.ts";
 import { dueFailovers } from "../../../src/core/data/failover/failovers.ts";
 import { listProblems } from "../../../src/core/problems/list.ts";
 import { exitSentence } from "../../../src/core/task/controller.ts";
 import { recordId } from "../../../src/features/stacks/model/stack.ts";
+import type { Person } from "../../../src/model/access/person.ts";
 import { PROXY_NAME } from "../../../src/model/domains/proxy_folder.ts";
 import { timeText } from "../../../src/model/meta.ts";
 import { withStop } from "../../../src/model/services/stopped.ts";
@@ -85,6 +87,11 @@ event("image_is_missing", 1, (home) => {
   home.addService({ Name: "wiki", TaskTemplate: { ContainerSpec: { Image: "wikki:2" } } });
 });
 
+event("new_image_is_missing", 1, (home) => {
+  home.unpullable.set("blog_web", "No such image: ghots:6");
+  home.setImage("blog_web", "ghots:6");
+});
+
 event("app_fits_no_machine", 1, (home) => {
   const Resources = { Reservations: { MemoryBytes: 2 ** 36 } };
   home.addService({ Name: "llm", TaskTemplate: { ContainerSpec: { Image: "llm:1" }, Resources } });
@@ -96,6 +103,8 @@ event("proxy_is_down", 1, (home) => {
   home.observer.log = "listen tcp :443: bind: address already in use";
   home.crashes.set(PROXY_NAME, EXIT_1);
 });
+
+event("proxy_is_stopped", 1, (home) => home.change(PROXY_NAME, withStop));
 
 event("domain_has_the_wrong_port", 1, (home) => {
   const SeenPorts = { Closed: [80], Listening: ["127.0.0.1:80"] };
@@ -174,6 +183,23 @@ Deno.test("after a failed deployment, the command takes the whole app back", asy
   await world.pass(120);
   const { Apps } = listProblems(world.store, world.clock.now(), { selfId: "", managers: [] });
   assert.equal(Apps![0]!.Next?.Command, "fleet stack rollback shop");
+});
+
+Deno.test("a limited account gets no command for a service that it does not see", async () => {
+  await using home = await Home.start();
+  const ann: Person = { id: "a", name: "ann", role: "viewer", stacks: ["shop"], hideOthers: true };
+  const verdictAfterCrash = async (service: string) => {
+    home.crashes.set(service, EXIT_1);
+    await home.observer.pass(2);
+    const { Apps } = ownProblems(
+      home.store,
+      ann,
+      (view) => listProblems(view, home.nowMs, { selfId: "", managers: [] }),
+    );
+    return Apps!.map(({ State, Next }) => [State, Next?.Command]);
+  };
+  assert.deepEqual(await verdictAfterCrash(PROXY_NAME), [["unreachable", undefined]]);
+  assert.deepEqual(await verdictAfterCrash("shop_db"), [["partly-down", "fleet diagnose shop_db"]]);
 });
 
 Deno.test("the backup of an empty volume outlasts the volume's record", async () => {

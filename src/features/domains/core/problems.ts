@@ -4,6 +4,7 @@ import { authorityOf } from "../model/certificate.ts";
 import { nodeLevel } from "../../../model/levels.ts";
 import { timeMs } from "../../../model/meta.ts";
 import { isClosed } from "../../../model/services/service.ts";
+import { isStopped } from "../../../model/services/stopped.ts";
 import { proxyOf } from "../../../model/domains/web_ports.ts";
 import { poorHealth } from "../../../model/tasks/task_health.ts";
 import { isUp } from "../../../model/tasks/task_restarts.ts";
@@ -57,7 +58,12 @@ export function* problems(view: View, nowMs: number): Iterable<Check> {
       // A service without tasks, like the proxy, was stopped or has a problem of its own.
       const isNotice = Reason !== undefined && !(Reason === "no-proxy" && isProxyOff(view));
       const Services = Service ? [Service] : [];
-      yield { ...problemOf(Name, Problem), Severity: isNotice ? "notice" : "warning", Services };
+      yield {
+        ...problemOf(Name, Problem),
+        ...(Reason === "no-proxy" && stoppedProxy(view)),
+        Severity: isNotice ? "notice" : "warning",
+        Services,
+      };
     }
     if (Problem || named++ >= MAX_NAMED) continue;
     const until = Until === undefined ? "" : `, certificate until ${Until.slice(0, 10)}`;
@@ -84,6 +90,19 @@ function mayStillOpen(view: View, id: string, port: number, nowMs: number): bool
 const isProxyOff = (view: View): boolean =>
   ![...view.tasksOfService(proxyOf(view)?.ID ?? "")]
     .some(({ DesiredState }) => ["ready", "running"].includes(DesiredState));
+
+/** The cause and its command, if a person has stopped the proxy. */
+function stoppedProxy(view: View): Pick<Problem, "Plain" | "WayOut" | "Next"> | undefined {
+  const proxy = proxyOf(view);
+  if (!proxy || !isStopped(proxy.Spec)) return undefined;
+  const name = proxy.Spec.Name ?? proxy.ID;
+  const Command = `fleet start ${shellWord(name)}`;
+  return {
+    Plain: `${name}, which serves all domains, is stopped`,
+    WayOut: Command,
+    Next: { Aim: "To start it", Command },
+  };
+}
 
 const problemOf = (name: string, Sentence: string): Problem => ({
   Kind: "domain-unserved",

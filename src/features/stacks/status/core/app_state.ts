@@ -4,8 +4,11 @@ import type { AppState, AppVerdict } from "../../../../model/app_verdict.ts";
 import type { Problem } from "../../../../model/problem.ts";
 import { READINESS_STATES } from "../../../../model/services/readiness.ts";
 import type { Readiness } from "../../../../model/services/readiness.ts";
-import { isRunning } from "../../../../model/services/service_status.ts";
+import type { Service } from "../../../../model/services/service.ts";
+import { isRunning, replicaCount } from "../../../../model/services/service_status.ts";
+import { isStopped } from "../../../../model/services/stopped.ts";
 import { waitOf } from "../../../../model/tasks/task.ts";
+import { poorHealth } from "../../../../model/tasks/task_health.ts";
 import type { View } from "../../../../model/view.ts";
 import { serviceName } from "./apps.ts";
 import type { App } from "./apps.ts";
@@ -43,11 +46,23 @@ function withCrashLoop(readiness: Readiness, problem: Problem | undefined): Read
   return { State: "restarting", Reason: problem.Cause ?? problem.Sentence };
 }
 
+/** An update can fail before it stops a task, as with a mistyped image. Then no visitor notices it. */
+function servesDespiteUpdate(view: View, service: Service, problem: Problem | undefined): boolean {
+  if (problem?.Kind !== "update-paused" || problem.Tasks || isStopped(service.Spec)) return false;
+  const { wanted } = replicaCount(view, service);
+  const serving = [...view.tasksOfService(service.ID)]
+    .filter((task) => isRunning(view, task) && !poorHealth(task.Status));
+  return wanted > 0 && serving.length >= wanted;
+}
+
 function stateOfServices(view: View, app: App, problems: readonly Problem[]): Judged {
   const failureOf = (name: string) =>
     problems.find(({ Kind, Subject }) => Subject === name && FAILURES.includes(Kind));
-  const worstFirst = app.services.map((service) => {
+  const worstFirst = app.services.map((service): ServiceReadiness => {
     const Service = serviceName(service);
+    if (servesDespiteUpdate(view, service, failureOf(Service))) {
+      return { State: "running", Service };
+    }
     return { ...withCrashLoop(readinessOf(view, service), failureOf(Service)), Service };
   }).sort((a, b) => rankOf(view, a) - rankOf(view, b));
   const worst = worstFirst[0]!;

@@ -3,6 +3,7 @@ import { route } from "../../../../api/routes/route.ts";
 import type { Route } from "../../../../api/routes/route.ts";
 import { clusterStatus } from "../core/cluster_status.ts";
 import { withoutHiddenNames } from "../../../../api/sight/narrowed_view.ts";
+import { withoutHiddenStep } from "../../../../api/sight/own_problems.ts";
 import { seesStack } from "../../../../model/access/person.ts";
 import type { Person } from "../../../../model/access/person.ts";
 import type { View } from "../../../../model/view.ts";
@@ -17,7 +18,7 @@ function ownStatus(view: View, person: Person | undefined, status: Status): Stat
     .map(({ OutsideContainers: _, ...app }) => app);
   return {
     ...status,
-    Apps: withoutHiddenNames(apps, { view, person }),
+    Apps: withoutHiddenNames(apps, { view, person }).map(withoutHiddenStep),
     TakenDown: status.TakenDown.filter((stack) => seesStack(person, stack)),
     JustTakenDown: (status.JustTakenDown ?? []).filter((stack) => seesStack(person, stack)),
   };
