@@ -120,6 +120,21 @@ withMounts.test("a changed page of a large file costs a block, and the file twic
     assert(parseInt(await sh("du -sm target")) <= 50);
   }));
 
+withMounts.test("a file that has rested for a day takes its room only once again", () =>
+  withPair(async ({ sh, pair, names, checkCopy }) => {
+    const usedAfterCopies = async (count: number) => {
+      for (let i = 0; i < count; i++) await pair.copy(names);
+      await checkCopy();
+      return parseInt(await sh("du -sm target"));
+    };
+    await sh(fill("data/a/download", 8));
+    await pair.copy(names);
+    await sh("head -c 1M /dev/urandom >>data/a/download");
+    assert(await usedAfterCopies(3) >= 18);
+    await sh("touch -d '25 hours ago' data/a/download");
+    assert(await usedAfterCopies(3) <= 10);
+  }));
+
 withMounts.test("a renamed folder is not sent again, and holes take no room", () =>
   withPair(async ({ sh, pair, names, checkCopy }) => {
     await sh(`mkdir data/a/old; ${fill("data/a/old/film", 4)}; truncate -s 200M data/b/sparse`);

@@ -4,11 +4,18 @@
  */
 import type { BytePath } from "../../../disks/adapters/byte_paths.ts";
 import type { Range } from "../files/open_file.ts";
+import type { Status } from "../files/status.ts";
+import { MIN_BUSY_BYTES } from "../messages.ts";
 import type { Trees } from "../files/trees.ts";
 import type { LagNote } from "./lag.ts";
 import type { TreeEdits } from "./tree_edits.ts";
 
+/** After so long without a change, a file is shared again. A finished download never changes. */
+const REST_MS = 24 * 3_600_000;
+
 export class CatchUp {
+  /** The large files that stay separate. The next lag lists them, so that their rest is noticed. */
+  readonly separate: BytePath[] = [];
   /** Whether files were copied to another disk, which has parted their hard links. */
   hasCopied = false;
   readonly #edits: TreeEdits;
@@ -51,7 +58,8 @@ export class CatchUp {
     const from = this.#newer.spotOf(path)!;
     const ranges = this.#ranges.get(path);
     const own = this.#edits.trees.status(path);
-    using newer = ranges && own?.type === "file" && own.links === 1
+    const isBusy = ranges && (ranges.length > 0 || (own && !hasRested(own)));
+    using newer = isBusy && own?.type === "file" && own.links === 1
       ? from.folder.readFile(from.name)
       : undefined;
     if (!newer) {
@@ -67,5 +75,9 @@ export class CatchUp {
       await this.#edits.copyData(newer, { file, path }, range, (hole) => file.punch(hole));
     }
     this.#edits.setFacts(path, from.folder.facts(from.name, status));
+    if (status.size >= MIN_BUSY_BYTES) this.separate.push(path);
   }
 }
+
+const hasRested = ({ mtime }: Status): boolean =>
+  Math.abs(Date.now() - 1_000 * parseInt(mtime)) > REST_MS;

@@ -6,6 +6,7 @@ import { syncDirectory } from "../../../../../adapters/host/replace_file.ts";
 import type { BytePath } from "../../../disks/adapters/byte_paths.ts";
 import { readNote, writeNote } from "../../../inventory/adapters/own_folder.ts";
 import type { Range } from "../files/open_file.ts";
+import { partOf } from "../files/trees.ts";
 
 /** Beyond these, the lag only says that anything may differ, or that a whole file does. */
 const MAX_PATH_BYTES = 2 * 1024 * 1024;
@@ -52,6 +53,15 @@ export class Lag {
     this.isOpenEnded = isOpenEnded;
     this.#differences = new Map();
     for (const [path, difference] of differences) this.note(path, difference);
+  }
+
+  /** @param separate the files that each tree has of its own, by their paths in a patch */
+  static ofEqualTrees(part: number, separate: readonly BytePath[]): Lag {
+    const lag = new Lag({ isOpenEnded: false, differences: [] });
+    for (const path of separate) {
+      if (partOf(path) === part) lag.note(path.slice(`${part}`.length), []);
+    }
+    return lag;
   }
 
   /** Sorted, so that a folder comes before what is in it. */

@@ -24,8 +24,6 @@ export interface NextTree {
   readonly hasCaughtUp: boolean;
 }
 
-const NO_LAG = { isOpenEnded: false, differences: [] } as const;
-
 const unknownTree = (): NextTree => ({
   token: "",
   lag: new Lag({ isOpenEnded: true, differences: [] }),
@@ -66,7 +64,7 @@ export async function prepareNext(
   const catchUp = new CatchUp(edits, newer);
   await catchUp.run(root, isLagTrue ? lag : undefined);
   const token = isDistrusted || catchUp.hasCopied ? "" : currentToken;
-  return { token, lag: new Lag(NO_LAG), doubts: [], hasCaughtUp: true };
+  return { token, lag: Lag.ofEqualTrees(part, catchUp.separate), doubts: [], hasCaughtUp: true };
 }
 
 /** The tree of an earlier patch: a move's last pass, or a patch that has failed. */

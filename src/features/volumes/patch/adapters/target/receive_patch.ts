@@ -8,7 +8,7 @@ import { Hello, Order } from "../messages.ts";
 import type { Holdings, OrderOf } from "../messages.ts";
 import { OrderApplier } from "./apply_orders.ts";
 import { describeEntry } from "./describe_entry.ts";
-import { writeLag } from "./lag.ts";
+import { Lag, writeLag } from "./lag.ts";
 import { prepareNext, shapeForFile } from "./next_tree.ts";
 import type { NextTree } from "./next_tree.ts";
 import { Room } from "./room.ts";
@@ -49,18 +49,15 @@ export async function receivePatch(job: ReceiveJob, line: Line): Promise<Receive
     throw error;
   });
   if (isFirst) await makeSpareTrees(edits, parts, new Set(busy));
-  const finished = nexts.map((next) => isFirst ? withSpare(token) : { ...next, token });
+  const finished = nexts.map(({ lag }, part) => ({
+    token,
+    lag: isFirst ? Lag.ofEqualTrees(part, busy) : lag,
+  }));
   await saveLags(job, finished, true);
   line.send({});
   await line.flush();
   return { ...summary, token, workMs: Math.max(summary.workMs, line.workMs) };
 }
-
-/** The spare tree lacks nothing. */
-const withSpare = (token: string): SavedTree => ({
-  token,
-  lag: { isOpenEnded: false, differences: [] },
-});
 
 /** Returns the last order, with all files that are known to be busy. */
 async function applyOrders(
@@ -84,14 +81,10 @@ async function applyOrders(
   }
 }
 
-interface SavedTree extends Pick<NextTree, "token"> {
-  readonly lag: Pick<NextTree["lag"], "isOpenEnded" | "differences">;
-}
-
 /** Flushes the trees, and only then writes what they hold. */
 async function saveLags(
   { parts }: ReceiveJob,
-  trees: readonly SavedTree[],
+  trees: readonly Pick<NextTree, "token" | "lag">[],
   isFinished: boolean,
 ): Promise<void> {
   const disks = new Map(parts.map(({ place }) => [Deno.statSync(place).dev, place]));
