@@ -66,6 +66,7 @@ async function world({ isPrivate = false } = {}) {
     group.go("checks", (signal) => checkTags(parts, registriesOf(ENGINE, login), signal));
     new Notifier({
       ...{ ...parts, group, nodeId: "node1", managers: () => ({ managers: [] }) },
+      ask: () => Promise.reject(new Error("no node is asked here")),
       send: async (_, message) =>
         void (message.news[0]!.Type === "notice" && messages.push(message)),
     }).start();

@@ -41,10 +41,11 @@ class IdleData {
         this.held = { At: at };
         this.realCopies.push(!!this.store.get("volume", "db")!.Copies?.length);
       }
-      return Promise.resolve({ sizes: [1], pauseMs: 0, lost: [] });
+      return Promise.resolve({ sizes: [1], pauseMs: 0, afterMs: 0, workMs: 0, lost: [] });
     };
     const options = { store: this.store, clock: this.clock, ask, perform };
-    this.#sender = new ChangedDataSender({ options, pass } as never);
+    const canPatch = () => targetLevel >= 7;
+    this.#sender = new ChangedDataSender({ options, pass, canPatch } as never);
   }
 
   #write(change: (tx: Transaction) => unknown): void {
