@@ -31,3 +31,10 @@ export const nodesOf = (view: View, among: Iterable<{ readonly NodeID?: string }
 export const awaitedNodes = (
   tasks: Iterable<Task>,
 ): string[] => [...new Set([...tasks].flatMap(({ Wait }) => Wait?.Node ?? []))];
+
+/** The names of all machines if a person has drained or paused each of them, and otherwise none. */
+export function idleMachines(view: View): string[] {
+  const nodes = [...view.all("node")];
+  const isAnyActive = nodes.some(({ Spec }) => (Spec.Availability ?? "active") === "active");
+  return isAnyActive ? [] : nodes.map(nodeName).sort();
+}

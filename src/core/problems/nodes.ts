@@ -11,6 +11,8 @@ import type { Check } from "../../model/problem.ts";
 import type { NextStep } from "../../model/app_verdict.ts";
 import type { Managers } from "../../model/cluster/tolerance.ts";
 import { engineProblem } from "./engines.ts";
+import { idleMachines } from "./absent_nodes.ts";
+import { isWanted } from "./failures.ts";
 import { faultsOf } from "./faults.ts";
 import type { Absence } from "../../model/nodes/absence.ts";
 
@@ -95,7 +97,18 @@ function* ofNode(view: View, node: Node, known: Contacts, nowMs: number): Iterab
   if (Availability !== "active") {
     const Sentence = `ready, but ${Availability}: it takes no tasks`;
     const WayOut = `fleet node update --availability active ${word}`;
-    yield { ...own, Kind: "node-inactive", Severity: "notice", Sentence, WayOut };
+    const inactive = { ...own, Kind: "node-inactive", Sentence, WayOut };
+    yield keepsAppsWaiting(view)
+      ? {
+        ...inactive,
+        Severity: "warning",
+        Title: "No machine takes apps",
+        Plain: `it is ${
+          Availability === "drain" ? "drained" : "paused"
+        }, and no other machine takes apps`,
+        Next: { Aim: "To let it run apps again", Command: WayOut },
+      }
+      : { ...inactive, Severity: "notice" };
   }
   yield* faultsOf(node);
   const { Problem, Problems = [] } = node.Description?.Overlay ?? {};
@@ -105,6 +118,10 @@ function* ofNode(view: View, node: Node, known: Contacts, nowMs: number): Iterab
     if (Sentence) yield { ...own, Kind: "node-network", Title, Sentence, WayOut };
   }
 }
+
+const keepsAppsWaiting = (view: View): boolean =>
+  idleMachines(view).length > 0 &&
+  [...view.all("task")].some((task) => task.Status.State === "pending" && isWanted(task));
 
 /** A manager with a wrong clock refuses nodes that are in order. */
 function certificateByClock(

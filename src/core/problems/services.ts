@@ -16,7 +16,10 @@ import { STACK_LABEL } from "../data/location/task_data.ts";
 import { action, fine, START_MS } from "../../model/problem.ts";
 import type { Action, Check, Problem } from "../../model/problem.ts";
 import { poorHealth } from "../../model/tasks/task_health.ts";
-import { awaitedNodes, nodesOf } from "./absent_nodes.ts";
+import { awaitedNodes, idleMachines, nodesOf } from "./absent_nodes.ts";
+import { changeStep } from "./change_step.ts";
+import { isEntrance } from "../../model/services/entrances.ts";
+import type { NextStep } from "../../model/app_verdict.ts";
 import { withCrashes } from "../../model/tasks/task_restarts.ts";
 import { isTerminal } from "../../model/tasks/task_state.ts";
 import { isClosed, modeOf } from "../../model/services/service.ts";
@@ -55,7 +58,7 @@ export function* serviceChecks(view: View, service: Service, nowMs: number): Ite
     !waitsForJob(view, task) && (isLate(task) || (task.Status.Err && task.DesiredState !== "ready"))
   );
   const late = pending.filter(isLate);
-  const waits = (some: readonly Task[]) => waiting(some, change, nodesOf(view, tasks));
+  const waits = (some: readonly Task[]) => waiting(view, service, some, change);
   const failed = failures(view, service, nowMs);
   const { running, wanted, finished, stopped = 0 } = replicaCount(view, service);
   const sick = tasks.filter((task) => isWanted(task) && poorHealth(task.Status) === "unhealthy");
@@ -110,6 +113,11 @@ export function* serviceChecks(view: View, service: Service, nowMs: number): Ite
         Plain: `its image cannot be pulled: ${Plain}`,
         WayOut:
           'check the image\'s name and that the machine reaches its registry, or log in with "fleet registry login"',
+        Next: changeStep(
+          service,
+          'A private image needs "fleet registry login". To correct a wrong name',
+          `fleet service update --image IMAGE ${shellWord(Subject)}`,
+        ),
         Actions: [{ ...change, Label: "Change image…" }],
       }
       : {
@@ -153,7 +161,23 @@ export function* serviceChecks(view: View, service: Service, nowMs: number): Ite
     };
   }
   if (finished > 0 && running + finished >= wanted) {
-    return yield fine(Subject, `${count}, ${finished} finished`);
+    const isServer = isEntrance(service) && !modeOf(Spec).endsWith("-job") && !service.Schedule;
+    if (running > 0 || !isServer || service.Hold) {
+      return yield fine(Subject, `${count}, ${finished} finished`);
+    }
+    const Command = `fleet restart ${shellWord(Subject)}`;
+    return yield {
+      ...own,
+      Kind: "tasks-fail",
+      Title: "A server has ended",
+      Sentence: "its program has ended with exit code 0, and no restart policy starts it again",
+      WayOut: Command,
+      Next: { Aim: "To start it again", Command },
+      IsDown: true,
+      Tasks: finished,
+      Actions: [change],
+      LogOf: logOf(tasks.toSorted(newestFirst)[0]),
+    };
   }
   const starting = tasks.filter(isWanted);
   const isOverdue = (task: Task) => nowMs - sinceMs(task) > START_MS;
@@ -194,21 +218,25 @@ function waitsForJob(view: View, task: Task): boolean {
   });
 }
 
-/** @param usedNodes where the service has or had tasks */
 function waiting(
+  view: View,
+  service: Service,
   tasks: readonly Task[],
   change: Action,
-  usedNodes: readonly string[],
 ): Omit<Problem, "Subject" | "Severity"> {
   const [waits] = tasks.flatMap((task) => dataAdvice(task) ?? []);
   const [awaited] = tasks.flatMap(awaitedBy).sort();
+  const usedNodes = nodesOf(view, [...view.tasksOfService(service.ID)]);
+  const idle = idleMachines(view);
+  const containers = tasks.length === 1 ? "its container" : `${tasks.length} of its containers`;
+  const Next = awaited || idle.length > 0 ? undefined : stepToFit(service, tasks);
   return waits
     ? {
       Kind: "data-wait",
       Title: "Tasks wait for their data",
       Sentence: waits.problem,
       WayOut: waits.advice,
-      Nodes: awaitedNodes(tasks),
+      Nodes: [...new Set([...awaitedNodes(tasks), ...idle])],
       Tasks: tasks.length,
       Actions: [action("Volumes", "#/volumes", "viewer")],
     }
@@ -216,22 +244,42 @@ function waiting(
       Kind: "node-wait",
       Title: "Tasks wait for a machine",
       Sentence: `${tasks.length} of its tasks fit no node: ${reasonsOf(tasks)}`,
+      Plain: awaited ? reasonsOf(tasks) : `no machine can run ${containers}: ${reasonsOf(tasks)}`,
       Cause: reasonsOf(tasks),
-      Nodes: [...new Set([...awaitedNodes(tasks), ...usedNodes])],
-      WayOut: awaited ? `fleet diagnose ${shellWord(awaited)}` : wayToFit(tasks),
+      Nodes: [...new Set([...awaitedNodes(tasks), ...usedNodes, ...idle])],
+      WayOut: awaited ? `fleet diagnose ${shellWord(awaited)}` : wayToFit(tasks, idle),
+      ...(Next && { Next }),
       Tasks: tasks.length,
       Actions: [action("Machines", "#/nodes", "viewer"), change],
     };
 }
 
 /** Names constraints and reservations only if the service has some. */
-function wayToFit(tasks: readonly Task[]): string {
+function wayToFit(tasks: readonly Task[], [idle]: readonly string[]): string {
   const [command] = tasks.flatMap((task) => waitOf(task)?.Command ?? []);
   if (command) return command;
+  if (idle) return `fleet node update --availability active ${shellWord(idle)}`;
   const hasRules = tasks.some(({ Spec }) =>
     Spec.Placement?.Constraints?.length || Object.keys(Spec.Resources?.Reservations ?? {}).length
   );
   return hasRules
     ? "change its constraints or reservations, or add a node that fits"
     : "give a node what it lacks, or add a node that fits";
+}
+
+/** Undefined if the wait names its own command. */
+function stepToFit(service: Service, tasks: readonly Task[]): NextStep | undefined {
+  if (tasks.some((task) => waitOf(task)?.Command)) return undefined;
+  const { Placement, Resources } = tasks[0]!.Spec;
+  const flags = [
+    Placement?.Constraints?.length && "--constraint-rm CONSTRAINT",
+    Resources?.Reservations?.MemoryBytes && "--reserve-memory SIZE",
+    Resources?.Reservations?.NanoCPUs && "--reserve-cpu CPUS",
+  ].filter(Boolean);
+  if (flags.length === 0) {
+    return { Aim: "To see which machines take apps", Command: "fleet node ls" };
+  }
+  const name = shellWord(service.Spec.Name ?? service.ID);
+  const Command = `fleet service update ${flags.join(" ")} ${name}`;
+  return changeStep(service, "Add a machine that fits. Or, to ask for less", Command);
 }

@@ -75,9 +75,10 @@ Deno.test("a cut-off node stops writing before its copy takes over", async (t) =
       console.log(`last row ${since(last)} s after the cut, first new row after ${since(first)} s`);
       assert(last.atS < before.atS + TAKE_OVER_S && last.atS < first.atS);
       const copied = (await rowsOn(lab, other)).findLast(({ writer }) => writer === before.writer)!;
-      const [, statedS] = /(\d+) s (?:older than what was lost|if its machine kept running)"/.exec(
-        await errors(lab),
-      ) ?? [];
+      const [, statedS] =
+        /(\d+) s (?:of later changes are lost|if its machine only lost its network)"/.exec(
+          await errors(lab),
+        ) ?? [];
       assert(Number(statedS) >= last.atS - copied.atS, await errors(lab));
     });
 

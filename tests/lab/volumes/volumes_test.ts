@@ -279,7 +279,7 @@ Deno.test("volumes keep their data when they move or a node is lost", async (t) 
         console.log(note.trim().split("\n")[0]);
         assert.match(
           note,
-          /volume db_data is a copy of .* UTC, up to \d+ (s|min) older than what was lost/,
+          /volume db_data is a copy of .* UTC, so up to \d+ (s|min) of later changes are lost/,
         );
       },
     );

@@ -58,7 +58,6 @@ async function cluster(...kinds: string[]) {
 }
 
 const LOST = "h2: Machine does not answer";
-const BACK = "Over: h2 (Machine does not answer)";
 
 const DATA_WAIT = { Kind: "data-node-down", Problem: "waits for volume db on h2", Node: "h2" };
 
@@ -93,7 +92,7 @@ Deno.test("a dead node with 40 tasks is one message, also under a new leader, an
   c.setNode("ready");
   await c.clock.advance(10_000);
   for (const id of names) c.set("task", id, { Status: { State: "running" }, NodeID: "2" });
-  assert.deepEqual(await c.titles(5 * MINUTE), [BACK]);
+  assert.deepEqual(await c.titles(5 * MINUTE), ["s0, s1, s10, s11, s12 and 35 more are back"]);
 });
 
 Deno.test("a dead node's floating address, copies and skipped runs join its message", async () => {
@@ -163,7 +162,7 @@ Deno.test("one crash is no news, and a crash loop is one message", async () => {
   await crash();
   assert.deepEqual(await c.titles(10 * MINUTE), []);
   for (let i = 0; i < 10; i++) await crash();
-  assert.deepEqual(await c.titles(10 * MINUTE), ["web is down", "Over: web (Tasks fail)"]);
+  assert.deepEqual(await c.titles(10 * MINUTE), ["web is down", "web is back"]);
 });
 
 Deno.test("a failed backup or job, a filling disk and an ending certificate are reported", async () => {

@@ -65,6 +65,27 @@ event("app_crashes", 1, (home) => {
   home.crashes.set("blog_web", EXIT_1);
 });
 
+event("web_server_crashes_beside_its_database", 1, (home) => home.crashes.set("shop_web", EXIT_1));
+
+event("web_server_ends_without_error", 1, async (home) => {
+  const Domains = home.service("shop_web").Domains!;
+  home.change("shop_web", (spec) => (
+    { ...spec, TaskTemplate: { ...spec.TaskTemplate, RestartPolicy: { Condition: "none" } } }
+  ));
+  await home.observer.pass(1);
+  home.write((tx) => tx.update("service", { ...home.service("shop_web"), Domains }));
+  home.observer.log = "nothing to do, bye";
+  home.tell("shop_web", { State: "complete" });
+});
+
+event("app_is_back", 1, async (home) => {
+  home.crashes.set("blog_web", EXIT_1);
+  await home.observer.pass(1);
+  home.crashes.clear();
+  home.tell("blog_web", { State: "running", Message: "started" });
+  await home.observer.pass(5);
+});
+
 event("database_runs_out_of_memory", 1, (home) => {
   home.observer.log = "LOG: checkpoint starting";
   home.crashes.set("shop_db", exitSentence({ code: 137, reason: "out of memory" }));
@@ -106,6 +127,17 @@ event("proxy_is_down", 1, (home) => {
 
 event("proxy_is_stopped", 1, (home) => home.change(PROXY_NAME, withStop));
 
+event("proxy_is_down_and_a_service_is_stopped", 1, (home) => {
+  home.change("shop_db", withStop);
+  home.crashes.set(PROXY_NAME, EXIT_1);
+});
+
+event("proxy_is_removed", 1, (home) => home.write((tx) => tx.remove("service", PROXY_NAME)));
+
+event("only_machine_is_drained", 1, (home) => {
+  home.updateNode("n1", (node) => ({ ...node, Spec: { ...node.Spec, Availability: "drain" } }));
+});
+
 event("domain_has_the_wrong_port", 1, (home) => {
   const SeenPorts = { Closed: [80], Listening: ["127.0.0.1:80"] };
   home.write((tx) => tx.update("service", { ...home.service("shop_web"), SeenPorts }));
@@ -140,7 +172,14 @@ event("machine_dies", 3, (home) => home.lose("n1"));
 
 event("spare_machine_dies", 3, (home) => home.lose("n2"));
 
-event("standby_is_ready", 3, withStandby);
+Deno.test("a person understands: standby is ready", async () => {
+  await using home = await Home.start(3);
+  await withStandby(home);
+  await home.observer.pass(2);
+  // No loop makes copies here.
+  await home.prepare();
+  await expect("standby_is_ready", home.observer);
+});
 
 event("machine_dies_and_standby_takes_over", 3, failOver);
 

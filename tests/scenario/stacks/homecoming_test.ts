@@ -443,7 +443,7 @@ Deno.test("a failover is one problem for its app, with the loss of a dead machin
   app.perform("volume.loss-ended", { name: "s_b", nodeId: "n1" });
   assert.match(
     told(),
-    /up to 5\d s older than what was lost, or \d{3} s if its machine kept running/,
+    /up to 5\d s of later changes are lost, or \d{3} s if its machine only lost its network/,
   );
   app.lose("n2");
   await app.advance(25 * 60 * MINUTE_MS);

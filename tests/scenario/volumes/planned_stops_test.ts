@@ -140,7 +140,7 @@ test("a machine that is back in time continues, and a later power cut fails over
   assert(c.volume.Places.every(({ Stop }) => !Stop));
   await c.cutPower();
   await c.pass(90_000);
-  assert.match(c.message, /up to \d+ s older than what was lost/);
+  assert.match(c.message, /up to \d+ s of later changes are lost/);
 });
 
 test("a shutdown without a last copy waits for its machine", async (c) => {
@@ -201,7 +201,7 @@ test("a machine that shuts down after the managers is waited for", async (c) => 
   assert.equal(c.runsOn?.name, c.home.name);
   await c.cutPower();
   await c.pass(90_000);
-  assert.match(c.message, /older than what was lost/);
+  assert.match(c.message, /of later changes are lost/);
 });
 
 test("a machine is waited for if the first leader after an outage is lost at once", async (c) => {
@@ -252,7 +252,7 @@ test("the copy replaces a volume that its machine has lost during an outage", as
   await c.pass(MINUTE);
   c.powerOn();
   await c.pass(3 * MINUTE);
-  assert.match(c.message, /older than what was lost/);
+  assert.match(c.message, /of later changes are lost/);
 });
 
 test("a power cut that takes the leader too fails over by itself", async (c) => {
@@ -261,7 +261,7 @@ test("a power cut that takes the leader too fails over by itself", async (c) => 
   await c.pass(10_000);
   await c.world.passWhile(c.world.managers.elect(false));
   await c.pass(90_000);
-  assert.match(c.message, /older than what was lost/);
+  assert.match(c.message, /of later changes are lost/);
 });
 
 test("a stopped agent cannot announce a shutdown, so its data waits", async (c) => {
@@ -290,7 +290,7 @@ test("a drained machine that is switched off at once is waited for", async (c) =
   const nodeId = c.volume.Copies![0]!.NodeID;
   await c.world.passWhile(c.world.call("volume.take-over", { name: "data", nodeId }));
   await c.pass(30_000);
-  assert.match(c.message, /older than what was lost/);
+  assert.match(c.message, /of later changes are lost/);
 });
 
 test("a drain after a power cut is no planned stop", async (c) => {
@@ -298,7 +298,7 @@ test("a drain after a power cut is no planned stop", async (c) => {
   await c.pass(20_000);
   await c.setAvailability("drain");
   await c.pass(70_000);
-  assert.match(c.message, /older than what was lost/);
+  assert.match(c.message, /of later changes are lost/);
 });
 
 test("a stopped service gets a last copy, and waits if it has none", async (c) => {
@@ -325,7 +325,7 @@ test("a crash of the program is no planned stop", async (c) => {
   await c.pass(1_000);
   await c.cutPower();
   await c.pass(2 * MINUTE);
-  assert.match(c.message, /older than what was lost/);
+  assert.match(c.message, /of later changes are lost/);
 });
 
 test("the data of a node that is removed while it runs does not fail over", async (c) => {

@@ -102,24 +102,24 @@ function startedFromCopy(
   }
   const lostMs = LostAt === undefined ? -1 : timeMs(LostAt) - timeMs(At);
   if (lostMs < 0) return { Problem: isCopy };
-  const olderBy = (ms: number) => `${isCopy}, up to ${ageText(ms)} older than what was lost`;
+  const losing = (ms: number) => `${isCopy}, so up to ${ageText(ms)} of later changes are lost`;
   // A machine that has died wrote nothing while the failover waited. fleet cannot tell it from one
   // that was only cut off.
   const untilDownMs = DownAt === undefined ? lostMs : timeMs(DownAt) - timeMs(At);
   const hasWaited = untilDownMs >= 0 && ageText(untilDownMs) !== ageText(lostMs);
   if (MayRunOn === undefined) {
-    if (!hasWaited) return { Problem: olderBy(lostMs) };
+    if (!hasWaited) return { Problem: losing(lostMs) };
     return {
-      Problem: `${olderBy(untilDownMs)}, or ${ageText(lostMs)} if its machine kept running`,
+      Problem: `${losing(untilDownMs)}, or ${ageText(lostMs)} if its machine only lost its network`,
     };
   }
   const lost = placeOn(volume, MayRunOn);
   const node = lost ? nameOfPlace(view, lost) : "its node";
-  return { Problem: `${olderBy(lostMs)}, or more if ${node} still ran after the failover` };
+  return { Problem: `${losing(lostMs)}, or more if ${node} still ran after the failover` };
 }
 
 /** Rounds up, because the text is an upper limit. */
 function ageText(ms: number): string {
-  const seconds = Math.ceil(ms / 1000);
+  const seconds = Math.max(1, Math.ceil(ms / 1000));
   return seconds < 600 ? `${seconds} s` : `${Math.ceil(seconds / 60)} min`;
 }

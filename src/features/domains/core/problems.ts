@@ -1,5 +1,6 @@
 import { listDomains, secureHosts } from "../model/listed_domain.ts";
 import { shellWord } from "../../../base/shell_words.ts";
+import { fileStep } from "../../../core/problems/change_step.ts";
 import { authorityOf } from "../model/certificate.ts";
 import { nodeLevel } from "../../../model/levels.ts";
 import { timeMs } from "../../../model/meta.ts";
@@ -13,6 +14,7 @@ import { clusterOf } from "../../../model/view.ts";
 import type { View } from "../../../model/view.ts";
 import { action, fine, START_MS } from "../../../model/problem.ts";
 import type { Check, Problem } from "../../../model/problem.ts";
+import type { NextStep } from "../../../model/app_verdict.ts";
 import { ALLOW_LEVEL } from "../../../model/domains/domain.ts";
 import { accessOf, allDomains } from "../model/local_names.ts";
 import { leftOpenProblems } from "./left_open.ts";
@@ -53,6 +55,7 @@ export function* problems(view: View, nowMs: number): Iterable<Check> {
         Services: [Service],
         WayOut:
           `give the domain the program's port (${Name}:PORT), or let the program listen on 0.0.0.0:${Port}`,
+        Next: portStep(view, ServiceID, Port),
       };
     } else if (Problem && !told.has(Problem)) {
       // A service without tasks, like the proxy, was stopped or has a problem of its own.
@@ -61,6 +64,7 @@ export function* problems(view: View, nowMs: number): Iterable<Check> {
       yield {
         ...problemOf(Name, Problem),
         ...(Reason === "no-proxy" && stoppedProxy(view)),
+        ...(!proxyOf(view) && removedProxy(ServiceID && Service)),
         Severity: isNotice ? "notice" : "warning",
         Services,
       };
@@ -101,6 +105,24 @@ function stoppedProxy(view: View): Pick<Problem, "Plain" | "WayOut" | "Next"> | 
     Plain: `${name}, which serves all domains, is stopped`,
     WayOut: Command,
     Next: { Aim: "To start it", Command },
+  };
+}
+
+/** @param service empty for the dashboard's domain */
+function removedProxy(service: string): Pick<Problem, "WayOut" | "Next"> {
+  const Command = service
+    ? `fleet service update --force ${shellWord(service)}`
+    : "fleet ui enable";
+  return { WayOut: Command, Next: { Aim: "To bring the proxy back", Command } };
+}
+
+/** A command that sets the label anew would drop its other domains and options. */
+function portStep(view: View, id: string, port: number): NextStep {
+  const service = view.get("service", id)!;
+  const rule = `The program must listen on 0.0.0.0:${port}, or the domain must name its port`;
+  return fileStep(service, `${rule}. To change that`) ?? {
+    Aim: `${rule}. To see the label that sets it`,
+    Command: `fleet service inspect --pretty ${shellWord(service.Spec.Name ?? id)}`,
   };
 }
 

@@ -4,6 +4,7 @@ import {
   headlineOf,
   isAboutApp,
   isNamed,
+  namesText,
   visitorsText,
 } from "../../../model/app_words.ts";
 import type { AppVerdict, NextStep } from "../../../model/app_verdict.ts";
@@ -12,8 +13,8 @@ import type { Problem } from "../../../model/problem.ts";
 export interface Alert {
   /** Absent if the cause concerns no app. */
   readonly headline: string | undefined;
-  /** Whether the cause keeps an app from its visitors. */
-  readonly isOutage: boolean;
+  /** The names of the apps that the cause keeps from their visitors. */
+  readonly stricken: readonly string[];
   readonly visitors: string | undefined;
   readonly next: NextStep | undefined;
 }
@@ -31,7 +32,7 @@ export function alertOf(
   if (stricken.length > 0) {
     return {
       headline: headlineOf(stricken),
-      isOutage: true,
+      stricken: stricken.map(({ Name }) => Name),
       visitors: visitorsText(stricken),
       next: stepForOutage(root, stricken),
     };
@@ -40,7 +41,18 @@ export function alertOf(
   // The outage of these apps has another cause, and so another message.
   const subject = apps.some(hasOutage) ? apps.map(({ Name }) => Name).join(", ") : headlineOf(apps);
   const headline = apps.length > 0 ? `${subject}: ${root.Title ?? "Needs attention"}` : undefined;
-  return { headline, isOutage: false, visitors: undefined, next: root.Next };
+  return { headline, stricken: [], visitors: undefined, next: root.Next };
+}
+
+/** The title for the end of a cause that had kept the apps `names` from their visitors. */
+export function allClearOf(names: readonly string[], verdicts: readonly AppVerdict[]): string {
+  const apps = verdicts.filter(({ Name }) => names.includes(Name));
+  if (apps.length === 0) return `${namesText(names)} ${names.length > 1 ? "are" : "is"} removed`;
+  const back = apps.filter(({ State }) => State === "running").map(({ Name }) => Name);
+  const others = headlineOf(apps.filter(({ State }) => State !== "running"));
+  if (back.length === 0) return `One problem is over, and ${others}`;
+  const good = `${namesText(back)} ${back.length > 1 ? "are" : "is"} back`;
+  return others ? `${good}; ${others}` : good;
 }
 
 function explainsOutage(problem: Problem, app: AppVerdict): boolean {

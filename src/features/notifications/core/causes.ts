@@ -11,6 +11,8 @@ import { shortened } from "./message.ts";
 
 const MAX_NAME_CHARS = 150;
 const MAX_SENTENCE_CHARS = 500;
+/** The end of a cause tells the state of this many apps. */
+const MAX_APPS = 100;
 
 const FAILING = ["tasks-fail", "image-missing", "update-paused", "tasks-missing"];
 const WAITING = ["data-wait", "node-wait"];
@@ -54,13 +56,14 @@ export function findCauses(
   const reported = lost.filter(({ Kind, Severity }) =>
     Severity !== "notice" || Kind === "node-unknown"
   );
+  const inactive = serious.filter(({ Kind }) => Kind === "node-inactive");
   const failing = serious.filter(({ Kind }) => FAILING.includes(Kind) || WAITING.includes(Kind));
   const effects = Map.groupBy(serious, (problem) => {
     // A run is skipped while the run before it waits.
     const wait = problem.Kind === "run-skipped" &&
       failing.find(({ Kind, Subject }) => WAITING.includes(Kind) && Subject === problem.Subject);
     const { Nodes, Services } = wait || problem;
-    return reported.find(({ Subject }) => Nodes?.includes(Subject)) ??
+    return [...reported, ...inactive].find(({ Subject }) => Nodes?.includes(Subject)) ??
       failing.find(({ Subject }) => Services?.includes(Subject));
   });
   const roots = [...Map.groupBy(effects.get(undefined) ?? [], keyOf).values()];
@@ -90,7 +93,8 @@ export function described(
   effects: readonly Problem[],
   apps: readonly AppVerdict[],
 ): Described {
-  const { headline, isOutage, visitors, next } = alertOf(problem, effects, apps);
+  const { headline, stricken, visitors, next } = alertOf(problem, effects, apps);
+  const isOutage = stricken.length > 0;
   const Title = problem.Title ?? "Needs attention";
   // The headline of an outage names only the apps, and so the text begins with the cause's subject.
   const text = isOutage ? causeText(problem.Subject, plainCause(problem)) : plainCause(problem);
@@ -110,6 +114,7 @@ export function described(
     WayOut: line(problem.WayOut),
     ...(headline && { Headline: line(headline, MAX_NAME_CHARS) }),
     ...(next && { Next: { Aim: line(next.Aim), Command: line(next.Command) } }),
+    ...(isOutage && { Apps: stricken.slice(0, MAX_APPS) }),
     isOutage,
     logOf: problem.LogOf,
   };

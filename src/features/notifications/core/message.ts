@@ -39,7 +39,7 @@ export const isAlarm = ({ Type, Severity }: News): boolean =>
   Type === "problem" && Severity === "error";
 
 const titleOf = ({ Type, Subject, Title, Headline }: News): string =>
-  Type === "over" ? `Over: ${Subject} (${Title})` : Headline ?? `${Subject}: ${Title}`;
+  Headline ?? (Type === "over" ? `Over: ${Subject} (${Title})` : `${Subject}: ${Title}`);
 
 /** Decides only whether the layout adds a line. */
 const ENDS_WITH_COMMAND = /: (fleet|systemctl|journalctl) [^,;]+$/;

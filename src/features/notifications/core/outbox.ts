@@ -1,5 +1,7 @@
 /** What each channel still has to send, and when it may. */
 import { timeMs, timeText } from "../../../model/meta.ts";
+import type { AppVerdict } from "../../../model/app_verdict.ts";
+import { allClearOf } from "./alert.ts";
 import type { Cause, Channel, News } from "../model/channel.ts";
 import type { Described } from "./causes.ts";
 import { isAlarm } from "./message.ts";
@@ -24,21 +26,31 @@ const MAX_ASKED_MS = 86_400_000;
 
 type Unstamped = Omit<News, "ID" | "At">;
 
-export function beginningOf({ isOutage: _, logOf: __, ...cause }: Described): Unstamped {
+export function beginningOf({ isOutage: _, logOf: __, Apps: ___, ...cause }: Described): Unstamped {
   return { ...cause, Type: "problem" };
 }
 
 /** The cause without the fields that a manager of 0.6.0 would drop. */
-export const forOlderManagers = ({ Headline: _, Next: __, ...cause }: Described): Described =>
-  cause;
+export const forOlderManagers = (
+  { Headline: _, Next: __, Apps: ___, ...cause }: Described,
+): Described => cause;
 
 const causeOf = ({ Key, Kind, Severity, Subject, Title }: Cause): Cause => (
   { Key, Kind, Severity, Subject, Title }
 );
 
-export const endOf = (cause: Cause): Unstamped => (
-  { ...causeOf(cause), Type: "over", Text: "fleet no longer sees this problem.", WayOut: "" }
-);
+const openOf = (cause: Cause): Cause => ({
+  ...causeOf(cause),
+  ...(cause.Apps && { Apps: cause.Apps }),
+});
+
+/** @param verdicts the present states of all apps, if they are known */
+export function endOf(cause: Cause, verdicts?: readonly AppVerdict[]): Unstamped {
+  const end = { ...causeOf(cause), Type: "over", WayOut: "" } as const;
+  if (!cause.Apps || !verdicts) return { ...end, Text: "fleet no longer sees this problem." };
+  const Headline = allClearOf(cause.Apps, verdicts);
+  return { ...end, Headline, Text: `The problem with ${cause.Subject} is over.` };
+}
 
 export const testNews = (ID: string, nowMs: number): News => ({
   ID,
@@ -60,7 +72,7 @@ export const hasRoom = ({ Spec, Open, Outbox }: Channel): boolean =>
 /** Queues the beginnings and ends that the channel lacks. Returns undefined if there are none. */
 export function withNews(
   channel: Channel,
-  { lasting, isOver }: Judgement,
+  { lasting, isOver, apps }: Judgement & { readonly apps?: readonly AppVerdict[] | undefined },
   nowMs: number,
 ): Channel | undefined {
   const { ID, Version, Spec, Open, Outbox } = channel;
@@ -71,14 +83,14 @@ export function withNews(
     .filter(({ Key, Subject }) => !known.has(Key) && Subject !== subjectOf(channel))
     .slice(0, Math.min(room, MAX_OPEN - Open.length));
   const ended = Open.filter(isOver).slice(0, room - begun.length);
-  const news = [...begun.map(beginningOf), ...ended.map(endOf)]
+  const news = [...begun.map(beginningOf), ...ended.map((cause) => endOf(cause, apps))]
     .map((one, i) => ({ ...one, ID: `${ID}-${Version.Index}-${i}`, At: timeText(nowMs) }));
   if (news.length === 0) return undefined;
   return {
     ...channel,
     Open: [
       ...Open.filter((cause) => !ended.includes(cause)),
-      ...begun.map(causeOf),
+      ...begun.map(openOf),
     ],
     Outbox: [...Outbox, ...news],
   };

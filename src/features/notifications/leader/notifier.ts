@@ -90,7 +90,7 @@ export class Notifier {
     const nowMs = clock.now();
     const { Problems, Apps } = listProblems(store, nowMs, { ...managers(), selfId: nodeId });
     const judged = sightings.judge(findCauses(store, Problems, Apps), clock.monotonic());
-    const judgement = { ...judged, lasting: await this.#readyToStore(judged.lasting) };
+    const judgement = { ...judged, apps: Apps, lasting: await this.#readyToStore(judged.lasting) };
     const change = (channel: Channel) =>
       withNews(channel, judgement, nowMs) ?? withNotices(store, channel, nowMs);
     for (const { ID } of [...store.all("channel")].filter(change)) await this.#update(ID, change);

@@ -19,7 +19,11 @@ export type ChannelSpec = Infer<typeof ChannelSpec>;
 
 /** `Key` stays the same while a cause lasts, even if its kind of problem changes. */
 const causeFields = { Key: str, Kind: str, Severity: str, Subject: str, Title: str };
-const Cause = obj(causeFields);
+const Cause = obj({
+  ...causeFields,
+  /** The names of the apps that it has kept from their visitors. Needs {@link ALERT_LEVEL}. */
+  Apps: opt(list(str)),
+});
 export type Cause = Infer<typeof Cause>;
 
 export const ALERT_LEVEL = 7;

@@ -4,10 +4,10 @@ import type { Writers } from "./writers.ts";
 
 const TIME = String.raw`(\d{4}-\d\d-\d\d \d\d:\d\d:\d\d(?:\.\d+)?)`;
 const COPY = new RegExp(
-  String.raw`(\S+) is a copy of ${TIME} UTC, (?:up to )?` +
+  String.raw`(\S+) is a copy of ${TIME} UTC, (?:so up to )?` +
     // Of two ages, the second is for a machine that was only cut off.
-    String.raw`(?:\d+ \w+ older than what was lost, or )?(\d+) (s|min) ` +
-    "(?:older than what was lost|if its machine kept running)(, or more)?",
+    String.raw`(?:\d+ \w+ of later changes are lost, or )?(\d+) (s|min) ` +
+    "(?:of later changes are lost|if its machine only lost its network)(, or more)?",
   "g",
 );
 const RESTORED = new RegExp(String.raw`^Restored (.*?): .*as of ${TIME}`, "gm");

@@ -4,6 +4,7 @@ import type { AppState, AppVerdict } from "../../../../model/app_verdict.ts";
 import type { Problem } from "../../../../model/problem.ts";
 import { READINESS_STATES } from "../../../../model/services/readiness.ts";
 import type { Readiness } from "../../../../model/services/readiness.ts";
+import { hasDomain, isEntrance } from "../../../../model/services/entrances.ts";
 import type { Service } from "../../../../model/services/service.ts";
 import { isRunning, replicaCount } from "../../../../model/services/service_status.ts";
 import { isStopped } from "../../../../model/services/stopped.ts";
@@ -33,17 +34,22 @@ export function stateOfApp(view: View, app: App, circumstances: Circumstances): 
   const isSilent = app.tasks.length > 0 && app.tasks.every(({ NodeID }) => silentIds.has(NodeID!));
   if (isSilent) return { State: "unknown" };
   const judged = stateOfServices(view, app, problems);
-  if (judged.State !== "running") return judged;
+  // A person may stop a worker, and the app is still meant to serve.
+  const isMeantToServe = judged.State === "running" || judged.State === "partly-stopped" &&
+      app.services.some((one) => hasDomain(one) && readinessOf(view, one).State === "running");
+  if (!isMeantToServe) return judged;
   if (problems.some(({ LacksData }) => LacksData)) return { State: "data-missing" };
   const isUnreachable = isCutOff || problems.some(({ Kind }) => Kind === "domain-port");
   return isUnreachable ? { State: "unreachable" } : judged;
 }
 
-/** A program in a crash loop runs now and then, and its problem outlasts these moments. */
-function withCrashLoop(readiness: Readiness, problem: Problem | undefined): Readiness {
+/** A program in a crash loop runs now and then, and a server that has ended looks like finished work. */
+function withFailure(readiness: Readiness, problem: Problem | undefined): Readiness {
   const seemsWell = ["running", "checking", "starting"].includes(readiness.State);
-  if (!problem?.Tasks || !seemsWell) return readiness;
-  return { State: "restarting", Reason: problem.Cause ?? problem.Sentence };
+  if (!problem?.Tasks) return readiness;
+  const Reason = problem.Cause ?? problem.Sentence;
+  if (readiness.State === "finished" && problem.IsDown) return { State: "failed", Reason };
+  return seemsWell ? { State: "restarting", Reason } : readiness;
 }
 
 /** An update can fail before it stops a task, as with a mistyped image. Then no visitor notices it. */
@@ -63,16 +69,18 @@ function stateOfServices(view: View, app: App, problems: readonly Problem[]): Ju
     if (servesDespiteUpdate(view, service, failureOf(Service))) {
       return { State: "running", Service };
     }
-    return { ...withCrashLoop(readinessOf(view, service), failureOf(Service)), Service };
+    return { ...withFailure(readinessOf(view, service), failureOf(Service)), Service };
   }).sort((a, b) => rankOf(view, a) - rankOf(view, b));
   const worst = worstFirst[0]!;
-  const servingIds = new Set(
-    app.services.filter((service) => !failureOf(serviceName(service))?.IsDown).map(({ ID }) => ID),
+  const serving = app.services.filter((service) =>
+    !failureOf(serviceName(service))?.IsDown &&
+    app.tasks.some((task) => task.ServiceID === service.ID && isRunning(view, task))
   );
-  const someRun = app.tasks.some((task) =>
-    servingIds.has(task.ServiceID!) && isRunning(view, task)
-  );
-  const State = stateByWorst(view, worst, someRun);
+  // A database that runs is of no use to visitors who cannot get in.
+  const isShut = app.services.some(isEntrance) && !serving.some(isEntrance);
+  const State = isShut && isDown(view, worst)
+    ? "down"
+    : stateByWorst(view, worst, serving.length > 0);
   if (State === "running" || !worst.Reason) return { State };
   // A wait's ways out stay with `fleet doctor`, because some of them give data up.
   const task = view.get("task", worst.Task ?? "");

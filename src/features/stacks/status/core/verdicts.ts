@@ -106,7 +106,10 @@ function outerCauses(
     return proxy ? [...about(serviceName(proxy))] : [];
   }
   const awaited = own.flatMap(({ Tasks, Nodes = [] }) => Tasks ? Nodes : []);
-  if (state !== "unknown") return [...new Set(awaited)].flatMap(about).filter(isNodeLoss);
+  if (state !== "unknown") {
+    return [...new Set(awaited)].flatMap(about)
+      .filter((problem) => isNodeLoss(problem) || problem.Kind === "node-inactive");
+  }
   const quorum = about("cluster").filter(({ Kind }) => Kind === "quorum-lost");
   return quorum.length > 0 ? quorum : nodesOf(view, app.tasks).flatMap(about).filter(isNodeLoss);
 }

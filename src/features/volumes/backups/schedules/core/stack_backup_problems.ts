@@ -76,8 +76,8 @@ function backupProblem(view: View, stack: string, nowMs: number): Problem | unde
     WayOut: wayOut(view, stack, last),
     ...(last?.Problem !== undefined && {
       Next: {
-        Aim: "Mend that before the next backup. To see the backups that you have",
-        Command: wayOut(view, stack, last),
+        Aim: "Mend that. Then, if the app has all its data, back it up",
+        Command: `fleet stack backup ${stack}`,
       },
     }),
     Nodes: nodesOf(view, stackDatasets(view, stack).map(({ place }) => place)),
