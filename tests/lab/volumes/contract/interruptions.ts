@@ -29,7 +29,7 @@ const newFile = (folder: string, file: string): Sign => ({ own }) => {
   return () => () => marks().some((mark) => !earlier.includes(mark));
 };
 
-/** A killed backup begins anew. It saves a preliminary snapshot, the final one, and its record. */
+/** A killed backup begins anew. It saves a live snapshot, the final one, and its record. */
 const newSnapshots = (count: number): Sign => ({ repository }) => () => {
   const ids = () => namesIn(`${repository}/snapshots`).filter((id) => /^[0-9a-f]{64}$/.test(id));
   const earlier = ids();

@@ -109,9 +109,9 @@ export class NodeBackups {
   }
 
   /**
-   * Takes preliminary snapshots while tasks still use the volume, so that little is left to read
+   * Takes live snapshots while tasks still use the volume, so that little is left to read
    * later, when the containers are frozen (paused). Then runs the `before` commands that the
-   * services' labels name, such as a database's dump. If any command ran, takes preliminary
+   * services' labels name, such as a database's dump. If any command ran, takes live
    * snapshots again. Returns the id of the last snapshot, for the `parent` of {@link save}.
    */
   readAhead(backup: Backup, caller: AbortSignal): Promise<string> {

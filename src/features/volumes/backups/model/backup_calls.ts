@@ -170,7 +170,7 @@ export const BACKUP_CALLS = callTable("volumes", {
     args: obj({ names: list(DataName) }),
     answer: maybe(list(obj({ name: str, problem: str })), []),
   },
-  /** Takes a preliminary snapshot while the tasks run. Answers with its id. */
+  /** Takes a live snapshot while the tasks run. Answers with its id. */
   "backup-read": { level: 1, ...long, args: obj({ ...subject, quiet }), answer: str },
   /** Takes the final snapshot, while the containers are frozen or stopped. */
   "backup-save": {

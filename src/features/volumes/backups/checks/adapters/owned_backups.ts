@@ -65,7 +65,7 @@ export function ownedBackups(
 
 /**
  * The owners of a snapshot, by its tags. Empty for a snapshot that is no backup by itself: the mark
- * of a failed backup (`VOID`), a preliminary snapshot (`PASS`), or a part of a stack's backup.
+ * of a failed backup (`VOID`), a live snapshot (`PASS`), or a part of a stack's backup.
  */
 function ownersOf(snapshot: Listed, access: RepositoryAccess | undefined): BackupOwner[] {
   const has = (wanted: string): boolean => hasTag(snapshot, wanted);

@@ -55,7 +55,7 @@ export function oldVolumeSnapshots(found: readonly Listed[], retention: VolumeRe
 }
 
 /**
- * A "pass" is a preliminary snapshot, which only speeds up the final one. It is spent once its data
+ * A "pass" is a live snapshot, which only speeds up the final one. It is spent once its data
  * is saved. Other clusters' passes stay, because their backups may still build on them.
  */
 function isSpentPass(snapshot: Listed, { access, data }: VolumeRetention): boolean {

@@ -55,7 +55,7 @@ export class Snapshots {
     signal: AbortSignal,
   ): Promise<string[]> {
     await clearLocks(this.#restic, hosts, Date.now(), signal);
-    // These tags mark backups of one name and of several, preliminary snapshots, and the notes that
+    // These tags mark backups of one name and of several, live snapshots, and the notes that
     // another snapshot has failed.
     const found = await listForRemoval(this.#restic, [WHOLE, SET, PASS, VOID], signal);
     const old = oldVolumeSnapshots(found, { access: this.#access, data, node, keep, ownHistory });

@@ -16,7 +16,7 @@
 export const WHOLE = "fleet-volume";
 /** A finished snapshot of several names. Older versions do not list it, and so never misread it. */
 export const SET = "fleet-set";
-/** A preliminary snapshot, which only shortens the time for which containers are frozen. */
+/** A live snapshot, which only shortens the time for which containers are frozen. */
 export const PASS = "fleet-pass";
 /**
  * An empty snapshot that marks another one as unusable. It is written if the snapshot of a failed

@@ -60,7 +60,7 @@ const parentText = ({ uid, gid, mode }: Parent): string => `${uid}.${gid}.${mode
 /** A volume or folder that is about to be saved. `content` lets later backups notice lost data. */
 type NewPart = Required<Part> & { readonly content?: Content | undefined };
 
-/** All tags of a new snapshot of data. `isPass` marks a preliminary one; see {@link PASS}. */
+/** All tags of a new snapshot of data. `isPass` marks a live one; see {@link PASS}. */
 export function tagsOf(from: Origin, parts: readonly NewPart[], isPass: boolean): string[] {
   const origin = originTags(from.access, from.node, from.stack);
   if (isPass) return [PASS, ...origin];

@@ -28,7 +28,7 @@ export interface Saved {
 }
 
 interface FinalSnapshotOptions {
-  /** The id of the last preliminary snapshot. Empty if there is none. */
+  /** The id of the last live snapshot. Empty if there is none. */
   readonly parent: string;
   /** The state of the passes, with their watch. Undefined if this agent has not taken them. */
   readonly passes: () => LivePasses | undefined;

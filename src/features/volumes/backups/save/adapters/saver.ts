@@ -12,7 +12,7 @@ import type { Backup, NodeResources } from "./backup_on_node.ts";
 import { FinalSnapshot } from "./final_snapshot.ts";
 import type { Saved } from "./final_snapshot.ts";
 
-/** The maximum number of preliminary snapshots, which are also called passes. */
+/** The maximum number of live snapshots, which are also called passes. */
 const MAX_PASSES = 4;
 /** Little can change during a pass that is shorter than this, so no further pass follows it. */
 const SHORT_PASS_MS = 10_000;
@@ -31,16 +31,16 @@ export class Saver {
     this.#node = { volumes, folder: paths.folder, cache: paths.cache, faults };
   }
 
-  /** Takes preliminary snapshots, and returns the id of the last one. */
+  /** Takes live snapshots, and returns the id of the last one. */
   readAhead(backup: Backup, caller: AbortSignal): Promise<string> {
     const onNode = new BackupOnNode(backup, this.#node);
     return onNode.whileMountsAnswer((signal) => this.#takePasses(onNode, signal), caller);
   }
 
   /**
-   * Takes the final snapshot, on top of the preliminary snapshot `parent`. `quiet` says whether the
+   * Takes the final snapshot, on top of the live snapshot `parent`. `quiet` says whether the
    * containers must be frozen, or have stopped (`unused`). `parent` is empty if there is no
-   * preliminary snapshot. `NodeBackups.save` lists the errors.
+   * live snapshot. `NodeBackups.save` lists the errors.
    */
   save(
     backup: Backup,
@@ -76,7 +76,7 @@ export class Saver {
       const needsWatch = pass > 1 && isRemote;
       const beganMs = performance.now();
       await onNode.whileInUse((source) => {
-        // A preliminary snapshot is tagged as such, and its tags describe none of the data.
+        // A live snapshot is tagged as such, and its tags describe none of the data.
         const isPreliminary = true;
         const run = { source, tags: tagsOf(backup, [], isPreliminary), parent: passes.parent };
         const save = (onError: (line: string) => void) =>

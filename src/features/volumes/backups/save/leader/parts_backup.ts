@@ -58,7 +58,7 @@ export interface NodeBackup {
   readonly stopped: readonly string[];
   /** The arguments that all calls to this node have in common. */
   readonly request: BackupSubject;
-  /** The id of the preliminary snapshot, which the node has taken while the tasks ran. */
+  /** The id of the live snapshot, which the node has taken while the tasks ran. */
   readonly parent?: string;
 }
 

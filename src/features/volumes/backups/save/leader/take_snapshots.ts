@@ -19,7 +19,7 @@ export async function takeSnapshots(
   backup: PartsBackup,
   nodes: readonly NodeBackup[],
 ): Promise<FinalSnapshots> {
-  // If the tasks are stopped already, a preliminary snapshot would only prolong their pause.
+  // If the tasks are stopped already, a live snapshot would only prolong their pause.
   const prepared = backup.wasStopped
     ? nodes
     : await onAllNodes(run, nodes, (node, link) => takePreliminarySnapshot(run, node, link));
