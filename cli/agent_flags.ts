@@ -1,8 +1,8 @@
-import { formatHostPort, parseHostPort } from "../src/base/addresses.ts";
-import { NS_PER_MS, parseDuration } from "../src/base/duration.ts";
-import { FleetError } from "../src/base/errors.ts";
-import { DEFAULT_SOCKET } from "../src/client/client.ts";
-import type { AgentOptions } from "../src/model/cluster/agent_options.ts";
+import { formatHostPort, parseHostPort } from "@/src/base/addresses.ts";
+import { NS_PER_MS, parseDuration } from "@/src/base/duration.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { DEFAULT_SOCKET } from "@/src/client/client.ts";
+import type { AgentOptions } from "@/src/model/cluster/agent_options.ts";
 import type { FlagsOf, FleetCommand } from "./fleet_command.ts";
 import { choice } from "./spec/values.ts";
 

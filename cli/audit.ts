@@ -1,11 +1,10 @@
 import { addListFlags } from "./list_flags.ts";
-import { filtersText } from "../src/client/query.ts";
-import { renderList } from "./render/list.ts";
-import type { ListShape } from "./render/list.ts";
+import { filtersText } from "@/src/client/query.ts";
+import { type ListShape, renderList } from "./render/list.ts";
 import { ago, shortId } from "./render/text.ts";
 import { sinceText } from "./since.ts";
 import { defineVerb } from "./verb.ts";
-import type { ShownAudit } from "../src/model/cluster/audit.ts";
+import type { ShownAudit } from "@/src/model/cluster/audit.ts";
 import { show } from "./show.ts";
 
 const SHAPE: ListShape = {

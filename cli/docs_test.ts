@@ -1,7 +1,7 @@
 /** Checks every command that the manual names, in a block or in a sentence, against the parser. */
 import assert from "node:assert/strict";
-import { fromRoot } from "../scripts/run.ts";
-import { blocksOf, guidePages, hasCommands, linesOf } from "../tests/support/guide_blocks.ts";
+import { fromRoot } from "@/scripts/run.ts";
+import { blocksOf, guidePages, hasCommands, linesOf } from "@/tests/support/guide_blocks.ts";
 import { COMMANDS } from "./commands.ts";
 import { FleetCommand } from "./fleet_command.ts";
 import type { Entry } from "./verb.ts";

@@ -1,6 +1,6 @@
-import { FleetError } from "../src/base/errors.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import { agentOptions } from "./agent_flags.ts";
-import { parseHost } from "../src/client/client.ts";
+import { parseHost } from "@/src/client/client.ts";
 import type { VerbContext } from "./verb.ts";
 
 /** An agent that does not answer within this time has failed to start. */

@@ -1,7 +1,7 @@
-import type { AgentOptions } from "../src/model/cluster/agent_options.ts";
-import type { PackedEntry } from "../src/model/project_files/packed_files.ts";
-import type { BuildEnvironment } from "../src/features/stacks/build/client/build_context.ts";
-import type { FileEnvironment } from "../src/features/stacks/read/client/file_context.ts";
+import type { AgentOptions } from "@/src/model/cluster/agent_options.ts";
+import type { PackedEntry } from "@/src/model/project_files/packed_files.ts";
+import type { BuildEnvironment } from "@/src/features/stacks/build/client/build_context.ts";
+import type { FileEnvironment } from "@/src/features/stacks/read/client/file_context.ts";
 
 /** An output stream. A terminal can be resized, so do not cache the result of `columns`. */
 export interface OutputStream {

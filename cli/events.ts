@@ -1,9 +1,8 @@
-import { readLines } from "../src/base/lines.ts";
-import type { LineLimit } from "../src/base/lines.ts";
-import { jsonText } from "../src/base/printable.ts";
-import { FleetError } from "../src/base/errors.ts";
-import { filtersText } from "../src/client/query.ts";
-import { compileTemplate } from "../src/base/template/template.ts";
+import { type LineLimit, readLines } from "@/src/base/lines.ts";
+import { jsonText } from "@/src/base/printable.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { filtersText } from "@/src/client/query.ts";
+import { compileTemplate } from "@/src/base/template/template.ts";
 import { interruptible } from "./interruptible.ts";
 import { sinceText } from "./since.ts";
 import type { FlagsOf, FleetCommand } from "./fleet_command.ts";

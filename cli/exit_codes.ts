@@ -1,5 +1,5 @@
-import { FleetError } from "../src/base/errors.ts";
-import { ApiError } from "../src/client/client.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { ApiError } from "@/src/client/client.ts";
 
 /**
  * fleet's own exit codes; `fleet --help` lists them. Verbs that run a command, such as `exec`,

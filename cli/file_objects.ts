@@ -1,16 +1,13 @@
 import { confirmOnTerminal } from "./confirm.ts";
-import { FleetError } from "../src/base/errors.ts";
-import { fileIds } from "../src/model/files/file_versions.ts";
-import type { FileKind } from "../src/model/files/file_versions.ts";
-import { checkFileObjectName } from "../src/model/names.ts";
-import type { ApiService } from "../src/client/api_types.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { fileIds, type FileKind } from "@/src/model/files/file_versions.ts";
+import { checkFileObjectName } from "@/src/model/names.ts";
+import type { ApiService } from "@/src/client/api_types.ts";
 import type { CliEnvironment } from "./environment.ts";
-import { filtersText, segment } from "../src/client/query.ts";
-import { addInspectFlags, addListFlags } from "./list_flags.ts";
-import type { ListFlags } from "./list_flags.ts";
+import { filtersText, segment } from "@/src/client/query.ts";
+import { addInspectFlags, addListFlags, type ListFlags } from "./list_flags.ts";
 import { Blocks } from "./render/blocks.ts";
-import { renderList } from "./render/list.ts";
-import type { ListShape } from "./render/list.ts";
+import { type ListShape, renderList } from "./render/list.ts";
 import { naturalCompare } from "./render/natural_sort.ts";
 import { ago, labelsText, timeText } from "./render/text.ts";
 import { forEachReference, inspectEach } from "./several.ts";
@@ -115,7 +112,7 @@ export function updateVerb(kind: FileKind) {
       );
       print(ID);
       const { waitForService } = await import("./service/wait.ts");
-      const { startFirstWarnings } = await import("../src/model/data/data_warnings.ts");
+      const { startFirstWarnings } = await import("@/src/model/data/data_warnings.ts");
       for (const name of Services) {
         print(`Updating service ${name}`);
         const service = await client.get<ApiService>(`/services/${segment(name)}`);

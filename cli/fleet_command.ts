@@ -1,6 +1,5 @@
-import { Command, InvalidArgumentError, Option } from "commander";
-import type { Help } from "commander";
-import { messageOf } from "../src/base/errors.ts";
+import { Command, type Help, InvalidArgumentError, Option } from "commander";
+import { messageOf } from "@/src/base/errors.ts";
 
 type Parse<T> = (text: string) => T;
 

@@ -1,5 +1,5 @@
 /** Names the right command for a word that is no command. */
-import { nearest } from "../src/base/nearest.ts";
+import { nearest } from "@/src/base/nearest.ts";
 import type { Entries } from "./verb.ts";
 
 const LIST_APPS = '"fleet stack ls" lists the apps, "fleet ps" their containers';

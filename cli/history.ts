@@ -1,6 +1,5 @@
-import type { HistoryEntry } from "../src/features/history/model/happening.ts";
-import { renderList } from "./render/list.ts";
-import type { ListShape } from "./render/list.ts";
+import type { HistoryEntry } from "@/src/features/history/model/happening.ts";
+import { type ListShape, renderList } from "./render/list.ts";
 import { ago } from "./render/text.ts";
 import { sinceText } from "./since.ts";
 import { defineVerb } from "./verb.ts";

@@ -1,7 +1,6 @@
 /** Text from other nodes, registries and engines reaches the terminal without control sequences. */
 import assert from "node:assert/strict";
-import { FakeAgent, refusal } from "./testing/fake_agent.ts";
-import type { Answer } from "./testing/fake_agent.ts";
+import { type Answer, FakeAgent, refusal } from "./testing/fake_agent.ts";
 import { runFleet } from "./testing/fake_environment.ts";
 import { answerMore } from "./testing/more_fixture.ts";
 

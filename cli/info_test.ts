@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { ManualClock } from "../tests/support/manual_clock.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
 import { FakeAgent } from "./testing/fake_agent.ts";
 import { runFleet } from "./testing/fake_environment.ts";
 import { answerFixture } from "./testing/fixture.ts";

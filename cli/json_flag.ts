@@ -1,4 +1,4 @@
-import { jsonText } from "../src/base/printable.ts";
+import { jsonText } from "@/src/base/printable.ts";
 import type { FleetCommand } from "./fleet_command.ts";
 import { choice } from "./spec/values.ts";
 import type { VerbContext } from "./verb.ts";

@@ -4,8 +4,7 @@ import { COMMANDS } from "./commands.ts";
 import { fittedTable } from "./render/fitted_table.ts";
 import { linesText } from "./render/lines.ts";
 import { FakeAgent } from "./testing/fake_agent.ts";
-import { runFleet } from "./testing/fake_environment.ts";
-import type { FakeEnvironmentOptions } from "./testing/fake_environment.ts";
+import { type FakeEnvironmentOptions, runFleet } from "./testing/fake_environment.ts";
 import { answerMore } from "./testing/more_fixture.ts";
 import type { Entries } from "./verb.ts";
 

@@ -2,12 +2,12 @@
  * The command line works with managers of 0.6.0 and newer. An older manager lacks some routes, and
  * ignores fields that it does not know. A command that could do harm there is refused here.
  */
-import { FleetError } from "../src/base/errors.ts";
-import { isOlder } from "../src/base/versions.ts";
-import type { ApiClient } from "../src/client/client.ts";
-import { fleetInfo } from "../src/client/fleet_info.ts";
-import type { StackDetails } from "../src/features/stacks/deploy/model/request.ts";
-import { FLOOR_VERSION, tooOldSentence } from "../src/model/cluster/floor.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { isOlder } from "@/src/base/versions.ts";
+import type { ApiClient } from "@/src/client/client.ts";
+import { fleetInfo } from "@/src/client/fleet_info.ts";
+import type { StackDetails } from "@/src/features/stacks/deploy/model/request.ts";
+import { FLOOR_VERSION, tooOldSentence } from "@/src/model/cluster/floor.ts";
 
 /**
  * Refuses `work` if the manager that answers is older than 0.6.0. `work` is a noun, such as

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { composeCluster } from "../tests/support/compose_cluster.ts";
-import { levelsUpTo } from "../tests/support/levels.ts";
+import { composeCluster } from "@/tests/support/compose_cluster.ts";
+import { levelsUpTo } from "@/tests/support/levels.ts";
 import { FakeAgent, refusal } from "./testing/fake_agent.ts";
 import { runFleet } from "./testing/fake_environment.ts";
 

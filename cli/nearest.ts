@@ -1,4 +1,4 @@
-import { nearest } from "../src/base/nearest.ts";
+import { nearest } from "@/src/base/nearest.ts";
 
 /**
  * Returns the suffix of an error message about the unknown name `word`. The suffix suggests the

@@ -1,9 +1,9 @@
 /** Tells a person who has just saved a schedule in which time zone it counts, and when it is due. */
-import { cronRule } from "../src/model/services/cron_rule.ts";
-import { restartPolicyOf } from "../src/model/services/defaults.ts";
-import { scheduleOf } from "../src/model/services/schedule.ts";
-import { isJobMode, modeOf } from "../src/model/services/service.ts";
-import type { ServiceSpec } from "../src/model/services/service_spec.ts";
+import { cronRule } from "@/src/model/services/cron_rule.ts";
+import { restartPolicyOf } from "@/src/model/services/defaults.ts";
+import { scheduleOf } from "@/src/model/services/schedule.ts";
+import { isJobMode, modeOf } from "@/src/model/services/service.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { VerbContext } from "./verb.ts";
 
 interface SavedSchedule {

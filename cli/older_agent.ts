@@ -1,8 +1,8 @@
 /** npm replaces the command line, but leaves the running agent as it is. */
-import { isOlder } from "../src/base/versions.ts";
-import { shellWord } from "../src/base/shell_words.ts";
-import { parseHost } from "../src/client/client.ts";
-import { fleetInfo } from "../src/client/fleet_info.ts";
+import { isOlder } from "@/src/base/versions.ts";
+import { shellWord } from "@/src/base/shell_words.ts";
+import { parseHost } from "@/src/client/client.ts";
+import { fleetInfo } from "@/src/client/fleet_info.ts";
 import { agentOptions } from "./agent_flags.ts";
 import type { VerbContext } from "./verb.ts";
 

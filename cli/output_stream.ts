@@ -1,4 +1,4 @@
-import { printable } from "../src/base/printable.ts";
+import { printable } from "@/src/base/printable.ts";
 import type { OutputStream } from "./environment.ts";
 
 const encoder = new TextEncoder();

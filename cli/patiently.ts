@@ -1,4 +1,4 @@
-import { isPassing } from "../src/client/client.ts";
+import { isPassing } from "@/src/client/client.ts";
 import type { CliEnvironment } from "./environment.ts";
 
 /**

@@ -1,5 +1,4 @@
-import { ApiError } from "../src/client/client.ts";
-import type { ApiClient, Query } from "../src/client/client.ts";
+import { type ApiClient, ApiError, type Query } from "@/src/client/client.ts";
 
 /** Maximum number of attempts per update. */
 const MAX_ATTEMPTS = 5;

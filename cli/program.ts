@@ -1,12 +1,12 @@
 import { CommanderError } from "commander";
-import { messageOf } from "../src/base/errors.ts";
-import { ApiError, connect, DEFAULT_HOST, sshDestination } from "../src/client/client.ts";
+import { messageOf } from "@/src/base/errors.ts";
+import { ApiError, connect, DEFAULT_HOST, sshDestination } from "@/src/client/client.ts";
 import { COMMANDS } from "./commands.ts";
 import { chosenContext } from "./context/store.ts";
 import type { CliEnvironment } from "./environment.ts";
 import { EXIT, EXIT_CODES_HELP, exitCodeOf, InterruptedError } from "./exit_codes.ts";
 import { FleetCommand } from "./fleet_command.ts";
-import { clientTls } from "../src/client/client_tls.ts";
+import { clientTls } from "@/src/client/client_tls.ts";
 import type { Entries, Verb, VerbContext } from "./verb.ts";
 import { versionText } from "./version_text.ts";
 

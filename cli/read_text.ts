@@ -1,4 +1,4 @@
-import { FleetError, messageOf } from "../src/base/errors.ts";
+import { FleetError, messageOf } from "@/src/base/errors.ts";
 import type { CliEnvironment } from "./environment.ts";
 
 type Files = Pick<CliEnvironment, "readFile">;

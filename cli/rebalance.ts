@@ -1,4 +1,4 @@
-import type { RebalanceRequest } from "../src/model/cluster/cluster.ts";
+import type { RebalanceRequest } from "@/src/model/cluster/cluster.ts";
 import type { FlagsOf, FleetCommand } from "./fleet_command.ts";
 import { interruptible } from "./interruptible.ts";
 import { settledNodes } from "./node/settled.ts";

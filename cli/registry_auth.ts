@@ -1,14 +1,18 @@
-import { maybeJson } from "../src/base/parse_json.ts";
-import { helpersLogin, registryNamed } from "../src/features/images/model/logins.ts";
+import { maybeJson } from "@/src/base/parse_json.ts";
+import { helpersLogin, registryNamed } from "@/src/features/images/model/logins.ts";
 import {
   asSettings,
   readDockerConfig,
   sectionOf,
+  type Settings,
   textOf,
-} from "../src/features/stacks/docker_config/client/docker_config.ts";
-import type { Settings } from "../src/features/stacks/docker_config/client/docker_config.ts";
-import { loginKey, registryAuthHeader, registryOf } from "../src/model/images/registry_login.ts";
-import type { PullLogin } from "../src/model/images/registry_login.ts";
+} from "@/src/features/stacks/docker_config/client/docker_config.ts";
+import {
+  loginKey,
+  type PullLogin,
+  registryAuthHeader,
+  registryOf,
+} from "@/src/model/images/registry_login.ts";
 import type { CliEnvironment } from "./environment.ts";
 
 /**

@@ -1,6 +1,6 @@
-import { FleetError, messageOf } from "../src/base/errors.ts";
+import { FleetError, messageOf } from "@/src/base/errors.ts";
 import { EXIT, InterruptedError } from "./exit_codes.ts";
-import { ApiError, ConnectError } from "../src/client/client.ts";
+import { ApiError, ConnectError } from "@/src/client/client.ts";
 import type { InspectFlags } from "./list_flags.ts";
 import type { VerbContext } from "./verb.ts";
 

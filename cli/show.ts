@@ -1,10 +1,8 @@
 /** Prints tables and coloured lines. A terminal gets them fitted to its width; a pipe never does. */
 import type { CliEnvironment } from "./environment.ts";
 import { fittedTable } from "./render/fitted_table.ts";
-import { linesText } from "./render/lines.ts";
-import type { Line } from "./render/lines.ts";
-import { plainText } from "./render/table.ts";
-import type { Output } from "./render/table.ts";
+import { type Line, linesText } from "./render/lines.ts";
+import { type Output, plainText } from "./render/table.ts";
 
 /** A narrower terminal wraps the rows by itself. */
 const MIN_WIDTH = 80;

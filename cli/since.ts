@@ -1,5 +1,5 @@
-import { parseDuration } from "../src/base/duration.ts";
-import { bad, unlessRefused } from "../src/base/errors.ts";
+import { parseDuration } from "@/src/base/duration.ts";
+import { bad, unlessRefused } from "@/src/base/errors.ts";
 
 /**
  * Converts a time to Unix seconds. The input is an RFC 3339 time, Unix seconds, or a duration that

@@ -1,7 +1,13 @@
-import { FleetError } from "../src/base/errors.ts";
-import { dataOf, sizeOfData, usedBy } from "../src/features/history/model/stats.ts";
-import type { NodeStats, ServiceStats, Stats } from "../src/features/history/model/stats.ts";
-import type { ListedVolume } from "../src/features/volumes/inventory/model/volume_list.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import {
+  dataOf,
+  type NodeStats,
+  type ServiceStats,
+  sizeOfData,
+  type Stats,
+  usedBy,
+} from "@/src/features/history/model/stats.ts";
+import type { ListedVolume } from "@/src/features/volumes/inventory/model/volume_list.ts";
 import { orDidYouMean } from "./nearest.ts";
 import { renderList } from "./render/list.ts";
 import { measureData, nodeCells, serviceCells, USAGE_HEADERS } from "./usage.ts";

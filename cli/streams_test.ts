@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import { connect } from "../src/client/client.ts";
+import { connect } from "@/src/client/client.ts";
 import { eventText } from "./events.ts";
-import { readLogFrames } from "../src/base/log_frames.ts";
+import { readLogFrames } from "@/src/base/log_frames.ts";
 import { parseLogLine } from "./render/log_line.ts";
 import { sinceText } from "./since.ts";
 import { lastLogLines } from "./stack/last_lines.ts";

@@ -1,10 +1,9 @@
-import type { ApiNode, ApiService, ApiTask } from "../src/client/api_types.ts";
-import type { ApiClient } from "../src/client/client.ts";
+import type { ApiNode, ApiService, ApiTask } from "@/src/client/api_types.ts";
+import type { ApiClient } from "@/src/client/client.ts";
 import type { FlagsOf, FleetCommand } from "./fleet_command.ts";
 import { addListFlags } from "./list_flags.ts";
-import { filtersText } from "../src/client/query.ts";
-import { renderTasks } from "./render/tasks.ts";
-import type { Names } from "./render/tasks.ts";
+import { filtersText } from "@/src/client/query.ts";
+import { type Names, renderTasks } from "./render/tasks.ts";
 import type { VerbContext } from "./verb.ts";
 import { show } from "./show.ts";
 

@@ -1,9 +1,8 @@
 /** Commands must not take something that they cannot read for something that is absent. */
 import assert from "node:assert/strict";
-import { CliCluster } from "../tests/support/cli_cluster.ts";
+import { CliCluster } from "@/tests/support/cli_cluster.ts";
 import { runCli } from "./main.ts";
-import { FakeAgent, refusal } from "./testing/fake_agent.ts";
-import type { Answer } from "./testing/fake_agent.ts";
+import { type Answer, FakeAgent, refusal } from "./testing/fake_agent.ts";
 import { FakeEnvironment, runFleet } from "./testing/fake_environment.ts";
 import { answerFixture, SERVICES } from "./testing/fixture.ts";
 

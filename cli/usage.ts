@@ -1,8 +1,15 @@
 /** The columns for CPU, memory and disk, in `fleet stats` and in the lists. */
-import type { ApiClient } from "../src/client/client.ts";
-import { amountText, dataOf, sizeOfData, usedBy } from "../src/features/history/model/stats.ts";
-import type { NodeStats, ServiceStats, Stats } from "../src/features/history/model/stats.ts";
-import type { ListedVolume } from "../src/features/volumes/inventory/model/volume_list.ts";
+import type { ApiClient } from "@/src/client/client.ts";
+import {
+  amountText,
+  dataOf,
+  type NodeStats,
+  type ServiceStats,
+  sizeOfData,
+  type Stats,
+  usedBy,
+} from "@/src/features/history/model/stats.ts";
+import type { ListedVolume } from "@/src/features/volumes/inventory/model/volume_list.ts";
 import type { ListOptions, ListShape } from "./render/list.ts";
 import { bytesText } from "./render/text.ts";
 import type { VerbContext } from "./verb.ts";

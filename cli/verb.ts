@@ -1,4 +1,4 @@
-import type { ApiClient } from "../src/client/client.ts";
+import type { ApiClient } from "@/src/client/client.ts";
 import type { CliEnvironment } from "./environment.ts";
 import type { FleetCommand } from "./fleet_command.ts";
 

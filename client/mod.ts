@@ -2,8 +2,7 @@
  * A typed client of fleet's API, for Deno and Node. It needs only `node:http` and `node:https`,
  * which both runtimes have.
  */
-import { request as httpRequest } from "node:http";
-import type { ClientRequest, IncomingMessage } from "node:http";
+import { type ClientRequest, type IncomingMessage, request as httpRequest } from "node:http";
 import { request as httpsRequest } from "node:https";
 import type { Event, Filters, FleetInfo, Node, Service, ServiceSpec, Task } from "./types.ts";
 import type { FleetRoutes } from "./routes.ts";

@@ -11,51 +11,51 @@ import { setup } from "./setup.ts";
 import { testEngines } from "./fetch_engine.ts";
 
 const BENCHES: Readonly<Record<string, () => Promise<{ run(): Promise<void> }>>> = {
-  deploy: () => import("../tests/bench/deploy.ts"),
-  up: () => import("../tests/bench/up.ts"),
-  "full-node": () => import("../tests/bench/full_node.ts"),
-  daily: () => import("../tests/bench/daily.ts"),
-  crash: () => import("../tests/bench/crash.ts"),
-  pulls: () => import("../tests/bench/pulls.ts"),
-  "safe-update": () => import("../tests/bench/safe_update.ts"),
-  cli: () => import("../tests/bench/cli.ts"),
-  lab: () => import("../tests/bench/lab.ts"),
-  idle: () => import("../tests/bench/idle.ts"),
-  memory: () => import("../tests/bench/memory.ts"),
-  images: () => import("../tests/bench/images.ts"),
+  deploy: () => import("@/tests/bench/deploy.ts"),
+  up: () => import("@/tests/bench/up.ts"),
+  "full-node": () => import("@/tests/bench/full_node.ts"),
+  daily: () => import("@/tests/bench/daily.ts"),
+  crash: () => import("@/tests/bench/crash.ts"),
+  pulls: () => import("@/tests/bench/pulls.ts"),
+  "safe-update": () => import("@/tests/bench/safe_update.ts"),
+  cli: () => import("@/tests/bench/cli.ts"),
+  lab: () => import("@/tests/bench/lab.ts"),
+  idle: () => import("@/tests/bench/idle.ts"),
+  memory: () => import("@/tests/bench/memory.ts"),
+  images: () => import("@/tests/bench/images.ts"),
   "images-containerd": async () => {
-    const { run } = await import("../tests/bench/images.ts");
+    const { run } = await import("@/tests/bench/images.ts");
     return { run: () => run("containerd") };
   },
-  volumes: () => import("../tests/bench/volumes.ts"),
-  pause: () => import("../tests/bench/pause.ts"),
-  years: () => import("../tests/bench/years.ts"),
-  raft: () => import("../tests/bench/raft.ts"),
-  restart: () => import("../tests/bench/restart.ts"),
-  failover: () => import("../tests/bench/failover.ts"),
-  standby: () => import("../tests/bench/standby.ts"),
-  "standby-outages": () => import("../tests/bench/standby_outages.ts"),
-  "lost-nodes": () => import("../tests/bench/lost_nodes.ts"),
-  "power-cut": () => import("../tests/bench/power_cut.ts"),
+  volumes: () => import("@/tests/bench/volumes.ts"),
+  pause: () => import("@/tests/bench/pause.ts"),
+  years: () => import("@/tests/bench/years.ts"),
+  raft: () => import("@/tests/bench/raft.ts"),
+  restart: () => import("@/tests/bench/restart.ts"),
+  failover: () => import("@/tests/bench/failover.ts"),
+  standby: () => import("@/tests/bench/standby.ts"),
+  "standby-outages": () => import("@/tests/bench/standby_outages.ts"),
+  "lost-nodes": () => import("@/tests/bench/lost_nodes.ts"),
+  "power-cut": () => import("@/tests/bench/power_cut.ts"),
   "vm-power-cut": async () => {
     await setup("machines");
-    return await import("../tests/bench/vm_power_cut.ts");
+    return await import("@/tests/bench/vm_power_cut.ts");
   },
-  schedule: () => import("../tests/bench/schedule.ts"),
-  converge: () => import("../tests/bench/converge.ts"),
+  schedule: () => import("@/tests/bench/schedule.ts"),
+  converge: () => import("@/tests/bench/converge.ts"),
   "converge-stacks": async () => {
-    const { run } = await import("../tests/bench/converge.ts");
+    const { run } = await import("@/tests/bench/converge.ts");
     return { run: () => run("stacks") };
   },
-  network: () => import("../tests/bench/network.ts"),
-  wireguard: () => import("../tests/bench/wireguard.ts"),
-  resolvable: () => import("../tests/bench/resolvable.ts"),
-  proxy: () => import("../tests/bench/proxy.ts"),
-  mesh: () => import("../tests/bench/mesh.ts"),
-  ui: () => import("../tests/bench/ui.ts"),
-  metrics: () => import("../tests/bench/metrics.ts"),
-  dns: () => import("../tests/bench/dns.ts"),
-  api: () => import("../tests/bench/api.ts"),
+  network: () => import("@/tests/bench/network.ts"),
+  wireguard: () => import("@/tests/bench/wireguard.ts"),
+  resolvable: () => import("@/tests/bench/resolvable.ts"),
+  proxy: () => import("@/tests/bench/proxy.ts"),
+  mesh: () => import("@/tests/bench/mesh.ts"),
+  ui: () => import("@/tests/bench/ui.ts"),
+  metrics: () => import("@/tests/bench/metrics.ts"),
+  dns: () => import("@/tests/bench/dns.ts"),
+  api: () => import("@/tests/bench/api.ts"),
 };
 
 const load = BENCHES[Deno.args[0] ?? ""];

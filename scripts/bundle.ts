@@ -1,4 +1,4 @@
-import { writeArchive } from "../src/adapters/upgrade/held_program.ts";
+import { writeArchive } from "@/src/adapters/upgrade/held_program.ts";
 import { bundleUi } from "./bundle_ui.ts";
 import { withLazyBuiltins } from "./lazy_builtins.ts";
 import { fromRoot } from "./run.ts";

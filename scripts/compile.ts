@@ -13,11 +13,10 @@
  * Deno, and makes the executable report the given version.
  */
 import { createHash } from "node:crypto";
-import { withFileLock } from "../src/adapters/lab_hosts/lock.ts";
+import { withFileLock } from "@/src/adapters/lab_hosts/lock.ts";
 import { bundle, COMMAND_FLAGS, RUN_FLAGS, V8_FLAGS } from "./bundle.ts";
 import { fromRoot } from "./run.ts";
-import { ARCHITECTURES, runtimeFor } from "./runtimes.ts";
-import type { Architecture } from "./runtimes.ts";
+import { type Architecture, ARCHITECTURES, runtimeFor } from "./runtimes.ts";
 import { packSelfExtracting } from "./self_extracting.ts";
 
 const DIST = fromRoot("dist");

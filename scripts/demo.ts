@@ -4,9 +4,9 @@
  *     deno task demo [--keep]
  */
 import assert from "node:assert/strict";
-import { defaultEngines } from "../src/adapters/lab_hosts/layout.ts";
-import { until } from "../src/adapters/lab_hosts/process.ts";
-import { BINARY, FleetLab } from "../tests/lab/support/fleet_lab.ts";
+import { defaultEngines } from "@/src/adapters/lab_hosts/layout.ts";
+import { until } from "@/src/adapters/lab_hosts/process.ts";
+import { BINARY, FleetLab } from "@/tests/lab/support/fleet_lab.ts";
 import { compile } from "./compile.ts";
 import { setup } from "./setup.ts";
 

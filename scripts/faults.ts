@@ -6,12 +6,12 @@
  * The first lines of each file name its flags.
  */
 const RUNS: Readonly<Record<string, () => Promise<unknown>>> = {
-  managers: () => import("../tests/lab/managers/chaos.ts"),
-  networks: () => import("../tests/lab/networks/chaos.ts"),
-  healing: () => import("../tests/lab/networks/healing.ts"),
-  databases: () => import("../tests/lab/volumes/databases.ts"),
-  year: () => import("../tests/lab/home/year.ts"),
-  rotations: () => import("../tests/lab/security/rotations.ts"),
+  managers: () => import("@/tests/lab/managers/chaos.ts"),
+  networks: () => import("@/tests/lab/networks/chaos.ts"),
+  healing: () => import("@/tests/lab/networks/healing.ts"),
+  databases: () => import("@/tests/lab/volumes/databases.ts"),
+  year: () => import("@/tests/lab/home/year.ts"),
+  rotations: () => import("@/tests/lab/security/rotations.ts"),
 };
 
 // Each run reads its flags from the arguments that remain.

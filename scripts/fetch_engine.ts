@@ -8,9 +8,9 @@
  * folder cannot be moved afterwards, because the programs are patched to find their dynamic loader
  * and libraries at its absolute path.
  */
-import { defaultEngines } from "../src/adapters/lab_hosts/layout.ts";
-import { withFileLock } from "../src/adapters/lab_hosts/lock.ts";
-import { must } from "../src/adapters/lab_hosts/process.ts";
+import { defaultEngines } from "@/src/adapters/lab_hosts/layout.ts";
+import { withFileLock } from "@/src/adapters/lab_hosts/lock.ts";
+import { must } from "@/src/adapters/lab_hosts/process.ts";
 import { fromRoot } from "./run.ts";
 
 /** Debian's releases, from the oldest engine to the newest: 20.10, 26.1, and 28.5 or newer. */

@@ -1,10 +1,9 @@
 /** What install.sh does about Docker Engine. Package managers and engines are stand-ins. */
 import assert from "node:assert/strict";
-import { checkEngine } from "../src/adapters/docker/executor.ts";
-import type { EngineApi } from "../src/adapters/docker/engine.ts";
-import { UNFIT_ENGINES } from "../src/model/nodes/unfit_engines.ts";
-import type { UnfitEngine } from "../src/model/nodes/unfit_engines.ts";
-import { withFunctions } from "../tests/support/install_functions.ts";
+import { checkEngine } from "@/src/adapters/docker/executor.ts";
+import type { EngineApi } from "@/src/adapters/docker/engine.ts";
+import { UNFIT_ENGINES, type UnfitEngine } from "@/src/model/nodes/unfit_engines.ts";
+import { withFunctions } from "@/tests/support/install_functions.ts";
 
 const DOCKER = { ServerVersion: "28.5.2", DockerRootDir: "/var/lib/docker" };
 /** The fields of `GET /info` that tell these engines apart. */

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import { SERVICE_ENVIRONMENT, SERVICE_UMASK_TEXT } from "../src/base/service_settings.ts";
+import { SERVICE_ENVIRONMENT, SERVICE_UMASK_TEXT } from "@/src/base/service_settings.ts";
 import { fromRoot } from "./run.ts";
-import { withFunctions } from "../tests/support/install_functions.ts";
+import { withFunctions } from "@/tests/support/install_functions.ts";
 
 Deno.test("install.sh removes a Debian package with apt, and not only its data", async () => {
   const folder = await Deno.makeTempDir();

@@ -6,7 +6,7 @@
  *                                       with `--filter TEXT`, those that have it in their names
  */
 import { parseArgs } from "node:util";
-import { messageOf } from "../src/base/errors.ts";
+import { messageOf } from "@/src/base/errors.ts";
 import { changedPlan } from "./testing/changed_jobs.ts";
 import { chosenTestsJob, okJobs } from "./testing/plain_jobs.ts";
 import { finish, runJobs } from "./testing/session.ts";

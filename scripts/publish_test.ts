@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { generateKeyPairSync } from "node:crypto";
-import { capture } from "../src/adapters/lab_hosts/process.ts";
-import { needing } from "../tests/support/needs.ts";
-import { releaseKeys } from "../tests/support/release_keys.ts";
+import { capture } from "@/src/adapters/lab_hosts/process.ts";
+import { needing } from "@/tests/support/needs.ts";
+import { releaseKeys } from "@/tests/support/release_keys.ts";
 import { layOutRelease } from "./release.ts";
 import { fromRoot } from "./run.ts";
 

@@ -30,7 +30,7 @@ import {
   sign,
 } from "node:crypto";
 import { parseArgs } from "node:util";
-import { buildInfo } from "../src/wiring/build_info.ts";
+import { buildInfo } from "@/src/wiring/build_info.ts";
 import { compileFor } from "./compile.ts";
 import { packForDebian } from "./debian/build.ts";
 import { packForNpm } from "./npm/pack.ts";

@@ -9,7 +9,7 @@
  * `--lanes N` runs N jobs at a time. `--record` stores the jobs' durations for later runs.
  */
 import { parseArgs } from "node:util";
-import { messageOf } from "../src/base/errors.ts";
+import { messageOf } from "@/src/base/errors.ts";
 import { fromRoot } from "./run.ts";
 import { recordDurations } from "./testing/durations.ts";
 import { skip } from "./testing/job.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { packSelfExtracting } from "./self_extracting.ts";
-import { needing } from "../tests/support/needs.ts";
+import { needing } from "@/tests/support/needs.ts";
 
 const withMounts = needing("mount rights");
 

@@ -5,9 +5,8 @@
  *
  *     deno run -A scripts/setup.ts [--vm]
  */
-import { machineFamily, missingOf } from "../src/base/installed.ts";
-import { programsOf, withPackage } from "../src/base/programs.ts";
-import type { Program, ProgramUser } from "../src/base/programs.ts";
+import { machineFamily, missingOf } from "@/src/base/installed.ts";
+import { type Program, programsOf, type ProgramUser, withPackage } from "@/src/base/programs.ts";
 
 const APT_TIMEOUT_MS = 10 * 60_000;
 

@@ -1,4 +1,4 @@
-import { withFileLock } from "../src/adapters/lab_hosts/lock.ts";
+import { withFileLock } from "@/src/adapters/lab_hosts/lock.ts";
 import { fromRoot, run } from "./run.ts";
 
 /** How long to wait for another process that downloads the bundler. */

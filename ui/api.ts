@@ -1,6 +1,6 @@
-import { withoutRpcCode } from "../src/base/rpc_code.ts";
-import { globMatcher } from "../src/base/glob.ts";
-import type { Role } from "../src/model/access/roles.ts";
+import { withoutRpcCode } from "@/src/base/rpc_code.ts";
+import { globMatcher } from "@/src/base/glob.ts";
+import type { Role } from "@/src/model/access/roles.ts";
 
 /** The current browser session, as fleet's API returns it. */
 export interface Session {

@@ -1,26 +1,24 @@
 /** What the overview says about an app, which is a stack or a service outside all stacks. */
-import type { ListedFloating } from "../src/features/floating/model/floating.ts";
-import { floatingAddressFor } from "../src/features/floating/model/held.ts";
-import type { NodeRow, ServiceRow, TaskRow } from "../src/api/ui/rows.ts";
-import type { ListedJob } from "../src/features/jobs/model/listed_job.ts";
-import type { DeploymentResult } from "../src/features/stacks/model/stack.ts";
-import type { AppStatus } from "../src/features/stacks/status/model/app_status.ts";
-import { withResult } from "../src/features/stacks/verdict/model/finding.ts";
-import type { Finding } from "../src/features/stacks/verdict/model/finding.ts";
-import type { ServiceUpdates } from "../src/features/updates/newer_images/model/outdated.ts";
-import type { ListedVolume } from "../src/features/volumes/inventory/model/volume_list.ts";
-import { portUrl } from "../src/model/ports/port_url.ts";
-import { hasOutage, isAboutApp, STATE_WORDS } from "../src/model/app_words.ts";
-import type { AppState, AppVerdict } from "../src/model/app_verdict.ts";
-import type { Problem, ProblemList } from "../src/model/problem.ts";
-import { PROXY_NAME } from "../src/model/domains/proxy_folder.ts";
+import type { ListedFloating } from "@/src/features/floating/model/floating.ts";
+import { floatingAddressFor } from "@/src/features/floating/model/held.ts";
+import type { NodeRow, ServiceRow, TaskRow } from "@/src/api/ui/rows.ts";
+import type { ListedJob } from "@/src/features/jobs/model/listed_job.ts";
+import type { DeploymentResult } from "@/src/features/stacks/model/stack.ts";
+import type { AppStatus } from "@/src/features/stacks/status/model/app_status.ts";
+import { type Finding, withResult } from "@/src/features/stacks/verdict/model/finding.ts";
+import type { ServiceUpdates } from "@/src/features/updates/newer_images/model/outdated.ts";
+import type { ListedVolume } from "@/src/features/volumes/inventory/model/volume_list.ts";
+import { portUrl } from "@/src/model/ports/port_url.ts";
+import { hasOutage, isAboutApp, STATE_WORDS } from "@/src/model/app_words.ts";
+import type { AppState, AppVerdict } from "@/src/model/app_verdict.ts";
+import type { Problem, ProblemList } from "@/src/model/problem.ts";
+import { PROXY_NAME } from "@/src/model/domains/proxy_folder.ts";
 import { ago } from "./format.ts";
 import { isStuck, jobsOf, leadingJob, onlyReads } from "./jobs.ts";
 import type { StackRow } from "./stack_rows.ts";
-import { jobState, ROLLING_BACK, state, UPDATING, WARNING } from "./states.ts";
-import type { State } from "./states.ts";
+import { jobState, ROLLING_BACK, type State, state, UPDATING, WARNING } from "./states.ts";
 import type { Store } from "./store.ts";
-import { meshOf } from "../src/model/ports/node_mesh.ts";
+import { meshOf } from "@/src/model/ports/node_mesh.ts";
 
 export interface App extends StackRow {
   /** `stack/NAME` or `service/ID`, as in the links to its page and its logs. */

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { ListedJob } from "../src/features/jobs/model/listed_job.ts";
+import type { ListedJob } from "@/src/features/jobs/model/listed_job.ts";
 import {
   answeringNodes,
   appState,
@@ -9,9 +9,8 @@ import {
   stateWithoutServices,
   withJobs,
 } from "./apps.ts";
-import { state } from "./states.ts";
-import type { State } from "./states.ts";
-import type { AppState, AppVerdict } from "../src/model/app_verdict.ts";
+import { type State, state } from "./states.ts";
+import type { AppState, AppVerdict } from "@/src/model/app_verdict.ts";
 
 const volume = { Name: "v", Node: "h1", NodeID: "n", Available: true, Tasks: [], Copies: [] };
 

@@ -1,8 +1,7 @@
-import type { Action, Problem, ProblemList } from "../src/model/problem.ts";
+import type { Action, Problem, ProblemList } from "@/src/model/problem.ts";
 import { counted } from "./format.ts";
 import type { Loaded } from "./loading.ts";
-import { state, toneOfProblems } from "./states.ts";
-import type { State } from "./states.ts";
+import { type State, state, toneOfProblems } from "./states.ts";
 
 /** Matches ids in error messages. These ids differ between tasks that fail for the same cause. */
 const IDS = /\b[0-9a-f]{12,64}\b|\b[0-9a-z]{25}\b/g;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { needsAttention } from "./attention.ts";
-import { checked, node, service, task } from "../tests/support/problem_state.ts";
+import { checked, node, service, task } from "@/tests/support/problem_state.ts";
 
 const causes = (state: Parameters<typeof checked>[0]) => needsAttention(checked(state).problems);
 

@@ -1,5 +1,5 @@
-import type { Service } from "../src/model/services/service.ts";
-import type { ServiceSpec } from "../src/model/services/service_spec.ts";
+import type { Service } from "@/src/model/services/service.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { getJson, send } from "./api.ts";
 
 /** Changes the newest spec of a service, and returns the API's warnings. */

@@ -1,4 +1,4 @@
-import type { ShownUser, UserChange } from "../src/features/accounts/model/user.ts";
+import type { ShownUser, UserChange } from "@/src/features/accounts/model/user.ts";
 
 /**
  * Returns the account fields that were edited in the form. The other fields are left out, because

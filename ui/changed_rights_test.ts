@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { UserChange } from "../src/features/accounts/model/user.ts";
+import type { UserChange } from "@/src/features/accounts/model/user.ts";
 import { changedRights } from "./changed_rights.ts";
 
 Deno.test("the form of an account sends only the changed fields", () => {

@@ -1,4 +1,4 @@
-import type { StackProject } from "../src/model/stacks/stack_project.ts";
+import type { StackProject } from "@/src/model/stacks/stack_project.ts";
 import { withoutTypedSecrets } from "./editor/entries.ts";
 
 /** A compose file that the user has edited but not yet deployed. */

@@ -1,7 +1,7 @@
 /** The cluster's floating addresses, which the frame loads once for the links of all pages. */
 import { createContext } from "preact";
 import { useContext } from "preact/hooks";
-import type { ListedFloating } from "../src/features/floating/model/floating.ts";
+import type { ListedFloating } from "@/src/features/floating/model/floating.ts";
 import { getJson } from "./api.ts";
 import { useLoaded } from "./hooks.ts";
 

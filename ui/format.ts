@@ -1,7 +1,7 @@
 /**
  * Formats the age of a timestamp (ms since 1970) as `3 s`, `5 min`, `2 h` or `4 d`; `never` for 0.
  */
-import { shortId } from "../src/base/ids.ts";
+import { shortId } from "@/src/base/ids.ts";
 export function ago(ms: number, now = Date.now()): string {
   if (ms === 0) return "never";
   return span(Math.max(0, now - ms));
@@ -31,7 +31,7 @@ export function cpus(nano: number): string {
   return `${Number.isInteger(value) ? value : text} CPU`;
 }
 
-export { shortId } from "../src/base/ids.ts";
+export { shortId } from "@/src/base/ids.ts";
 
 /** The name of a task, such as `web.3`. */
 export function taskLabel(

@@ -1,7 +1,6 @@
 import { useEffect, useLayoutEffect, useReducer, useRef, useState } from "preact/hooks";
 import { decoded } from "./decoded.ts";
-import { keepLoading } from "./loading.ts";
-import type { Loaded } from "./loading.ts";
+import { keepLoading, type Loaded } from "./loading.ts";
 import { store } from "./store.ts";
 
 /** Redraws the component whenever the store changes. */

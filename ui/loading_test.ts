@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { ApiFailure } from "./api.ts";
-import { keepLoading } from "./loading.ts";
-import type { Loaded } from "./loading.ts";
+import { keepLoading, type Loaded } from "./loading.ts";
 
 /** Starts `keepLoading` with fake timers, which the test fires manually. */
 function begin(everyMs?: number) {

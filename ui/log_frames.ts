@@ -1,6 +1,6 @@
-import { LineSplitter } from "../src/base/lines.ts";
+import { LineSplitter } from "@/src/base/lines.ts";
 import { decoded } from "./decoded.ts";
-import { readLogBatches } from "../src/base/log_frames.ts";
+import { readLogBatches } from "@/src/base/log_frames.ts";
 import { chunksOf } from "./chunks.ts";
 
 /** One line of a task's output. */

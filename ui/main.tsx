@@ -8,8 +8,7 @@ import "./styles/data.css";
 import "./styles/streams.css";
 import "./styles/editor.css";
 import { CircleUser, LogOut, Menu as Bars } from "lucide";
-import { Component, render } from "preact";
-import type { ComponentChildren, ComponentType } from "preact";
+import { Component, type ComponentChildren, type ComponentType, render } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import {
   closeSession,
@@ -23,9 +22,9 @@ import {
 } from "./api.ts";
 import { keepLinks, MOVE_AFTER_MS, moveOn, othersKnown } from "./elsewhere.ts";
 import { useLoaded, useNow, useRoute, useStore } from "./hooks.ts";
-import type { ProblemList } from "../src/model/problem.ts";
+import type { ProblemList } from "@/src/model/problem.ts";
 import { clusterState } from "./attention.ts";
-import type { ListedJob } from "../src/features/jobs/model/listed_job.ts";
+import type { ListedJob } from "@/src/features/jobs/model/listed_job.ts";
 import { KnownJobs } from "./jobs.ts";
 import { KnownFloating, useLoadedFloating } from "./floating.ts";
 import { KnownProblems } from "./problems.ts";
@@ -38,7 +37,7 @@ import { Finder } from "./parts/finder.tsx";
 import { Lazy, preload } from "./parts/lazy.tsx";
 import { span } from "./format.ts";
 import { KeptStacks, stacksKey } from "./stack_rows.ts";
-import type { ListedStack } from "../src/features/stacks/deploy/model/request.ts";
+import type { ListedStack } from "@/src/features/stacks/deploy/model/request.ts";
 import { store } from "./store.ts";
 
 /** Time alone begins and ends some problems, so the feed cannot announce them. */

@@ -1,8 +1,8 @@
-import { failureOf } from "../src/features/stacks/operations/model/operation.ts";
-import type {
-  Operation,
-  OperationRequest,
-} from "../src/features/stacks/operations/model/operation.ts";
+import {
+  failureOf,
+  type Operation,
+  type OperationRequest,
+} from "@/src/features/stacks/operations/model/operation.ts";
 import type { Upkeep } from "./stack_upkeep.ts";
 
 type Send = <T>(method: string, path: string, body?: unknown) => Promise<T>;

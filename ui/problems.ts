@@ -1,6 +1,6 @@
 import { createContext } from "preact";
 import { useContext } from "preact/hooks";
-import type { Problem, ProblemList, Recovery } from "../src/model/problem.ts";
+import type { Problem, ProblemList, Recovery } from "@/src/model/problem.ts";
 import type { Loaded } from "./loading.ts";
 
 /** The frame loads the cluster's problems once, for the header and for all pages. */

@@ -1,6 +1,6 @@
 /** The words for an app's best way out of lost data. */
-import type { Recovery } from "../src/model/problem.ts";
-import type { Way } from "../src/model/tasks/wait.ts";
+import type { Recovery } from "@/src/model/problem.ts";
+import type { Way } from "@/src/model/tasks/wait.ts";
 import { dateTime } from "./format.ts";
 
 const LABELS = {

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { Way } from "../src/model/tasks/wait.ts";
+import type { Way } from "@/src/model/tasks/wait.ts";
 import { dateTime } from "./format.ts";
 import { recoveryLabel, recoveryLoss, recoveryPage } from "./recovery_words.ts";
 

@@ -1,9 +1,9 @@
-import { parseBytes, parseCpus } from "../src/base/quantities.ts";
-import type { Mount } from "../src/model/containers/container_spec.ts";
-import { SCHEDULE_LABEL } from "../src/model/services/schedule_labels.ts";
-import type { PortConfig, ServiceSpec } from "../src/model/services/service_spec.ts";
-import { otherSpelling, ownLabel, withOwnLabel } from "../src/model/labels/own_labels.ts";
-import { inLongRanges, inRanges, mappingText } from "../src/model/ports/port_ranges.ts";
+import { parseBytes, parseCpus } from "@/src/base/quantities.ts";
+import type { Mount } from "@/src/model/containers/container_spec.ts";
+import { SCHEDULE_LABEL } from "@/src/model/services/schedule_labels.ts";
+import type { PortConfig, ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { otherSpelling, ownLabel, withOwnLabel } from "@/src/model/labels/own_labels.ts";
+import { inLongRanges, inRanges, mappingText } from "@/src/model/ports/port_ranges.ts";
 
 /** The most commonly edited settings of a service, as text. Lists have one entry per line. */
 export interface SpecFields {

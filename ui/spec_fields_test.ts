@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { ServiceSpec } from "../src/model/services/service_spec.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { fieldsOf, withFields } from "./spec_fields.ts";
 
 const DIGEST = `@sha256:${"0".repeat(64)}`;

@@ -1,5 +1,5 @@
 /** Stop, start and restart of all services of a stack. */
-import type { ServiceCount, ServiceRow } from "../src/api/ui/rows.ts";
+import type { ServiceCount, ServiceRow } from "@/src/api/ui/rows.ts";
 
 export const UPKEEP = { start: "Start", restart: "Restart", stop: "Stop" } as const;
 export type Upkeep = keyof typeof UPKEEP;

@@ -1,8 +1,8 @@
 /** The colour and the word for the state of a task, service or node. All pages use these. */
-import type { NodeRow, ServiceCount, ServiceRow, TaskRow } from "../src/api/ui/rows.ts";
-import type { ListedJob } from "../src/features/jobs/model/listed_job.ts";
-import type { Problem } from "../src/model/problem.ts";
-import type { ReadinessState } from "../src/model/services/readiness.ts";
+import type { NodeRow, ServiceCount, ServiceRow, TaskRow } from "@/src/api/ui/rows.ts";
+import type { ListedJob } from "@/src/features/jobs/model/listed_job.ts";
+import type { Problem } from "@/src/model/problem.ts";
+import type { ReadinessState } from "@/src/model/services/readiness.ts";
 import { jobWord, leadingJob } from "./jobs.ts";
 
 export type Tone = "ok" | "busy" | "bad" | "idle";

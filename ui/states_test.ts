@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import type { ListedJob } from "../src/features/jobs/model/listed_job.ts";
-import type { ReadinessState } from "../src/model/services/readiness.ts";
-import type { Problem } from "../src/model/problem.ts";
+import type { ListedJob } from "@/src/features/jobs/model/listed_job.ts";
+import type { ReadinessState } from "@/src/model/services/readiness.ts";
+import type { Problem } from "@/src/model/problem.ts";
 import { clusterState } from "./attention.ts";
 import { serviceState, state, summaryOf, taskState, WARNING } from "./states.ts";
 

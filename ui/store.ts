@@ -6,14 +6,12 @@ import type {
   ServiceCount,
   Snapshot,
   TaskRow,
-} from "../src/api/ui/rows.ts";
+} from "@/src/api/ui/rows.ts";
 import { ApiFailure, getJson, isLoggedOut } from "./api.ts";
 import { logInAgain } from "./elsewhere.ts";
-import { readEvents } from "./server_events.ts";
-import type { ServerEvent } from "./server_events.ts";
+import { readEvents, type ServerEvent } from "./server_events.ts";
 import { SilenceTimer } from "./silence.ts";
-import { TaskLists } from "./task_lists.ts";
-import type { TaskChange } from "./task_lists.ts";
+import { type TaskChange, TaskLists } from "./task_lists.ts";
 import { getStream } from "./streams.ts";
 
 /** The state of the page's connection to the agent. */

@@ -1,6 +1,5 @@
-import type { TaskRow } from "../src/api/ui/rows.ts";
-import { isTerminal } from "../src/model/tasks/task_state.ts";
-import type { TaskState } from "../src/model/tasks/task_state.ts";
+import type { TaskRow } from "@/src/api/ui/rows.ts";
+import { isTerminal, type TaskState } from "@/src/model/tasks/task_state.ts";
 
 /** Whether a task still occupies its addresses and its resources on the node. */
 const isAlive = ({ state }: Pick<TaskRow, "state">) => !isTerminal(state as TaskState);

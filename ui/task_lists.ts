@@ -1,4 +1,4 @@
-import type { TaskRow } from "../src/api/ui/rows.ts";
+import type { TaskRow } from "@/src/api/ui/rows.ts";
 
 type Lists = Map<string, readonly TaskRow[]>;
 

@@ -1,8 +1,7 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
-import type { TaskRow } from "../src/api/ui/rows.ts";
-import { TaskLists } from "./task_lists.ts";
-import type { TaskChange } from "./task_lists.ts";
+import type { TaskRow } from "@/src/api/ui/rows.ts";
+import { type TaskChange, TaskLists } from "./task_lists.ts";
 
 const task = fc.record({
   id: fc.constantFrom("a", "b", "c", "d", "e", "f"),

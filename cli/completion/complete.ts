@@ -4,8 +4,7 @@ import type { GroupFlags } from "../compose/group.ts";
 import type { CliEnvironment } from "../environment.ts";
 import { FleetCommand } from "../fleet_command.ts";
 import type { Entry } from "../verb.ts";
-import { kindOf, liveNames, projectServices } from "./names.ts";
-import type { Candidate, Chosen } from "./names.ts";
+import { type Candidate, type Chosen, kindOf, liveNames, projectServices } from "./names.ts";
 
 /** Tells the shell to offer file names as well. */
 const FILES = ":files";

@@ -3,7 +3,7 @@ import { COMMANDS } from "../commands.ts";
 import { everyPage } from "../man/man.ts";
 import { FakeAgent } from "../testing/fake_agent.ts";
 import { FakeEnvironment, runFleet } from "../testing/fake_environment.ts";
-import { needing } from "../../tests/support/needs.ts";
+import { needing } from "@/tests/support/needs.ts";
 
 const NAMES: Readonly<Record<string, unknown>> = {
   "/services": [

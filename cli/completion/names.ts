@@ -1,6 +1,6 @@
-import { hasControlCharacters } from "../../src/model/names.ts";
-import { clientTls } from "../../src/client/client_tls.ts";
-import { connect, DEFAULT_HOST, sshDestination } from "../../src/client/client.ts";
+import { hasControlCharacters } from "@/src/model/names.ts";
+import { clientTls } from "@/src/client/client_tls.ts";
+import { connect, DEFAULT_HOST, sshDestination } from "@/src/client/client.ts";
 import type { GroupFlags } from "../compose/group.ts";
 import { chosenContext, DEFAULT_CONTEXT, readContexts } from "../context/store.ts";
 import type { CliEnvironment } from "../environment.ts";

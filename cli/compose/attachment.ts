@@ -1,17 +1,14 @@
 /** `up` in the foreground: shows the output until the containers end, and stops them on Ctrl-C. */
-import type { StackFile } from "../../src/core/stack/stack_file.ts";
+import type { StackFile } from "@/src/core/stack/stack_file.ts";
 import { EXIT } from "../exit_codes.ts";
 import type { VerbContext } from "../verb.ts";
-import { endsOf, exitLine, Exits } from "./exits.ts";
-import type { Exit } from "./exits.ts";
+import { endsOf, type Exit, exitLine, Exits } from "./exits.ts";
 import { HookLines } from "./hook_lines.ts";
 import { stopServices } from "./lifecycle.ts";
 import { logName, LogPrinter } from "./log_printer.ts";
-import { findProject } from "./project.ts";
-import type { Project } from "./project.ts";
-import { haveEnded, look, watch } from "./watch.ts";
-import type { Look } from "./watch.ts";
-import { isJobMode, modeOf } from "../../src/model/services/service.ts";
+import { findProject, type Project } from "./project.ts";
+import { haveEnded, type Look, look, watch } from "./watch.ts";
+import { isJobMode, modeOf } from "@/src/model/services/service.ts";
 
 /** The exit codes of a program after SIGINT and after SIGTERM. */
 const [INTERRUPTED, STOPPED] = [130, 143];

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
-import type { DeployRequest } from "../../src/features/stacks/deploy/model/request.ts";
-import { PLACEHOLDER_LABEL, TAKEOVER_LABEL } from "../../src/model/stacks/compose_labels.ts";
-import { isStopped } from "../../src/model/services/stopped.ts";
-import type { CliCluster } from "../../tests/support/cli_cluster.ts";
-import { composeCluster, logAnswer } from "../../tests/support/compose_cluster.ts";
+import type { DeployRequest } from "@/src/features/stacks/deploy/model/request.ts";
+import { PLACEHOLDER_LABEL, TAKEOVER_LABEL } from "@/src/model/stacks/compose_labels.ts";
+import { isStopped } from "@/src/model/services/stopped.ts";
+import type { CliCluster } from "@/tests/support/cli_cluster.ts";
+import { composeCluster, logAnswer } from "@/tests/support/compose_cluster.ts";
 import { refusal } from "../testing/fake_agent.ts";
 
 const SHOP = `services:

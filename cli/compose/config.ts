@@ -1,23 +1,18 @@
-import { kindOf } from "../../src/base/errors.ts";
-import { jsonText } from "../../src/base/printable.ts";
-import { defined, filterValues, mapValues } from "../../src/base/records.ts";
-import {
-  configDocument,
-  withoutVariables,
-  yamlText,
-} from "../../src/core/stack/write/config_text.ts";
-import { builtImage, nameOf } from "../../src/core/stack/naming.ts";
-import type { ServiceEntry, StackFile } from "../../src/core/stack/stack_file.ts";
-import { mappingOf, namesIn } from "../../src/core/stack/load/written_merge.ts";
-import type { Value, Values } from "../../src/core/stack/yaml/yaml_source.ts";
+import { kindOf } from "@/src/base/errors.ts";
+import { jsonText } from "@/src/base/printable.ts";
+import { defined, filterValues, mapValues } from "@/src/base/records.ts";
+import { configDocument, withoutVariables, yamlText } from "@/src/core/stack/write/config_text.ts";
+import { builtImage, nameOf } from "@/src/core/stack/naming.ts";
+import type { ServiceEntry, StackFile } from "@/src/core/stack/stack_file.ts";
+import { mappingOf, namesIn } from "@/src/core/stack/load/written_merge.ts";
+import type { Value, Values } from "@/src/core/stack/yaml/yaml_source.ts";
 import type { FlagsOf, FleetCommand } from "../fleet_command.ts";
 import { choice } from "../spec/values.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
 import { readWritten, sortedKeys, variablesOf } from "./config_written.ts";
 import { projectFlags, readProject, withDependencies } from "./project.ts";
 import { show } from "../show.ts";
-import type { Output } from "../render/table.ts";
-import { plainText } from "../render/table.ts";
+import { type Output, plainText } from "../render/table.ts";
 
 type Flags = FlagsOf<typeof define>;
 

@@ -1,23 +1,20 @@
 /** The project as its files write it, for the flags of `config` that leave out a step of reading. */
-import { filterValues, mapValues } from "../../src/base/records.ts";
-import { fileText } from "../../src/base/text_file.ts";
-import { variablesIn } from "../../src/core/stack/variables/interpolate.ts";
-import type { VariableUse } from "../../src/core/stack/variables/interpolate.ts";
-import { projectName } from "../../src/core/stack/load/project_name.ts";
+import { filterValues, mapValues } from "@/src/base/records.ts";
+import { fileText } from "@/src/base/text_file.ts";
+import { variablesIn, type VariableUse } from "@/src/core/stack/variables/interpolate.ts";
+import { projectName } from "@/src/core/stack/load/project_name.ts";
 import {
   chosenServices,
   isMapping,
   mappingOf,
   namesIn,
-} from "../../src/core/stack/load/written_merge.ts";
-import { writtenModel } from "../../src/core/stack/load/written_model.ts";
-import type { WrittenOptions } from "../../src/core/stack/load/written_model.ts";
-import type { Value, Values } from "../../src/core/stack/yaml/yaml_source.ts";
-import type { FileContext } from "../../src/features/stacks/read/client/file_context.ts";
-import { findCompose } from "../../src/features/stacks/read/client/find_compose.ts";
-import { unknownService } from "../../src/features/stacks/deploy/model/request.ts";
-import { composeFlags } from "../project/project_flags.ts";
-import type { ProjectFlags } from "../project/project_flags.ts";
+} from "@/src/core/stack/load/written_merge.ts";
+import { writtenModel, type WrittenOptions } from "@/src/core/stack/load/written_model.ts";
+import type { Value, Values } from "@/src/core/stack/yaml/yaml_source.ts";
+import type { FileContext } from "@/src/features/stacks/read/client/file_context.ts";
+import { findCompose } from "@/src/features/stacks/read/client/find_compose.ts";
+import { unknownService } from "@/src/features/stacks/deploy/model/request.ts";
+import { composeFlags, type ProjectFlags } from "../project/project_flags.ts";
 
 /**
  * With variables left in, `profiles` and `depends_on` may be unknown, so all services stay.

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { ONE_OFF_LABEL } from "../../src/model/services/one_off.ts";
-import { composeCluster } from "../../tests/support/compose_cluster.ts";
+import { ONE_OFF_LABEL } from "@/src/model/services/one_off.ts";
+import { composeCluster } from "@/tests/support/compose_cluster.ts";
 
 const files = {
   "compose.yaml": `services:

@@ -1,15 +1,15 @@
 /** Shows the tasks of a project as Docker Compose shows containers: one for each replica. */
-import { FleetError, kindOf } from "../../src/base/errors.ts";
-import type { ApiService, ApiTask } from "../../src/client/api_types.ts";
-import type { ApiClient } from "../../src/client/client.ts";
-import { filtersText, segment } from "../../src/client/query.ts";
-import { IMAGE_LABEL } from "../../src/core/stack/naming.ts";
-import { CONTAINER_NAME_LABEL, stackService } from "../../src/model/stacks/compose_labels.ts";
-import { taggedImage } from "../../src/model/images/tagged_image.ts";
-import { isOneOff, originalOf } from "../../src/model/services/one_off.ts";
-import { isStopped, resumedSpec } from "../../src/model/services/stopped.ts";
-import { isDown, shownState } from "../../src/model/tasks/task_restarts.ts";
-import { isTerminal } from "../../src/model/tasks/task_state.ts";
+import { FleetError, kindOf } from "@/src/base/errors.ts";
+import type { ApiService, ApiTask } from "@/src/client/api_types.ts";
+import type { ApiClient } from "@/src/client/client.ts";
+import { filtersText, segment } from "@/src/client/query.ts";
+import { IMAGE_LABEL } from "@/src/core/stack/naming.ts";
+import { CONTAINER_NAME_LABEL, stackService } from "@/src/model/stacks/compose_labels.ts";
+import { taggedImage } from "@/src/model/images/tagged_image.ts";
+import { isOneOff, originalOf } from "@/src/model/services/one_off.ts";
+import { isStopped, resumedSpec } from "@/src/model/services/stopped.ts";
+import { isDown, shownState } from "@/src/model/tasks/task_restarts.ts";
+import { isTerminal } from "@/src/model/tasks/task_state.ts";
 import type { FleetCommand } from "../fleet_command.ts";
 import { parseUint } from "../spec/values.ts";
 import type { Project, ProjectService } from "./project.ts";
@@ -17,9 +17,9 @@ import {
   hasContainer,
   isOnlyCreated,
   keepsContainers,
-} from "../../src/model/containers/kept_containers.ts";
-import { NS_PER_MS } from "../../src/base/duration.ts";
-import { DEFAULT_STOP_GRACE_NS } from "../../src/model/services/defaults.ts";
+} from "@/src/model/containers/kept_containers.ts";
+import { NS_PER_MS } from "@/src/base/duration.ts";
+import { DEFAULT_STOP_GRACE_NS } from "@/src/model/services/defaults.ts";
 import type { VerbContext } from "../verb.ts";
 
 export interface Container extends ProjectService {

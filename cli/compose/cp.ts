@@ -1,6 +1,6 @@
-import { FleetError } from "../../src/base/errors.ts";
-import { dockerAccess } from "../../src/features/stacks/build/client/choose_builder.ts";
-import { isStopped } from "../../src/model/services/stopped.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { dockerAccess } from "@/src/features/stacks/build/client/choose_builder.ts";
+import { isStopped } from "@/src/model/services/stopped.ts";
 import { EXIT } from "../exit_codes.ts";
 import { defineVerb } from "../verb.ts";
 import { addIndexFlag, listContainers, oneOffsOf, runningOf } from "./containers.ts";

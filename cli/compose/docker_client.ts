@@ -1,5 +1,5 @@
-import { FleetError } from "../../src/base/errors.ts";
-import { dockerAccess } from "../../src/features/stacks/build/client/choose_builder.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { dockerAccess } from "@/src/features/stacks/build/client/choose_builder.ts";
 import type { VerbContext } from "../verb.ts";
 
 /**

@@ -1,15 +1,14 @@
-import { nameOf } from "../../src/core/stack/naming.ts";
-import type { StackFile } from "../../src/core/stack/stack_file.ts";
-import { unnamedVolumes } from "../../src/core/stack/convert/unnamed_volumes.ts";
-import { stackService } from "../../src/model/stacks/compose_labels.ts";
+import { nameOf } from "@/src/core/stack/naming.ts";
+import type { StackFile } from "@/src/core/stack/stack_file.ts";
+import { unnamedVolumes } from "@/src/core/stack/convert/unnamed_volumes.ts";
+import { stackService } from "@/src/model/stacks/compose_labels.ts";
 import { down } from "../project/down.ts";
 import { providing } from "../project/providers.ts";
 import { choice } from "../spec/values.ts";
 import { managersStack } from "../stack/stack_details.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
 import { addTimeoutFlag, asCompose } from "./lifecycle.ts";
-import { openProject, projectFlags } from "./project.ts";
-import type { Project } from "./project.ts";
+import { openProject, type Project, projectFlags } from "./project.ts";
 import { prepareImageRemoval } from "./remove_images.ts";
 import { nameUnusedVolumes } from "./unused.ts";
 

@@ -1,4 +1,4 @@
-import { FleetError } from "../../src/base/errors.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import { addExecFlags, execIn } from "../service/exec.ts";
 import { defineVerb } from "../verb.ts";
 import { addIndexFlag, oneOffsOf, runningOf } from "./containers.ts";

@@ -1,5 +1,5 @@
 /** Notices what the hooks of containers have printed, which is in no log. */
-import { printable, printableLine } from "../../src/base/printable.ts";
+import { printable, printableLine } from "@/src/base/printable.ts";
 import type { Container } from "./containers.ts";
 import { logName } from "./log_printer.ts";
 

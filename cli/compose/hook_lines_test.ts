@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { ApiTask } from "../../src/client/api_types.ts";
+import type { ApiTask } from "@/src/client/api_types.ts";
 import type { Container } from "./containers.ts";
 import { HookLines } from "./hook_lines.ts";
 

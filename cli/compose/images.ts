@@ -1,5 +1,5 @@
-import { ApiError } from "../../src/client/client.ts";
-import { taggedImage } from "../../src/model/images/tagged_image.ts";
+import { ApiError } from "@/src/client/client.ts";
+import { taggedImage } from "@/src/model/images/tagged_image.ts";
 import { printJson } from "../json_flag.ts";
 import { ago, bytesText, shortId } from "../render/text.ts";
 import { choice } from "../spec/values.ts";

@@ -1,10 +1,9 @@
 /** What only a container's engine knows: that it is paused, and what its image adds to the spec. */
 
-import { runPool } from "../../src/base/worker_pool.ts";
-import type { ApiClient } from "../../src/client/client.ts";
-import { segment } from "../../src/client/query.ts";
-import { isRunning } from "./containers.ts";
-import type { Container } from "./containers.ts";
+import { runPool } from "@/src/base/worker_pool.ts";
+import type { ApiClient } from "@/src/client/client.ts";
+import { segment } from "@/src/client/query.ts";
+import { type Container, isRunning } from "./containers.ts";
 
 export interface Inspected {
   readonly Path?: string;

@@ -1,19 +1,15 @@
 /** Has the leader stop and start a project's services, and reports that as Docker Compose does. */
-import { FleetError } from "../../src/base/errors.ts";
-import { isStopped } from "../../src/model/services/stopped.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { isStopped } from "@/src/model/services/stopped.ts";
 import type { FleetCommand } from "../fleet_command.ts";
 import type { ProjectFlags } from "../project/project_flags.ts";
 import { parseUint } from "../spec/values.ts";
 import type { VerbContext } from "../verb.ts";
-import { graceMs, hasEnded, listContainers } from "./containers.ts";
-import type { Container } from "./containers.ts";
+import { type Container, graceMs, hasEnded, listContainers } from "./containers.ts";
 import type { Project } from "./project.ts";
 import { untilServed } from "../project/addresses.ts";
 import { editedFiles, operate } from "../jobs/operate.ts";
-import type {
-  OperationRequest,
-  Target,
-} from "../../src/features/stacks/operations/model/operation.ts";
+import type { OperationRequest, Target } from "@/src/features/stacks/operations/model/operation.ts";
 
 type Chosen = Pick<Project, "name" | "services">;
 

@@ -1,13 +1,12 @@
 /** Prints the logs of a project as Docker Compose does: `web-1  | text`. */
-import { concatBytes } from "../../src/base/concat_bytes.ts";
-import { readLines } from "../../src/base/lines.ts";
-import { readLogBatches } from "../../src/base/log_frames.ts";
-import { printableLine } from "../../src/base/printable.ts";
-import type { ApiTask } from "../../src/client/api_types.ts";
-import { ApiError, ignoreMissing } from "../../src/client/client.ts";
-import type { Query } from "../../src/client/client.ts";
-import { segment } from "../../src/client/query.ts";
-import { CONTAINER_NAME_LABEL } from "../../src/model/stacks/compose_labels.ts";
+import { concatBytes } from "@/src/base/concat_bytes.ts";
+import { readLines } from "@/src/base/lines.ts";
+import { readLogBatches } from "@/src/base/log_frames.ts";
+import { printableLine } from "@/src/base/printable.ts";
+import type { ApiTask } from "@/src/client/api_types.ts";
+import { ApiError, ignoreMissing, type Query } from "@/src/client/client.ts";
+import { segment } from "@/src/client/query.ts";
+import { CONTAINER_NAME_LABEL } from "@/src/model/stacks/compose_labels.ts";
 import { parseLogLine } from "../render/log_line.ts";
 import { sourceOf } from "../service/logs.ts";
 import type { VerbContext } from "../verb.ts";

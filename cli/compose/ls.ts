@@ -1,7 +1,7 @@
-import { FleetError } from "../../src/base/errors.ts";
-import type { ApiService, ApiTask } from "../../src/client/api_types.ts";
-import { STACK_LABEL } from "../../src/core/stack/naming.ts";
-import { isOneOff } from "../../src/model/services/one_off.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { ApiService, ApiTask } from "@/src/client/api_types.ts";
+import { STACK_LABEL } from "@/src/core/stack/naming.ts";
+import { isOneOff } from "@/src/model/services/one_off.ts";
 import { printJson } from "../json_flag.ts";
 import { naturalCompare } from "../render/natural_sort.ts";
 import { choice } from "../spec/values.ts";

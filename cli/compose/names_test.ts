@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
-import { FleetError } from "../../src/base/errors.ts";
-import type { FileContext } from "../../src/features/stacks/read/client/file_context.ts";
-import { readCompose } from "../../src/features/stacks/read/client/read_compose.ts";
-import { readNames } from "../../src/features/stacks/read/client/read_names.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { FileContext } from "@/src/features/stacks/read/client/file_context.ts";
+import { readCompose } from "@/src/features/stacks/read/client/read_compose.ts";
+import { readNames } from "@/src/features/stacks/read/client/read_names.ts";
 import { composeFlags } from "../project/project_flags.ts";
 
 const FILES: Record<string, string> = {

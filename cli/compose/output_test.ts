@@ -1,4 +1,4 @@
-import { composeCluster, logAnswer } from "../../tests/support/compose_cluster.ts";
+import { composeCluster, logAnswer } from "@/tests/support/compose_cluster.ts";
 import { assertGolden } from "../testing/golden.ts";
 
 const FILES = {

@@ -1,4 +1,4 @@
-import { FleetError } from "../../src/base/errors.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import { choice, parseUint } from "../spec/values.ts";
 import { defineVerb } from "../verb.ts";
 import { addIndexFlag, runningOf } from "./containers.ts";

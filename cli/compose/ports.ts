@@ -1,5 +1,5 @@
-import { portAddresses } from "../../src/model/ports/port_addresses.ts";
-import { eachPort } from "../../src/model/ports/port_ranges.ts";
+import { portAddresses } from "@/src/model/ports/port_addresses.ts";
+import { eachPort } from "@/src/model/ports/port_ranges.ts";
 import type { Container } from "./containers.ts";
 
 /** An entry of `Publishers` in the JSON of `docker compose ps`. */

@@ -1,18 +1,18 @@
 /** Finds the project that a verb of `fleet compose` is about, and its services in the cluster. */
-import { FleetError } from "../../src/base/errors.ts";
-import type { ApiService } from "../../src/client/api_types.ts";
-import { filtersText } from "../../src/client/query.ts";
-import type { Lookup } from "../../src/core/stack/variables/interpolate.ts";
-import { checkStackName } from "../../src/core/stack/naming.ts";
-import type { StackFile } from "../../src/core/stack/stack_file.ts";
-import { neededServices, NO_NEEDS } from "../../src/core/stack/load/unread_files.ts";
-import type { Provide, Provider } from "../../src/features/stacks/read/client/providers.ts";
-import { NoProjectError } from "../../src/features/stacks/read/client/find_compose.ts";
-import { readNames } from "../../src/features/stacks/read/client/read_names.ts";
-import { stackFilter } from "../../src/features/stacks/client/stack_filter.ts";
-import { unknownService } from "../../src/features/stacks/deploy/model/request.ts";
-import { stackService } from "../../src/model/stacks/compose_labels.ts";
-import { isOneOff } from "../../src/model/services/one_off.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { ApiService } from "@/src/client/api_types.ts";
+import { filtersText } from "@/src/client/query.ts";
+import type { Lookup } from "@/src/core/stack/variables/interpolate.ts";
+import { checkStackName } from "@/src/core/stack/naming.ts";
+import type { StackFile } from "@/src/core/stack/stack_file.ts";
+import { neededServices, NO_NEEDS } from "@/src/core/stack/load/unread_files.ts";
+import type { Provide, Provider } from "@/src/features/stacks/read/client/providers.ts";
+import { NoProjectError } from "@/src/features/stacks/read/client/find_compose.ts";
+import { readNames } from "@/src/features/stacks/read/client/read_names.ts";
+import { stackFilter } from "@/src/features/stacks/client/stack_filter.ts";
+import { unknownService } from "@/src/features/stacks/deploy/model/request.ts";
+import { stackService } from "@/src/model/stacks/compose_labels.ts";
+import { isOneOff } from "@/src/model/services/one_off.ts";
 import { oldContainers } from "../project/compose_project.ts";
 import { composeFlags } from "../project/project_flags.ts";
 import { readTakeover } from "../project/takeover_record.ts";
@@ -65,7 +65,7 @@ async function read(
     providers.push(provider);
     return Promise.resolve({});
   };
-  const { readCompose } = await import("../../src/features/stacks/read/client/read_compose.ts");
+  const { readCompose } = await import("@/src/features/stacks/read/client/read_compose.ts");
   const { file, lookup, project, inactive = [] } = await readCompose(
     warns ? context : { ...context, warn: () => {} },
     { ...composeFlags(flags, keys), provide, ...(!needsFiles && { needs: NO_NEEDS }) },

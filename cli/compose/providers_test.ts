@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { composeCluster } from "../../tests/support/compose_cluster.ts";
+import { composeCluster } from "@/tests/support/compose_cluster.ts";
 
 const files = {
   "compose.yaml": `services:

@@ -1,23 +1,20 @@
-import { humanDuration } from "../../src/base/duration.ts";
-import { FleetError } from "../../src/base/errors.ts";
-import { projectLabels } from "../../src/model/stacks/compose_labels.ts";
-import { originalOf } from "../../src/model/services/one_off.ts";
-import { poorHealth } from "../../src/model/tasks/task_health.ts";
+import { humanDuration } from "@/src/base/duration.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { projectLabels } from "@/src/model/stacks/compose_labels.ts";
+import { originalOf } from "@/src/model/services/one_off.ts";
+import { poorHealth } from "@/src/model/tasks/task_health.ts";
 import { addFormatFlags } from "../list_flags.ts";
 import {
   readDockerConfig,
   textOf,
-} from "../../src/features/stacks/docker_config/client/docker_config.ts";
-import { renderList } from "../render/list.ts";
-import type { ListShape } from "../render/list.ts";
+} from "@/src/features/stacks/docker_config/client/docker_config.ts";
+import { type ListShape, renderList } from "../render/list.ts";
 import { ago, ellipsis, labelsText, shortId } from "../render/text.ts";
 import { choice } from "../spec/values.ts";
 import { fetchNodeNames } from "../tasks.ts";
 import { defineVerb } from "../verb.ts";
-import { listContainers, oneOffsOf, writtenImage } from "./containers.ts";
-import type { Container } from "./containers.ts";
-import { inspectRunning } from "./inspected.ts";
-import type { Inspected } from "./inspected.ts";
+import { type Container, listContainers, oneOffsOf, writtenImage } from "./containers.ts";
+import { type Inspected, inspectRunning } from "./inspected.ts";
 import { exposedOnly, portsText, publishersOf } from "./ports.ts";
 import { openProject } from "./project.ts";
 import { show } from "../show.ts";

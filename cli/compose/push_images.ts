@@ -1,9 +1,9 @@
-import { FleetError, messageOf } from "../../src/base/errors.ts";
-import { ApiError } from "../../src/client/client.ts";
-import type { StackFile } from "../../src/core/stack/stack_file.ts";
-import { chooseBuilder } from "../../src/features/stacks/build/client/choose_builder.ts";
-import { pushByEngine } from "../../src/features/stacks/build/client/send_image.ts";
-import { taggedImage } from "../../src/model/images/tagged_image.ts";
+import { FleetError, messageOf } from "@/src/base/errors.ts";
+import { ApiError } from "@/src/client/client.ts";
+import type { StackFile } from "@/src/core/stack/stack_file.ts";
+import { chooseBuilder } from "@/src/features/stacks/build/client/choose_builder.ts";
+import { pushByEngine } from "@/src/features/stacks/build/client/send_image.ts";
+import { taggedImage } from "@/src/model/images/tagged_image.ts";
 import { EXIT } from "../exit_codes.ts";
 import { registryAuth } from "../registry_auth.ts";
 import type { VerbContext } from "../verb.ts";

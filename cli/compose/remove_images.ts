@@ -1,14 +1,14 @@
 /** `down --rmi`: removes a project's images from the connected engine, and its builds from the cluster. */
-import { FleetError } from "../../src/base/errors.ts";
-import { ApiError, ignoreMissing } from "../../src/client/client.ts";
-import { builtImage, localImage, runsBuiltImage } from "../../src/core/stack/naming.ts";
-import { heldName } from "../../src/features/images/model/engine_copy.ts";
-import type { ListedImage } from "../../src/features/images/model/image.ts";
-import { engineImage } from "../../src/features/stacks/build/client/existing_image.ts";
-import { copyOf } from "../../src/model/images/cluster_image.ts";
-import { stackService } from "../../src/model/stacks/compose_labels.ts";
-import { isImageReference } from "../../src/model/images/image_reference.ts";
-import { taggedImage } from "../../src/model/images/tagged_image.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { ApiError, ignoreMissing } from "@/src/client/client.ts";
+import { builtImage, localImage, runsBuiltImage } from "@/src/core/stack/naming.ts";
+import { heldName } from "@/src/features/images/model/engine_copy.ts";
+import type { ListedImage } from "@/src/features/images/model/image.ts";
+import { engineImage } from "@/src/features/stacks/build/client/existing_image.ts";
+import { copyOf } from "@/src/model/images/cluster_image.ts";
+import { stackService } from "@/src/model/stacks/compose_labels.ts";
+import { isImageReference } from "@/src/model/images/image_reference.ts";
+import { taggedImage } from "@/src/model/images/tagged_image.ts";
 import type { VerbContext } from "../verb.ts";
 import type { Project } from "./project.ts";
 

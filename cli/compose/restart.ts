@@ -4,7 +4,7 @@ import { addTimeoutFlag, asCompose, saying } from "./lifecycle.ts";
 import { openProject, projectFlags } from "./project.ts";
 import { listContainers } from "./containers.ts";
 import { editedFiles, operate } from "../jobs/operate.ts";
-import { isJobMode, modeOf } from "../../src/model/services/service.ts";
+import { isJobMode, modeOf } from "@/src/model/services/service.ts";
 import { untilServed } from "../project/addresses.ts";
 
 export const verb = defineVerb({

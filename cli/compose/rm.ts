@@ -1,4 +1,4 @@
-import { isStopped } from "../../src/model/services/stopped.ts";
+import { isStopped } from "@/src/model/services/stopped.ts";
 import { confirm } from "../confirm.ts";
 import { removeServices } from "../project/remove_services.ts";
 import { defineVerb } from "../verb.ts";

@@ -1,15 +1,16 @@
-import { FleetError, messageOf } from "../../src/base/errors.ts";
-import { builtImage } from "../../src/core/stack/naming.ts";
-import type { StackFile } from "../../src/core/stack/stack_file.ts";
-import { buildImages } from "../../src/features/stacks/build/client/build.ts";
-import { stackPath } from "../../src/features/stacks/deploy/client/deployments.ts";
-import { readCompose } from "../../src/features/stacks/read/client/read_compose.ts";
-import { readUncheckedInput } from "../../src/features/stacks/read/client/stack_input.ts";
-import type { StackInput } from "../../src/features/stacks/read/client/stack_input.ts";
-import type { RunRequest } from "../../src/features/stacks/one_offs/model/one_off.ts";
-import { unknownService } from "../../src/features/stacks/deploy/model/request.ts";
-import type { DeployRequest } from "../../src/features/stacks/deploy/model/request.ts";
-import { taggedImage } from "../../src/model/images/tagged_image.ts";
+import { FleetError, messageOf } from "@/src/base/errors.ts";
+import { builtImage } from "@/src/core/stack/naming.ts";
+import type { StackFile } from "@/src/core/stack/stack_file.ts";
+import { buildImages } from "@/src/features/stacks/build/client/build.ts";
+import { stackPath } from "@/src/features/stacks/deploy/client/deployments.ts";
+import { readCompose } from "@/src/features/stacks/read/client/read_compose.ts";
+import {
+  readUncheckedInput,
+  type StackInput,
+} from "@/src/features/stacks/read/client/stack_input.ts";
+import type { RunRequest } from "@/src/features/stacks/one_offs/model/one_off.ts";
+import { type DeployRequest, unknownService } from "@/src/features/stacks/deploy/model/request.ts";
+import { taggedImage } from "@/src/model/images/tagged_image.ts";
 import type { FlagsOf, FleetCommand } from "../fleet_command.ts";
 import { checkManagersReadFiles } from "../manager_floor.ts";
 import { composeFlags } from "../project/project_flags.ts";
@@ -21,19 +22,24 @@ import { ACCEPT_DATA, START_EMPTY, submitter } from "../stack/lost_data.ts";
 import {
   readDockerConfig,
   textOf,
-} from "../../src/features/stacks/docker_config/client/docker_config.ts";
-import { withMeaningCheck } from "../../src/features/stacks/deploy/client/meaning_check.ts";
+} from "@/src/features/stacks/docker_config/client/docker_config.ts";
+import { withMeaningCheck } from "@/src/features/stacks/deploy/client/meaning_check.ts";
 import { thisMachine } from "../stack/machine.ts";
 import { managersStack } from "../stack/stack_details.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
 import { warningOnce } from "../warning_once.ts";
-import { isQuiet, projectFlags, projectInCluster, withDependencies } from "./project.ts";
-import type { Project } from "./project.ts";
+import {
+  isQuiet,
+  type Project,
+  projectFlags,
+  projectInCluster,
+  withDependencies,
+} from "./project.ts";
 import { folderTargets, folderWarner, withFolderAdvice } from "./run_folders.ts";
 import { overrideText } from "./run_override.ts";
 import { followRun, sizeOf } from "./run_streams.ts";
 import { wantsTerminal } from "./terminal.ts";
-import type { BuildFlags } from "../../src/features/stacks/build/client/build_context.ts";
+import type { BuildFlags } from "@/src/features/stacks/build/client/build_context.ts";
 import { startServices } from "./lifecycle.ts";
 import { EXIT } from "../exit_codes.ts";
 

@@ -1,7 +1,7 @@
 /** The folders of `run --volume`, with which an app's instructions make and restore backups. */
-import { FleetError, messageOf } from "../../src/base/errors.ts";
-import { mountsOf, pathOf } from "../../src/core/stack/convert/unnamed_volumes.ts";
-import { cleanPath } from "../../src/model/data/task_data.ts";
+import { FleetError, messageOf } from "@/src/base/errors.ts";
+import { mountsOf, pathOf } from "@/src/core/stack/convert/unnamed_volumes.ts";
+import { cleanPath } from "@/src/model/data/task_data.ts";
 import { getService } from "../service/shared.ts";
 import { fetchNames } from "../tasks.ts";
 import type { VerbContext } from "../verb.ts";

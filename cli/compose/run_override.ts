@@ -1,10 +1,10 @@
 /** Writes the flags of `fleet compose run` as a compose file, so that they mean what its keys mean. */
-import { FleetError } from "../../src/base/errors.ts";
-import { defined } from "../../src/base/records.ts";
-import type { ComposeText } from "../../src/core/stack/load/load.ts";
-import { absolutePath } from "../../src/core/stack/paths.ts";
-import type { UnparsedProject } from "../../src/features/stacks/read/client/find_compose.ts";
-import { FLAG_VOLUME_LABEL } from "../../src/model/services/one_off.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { defined } from "@/src/base/records.ts";
+import type { ComposeText } from "@/src/core/stack/load/load.ts";
+import { absolutePath } from "@/src/core/stack/paths.ts";
+import type { UnparsedProject } from "@/src/features/stacks/read/client/find_compose.ts";
+import { FLAG_VOLUME_LABEL } from "@/src/model/services/one_off.ts";
 import type { CliEnvironment } from "../environment.ts";
 
 export interface Overrides {

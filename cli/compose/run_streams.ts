@@ -1,13 +1,13 @@
 /** Joins this process's terminal or pipes with a one-off container, through its manager. */
-import { chunksOf, close, writeAll } from "../../src/base/duplex.ts";
-import { frame, readLogFrames } from "../../src/base/log_frames.ts";
-import type { UpgradedConnection } from "../../src/client/http_upgrade.ts";
-import { FRAME } from "../../src/features/stacks/one_offs/model/one_off.ts";
-import type {
-  ClientMessage,
-  ManagerMessage,
-  RunEnd,
-} from "../../src/features/stacks/one_offs/model/one_off.ts";
+import { chunksOf, close, writeAll } from "@/src/base/duplex.ts";
+import { frame, readLogFrames } from "@/src/base/log_frames.ts";
+import type { UpgradedConnection } from "@/src/client/http_upgrade.ts";
+import {
+  type ClientMessage,
+  FRAME,
+  type ManagerMessage,
+  type RunEnd,
+} from "@/src/features/stacks/one_offs/model/one_off.ts";
 import type { CliEnvironment } from "../environment.ts";
 import type { VerbContext } from "../verb.ts";
 

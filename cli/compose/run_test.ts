@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { isStopped } from "../../src/model/services/stopped.ts";
-import { composeCluster } from "../../tests/support/compose_cluster.ts";
+import { isStopped } from "@/src/model/services/stopped.ts";
+import { composeCluster } from "@/tests/support/compose_cluster.ts";
 import { refusal } from "../testing/fake_agent.ts";
 
 const files = {

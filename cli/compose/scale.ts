@@ -1,4 +1,4 @@
-import { FleetError, messageOf } from "../../src/base/errors.ts";
+import { FleetError, messageOf } from "@/src/base/errors.ts";
 import { parseScale } from "../project/up.ts";
 import { defineVerb } from "../verb.ts";
 import { verb as up } from "./up.ts";

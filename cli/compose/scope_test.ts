@@ -1,14 +1,14 @@
 /** A command touches only the services that it names, and returns when its work is done. */
 import assert from "node:assert/strict";
-import { mountsOf } from "../../src/core/stack/convert/unnamed_volumes.ts";
-import { isOptional } from "../../src/model/services/dependencies.ts";
-import { isStopped } from "../../src/model/services/stopped.ts";
-import { CliCluster } from "../../tests/support/cli_cluster.ts";
-import { composeCluster, logAnswer } from "../../tests/support/compose_cluster.ts";
+import { mountsOf } from "@/src/core/stack/convert/unnamed_volumes.ts";
+import { isOptional } from "@/src/model/services/dependencies.ts";
+import { isStopped } from "@/src/model/services/stopped.ts";
+import { CliCluster } from "@/tests/support/cli_cluster.ts";
+import { composeCluster, logAnswer } from "@/tests/support/compose_cluster.ts";
 import { runCli } from "../main.ts";
 import { refusal } from "../testing/fake_agent.ts";
 import { FakeEnvironment } from "../testing/fake_environment.ts";
-import { makeTask } from "../../tests/support/make_task.ts";
+import { makeTask } from "@/tests/support/make_task.ts";
 
 const SHOP = `services:
   db: {image: x}

@@ -1,4 +1,4 @@
-import { FleetError } from "../../src/base/errors.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import { defineVerb } from "../verb.ts";
 import { startServices } from "./lifecycle.ts";
 import { openProject, projectFlags, withDependencies } from "./project.ts";

@@ -1,19 +1,17 @@
-import { kindOf } from "../../src/base/errors.ts";
-import type { ApiClient } from "../../src/client/client.ts";
+import { kindOf } from "@/src/base/errors.ts";
+import type { ApiClient } from "@/src/client/client.ts";
 import {
   readDockerConfig,
   textOf,
-} from "../../src/features/stacks/docker_config/client/docker_config.ts";
+} from "@/src/features/stacks/docker_config/client/docker_config.ts";
 import { interruptible } from "../interruptible.ts";
 import { renderList } from "../render/list.ts";
 import { bytesText, shortId } from "../render/text.ts";
 import { defineVerb } from "../verb.ts";
-import type { Container } from "./containers.ts";
-import { isRunning } from "./containers.ts";
+import { type Container, isRunning } from "./containers.ts";
 import { openProject } from "./project.ts";
 import { watch } from "./watch.ts";
-import { memoryOf } from "../../src/model/containers/container_stats.ts";
-import type { ContainerStats } from "../../src/model/containers/container_stats.ts";
+import { type ContainerStats, memoryOf } from "@/src/model/containers/container_stats.ts";
 import { show } from "../show.ts";
 
 const SHAPE = {

@@ -1,14 +1,14 @@
-import type { ApiService } from "../../src/client/api_types.ts";
-import { filtersText } from "../../src/client/query.ts";
-import { stackFilter } from "../../src/features/stacks/client/stack_filter.ts";
-import type { Deployment } from "../../src/features/stacks/model/stack.ts";
+import type { ApiService } from "@/src/client/api_types.ts";
+import { filtersText } from "@/src/client/query.ts";
+import { stackFilter } from "@/src/features/stacks/client/stack_filter.ts";
+import type { Deployment } from "@/src/features/stacks/model/stack.ts";
 import { EXIT } from "../exit_codes.ts";
 import { followDeployment } from "../stack/follow.ts";
 import type { VerbContext } from "../verb.ts";
 import { isOwner, untilMembersFollow } from "./members.ts";
 import { goesOn, leavable } from "../jobs/follow.ts";
 import { linesOf, verdictsOn } from "../jobs/readiness.ts";
-import type { Verdict } from "../../src/features/stacks/operations/model/operation.ts";
+import type { Verdict } from "@/src/features/stacks/operations/model/operation.ts";
 
 /**
  * Follows a deployment as long as Docker Compose would. The leader gives a container that crashes or

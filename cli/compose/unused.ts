@@ -1,9 +1,9 @@
 /** `--all-resources`: the networks and volumes that the file declares, and no service uses. */
-import { networkRequest } from "../../src/core/stack/convert/desired.ts";
-import { nameOf, STACK_LABEL } from "../../src/core/stack/naming.ts";
-import { networkUses } from "../../src/core/stack/convert/convert_networks.ts";
-import type { StackFile } from "../../src/core/stack/stack_file.ts";
-import type { ListedVolume } from "../../src/features/volumes/inventory/model/volume_list.ts";
+import { networkRequest } from "@/src/core/stack/convert/desired.ts";
+import { nameOf, STACK_LABEL } from "@/src/core/stack/naming.ts";
+import { networkUses } from "@/src/core/stack/convert/convert_networks.ts";
+import type { StackFile } from "@/src/core/stack/stack_file.ts";
+import type { ListedVolume } from "@/src/features/volumes/inventory/model/volume_list.ts";
 import type { VerbContext } from "../verb.ts";
 import type { Project } from "./project.ts";
 

@@ -1,11 +1,11 @@
-import { FleetError } from "../../src/base/errors.ts";
-import { builtImage, localImage } from "../../src/core/stack/naming.ts";
-import { storedImage } from "../../src/features/stacks/build/client/stored_image.ts";
-import type { BuildFlags } from "../../src/features/stacks/build/client/build_context.ts";
-import { engineImage } from "../../src/features/stacks/build/client/existing_image.ts";
-import { ownBuild } from "../../src/features/stacks/build/client/own_build.ts";
-import { unknownService } from "../../src/features/stacks/deploy/model/request.ts";
-import { taggedImage } from "../../src/model/images/tagged_image.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { builtImage, localImage } from "@/src/core/stack/naming.ts";
+import { storedImage } from "@/src/features/stacks/build/client/stored_image.ts";
+import type { BuildFlags } from "@/src/features/stacks/build/client/build_context.ts";
+import { engineImage } from "@/src/features/stacks/build/client/existing_image.ts";
+import { ownBuild } from "@/src/features/stacks/build/client/own_build.ts";
+import { unknownService } from "@/src/features/stacks/deploy/model/request.ts";
+import { taggedImage } from "@/src/model/images/tagged_image.ts";
 import { EXIT } from "../exit_codes.ts";
 import type { FlagsOf, FleetCommand } from "../fleet_command.ts";
 import { addUpFlags, up } from "../project/up.ts";
@@ -13,14 +13,13 @@ import { putService } from "../service/shared.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
 import { Attachment } from "./attachment.ts";
 import { addTimeoutFlag, checkTimeout, startServices } from "./lifecycle.ts";
-import { findProject, isQuiet, projectFlags, withDependencies } from "./project.ts";
-import type { Project } from "./project.ts";
+import { findProject, isQuiet, type Project, projectFlags, withDependencies } from "./project.ts";
 import { untilStarted } from "./until_started.ts";
 import { createUnused } from "./unused.ts";
 import { linesOf, verdictsOn } from "../jobs/readiness.ts";
 import { containersOf, graceMs } from "./containers.ts";
-import { isOnlyCreated } from "../../src/model/containers/kept_containers.ts";
-import { DEFAULT_TIMEOUT_MS } from "../../src/features/stacks/model/stack.ts";
+import { isOnlyCreated } from "@/src/model/containers/kept_containers.ts";
+import { DEFAULT_TIMEOUT_MS } from "@/src/features/stacks/model/stack.ts";
 
 export type Flags = FlagsOf<typeof define>;
 

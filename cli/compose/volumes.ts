@@ -1,9 +1,8 @@
-import { mountsOf } from "../../src/core/stack/convert/unnamed_volumes.ts";
-import type { ListedVolume } from "../../src/features/volumes/inventory/model/volume_list.ts";
-import { nameOf } from "../../src/core/stack/naming.ts";
+import { mountsOf } from "@/src/core/stack/convert/unnamed_volumes.ts";
+import type { ListedVolume } from "@/src/features/volumes/inventory/model/volume_list.ts";
+import { nameOf } from "@/src/core/stack/naming.ts";
 import { addFormatFlags } from "../list_flags.ts";
-import { renderList } from "../render/list.ts";
-import type { ListShape } from "../render/list.ts";
+import { type ListShape, renderList } from "../render/list.ts";
 import { defineVerb } from "../verb.ts";
 import { openProject } from "./project.ts";
 import { show } from "../show.ts";

@@ -1,9 +1,8 @@
-import { FleetError } from "../../src/base/errors.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import { EXIT } from "../exit_codes.ts";
 import { defineVerb } from "../verb.ts";
 import { verb as down } from "./down.ts";
-import { Exits } from "./exits.ts";
-import type { Exit } from "./exits.ts";
+import { type Exit, Exits } from "./exits.ts";
 import { openProject, projectFlags } from "./project.ts";
 import { haveEnded, watch } from "./watch.ts";
 

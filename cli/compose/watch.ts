@@ -1,16 +1,15 @@
 /** Waits for a project's containers by looking at them after each change. */
-import type { ApiService, ApiTask } from "../../src/client/api_types.ts";
-import { filtersText } from "../../src/client/query.ts";
-import { stackFilter } from "../../src/features/stacks/client/stack_filter.ts";
-import { replicasOf } from "../../src/model/services/service.ts";
-import { isTerminal } from "../../src/model/tasks/task_state.ts";
+import type { ApiService, ApiTask } from "@/src/client/api_types.ts";
+import { filtersText } from "@/src/client/query.ts";
+import { stackFilter } from "@/src/features/stacks/client/stack_filter.ts";
+import { replicasOf } from "@/src/model/services/service.ts";
+import { isTerminal } from "@/src/model/tasks/task_state.ts";
 import { patiently } from "../patiently.ts";
 import type { VerbContext } from "../verb.ts";
-import { containersOf, tasksOf } from "./containers.ts";
-import type { Container } from "./containers.ts";
+import { type Container, containersOf, tasksOf } from "./containers.ts";
 import type { Project, ProjectService } from "./project.ts";
 import { StackChanges } from "./stack_changes.ts";
-import { isOnlyCreated } from "../../src/model/containers/kept_containers.ts";
+import { isOnlyCreated } from "@/src/model/containers/kept_containers.ts";
 
 const PATIENCE = { maxFailures: 120, pauseMs: 500 };
 /** A look that takes longer is followed by a pause, so that a large stack keeps no manager busy. */

@@ -1,6 +1,6 @@
-import { FleetError } from "../../src/base/errors.ts";
-import { absolutePath } from "../../src/core/stack/paths.ts";
-import { DEFAULT_SOCKET, parseHost, sshDestination } from "../../src/client/client.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { absolutePath } from "@/src/core/stack/paths.ts";
+import { DEFAULT_SOCKET, parseHost, sshDestination } from "@/src/client/client.ts";
 import { defineVerb } from "../verb.ts";
 import { checkContextName, readContexts, writeContexts } from "./store.ts";
 

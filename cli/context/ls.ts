@@ -1,6 +1,5 @@
-import { DEFAULT_HOST } from "../../src/client/client.ts";
-import { renderList } from "../render/list.ts";
-import type { ListShape } from "../render/list.ts";
+import { DEFAULT_HOST } from "@/src/client/client.ts";
+import { type ListShape, renderList } from "../render/list.ts";
 import { defineVerb } from "../verb.ts";
 import { DEFAULT_CONTEXT, readContexts } from "./store.ts";
 import { show } from "../show.ts";

@@ -1,4 +1,4 @@
-import { FleetError } from "../../src/base/errors.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import { forEachReference } from "../several.ts";
 import { defineVerb } from "../verb.ts";
 import { checkContextName, findContext, readContexts, writeContexts } from "./store.ts";

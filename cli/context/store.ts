@@ -1,4 +1,4 @@
-import { FleetError, kindOf, messageOf } from "../../src/base/errors.ts";
+import { FleetError, kindOf, messageOf } from "@/src/base/errors.ts";
 import type { CliEnvironment } from "../environment.ts";
 
 /** A named cluster. */

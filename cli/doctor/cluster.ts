@@ -1,19 +1,17 @@
 /** Gets the cluster's list of problems, with fresh probes, from a manager that has a leader. */
-import { messageOf } from "../../src/base/errors.ts";
-import type { ApiNode } from "../../src/client/api_types.ts";
-import { ApiError } from "../../src/client/client.ts";
-import type { ApiClient } from "../../src/client/client.ts";
-import { hostname } from "../../src/client/nodes.ts";
-import { checkMachines } from "../../src/features/checkups/model/check_machines.ts";
-import { withFreshChecks } from "../../src/features/checkups/model/checkup.ts";
-import { trouble, uncheckedFirewall } from "../../src/features/checkups/model/kinds.ts";
-import type { ClusterStatus } from "../../src/features/stacks/status/model/app_status.ts";
-import { survivorsText } from "../../src/features/stacks/status/model/words.ts";
-import type { FirewallFindings } from "../../src/model/ports/guarded_port.ts";
-import type { Check, ProblemList } from "../../src/model/problem.ts";
+import { messageOf } from "@/src/base/errors.ts";
+import type { ApiNode } from "@/src/client/api_types.ts";
+import { type ApiClient, ApiError } from "@/src/client/client.ts";
+import { hostname } from "@/src/client/nodes.ts";
+import { checkMachines } from "@/src/features/checkups/model/check_machines.ts";
+import { withFreshChecks } from "@/src/features/checkups/model/checkup.ts";
+import { trouble, uncheckedFirewall } from "@/src/features/checkups/model/kinds.ts";
+import type { ClusterStatus } from "@/src/features/stacks/status/model/app_status.ts";
+import { survivorsText } from "@/src/features/stacks/status/model/words.ts";
+import type { FirewallFindings } from "@/src/model/ports/guarded_port.ts";
+import type { Check, ProblemList } from "@/src/model/problem.ts";
 import type { VerbContext } from "../verb.ts";
-import { findingOf, ok, warning } from "./findings.ts";
-import type { Finding } from "./findings.ts";
+import { type Finding, findingOf, ok, warning } from "./findings.ts";
 import { proberOf } from "./prober.ts";
 
 interface Cluster {

@@ -1,25 +1,24 @@
-import { parseHostPort } from "../../src/base/addresses.ts";
-import { jsonText } from "../../src/base/printable.ts";
-import { FleetError, messageOf } from "../../src/base/errors.ts";
-import type { ApiInfo, ApiNode, FleetInfo } from "../../src/client/api_types.ts";
-import { ConnectError } from "../../src/client/client.ts";
+import { parseHostPort } from "@/src/base/addresses.ts";
+import { jsonText } from "@/src/base/printable.ts";
+import { FleetError, messageOf } from "@/src/base/errors.ts";
+import type { ApiInfo, ApiNode, FleetInfo } from "@/src/client/api_types.ts";
+import { ConnectError } from "@/src/client/client.ts";
 import { EXIT } from "../exit_codes.ts";
 import { settledNodes } from "../node/settled.ts";
 import { choice } from "../spec/values.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
 import { appFindings, appVerdicts, clusterFindings, NO_LIST, ownFindings } from "./cluster.ts";
-import { findingOf, findingsText, note, trouble, warning } from "./findings.ts";
-import type { Finding } from "./findings.ts";
+import { type Finding, findingOf, findingsText, note, trouble, warning } from "./findings.ts";
 import { frozenNodes, infoUnlessFrozen } from "./frozen.ts";
 import { doctorIngress } from "./ingress.ts";
 import { managerContact } from "./worker.ts";
 import {
+  type ManagerCounts,
   quorumCheck,
   stepWithoutQuorum,
   WITHOUT_STATE,
-} from "../../src/model/cluster/tolerance.ts";
-import type { ManagerCounts } from "../../src/model/cluster/tolerance.ts";
-import { hostname } from "../../src/client/nodes.ts";
+} from "@/src/model/cluster/tolerance.ts";
+import { hostname } from "@/src/client/nodes.ts";
 import { screenWidth, showLines } from "../show.ts";
 import { doctorScreen } from "./screen.ts";
 import { unreached } from "./unreached.ts";

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
-import { ENGINE_RULES } from "../../src/model/networks/network_problem.ts";
-import type { Health } from "../../src/model/nodes/node_health.ts";
+import { ENGINE_RULES } from "@/src/model/networks/network_problem.ts";
+import type { Health } from "@/src/model/nodes/node_health.ts";
 import { FakeAgent } from "../testing/fake_agent.ts";
 import { runFleet } from "../testing/fake_environment.ts";
 import { answerFixture, SELF } from "../testing/fixture.ts";
 import { answerMore } from "../testing/more_fixture.ts";
-import { examine } from "../../src/features/checkups/model/node_checks.ts";
+import { examine } from "@/src/features/checkups/model/node_checks.ts";
 import { findingOf, findingsText } from "./findings.ts";
 
 const NOW = Date.UTC(2026, 10, 20);

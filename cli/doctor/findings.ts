@@ -1,5 +1,5 @@
 /** The lines that `fleet doctor` prints, which are also its JSON. */
-import type { Check } from "../../src/model/problem.ts";
+import type { Check } from "@/src/model/problem.ts";
 
 /** The result of one check. */
 export interface Finding {

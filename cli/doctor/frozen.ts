@@ -1,13 +1,12 @@
 /** Keeps the doctor from waiting for a frozen engine or agent, and tells the two apart. */
-import { ENGINE_GONE } from "../../src/base/fault_kinds.ts";
-import type { ApiInfo } from "../../src/client/api_types.ts";
-import { callMachine } from "../../src/client/call_machine.ts";
-import type { ApiClient } from "../../src/client/client.ts";
-import { MACHINE_CALLS } from "../../src/model/calls/kernel_calls.ts";
-import { frozenEngine } from "../../src/features/checkups/model/node_checks.ts";
-import type { ProblemList } from "../../src/model/problem.ts";
-import { findingOf, trouble } from "./findings.ts";
-import type { Finding } from "./findings.ts";
+import { ENGINE_GONE } from "@/src/base/fault_kinds.ts";
+import type { ApiInfo } from "@/src/client/api_types.ts";
+import { callMachine } from "@/src/client/call_machine.ts";
+import type { ApiClient } from "@/src/client/client.ts";
+import { MACHINE_CALLS } from "@/src/model/calls/kernel_calls.ts";
+import { frozenEngine } from "@/src/features/checkups/model/node_checks.ts";
+import type { ProblemList } from "@/src/model/problem.ts";
+import { type Finding, findingOf, trouble } from "./findings.ts";
 
 /** If `/info` takes longer, the agent is asked about its engine. */
 const SUSPECT_MS = 2_000;

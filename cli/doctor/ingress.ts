@@ -1,8 +1,8 @@
-import { jsonText } from "../../src/base/printable.ts";
+import { jsonText } from "@/src/base/printable.ts";
 import { EXIT } from "../exit_codes.ts";
 import { settledNodes } from "../node/settled.ts";
 import type { VerbContext } from "../verb.ts";
-import { spanText } from "../../src/model/ports/port_ranges.ts";
+import { spanText } from "@/src/model/ports/port_ranges.ts";
 import type { Output } from "../render/table.ts";
 import { show } from "../show.ts";
 

@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
-import { matrix, reasons } from "./ingress.ts";
-import type { Report } from "./ingress.ts";
+import { matrix, reasons, type Report } from "./ingress.ts";
 import { plainText } from "../render/table.ts";
 
 Deno.test("doctor ingress: only tested ports are ok or FAILED, and idle ports have a reason", () => {

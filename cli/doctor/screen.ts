@@ -14,13 +14,11 @@ import {
   stepText,
   visitorsText,
   worstStateFirst,
-} from "../../src/model/app_words.ts";
-import type { AppVerdict, NextStep, Tone } from "../../src/model/app_verdict.ts";
-import type { Problem, ProblemList } from "../../src/model/problem.ts";
-import { wrapped, wrappedAdvice } from "../render/lines.ts";
-import type { Line } from "../render/lines.ts";
-import { summaryOf, worstFirst } from "./findings.ts";
-import type { Finding } from "./findings.ts";
+} from "@/src/model/app_words.ts";
+import type { AppVerdict, NextStep, Tone } from "@/src/model/app_verdict.ts";
+import type { Problem, ProblemList } from "@/src/model/problem.ts";
+import { type Line, wrapped, wrappedAdvice } from "../render/lines.ts";
+import { type Finding, summaryOf, worstFirst } from "./findings.ts";
 
 const INDENT = "  ";
 const TONES = { error: "bad", warning: "busy", ok: "idle" } as const;

@@ -1,7 +1,5 @@
-import { isPermission } from "../../src/client/client.ts";
-import type { ConnectError } from "../../src/client/client.ts";
-import { trouble } from "./findings.ts";
-import type { Finding } from "./findings.ts";
+import { type ConnectError, isPermission } from "@/src/client/client.ts";
+import { type Finding, trouble } from "./findings.ts";
 
 /** The finding for an agent that gave no answer. */
 export function unreached(host: string, error: ConnectError): Finding {

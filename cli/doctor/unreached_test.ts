@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { ConnectError } from "../../src/client/client.ts";
+import { ConnectError } from "@/src/client/client.ts";
 import { findingsText } from "./findings.ts";
 import { unreached } from "./unreached.ts";
 

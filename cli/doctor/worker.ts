@@ -1,10 +1,9 @@
-import { messageOf } from "../../src/base/errors.ts";
-import { callMachine } from "../../src/client/call_machine.ts";
-import type { ApiClient } from "../../src/client/client.ts";
-import { MACHINE_CALLS } from "../../src/model/calls/kernel_calls.ts";
-import type { Health } from "../../src/model/nodes/node_health.ts";
-import { ok, trouble, warning } from "./findings.ts";
-import type { Finding } from "./findings.ts";
+import { messageOf } from "@/src/base/errors.ts";
+import { callMachine } from "@/src/client/call_machine.ts";
+import type { ApiClient } from "@/src/client/client.ts";
+import { MACHINE_CALLS } from "@/src/model/calls/kernel_calls.ts";
+import type { Health } from "@/src/model/nodes/node_health.ts";
+import { type Finding, ok, trouble, warning } from "./findings.ts";
 
 /** Checks from a worker's side that it reaches the managers at `addresses`, and has a session. */
 export async function managerContact(

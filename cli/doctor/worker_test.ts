@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import type { ApiClient } from "../../src/client/client.ts";
-import type { Health } from "../../src/model/nodes/node_health.ts";
+import type { ApiClient } from "@/src/client/client.ts";
+import type { Health } from "@/src/model/nodes/node_health.ts";
 import { managerContact } from "./worker.ts";
 
 Deno.test("a worker without a session gets advice on clocks only if its agent suspects one", async () => {

@@ -1,5 +1,5 @@
-import { FleetError } from "../../src/base/errors.ts";
-import { segment } from "../../src/client/query.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { segment } from "@/src/client/query.ts";
 import { readText } from "../read_text.ts";
 import { defineVerb } from "../verb.ts";
 

@@ -1,9 +1,8 @@
-import type { ListedDomain } from "../../src/features/domains/model/listed_domain.ts";
+import type { ListedDomain } from "@/src/features/domains/model/listed_domain.ts";
 import { addFormatFlags } from "../list_flags.ts";
-import { renderList } from "../render/list.ts";
-import type { ListShape } from "../render/list.ts";
+import { type ListShape, renderList } from "../render/list.ts";
 import { defineVerb } from "../verb.ts";
-import { openTo } from "../../src/features/domains/model/open_to.ts";
+import { openTo } from "@/src/features/domains/model/open_to.ts";
 import { show } from "../show.ts";
 
 const SHAPE: ListShape = {

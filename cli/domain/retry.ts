@@ -1,4 +1,4 @@
-import { segment } from "../../src/client/query.ts";
+import { segment } from "@/src/client/query.ts";
 import { forEachReference } from "../several.ts";
 import { defineVerb } from "../verb.ts";
 

@@ -1,24 +1,23 @@
-import type { ApiService, ApiTask } from "../../src/client/api_types.ts";
-import { ApiError } from "../../src/client/client.ts";
-import type { ApiClient } from "../../src/client/client.ts";
-import { FleetError } from "../../src/base/errors.ts";
-import { STACK_LABEL } from "../../src/core/stack/naming.ts";
+import type { ApiService, ApiTask } from "@/src/client/api_types.ts";
+import { type ApiClient, ApiError } from "@/src/client/client.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { STACK_LABEL } from "@/src/core/stack/naming.ts";
 import { naturalCompare } from "../render/natural_sort.ts";
 import { folderApp } from "./folder_app.ts";
-import { filtersText, segment } from "../../src/client/query.ts";
+import { filtersText, segment } from "@/src/client/query.ts";
 import { Blocks } from "../render/blocks.ts";
-import { readLogFrames } from "../../src/base/log_frames.ts";
+import { readLogFrames } from "@/src/base/log_frames.ts";
 import { renderTasks } from "../render/tasks.ts";
 import { parseUint } from "../spec/values.ts";
 import { fetchNames } from "../tasks.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
 import { masked } from "./list.ts";
 import { chosenServices } from "./services.ts";
-import { portTexts } from "../../src/model/ports/port_texts.ts";
+import { portTexts } from "@/src/model/ports/port_texts.ts";
 import { addJsonFlag, printJson } from "../json_flag.ts";
-import { errorWithRestarts } from "../../src/model/tasks/task_restarts.ts";
+import { errorWithRestarts } from "@/src/model/tasks/task_restarts.ts";
 import { show } from "../show.ts";
-import { healthCheckLines } from "../../src/model/containers/output_lines.ts";
+import { healthCheckLines } from "@/src/model/containers/output_lines.ts";
 
 const DEFAULT_LINES = 20;
 /** Stands between the reports on the services of an app. */

@@ -1,24 +1,23 @@
 /** Under Docker Compose, a restart shows a service its edited files. So it renews their copies. */
-import { messageOf } from "../../src/base/errors.ts";
-import type { ApiService } from "../../src/client/api_types.ts";
-import { stackPath } from "../../src/features/stacks/deploy/client/deployments.ts";
-import { readStackInput } from "../../src/features/stacks/read/client/stack_input.ts";
-import type { FilesAnswer, ServiceFiles } from "../../src/features/stacks/deploy/model/request.ts";
+import { messageOf } from "@/src/base/errors.ts";
+import type { ApiService } from "@/src/client/api_types.ts";
+import { stackPath } from "@/src/features/stacks/deploy/client/deployments.ts";
+import { readStackInput } from "@/src/features/stacks/read/client/stack_input.ts";
+import type { FilesAnswer, ServiceFiles } from "@/src/features/stacks/deploy/model/request.ts";
 import {
   followsCompose,
   projectLabels,
   SERVICE_LABEL,
   stackService,
-} from "../../src/model/stacks/compose_labels.ts";
+} from "@/src/model/stacks/compose_labels.ts";
 import { copiedPaths } from "../service/copied_paths.ts";
-import { REPO_LABEL } from "../../src/model/stacks/repo_names.ts";
-import { composeFlags } from "../project/project_flags.ts";
-import type { ProjectFlags } from "../project/project_flags.ts";
+import { REPO_LABEL } from "@/src/model/stacks/repo_names.ts";
+import { composeFlags, type ProjectFlags } from "../project/project_flags.ts";
 import { thisMachine } from "../stack/machine.ts";
 import { managersStack } from "../stack/stack_details.ts";
 import type { VerbContext } from "../verb.ts";
-import { findCompose } from "../../src/features/stacks/read/client/find_compose.ts";
-import { FOLDERS_LABEL } from "../../src/model/containers/bind_settings.ts";
+import { findCompose } from "@/src/features/stacks/read/client/find_compose.ts";
+import { FOLDERS_LABEL } from "@/src/model/containers/bind_settings.ts";
 
 /**
  * Sends the edited files of the project in this folder, and returns the services' new references.

@@ -1,14 +1,14 @@
 import { deepStrictEqual, strictEqual, throws } from "node:assert/strict";
 import fc from "fast-check";
-import { globMatcher } from "../../src/base/glob.ts";
+import { globMatcher } from "@/src/base/glob.ts";
 import { masked } from "./list.ts";
 import { runCli } from "../main.ts";
 import { FakeAgent } from "../testing/fake_agent.ts";
 import { FakeEnvironment, runFleet } from "../testing/fake_environment.ts";
 import { answerFixture, TASKS } from "../testing/fixture.ts";
-import { restartedSpec, restartOrder } from "../../src/model/services/restart.ts";
-import { resumedSpec, stoppedSpec } from "../../src/model/services/stopped.ts";
-import { dependencyGroups } from "../../src/model/services/dependencies.ts";
+import { restartedSpec, restartOrder } from "@/src/model/services/restart.ts";
+import { resumedSpec, stoppedSpec } from "@/src/model/services/stopped.ts";
+import { dependencyGroups } from "@/src/model/services/dependencies.ts";
 
 Deno.test("a pattern matches like its regular expression, in bounded time", () => {
   const letters = fc.constantFrom("a", "b", ".", "*", "?");

@@ -1,4 +1,4 @@
-import { FleetError, messageOf } from "../../src/base/errors.ts";
+import { FleetError, messageOf } from "@/src/base/errors.ts";
 import type { VerbContext } from "../verb.ts";
 
 /**

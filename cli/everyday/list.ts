@@ -1,21 +1,19 @@
-import { isTerminal } from "../../src/model/tasks/task_state.ts";
-import type { ApiNode, ApiService, ApiTask } from "../../src/client/api_types.ts";
-import { ownNodeId } from "../../src/client/fleet_info.ts";
-import { globMatcher, isGlob } from "../../src/base/glob.ts";
-import { addListFlags } from "../list_flags.ts";
-import type { ListFlags } from "../list_flags.ts";
-import { filtersText } from "../../src/client/query.ts";
-import { renderList } from "../render/list.ts";
-import type { ListShape } from "../render/list.ts";
+import { isTerminal } from "@/src/model/tasks/task_state.ts";
+import type { ApiNode, ApiService, ApiTask } from "@/src/client/api_types.ts";
+import { ownNodeId } from "@/src/client/fleet_info.ts";
+import { globMatcher, isGlob } from "@/src/base/glob.ts";
+import { addListFlags, type ListFlags } from "../list_flags.ts";
+import { filtersText } from "@/src/client/query.ts";
+import { type ListShape, renderList } from "../render/list.ts";
 import { naturalCompare } from "../render/natural_sort.ts";
 import { imageText } from "../render/tasks.ts";
 import { ago, shortId, title } from "../render/text.ts";
 import { defineVerb } from "../verb.ts";
 import { fullName } from "./short_names.ts";
-import { poorHealth } from "../../src/model/tasks/task_health.ts";
-import { errorWithRestarts, shownState } from "../../src/model/tasks/task_restarts.ts";
-import { portTexts } from "../../src/model/ports/port_texts.ts";
-import { sharesOf } from "../../src/model/services/sharing.ts";
+import { poorHealth } from "@/src/model/tasks/task_health.ts";
+import { errorWithRestarts, shownState } from "@/src/model/tasks/task_restarts.ts";
+import { portTexts } from "@/src/model/ports/port_texts.ts";
+import { sharesOf } from "@/src/model/services/sharing.ts";
 import { show } from "../show.ts";
 
 const SHAPE = {

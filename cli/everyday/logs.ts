@@ -1,15 +1,14 @@
-import { FleetError } from "../../src/base/errors.ts";
-import { STACK_LABEL } from "../../src/core/stack/naming.ts";
-import type { ApiService } from "../../src/client/api_types.ts";
-import { segment } from "../../src/client/query.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { STACK_LABEL } from "@/src/core/stack/naming.ts";
+import type { ApiService } from "@/src/client/api_types.ts";
+import { segment } from "@/src/client/query.ts";
 import { EXIT } from "../exit_codes.ts";
 import { orDidYouMean } from "../nearest.ts";
-import { addLogFlags, findSource, printLog, sourceOf } from "../service/logs.ts";
-import type { LogSource } from "../service/logs.ts";
+import { addLogFlags, findSource, type LogSource, printLog, sourceOf } from "../service/logs.ts";
 import { errorLine } from "../several.ts";
 import { sinceText } from "../since.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
-import { stackService } from "../../src/model/stacks/compose_labels.ts";
+import { stackService } from "@/src/model/stacks/compose_labels.ts";
 import { fullName } from "./short_names.ts";
 import { folderApp } from "./folder_app.ts";
 

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { STACK_LABEL } from "../../src/core/stack/naming.ts";
+import { STACK_LABEL } from "@/src/core/stack/naming.ts";
 import { FakeAgent, refusal } from "../testing/fake_agent.ts";
 import { runFleet } from "../testing/fake_environment.ts";
 

@@ -1,21 +1,21 @@
-import { getNode } from "../../src/client/nodes.ts";
-import { filtersText } from "../../src/client/query.ts";
-import { stackFilter } from "../../src/features/stacks/client/stack_filter.ts";
+import { getNode } from "@/src/client/nodes.ts";
+import { filtersText } from "@/src/client/query.ts";
+import { stackFilter } from "@/src/features/stacks/client/stack_filter.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
 import { chosenServices } from "./services.ts";
-import { isStopped } from "../../src/model/services/stopped.ts";
+import { isStopped } from "@/src/model/services/stopped.ts";
 import { warningOnce } from "../warning_once.ts";
 import { listedVolumes } from "../node/left_data.ts";
 import { checkDataIsOn } from "./data_elsewhere.ts";
-import type { ApiService } from "../../src/client/api_types.ts";
-import { restartsWith } from "../../src/model/services/dependencies.ts";
-import { isJobMode, modeOf } from "../../src/model/services/service.ts";
-import { workingSchedule } from "../../src/model/services/schedule.ts";
-import { isSameStack } from "../../src/model/services/sharing_group.ts";
-import { STACK_LABEL } from "../../src/core/stack/naming.ts";
+import type { ApiService } from "@/src/client/api_types.ts";
+import { restartsWith } from "@/src/model/services/dependencies.ts";
+import { isJobMode, modeOf } from "@/src/model/services/service.ts";
+import { workingSchedule } from "@/src/model/services/schedule.ts";
+import { isSameStack } from "@/src/model/services/sharing_group.ts";
+import { STACK_LABEL } from "@/src/core/stack/naming.ts";
 import { editedFiles, operate } from "../jobs/operate.ts";
 import { ignoreInterrupt } from "../jobs/follow.ts";
-import { restartedSpec } from "../../src/model/services/restart.ts";
+import { restartedSpec } from "@/src/model/services/restart.ts";
 
 export const verb = defineVerb({
   define: (command) =>

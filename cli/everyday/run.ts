@@ -1,12 +1,16 @@
-import { FleetError } from "../../src/base/errors.ts";
-import { getNode } from "../../src/client/nodes.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { getNode } from "@/src/client/nodes.ts";
 import { defineCreate, verb as create } from "../service/create.ts";
 import type { CreateFlags } from "../spec/service_flags.ts";
 import type { Verb, VerbContext } from "../verb.ts";
-import { isContainersV, mountText, parseShortVolume } from "../spec/short_volume.ts";
-import type { ShortVolume } from "../spec/short_volume.ts";
-import { RELABEL_LABEL } from "../../src/model/containers/bind_settings.ts";
-import { absolutePath } from "../../src/core/stack/paths.ts";
+import {
+  isContainersV,
+  mountText,
+  parseShortVolume,
+  type ShortVolume,
+} from "../spec/short_volume.ts";
+import { RELABEL_LABEL } from "@/src/model/containers/bind_settings.ts";
+import { absolutePath } from "@/src/core/stack/paths.ts";
 
 type Flags = CreateFlags & {
   readonly rename?: string;

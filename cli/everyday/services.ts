@@ -1,7 +1,7 @@
-import { FleetError } from "../../src/base/errors.ts";
-import type { ApiService } from "../../src/client/api_types.ts";
-import { globMatcher, isGlob } from "../../src/base/glob.ts";
-import { STACK_LABEL } from "../../src/core/stack/naming.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { ApiService } from "@/src/client/api_types.ts";
+import { globMatcher, isGlob } from "@/src/base/glob.ts";
+import { STACK_LABEL } from "@/src/core/stack/naming.ts";
 import { orDidYouMean } from "../nearest.ts";
 import { naturalCompare } from "../render/natural_sort.ts";
 import type { VerbContext } from "../verb.ts";

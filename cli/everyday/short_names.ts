@@ -1,7 +1,7 @@
 /** In a project's folder, the everyday verbs take the names that its compose file gives services. */
-import type { ApiService } from "../../src/client/api_types.ts";
-import { STACK_LABEL } from "../../src/core/stack/naming.ts";
-import { stackService } from "../../src/model/stacks/compose_labels.ts";
+import type { ApiService } from "@/src/client/api_types.ts";
+import { STACK_LABEL } from "@/src/core/stack/naming.ts";
+import { stackService } from "@/src/model/stacks/compose_labels.ts";
 import type { VerbContext } from "../verb.ts";
 
 /**

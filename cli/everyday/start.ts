@@ -1,10 +1,10 @@
-import { resumedSpec } from "../../src/model/services/stopped.ts";
-import { isCronjob } from "../../src/model/services/schedule_labels.ts";
+import { resumedSpec } from "@/src/model/services/stopped.ts";
+import { isCronjob } from "@/src/model/services/schedule_labels.ts";
 import { defineVerb } from "../verb.ts";
 import { chosenServices } from "./services.ts";
 import { operate } from "../jobs/operate.ts";
 import { ignoreInterrupt } from "../jobs/follow.ts";
-import { replicasOf } from "../../src/model/services/service.ts";
+import { replicasOf } from "@/src/model/services/service.ts";
 
 export const verb = defineVerb({
   define: (command) =>

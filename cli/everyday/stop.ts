@@ -1,6 +1,6 @@
 import { defineVerb } from "../verb.ts";
 import { chosenServices } from "./services.ts";
-import { stoppedSpec } from "../../src/model/services/stopped.ts";
+import { stoppedSpec } from "@/src/model/services/stopped.ts";
 import { operate } from "../jobs/operate.ts";
 
 export const verb = defineVerb({

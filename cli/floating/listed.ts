@@ -1,6 +1,5 @@
-import type { ListedFloating, ListedNode } from "../../src/features/floating/model/floating.ts";
-import { ignoreMissing } from "../../src/client/client.ts";
-import type { ApiClient } from "../../src/client/client.ts";
+import type { ListedFloating, ListedNode } from "@/src/features/floating/model/floating.ts";
+import { type ApiClient, ignoreMissing } from "@/src/client/client.ts";
 
 export const listFloating = (client: ApiClient): Promise<ListedFloating[]> =>
   client.get<ListedFloating[]>("/fleet/floating");

@@ -1,6 +1,5 @@
 import { addFormatFlags } from "../list_flags.ts";
-import { renderList } from "../render/list.ts";
-import type { ListShape } from "../render/list.ts";
+import { type ListShape, renderList } from "../render/list.ts";
 import { defineVerb } from "../verb.ts";
 import { listFloating, namesOf } from "./listed.ts";
 import { show } from "../show.ts";

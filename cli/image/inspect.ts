@@ -1,6 +1,6 @@
-import type { ListedImage } from "../../src/features/images/model/image.ts";
+import type { ListedImage } from "@/src/features/images/model/image.ts";
 import { addInspectFlags } from "../list_flags.ts";
-import { segment } from "../../src/client/query.ts";
+import { segment } from "@/src/client/query.ts";
 import { inspectEach } from "../several.ts";
 import { defineVerb } from "../verb.ts";
 

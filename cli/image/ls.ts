@@ -1,7 +1,6 @@
-import type { ListedImage } from "../../src/features/images/model/image.ts";
+import type { ListedImage } from "@/src/features/images/model/image.ts";
 import { addFormatFlags } from "../list_flags.ts";
-import { renderList } from "../render/list.ts";
-import type { ListShape } from "../render/list.ts";
+import { type ListShape, renderList } from "../render/list.ts";
 import { ago, bytesText } from "../render/text.ts";
 import { defineVerb } from "../verb.ts";
 import { show } from "../show.ts";

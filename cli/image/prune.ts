@@ -1,4 +1,4 @@
-import type { ListedImage } from "../../src/features/images/model/image.ts";
+import type { ListedImage } from "@/src/features/images/model/image.ts";
 import { bytesText } from "../render/text.ts";
 import { defineVerb } from "../verb.ts";
 

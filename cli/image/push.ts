@@ -1,10 +1,10 @@
-import { FleetError } from "../../src/base/errors.ts";
-import { isImageReference } from "../../src/model/images/image_reference.ts";
-import { taggedImage } from "../../src/model/images/tagged_image.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { isImageReference } from "@/src/model/images/image_reference.ts";
+import { taggedImage } from "@/src/model/images/tagged_image.ts";
 import { defineVerb } from "../verb.ts";
-import { chooseBuilder, isRemote } from "../../src/features/stacks/build/client/choose_builder.ts";
-import { pushImage } from "../../src/features/stacks/build/client/send_image.ts";
-import { clusterReference } from "../../src/model/images/cluster_image.ts";
+import { chooseBuilder, isRemote } from "@/src/features/stacks/build/client/choose_builder.ts";
+import { pushImage } from "@/src/features/stacks/build/client/send_image.ts";
+import { clusterReference } from "@/src/model/images/cluster_image.ts";
 
 export const verb = defineVerb({
   define: (command) =>

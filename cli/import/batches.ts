@@ -1,7 +1,7 @@
 /** Divides what an import creates into one deployment for each stack, and the rest. */
-import { isStackName, STACK_LABEL } from "../../src/core/stack/naming.ts";
-import { referencesOf } from "../../src/core/stack/plan/references.ts";
-import type { ServiceSpec } from "../../src/model/services/service_spec.ts";
+import { isStackName, STACK_LABEL } from "@/src/core/stack/naming.ts";
+import { referencesOf } from "@/src/core/stack/plan/references.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 
 interface Named {
   readonly Name?: string;

@@ -1,15 +1,15 @@
-import { STACK_LABEL } from "../../src/core/stack/naming.ts";
-import { withSafeIntegers } from "../../src/model/services/long_numbers.ts";
-import type { ServiceSpec } from "../../src/model/services/service_spec.ts";
+import { STACK_LABEL } from "@/src/core/stack/naming.ts";
+import { withSafeIntegers } from "@/src/model/services/long_numbers.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type {
   ApiConfig,
   ApiNetwork,
   ApiNode,
   ApiSecret,
   ApiService,
-} from "../../src/client/api_types.ts";
-import { stoppedSpec } from "../../src/model/services/stopped.ts";
-import { isOwnLabel } from "../../src/model/labels/own_labels.ts";
+} from "@/src/client/api_types.ts";
+import { stoppedSpec } from "@/src/model/services/stopped.ts";
+import { isOwnLabel } from "@/src/model/labels/own_labels.ts";
 
 /** A snapshot of the objects in an import's source cluster or target cluster. */
 export interface ClusterPicture {

@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
-import { importLines, planImport } from "./plan.ts";
-import type { ClusterPicture } from "./plan.ts";
+import { type ClusterPicture, importLines, planImport } from "./plan.ts";
 
 const meta = (ID: string, Spec: Record<string, unknown>) =>
   ({ ID, Version: { Index: 1 }, CreatedAt: "", UpdatedAt: "", Spec }) as never;

@@ -1,24 +1,27 @@
-import { FleetError, kindOf, messageOf } from "../../src/base/errors.ts";
-import { checkFileObjectName } from "../../src/model/names.ts";
-import type { ApiInfo, ApiNode } from "../../src/client/api_types.ts";
-import type { ApiConfig, ApiNetwork, ApiSecret, ApiService } from "../../src/client/api_types.ts";
-import { connect, ConnectError, isPermission } from "../../src/client/client.ts";
-import type { ApiClient } from "../../src/client/client.ts";
-import { clientTls } from "../../src/client/client_tls.ts";
+import { FleetError, kindOf, messageOf } from "@/src/base/errors.ts";
+import { checkFileObjectName } from "@/src/model/names.ts";
+import type {
+  ApiConfig,
+  ApiInfo,
+  ApiNetwork,
+  ApiNode,
+  ApiSecret,
+  ApiService,
+} from "@/src/client/api_types.ts";
+import { type ApiClient, connect, ConnectError, isPermission } from "@/src/client/client.ts";
+import { clientTls } from "@/src/client/client_tls.ts";
 import type { CliEnvironment } from "../environment.ts";
 import { EXIT } from "../exit_codes.ts";
 import { putNode } from "../node/shared.ts";
-import { segment } from "../../src/client/query.ts";
+import { segment } from "@/src/client/query.ts";
 import { resolveReferences } from "../service/references.ts";
-import { referencesOf, withIds } from "../../src/core/stack/plan/references.ts";
+import { referencesOf, withIds } from "@/src/core/stack/plan/references.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
-import { stackDetails, stackPath } from "../../src/features/stacks/deploy/client/deployments.ts";
-import { batchOf, KINDS, stacksOf } from "./batches.ts";
-import type { Batch } from "./batches.ts";
-import { importLines, planImport } from "./plan.ts";
-import type { ClusterPicture, ImportPlan } from "./plan.ts";
-import { commonMounts } from "../../src/model/data/task_data.ts";
-import type { Policy } from "../../src/model/cluster/cluster.ts";
+import { stackDetails, stackPath } from "@/src/features/stacks/deploy/client/deployments.ts";
+import { type Batch, batchOf, KINDS, stacksOf } from "./batches.ts";
+import { type ClusterPicture, importLines, type ImportPlan, planImport } from "./plan.ts";
+import { commonMounts } from "@/src/model/data/task_data.ts";
+import type { Policy } from "@/src/model/cluster/cluster.ts";
 
 export const verb = defineVerb({
   define: (command) =>

@@ -1,25 +1,23 @@
 /** Where the follower finds moves, backups, restores and checks. Older managers have these routes. */
-import { FleetError } from "../../src/base/errors.ts";
-import { segment } from "../../src/client/query.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { segment } from "@/src/client/query.ts";
 import {
   moveProgress,
   stackProgress,
   volumeProgress,
-} from "../../src/features/volumes/jobs/model/job_progress.ts";
+} from "@/src/features/volumes/jobs/model/job_progress.ts";
 import type {
   StackDataStatus,
   StackJob,
   StackResult,
-} from "../../src/features/volumes/backups/model/stack_backup.ts";
-import { jobTitle } from "../../src/model/job.ts";
-import type { JobName, JobProgress } from "../../src/model/job.ts";
-import { dataTitle } from "../../src/model/data/task_data.ts";
-import type { MoveResult, Volume } from "../../src/model/data/volume.ts";
-import type { JobKind, JobResult } from "../../src/model/data/volume_backup.ts";
+} from "@/src/features/volumes/backups/model/stack_backup.ts";
+import { type JobName, type JobProgress, jobTitle } from "@/src/model/job.ts";
+import { dataTitle } from "@/src/model/data/task_data.ts";
+import type { MoveResult, Volume } from "@/src/model/data/volume.ts";
+import type { JobKind, JobResult } from "@/src/model/data/volume_backup.ts";
 import { bytesText } from "../render/text.ts";
 import type { VerbContext } from "../verb.ts";
-import { onChange } from "./follow.ts";
-import type { Followed } from "./follow.ts";
+import { type Followed, onChange } from "./follow.ts";
 
 const LAST = { backup: "LastBackup", restore: "LastRestore", check: "LastCheck" } as const;
 

@@ -2,12 +2,10 @@
  * Follows jobs, with the one rule for Ctrl-C: it ends the wait, and says what goes on and how to
  * cancel that. A job that would replace data after the person has left is cancelled first.
  */
-import { abortable } from "../../src/base/abortable.ts";
-import { kindOf, messageOf } from "../../src/base/errors.ts";
-import { untilEnded } from "../../src/client/until_ended.ts";
-import type { JobSource } from "../../src/client/until_ended.ts";
-import { cancelCommand, jobTitle } from "../../src/model/job.ts";
-import type { JobName } from "../../src/model/job.ts";
+import { abortable } from "@/src/base/abortable.ts";
+import { kindOf, messageOf } from "@/src/base/errors.ts";
+import { type JobSource, untilEnded } from "@/src/client/until_ended.ts";
+import { cancelCommand, type JobName, jobTitle } from "@/src/model/job.ts";
 import { InterruptedError } from "../exit_codes.ts";
 import type { VerbContext } from "../verb.ts";
 import { stallWarner } from "./stalls.ts";

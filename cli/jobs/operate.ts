@@ -1,13 +1,14 @@
 /** Asks the leader to stop, start or restart services, and follows that. */
-import type { ApiService } from "../../src/client/api_types.ts";
-import { ApiError } from "../../src/client/client.ts";
-import { failureOf, queuedNames } from "../../src/features/stacks/operations/model/operation.ts";
-import type {
-  NewOperation,
-  Operation,
-  OperationRequest,
-  Target,
-} from "../../src/features/stacks/operations/model/operation.ts";
+import type { ApiService } from "@/src/client/api_types.ts";
+import { ApiError } from "@/src/client/client.ts";
+import {
+  failureOf,
+  type NewOperation,
+  type Operation,
+  type OperationRequest,
+  queuedNames,
+  type Target,
+} from "@/src/features/stacks/operations/model/operation.ts";
 import { NotConvergedError } from "../exit_codes.ts";
 import { checkManagerFloor } from "../manager_floor.ts";
 import type { ProjectFlags } from "../project/project_flags.ts";

@@ -1,11 +1,11 @@
 /** Follows the managers' word on services, beside a deployment or after it. */
-import { FleetError } from "../../src/base/errors.ts";
-import { untilEnded } from "../../src/client/until_ended.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { untilEnded } from "@/src/client/until_ended.ts";
 import type {
   Awaited,
   ReadinessAnswer,
   Verdict,
-} from "../../src/features/stacks/operations/model/operation.ts";
+} from "@/src/features/stacks/operations/model/operation.ts";
 import type { VerbContext } from "../verb.ts";
 
 const MAX_WAIT_MS = 600_000;

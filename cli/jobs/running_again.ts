@@ -1,18 +1,18 @@
 /** Work on data ends before the tasks with that data start. The leader judges their return. */
-import { messageOf } from "../../src/base/errors.ts";
-import type { ApiService, ApiTask } from "../../src/client/api_types.ts";
-import { filtersText } from "../../src/client/query.ts";
-import { dataWait } from "../../src/model/data/data_waits.ts";
-import { awaitedBy, awaitedServices } from "../../src/model/services/dependencies.ts";
-import { isOneOff } from "../../src/model/services/one_off.ts";
-import { isStopped } from "../../src/model/services/stopped.ts";
-import { dataNames } from "../../src/model/data/task_data.ts";
-import { poorHealth } from "../../src/model/tasks/task_health.ts";
-import { isUp, LONG_RUN_MS } from "../../src/model/tasks/task_restarts.ts";
+import { messageOf } from "@/src/base/errors.ts";
+import type { ApiService, ApiTask } from "@/src/client/api_types.ts";
+import { filtersText } from "@/src/client/query.ts";
+import { dataWait } from "@/src/model/data/data_waits.ts";
+import { awaitedBy, awaitedServices } from "@/src/model/services/dependencies.ts";
+import { isOneOff } from "@/src/model/services/one_off.ts";
+import { isStopped } from "@/src/model/services/stopped.ts";
+import { dataNames } from "@/src/model/data/task_data.ts";
+import { poorHealth } from "@/src/model/tasks/task_health.ts";
+import { isUp, LONG_RUN_MS } from "@/src/model/tasks/task_restarts.ts";
 import { InterruptedError } from "../exit_codes.ts";
 import type { VerbContext } from "../verb.ts";
-import type { StackMoveAnswer } from "../../src/features/volumes/backups/model/stack_backup.ts";
-import { projectOf } from "../../src/model/stacks/project_home.ts";
+import type { StackMoveAnswer } from "@/src/features/volumes/backups/model/stack_backup.ts";
+import { projectOf } from "@/src/model/stacks/project_home.ts";
 import { followOperation } from "./operate.ts";
 
 /** The tasks that were meant to run before the work began. */

@@ -1,7 +1,6 @@
-import { printableLine } from "../../src/base/printable.ts";
-import type { ListedJob } from "../../src/features/jobs/model/listed_job.ts";
-import { jobTitle } from "../../src/model/job.ts";
-import type { JobName } from "../../src/model/job.ts";
+import { printableLine } from "@/src/base/printable.ts";
+import type { ListedJob } from "@/src/features/jobs/model/listed_job.ts";
+import { type JobName, jobTitle } from "@/src/model/job.ts";
 import type { VerbContext } from "../verb.ts";
 
 const ASK_EVERY_MS = 10_000;

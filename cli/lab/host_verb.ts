@@ -1,8 +1,7 @@
 import type { LabAct } from "../environment.ts";
 import { choice } from "../spec/values.ts";
 import type { Verb } from "../verb.ts";
-import { addNameFlag, labName } from "./shared.ts";
-import type { LabFlags } from "./shared.ts";
+import { addNameFlag, type LabFlags, labName } from "./shared.ts";
 
 interface HostFlags extends LabFlags {
   readonly only?: "agent" | "engine";

@@ -1,5 +1,5 @@
-import { NS_PER_MS } from "../../src/base/duration.ts";
-import { FleetError } from "../../src/base/errors.ts";
+import { NS_PER_MS } from "@/src/base/duration.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import type { LabLink } from "../environment.ts";
 import type { FlagsOf, FleetCommand } from "../fleet_command.ts";
 import { parseNonNegativeDuration } from "../spec/values.ts";

@@ -1,4 +1,4 @@
-import { FleetError } from "../../src/base/errors.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import { parseUint } from "../spec/values.ts";
 import { defineVerb } from "../verb.ts";
 import { addLinkFlags, addNameFlag, labName, linkOf } from "./shared.ts";

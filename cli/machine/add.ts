@@ -1,16 +1,16 @@
-import { FleetError, kindOf, messageOf } from "../../src/base/errors.ts";
-import { quoted } from "../../src/base/shell_words.ts";
-import type { ApiNode, ApiSwarm } from "../../src/client/api_types.ts";
-import { ApiError } from "../../src/client/client.ts";
-import { getNode, hostname } from "../../src/client/nodes.ts";
+import { FleetError, kindOf, messageOf } from "@/src/base/errors.ts";
+import { quoted } from "@/src/base/shell_words.ts";
+import type { ApiNode, ApiSwarm } from "@/src/client/api_types.ts";
+import { ApiError } from "@/src/client/client.ts";
+import { getNode, hostname } from "@/src/client/nodes.ts";
 import { putNode } from "../node/shared.ts";
 import { choice } from "../spec/values.ts";
 import { managerAddress } from "../swarm/join_command.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
-import { checkDestination, SSH_LABEL } from "../../src/client/ssh_destination.ts";
+import { checkDestination, SSH_LABEL } from "@/src/client/ssh_destination.ts";
 import { onMachine, SUDO } from "./ssh.ts";
-import { withOwnLabel } from "../../src/model/labels/own_labels.ts";
-import type { PublicPorts } from "../../src/model/ports/node_mesh.ts";
+import { withOwnLabel } from "@/src/model/labels/own_labels.ts";
+import type { PublicPorts } from "@/src/model/ports/node_mesh.ts";
 import { mayAsk } from "../confirm.ts";
 import { askPublicPorts, PUBLIC_PORTS_FLAG } from "../swarm/public_ports.ts";
 

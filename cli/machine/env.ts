@@ -1,6 +1,6 @@
-import { exportLines } from "../../src/base/shell_words.ts";
+import { exportLines } from "@/src/base/shell_words.ts";
 import { defineVerb } from "../verb.ts";
-import { findMachine } from "../../src/client/find_machine.ts";
+import { findMachine } from "@/src/client/find_machine.ts";
 import { addJsonFlag, printJson } from "../json_flag.ts";
 
 export const verb = defineVerb({

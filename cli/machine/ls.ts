@@ -1,13 +1,12 @@
-import type { ApiNode } from "../../src/client/api_types.ts";
+import type { ApiNode } from "@/src/client/api_types.ts";
 import { addListFlags } from "../list_flags.ts";
-import { filtersText } from "../../src/client/query.ts";
-import { renderList } from "../render/list.ts";
-import type { ListShape } from "../render/list.ts";
+import { filtersText } from "@/src/client/query.ts";
+import { type ListShape, renderList } from "../render/list.ts";
 import { naturalCompare } from "../render/natural_sort.ts";
 import { title } from "../render/text.ts";
-import { hostname } from "../../src/client/nodes.ts";
+import { hostname } from "@/src/client/nodes.ts";
 import { defineVerb } from "../verb.ts";
-import { sshOf } from "../../src/client/ssh_destination.ts";
+import { sshOf } from "@/src/client/ssh_destination.ts";
 import { show } from "../show.ts";
 
 const SHAPE: ListShape = {

@@ -1,16 +1,15 @@
-import { FleetError } from "../../src/base/errors.ts";
-import { shellWord } from "../../src/base/shell_words.ts";
-import type { ApiNode } from "../../src/client/api_types.ts";
-import { ownNodeId } from "../../src/client/fleet_info.ts";
-import { ApiError, isPassing } from "../../src/client/client.ts";
-import type { ApiClient } from "../../src/client/client.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { shellWord } from "@/src/base/shell_words.ts";
+import type { ApiNode } from "@/src/client/api_types.ts";
+import { ownNodeId } from "@/src/client/fleet_info.ts";
+import { type ApiClient, ApiError, isPassing } from "@/src/client/client.ts";
 import { confirm } from "../confirm.ts";
-import { getNode, hostname } from "../../src/client/nodes.ts";
+import { getNode, hostname } from "@/src/client/nodes.ts";
 import { putNode } from "../node/shared.ts";
-import { segment } from "../../src/client/query.ts";
+import { segment } from "@/src/client/query.ts";
 import { errorLine } from "../several.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
-import { findMachine, knownNodes } from "../../src/client/find_machine.ts";
+import { findMachine, knownNodes } from "@/src/client/find_machine.ts";
 import { onMachine, SUDO } from "./ssh.ts";
 import { warnOfLeftData } from "../node/left_data.ts";
 

@@ -1,7 +1,7 @@
-import { FleetError } from "../../src/base/errors.ts";
-import { quoted } from "../../src/base/shell_words.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { quoted } from "@/src/base/shell_words.ts";
 import type { CliEnvironment } from "../environment.ts";
-import { checkDestination } from "../../src/client/ssh_destination.ts";
+import { checkDestination } from "@/src/client/ssh_destination.ts";
 
 /**
  * Runs a shell script on another machine over OpenSSH and returns its output.

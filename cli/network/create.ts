@@ -1,4 +1,4 @@
-import { checkName } from "../../src/model/names.ts";
+import { checkName } from "@/src/model/names.ts";
 import { networkRequest } from "../spec/network.ts";
 import { choice } from "../spec/values.ts";
 import { defineVerb } from "../verb.ts";

@@ -1,6 +1,6 @@
-import type { ApiNetwork } from "../../src/client/api_types.ts";
+import type { ApiNetwork } from "@/src/client/api_types.ts";
 import { addInspectFlags } from "../list_flags.ts";
-import { segment } from "../../src/client/query.ts";
+import { segment } from "@/src/client/query.ts";
 import { inspectEach } from "../several.ts";
 import { defineVerb } from "../verb.ts";
 

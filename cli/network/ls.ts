@@ -1,9 +1,7 @@
-import type { ApiNetwork } from "../../src/client/api_types.ts";
-import { addListFlags } from "../list_flags.ts";
-import type { ListFlags } from "../list_flags.ts";
-import { filtersText } from "../../src/client/query.ts";
-import { renderList } from "../render/list.ts";
-import type { ListShape } from "../render/list.ts";
+import type { ApiNetwork } from "@/src/client/api_types.ts";
+import { addListFlags, type ListFlags } from "../list_flags.ts";
+import { filtersText } from "@/src/client/query.ts";
+import { type ListShape, renderList } from "../render/list.ts";
 import { naturalCompare } from "../render/natural_sort.ts";
 import { labelsText, shortId } from "../render/text.ts";
 import { defineVerb } from "../verb.ts";

@@ -1,7 +1,7 @@
-import type { ApiNetwork, ApiService } from "../../src/client/api_types.ts";
-import type { ApiClient } from "../../src/client/client.ts";
-import { segment } from "../../src/client/query.ts";
-import type { Renumbering } from "../../src/model/networks/renumbering.ts";
+import type { ApiNetwork, ApiService } from "@/src/client/api_types.ts";
+import type { ApiClient } from "@/src/client/client.ts";
+import { segment } from "@/src/client/query.ts";
+import type { Renumbering } from "@/src/model/networks/renumbering.ts";
 import { confirm } from "../confirm.ts";
 import { NotConvergedError } from "../exit_codes.ts";
 import { interruptible } from "../interruptible.ts";

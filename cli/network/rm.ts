@@ -1,9 +1,9 @@
-import type { ApiNetwork } from "../../src/client/api_types.ts";
-import { ApiError } from "../../src/client/client.ts";
-import { segment } from "../../src/client/query.ts";
+import type { ApiNetwork } from "@/src/client/api_types.ts";
+import { ApiError } from "@/src/client/client.ts";
+import { segment } from "@/src/client/query.ts";
 import { forEachReference } from "../several.ts";
 import { defineVerb } from "../verb.ts";
-import { FleetError } from "../../src/base/errors.ts";
+import { FleetError } from "@/src/base/errors.ts";
 
 export const verb = defineVerb({
   define: (command) =>

@@ -1,15 +1,14 @@
-import { segment } from "../../src/client/query.ts";
+import { segment } from "@/src/client/query.ts";
 import type {
   ShareAnswer,
   ShareProgress,
-} from "../../src/features/stacks/networks/model/local_network.ts";
-import { shellWord } from "../../src/base/shell_words.ts";
+} from "@/src/features/stacks/networks/model/local_network.ts";
+import { shellWord } from "@/src/base/shell_words.ts";
 import { confirm } from "../confirm.ts";
 import { NotConvergedError } from "../exit_codes.ts";
 import { leavable } from "../jobs/follow.ts";
 import { patiently } from "../patiently.ts";
-import { defineVerb } from "../verb.ts";
-import type { VerbContext } from "../verb.ts";
+import { defineVerb, type VerbContext } from "../verb.ts";
 
 const POLL_MS = 500;
 const PATIENCE = { maxFailures: 60, pauseMs: POLL_MS };

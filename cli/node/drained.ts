@@ -1,28 +1,25 @@
-import { compareText } from "../../src/base/compare_text.ts";
-import { readsProxyFolder } from "../../src/model/domains/proxy_folder.ts";
-import type { ApiNode, ApiTask } from "../../src/client/api_types.ts";
+import { compareText } from "@/src/base/compare_text.ts";
+import { readsProxyFolder } from "@/src/model/domains/proxy_folder.ts";
+import type { ApiNode, ApiTask } from "@/src/client/api_types.ts";
 import { interruptible } from "../interruptible.ts";
 import { patiently } from "../patiently.ts";
-import type { ApiClient } from "../../src/client/client.ts";
+import type { ApiClient } from "@/src/client/client.ts";
 import { NotConvergedError } from "../exit_codes.ts";
 import type { FlagsOf, FleetCommand } from "../fleet_command.ts";
 import { heldBy } from "../floating/listed.ts";
-import { filtersText, segment } from "../../src/client/query.ts";
+import { filtersText, segment } from "@/src/client/query.ts";
 import { fetchNames } from "../tasks.ts";
 import type { VerbContext } from "../verb.ts";
-import { getNode } from "../../src/client/nodes.ts";
-import { kindOf } from "../../src/base/errors.ts";
-import { STACK_LABEL } from "../../src/core/stack/naming.ts";
-import {
-  drainMovesOf,
-  drainMoveText,
-} from "../../src/features/volumes/inventory/model/left_behind.ts";
-import type { DrainMove } from "../../src/features/volumes/inventory/model/volume_list.ts";
+import { getNode } from "@/src/client/nodes.ts";
+import { kindOf } from "@/src/base/errors.ts";
+import { STACK_LABEL } from "@/src/core/stack/naming.ts";
+import { drainMovesOf, drainMoveText } from "@/src/features/volumes/inventory/model/left_behind.ts";
+import type { DrainMove } from "@/src/features/volumes/inventory/model/volume_list.ts";
 import { volumesForDrain } from "./left_data.ts";
 import { tasksBefore, untilRunningAgain } from "../jobs/running_again.ts";
-import { dataNames } from "../../src/model/data/task_data.ts";
+import { dataNames } from "@/src/model/data/task_data.ts";
 import { putNode } from "./shared.ts";
-import { waitsForPerson } from "../../src/model/data/data_waits.ts";
+import { waitsForPerson } from "@/src/model/data/data_waits.ts";
 
 /** `timeout` is in nanoseconds. */
 export type WaitFlags = FlagsOf<typeof addWaitFlags>;

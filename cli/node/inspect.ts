@@ -1,9 +1,9 @@
-import type { ApiNode } from "../../src/client/api_types.ts";
+import type { ApiNode } from "@/src/client/api_types.ts";
 import { addInspectFlags } from "../list_flags.ts";
 import { inspectEach } from "../several.ts";
 import { defineVerb } from "../verb.ts";
 import { prettyNode } from "./pretty.ts";
-import { getNode } from "../../src/client/nodes.ts";
+import { getNode } from "@/src/client/nodes.ts";
 
 export const verb = defineVerb({
   define: (command) =>

@@ -1,14 +1,14 @@
 /** Tells people about the data that a node would leave behind. */
-import { kindOf, messageOf } from "../../src/base/errors.ts";
+import { kindOf, messageOf } from "@/src/base/errors.ts";
 import {
   describeDataLeftBehind,
   drainMovesOf,
   drainMoveText,
+  type Parting,
   wayOut,
-} from "../../src/features/volumes/inventory/model/left_behind.ts";
-import type { Parting } from "../../src/features/volumes/inventory/model/left_behind.ts";
-import type { ListedVolume } from "../../src/features/volumes/inventory/model/volume_list.ts";
-import type { ApiClient } from "../../src/client/client.ts";
+} from "@/src/features/volumes/inventory/model/left_behind.ts";
+import type { ListedVolume } from "@/src/features/volumes/inventory/model/volume_list.ts";
+import type { ApiClient } from "@/src/client/client.ts";
 import { confirmOnTerminal } from "../confirm.ts";
 import type { VerbContext } from "../verb.ts";
 

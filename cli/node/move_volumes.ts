@@ -1,8 +1,8 @@
 import {
   isOfScaledAwayReplicas,
   nextToMove,
-} from "../../src/features/volumes/inventory/model/left_behind.ts";
-import { ApiError } from "../../src/client/client.ts";
+} from "@/src/features/volumes/inventory/model/left_behind.ts";
+import { ApiError } from "@/src/client/client.ts";
 import { errorLine } from "../several.ts";
 import { moveTo } from "../volume/move.ts";
 import type { VerbContext } from "../verb.ts";

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
-import type { ApiNode } from "../../src/client/api_types.ts";
+import type { ApiNode } from "@/src/client/api_types.ts";
 import { FakeAgent, refusal } from "../testing/fake_agent.ts";
 import { runFleet } from "../testing/fake_environment.ts";
 import { answerFixture, NODES, SELF, TASKS } from "../testing/fixture.ts";
-import { proxySpec } from "../../src/features/domains/core/proxy_service.ts";
-import { hostNameNotes } from "../../src/model/networks/host_name_notes.ts";
+import { proxySpec } from "@/src/features/domains/core/proxy_service.ts";
+import { hostNameNotes } from "@/src/model/networks/host_name_notes.ts";
 
 Deno.test("demote changes no node when one name is ambiguous", async () => {
   await using agent = new FakeAgent((request) =>

@@ -1,4 +1,4 @@
-import type { ApiNode } from "../../src/client/api_types.ts";
+import type { ApiNode } from "@/src/client/api_types.ts";
 import { Blocks } from "../render/blocks.ts";
 import { bytesText, lifeText, timeText, title } from "../render/text.ts";
 

@@ -1,6 +1,6 @@
 import { addPsFlags, printTasks } from "../tasks.ts";
 import { defineVerb } from "../verb.ts";
-import { getNode } from "../../src/client/nodes.ts";
+import { getNode } from "@/src/client/nodes.ts";
 
 export const verb = defineVerb({
   define: (command) =>

@@ -1,6 +1,6 @@
 import { addRebalanceFlags, rebalance } from "../rebalance.ts";
 import { defineVerb } from "../verb.ts";
-import { nodeReference } from "../../src/client/nodes.ts";
+import { nodeReference } from "@/src/client/nodes.ts";
 
 export const verb = defineVerb({
   define: (command) =>

@@ -1,7 +1,7 @@
-import { FleetError } from "../../src/base/errors.ts";
-import { checkNodeName } from "../../src/model/names.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { checkNodeName } from "@/src/model/names.ts";
 import { defineVerb } from "../verb.ts";
-import { getNode } from "../../src/client/nodes.ts";
+import { getNode } from "@/src/client/nodes.ts";
 import { putNode } from "./shared.ts";
 
 export const verb = defineVerb({

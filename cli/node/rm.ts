@@ -1,8 +1,8 @@
 import { confirmOnTerminal } from "../confirm.ts";
-import { segment } from "../../src/client/query.ts";
+import { segment } from "@/src/client/query.ts";
 import { forEachReference } from "../several.ts";
 import { defineVerb } from "../verb.ts";
-import { getNode, nodeReference } from "../../src/client/nodes.ts";
+import { getNode, nodeReference } from "@/src/client/nodes.ts";
 import { warnOfLeftData } from "./left_data.ts";
 
 export const verb = defineVerb({

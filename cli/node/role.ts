@@ -1,10 +1,10 @@
-import type { Role } from "../../src/model/nodes/node.ts";
-import type { ApiNode } from "../../src/client/api_types.ts";
-import { ConnectError } from "../../src/client/client.ts";
+import type { Role } from "@/src/model/nodes/node.ts";
+import type { ApiNode } from "@/src/client/api_types.ts";
+import { ConnectError } from "@/src/client/client.ts";
 import { EXIT } from "../exit_codes.ts";
 import { errorLine } from "../several.ts";
 import { defineVerb } from "../verb.ts";
-import { getNode } from "../../src/client/nodes.ts";
+import { getNode } from "@/src/client/nodes.ts";
 import { putNode } from "./shared.ts";
 
 /** `promote` and `demote`, which differ in the role only. */

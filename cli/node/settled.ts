@@ -1,6 +1,6 @@
-import type { ApiNode } from "../../src/client/api_types.ts";
-import { isPassing } from "../../src/client/client.ts";
-import { hostname } from "../../src/client/nodes.ts";
+import type { ApiNode } from "@/src/client/api_types.ts";
+import { isPassing } from "@/src/client/client.ts";
+import { hostname } from "@/src/client/nodes.ts";
 import type { VerbContext } from "../verb.ts";
 
 /**

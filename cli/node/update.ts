@@ -1,11 +1,11 @@
-import { FleetError } from "../../src/base/errors.ts";
-import type { NodeSpec } from "../../src/model/nodes/node.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { NodeSpec } from "@/src/model/nodes/node.ts";
 import { changedRecord } from "../spec/lists.ts";
 import { toRecord } from "../spec/pairs.ts";
 import { choice, parseNonNegativeDuration } from "../spec/values.ts";
 import { defineVerb } from "../verb.ts";
 import { addWaitFlags, waitUntilDrained } from "./drained.ts";
-import { getNode } from "../../src/client/nodes.ts";
+import { getNode } from "@/src/client/nodes.ts";
 import { checkKnowsMesh, putNode } from "./shared.ts";
 import { confirmDrain } from "./left_data.ts";
 

@@ -1,6 +1,5 @@
-import { FleetError } from "../../src/base/errors.ts";
-import { CHANNEL_KINDS, FORMS } from "../../src/features/notifications/model/kinds.ts";
-import type { Setting } from "../../src/features/notifications/model/kinds.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { CHANNEL_KINDS, FORMS, type Setting } from "@/src/features/notifications/model/kinds.ts";
 import { secretIn } from "../user/shared.ts";
 import { defineVerb } from "../verb.ts";
 import { reportDelivery } from "./delivery.ts";

@@ -1,6 +1,6 @@
-import { FleetError } from "../../src/base/errors.ts";
-import type { ListedChannel } from "../../src/features/notifications/model/channel.ts";
-import { segment } from "../../src/client/query.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { ListedChannel } from "@/src/features/notifications/model/channel.ts";
+import { segment } from "@/src/client/query.ts";
 import { defineVerb } from "../verb.ts";
 import { reportDelivery } from "./delivery.ts";
 

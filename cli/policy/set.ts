@@ -1,6 +1,6 @@
-import { FleetError } from "../../src/base/errors.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import { choice, parseUint } from "../spec/values.ts";
-import { VOLUME_POLICIES, type VolumePolicy } from "../../src/model/data/volume.ts";
+import { VOLUME_POLICIES, type VolumePolicy } from "@/src/model/data/volume.ts";
 import { defineVerb } from "../verb.ts";
 import { showPolicy } from "./show.ts";
 

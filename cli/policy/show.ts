@@ -1,4 +1,4 @@
-import type { Policy } from "../../src/model/cluster/cluster.ts";
+import type { Policy } from "@/src/model/cluster/cluster.ts";
 import { Blocks } from "../render/blocks.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
 import { addJsonFlag, printJson } from "../json_flag.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import type { ApiNode, ApiTask } from "../../src/client/api_types.ts";
-import type { PortConfig } from "../../src/model/services/service_spec.ts";
-import type { ListedFloating } from "../../src/features/floating/model/floating.ts";
+import type { ApiNode, ApiTask } from "@/src/client/api_types.ts";
+import type { PortConfig } from "@/src/model/services/service_spec.ts";
+import type { ListedFloating } from "@/src/features/floating/model/floating.ts";
 import { portPlaces } from "./addresses.ts";
 
 const PORT: PortConfig = { PublishedPort: 25, TargetPort: 25, Protocol: "tcp" };

@@ -1,20 +1,15 @@
 /** Starts a project with the real Docker Compose, on the connected node's engine. */
-import { FleetError, messageOf } from "../../src/base/errors.ts";
-import { shellWord } from "../../src/base/shell_words.ts";
-import { ignoreMissing } from "../../src/client/client.ts";
-import { segment } from "../../src/client/query.ts";
-import { childConfig } from "../../src/features/stacks/docker_config/client/child_config.ts";
-import type { StackInput } from "../../src/features/stacks/read/client/stack_input.ts";
-import type { EjectPlan } from "../../src/features/stacks/takeover/model/eject.ts";
-import { localImage, nameOf } from "../../src/core/stack/naming.ts";
-import {
-  PROJECT_LABEL,
-  SERVICE_LABEL,
-  stackService,
-} from "../../src/model/stacks/compose_labels.ts";
+import { FleetError, messageOf } from "@/src/base/errors.ts";
+import { shellWord } from "@/src/base/shell_words.ts";
+import { ignoreMissing } from "@/src/client/client.ts";
+import { segment } from "@/src/client/query.ts";
+import { childConfig } from "@/src/features/stacks/docker_config/client/child_config.ts";
+import type { StackInput } from "@/src/features/stacks/read/client/stack_input.ts";
+import type { EjectPlan } from "@/src/features/stacks/takeover/model/eject.ts";
+import { localImage, nameOf } from "@/src/core/stack/naming.ts";
+import { PROJECT_LABEL, SERVICE_LABEL, stackService } from "@/src/model/stacks/compose_labels.ts";
 import type { VerbContext } from "../verb.ts";
-import { oldContainers, oldNetworks } from "./compose_project.ts";
-import type { OldNetwork } from "./compose_project.ts";
+import { oldContainers, type OldNetwork, oldNetworks } from "./compose_project.ts";
 import type { ProjectFlags } from "./project_flags.ts";
 
 const PROGRAMS = [["docker", "compose"], ["docker-compose"]] as const;

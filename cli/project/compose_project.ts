@@ -3,15 +3,12 @@ import {
   composeServiceOf,
   PROJECT_LABEL,
   stackService,
-} from "../../src/model/stacks/compose_labels.ts";
-import type { ApiNetwork } from "../../src/client/api_types.ts";
-import { proxiesIn } from "../../src/features/stacks/docker_config/model/proxies.ts";
-import type { Proxies } from "../../src/features/stacks/docker_config/model/proxies.ts";
-import { ApiError, ignoreMissing } from "../../src/client/client.ts";
-import type { ApiClient } from "../../src/client/client.ts";
-import { filtersText } from "../../src/client/query.ts";
-import { bool, labels, list, map, obj, openObj, opt, str } from "../../src/model/json.ts";
-import type { Infer } from "../../src/model/json.ts";
+} from "@/src/model/stacks/compose_labels.ts";
+import type { ApiNetwork } from "@/src/client/api_types.ts";
+import { type Proxies, proxiesIn } from "@/src/features/stacks/docker_config/model/proxies.ts";
+import { type ApiClient, ApiError, ignoreMissing } from "@/src/client/client.ts";
+import { filtersText } from "@/src/client/query.ts";
+import { bool, type Infer, labels, list, map, obj, openObj, opt, str } from "@/src/model/json.ts";
 
 type Labels = Readonly<Record<string, string>>;
 

@@ -1,8 +1,8 @@
-import { checkStackName } from "../../src/core/stack/naming.ts";
-import { unnamedVolumes } from "../../src/core/stack/convert/unnamed_volumes.ts";
-import type { ApiService } from "../../src/client/api_types.ts";
-import type { DownRequest, KeptData } from "../../src/features/stacks/deploy/model/request.ts";
-import { STACKS_FOLDER } from "../../src/model/containers/bind_settings.ts";
+import { checkStackName } from "@/src/core/stack/naming.ts";
+import { unnamedVolumes } from "@/src/core/stack/convert/unnamed_volumes.ts";
+import type { ApiService } from "@/src/client/api_types.ts";
+import type { DownRequest, KeptData } from "@/src/features/stacks/deploy/model/request.ts";
+import { STACKS_FOLDER } from "@/src/model/containers/bind_settings.ts";
 import {
   checkNoVolumeIsLeft,
   dataLine,
@@ -12,11 +12,9 @@ import {
 } from "../stack/left_data.ts";
 import { EXIT } from "../exit_codes.ts";
 import { managersStack } from "../stack/stack_details.ts";
-import { defineVerb } from "../verb.ts";
-import type { VerbContext } from "../verb.ts";
+import { defineVerb, type VerbContext } from "../verb.ts";
 import { oldContainers } from "./compose_project.ts";
-import { addProjectFlags } from "./project_flags.ts";
-import type { ProjectFlags } from "./project_flags.ts";
+import { addProjectFlags, type ProjectFlags } from "./project_flags.ts";
 import { removeServices } from "./remove_services.ts";
 import { giveBack } from "./takeover.ts";
 import { readTakeover } from "./takeover_record.ts";

@@ -1,11 +1,11 @@
 /** Hands a stack back to Docker Compose. See DESIGN.md for the order. */
-import { FleetError, kindOf, messageOf } from "../../src/base/errors.ts";
-import { ignoreMissing, parseHost } from "../../src/client/client.ts";
-import { segment } from "../../src/client/query.ts";
-import { stackPath } from "../../src/features/stacks/deploy/client/deployments.ts";
-import { readStackInput } from "../../src/features/stacks/read/client/stack_input.ts";
-import type { EjectPlan, EjectRequest } from "../../src/features/stacks/takeover/model/eject.ts";
-import type { Volume } from "../../src/model/data/volume.ts";
+import { FleetError, kindOf, messageOf } from "@/src/base/errors.ts";
+import { ignoreMissing, parseHost } from "@/src/client/client.ts";
+import { segment } from "@/src/client/query.ts";
+import { stackPath } from "@/src/features/stacks/deploy/client/deployments.ts";
+import { readStackInput } from "@/src/features/stacks/read/client/stack_input.ts";
+import type { EjectPlan, EjectRequest } from "@/src/features/stacks/takeover/model/eject.ts";
+import type { Volume } from "@/src/model/data/volume.ts";
 import { confirm } from "../confirm.ts";
 import { settleFiles } from "../stack/left_behind.ts";
 import { thisMachine } from "../stack/machine.ts";

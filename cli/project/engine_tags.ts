@@ -1,16 +1,18 @@
 /** A stack runs digests, but Docker Compose starts the images that the engine's tags have. */
-import { FleetError } from "../../src/base/errors.ts";
-import { ignoreMissing } from "../../src/client/client.ts";
-import { filtersText } from "../../src/client/query.ts";
-import { builtImage, localImage } from "../../src/core/stack/naming.ts";
-import type { StackFile } from "../../src/core/stack/stack_file.ts";
-import { haveSameContent } from "../../src/features/stacks/build/client/earlier_build.ts";
-import type { InspectedContent } from "../../src/features/stacks/build/client/earlier_build.ts";
-import { copyOf } from "../../src/model/images/cluster_image.ts";
-import { stackService } from "../../src/model/stacks/compose_labels.ts";
-import { taggedImage } from "../../src/model/images/tagged_image.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { ignoreMissing } from "@/src/client/client.ts";
+import { filtersText } from "@/src/client/query.ts";
+import { builtImage, localImage } from "@/src/core/stack/naming.ts";
+import type { StackFile } from "@/src/core/stack/stack_file.ts";
+import {
+  haveSameContent,
+  type InspectedContent,
+} from "@/src/features/stacks/build/client/earlier_build.ts";
+import { copyOf } from "@/src/model/images/cluster_image.ts";
+import { stackService } from "@/src/model/stacks/compose_labels.ts";
+import { taggedImage } from "@/src/model/images/tagged_image.ts";
 import type { VerbContext } from "../verb.ts";
-import type { EjectPlan } from "../../src/features/stacks/takeover/model/eject.ts";
+import type { EjectPlan } from "@/src/features/stacks/takeover/model/eject.ts";
 
 type Context = Pick<VerbContext, "client" | "env">;
 

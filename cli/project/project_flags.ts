@@ -1,5 +1,5 @@
 import type { FlagsOf, FleetCommand } from "../fleet_command.ts";
-import type { ComposeFlags } from "../../src/features/stacks/read/client/find_compose.ts";
+import type { ComposeFlags } from "@/src/features/stacks/read/client/find_compose.ts";
 
 /** The flags with which Docker Compose finds a project. */
 export type ProjectFlags = FlagsOf<typeof addProjectFlags>;

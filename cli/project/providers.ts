@@ -1,7 +1,7 @@
 /** Runs the programs of services with `provider`, by Docker Compose's protocol. */
-import { FleetError } from "../../src/base/errors.ts";
-import { maybeJson } from "../../src/base/parse_json.ts";
-import type { Provide, Provider } from "../../src/features/stacks/read/client/providers.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { maybeJson } from "@/src/base/parse_json.ts";
+import type { Provide, Provider } from "@/src/features/stacks/read/client/providers.ts";
 import type { VerbContext } from "../verb.ts";
 
 type Step = "up" | "stop" | "down";

@@ -1,6 +1,6 @@
 /** Which image a deployment gets, and what happens at a registry's limit. */
 import assert from "node:assert/strict";
-import { CliCluster } from "../../tests/support/cli_cluster.ts";
+import { CliCluster } from "@/tests/support/cli_cluster.ts";
 import { refusal } from "../testing/fake_agent.ts";
 
 const digest = (pair: number) => `sha256:${String(pair).repeat(32)}`;

@@ -1,22 +1,22 @@
-import { FleetError } from "../../src/base/errors.ts";
-import type { ApiNetwork, ApiService } from "../../src/client/api_types.ts";
-import { filtersText } from "../../src/client/query.ts";
-import { STACK_LABEL } from "../../src/core/stack/naming.ts";
-import { stackPath } from "../../src/features/stacks/deploy/client/deployments.ts";
-import { stackFilter } from "../../src/features/stacks/client/stack_filter.ts";
-import type { DownAnswer, DownRequest } from "../../src/features/stacks/deploy/model/request.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { ApiNetwork, ApiService } from "@/src/client/api_types.ts";
+import { filtersText } from "@/src/client/query.ts";
+import { STACK_LABEL } from "@/src/core/stack/naming.ts";
+import { stackPath } from "@/src/features/stacks/deploy/client/deployments.ts";
+import { stackFilter } from "@/src/features/stacks/client/stack_filter.ts";
+import type { DownAnswer, DownRequest } from "@/src/features/stacks/deploy/model/request.ts";
 import {
   PLACEHOLDER_LABEL,
   PROJECT_LABEL,
   stackService,
-} from "../../src/model/stacks/compose_labels.ts";
-import { labelledName } from "../../src/model/containers/container_name.ts";
+} from "@/src/model/stacks/compose_labels.ts";
+import { labelledName } from "@/src/model/containers/container_name.ts";
 import { checkManagerFloor } from "../manager_floor.ts";
 import type { VerbContext } from "../verb.ts";
 import { labelled } from "./compose_project.ts";
 import { followJob, leavable } from "../jobs/follow.ts";
 import { deploymentJob } from "../stack/follow.ts";
-import { dependencyGroups } from "../../src/model/services/dependencies.ts";
+import { dependencyGroups } from "@/src/model/services/dependencies.ts";
 
 /** The node frees the names within a moment, so the pause begins short and grows. */
 const [FIRST_PAUSE_MS, MAX_PAUSE_MS] = [20, 500];

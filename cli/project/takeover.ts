@@ -1,21 +1,19 @@
 /** Replaces a project's containers by a stack, or brings them back. See DESIGN.md for the order. */
-import { FleetError, messageOf } from "../../src/base/errors.ts";
-import { ApiError } from "../../src/client/client.ts";
-import { segment } from "../../src/client/query.ts";
-import type { DesiredStack } from "../../src/core/stack/convert/desired.ts";
-import type { StackDetails } from "../../src/features/stacks/deploy/model/request.ts";
-import { PROJECT_LABEL } from "../../src/model/stacks/compose_labels.ts";
-import { labelledName } from "../../src/model/containers/container_name.ts";
+import { FleetError, messageOf } from "@/src/base/errors.ts";
+import { ApiError } from "@/src/client/client.ts";
+import { segment } from "@/src/client/query.ts";
+import type { DesiredStack } from "@/src/core/stack/convert/desired.ts";
+import type { StackDetails } from "@/src/features/stacks/deploy/model/request.ts";
+import { PROJECT_LABEL } from "@/src/model/stacks/compose_labels.ts";
+import { labelledName } from "@/src/model/containers/container_name.ts";
 import { EXIT } from "../exit_codes.ts";
 import type { VerbContext } from "../verb.ts";
 import { labelled, oldContainers, oldNetworks } from "./compose_project.ts";
 import { removeServices } from "./remove_services.ts";
 import { spareVolumes } from "./spare_volumes.ts";
 import { habitLines, takeoverOf } from "./takeover_plan.ts";
-import { NO_TAKEOVER, readTakeover, writeTakeover } from "./takeover_record.ts";
-import type { Takeover } from "./takeover_record.ts";
-import { awaitJob } from "../jobs/follow.ts";
-import type { followJob } from "../jobs/follow.ts";
+import { NO_TAKEOVER, readTakeover, type Takeover, writeTakeover } from "./takeover_record.ts";
+import { awaitJob, type followJob } from "../jobs/follow.ts";
 
 /** The node releases a removed stack's ports and networks within this time. */
 const RELEASE_MS = 30_000;

@@ -1,16 +1,16 @@
 /** Decides what a takeover keeps, and whether it is safe. No effects. */
-import { FleetError } from "../../src/base/errors.ts";
-import { volumeName } from "../../src/core/stack/convert/unnamed_volumes.ts";
-import type { DesiredStack } from "../../src/core/stack/convert/desired.ts";
-import { composeName } from "../../src/model/containers/container_name.ts";
-import type { ServiceSpec } from "../../src/model/services/service_spec.ts";
-import { cleanPath, dataTitle, isDataName } from "../../src/model/data/task_data.ts";
-import { isAnonymous } from "../../src/model/data/volume.ts";
-import { intToIPv4, parseCidr } from "../../src/base/cidr.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { volumeName } from "@/src/core/stack/convert/unnamed_volumes.ts";
+import type { DesiredStack } from "@/src/core/stack/convert/desired.ts";
+import { composeName } from "@/src/model/containers/container_name.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { cleanPath, dataTitle, isDataName } from "@/src/model/data/task_data.ts";
+import { isAnonymous } from "@/src/model/data/volume.ts";
+import { intToIPv4, parseCidr } from "@/src/base/cidr.ts";
 import type { OldContainer, OldNetwork } from "./compose_project.ts";
 import type { Takeover } from "./takeover_record.ts";
-import type { Proxies } from "../../src/features/stacks/docker_config/model/proxies.ts";
-import type { DeployRequest, ShownPlan } from "../../src/features/stacks/deploy/model/request.ts";
+import type { Proxies } from "@/src/features/stacks/docker_config/model/proxies.ts";
+import type { DeployRequest, ShownPlan } from "@/src/features/stacks/deploy/model/request.ts";
 
 /** Joins the engine's state with the record, which knows the state before an unfinished takeover. */
 export function takeoverOf(

@@ -2,14 +2,13 @@
  * A takeover is recorded in a config before it changes anything, so that a later command can finish
  * or undo it. The config is no part of the stack: it must outlive `stack rm`, as volumes do.
  */
-import { TAKEOVER_LABEL } from "../../src/model/stacks/compose_labels.ts";
-import type { ApiConfig } from "../../src/client/api_types.ts";
-import type { ApiClient } from "../../src/client/client.ts";
+import { TAKEOVER_LABEL } from "@/src/model/stacks/compose_labels.ts";
+import type { ApiConfig } from "@/src/client/api_types.ts";
+import type { ApiClient } from "@/src/client/client.ts";
 import { labelled, OldContainer, OldNetwork } from "./compose_project.ts";
-import { decode, list, map, obj, str } from "../../src/model/json.ts";
-import type { Infer } from "../../src/model/json.ts";
-import { maybeJson } from "../../src/base/parse_json.ts";
-import { FleetError, messageOf } from "../../src/base/errors.ts";
+import { decode, type Infer, list, map, obj, str } from "@/src/model/json.ts";
+import { maybeJson } from "@/src/base/parse_json.ts";
+import { FleetError, messageOf } from "@/src/base/errors.ts";
 
 /** A project as Compose had left it. A finished takeover has only `volumes`. */
 const Takeover = obj({

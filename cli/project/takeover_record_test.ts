@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import type { ApiClient } from "../../src/client/client.ts";
-import { TAKEOVER_LABEL } from "../../src/model/stacks/compose_labels.ts";
+import type { ApiClient } from "@/src/client/client.ts";
+import { TAKEOVER_LABEL } from "@/src/model/stacks/compose_labels.ts";
 import { readTakeover } from "./takeover_record.ts";
 
 function read(text: string) {

@@ -2,23 +2,23 @@
  * `fleet up`: deploys the project in the current folder as `docker compose up` would. It reads the
  * files, turns the flags into a selection of services, and leaves the rest to `deployFiles`.
  */
-import { parseDuration } from "../../src/base/duration.ts";
-import { FleetError } from "../../src/base/errors.ts";
+import { parseDuration } from "@/src/base/duration.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import { choice } from "../spec/values.ts";
-import { deployFiles } from "../stack/deploy.ts";
-import type { DeployFlags } from "../stack/deploy.ts";
+import { deployFiles, type DeployFlags } from "../stack/deploy.ts";
 import { ACCEPT_DATA, START_EMPTY } from "../stack/lost_data.ts";
-import { readUncheckedInput } from "../../src/features/stacks/read/client/stack_input.ts";
+import {
+  readUncheckedInput,
+  type StackInput,
+} from "@/src/features/stacks/read/client/stack_input.ts";
 import type { FlagsOf, FleetCommand } from "../fleet_command.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
 import { followWithMembers, isOwner } from "../compose/members.ts";
 import { addressLines } from "./addresses.ts";
 import { addProjectFlags, composeFlags } from "./project_flags.ts";
 import { providing } from "./providers.ts";
-import { unknownService } from "../../src/features/stacks/deploy/model/request.ts";
+import { type Selection, unknownService } from "@/src/features/stacks/deploy/model/request.ts";
 import { SAFE } from "../stack/follow_update.ts";
-import type { Selection } from "../../src/features/stacks/deploy/model/request.ts";
-import type { StackInput } from "../../src/features/stacks/read/client/stack_input.ts";
 
 /** When the manager asks the registry for a digest, for each value of `--pull`. */
 export const RESOLVE = {

@@ -1,8 +1,8 @@
 /** How often `fleet up` parses a project and asks the manager, and who checks the stored form. */
 import assert from "node:assert/strict";
 import { Parser } from "yaml";
-import { CliCluster } from "../../tests/support/cli_cluster.ts";
-import { composeCluster } from "../../tests/support/compose_cluster.ts";
+import { CliCluster } from "@/tests/support/cli_cluster.ts";
+import { composeCluster } from "@/tests/support/compose_cluster.ts";
 import type { SeenRequest } from "../testing/fake_agent.ts";
 
 /** Only a full parse of the project reads this file. */

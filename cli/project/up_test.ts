@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { CliCluster } from "../../tests/support/cli_cluster.ts";
+import { CliCluster } from "@/tests/support/cli_cluster.ts";
 import { refusal } from "../testing/fake_agent.ts";
 
 const FILE = `services:

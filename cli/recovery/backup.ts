@@ -1,11 +1,11 @@
-import { FleetError, kindOf } from "../../src/base/errors.ts";
+import { FleetError, kindOf } from "@/src/base/errors.ts";
 import type { CliEnvironment } from "../environment.ts";
 import { confirmOnTerminal } from "../confirm.ts";
 import { defineVerb } from "../verb.ts";
 import { factsText, inspectBackup, sizeText } from "./facts.ts";
 import { isStackName } from "./named_stack.ts";
 import { addPassphraseFlag, passphrase, passphraseHeader } from "./passphrase.ts";
-import { passphraseWarning } from "../../src/model/cluster/passphrase.ts";
+import { passphraseWarning } from "@/src/model/cluster/passphrase.ts";
 import { addJsonFlag, printJson } from "../json_flag.ts";
 
 export const verb = defineVerb({

@@ -1,5 +1,5 @@
-import type { BackupFacts } from "../../src/model/cluster/backup.ts";
-import type { ApiClient } from "../../src/client/client.ts";
+import type { BackupFacts } from "@/src/model/cluster/backup.ts";
+import type { ApiClient } from "@/src/client/client.ts";
 import { Blocks } from "../render/blocks.ts";
 import { ago } from "../render/text.ts";
 import { passphraseHeader } from "./passphrase.ts";

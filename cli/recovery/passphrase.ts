@@ -1,5 +1,5 @@
-import { FleetError } from "../../src/base/errors.ts";
-import { checkPassphrase } from "../../src/model/cluster/passphrase.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { checkPassphrase } from "@/src/model/cluster/passphrase.ts";
 import type { CliEnvironment } from "../environment.ts";
 import { firstLine } from "../read_text.ts";
 import type { FlagsOf, FleetCommand } from "../fleet_command.ts";

@@ -1,4 +1,4 @@
-import type { ApiInfo, ApiNode, FleetInfo } from "../../src/client/api_types.ts";
+import type { ApiInfo, ApiNode, FleetInfo } from "@/src/client/api_types.ts";
 import { confirm } from "../confirm.ts";
 import { EXIT } from "../exit_codes.ts";
 import { defineVerb } from "../verb.ts";

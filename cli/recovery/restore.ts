@@ -1,14 +1,14 @@
-import { FleetError } from "../../src/base/errors.ts";
-import { isRemoteRepository } from "../../src/features/volumes/backups/repository/model/backup_repository.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { isRemoteRepository } from "@/src/features/volumes/backups/repository/model/backup_repository.ts";
 import type { CliEnvironment } from "../environment.ts";
 import { OVERWRITE } from "../volume/overwrite.ts";
 import { restoreFromRepository } from "./from_repository.ts";
-import type { ApiInfo } from "../../src/client/api_types.ts";
+import type { ApiInfo } from "@/src/client/api_types.ts";
 import { ensureAgent } from "../ensure_agent.ts";
 import { defineVerb } from "../verb.ts";
 import { confirm } from "../confirm.ts";
 import { factsText, inspectBackup } from "./facts.ts";
-import type { BackupFacts } from "../../src/model/cluster/backup.ts";
+import type { BackupFacts } from "@/src/model/cluster/backup.ts";
 import { isStackName } from "./named_stack.ts";
 import { addPassphraseFlag, passphrase, passphraseHeader } from "./passphrase.ts";
 import { leavable } from "../jobs/follow.ts";

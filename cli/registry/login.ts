@@ -1,7 +1,7 @@
-import { FleetError } from "../../src/base/errors.ts";
-import { loginKey } from "../../src/model/images/registry_login.ts";
-import { registryNamed } from "../../src/features/images/model/logins.ts";
-import { ApiError } from "../../src/client/client.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { loginKey } from "@/src/model/images/registry_login.ts";
+import { registryNamed } from "@/src/features/images/model/logins.ts";
+import { ApiError } from "@/src/client/client.ts";
 import { defineVerb } from "../verb.ts";
 
 export const verb = defineVerb({

@@ -1,5 +1,5 @@
-import { registryNamed } from "../../src/features/images/model/logins.ts";
-import { segment } from "../../src/client/query.ts";
+import { registryNamed } from "@/src/features/images/model/logins.ts";
+import { segment } from "@/src/client/query.ts";
 import { defineVerb } from "../verb.ts";
 
 export const verb = defineVerb({

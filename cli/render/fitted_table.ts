@@ -3,12 +3,10 @@
  * steps, until it fits: narrower gaps, no empty columns, shorter ages, explanations below their
  * rows, no minor columns, and then other columns below their rows. Names and states stay whole.
  */
-import { printableSentence } from "../../src/base/printable.ts";
-import { shortened, widthOf, wrapped } from "./lines.ts";
-import type { Line } from "./lines.ts";
+import { printableSentence } from "@/src/base/printable.ts";
+import { type Line, shortened, widthOf, wrapped } from "./lines.ts";
 import { isStateColumn, toneOfCell } from "./state_tones.ts";
-import { MIN_CELL_WIDTH, PADDING } from "./table.ts";
-import type { Table } from "./table.ts";
+import { MIN_CELL_WIDTH, PADDING, type Table } from "./table.ts";
 
 interface Column {
   readonly title: string;

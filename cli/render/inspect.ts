@@ -1,5 +1,5 @@
-import { jsonText } from "../../src/base/printable.ts";
-import { compileTemplate } from "../../src/base/template/template.ts";
+import { jsonText } from "@/src/base/printable.ts";
+import { compileTemplate } from "@/src/base/template/template.ts";
 import { toYaml } from "./yaml.ts";
 
 /**

@@ -1,12 +1,11 @@
-import type { ApiService } from "../../src/client/api_types.ts";
+import type { ApiService } from "@/src/client/api_types.ts";
 import { jobProgress, restsUntilDue } from "./progress_jobs.ts";
-import { withLine } from "./progress_state.ts";
-import type { Observation, ProgressState } from "./progress_state.ts";
+import { type Observation, type ProgressState, withLine } from "./progress_state.ts";
 import { serviceProgress } from "./progress_tasks.ts";
 import { timeText } from "./text.ts";
 import { knownFailure } from "./progress_failure.ts";
-import { mayFinish } from "../../src/model/tasks/task_endings.ts";
-import { poorHealth } from "../../src/model/tasks/task_health.ts";
+import { mayFinish } from "@/src/model/tasks/task_endings.ts";
+import { poorHealth } from "@/src/model/tasks/task_health.ts";
 
 /**
  * How long a service's tasks must keep running before the service counts as converged. The

@@ -1,4 +1,4 @@
-import { printableSentence } from "../../src/base/printable.ts";
+import { printableSentence } from "@/src/base/printable.ts";
 import type { OutputStream } from "../environment.ts";
 import type { ProgressLine } from "./progress_state.ts";
 

@@ -1,6 +1,6 @@
-import { isRollingOut } from "../../src/model/services/service.ts";
-import { failedForGood } from "../../src/model/tasks/task_endings.ts";
-import { healthFailure } from "../../src/model/tasks/task_health.ts";
+import { isRollingOut } from "@/src/model/services/service.ts";
+import { failedForGood } from "@/src/model/tasks/task_endings.ts";
+import { healthFailure } from "@/src/model/tasks/task_health.ts";
 import type { Observation } from "./progress_state.ts";
 
 /** Why waiting longer for the service would not help; undefined while it may still converge. */

@@ -1,6 +1,5 @@
-import type { ApiService } from "../../src/client/api_types.ts";
-import { MAX_BARS, withLine } from "./progress_state.ts";
-import type { Observation, ProgressState } from "./progress_state.ts";
+import type { ApiService } from "@/src/client/api_types.ts";
+import { MAX_BARS, type Observation, type ProgressState, withLine } from "./progress_state.ts";
 import { slotNumbers, taskLine, tasksByNode, tasksBySlot } from "./progress_tasks.ts";
 import { shortId } from "./text.ts";
 

@@ -1,4 +1,4 @@
-import type { ApiService, ApiTask } from "../../src/client/api_types.ts";
+import type { ApiService, ApiTask } from "@/src/client/api_types.ts";
 
 /**
  * A line of the progress display. If `step` is set, the line ends in a progress bar that is filled

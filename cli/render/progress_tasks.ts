@@ -1,10 +1,15 @@
-import type { ApiTask } from "../../src/client/api_types.ts";
-import { MAX_BARS, withLine } from "./progress_state.ts";
-import type { Observation, ProgressLine, ProgressState } from "./progress_state.ts";
+import type { ApiTask } from "@/src/client/api_types.ts";
+import {
+  MAX_BARS,
+  type Observation,
+  type ProgressLine,
+  type ProgressState,
+  withLine,
+} from "./progress_state.ts";
 import { shortId } from "./text.ts";
-import { finishedTasks, lastTasks } from "../../src/model/tasks/task_endings.ts";
-import { poorHealth } from "../../src/model/tasks/task_health.ts";
-import { isStopped } from "../../src/model/services/stopped.ts";
+import { finishedTasks, lastTasks } from "@/src/model/tasks/task_endings.ts";
+import { poorHealth } from "@/src/model/tasks/task_health.ts";
+import { isStopped } from "@/src/model/services/stopped.ts";
 
 /** How far a task's progress bar is filled in each state. Tasks in other states are ignored. */
 const STEPS: Readonly<Record<string, number>> = {

@@ -1,9 +1,8 @@
 import assert from "node:assert/strict";
-import type { ApiService, ApiTask } from "../../src/client/api_types.ts";
+import type { ApiService, ApiTask } from "@/src/client/api_types.ts";
 import { stepProgress } from "./progress.ts";
 import { lineText, progressDisplay } from "./progress_display.ts";
-import { INITIAL_PROGRESS } from "./progress_state.ts";
-import type { Observation, ProgressState } from "./progress_state.ts";
+import { INITIAL_PROGRESS, type Observation, type ProgressState } from "./progress_state.ts";
 
 function service(more: Record<string, unknown> = {}, spec: Record<string, unknown> = {}) {
   return {

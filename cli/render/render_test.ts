@@ -3,8 +3,8 @@ import { naturalCompare } from "./natural_sort.ts";
 import { renderList } from "./list.ts";
 import { portsText } from "./services.ts";
 import { plainText } from "./table.ts";
-import type { ApiTask } from "../../src/client/api_types.ts";
-import { DATA_MOVES } from "../../src/model/tasks/task.ts";
+import type { ApiTask } from "@/src/client/api_types.ts";
+import { DATA_MOVES } from "@/src/model/tasks/task.ts";
 import { imageText, renderTasks } from "./tasks.ts";
 import { ago, bytesText, ellipsis, lifeText, timeText } from "./text.ts";
 

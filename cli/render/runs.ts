@@ -1,8 +1,7 @@
-import { humanDuration } from "../../src/base/duration.ts";
-import type { ScheduledRun } from "../../src/model/services/service.ts";
-import type { ApiSchedule, ApiService } from "../../src/client/api_types.ts";
-import { renderList } from "./list.ts";
-import type { ListOptions, ListShape } from "./list.ts";
+import { humanDuration } from "@/src/base/duration.ts";
+import type { ScheduledRun } from "@/src/model/services/service.ts";
+import type { ApiSchedule, ApiService } from "@/src/client/api_types.ts";
+import { type ListOptions, type ListShape, renderList } from "./list.ts";
 import { naturalCompare } from "./natural_sort.ts";
 import { ago, shortId } from "./text.ts";
 import type { Output } from "./table.ts";

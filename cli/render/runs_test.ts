@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { ApiSchedule, ApiService } from "../../src/client/api_types.ts";
+import type { ApiSchedule, ApiService } from "@/src/client/api_types.ts";
 import { stepProgress } from "./progress.ts";
 import { INITIAL_PROGRESS } from "./progress_state.ts";
 import { renderRuns, renderSchedules } from "./runs.ts";

@@ -1,13 +1,12 @@
-import type { ApiService } from "../../src/client/api_types.ts";
-import type { PortConfig, ServiceSpec } from "../../src/model/services/service_spec.ts";
-import { compareText } from "../../src/base/compare_text.ts";
+import type { ApiService } from "@/src/client/api_types.ts";
+import type { PortConfig, ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { compareText } from "@/src/base/compare_text.ts";
 import type { ListUsage } from "../usage.ts";
-import { renderList } from "./list.ts";
-import type { ListOptions, ListShape } from "./list.ts";
+import { type ListOptions, type ListShape, renderList } from "./list.ts";
 import { naturalCompare } from "./natural_sort.ts";
 import { imageText } from "./tasks.ts";
 import { shortId } from "./text.ts";
-import { portTexts } from "../../src/model/ports/port_texts.ts";
+import { portTexts } from "@/src/model/ports/port_texts.ts";
 import type { Output } from "./table.ts";
 
 const SERVICE_LIST: ListShape = {

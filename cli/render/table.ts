@@ -1,4 +1,4 @@
-import { printableSentence } from "../../src/base/printable.ts";
+import { printableSentence } from "@/src/base/printable.ts";
 import { widthOf } from "./lines.ts";
 
 export interface Table {

@@ -1,12 +1,11 @@
-import { progressOf } from "../../src/model/images/pull_progress.ts";
-import type { ApiTask } from "../../src/client/api_types.ts";
-import { compareText } from "../../src/base/compare_text.ts";
-import type { ListShape } from "./list.ts";
-import { renderList } from "./list.ts";
+import { progressOf } from "@/src/model/images/pull_progress.ts";
+import type { ApiTask } from "@/src/client/api_types.ts";
+import { compareText } from "@/src/base/compare_text.ts";
+import { type ListShape, renderList } from "./list.ts";
 import { naturalCompare } from "./natural_sort.ts";
 import { ago, ellipsis, shortId, title } from "./text.ts";
-import { errorWithRestarts, shownState } from "../../src/model/tasks/task_restarts.ts";
-import { portTexts } from "../../src/model/ports/port_texts.ts";
+import { errorWithRestarts, shownState } from "@/src/model/tasks/task_restarts.ts";
+import { portTexts } from "@/src/model/ports/port_texts.ts";
 import type { Output } from "./table.ts";
 
 const TASK_LIST: ListShape = {

@@ -1,6 +1,6 @@
-export { ellipsis } from "../../src/base/template/functions.ts";
-export { shortId } from "../../src/base/ids.ts";
-import { humanDuration } from "../../src/base/duration.ts";
+export { ellipsis } from "@/src/base/template/functions.ts";
+export { shortId } from "@/src/base/ids.ts";
+import { humanDuration } from "@/src/base/duration.ts";
 
 /** Capitalises a word: `running` becomes `Running`. */
 export function title(word: string): string {

@@ -1,5 +1,5 @@
 import { Document, visit } from "yaml";
-import { escaped } from "../../src/base/printable.ts";
+import { escaped } from "@/src/base/printable.ts";
 
 /** Strings that need no quotes in any YAML version. */
 const PLAIN = /^(?!(true|false|yes|no|on|off|null|y|n)$)[a-z_/][\w./+-]*$/i;

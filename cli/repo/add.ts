@@ -1,9 +1,8 @@
-import { parseDuration } from "../../src/base/duration.ts";
-import { FleetError } from "../../src/base/errors.ts";
-import { checkRepoUrl, FORGES } from "../../src/features/repos/model/repo.ts";
-import { repoNameIn } from "../../src/features/repos/model/repo_state.ts";
-import type { ListedRepo } from "../../src/features/repos/model/repo_state.ts";
-import { segment } from "../../src/client/query.ts";
+import { parseDuration } from "@/src/base/duration.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { checkRepoUrl, FORGES } from "@/src/features/repos/model/repo.ts";
+import { type ListedRepo, repoNameIn } from "@/src/features/repos/model/repo_state.ts";
+import { segment } from "@/src/client/query.ts";
 import { checkManagerFloor } from "../manager_floor.ts";
 import { choice } from "../spec/values.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";

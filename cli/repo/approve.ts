@@ -1,8 +1,11 @@
-import { FleetError } from "../../src/base/errors.ts";
-import { shortCommit, waitingStacks } from "../../src/features/repos/model/repo_state.ts";
-import type { ListedRepo } from "../../src/features/repos/model/repo_state.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import {
+  type ListedRepo,
+  shortCommit,
+  waitingStacks,
+} from "@/src/features/repos/model/repo_state.ts";
 import { confirm } from "../confirm.ts";
-import { segment } from "../../src/client/query.ts";
+import { segment } from "@/src/client/query.ts";
 import { defineVerb } from "../verb.ts";
 import { followRepo } from "./follow.ts";
 

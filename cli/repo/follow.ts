@@ -1,11 +1,9 @@
-import { stackState } from "../../src/features/repos/model/repo_state.ts";
-import type { ListedRepo } from "../../src/features/repos/model/repo_state.ts";
-import { segment } from "../../src/client/query.ts";
+import { type ListedRepo, stackState } from "@/src/features/repos/model/repo_state.ts";
+import { segment } from "@/src/client/query.ts";
 import type { VerbContext } from "../verb.ts";
 import { printWarnings } from "./warnings.ts";
-import { awaitJob, followJob } from "../jobs/follow.ts";
-import type { Followed } from "../jobs/follow.ts";
-import type { JobName } from "../../src/model/job.ts";
+import { awaitJob, type Followed, followJob } from "../jobs/follow.ts";
+import type { JobName } from "@/src/model/job.ts";
 
 /** Long enough to deploy three stacks, each of which may take 10 minutes before it times out. */
 const TIMEOUT_MS = 30 * 60_000;

@@ -1,8 +1,6 @@
-import { shortCommit, stackState } from "../../src/features/repos/model/repo_state.ts";
-import type { ListedRepo } from "../../src/features/repos/model/repo_state.ts";
+import { type ListedRepo, shortCommit, stackState } from "@/src/features/repos/model/repo_state.ts";
 import { addFormatFlags } from "../list_flags.ts";
-import { renderList } from "../render/list.ts";
-import type { ListShape } from "../render/list.ts";
+import { type ListShape, renderList } from "../render/list.ts";
 import { ago } from "../render/text.ts";
 import { defineVerb } from "../verb.ts";
 import { show } from "../show.ts";

@@ -1,4 +1,4 @@
-import { NS_PER_MS } from "../../src/base/duration.ts";
+import { NS_PER_MS } from "@/src/base/duration.ts";
 import { readText } from "../read_text.ts";
 import type { VerbContext } from "../verb.ts";
 

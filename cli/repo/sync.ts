@@ -1,4 +1,4 @@
-import { segment } from "../../src/client/query.ts";
+import { segment } from "@/src/client/query.ts";
 import { defineVerb } from "../verb.ts";
 import { followRepo } from "./follow.ts";
 

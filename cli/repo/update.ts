@@ -1,6 +1,6 @@
-import { parseDuration } from "../../src/base/duration.ts";
-import { FORGES } from "../../src/features/repos/model/repo.ts";
-import { segment } from "../../src/client/query.ts";
+import { parseDuration } from "@/src/base/duration.ts";
+import { FORGES } from "@/src/features/repos/model/repo.ts";
+import { segment } from "@/src/client/query.ts";
 import { choice } from "../spec/values.ts";
 import { defineVerb } from "../verb.ts";
 import { followRepo } from "./follow.ts";

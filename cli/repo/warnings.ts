@@ -1,6 +1,6 @@
-import type { ListedRepo } from "../../src/features/repos/model/repo_state.ts";
-import type { DeploymentRecord } from "../../src/features/stacks/deploy/model/request.ts";
-import { segment } from "../../src/client/query.ts";
+import type { ListedRepo } from "@/src/features/repos/model/repo_state.ts";
+import type { DeploymentRecord } from "@/src/features/stacks/deploy/model/request.ts";
+import { segment } from "@/src/client/query.ts";
 import type { VerbContext } from "../verb.ts";
 
 /** Prints the warnings of each stack's last deployment. */

@@ -1,6 +1,6 @@
-import type { ApiService } from "../../src/client/api_types.ts";
+import type { ApiService } from "@/src/client/api_types.ts";
 import { addListFlags } from "../list_flags.ts";
-import { filtersText } from "../../src/client/query.ts";
+import { filtersText } from "@/src/client/query.ts";
 import { renderSchedules } from "../render/runs.ts";
 import { defineVerb } from "../verb.ts";
 import { show } from "../show.ts";

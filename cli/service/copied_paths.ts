@@ -1,6 +1,6 @@
-import type { ApiService, ApiTask } from "../../src/client/api_types.ts";
-import { copyIds } from "../../src/model/project_files/originals.ts";
-import { packedMounts } from "../../src/model/project_files/packed_files.ts";
+import type { ApiService, ApiTask } from "@/src/client/api_types.ts";
+import { copyIds } from "@/src/model/project_files/originals.ts";
+import { packedMounts } from "@/src/model/project_files/packed_files.ts";
 import type { VerbContext } from "../verb.ts";
 
 /** The paths at which a service's newest container has copies, and those of them that are mounts. */

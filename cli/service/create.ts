@@ -1,13 +1,13 @@
-import { FleetError } from "../../src/base/errors.ts";
-import { fileText } from "../../src/base/text_file.ts";
-import { isImageReference } from "../../src/model/images/image_reference.ts";
-import { checkName } from "../../src/model/names.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { fileText } from "@/src/base/text_file.ts";
+import { isImageReference } from "@/src/model/images/image_reference.ts";
+import { checkName } from "@/src/model/names.ts";
 import type { CliEnvironment } from "../environment.ts";
 import type { FleetCommand } from "../fleet_command.ts";
 import { registryAuth } from "../registry_auth.ts";
 import { createServiceSpec } from "../spec/create_service.ts";
 import { parseEnvironmentFile, withValue } from "../spec/environment_file.ts";
-import { referencesOf, withIds } from "../../src/core/stack/plan/references.ts";
+import { referencesOf, withIds } from "@/src/core/stack/plan/references.ts";
 import type { CreateFlags } from "../spec/service_flags.ts";
 import { choice } from "../spec/values.ts";
 import type { Verb } from "../verb.ts";

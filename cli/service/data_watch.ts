@@ -1,4 +1,4 @@
-import { dataWait, waitsForPerson } from "../../src/model/data/data_waits.ts";
+import { dataWait, waitsForPerson } from "@/src/model/data/data_waits.ts";
 import { NotConvergedError } from "../exit_codes.ts";
 import type { Observation } from "../render/progress_state.ts";
 

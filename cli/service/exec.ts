@@ -1,13 +1,13 @@
-import { FleetError } from "../../src/base/errors.ts";
-import type { ApiService } from "../../src/client/api_types.ts";
-import { type ApiClient, ApiError, parseHost } from "../../src/client/client.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { ApiService } from "@/src/client/api_types.ts";
+import { type ApiClient, ApiError, parseHost } from "@/src/client/client.ts";
 import type { CliEnvironment } from "../environment.ts";
-import { segment } from "../../src/client/query.ts";
-import { followsCompose } from "../../src/model/stacks/compose_labels.ts";
+import { segment } from "@/src/client/query.ts";
+import { followsCompose } from "@/src/model/stacks/compose_labels.ts";
 import {
   readDockerConfig,
   textOf,
-} from "../../src/features/stacks/docker_config/client/docker_config.ts";
+} from "@/src/features/stacks/docker_config/client/docker_config.ts";
 import { fullName } from "../everyday/short_names.ts";
 import { EXIT } from "../exit_codes.ts";
 import type { FlagsOf, FleetCommand } from "../fleet_command.ts";

@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
-import { writeAll } from "../../src/base/duplex.ts";
-import { FakeAgent, refusal } from "../testing/fake_agent.ts";
-import type { Answer } from "../testing/fake_agent.ts";
+import { writeAll } from "@/src/base/duplex.ts";
+import { type Answer, FakeAgent, refusal } from "../testing/fake_agent.ts";
 import { runFleet } from "../testing/fake_environment.ts";
 import { answerFixture, NODES, SERVICES, TASKS } from "../testing/fixture.ts";
 

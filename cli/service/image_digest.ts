@@ -1,8 +1,7 @@
-import { messageOf } from "../../src/base/errors.ts";
-import { isPullLimit, withRunningImage } from "../../src/model/images/pull_limit.ts";
-import { LOOKUP_MS, pinnedSpec } from "../../src/model/images/pinned_image.ts";
-import type { Distribution } from "../../src/model/images/pinned_image.ts";
-import type { ServiceSpec } from "../../src/model/services/service_spec.ts";
+import { messageOf } from "@/src/base/errors.ts";
+import { isPullLimit, withRunningImage } from "@/src/model/images/pull_limit.ts";
+import { type Distribution, LOOKUP_MS, pinnedSpec } from "@/src/model/images/pinned_image.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { registryAuth } from "../registry_auth.ts";
 import type { VerbContext } from "../verb.ts";
 

@@ -1,4 +1,4 @@
-import type { ApiNetwork, ApiService } from "../../src/client/api_types.ts";
+import type { ApiNetwork, ApiService } from "@/src/client/api_types.ts";
 import { addInspectFlags } from "../list_flags.ts";
 import { inspectEach } from "../several.ts";
 import { defineVerb } from "../verb.ts";

@@ -1,6 +1,6 @@
 import { EXIT } from "../exit_codes.ts";
 import { printJson } from "../json_flag.ts";
-import { readLogFrames } from "../../src/base/log_frames.ts";
+import { readLogFrames } from "@/src/base/log_frames.ts";
 import { parseLogLine } from "../render/log_line.ts";
 import type { Names } from "../render/tasks.ts";
 import type { VerbContext } from "../verb.ts";

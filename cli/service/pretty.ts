@@ -1,19 +1,19 @@
-import { formatDuration } from "../../src/base/duration.ts";
-import type { ContainerSpec } from "../../src/model/containers/container_spec.ts";
-import { amountText, workingScaling } from "../../src/model/services/scaling.ts";
-import { sourceOf } from "../../src/model/ports/port_source.ts";
+import { formatDuration } from "@/src/base/duration.ts";
+import type { ContainerSpec } from "@/src/model/containers/container_spec.ts";
+import { amountText, workingScaling } from "@/src/model/services/scaling.ts";
+import { sourceOf } from "@/src/model/ports/port_source.ts";
 import type {
   PortConfig,
   ServiceSpec,
   TaskSpec,
   UpdateConfig,
-} from "../../src/model/services/service_spec.ts";
-import type { ApiService } from "../../src/client/api_types.ts";
+} from "@/src/model/services/service_spec.ts";
+import type { ApiService } from "@/src/client/api_types.ts";
 import { Blocks } from "../render/blocks.ts";
 import { modeText } from "../render/services.ts";
 import { ago, bytesText } from "../render/text.ts";
-import { inRanges, spanText, withPorts } from "../../src/model/ports/port_ranges.ts";
-import { servedPorts } from "../../src/model/ports/served_ports.ts";
+import { inRanges, spanText, withPorts } from "@/src/model/ports/port_ranges.ts";
+import { servedPorts } from "@/src/model/ports/served_ports.ts";
 
 /** A service as readable text. `networks` maps ids to names. */
 export function prettyService(

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { ApiService } from "../../src/client/api_types.ts";
+import type { ApiService } from "@/src/client/api_types.ts";
 import { prettyService } from "./pretty.ts";
 
 Deno.test("service inspect --pretty shows a port's source setting only if it is set", () => {

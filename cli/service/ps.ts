@@ -1,5 +1,5 @@
-import { ApiError } from "../../src/client/client.ts";
-import type { ApiService } from "../../src/client/api_types.ts";
+import { ApiError } from "@/src/client/client.ts";
+import type { ApiService } from "@/src/client/api_types.ts";
 import { EXIT } from "../exit_codes.ts";
 import { renderRuns } from "../render/runs.ts";
 import { addPsFlags, printTasks } from "../tasks.ts";

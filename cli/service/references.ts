@@ -1,9 +1,8 @@
-import { FleetError } from "../../src/base/errors.ts";
-import type { ApiConfig, ApiNetwork, ApiSecret } from "../../src/client/api_types.ts";
-import type { ApiClient } from "../../src/client/client.ts";
-import { ignoreMissing } from "../../src/client/client.ts";
-import { filtersText, segment } from "../../src/client/query.ts";
-import type { References, ResolvedReferences } from "../../src/core/stack/plan/references.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { ApiConfig, ApiNetwork, ApiSecret } from "@/src/client/api_types.ts";
+import { type ApiClient, ignoreMissing } from "@/src/client/client.ts";
+import { filtersText, segment } from "@/src/client/query.ts";
+import type { References, ResolvedReferences } from "@/src/core/stack/plan/references.ts";
 
 /**
  * Looks up the ids of networks, secrets and configs by name. Sends no request for a kind of object

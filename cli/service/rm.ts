@@ -1,5 +1,5 @@
 import { confirmOnTerminal } from "../confirm.ts";
-import { segment } from "../../src/client/query.ts";
+import { segment } from "@/src/client/query.ts";
 import { forEachReference } from "../several.ts";
 import { defineVerb } from "../verb.ts";
 

@@ -1,6 +1,6 @@
-import { FleetError } from "../../src/base/errors.ts";
-import { workingScaling } from "../../src/model/services/scaling.ts";
-import { ConnectError } from "../../src/client/client.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { workingScaling } from "@/src/model/services/scaling.ts";
+import { ConnectError } from "@/src/client/client.ts";
 import { EXIT } from "../exit_codes.ts";
 import { errorLine } from "../several.ts";
 import { withReplicas } from "../spec/update_service.ts";

@@ -1,8 +1,8 @@
-import type { ServiceSpec } from "../../src/model/services/service_spec.ts";
-import type { ApiService } from "../../src/client/api_types.ts";
-import type { Query } from "../../src/client/client.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import type { ApiService } from "@/src/client/api_types.ts";
+import type { Query } from "@/src/client/client.ts";
 import { postUpdate } from "../post_update.ts";
-import { segment } from "../../src/client/query.ts";
+import { segment } from "@/src/client/query.ts";
 import type { VerbContext } from "../verb.ts";
 
 /**

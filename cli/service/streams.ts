@@ -1,9 +1,8 @@
 /** Joins this process's terminal or pipes with a program in a container. */
-import { chunksOf, close, writeAll } from "../../src/base/duplex.ts";
-import type { Duplex } from "../../src/base/duplex.ts";
-import { readLogFrames } from "../../src/base/log_frames.ts";
-import type { ApiClient } from "../../src/client/client.ts";
-import type { UpgradedConnection } from "../../src/client/http_upgrade.ts";
+import { chunksOf, close, type Duplex, writeAll } from "@/src/base/duplex.ts";
+import { readLogFrames } from "@/src/base/log_frames.ts";
+import type { ApiClient } from "@/src/client/client.ts";
+import type { UpgradedConnection } from "@/src/client/http_upgrade.ts";
 import type { CliEnvironment } from "../environment.ts";
 import type { VerbContext } from "../verb.ts";
 

@@ -1,10 +1,9 @@
-import { FleetError } from "../../src/base/errors.ts";
-import type { ApiNode, ApiService, ApiTask } from "../../src/client/api_types.ts";
-import { ignoreMissing } from "../../src/client/client.ts";
-import type { ApiClient } from "../../src/client/client.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { ApiNode, ApiService, ApiTask } from "@/src/client/api_types.ts";
+import { type ApiClient, ignoreMissing } from "@/src/client/client.ts";
 import { orDidYouMean } from "../nearest.ts";
-import { segment } from "../../src/client/query.ts";
-import { isUp } from "../../src/model/tasks/task_restarts.ts";
+import { segment } from "@/src/client/query.ts";
+import { isUp } from "@/src/model/tasks/task_restarts.ts";
 
 /** An error message lists at most this many running tasks. */
 const MAX_NAMED = 5;

@@ -1,12 +1,12 @@
-import { FleetError } from "../../src/base/errors.ts";
-import type { ServiceSpec } from "../../src/model/services/service_spec.ts";
-import { isImageReference } from "../../src/model/images/image_reference.ts";
-import { STACK_LABEL } from "../../src/core/stack/naming.ts";
-import { writtenSources } from "../../src/model/data/task_data.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { isImageReference } from "@/src/model/images/image_reference.ts";
+import { STACK_LABEL } from "@/src/core/stack/naming.ts";
+import { writtenSources } from "@/src/model/data/task_data.ts";
 import { registryAuth } from "../registry_auth.ts";
 import { withValue } from "../spec/environment_file.ts";
 import { checkLoginHasDomain } from "../spec/label_flags.ts";
-import type { ResolvedReferences } from "../../src/core/stack/plan/references.ts";
+import type { ResolvedReferences } from "@/src/core/stack/plan/references.ts";
 import type { UpdateFlags } from "../spec/service_flags.ts";
 import { updateReferencesOf, updateServiceSpec } from "../spec/update_service.ts";
 import type { Verb } from "../verb.ts";

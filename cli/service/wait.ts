@@ -1,13 +1,12 @@
-import type { ApiNode, ApiService, ApiTask } from "../../src/client/api_types.ts";
+import type { ApiNode, ApiService, ApiTask } from "@/src/client/api_types.ts";
 import { interruptible } from "../interruptible.ts";
 import { patiently } from "../patiently.ts";
-import type { ApiClient } from "../../src/client/client.ts";
+import type { ApiClient } from "@/src/client/client.ts";
 import { NotConvergedError } from "../exit_codes.ts";
-import { filtersText, segment } from "../../src/client/query.ts";
+import { filtersText, segment } from "@/src/client/query.ts";
 import { stepProgress } from "../render/progress.ts";
 import { progressDisplay } from "../render/progress_display.ts";
-import { INITIAL_PROGRESS } from "../render/progress_state.ts";
-import type { Observation, Outcome } from "../render/progress_state.ts";
+import { INITIAL_PROGRESS, type Observation, type Outcome } from "../render/progress_state.ts";
 import type { VerbContext } from "../verb.ts";
 import { DataWatch } from "./data_watch.ts";
 

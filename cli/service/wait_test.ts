@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
-import { FakeAgent, refusal } from "../testing/fake_agent.ts";
-import type { SeenRequest } from "../testing/fake_agent.ts";
+import { FakeAgent, refusal, type SeenRequest } from "../testing/fake_agent.ts";
 import { FakeEnvironment, runFleet } from "../testing/fake_environment.ts";
 import { runCli } from "../main.ts";
 

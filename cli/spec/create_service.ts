@@ -1,16 +1,16 @@
-import { FleetError } from "../../src/base/errors.ts";
-import type { ConfigReference, ContainerSpec } from "../../src/model/containers/container_spec.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { ConfigReference, ContainerSpec } from "@/src/model/containers/container_spec.ts";
 import type {
   Placement,
   ServiceMode,
   ServiceSpec,
   TaskSpec,
-} from "../../src/model/services/service_spec.ts";
-import { createCapabilities } from "../../src/model/containers/capabilities.ts";
-import { scalingOf } from "../../src/model/services/scaling.ts";
-import { domainsIn } from "../../src/model/domains/service_domains.ts";
-import { scheduleOf } from "../../src/model/services/schedule.ts";
-import { taggedImage } from "../../src/model/images/tagged_image.ts";
+} from "@/src/model/services/service_spec.ts";
+import { createCapabilities } from "@/src/model/containers/capabilities.ts";
+import { scalingOf } from "@/src/model/services/scaling.ts";
+import { domainsIn } from "@/src/model/domains/service_domains.ts";
+import { scheduleOf } from "@/src/model/services/schedule.ts";
+import { taggedImage } from "@/src/model/images/tagged_image.ts";
 import { fileTarget, parseFileReference } from "./file_reference.ts";
 import { withHostAccess } from "./host_access.ts";
 import { checkLoginHasDomain, withLabelFlags } from "./label_flags.ts";
@@ -20,7 +20,7 @@ import { parsePair, toRecord } from "./pairs.ts";
 import * as parts from "./parts.ts";
 import { parsePublish, sourceLabels } from "./publish.ts";
 import type { CreateFlags } from "./service_flags.ts";
-import { shellWords } from "../../src/base/shell_words.ts";
+import { shellWords } from "@/src/base/shell_words.ts";
 import { parseUlimit } from "./ulimit.ts";
 
 /**

@@ -1,4 +1,4 @@
-import { FleetError } from "../../src/base/errors.ts";
+import { FleetError } from "@/src/base/errors.ts";
 
 /**
  * Parses an `--env-file`. A line with only a `NAME` takes its value from `variable(NAME)`, and is

@@ -1,9 +1,6 @@
-import { FleetError } from "../../src/base/errors.ts";
-import type {
-  ConfigReference,
-  SecretReference,
-} from "../../src/model/containers/container_spec.ts";
-import type { Ids } from "../../src/core/stack/plan/references.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { ConfigReference, SecretReference } from "@/src/model/containers/container_spec.ts";
+import type { Ids } from "@/src/core/stack/plan/references.ts";
 import { parseMode } from "./mount.ts";
 import { needValue, parseFields } from "./pairs.ts";
 

@@ -1,10 +1,6 @@
-import {
-  DEVICES_LABEL,
-  parseDevice,
-  PRIVILEGED_LABEL,
-} from "../../src/model/access/host_access.ts";
+import { DEVICES_LABEL, parseDevice, PRIVILEGED_LABEL } from "@/src/model/access/host_access.ts";
 import type { ServiceFlags } from "./service_flags.ts";
-import { withOwnLabel } from "../../src/model/labels/own_labels.ts";
+import { withOwnLabel } from "@/src/model/labels/own_labels.ts";
 
 type Labels = Readonly<Record<string, string>>;
 

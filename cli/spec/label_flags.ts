@@ -1,4 +1,4 @@
-import { FleetError } from "../../src/base/errors.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import {
   COOLDOWN_LABEL,
   CPU_LABEL,
@@ -7,18 +7,18 @@ import {
   MIN_LABEL,
   REQUESTS_LABEL,
   SCALING_LABELS,
-} from "../../src/model/services/scaling.ts";
+} from "@/src/model/services/scaling.ts";
 import {
   KEEP_LABEL,
   LATE_LABEL,
   OVERLAP_LABEL,
   SCHEDULE_LABELS,
   ZONE_LABEL,
-} from "../../src/model/services/schedule.ts";
-import { SCHEDULE_LABEL } from "../../src/model/services/schedule_labels.ts";
-import { DOMAIN_LABEL, LOGINS_LABEL } from "../../src/model/domains/service_domains.ts";
+} from "@/src/model/services/schedule.ts";
+import { SCHEDULE_LABEL } from "@/src/model/services/schedule_labels.ts";
+import { DOMAIN_LABEL, LOGINS_LABEL } from "@/src/model/domains/service_domains.ts";
 import type { ServiceFlags } from "./service_flags.ts";
-import { ownLabel, withOwnLabel } from "../../src/model/labels/own_labels.ts";
+import { ownLabel, withOwnLabel } from "@/src/model/labels/own_labels.ts";
 
 type Labels = Readonly<Record<string, string>>;
 

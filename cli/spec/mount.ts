@@ -1,5 +1,5 @@
-import { FleetError } from "../../src/base/errors.ts";
-import type { Mount } from "../../src/model/containers/container_spec.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { Mount } from "@/src/model/containers/container_spec.ts";
 import { needValue, parseFields, parsePair } from "./pairs.ts";
 import { parseBytes, parseFlagValue } from "./values.ts";
 

@@ -1,6 +1,6 @@
-import { FleetError } from "../../src/base/errors.ts";
-import { inRange } from "../../src/base/address_range.ts";
-import { isIP, isIPv4 } from "../../src/base/addresses.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { inRange } from "@/src/base/address_range.ts";
+import { isIP, isIPv4 } from "@/src/base/addresses.ts";
 import { compact } from "./parts.ts";
 import { parsePair, toRecord } from "./pairs.ts";
 

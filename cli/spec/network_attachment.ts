@@ -1,5 +1,5 @@
-import { FleetError } from "../../src/base/errors.ts";
-import type { NetworkAttachmentConfig } from "../../src/model/services/service_spec.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { NetworkAttachmentConfig } from "@/src/model/services/service_spec.ts";
 import { needValue, parseFields, parsePair } from "./pairs.ts";
 
 /**

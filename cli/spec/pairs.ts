@@ -1,4 +1,4 @@
-import { FleetError } from "../../src/base/errors.ts";
+import { FleetError } from "@/src/base/errors.ts";
 
 /** Parses `key` or `key=value`, as in labels; a missing value is empty. */
 export function parsePair(text: string): [string, string] {

@@ -1,11 +1,11 @@
-import { FleetError } from "../../src/base/errors.ts";
-import type { ContainerSpec, HealthConfig } from "../../src/model/containers/container_spec.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { ContainerSpec, HealthConfig } from "@/src/model/containers/container_spec.ts";
 import type {
   GenericResource,
   RestartPolicy,
   TaskSpec,
   UpdateConfig,
-} from "../../src/model/services/service_spec.ts";
+} from "@/src/model/services/service_spec.ts";
 import type { ServiceFlags } from "./service_flags.ts";
 
 /**

@@ -1,8 +1,8 @@
-import { FleetError } from "../../src/base/errors.ts";
-import type { PortConfig } from "../../src/model/services/service_spec.ts";
-import { checkSource, SOURCE_LABEL } from "../../src/model/ports/port_source.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { PortConfig } from "@/src/model/services/service_spec.ts";
+import { checkSource, SOURCE_LABEL } from "@/src/model/ports/port_source.ts";
 import { needValue, parseFields } from "./pairs.ts";
-import { withOwnLabel } from "../../src/model/labels/own_labels.ts";
+import { withOwnLabel } from "@/src/model/labels/own_labels.ts";
 
 const PROTOCOLS = ["tcp", "udp", "sctp"];
 const MAX_PORT = 65535;

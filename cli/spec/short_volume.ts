@@ -1,4 +1,4 @@
-import { bad } from "../../src/base/errors.ts";
+import { bad } from "@/src/base/errors.ts";
 import { PROPAGATIONS } from "./mount.ts";
 
 /** A value of `run -v`. */

@@ -1,4 +1,4 @@
-import { FleetError } from "../../src/base/errors.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import type {
   NetworkAttachmentConfig,
   Placement,
@@ -6,20 +6,20 @@ import type {
   ServiceMode,
   ServiceSpec,
   TaskSpec,
-} from "../../src/model/services/service_spec.ts";
+} from "@/src/model/services/service_spec.ts";
 import { parseFileReference } from "./file_reference.ts";
 import { withLabelFlags } from "./label_flags.ts";
 import { changedList, changedRecord, changedStrings } from "./lists.ts";
 import { parseNetworkAttachment } from "./network_attachment.ts";
 import { toRecord } from "./pairs.ts";
 import * as parts from "./parts.ts";
-import { SOURCE_LABEL } from "../../src/model/ports/port_source.ts";
+import { SOURCE_LABEL } from "@/src/model/ports/port_source.ts";
 import { parsePublish, sourceLabels } from "./publish.ts";
-import type { References, ResolvedReferences } from "../../src/core/stack/plan/references.ts";
+import type { References, ResolvedReferences } from "@/src/core/stack/plan/references.ts";
 import type { UpdateFlags } from "./service_flags.ts";
 import { updateContainer } from "./update_container.ts";
-import { withOwnLabel } from "../../src/model/labels/own_labels.ts";
-import { eachPort, hasRanges, inLongRanges } from "../../src/model/ports/port_ranges.ts";
+import { withOwnLabel } from "@/src/model/labels/own_labels.ts";
+import { eachPort, hasRanges, inLongRanges } from "@/src/model/ports/port_ranges.ts";
 
 /**
  * The networks, secrets and configs that the flags refer to.

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { ServiceSpec } from "../../src/model/services/service_spec.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { UpdateFlags } from "./service_flags.ts";
 import { updateServiceSpec } from "./update_service.ts";
 

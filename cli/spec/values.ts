@@ -1,8 +1,8 @@
-import { parseDuration } from "../../src/base/duration.ts";
-import { FleetError } from "../../src/base/errors.ts";
-import { safeInteger } from "../../src/base/quantities.ts";
+import { parseDuration } from "@/src/base/duration.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { safeInteger } from "@/src/base/quantities.ts";
 
-export { parseBytes, parseCpus } from "../../src/base/quantities.ts";
+export { parseBytes, parseCpus } from "@/src/base/quantities.ts";
 
 /** Parsers of flag values. Each throws FleetError `invalid` for a bad value. */
 

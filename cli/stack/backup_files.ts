@@ -1,15 +1,14 @@
 /** `fleet stack backups --files`: lists a folder of a backup. */
-import { FleetError, kindOf } from "../../src/base/errors.ts";
-import { printableLine } from "../../src/base/printable.ts";
-import { shellWord } from "../../src/base/shell_words.ts";
-import { ignoreMissing } from "../../src/client/client.ts";
+import { FleetError, kindOf } from "@/src/base/errors.ts";
+import { printableLine } from "@/src/base/printable.ts";
+import { shellWord } from "@/src/base/shell_words.ts";
+import { ignoreMissing } from "@/src/client/client.ts";
 import type {
   BackupFile,
   BackupListing,
   OlderFile,
-} from "../../src/features/volumes/backups/files/model/backup_files.ts";
-import { renderList } from "../render/list.ts";
-import type { ListOptions, ListShape } from "../render/list.ts";
+} from "@/src/features/volumes/backups/files/model/backup_files.ts";
+import { type ListOptions, type ListShape, renderList } from "../render/list.ts";
 import { show } from "../show.ts";
 import { ago, bytesText, timeText } from "../render/text.ts";
 import type { VerbContext } from "../verb.ts";

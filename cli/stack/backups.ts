@@ -1,8 +1,7 @@
-import { lossNote } from "../../src/features/volumes/backups/save/model/losses.ts";
-import type { StackBackup } from "../../src/features/volumes/backups/model/stack_backup.ts";
+import { lossNote } from "@/src/features/volumes/backups/save/model/losses.ts";
+import type { StackBackup } from "@/src/features/volumes/backups/model/stack_backup.ts";
 import { addFormatFlags } from "../list_flags.ts";
-import { renderList } from "../render/list.ts";
-import type { ListShape } from "../render/list.ts";
+import { type ListShape, renderList } from "../render/list.ts";
 import { ago, timeText } from "../render/text.ts";
 import { gapWarnings, withNotes } from "../volume/backup_gaps.ts";
 import { warnOfGrowth } from "../volume/backup_flags.ts";
@@ -11,7 +10,7 @@ import { listTypedFiles } from "./backup_files.ts";
 import { planText } from "./backup.ts";
 import { dataStatus, stackPath } from "./follow_data.ts";
 import { checkedText } from "../volume/repository_check.ts";
-import { lacksText } from "../../src/features/volumes/backups/restore/model/project_folder.ts";
+import { lacksText } from "@/src/features/volumes/backups/restore/model/project_folder.ts";
 import { show } from "../show.ts";
 
 const SHAPE: ListShape = {

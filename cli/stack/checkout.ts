@@ -1,16 +1,15 @@
 /** `fleet stack checkout`: writes a project's files from the cluster into a folder on this machine. */
-import { FleetError } from "../../src/base/errors.ts";
-import { printableLine } from "../../src/base/printable.ts";
-import { shellWord } from "../../src/base/shell_words.ts";
-import { segment } from "../../src/client/query.ts";
-import { absolutePath } from "../../src/core/stack/paths.ts";
-import type { Checkout } from "../../src/features/stacks/model/checkout.ts";
-import { cleanPath } from "../../src/model/data/task_data.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { printableLine } from "@/src/base/printable.ts";
+import { shellWord } from "@/src/base/shell_words.ts";
+import { segment } from "@/src/client/query.ts";
+import { absolutePath } from "@/src/core/stack/paths.ts";
+import type { Checkout } from "@/src/features/stacks/model/checkout.ts";
+import { cleanPath } from "@/src/model/data/task_data.ts";
 import type { CliEnvironment } from "../environment.ts";
 import { ago } from "../render/text.ts";
 import { defineVerb } from "../verb.ts";
-import { checkoutEntries, isMark } from "./checkout_entries.ts";
-import type { Entries } from "./checkout_entries.ts";
+import { checkoutEntries, type Entries, isMark } from "./checkout_entries.ts";
 import { writeOwnFolder } from "./checkout_own_folder.ts";
 
 export const verb = defineVerb({

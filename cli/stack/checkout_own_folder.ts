@@ -3,17 +3,15 @@
  * behind the cluster, as after deployments during its machine's absence. All names are paths in the
  * checkout.
  */
-import { FleetError } from "../../src/base/errors.ts";
-import { printableLine } from "../../src/base/printable.ts";
-import { parseDotEnv, quoted } from "../../src/core/stack/variables/env_file.ts";
-import type { Checkout, OwnFolder } from "../../src/features/stacks/model/checkout.ts";
-import { REPLACED_FOLDER } from "../../src/model/project_files/packed_files.ts";
-import type { PackedEntry } from "../../src/model/project_files/packed_files.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { printableLine } from "@/src/base/printable.ts";
+import { parseDotEnv, quoted } from "@/src/core/stack/variables/env_file.ts";
+import type { Checkout, OwnFolder } from "@/src/features/stacks/model/checkout.ts";
+import { type PackedEntry, REPLACED_FOLDER } from "@/src/model/project_files/packed_files.ts";
 import { confirm } from "../confirm.ts";
 import type { CliEnvironment, NewEntries } from "../environment.ts";
 import type { VerbContext } from "../verb.ts";
-import { checkoutEntries, isMark, joined } from "./checkout_entries.ts";
-import type { Entries } from "./checkout_entries.ts";
+import { checkoutEntries, type Entries, isMark, joined } from "./checkout_entries.ts";
 
 const READABLE_BY_ALL = 0o004;
 /** A checkout's `.env` has these for its paths. In the project's own folder, the shell has them. */

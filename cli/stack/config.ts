@@ -1,7 +1,7 @@
-import { configText } from "../../src/core/stack/write/config_text.ts";
+import { configText } from "@/src/core/stack/write/config_text.ts";
 import { defineVerb } from "../verb.ts";
 import { addComposeFlags } from "./compose_flags.ts";
-import { readCompose } from "../../src/features/stacks/read/client/read_compose.ts";
+import { readCompose } from "@/src/features/stacks/read/client/read_compose.ts";
 import { addJsonFlag } from "../json_flag.ts";
 import { printFile } from "./print_file.ts";
 

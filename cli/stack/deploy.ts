@@ -3,28 +3,29 @@
  * project to a manager, and follow the deployment. If Docker Compose still runs the project, the
  * deployment is a takeover, which replaces those containers and keeps their data.
  */
-import { parseDuration } from "../../src/base/duration.ts";
-import { FleetError, kindOf } from "../../src/base/errors.ts";
-import { BuildLog } from "../../src/core/stack/build/build_log.ts";
-import { wholeStackPruned } from "../../src/features/stacks/deploy/model/request.ts";
-import type { ResolveImage } from "../../src/core/stack/plan/plan.ts";
-import { buildImages } from "../../src/features/stacks/build/client/build.ts";
-import type { BuildFlags } from "../../src/features/stacks/build/client/build_context.ts";
-import { recordAborted } from "../../src/features/stacks/deploy/client/deployments.ts";
-import { withMeaningCheck } from "../../src/features/stacks/deploy/client/meaning_check.ts";
-import type { ComposeFlags } from "../../src/features/stacks/read/client/find_compose.ts";
+import { parseDuration } from "@/src/base/duration.ts";
+import { FleetError, kindOf } from "@/src/base/errors.ts";
+import { BuildLog } from "@/src/core/stack/build/build_log.ts";
+import {
+  type DeployAnswer,
+  type DeployRequest,
+  type Selection,
+  type ShownPlan,
+  wholeStackPruned,
+} from "@/src/features/stacks/deploy/model/request.ts";
+import type { ResolveImage } from "@/src/core/stack/plan/plan.ts";
+import { buildImages } from "@/src/features/stacks/build/client/build.ts";
+import type { BuildFlags } from "@/src/features/stacks/build/client/build_context.ts";
+import { recordAborted } from "@/src/features/stacks/deploy/client/deployments.ts";
+import { withMeaningCheck } from "@/src/features/stacks/deploy/client/meaning_check.ts";
+import type { ComposeFlags } from "@/src/features/stacks/read/client/find_compose.ts";
 import {
   abortedText,
+  type FilesRequest,
   readUncheckedInput,
-} from "../../src/features/stacks/read/client/stack_input.ts";
-import type { StackInput } from "../../src/features/stacks/read/client/stack_input.ts";
-import type {
-  DeployAnswer,
-  DeployRequest,
-  Selection,
-  ShownPlan,
-} from "../../src/features/stacks/deploy/model/request.ts";
-import type { Deployment } from "../../src/features/stacks/model/stack.ts";
+  type StackInput,
+} from "@/src/features/stacks/read/client/stack_input.ts";
+import type { Deployment } from "@/src/features/stacks/model/stack.ts";
 import { confirmOnTerminal } from "../confirm.ts";
 import { EXIT } from "../exit_codes.ts";
 import { checkManagersReadFiles } from "../manager_floor.ts";
@@ -43,8 +44,7 @@ import { managersStack } from "./stack_details.ts";
 import { SAFE, showUpdate } from "./follow_update.ts";
 import { doneLines } from "./deploy_result.ts";
 import { DeploySender } from "./deploy_sender.ts";
-import type { FilesRequest } from "../../src/features/stacks/read/client/stack_input.ts";
-import { ZONE_LABEL } from "../../src/model/services/schedule.ts";
+import { ZONE_LABEL } from "@/src/model/services/schedule.ts";
 import { tellNextJob } from "../next_run.ts";
 
 export interface DeployFlags extends ComposeFlags, BuildFlags {

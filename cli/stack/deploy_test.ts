@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { answerConnection } from "../../src/base/http/answer.ts";
-import { CliCluster } from "../../tests/support/cli_cluster.ts";
+import { answerConnection } from "@/src/base/http/answer.ts";
+import { CliCluster } from "@/tests/support/cli_cluster.ts";
 import { EXIT } from "../exit_codes.ts";
 import { refusal } from "../testing/fake_agent.ts";
 

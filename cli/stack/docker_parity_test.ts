@@ -1,9 +1,8 @@
 import assert from "node:assert/strict";
-import { specOf } from "../../src/api/routes/networks/networks.ts";
-import { withCurrentIds } from "../../src/features/stacks/plan/core/writes.ts";
-import { CliCluster } from "../../tests/support/cli_cluster.ts";
-import { meaning } from "../../tests/support/stack_recorder.ts";
-import type { Written } from "../../tests/support/stack_recorder.ts";
+import { specOf } from "@/src/api/routes/networks/networks.ts";
+import { withCurrentIds } from "@/src/features/stacks/plan/core/writes.ts";
+import { CliCluster } from "@/tests/support/cli_cluster.ts";
+import { meaning, type Written } from "@/tests/support/stack_recorder.ts";
 
 const FOLDER = new URL("../testdata/stack/", import.meta.url);
 

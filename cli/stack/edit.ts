@@ -1,4 +1,4 @@
-import { messageOf } from "../../src/base/errors.ts";
+import { messageOf } from "@/src/base/errors.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
 import { addKeptFlags, deployKept, keptFile } from "./kept_file.ts";
 import { managersStack } from "./stack_details.ts";

@@ -1,15 +1,14 @@
-import { FleetError } from "../../src/base/errors.ts";
-import { configText } from "../../src/core/stack/write/config_text.ts";
-import { runningFile } from "../../src/core/stack/write/running_file.ts";
-import type { ApiConfig, ApiService } from "../../src/client/api_types.ts";
-import { filtersText } from "../../src/client/query.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { configText } from "@/src/core/stack/write/config_text.ts";
+import { runningFile } from "@/src/core/stack/write/running_file.ts";
+import type { ApiConfig, ApiNetwork, ApiService } from "@/src/client/api_types.ts";
+import { filtersText } from "@/src/client/query.ts";
 import { defineVerb } from "../verb.ts";
-import { stackFilter } from "../../src/features/stacks/client/stack_filter.ts";
+import { stackFilter } from "@/src/features/stacks/client/stack_filter.ts";
 import { addJsonFlag } from "../json_flag.ts";
 import { printFile } from "./print_file.ts";
-import type { ApiClient } from "../../src/client/client.ts";
-import type { ApiNetwork } from "../../src/client/api_types.ts";
-import { isOneOff } from "../../src/model/services/one_off.ts";
+import type { ApiClient } from "@/src/client/client.ts";
+import { isOneOff } from "@/src/model/services/one_off.ts";
 
 export const verb = defineVerb({
   define: (command) =>

@@ -2,21 +2,20 @@
  * `fleet stack failover`: starts apps of a lost machine from their standby copies. If that machine
  * was the other of two managers, this manager first continues alone.
  */
-import { FleetError } from "../../src/base/errors.ts";
-import type { ApiService } from "../../src/client/api_types.ts";
-import { segment } from "../../src/client/query.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { ApiService } from "@/src/client/api_types.ts";
+import { segment } from "@/src/client/query.ts";
 import type {
   AppFailoverPlan,
   FailoverPlans,
-} from "../../src/features/volumes/standby/model/failover_plan.ts";
-import { isOneOff } from "../../src/model/services/one_off.ts";
+} from "@/src/features/volumes/standby/model/failover_plan.ts";
+import { isOneOff } from "@/src/model/services/one_off.ts";
 import { confirm } from "../confirm.ts";
 import { EXIT } from "../exit_codes.ts";
 import { followOperation } from "../jobs/operate.ts";
 import { tasksBefore } from "../jobs/running_again.ts";
 import { warnOfFailure } from "../several.ts";
-import { defineVerb } from "../verb.ts";
-import type { VerbContext } from "../verb.ts";
+import { defineVerb, type VerbContext } from "../verb.ts";
 import { checkIsManager, continueAlone, readPlans } from "./failover_leader.ts";
 import { aloneLines, obstacleText, planLines, returnLines } from "./failover_texts.ts";
 

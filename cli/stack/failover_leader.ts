@@ -1,10 +1,9 @@
 /** A failover needs a leader. These steps of `fleet stack failover` find one, or make one. */
-import { FleetError } from "../../src/base/errors.ts";
-import type { ApiInfo, ApiNode } from "../../src/client/api_types.ts";
-import type { FailoverPlans } from "../../src/features/volumes/standby/model/failover_plan.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { ApiInfo, ApiNode } from "@/src/client/api_types.ts";
+import type { FailoverPlans } from "@/src/features/volumes/standby/model/failover_plan.ts";
 import type { VerbContext } from "../verb.ts";
-import { workerText } from "./failover_texts.ts";
-import type { OneOfTwo } from "./failover_texts.ts";
+import { type OneOfTwo, workerText } from "./failover_texts.ts";
 
 const POLL_MS = 1_000;
 /** A manager needs some seconds to notice that the other one has just died. */

@@ -1,9 +1,9 @@
 /** What `fleet stack failover` says before and after it takes apps over. */
-import { shellWord } from "../../src/base/shell_words.ts";
+import { shellWord } from "@/src/base/shell_words.ts";
 import type {
   AppFailoverPlan,
   LeaderState,
-} from "../../src/features/volumes/standby/model/failover_plan.ts";
+} from "@/src/features/volumes/standby/model/failover_plan.ts";
 import { ago } from "../render/text.ts";
 
 export type OneOfTwo = Extract<LeaderState, { Kind: "one-of-two" }>;

@@ -1,14 +1,14 @@
 /** Finds what a project's files on this machine lack of the edits in the cluster. Writes nothing. */
-import { kindOf } from "../../src/base/errors.ts";
-import { fileText } from "../../src/base/text_file.ts";
-import { absolutePath } from "../../src/core/stack/paths.ts";
-import { withImage } from "../../src/core/stack/write/with_image.ts";
-import type { FileEnvironment } from "../../src/features/stacks/read/client/file_context.ts";
-import type { StackInput } from "../../src/features/stacks/read/client/stack_input.ts";
-import { hasComposeRules, withComposeRules } from "../../src/core/stack/write/rules_line.ts";
-import type { ProjectEntry, StackProject } from "../../src/model/stacks/stack_project.ts";
+import { kindOf } from "@/src/base/errors.ts";
+import { fileText } from "@/src/base/text_file.ts";
+import { absolutePath } from "@/src/core/stack/paths.ts";
+import { withImage } from "@/src/core/stack/write/with_image.ts";
+import type { FileEnvironment } from "@/src/features/stacks/read/client/file_context.ts";
+import type { StackInput } from "@/src/features/stacks/read/client/stack_input.ts";
+import { hasComposeRules, withComposeRules } from "@/src/core/stack/write/rules_line.ts";
+import type { ProjectEntry, StackProject } from "@/src/model/stacks/stack_project.ts";
 import { hunksBetween, linesOf, mergedText, textOf } from "./text_merge.ts";
-import { quoted } from "../../src/core/stack/variables/env_file.ts";
+import { quoted } from "@/src/core/stack/variables/env_file.ts";
 
 export interface KeptSource extends StackProject {
   readonly File: string;

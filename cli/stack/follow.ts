@@ -1,19 +1,15 @@
 /** Prints the progress and the verdict of a deployment. The leader judges it. */
-import { printableLine } from "../../src/base/printable.ts";
-import { ApiError, ConnectError } from "../../src/client/client.ts";
-import type { ApiTask } from "../../src/client/api_types.ts";
-import {
-  deploymentSource,
-  hasSucceeded,
-} from "../../src/features/stacks/deploy/client/deployments.ts";
-import { findingsOf } from "../../src/features/stacks/verdict/model/deployment_findings.ts";
-import { findingLines } from "../../src/features/stacks/verdict/model/finding.ts";
-import type { Deployment } from "../../src/features/stacks/model/stack.ts";
+import { printableLine } from "@/src/base/printable.ts";
+import { ApiError, ConnectError } from "@/src/client/client.ts";
+import type { ApiTask } from "@/src/client/api_types.ts";
+import { deploymentSource, hasSucceeded } from "@/src/features/stacks/deploy/client/deployments.ts";
+import { findingsOf } from "@/src/features/stacks/verdict/model/deployment_findings.ts";
+import { findingLines } from "@/src/features/stacks/verdict/model/finding.ts";
+import type { Deployment } from "@/src/features/stacks/model/stack.ts";
 import { EXIT } from "../exit_codes.ts";
 import type { VerbContext } from "../verb.ts";
 import { lastLogLines } from "./last_lines.ts";
-import { awaitJob, followJob, ignoreInterrupt } from "../jobs/follow.ts";
-import type { Followed } from "../jobs/follow.ts";
+import { awaitJob, type Followed, followJob, ignoreInterrupt } from "../jobs/follow.ts";
 
 /** Number of log lines to show for a failed task. */
 const LOG_LINES = 10;

@@ -1,27 +1,31 @@
 /** Prints the steps and the result of a safe update. */
-import { printable, printableLine } from "../../src/base/printable.ts";
-import { stackPath, updateSource } from "../../src/features/stacks/deploy/client/deployments.ts";
-import type { Deployment } from "../../src/features/stacks/model/stack.ts";
-import { findingText, withResult } from "../../src/features/stacks/verdict/model/finding.ts";
-import { KEPT_DAYS } from "../../src/features/updates/safe_update/model/update.ts";
+import { printable, printableLine } from "@/src/base/printable.ts";
+import { stackPath, updateSource } from "@/src/features/stacks/deploy/client/deployments.ts";
+import type { Deployment } from "@/src/features/stacks/model/stack.ts";
+import { findingText, withResult } from "@/src/features/stacks/verdict/model/finding.ts";
+import {
+  KEPT_DAYS,
+  type UpdateResult,
+  type UpdateStatus,
+} from "@/src/features/updates/safe_update/model/update.ts";
 import {
   logLines,
   newFilesText,
   resultText,
   stepText,
-} from "../../src/features/updates/safe_update/model/update_texts.ts";
-import type {
-  UpdateResult,
-  UpdateStatus,
-} from "../../src/features/updates/safe_update/model/update.ts";
+} from "@/src/features/updates/safe_update/model/update_texts.ts";
 import { offer } from "../confirm.ts";
 import { EXIT } from "../exit_codes.ts";
 import type { VerbContext } from "../verb.ts";
 import { followDeployment } from "./follow.ts";
-import { followJob, followRestores, ignoreInterrupt, onChange } from "../jobs/follow.ts";
-import type { Followed } from "../jobs/follow.ts";
-import { jobTitle } from "../../src/model/job.ts";
-import type { JobName } from "../../src/model/job.ts";
+import {
+  type Followed,
+  followJob,
+  followRestores,
+  ignoreInterrupt,
+  onChange,
+} from "../jobs/follow.ts";
+import { type JobName, jobTitle } from "@/src/model/job.ts";
 
 export const SAFE = [
   "--safe",

@@ -1,17 +1,17 @@
-import { parseDuration } from "../../src/base/duration.ts";
-import { FleetError } from "../../src/base/errors.ts";
-import { printableLine } from "../../src/base/printable.ts";
-import { originText } from "../../src/features/stacks/images/model/image_behind.ts";
+import { parseDuration } from "@/src/base/duration.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { printableLine } from "@/src/base/printable.ts";
+import { originText } from "@/src/features/stacks/images/model/image_behind.ts";
 import { confirm, mayAsk } from "../confirm.ts";
 import type { FlagsOf, FleetCommand } from "../fleet_command.ts";
-import { segment } from "../../src/client/query.ts";
+import { segment } from "@/src/client/query.ts";
 import type { VerbContext } from "../verb.ts";
 import { warningOnce } from "../warning_once.ts";
 import type {
   DeployAnswer,
   StackDetails,
   StackVersion,
-} from "../../src/features/stacks/deploy/model/request.ts";
+} from "@/src/features/stacks/deploy/model/request.ts";
 import { followDeployment } from "./follow.ts";
 import { ACCEPT_DATA, START_EMPTY, submitter } from "./lost_data.ts";
 import { offerSafe, SAFE, showUpdate, unsafeNote } from "./follow_update.ts";

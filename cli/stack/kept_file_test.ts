@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { CliCluster } from "../../tests/support/cli_cluster.ts";
+import { CliCluster } from "@/tests/support/cli_cluster.ts";
 
 const file = (version: number) => `# ${version}\nservices: {web: {image: "nginx:${version}"}}\n`;
 

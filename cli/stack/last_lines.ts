@@ -1,6 +1,6 @@
-import type { ApiTask } from "../../src/client/api_types.ts";
-import { readLogFrames } from "../../src/base/log_frames.ts";
-import { segment } from "../../src/client/query.ts";
+import type { ApiTask } from "@/src/client/api_types.ts";
+import { readLogFrames } from "@/src/base/log_frames.ts";
+import { segment } from "@/src/client/query.ts";
 import type { VerbContext } from "../verb.ts";
 
 /** Timeout for the log request, in case the task's node is unreachable. */

@@ -1,15 +1,14 @@
 /** What `fleet down` and `fleet stack rm` say about the data that they delete or leave. */
-import { FleetError } from "../../src/base/errors.ts";
-import { ignoreMissing } from "../../src/client/client.ts";
-import type { ApiClient } from "../../src/client/client.ts";
-import { stackPath } from "../../src/features/stacks/deploy/client/deployments.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { type ApiClient, ignoreMissing } from "@/src/client/client.ts";
+import { stackPath } from "@/src/features/stacks/deploy/client/deployments.ts";
 import type {
   KeptData,
   Removal,
   StackDetails,
-} from "../../src/features/stacks/deploy/model/request.ts";
-import { dataTitle } from "../../src/model/data/task_data.ts";
-import { isVolumeName } from "../../src/model/data/volume.ts";
+} from "@/src/features/stacks/deploy/model/request.ts";
+import { dataTitle } from "@/src/model/data/task_data.ts";
+import { isVolumeName } from "@/src/model/data/volume.ts";
 import type { VerbContext } from "../verb.ts";
 
 /** The volumes and folders that the stack has used. An older manager names none. */

@@ -1,6 +1,6 @@
-import { STACK_LABEL } from "../../src/core/stack/naming.ts";
-import type { ApiService } from "../../src/client/api_types.ts";
-import { filtersText } from "../../src/client/query.ts";
+import { STACK_LABEL } from "@/src/core/stack/naming.ts";
+import type { ApiService } from "@/src/client/api_types.ts";
+import { filtersText } from "@/src/client/query.ts";
 import { renderList } from "../render/list.ts";
 import { naturalCompare } from "../render/natural_sort.ts";
 import { listUsage } from "../usage.ts";

@@ -1,22 +1,21 @@
 /** Adds to a request what only the machine with the project's files knows. */
-import { FleetError, messageOf } from "../../src/base/errors.ts";
-import type { ApiNode, ApiService } from "../../src/client/api_types.ts";
-import { parseHost } from "../../src/client/client.ts";
-import { newFolders } from "../../src/core/stack/project_files/project_paths.ts";
-import { rulesOf } from "../../src/core/stack/rules.ts";
-import type { StackInput } from "../../src/features/stacks/read/client/stack_input.ts";
-import type { FilesRequest } from "../../src/features/stacks/read/client/stack_input.ts";
-import type { StackDetails } from "../../src/features/stacks/deploy/model/request.ts";
-import type { Node } from "../../src/model/nodes/node.ts";
-import { registryOf } from "../../src/model/images/registry_login.ts";
+import { FleetError, messageOf } from "@/src/base/errors.ts";
+import type { ApiNode, ApiService } from "@/src/client/api_types.ts";
+import { parseHost } from "@/src/client/client.ts";
+import { newFolders } from "@/src/core/stack/project_files/project_paths.ts";
+import { rulesOf } from "@/src/core/stack/rules.ts";
+import type { FilesRequest, StackInput } from "@/src/features/stacks/read/client/stack_input.ts";
+import type { StackDetails } from "@/src/features/stacks/deploy/model/request.ts";
+import type { Node } from "@/src/model/nodes/node.ts";
+import { registryOf } from "@/src/model/images/registry_login.ts";
 import { registryAuth } from "../registry_auth.ts";
 import type { VerbContext } from "../verb.ts";
 import {
   proxyEntry,
   proxyVariables,
   readDockerConfig,
-} from "../../src/features/stacks/docker_config/client/docker_config.ts";
-import { onDisk } from "../../src/features/stacks/read/client/files_on_disk.ts";
+} from "@/src/features/stacks/docker_config/client/docker_config.ts";
+import { onDisk } from "@/src/features/stacks/read/client/files_on_disk.ts";
 
 export async function thisMachine(
   context: VerbContext,

@@ -1,4 +1,4 @@
-import { FleetError } from "../../src/base/errors.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import { defineVerb } from "../verb.ts";
 import { stackPath } from "./follow_data.ts";
 import { moveStack } from "./move_stack.ts";

@@ -1,19 +1,17 @@
-import { FleetError, kindOf } from "../../src/base/errors.ts";
-import { printableLine } from "../../src/base/printable.ts";
-import type { ApiService } from "../../src/client/api_types.ts";
-import { filtersText } from "../../src/client/query.ts";
-import { STACK_LABEL } from "../../src/core/stack/naming.ts";
+import { FleetError, kindOf } from "@/src/base/errors.ts";
+import { printableLine } from "@/src/base/printable.ts";
+import type { ApiService } from "@/src/client/api_types.ts";
+import { filtersText } from "@/src/client/query.ts";
+import { STACK_LABEL } from "@/src/core/stack/naming.ts";
 import {
   changeText,
   MAJOR_ADVICE,
+  type ServiceUpdates,
   updateText,
-} from "../../src/features/updates/newer_images/model/outdated.ts";
-import type { ServiceUpdates } from "../../src/features/updates/newer_images/model/outdated.ts";
-import { renderList } from "../render/list.ts";
-import type { ListShape } from "../render/list.ts";
+} from "@/src/features/updates/newer_images/model/outdated.ts";
+import { type ListShape, renderList } from "../render/list.ts";
 import { ago } from "../render/text.ts";
-import { defineVerb } from "../verb.ts";
-import type { VerbContext } from "../verb.ts";
+import { defineVerb, type VerbContext } from "../verb.ts";
 import { show } from "../show.ts";
 
 const POLL_MS = 500;

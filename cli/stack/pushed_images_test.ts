@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { IMAGE_REGISTRY } from "../../src/model/images/cluster_image.ts";
-import { CliCluster } from "../../tests/support/cli_cluster.ts";
+import { IMAGE_REGISTRY } from "@/src/model/images/cluster_image.ts";
+import { CliCluster } from "@/tests/support/cli_cluster.ts";
 
 const Name = `${IMAGE_REGISTRY}/solo`;
 const digest = (letter: string) => `sha256:${letter.repeat(64)}`;

@@ -1,20 +1,16 @@
 /** `fleet stack restore --path`: brings back files or folders, in their place or into a folder. */
-import { FleetError, kindOf } from "../../src/base/errors.ts";
-import { printableLine } from "../../src/base/printable.ts";
-import { absolutePath } from "../../src/core/stack/paths.ts";
-import { SQLITE_ENDINGS } from "../../src/features/volumes/backups/files/model/backup_files.ts";
-import type {
-  BackupListing,
-  PathRestoreAnswer,
-} from "../../src/features/volumes/backups/files/model/backup_files.ts";
+import { FleetError, kindOf } from "@/src/base/errors.ts";
+import { printableLine } from "@/src/base/printable.ts";
+import { absolutePath } from "@/src/core/stack/paths.ts";
 import {
-  filesText,
-  resultLines,
-} from "../../src/features/volumes/backups/files/model/put_words.ts";
+  type BackupListing,
+  type PathRestoreAnswer,
+  SQLITE_ENDINGS,
+} from "@/src/features/volumes/backups/files/model/backup_files.ts";
+import { filesText, resultLines } from "@/src/features/volumes/backups/files/model/put_words.ts";
 import { confirm } from "../confirm.ts";
 import type { VerbContext } from "../verb.ts";
-import { backupLine, fetchListing, listExactPath } from "./backup_files.ts";
-import type { FoundPath } from "./backup_files.ts";
+import { backupLine, fetchListing, type FoundPath, listExactPath } from "./backup_files.ts";
 import { stackPath } from "./follow_data.ts";
 
 interface Flags {

@@ -4,25 +4,25 @@ import type {
   ApiSecret,
   ApiService,
   ApiTask,
-} from "../../src/client/api_types.ts";
-import { parseDuration } from "../../src/base/duration.ts";
-import { FleetError } from "../../src/base/errors.ts";
-import { isKeptConfig } from "../../src/model/stacks/stack_version.ts";
-import { ApiError, ConnectError } from "../../src/client/client.ts";
+} from "@/src/client/api_types.ts";
+import { parseDuration } from "@/src/base/duration.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { isKeptConfig } from "@/src/model/stacks/stack_version.ts";
+import { ApiError, ConnectError } from "@/src/client/client.ts";
 import { confirm, mayAsk } from "../confirm.ts";
 import { EXIT, InterruptedError } from "../exit_codes.ts";
-import { filtersText, segment } from "../../src/client/query.ts";
+import { filtersText, segment } from "@/src/client/query.ts";
 import { interruptible } from "../interruptible.ts";
 import { errorLine, warnOfFailure } from "../several.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
-import { stackFilter } from "../../src/features/stacks/client/stack_filter.ts";
-import { followsCompose } from "../../src/model/stacks/compose_labels.ts";
-import { dependencyGroups } from "../../src/model/services/dependencies.ts";
+import { stackFilter } from "@/src/features/stacks/client/stack_filter.ts";
+import { followsCompose } from "@/src/model/stacks/compose_labels.ts";
+import { dependencyGroups } from "@/src/model/services/dependencies.ts";
 import { followJob } from "../jobs/follow.ts";
 import { removeServices } from "../project/remove_services.ts";
-import { isTerminal } from "../../src/model/tasks/task_state.ts";
-import { printableLine } from "../../src/base/printable.ts";
-import { checkStackName } from "../../src/core/stack/naming.ts";
+import { isTerminal } from "@/src/model/tasks/task_state.ts";
+import { printableLine } from "@/src/base/printable.ts";
+import { checkStackName } from "@/src/core/stack/naming.ts";
 import {
   checkNoVolumeIsLeft,
   printRemovals,

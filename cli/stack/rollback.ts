@@ -1,16 +1,14 @@
-import { FleetError } from "../../src/base/errors.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import { parseUint } from "../spec/values.ts";
-import { defineVerb } from "../verb.ts";
+import { defineVerb, type VerbContext } from "../verb.ts";
 import { OVERWRITE, overwriteConsent } from "../volume/overwrite.ts";
-import { addKeptFlags, deployKept, keptFile } from "./kept_file.ts";
+import { addKeptFlags, deployKept, keptFile, type KeptFlags } from "./kept_file.ts";
 import { managersStack } from "./stack_details.ts";
-import { printableLine } from "../../src/base/printable.ts";
-import { stackPath } from "../../src/features/stacks/deploy/client/deployments.ts";
-import type { UpdateAnswer } from "../../src/features/updates/safe_update/model/update.ts";
+import { printableLine } from "@/src/base/printable.ts";
+import { stackPath } from "@/src/features/stacks/deploy/client/deployments.ts";
+import type { UpdateAnswer } from "@/src/features/updates/safe_update/model/update.ts";
 import { confirm } from "../confirm.ts";
-import type { VerbContext } from "../verb.ts";
 import { showRollback } from "./follow_update.ts";
-import type { KeptFlags } from "./kept_file.ts";
 
 export const verb = defineVerb({
   define: (command) =>

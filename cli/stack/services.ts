@@ -1,10 +1,10 @@
-import type { ApiService } from "../../src/client/api_types.ts";
+import type { ApiService } from "@/src/client/api_types.ts";
 import { addListFlags } from "../list_flags.ts";
-import { filtersText } from "../../src/client/query.ts";
+import { filtersText } from "@/src/client/query.ts";
 import { renderServices } from "../render/services.ts";
 import { listUsage } from "../usage.ts";
 import { defineVerb } from "../verb.ts";
-import { stackFilter } from "../../src/features/stacks/client/stack_filter.ts";
+import { stackFilter } from "@/src/features/stacks/client/stack_filter.ts";
 import { show } from "../show.ts";
 
 export const verb = defineVerb({

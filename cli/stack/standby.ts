@@ -1,18 +1,17 @@
-import { NS_PER_MS, parseDuration } from "../../src/base/duration.ts";
-import { FleetError } from "../../src/base/errors.ts";
-import { untilEnded } from "../../src/client/until_ended.ts";
-import { STACK_LABEL } from "../../src/core/stack/naming.ts";
-import type { StandbyState } from "../../src/model/stacks/standby_state.ts";
+import { NS_PER_MS, parseDuration } from "@/src/base/duration.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { untilEnded } from "@/src/client/until_ended.ts";
+import { STACK_LABEL } from "@/src/core/stack/naming.ts";
+import type { StandbyState } from "@/src/model/stacks/standby_state.ts";
 import {
   failoverText,
   obstacleWords,
   preparingText,
   readyText,
-} from "../../src/model/stacks/standby_words.ts";
+} from "@/src/model/stacks/standby_words.ts";
 import { leavable, onChange } from "../jobs/follow.ts";
 import { warnOfFailure } from "../several.ts";
-import { defineVerb } from "../verb.ts";
-import type { VerbContext } from "../verb.ts";
+import { defineVerb, type VerbContext } from "../verb.ts";
 import { stackPath } from "./follow_data.ts";
 
 export const verb = defineVerb({

@@ -1,8 +1,8 @@
 /** Completes the app and the path that a person has typed in a project's folder. */
-import { absolutePath } from "../../src/core/stack/paths.ts";
-import { projectName } from "../../src/core/stack/load/project_name.ts";
-import { findCompose } from "../../src/features/stacks/read/client/find_compose.ts";
-import { isInside } from "../../src/model/data/task_data.ts";
+import { absolutePath } from "@/src/core/stack/paths.ts";
+import { projectName } from "@/src/core/stack/load/project_name.ts";
+import { findCompose } from "@/src/features/stacks/read/client/find_compose.ts";
+import { isInside } from "@/src/model/data/task_data.ts";
 import { composeFlags } from "../project/project_flags.ts";
 import type { VerbContext } from "../verb.ts";
 

@@ -1,29 +1,28 @@
-import { humanDuration, NS_PER_MS, parseDuration } from "../../src/base/duration.ts";
-import { FleetError } from "../../src/base/errors.ts";
-import { printable, printableLine } from "../../src/base/printable.ts";
-import { stackDetails, stackPath } from "../../src/features/stacks/deploy/client/deployments.ts";
-import { DEFAULT_MIN_AGE_MS } from "../../src/features/updates/safe_update/model/update.ts";
+import { humanDuration, NS_PER_MS, parseDuration } from "@/src/base/duration.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { printable, printableLine } from "@/src/base/printable.ts";
+import { stackDetails, stackPath } from "@/src/features/stacks/deploy/client/deployments.ts";
+import {
+  DEFAULT_MIN_AGE_MS,
+  type UpdateAnswer,
+  type UpdateStatus,
+} from "@/src/features/updates/safe_update/model/update.ts";
 import {
   logLines,
   newFilesText,
   resultText,
   stepText,
-} from "../../src/features/updates/safe_update/model/update_texts.ts";
-import type {
-  UpdateAnswer,
-  UpdateStatus,
-} from "../../src/features/updates/safe_update/model/update.ts";
-import type { ServiceUpdates } from "../../src/features/updates/newer_images/model/outdated.ts";
-import { minuteText } from "../../src/model/meta.ts";
+} from "@/src/features/updates/safe_update/model/update_texts.ts";
+import type { ServiceUpdates } from "@/src/features/updates/newer_images/model/outdated.ts";
+import { minuteText } from "@/src/model/meta.ts";
 import { confirmOnTerminal } from "../confirm.ts";
-import { defineVerb } from "../verb.ts";
-import type { VerbContext } from "../verb.ts";
+import { defineVerb, type VerbContext } from "../verb.ts";
 import { showUpdate } from "./follow_update.ts";
 import { checked, checkStack, warnOfUnchecked } from "./outdated.ts";
 import { tellNextRun } from "../next_run.ts";
-import type { ApiService } from "../../src/client/api_types.ts";
-import { ConnectError } from "../../src/client/client.ts";
-import { STACK_LABEL } from "../../src/core/stack/naming.ts";
+import type { ApiService } from "@/src/client/api_types.ts";
+import { ConnectError } from "@/src/client/client.ts";
+import { STACK_LABEL } from "@/src/core/stack/naming.ts";
 import { folderApp } from "../everyday/folder_app.ts";
 import { EXIT, InterruptedError } from "../exit_codes.ts";
 import type { FlagsOf, FleetCommand } from "../fleet_command.ts";

@@ -6,7 +6,7 @@ import type {
   AppStatus,
   ClusterStatus,
   MachineStatus,
-} from "../../src/features/stacks/status/model/app_status.ts";
+} from "@/src/features/stacks/status/model/app_status.ts";
 import {
   adviceOf,
   awayText,
@@ -18,13 +18,12 @@ import {
   stretchWords,
   takeoverText,
   tellingOutlooks,
-} from "../../src/features/stacks/status/model/words.ts";
-import type { Words } from "../../src/features/stacks/status/model/words.ts";
-import { causeText, hasOutage, STATE_WORDS, stepText } from "../../src/model/app_words.ts";
-import { stepWithoutQuorum } from "../../src/model/cluster/tolerance.ts";
-import { outsideText } from "../../src/model/networks/outside_words.ts";
-import { shortened, widthOf, wrapped, wrappedAdvice } from "../render/lines.ts";
-import type { Line } from "../render/lines.ts";
+  type Words,
+} from "@/src/features/stacks/status/model/words.ts";
+import { causeText, hasOutage, STATE_WORDS, stepText } from "@/src/model/app_words.ts";
+import { stepWithoutQuorum } from "@/src/model/cluster/tolerance.ts";
+import { outsideText } from "@/src/model/networks/outside_words.ts";
+import { type Line, shortened, widthOf, wrapped, wrappedAdvice } from "../render/lines.ts";
 
 export interface ScreenOptions {
   readonly width: number;

@@ -1,10 +1,9 @@
-import { FleetError } from "../../src/base/errors.ts";
-import { ApiError } from "../../src/client/client.ts";
-import type { ClusterStatus } from "../../src/features/stacks/status/model/app_status.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { ApiError } from "@/src/client/client.ts";
+import type { ClusterStatus } from "@/src/features/stacks/status/model/app_status.ts";
 import { addJsonFlag, printJson } from "../json_flag.ts";
 import { orDidYouMean } from "../nearest.ts";
-import { defineVerb } from "../verb.ts";
-import type { VerbContext } from "../verb.ts";
+import { defineVerb, type VerbContext } from "../verb.ts";
 import { screenWidth, showLines } from "../show.ts";
 import { statusScreen } from "./screen.ts";
 import { explainWithoutManager } from "./without_manager.ts";

@@ -1,11 +1,7 @@
 import assert from "node:assert/strict";
-import type {
-  AppStatus,
-  ClusterStatus,
-} from "../../src/features/stacks/status/model/app_status.ts";
+import type { AppStatus, ClusterStatus } from "@/src/features/stacks/status/model/app_status.ts";
 import { FakeAgent, refusal } from "../testing/fake_agent.ts";
-import { runFleet } from "../testing/fake_environment.ts";
-import type { FakeEnvironmentOptions } from "../testing/fake_environment.ts";
+import { type FakeEnvironmentOptions, runFleet } from "../testing/fake_environment.ts";
 
 const At = "2026-11-20T12:00:00Z";
 const SHOP: AppStatus = {

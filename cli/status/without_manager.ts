@@ -1,8 +1,8 @@
 /** What `fleet status` says on a worker, which knows only its own containers. */
-import { parseHostPort } from "../../src/base/addresses.ts";
-import { FleetError } from "../../src/base/errors.ts";
-import type { ApiInfo } from "../../src/client/api_types.ts";
-import type { ApiClient } from "../../src/client/client.ts";
+import { parseHostPort } from "@/src/base/addresses.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { ApiInfo } from "@/src/client/api_types.ts";
+import type { ApiClient } from "@/src/client/client.ts";
 
 interface Container {
   readonly Labels?: Readonly<Record<string, string>>;

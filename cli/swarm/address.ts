@@ -1,11 +1,11 @@
-import { FleetError } from "../../src/base/errors.ts";
-import type { ApiInfo, ApiNode, FleetInfo } from "../../src/client/api_types.ts";
-import { callMachine } from "../../src/client/call_machine.ts";
-import { MACHINE_CALLS } from "../../src/model/calls/kernel_calls.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { ApiInfo, ApiNode, FleetInfo } from "@/src/client/api_types.ts";
+import { callMachine } from "@/src/client/call_machine.ts";
+import { MACHINE_CALLS } from "@/src/model/calls/kernel_calls.ts";
 import { confirm } from "../confirm.ts";
 import { defineVerb } from "../verb.ts";
 import { managerAddress } from "./join_command.ts";
-import { shellWord } from "../../src/base/shell_words.ts";
+import { shellWord } from "@/src/base/shell_words.ts";
 
 export const verb = defineVerb({
   define: (command) =>

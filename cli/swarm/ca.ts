@@ -1,14 +1,13 @@
-import { FleetError } from "../../src/base/errors.ts";
-import type { ClusterSpec } from "../../src/model/cluster/cluster.ts";
-import type { ApiNode, ApiSwarm } from "../../src/client/api_types.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { ClusterSpec } from "@/src/model/cluster/cluster.ts";
+import type { ApiNode, ApiSwarm } from "@/src/client/api_types.ts";
 import { interruptible } from "../interruptible.ts";
 import { progressDisplay } from "../render/progress_display.ts";
 import { parseLongDuration } from "../spec/values.ts";
 import { postUpdate } from "../post_update.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
 import { rotationLines } from "./ca_progress.ts";
-import { addExternalCaFlag, withCaFiles } from "./settings.ts";
-import type { SettingsFlags } from "./settings.ts";
+import { addExternalCaFlag, type SettingsFlags, withCaFiles } from "./settings.ts";
 import { addJsonFlag, printJson } from "../json_flag.ts";
 
 interface Flags extends SettingsFlags {

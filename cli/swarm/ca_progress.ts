@@ -1,5 +1,5 @@
-import { digestOf } from "../../src/base/digest.ts";
-import type { ApiNode, ApiSwarm } from "../../src/client/api_types.ts";
+import { digestOf } from "@/src/base/digest.ts";
+import type { ApiNode, ApiSwarm } from "@/src/client/api_types.ts";
 import type { ProgressLine } from "../render/progress_state.ts";
 
 /** Maximum number of node names shown on one line. */

@@ -1,16 +1,16 @@
-import { FleetError } from "../../src/base/errors.ts";
-import type { ApiSwarm } from "../../src/client/api_types.ts";
-import { callMachine } from "../../src/client/call_machine.ts";
-import { MACHINE_CALLS } from "../../src/model/calls/kernel_calls.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { ApiSwarm } from "@/src/client/api_types.ts";
+import { callMachine } from "@/src/client/call_machine.ts";
+import { MACHINE_CALLS } from "@/src/model/calls/kernel_calls.ts";
 import { confirm } from "../confirm.ts";
-import { fleetInfo } from "../../src/client/fleet_info.ts";
+import { fleetInfo } from "@/src/client/fleet_info.ts";
 import { ensureAgent } from "../ensure_agent.ts";
 import { choice, parseUint } from "../spec/values.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
 import { joinInstructions, managerAddress, unlockInstructions } from "./join_command.ts";
 import { addExternalCaFlag, addSettingsFlags, changedSettings, withCaFiles } from "./settings.ts";
 import { turnWireguardOn } from "../network/wireguard/turn_on.ts";
-import { routeInTheWay } from "../../src/model/networks/hidden_routes.ts";
+import { routeInTheWay } from "@/src/model/networks/hidden_routes.ts";
 
 export const verb = defineVerb({
   define: (command) => {

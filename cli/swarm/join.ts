@@ -1,11 +1,11 @@
-import { FleetError } from "../../src/base/errors.ts";
-import { fileText } from "../../src/base/text_file.ts";
-import type { ApiInfo } from "../../src/client/api_types.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { fileText } from "@/src/base/text_file.ts";
+import type { ApiInfo } from "@/src/client/api_types.ts";
 import { ensureAgent } from "../ensure_agent.ts";
 import { choice } from "../spec/values.ts";
 import { defineVerb } from "../verb.ts";
-import { type ApiClient, ApiError } from "../../src/client/client.ts";
-import type { JoinPreview } from "../../src/model/ports/node_mesh.ts";
+import { type ApiClient, ApiError } from "@/src/client/client.ts";
+import type { JoinPreview } from "@/src/model/ports/node_mesh.ts";
 import { mayAsk } from "../confirm.ts";
 import { askPublicPorts, PUBLIC_PORTS_FLAG } from "./public_ports.ts";
 

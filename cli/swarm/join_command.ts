@@ -1,9 +1,9 @@
-import { FleetError } from "../../src/base/errors.ts";
-import { shellWord } from "../../src/base/shell_words.ts";
-import type { ApiNode } from "../../src/client/api_types.ts";
-import { ownNodeId } from "../../src/client/fleet_info.ts";
-import type { ApiClient } from "../../src/client/client.ts";
-import { segment } from "../../src/client/query.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { shellWord } from "@/src/base/shell_words.ts";
+import type { ApiNode } from "@/src/client/api_types.ts";
+import { ownNodeId } from "@/src/client/fleet_info.ts";
+import type { ApiClient } from "@/src/client/client.ts";
+import { segment } from "@/src/client/query.ts";
 
 /**
  * Returns this manager's node id and the `HOST:PORT` that other nodes use to join the cluster.

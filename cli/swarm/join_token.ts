@@ -1,5 +1,5 @@
-import { FleetError } from "../../src/base/errors.ts";
-import type { ApiSwarm } from "../../src/client/api_types.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { ApiSwarm } from "@/src/client/api_types.ts";
 import { postUpdate } from "../post_update.ts";
 import { defineVerb } from "../verb.ts";
 import { joinInstructions, managerAddress } from "./join_command.ts";

@@ -1,8 +1,8 @@
 /** The data that this node leaves behind when it leaves the cluster. */
-import { boundedLines } from "../../src/features/volumes/inventory/model/left_behind.ts";
-import { cleanPath, dataTitle, isDataName } from "../../src/model/data/task_data.ts";
-import { isAnonymous } from "../../src/model/data/volume.ts";
-import type { ApiClient } from "../../src/client/client.ts";
+import { boundedLines } from "@/src/features/volumes/inventory/model/left_behind.ts";
+import { cleanPath, dataTitle, isDataName } from "@/src/model/data/task_data.ts";
+import { isAnonymous } from "@/src/model/data/volume.ts";
+import type { ApiClient } from "@/src/client/client.ts";
 import {
   leftLines,
   LIST_TIMEOUT_MS,
@@ -10,7 +10,7 @@ import {
   unlistedLines,
 } from "../node/left_data.ts";
 import type { VerbContext } from "../verb.ts";
-import type { FleetInfo } from "../../src/client/api_types.ts";
+import type { FleetInfo } from "@/src/client/api_types.ts";
 
 const SERVICE_NAME = "com.docker.swarm.service.name";
 

@@ -1,5 +1,5 @@
 /** The question of `join` and `machine add` about ports at public addresses. */
-import { PUBLIC_PORTS, type PublicPorts } from "../../src/model/ports/node_mesh.ts";
+import { PUBLIC_PORTS, type PublicPorts } from "@/src/model/ports/node_mesh.ts";
 import { offer } from "../confirm.ts";
 import { choice } from "../spec/values.ts";
 import type { VerbContext } from "../verb.ts";

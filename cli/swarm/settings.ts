@@ -1,5 +1,5 @@
-import { FleetError } from "../../src/base/errors.ts";
-import type { ClusterSpec } from "../../src/model/cluster/cluster.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { ClusterSpec } from "@/src/model/cluster/cluster.ts";
 import type { FlagsOf, FleetCommand } from "../fleet_command.ts";
 import { needValue, parseFields } from "../spec/pairs.ts";
 import {

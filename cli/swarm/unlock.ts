@@ -1,5 +1,5 @@
-import { FleetError } from "../../src/base/errors.ts";
-import type { ApiInfo } from "../../src/client/api_types.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { ApiInfo } from "@/src/client/api_types.ts";
 import { defineVerb } from "../verb.ts";
 
 export const verb = defineVerb({

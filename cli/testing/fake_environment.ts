@@ -1,16 +1,16 @@
-import { concatBytes } from "../../src/base/concat_bytes.ts";
-import { readTar } from "../../src/base/tar_stream.ts";
-import type { NewEntries } from "../environment.ts";
-import { outputStream } from "../output_stream.ts";
-import { FleetError } from "../../src/base/errors.ts";
-import type { AgentOptions } from "../../src/model/cluster/agent_options.ts";
+import { concatBytes } from "@/src/base/concat_bytes.ts";
+import { readTar } from "@/src/base/tar_stream.ts";
 import type {
   CliEnvironment,
   LabCommands,
   LabOutput,
+  NewEntries,
   OutputStream,
   SshLogin,
 } from "../environment.ts";
+import { outputStream } from "../output_stream.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { AgentOptions } from "@/src/model/cluster/agent_options.ts";
 import { runCli } from "../main.ts";
 
 export interface FakeEnvironmentOptions {

@@ -1,4 +1,4 @@
-import { assert } from "../../src/base/assert.ts";
+import { assert } from "@/src/base/assert.ts";
 import { COMMANDS } from "../commands.ts";
 
 /**

@@ -1,6 +1,5 @@
-import type { Answer } from "./fake_agent.ts";
 import { runCli } from "../main.ts";
-import { FakeAgent } from "./fake_agent.ts";
+import { type Answer, FakeAgent } from "./fake_agent.ts";
 import { FakeEnvironment } from "./fake_environment.ts";
 
 /** Runs command lines in sequence, as if typed by one user, and returns them with their output. */

@@ -1,9 +1,8 @@
-import type { IssuedToken } from "../../src/model/cluster/cluster.ts";
-import { humanDuration } from "../../src/base/duration.ts";
+import type { IssuedToken } from "@/src/model/cluster/cluster.ts";
+import { humanDuration } from "@/src/base/duration.ts";
 import { addListFlags } from "../list_flags.ts";
-import { filtersText } from "../../src/client/query.ts";
-import { renderList } from "../render/list.ts";
-import type { ListShape } from "../render/list.ts";
+import { filtersText } from "@/src/client/query.ts";
+import { type ListShape, renderList } from "../render/list.ts";
 import { ago, labelsText, shortId } from "../render/text.ts";
 import { defineVerb } from "../verb.ts";
 import { show } from "../show.ts";

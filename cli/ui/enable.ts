@@ -1,6 +1,5 @@
-import { DASHBOARD_PORT } from "../../src/model/cluster/dashboard.ts";
-import type { DashboardStatus } from "../../src/model/cluster/dashboard.ts";
-import { ApiError } from "../../src/client/client.ts";
+import { DASHBOARD_PORT, type DashboardStatus } from "@/src/model/cluster/dashboard.ts";
+import { ApiError } from "@/src/client/client.ts";
 import { NotConvergedError } from "../exit_codes.ts";
 import { parseUint } from "../spec/values.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";

@@ -1,6 +1,5 @@
 import { defineVerb, type VerbContext } from "../verb.ts";
-import { addJsonFlag, printJson } from "../json_flag.ts";
-import type { JsonFlag } from "../json_flag.ts";
+import { addJsonFlag, type JsonFlag, printJson } from "../json_flag.ts";
 
 interface Flags {
   readonly readOnly?: boolean;

@@ -1,4 +1,4 @@
-import type { DashboardStatus } from "../../src/model/cluster/dashboard.ts";
+import type { DashboardStatus } from "@/src/model/cluster/dashboard.ts";
 import { addJsonFlag, printJson } from "../json_flag.ts";
 import { defineVerb } from "../verb.ts";
 

@@ -1,9 +1,9 @@
-import type { ApiNode } from "../../src/client/api_types.ts";
-import { callMachine } from "../../src/client/call_machine.ts";
-import type { ApiClient } from "../../src/client/client.ts";
-import { hostname } from "../../src/client/nodes.ts";
-import { MACHINE_CALLS } from "../../src/model/calls/kernel_calls.ts";
-import type { AnswerOf, ArgsOf } from "../../src/model/calls/node_call.ts";
+import type { ApiNode } from "@/src/client/api_types.ts";
+import { callMachine } from "@/src/client/call_machine.ts";
+import type { ApiClient } from "@/src/client/client.ts";
+import { hostname } from "@/src/client/nodes.ts";
+import { MACHINE_CALLS } from "@/src/model/calls/kernel_calls.ts";
+import type { AnswerOf, ArgsOf } from "@/src/model/calls/node_call.ts";
 
 /** Version information that a node reports about itself. */
 export type About = AnswerOf<typeof MACHINE_CALLS.about>;

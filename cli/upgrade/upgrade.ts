@@ -1,8 +1,8 @@
-import { NS_PER_MS } from "../../src/base/duration.ts";
-import { FleetError, messageOf } from "../../src/base/errors.ts";
-import { absolutePath } from "../../src/core/stack/paths.ts";
-import type { ApiInfo, ApiNode } from "../../src/client/api_types.ts";
-import { ApiError, ConnectError } from "../../src/client/client.ts";
+import { NS_PER_MS } from "@/src/base/duration.ts";
+import { FleetError, messageOf } from "@/src/base/errors.ts";
+import { absolutePath } from "@/src/core/stack/paths.ts";
+import type { ApiInfo, ApiNode } from "@/src/client/api_types.ts";
+import { ApiError, ConnectError } from "@/src/client/client.ts";
 import { confirm } from "../confirm.ts";
 import type { CliEnvironment } from "../environment.ts";
 import type { FlagsOf, FleetCommand } from "../fleet_command.ts";
@@ -10,9 +10,8 @@ import { settledNodes } from "../node/settled.ts";
 import { EXIT, NotConvergedError } from "../exit_codes.ts";
 import { parseNonNegativeDuration } from "../spec/values.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
-import { askNode, upgradeOrder } from "./nodes.ts";
-import { hostname } from "../../src/client/nodes.ts";
-import type { About, Ask, UpgradeArgs } from "./nodes.ts";
+import { type About, type Ask, askNode, type UpgradeArgs, upgradeOrder } from "./nodes.ts";
+import { hostname } from "@/src/client/nodes.ts";
 import { upgraded } from "./wait.ts";
 
 type Flags = FlagsOf<typeof define>;

@@ -1,9 +1,8 @@
 import assert from "node:assert/strict";
-import type { ApiNode } from "../../src/client/api_types.ts";
-import { FakeAgent, refusal } from "../testing/fake_agent.ts";
-import type { SeenRequest } from "../testing/fake_agent.ts";
+import type { ApiNode } from "@/src/client/api_types.ts";
+import { FakeAgent, refusal, type SeenRequest } from "../testing/fake_agent.ts";
 import { NOW, runFleet } from "../testing/fake_environment.ts";
-import { hostname } from "../../src/client/nodes.ts";
+import { hostname } from "@/src/client/nodes.ts";
 import { upgradeOrder } from "./nodes.ts";
 
 Deno.test("workers are upgraded first, the leader last", () => {

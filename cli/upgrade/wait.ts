@@ -1,4 +1,4 @@
-import { ApiError, ConnectError } from "../../src/client/client.ts";
+import { ApiError, ConnectError } from "@/src/client/client.ts";
 import { NotConvergedError } from "../exit_codes.ts";
 import type { CliEnvironment } from "../environment.ts";
 import type { About, Ask } from "./nodes.ts";

@@ -1,11 +1,10 @@
-import { defineVerb } from "../verb.ts";
+import { defineVerb, type VerbContext } from "../verb.ts";
 import { addRightsFlags, rightsIn, secretIn } from "./shared.ts";
-import { sightSentence } from "../../src/features/accounts/model/sight_words.ts";
-import { shellWord } from "../../src/base/shell_words.ts";
-import type { UserSpec } from "../../src/features/accounts/model/user.ts";
-import type { Policy } from "../../src/model/cluster/cluster.ts";
+import { sightSentence } from "@/src/features/accounts/model/sight_words.ts";
+import { shellWord } from "@/src/base/shell_words.ts";
+import type { UserSpec } from "@/src/features/accounts/model/user.ts";
+import type { Policy } from "@/src/model/cluster/cluster.ts";
 import { linesText, wrapped } from "../render/lines.ts";
-import type { VerbContext } from "../verb.ts";
 
 export const verb = defineVerb({
   define: (command) =>

@@ -1,7 +1,6 @@
-import type { ShownUser } from "../../src/features/accounts/model/user.ts";
+import type { ShownUser } from "@/src/features/accounts/model/user.ts";
 import { addFormatFlags } from "../list_flags.ts";
-import { renderList } from "../render/list.ts";
-import type { ListShape } from "../render/list.ts";
+import { type ListShape, renderList } from "../render/list.ts";
 import { ago } from "../render/text.ts";
 import { defineVerb } from "../verb.ts";
 import { show } from "../show.ts";

@@ -1,4 +1,4 @@
-import { FleetError } from "../../src/base/errors.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import { defineVerb } from "../verb.ts";
 import { addRightsFlags, rightsIn, userPath } from "./shared.ts";
 

@@ -1,14 +1,13 @@
-import { FleetError, messageOf } from "../../src/base/errors.ts";
-import { ROLES } from "../../src/model/access/roles.ts";
-import type { ShownUser } from "../../src/features/accounts/model/user.ts";
-import { segment } from "../../src/client/query.ts";
+import { FleetError, messageOf } from "@/src/base/errors.ts";
+import { ROLES } from "@/src/model/access/roles.ts";
+import { segment } from "@/src/client/query.ts";
 import type { FlagsOf, FleetCommand } from "../fleet_command.ts";
 import { choice } from "../spec/values.ts";
 import type { VerbContext } from "../verb.ts";
-import { isOlder } from "../../src/base/versions.ts";
-import type { FleetInfo } from "../../src/client/api_types.ts";
-import { tooOldSentence } from "../../src/model/cluster/floor.ts";
-import { LIMITED_ACCOUNTS } from "../../src/features/accounts/model/user.ts";
+import { isOlder } from "@/src/base/versions.ts";
+import type { FleetInfo } from "@/src/client/api_types.ts";
+import { tooOldSentence } from "@/src/model/cluster/floor.ts";
+import { LIMITED_ACCOUNTS, type ShownUser } from "@/src/features/accounts/model/user.ts";
 
 export const userPath = (name: string): string => `/fleet/users/${segment(name)}`;
 

@@ -1,6 +1,6 @@
-import { nodeReference } from "../../src/client/nodes.ts";
-import { segment } from "../../src/client/query.ts";
-import type { BackupGaps } from "../../src/model/data/volume_backup.ts";
+import { nodeReference } from "@/src/client/nodes.ts";
+import { segment } from "@/src/client/query.ts";
+import type { BackupGaps } from "@/src/model/data/volume_backup.ts";
 import { bytesText } from "../render/text.ts";
 import { forEachReference, warnOfFailure } from "../several.ts";
 import { checkWhole, gapWarnings } from "./backup_gaps.ts";

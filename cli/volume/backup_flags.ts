@@ -1,11 +1,11 @@
-import { formatDuration, NS_PER_MS } from "../../src/base/duration.ts";
-import { FleetError } from "../../src/base/errors.ts";
+import { formatDuration, NS_PER_MS } from "@/src/base/duration.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import {
   growsForEver,
   NO_RULES_TEXT,
   PROPOSED_KEEP,
-} from "../../src/features/volumes/backups/schedules/model/keep_words.ts";
-import type { BackupPlan } from "../../src/model/data/volume_backup.ts";
+} from "@/src/features/volumes/backups/schedules/model/keep_words.ts";
+import type { BackupPlan } from "@/src/model/data/volume_backup.ts";
 import type { VerbContext } from "../verb.ts";
 import type { FlagsOf, FleetCommand } from "../fleet_command.ts";
 import { parseNonNegativeDuration, parseUint } from "../spec/values.ts";

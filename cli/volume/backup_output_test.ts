@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { runCli } from "../main.ts";
-import { FakeAgent, refusal } from "../testing/fake_agent.ts";
-import type { Answer } from "../testing/fake_agent.ts";
+import { type Answer, FakeAgent, refusal } from "../testing/fake_agent.ts";
 import { FakeEnvironment } from "../testing/fake_environment.ts";
 import { answerMore } from "../testing/more_fixture.ts";
 import { assertGolden } from "../testing/golden.ts";

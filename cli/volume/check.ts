@@ -1,14 +1,13 @@
-import type { Snapshot } from "../../src/features/volumes/backups/model/snapshot.ts";
-import { segment } from "../../src/client/query.ts";
+import type { Snapshot } from "@/src/features/volumes/backups/model/snapshot.ts";
+import { segment } from "@/src/client/query.ts";
 import { bytesText, timeText } from "../render/text.ts";
 import { warnOfFailure } from "../several.ts";
-import { defineVerb } from "../verb.ts";
+import { defineVerb, type VerbContext } from "../verb.ts";
 import { addJsonFlag, printJson } from "../json_flag.ts";
 import { followJob } from "../jobs/follow.ts";
 import { volumeJob } from "../jobs/data_jobs.ts";
-import { FleetError } from "../../src/base/errors.ts";
-import { parseBytes } from "../../src/base/quantities.ts";
-import type { VerbContext } from "../verb.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { parseBytes } from "@/src/base/quantities.ts";
 import { runCheck, warnOfDamage } from "./repository_check.ts";
 
 export const verb = defineVerb({

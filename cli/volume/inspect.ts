@@ -1,5 +1,5 @@
 import { addInspectFlags } from "../list_flags.ts";
-import { segment } from "../../src/client/query.ts";
+import { segment } from "@/src/client/query.ts";
 import { inspectEach } from "../several.ts";
 import { defineVerb } from "../verb.ts";
 

@@ -1,11 +1,10 @@
 import type {
   AsideVolume,
   ListedVolume,
-} from "../../src/features/volumes/inventory/model/volume_list.ts";
-import { minuteText } from "../../src/model/meta.ts";
+} from "@/src/features/volumes/inventory/model/volume_list.ts";
+import { minuteText } from "@/src/model/meta.ts";
 import { addFormatFlags } from "../list_flags.ts";
-import { renderList } from "../render/list.ts";
-import type { ListShape } from "../render/list.ts";
+import { type ListShape, renderList } from "../render/list.ts";
 import { ago, bytesText } from "../render/text.ts";
 import { defineVerb } from "../verb.ts";
 import { show } from "../show.ts";

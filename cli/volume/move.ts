@@ -1,9 +1,9 @@
-import { FleetError } from "../../src/base/errors.ts";
-import { shellWord } from "../../src/base/shell_words.ts";
-import { dataTitle } from "../../src/model/data/task_data.ts";
-import type { Volume } from "../../src/model/data/volume.ts";
-import { segment } from "../../src/client/query.ts";
-import { nodeReference } from "../../src/client/nodes.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { shellWord } from "@/src/base/shell_words.ts";
+import { dataTitle } from "@/src/model/data/task_data.ts";
+import type { Volume } from "@/src/model/data/volume.ts";
+import { segment } from "@/src/client/query.ts";
+import { nodeReference } from "@/src/client/nodes.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
 import { followJob } from "../jobs/follow.ts";
 import { movedText, moveJob } from "../jobs/data_jobs.ts";

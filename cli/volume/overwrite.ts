@@ -1,6 +1,6 @@
 /** The consent to replace data without setting it aside. `--yes` does not give it. */
-import { printableLine } from "../../src/base/printable.ts";
-import { lacksConsent } from "../../src/features/volumes/replace/model/old_data_words.ts";
+import { printableLine } from "@/src/base/printable.ts";
+import { lacksConsent } from "@/src/features/volumes/replace/model/old_data_words.ts";
 import { confirm } from "../confirm.ts";
 import type { VerbContext } from "../verb.ts";
 

@@ -1,13 +1,11 @@
-import { FleetError, kindOf } from "../../src/base/errors.ts";
+import { FleetError, kindOf } from "@/src/base/errors.ts";
 import {
+  type AsideVolume,
   isPrunedOnlyById,
+  type ListedVolume,
   nameOfAside,
-} from "../../src/features/volumes/inventory/model/volume_list.ts";
-import type {
-  AsideVolume,
-  ListedVolume,
-} from "../../src/features/volumes/inventory/model/volume_list.ts";
-import { shellWord } from "../../src/base/shell_words.ts";
+} from "@/src/features/volumes/inventory/model/volume_list.ts";
+import { shellWord } from "@/src/base/shell_words.ts";
 import { confirmOnTerminal } from "../confirm.ts";
 import { bytesText } from "../render/text.ts";
 import { defineVerb } from "../verb.ts";

@@ -1,4 +1,4 @@
-import { FleetError } from "../../src/base/errors.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import { checkManagerFloor } from "../manager_floor.ts";
 import { firstLine } from "../read_text.ts";
 import { storageKeys } from "./storage_keys.ts";

@@ -1,17 +1,16 @@
 /** Follows a check or a repair of the whole repository, and tells what checks have found. */
-import { FleetError } from "../../src/base/errors.ts";
-import { untilEnded } from "../../src/client/until_ended.ts";
-import type { JobSource } from "../../src/client/until_ended.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { type JobSource, untilEnded } from "@/src/client/until_ended.ts";
 import {
   affectedText,
   damageText,
   damageWayOut,
-} from "../../src/features/volumes/backups/checks/model/damage_words.ts";
+} from "@/src/features/volumes/backups/checks/model/damage_words.ts";
 import type {
   BackupCheck,
   CheckStatus,
   Damage,
-} from "../../src/features/volumes/backups/checks/model/repository_check.ts";
+} from "@/src/features/volumes/backups/checks/model/repository_check.ts";
 import { leavable } from "../jobs/follow.ts";
 import { ago } from "../render/text.ts";
 import type { VerbContext } from "../verb.ts";

@@ -1,16 +1,12 @@
-import { FleetError } from "../../src/base/errors.ts";
-import { isReplica } from "../../src/model/data/volume_backup.ts";
-import type {
-  PlannedRestore,
-  Snapshot,
-} from "../../src/features/volumes/backups/model/snapshot.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { isReplica } from "@/src/model/data/volume_backup.ts";
+import type { PlannedRestore, Snapshot } from "@/src/features/volumes/backups/model/snapshot.ts";
 import { confirmOnTerminal } from "../confirm.ts";
-import { nodeReference } from "../../src/client/nodes.ts";
+import { nodeReference } from "@/src/client/nodes.ts";
 import { bytesText, timeText } from "../render/text.ts";
 import { errorLine } from "../several.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
-import { followRestores } from "../jobs/follow.ts";
-import type { Restores } from "../jobs/follow.ts";
+import { followRestores, type Restores } from "../jobs/follow.ts";
 import { volumeJob, volumePath } from "../jobs/data_jobs.ts";
 import { tasksBefore, untilRunningAgain } from "../jobs/running_again.ts";
 import { OVERWRITE, overwriteConsent } from "./overwrite.ts";

@@ -1,6 +1,6 @@
 import { confirmOnTerminal } from "../confirm.ts";
-import { nodeReference } from "../../src/client/nodes.ts";
-import { segment } from "../../src/client/query.ts";
+import { nodeReference } from "@/src/client/nodes.ts";
+import { segment } from "@/src/client/query.ts";
 import { forEachReference } from "../several.ts";
 import { defineVerb } from "../verb.ts";
 

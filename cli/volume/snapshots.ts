@@ -1,9 +1,8 @@
-import { lossNote } from "../../src/features/volumes/backups/save/model/losses.ts";
-import { isReplica } from "../../src/model/data/volume_backup.ts";
-import type { Snapshot } from "../../src/features/volumes/backups/model/snapshot.ts";
+import { lossNote } from "@/src/features/volumes/backups/save/model/losses.ts";
+import { isReplica } from "@/src/model/data/volume_backup.ts";
+import type { Snapshot } from "@/src/features/volumes/backups/model/snapshot.ts";
 import { addFormatFlags } from "../list_flags.ts";
-import { renderList } from "../render/list.ts";
-import type { ListShape } from "../render/list.ts";
+import { type ListShape, renderList } from "../render/list.ts";
 import { ago, bytesText, timeText } from "../render/text.ts";
 import { withNotes } from "./backup_gaps.ts";
 import { defineVerb } from "../verb.ts";

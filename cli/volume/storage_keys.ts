@@ -1,4 +1,4 @@
-import { FleetError } from "../../src/base/errors.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import type { CliEnvironment } from "../environment.ts";
 import { toRecord } from "../spec/pairs.ts";
 

@@ -1,8 +1,8 @@
-import { NS_PER_MS } from "../../src/base/duration.ts";
-import { FleetError } from "../../src/base/errors.ts";
-import { dataTitle } from "../../src/model/data/task_data.ts";
-import type { Volume } from "../../src/model/data/volume.ts";
-import { segment } from "../../src/client/query.ts";
+import { NS_PER_MS } from "@/src/base/duration.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { dataTitle } from "@/src/model/data/task_data.ts";
+import type { Volume } from "@/src/model/data/volume.ts";
+import { segment } from "@/src/client/query.ts";
 import { forEachReference } from "../several.ts";
 import { parseNonNegativeDuration, parseUint } from "../spec/values.ts";
 import { defineVerb } from "../verb.ts";

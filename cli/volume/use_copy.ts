@@ -1,5 +1,5 @@
 import { confirmOnTerminal } from "../confirm.ts";
-import { segment } from "../../src/client/query.ts";
+import { segment } from "@/src/client/query.ts";
 import { timeText } from "../render/text.ts";
 import { tasksBefore, untilRunningAgain } from "../jobs/running_again.ts";
 import { defineVerb } from "../verb.ts";

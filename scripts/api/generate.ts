@@ -1,11 +1,10 @@
 /** `deno task api` writes the OpenAPI file and the client's types from the route declarations. */
-import config from "../../client/deno.json" with { type: "json" };
-import { ACTIONS } from "../../src/api/access/actions.ts";
-import { fleetRoutes } from "../../src/api/routes/fleet_routes.ts";
-import type { Route } from "../../src/api/routes/route.ts";
-import { FEATURES } from "../../src/wiring/features.ts";
-import { routeTypes } from "./route_types.ts";
-import type { RouteTypes, Schema } from "./route_types.ts";
+import config from "@/client/deno.json" with { type: "json" };
+import { ACTIONS } from "@/src/api/access/actions.ts";
+import { fleetRoutes } from "@/src/api/routes/fleet_routes.ts";
+import type { Route } from "@/src/api/routes/route.ts";
+import { FEATURES } from "@/src/wiring/features.ts";
+import { type RouteTypes, routeTypes, type Schema } from "./route_types.ts";
 
 type Described = Route & RouteTypes & { readonly params: string[] };
 

@@ -111,6 +111,7 @@ export function routeTypes(): Map<string, RouteTypes> {
     target: ts.ScriptTarget.ESNext,
     module: ts.ModuleKind.Preserve,
     paths: {
+      "@/*": [`${pathOf("@/")}*`],
       hono: [pathOf("hono").replace(/index\.js$/, "types/index.d.ts")],
       valibot: [pathOf("valibot").replace(/\.mjs$/, ".d.mts")],
     },

@@ -3,13 +3,12 @@
  *
  *     deno task deb                dist/fleet_VERSION_amd64.deb and …_arm64.deb
  */
-import { must } from "../../src/adapters/lab_hosts/process.ts";
-import { programsOf } from "../../src/base/programs.ts";
-import { buildInfo } from "../../src/wiring/build_info.ts";
+import { must } from "@/src/adapters/lab_hosts/process.ts";
+import { programsOf } from "@/src/base/programs.ts";
+import { buildInfo } from "@/src/wiring/build_info.ts";
 import { compileFor } from "../compile.ts";
 import { fromRoot, run } from "../run.ts";
-import { ARCHITECTURES } from "../runtimes.ts";
-import type { Architecture } from "../runtimes.ts";
+import { type Architecture, ARCHITECTURES } from "../runtimes.ts";
 
 const DEBIAN_NAMES: Readonly<Record<Architecture, string>> = { x86_64: "amd64", aarch64: "arm64" };
 /** The oldest C library that Deno's executable runs with. */

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { capture } from "../../src/adapters/lab_hosts/process.ts";
+import { capture } from "@/src/adapters/lab_hosts/process.ts";
 import { fromRoot } from "../run.ts";
 
 /**

@@ -1,9 +1,8 @@
 /** The jobs of `deno task ok changed`, and the text that says what they leave unchecked. */
 import { existsSync } from "node:fs";
-import { importedFiles, sourceFiles, sourceText } from "../../tests/architecture/source_files.ts";
+import { importedFiles, sourceFiles, sourceText } from "@/tests/architecture/source_files.ts";
 import { fromRoot } from "../run.ts";
-import { affected } from "./affected.ts";
-import type { Checkout, Source } from "./affected.ts";
+import { affected, type Checkout, type Source } from "./affected.ts";
 import { changesOf } from "./changes.ts";
 import type { Job } from "./job.ts";
 import { okJobs, plainTestJobs, plainTests, SOURCES } from "./plain_jobs.ts";

@@ -1,5 +1,5 @@
 /** Asks git which files of a checkout have changed. */
-import { capture, must } from "../../src/adapters/lab_hosts/process.ts";
+import { capture, must } from "@/src/adapters/lab_hosts/process.ts";
 
 export interface Changes {
   /** The revision that the files are compared with. */

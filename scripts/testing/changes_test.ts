@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { must } from "../../src/adapters/lab_hosts/process.ts";
-import { needing } from "../../tests/support/needs.ts";
+import { must } from "@/src/adapters/lab_hosts/process.ts";
+import { needing } from "@/tests/support/needs.ts";
 import { changesOf } from "./changes.ts";
 
 const PRELUDE = `set -e

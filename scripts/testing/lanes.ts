@@ -1,6 +1,5 @@
 /** Runs jobs in parallel lanes. Each lane takes the next job when its last one has ended. */
-import { fileNameOf } from "./job.ts";
-import type { Job, Result } from "./job.ts";
+import { fileNameOf, type Job, type Result } from "./job.ts";
 import { outcomeOf } from "./outcome.ts";
 import { runProcess } from "./process.ts";
 

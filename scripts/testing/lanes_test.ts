@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
-import { testJob } from "./job.ts";
-import type { Job } from "./job.ts";
+import { type Job, testJob } from "./job.ts";
 import { runInLanes } from "./lanes.ts";
 import { summaryOf } from "./report.ts";
 

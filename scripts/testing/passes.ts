@@ -1,8 +1,7 @@
 /** Remembers which jobs have passed on a checkout, so that an interrupted run can resume. */
 import { createHash } from "node:crypto";
-import { must } from "../../src/adapters/lab_hosts/process.ts";
-import { fileNameOf } from "./job.ts";
-import type { Job, Result } from "./job.ts";
+import { must } from "@/src/adapters/lab_hosts/process.ts";
+import { fileNameOf, type Job, type Result } from "./job.ts";
 
 /** Prints the hash and name of each file, whether or not it is committed, and of each link. */
 const DESCRIBE = `set -e

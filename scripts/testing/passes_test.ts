@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { must } from "../../src/adapters/lab_hosts/process.ts";
-import { needing } from "../../tests/support/needs.ts";
+import { must } from "@/src/adapters/lab_hosts/process.ts";
+import { needing } from "@/tests/support/needs.ts";
 import type { Result } from "./job.ts";
 import { Passes } from "./passes.ts";
 import { realJob } from "./real_jobs.ts";

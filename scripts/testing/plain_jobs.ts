@@ -2,8 +2,7 @@
 import { relative, resolve } from "node:path";
 import { fromRoot } from "../run.ts";
 import { testFilesBelow, usesRealComponents } from "./files.ts";
-import { TEST, testJob } from "./job.ts";
-import type { Job } from "./job.ts";
+import { type Job, TEST, testJob } from "./job.ts";
 
 const FOLDERS = ["client", "cli", "src", "ui", "tests", "scripts"];
 const SPEED_TEST = "tests/bench/speed_test.ts";

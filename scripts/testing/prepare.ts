@@ -1,12 +1,11 @@
 /** Makes this machine ready for jobs, and finds out if it can run those on real components. */
-import { Lab } from "../../src/adapters/lab_hosts/lab.ts";
-import { messageOf } from "../../src/base/errors.ts";
-import type { ProgramUser } from "../../src/base/programs.ts";
+import { Lab } from "@/src/adapters/lab_hosts/lab.ts";
+import { messageOf } from "@/src/base/errors.ts";
+import type { ProgramUser } from "@/src/base/programs.ts";
 import { compile } from "../compile.ts";
 import { fetchEngine, testEngines } from "../fetch_engine.ts";
 import { setup } from "../setup.ts";
-import { MAIN_JOB, usesMachines } from "./real_jobs.ts";
-import type { RealJob } from "./real_jobs.ts";
+import { MAIN_JOB, type RealJob, usesMachines } from "./real_jobs.ts";
 
 /**
  * Installs programs, downloads engines and builds fleet. Returns the reason if `jobs` cannot run

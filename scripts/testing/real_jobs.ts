@@ -1,9 +1,7 @@
 /** The jobs on real components: engines, a browser, machines. A test's folder is its area. */
-import { engineFolder } from "../fetch_engine.ts";
-import type { Suite } from "../fetch_engine.ts";
+import { engineFolder, type Suite } from "../fetch_engine.ts";
 import { readsDocs, testFilesBelow, usesRealComponents } from "./files.ts";
-import { testJob } from "./job.ts";
-import type { Job } from "./job.ts";
+import { type Job, testJob } from "./job.ts";
 import { isVolumeAdapterTest, plainTests } from "./plain_jobs.ts";
 
 export interface RealJob extends Job {

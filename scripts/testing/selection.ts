@@ -6,12 +6,12 @@ import {
   MAIN_JOB,
   nameOf,
   oldestEngineJobs,
+  type RealJob,
   realJob,
   realTests,
   shareLabs,
   volumeAdaptersJob,
 } from "./real_jobs.ts";
-import type { RealJob } from "./real_jobs.ts";
 import { DAMAGE_JOB, FULL_LIMITS_JOB, PATCH_JOB, releaseJobs } from "./tiers.ts";
 
 /**

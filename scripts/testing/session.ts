@@ -1,11 +1,10 @@
 /** A test run in a terminal: its lanes, its interrupts, its output and its exit code. */
 import { cpus } from "node:os";
 import { fromRoot, run } from "../run.ts";
-import { stateFolder } from "../../src/adapters/lab_hosts/layout.ts";
+import { stateFolder } from "@/src/adapters/lab_hosts/layout.ts";
 import { longestFirst } from "./durations.ts";
 import type { Job, Result } from "./job.ts";
-import { runInLanes } from "./lanes.ts";
-import type { Lane } from "./lanes.ts";
+import { type Lane, runInLanes } from "./lanes.ts";
 import { progressOf, summaryOf } from "./report.ts";
 
 const LOGS = "dist/test-logs";

@@ -2,8 +2,7 @@
  * Every job is in one of two tiers. CI runs all jobs that this file does not name, so a new test is
  * in CI. A check of safety (data, access, lost requests) must stay there.
  */
-import { TEST } from "./job.ts";
-import type { Job } from "./job.ts";
+import { type Job, TEST } from "./job.ts";
 import { simulationJobs } from "./plain_jobs.ts";
 import { oldestEngineJobs, realJob } from "./real_jobs.ts";
 

@@ -1,6 +1,5 @@
 import { Hono } from "hono";
-import { messageOf } from "../base/errors.ts";
-import { FleetError } from "../base/errors.ts";
+import { FleetError, messageOf } from "../base/errors.ts";
 import { isPlainPath } from "../base/plain_path.ts";
 import type { Backend } from "./backend.ts";
 import { asPerson, engineFor, guardRoutes } from "./access/guard.ts";

@@ -1,5 +1,4 @@
-import { factsOf, FleetError, kindOf, messageOf } from "../base/errors.ts";
-import type { ErrorKind } from "../base/errors.ts";
+import { type ErrorKind, factsOf, FleetError, kindOf, messageOf } from "../base/errors.ts";
 
 /**
  * The HTTP status of each kind of error, as in Docker's API. Only the image registry has statuses

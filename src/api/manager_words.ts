@@ -1,5 +1,4 @@
-import { FleetError, kindOf, messageOf } from "../base/errors.ts";
-import type { ErrorKind } from "../base/errors.ts";
+import { type ErrorKind, FleetError, kindOf, messageOf } from "../base/errors.ts";
 import { withCall } from "./actor.ts";
 import type { Backend } from "./backend.ts";
 

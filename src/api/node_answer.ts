@@ -1,5 +1,4 @@
-import { readAnswer } from "../base/http/answer.ts";
-import type { HttpAnswer } from "../base/http/answer.ts";
+import { type HttpAnswer, readAnswer } from "../base/http/answer.ts";
 import type { NodeLink } from "../model/calls/call_node.ts";
 import type { ExchangeRequest } from "../model/calls/exchange.ts";
 import type { Backend } from "./backend.ts";

@@ -7,17 +7,15 @@ import {
   type ServicePort,
 } from "../core/problems/firewalls.ts";
 import { isBelowFloor } from "../model/cluster/floor.ts";
-import { callNode } from "../model/calls/call_node.ts";
+import { callNode, type NodeLink } from "../model/calls/call_node.ts";
 import type { FirewallFindings, PortRules } from "../model/ports/guarded_port.ts";
 import { KERNEL_CALLS } from "../model/calls/kernel_calls.ts";
 import { subnetOf } from "../model/networks/network.ts";
-import { nodeName } from "../model/nodes/node.ts";
+import { type Node, nodeName } from "../model/nodes/node.ts";
 import { ingressNetwork } from "../model/relations.ts";
 import type { View } from "../model/view.ts";
 import { nodeLink } from "./node_answer.ts";
 import type { RouteParts } from "./routes/parts.ts";
-import type { NodeLink } from "../model/calls/call_node.ts";
-import type { Node } from "../model/nodes/node.ts";
 
 const CALL = KERNEL_CALLS.firewall;
 const PORTS_PER_CALL = 50;

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { ManualClock } from "../../tests/support/manual_clock.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
 import { Sleeper, untilBeat } from "./clock.ts";
 
 Deno.test("regular work with the same period, or a multiple of it, wakes up at the same times", async () => {

@@ -1,7 +1,6 @@
 import type { Clock } from "./clock.ts";
 import { messageOf } from "./errors.ts";
-import { FAULT_KINDS } from "./fault_kinds.ts";
-import type { FaultKind } from "./fault_kinds.ts";
+import { FAULT_KINDS, type FaultKind } from "./fault_kinds.ts";
 
 const MAX_REASON = 300;
 

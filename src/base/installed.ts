@@ -1,6 +1,5 @@
 import { FleetError } from "./errors.ts";
-import { familyOf, missingSentence, PROGRAMS } from "./programs.ts";
-import type { Family, Program } from "./programs.ts";
+import { type Family, familyOf, missingSentence, type Program, PROGRAMS } from "./programs.ts";
 
 /** Folders of system programs, which a user's PATH may lack. */
 const SYSTEM_FOLDERS = [

@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
-import { LineSplitter, readLines } from "./lines.ts";
-import type { LineLimit } from "./lines.ts";
+import { type LineLimit, LineSplitter, readLines } from "./lines.ts";
 
 const REFUSE: LineLimit = { maxChars: 8, tooLong: () => new Error("too long") };
 const CUT: LineLimit = { maxChars: 8, tooLong: "cut" };

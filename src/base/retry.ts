@@ -1,5 +1,4 @@
-import { sleep } from "./clock.ts";
-import type { Clock } from "./clock.ts";
+import { type Clock, sleep } from "./clock.ts";
 import { kindOf } from "./errors.ts";
 
 /** Whether the other side was unavailable or too slow, so that a later attempt can succeed. */

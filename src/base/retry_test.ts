@@ -1,9 +1,13 @@
 import assert from "node:assert/strict";
-import { ManualClock } from "../../tests/support/manual_clock.ts";
-import { FleetError } from "./errors.ts";
-import type { ErrorKind } from "./errors.ts";
-import { isTemporary, isTemporaryOrCanceled, retry } from "./retry.ts";
-import type { Retries, RetryPolicy } from "./retry.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
+import { type ErrorKind, FleetError } from "./errors.ts";
+import {
+  isTemporary,
+  isTemporaryOrCanceled,
+  type Retries,
+  retry,
+  type RetryPolicy,
+} from "./retry.ts";
 
 /** Retries an operation that always fails with `kind`, and returns the number of attempts. */
 async function attemptsOf(

@@ -1,12 +1,9 @@
 import { withoutRpcCode } from "../base/rpc_code.ts";
 import { keepAbortable } from "../base/abortable.ts";
-import { FleetError } from "../base/errors.ts";
+import { type ErrorKind, FleetError } from "../base/errors.ts";
 import { trustMachineAuthorities, unixHttpClient } from "../base/outgoing.ts";
-import type { ErrorKind } from "../base/errors.ts";
-import { close } from "../base/duplex.ts";
-import type { Duplex } from "../base/duplex.ts";
-import { tlsOptions } from "./client_tls.ts";
-import type { ClientTls } from "./client_tls.ts";
+import { close, type Duplex } from "../base/duplex.ts";
+import { type ClientTls, tlsOptions } from "./client_tls.ts";
 import type { UpgradedConnection } from "./http_upgrade.ts";
 import { RANGES_HEADER } from "../model/ports/port_ranges.ts";
 

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { setImmediate } from "node:timers/promises";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
-import { FakeAgent } from "../../cli/testing/fake_agent.ts";
+import { FakeAgent } from "@/cli/testing/fake_agent.ts";
 import { connect } from "./client.ts";
 
 Deno.test("a broken connection is reported without the runtime's own prefixes", async () => {

@@ -2,8 +2,7 @@ import { isIP } from "../base/addresses.ts";
 import { FleetError } from "../base/errors.ts";
 import { shellWord } from "../base/shell_words.ts";
 import type { ApiNode } from "./api_types.ts";
-import { ApiError, ConnectError } from "./client.ts";
-import type { ApiClient } from "./client.ts";
+import { type ApiClient, ApiError, ConnectError } from "./client.ts";
 import { hostname } from "./nodes.ts";
 import { isDestination, parseDestination, SSH_LABEL, sshOf } from "./ssh_destination.ts";
 

@@ -1,6 +1,5 @@
 import type { ApiInfo, FleetInfo } from "./api_types.ts";
-import { ApiError } from "./client.ts";
-import type { ApiClient, RequestOptions } from "./client.ts";
+import { type ApiClient, ApiError, type RequestOptions } from "./client.ts";
 
 /** The answer of `GET /fleet/info`; undefined if the agent answers with an error. */
 export async function fleetInfo(

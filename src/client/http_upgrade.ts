@@ -1,9 +1,7 @@
-import { writeAll } from "../base/duplex.ts";
-import type { Duplex } from "../base/duplex.ts";
+import { type Duplex, writeAll } from "../base/duplex.ts";
 import { FleetError } from "../base/errors.ts";
 import { encodeHead } from "../base/http/request.ts";
-import { tlsOptions } from "./client_tls.ts";
-import type { ClientTls } from "./client_tls.ts";
+import { type ClientTls, tlsOptions } from "./client_tls.ts";
 
 /** Size limit for the response headers, which are usually a few hundred bytes. */
 const MAX_HEAD_BYTES = 64 * 1024;

@@ -1,7 +1,7 @@
 import type { ControlFeature } from "../core/control/feature.ts";
 import type { OrchestratorFeature } from "../core/orchestrator/orchestrate.ts";
 import type { DispatcherFeature } from "../core/dispatcher/assignments.ts";
-import type { NewsFeature } from "./history/model/happening.ts";
+import type { NewsFeature } from "@/src/features/history/model/happening.ts";
 import type { NodeFeature } from "./node_part.ts";
 import type { WatchedFeature } from "../core/problems/list.ts";
 import type { EventFeature } from "../api/events/cluster_event.ts";

@@ -6,10 +6,8 @@
 import { FleetError } from "../base/errors.ts";
 import type { Cluster } from "./cluster/cluster.ts";
 import type { Node } from "./nodes/node.ts";
-import type { StoredFeature } from "./objects.ts";
-import { clusterOf } from "./view.ts";
-import type { View } from "./view.ts";
-import { SCHEMAS, tablesIn } from "./objects.ts";
+import { clusterOf, type View } from "./view.ts";
+import { SCHEMAS, type StoredFeature, tablesIn } from "./objects.ts";
 
 const KERNEL: StoredFeature = { name: "kernel", level: 7, tables: SCHEMAS };
 

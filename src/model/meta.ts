@@ -1,6 +1,5 @@
 /** The fields that all stored objects and specs share, and the format of stored times. */
-import { int, labels, obj, opt, str } from "./json.ts";
-import type { Infer } from "./json.ts";
+import { type Infer, int, labels, obj, opt, str } from "./json.ts";
 
 /**
  * An object's version: the raft index of its last change. A write is refused unless it is based on

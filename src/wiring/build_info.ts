@@ -1,4 +1,4 @@
-import type { BuildInfo } from "../../cli/environment.ts";
+import type { BuildInfo } from "@/cli/environment.ts";
 
 /** The version of this source tree. The release tag must match it. */
 const VERSION = "0.7.0";

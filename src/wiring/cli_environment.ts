@@ -2,7 +2,7 @@ import { realClock } from "../adapters/host/real_clock.ts";
 import { sleep } from "../base/clock.ts";
 import { writeAll } from "../base/duplex.ts";
 import { printable } from "../base/printable.ts";
-import { outputStream } from "../../cli/output_stream.ts";
+import { outputStream } from "@/cli/output_stream.ts";
 import type { AgentOptions } from "../model/cluster/agent_options.ts";
 import type {
   BackgroundAgent,
@@ -10,7 +10,7 @@ import type {
   CliEnvironment,
   InputStream,
   OutputStream,
-} from "../../cli/environment.ts";
+} from "@/cli/environment.ts";
 import { runHelper } from "../adapters/host/run_helper.ts";
 import { FleetError } from "../base/errors.ts";
 import { END_OF_INPUT, typeKey } from "./hidden_line.ts";

@@ -1,15 +1,12 @@
 import { fingerprintOf } from "../adapters/crypto/domain_certificate.ts";
-import { serveHttp } from "../adapters/host/http_server.ts";
-import type { HttpServer } from "../adapters/host/http_server.ts";
+import { type HttpServer, serveHttp } from "../adapters/host/http_server.ts";
 import type { UiLinks } from "../api/routes/parts.ts";
 import { formatHostPort } from "../base/addresses.ts";
 import { FleetError, messageOf } from "../base/errors.ts";
-import { dashboardOf, dashboardUrl } from "../model/cluster/dashboard.ts";
-import type { ServedDashboard } from "../model/cluster/dashboard.ts";
+import { dashboardOf, dashboardUrl, type ServedDashboard } from "../model/cluster/dashboard.ts";
 import { DASHBOARD_CALLS } from "../model/calls/kernel_calls.ts";
 import type { View } from "../model/view.ts";
-import type { NodeCalls } from "../roles/exchange/node_calls.ts";
-import { serveCalls } from "../roles/exchange/node_calls.ts";
+import { type NodeCalls, serveCalls } from "../roles/exchange/node_calls.ts";
 import type { openUi } from "./ui.ts";
 import type { Backend } from "../api/backend.ts";
 import type { Runtime } from "../roles/runtime.ts";

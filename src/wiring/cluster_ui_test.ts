@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
-import { ManualClock } from "../../tests/support/manual_clock.ts";
-import { TestCluster } from "../../tests/support/test_cluster.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
+import { TestCluster } from "@/tests/support/test_cluster.ts";
 import { createWebRoot, signHost } from "../adapters/crypto/domain_certificate.ts";
 import type { LocalState } from "../api/backend.ts";
 import { UiSessions } from "../api/ui/sessions.ts";

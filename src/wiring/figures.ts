@@ -1,5 +1,5 @@
 import type { AgentOptions } from "../model/cluster/agent_options.ts";
-import type { BuildInfo } from "../../cli/environment.ts";
+import type { BuildInfo } from "@/cli/environment.ts";
 import type { Engine, EngineCall } from "../adapters/docker/engine.ts";
 import { engineOperation } from "../adapters/metrics/engine_operation.ts";
 import type { AgentFacts } from "../adapters/metrics/node_figures.ts";

@@ -1,7 +1,7 @@
 import type { AgentOptions } from "../model/cluster/agent_options.ts";
 import type { Engine } from "../adapters/docker/engine.ts";
 import { probePort } from "../adapters/host/tcp_probe.ts";
-import { createApp } from "../api/app.ts";
+import { type AppOptions, createApp } from "../api/app.ts";
 import type { Backend } from "../api/backend.ts";
 import { requestRoute } from "../api/request_route.ts";
 import type { Meter } from "../base/meter.ts";
@@ -13,7 +13,6 @@ import { composeReaderOf } from "./file_reader.ts";
 import type { Person } from "../model/access/person.ts";
 import { FEATURES } from "./features.ts";
 import { fleetRoutes } from "../api/routes/fleet_routes.ts";
-import type { AppOptions } from "../api/app.ts";
 import type { OpenLogins } from "../api/ui/logins.ts";
 import type { FeatureParts } from "../api/routes/parts.ts";
 

@@ -1,8 +1,7 @@
 import { resolve } from "node:path";
-import type { LabCommands, LabLink } from "../../cli/environment.ts";
+import type { LabCommands, LabLink } from "@/cli/environment.ts";
 import { formCluster, showDemo, wordsOf } from "./lab_cluster.ts";
-import { Lab } from "../adapters/lab_hosts/lab.ts";
-import type { LabOptions } from "../adapters/lab_hosts/lab.ts";
+import { Lab, type LabOptions } from "../adapters/lab_hosts/lab.ts";
 import { nameFlag } from "../adapters/lab_hosts/layout.ts";
 import { requireRoot } from "../adapters/lab_hosts/requirements.ts";
 import type { LabHost } from "../adapters/lab_hosts/host.ts";

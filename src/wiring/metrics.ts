@@ -1,14 +1,17 @@
 import { isLoopback, serveHttp } from "../adapters/host/http_server.ts";
-import { registerClusterFigures, schedulerCounters } from "../adapters/metrics/cluster_figures.ts";
-import type { ManagerFacts } from "../adapters/metrics/cluster_figures.ts";
 import {
+  type ManagerFacts,
+  registerClusterFigures,
+  schedulerCounters,
+} from "../adapters/metrics/cluster_figures.ts";
+import {
+  type AgentFacts,
   registerAgentFigures,
   registerDatabaseFigures,
   registerProcessFigures,
 } from "../adapters/metrics/node_figures.ts";
-import type { AgentFacts } from "../adapters/metrics/node_figures.ts";
 import { meteredRegistry } from "../adapters/metrics/registry.ts";
-import type { BuildInfo } from "../../cli/environment.ts";
+import type { BuildInfo } from "@/cli/environment.ts";
 import { messageOf } from "../base/errors.ts";
 import type { Logger } from "../base/log.ts";
 import type { Meter } from "../base/meter.ts";

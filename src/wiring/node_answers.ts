@@ -1,18 +1,16 @@
 import type { AgentOptions } from "../model/cluster/agent_options.ts";
-import type { BuildInfo } from "../../cli/environment.ts";
+import type { BuildInfo } from "@/cli/environment.ts";
 import type { Infer } from "../model/json.ts";
 import { KERNEL_CALLS, MACHINE_CALLS } from "../model/calls/kernel_calls.ts";
 import { unfitEngine } from "../model/nodes/unfit_engines.ts";
 import { parseHostPort } from "../base/addresses.ts";
 import { factsOf, FleetError, messageOf } from "../base/errors.ts";
 import { machineFamily, missingOf } from "../base/installed.ts";
-import { installCommand, programsOfNode } from "../base/programs.ts";
-import type { Program } from "../base/programs.ts";
-import type { Engine } from "../adapters/docker/engine.ts";
+import { installCommand, type Program, programsOfNode } from "../base/programs.ts";
 import type { Inspection } from "../adapters/docker/inspection.ts";
 import { LABEL } from "../adapters/docker/labels.ts";
 import { inspect } from "../adapters/crypto/certificates.ts";
-import { engineFind, engineGet } from "../adapters/docker/engine.ts";
+import { type Engine, engineFind, engineGet } from "../adapters/docker/engine.ts";
 import {
   disk,
   hasAddress,
@@ -21,8 +19,7 @@ import {
   mtuOf,
   ownAddresses,
 } from "../adapters/health/machine.ts";
-import { imageFolder } from "../adapters/docker/image_folder.ts";
-import type { EngineFolders } from "../adapters/docker/image_folder.ts";
+import { type EngineFolders, imageFolder } from "../adapters/docker/image_folder.ts";
 import type { SavedLogs } from "../adapters/docker/saved_logs.ts";
 import { freezeOf } from "../adapters/health/frozen_engine.ts";
 import { diskUses } from "../adapters/health/disk_use.ts";
@@ -44,9 +41,8 @@ import type { ImageSupport, OverlaySupport } from "../model/nodes/node.ts";
 import type { WaitingTask } from "../roles/agent/resumption.ts";
 import type { NetworkState } from "../roles/agent/network_sync.ts";
 
-import type { NodeCalls } from "../roles/exchange/node_calls.ts";
 import type { UiLinks } from "../api/routes/parts.ts";
-import { serveCalls } from "../roles/exchange/node_calls.ts";
+import { type NodeCalls, serveCalls } from "../roles/exchange/node_calls.ts";
 import type { AddressChange } from "../roles/node/address_change.ts";
 import type { Reached } from "../model/networks/overlay_path.ts";
 import type { TunnelState } from "../model/networks/tunnel.ts";

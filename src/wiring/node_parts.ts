@@ -2,7 +2,7 @@ import type { NodeStop } from "../model/data/planned_stop.ts";
 import type { Renamed } from "../api/front/task_names.ts";
 import type { SavedLogs } from "../adapters/docker/saved_logs.ts";
 import type { AgentOptions } from "../model/cluster/agent_options.ts";
-import type { BuildInfo } from "../../cli/environment.ts";
+import type { BuildInfo } from "@/cli/environment.ts";
 import type { SocketClient } from "../adapters/docker/task_sockets.ts";
 import type { Duplex } from "../base/duplex.ts";
 import type { Logger } from "../base/log.ts";

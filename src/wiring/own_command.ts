@@ -1,7 +1,6 @@
 /** The agent's own version of the program, whatever an installer does to the files on disk. */
 import { HeldBundle, HeldRuntime } from "../adapters/upgrade/held_program.ts";
-import { bundleFlags, installedCommand } from "./installed_command.ts";
-import type { Command } from "./installed_command.ts";
+import { bundleFlags, type Command, installedCommand } from "./installed_command.ts";
 
 /** COMMAND_FLAGS in scripts/bundle.ts has the reason. */
 const LAZY = "--unstable-lazy-dynamic-imports";

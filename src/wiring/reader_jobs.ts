@@ -1,7 +1,6 @@
-import { serveJobs } from "../adapters/reader/protocol.ts";
+import { type Jobs, serveJobs } from "../adapters/reader/protocol.ts";
 import { imageLines } from "../core/stack/write/image_lines.ts";
 import { withoutSecretValues } from "../core/stack/load/pasted.ts";
-import type { Jobs } from "../adapters/reader/protocol.ts";
 import { readProject } from "../core/stack/load/pasted_project.ts";
 
 async function featureJobs(): Promise<Jobs> {

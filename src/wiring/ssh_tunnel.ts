@@ -1,4 +1,4 @@
-import type { SshLogin } from "../../cli/environment.ts";
+import type { SshLogin } from "@/cli/environment.ts";
 import { FleetError } from "../base/errors.ts";
 import { requireProgram } from "../base/installed.ts";
 import { onInterrupt } from "./platform.ts";

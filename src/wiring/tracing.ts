@@ -1,7 +1,6 @@
-import type { BuildInfo } from "../../cli/environment.ts";
+import type { BuildInfo } from "@/cli/environment.ts";
 import { requestRoute } from "../api/request_route.ts";
-import { traced } from "../base/tracer.ts";
-import type { Tracer } from "../base/tracer.ts";
+import { traced, type Tracer } from "../base/tracer.ts";
 import type { Executor } from "../core/task/controller.ts";
 
 /**

@@ -1,5 +1,5 @@
 import type { AgentOptions } from "../model/cluster/agent_options.ts";
-import type { BuildInfo } from "../../cli/environment.ts";
+import type { BuildInfo } from "@/cli/environment.ts";
 import type { EngineApi } from "../adapters/docker/engine.ts";
 import { liftAllBars } from "../adapters/docker/start_bar.ts";
 import { Upgrader } from "../adapters/upgrade/upgrader.ts";

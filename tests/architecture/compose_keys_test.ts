@@ -2,17 +2,16 @@
  * Compares the tables of docs/reference/compose-keys.md with what the reader does with each key.
  */
 import assert from "node:assert/strict";
-import { messageOf } from "../../src/base/errors.ts";
-import { FILE_KEYS } from "../../src/core/stack/yaml/keys.ts";
-import type { Keys } from "../../src/core/stack/yaml/keys.ts";
-import { DEPLOY_READERS } from "../../src/core/stack/read/read_deploy.ts";
-import { OTHER_SERVICE_KEYS, serviceReaders } from "../../src/core/stack/read/read_service.ts";
+import { messageOf } from "@/src/base/errors.ts";
+import { FILE_KEYS, type Keys } from "@/src/core/stack/yaml/keys.ts";
+import { DEPLOY_READERS } from "@/src/core/stack/read/read_deploy.ts";
+import { OTHER_SERVICE_KEYS, serviceReaders } from "@/src/core/stack/read/read_service.ts";
 import {
   fileReaders,
   NETWORK_READERS,
   VOLUME_READERS,
-} from "../../src/core/stack/read/read_top_level.ts";
-import { load } from "../../src/core/stack/test_support.ts";
+} from "@/src/core/stack/read/read_top_level.ts";
+import { load } from "@/src/core/stack/test_support.ts";
 import { fromRoot } from "./source_files.ts";
 
 const SERVICE = "services.NAME";

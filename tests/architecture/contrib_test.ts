@@ -2,15 +2,15 @@ import assert from "node:assert/strict";
 import {
   registerClusterFigures,
   schedulerCounters,
-} from "../../src/adapters/metrics/cluster_figures.ts";
+} from "@/src/adapters/metrics/cluster_figures.ts";
 import {
   registerAgentFigures,
   registerDatabaseFigures,
   registerProcessFigures,
-} from "../../src/adapters/metrics/node_figures.ts";
-import { meteredRegistry } from "../../src/adapters/metrics/registry.ts";
+} from "@/src/adapters/metrics/node_figures.ts";
+import { meteredRegistry } from "@/src/adapters/metrics/registry.ts";
 import { expressions, grafanaDashboard, metricsOf, scraped } from "../support/prometheus_names.ts";
-import { FEATURES } from "../../src/wiring/features.ts";
+import { FEATURES } from "@/src/wiring/features.ts";
 import { isLeftOut } from "../support/left_out.ts";
 
 Deno.test("the Grafana dashboard has valid fields, and panels that do not overlap", async () => {

@@ -4,9 +4,9 @@
  */
 import assert from "node:assert/strict";
 import { parse } from "yaml";
-import { fromRoot } from "../../scripts/run.ts";
-import { messageOf } from "../../src/base/errors.ts";
-import { loadStack } from "../../src/core/stack/load/load.ts";
+import { fromRoot } from "@/scripts/run.ts";
+import { messageOf } from "@/src/base/errors.ts";
+import { loadStack } from "@/src/core/stack/load/load.ts";
 import {
   type Block,
   blocksOf,

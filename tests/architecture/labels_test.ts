@@ -1,6 +1,6 @@
 /** Labels that people set have two spellings, so no code may read one of them directly. */
 import assert from "node:assert/strict";
-import { KNOWN_LABELS, knownLabel } from "../../src/model/labels/label_table.ts";
+import { KNOWN_LABELS, knownLabel } from "@/src/model/labels/label_table.ts";
 import { fromRoot, sourceFiles } from "./source_files.ts";
 
 const LITERAL = String.raw`"((?:io\.)?fleet\.[a-z.-]+)"`;

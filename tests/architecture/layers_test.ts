@@ -1,7 +1,13 @@
 import assert from "node:assert/strict";
-import { dirname, relative, resolve } from "node:path";
-import { byLayer, fromRoot, moduleImports, sourceFiles, sourceText } from "./source_files.ts";
-import { FEATURES } from "../../src/wiring/features.ts";
+import {
+  byLayer,
+  fromRoot,
+  importTarget,
+  moduleImports,
+  sourceFiles,
+  sourceText,
+} from "./source_files.ts";
+import { FEATURES } from "@/src/wiring/features.ts";
 
 interface Rule {
   readonly folder: string;
@@ -47,8 +53,8 @@ Deno.test("every import follows the table of src/README.md", async () => {
     unused.delete(rule.folder);
     for (const specifier of await moduleImports(file)) {
       checked++;
-      if (specifier.startsWith(".")) {
-        const target = relative(fromRoot("."), resolve(fromRoot(dirname(file)), specifier));
+      const target = importTarget(file, specifier);
+      if (target !== undefined) {
         const allowed = [rule.folder, ...rule.imports].some((folder) =>
           inside(byLayer(target), own(folder).replace("*", featureOf(target)))
         );

@@ -1,12 +1,12 @@
 /** Stored schemas change only with a new level. `released_test.ts` guards the released levels. */
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
-import type { SchemaFields } from "../../src/model/json.ts";
-import { schemasOf, tablesIn } from "../../src/model/objects.ts";
+import type { SchemaFields } from "@/src/model/json.ts";
+import { schemasOf, tablesIn } from "@/src/model/objects.ts";
 import { RECORDED_LEVELS } from "./recorded_levels.ts";
 import { fromRoot } from "./source_files.ts";
-import { FEATURES } from "../../src/wiring/features.ts";
-import { withKernel } from "../../src/model/levels.ts";
+import { FEATURES } from "@/src/wiring/features.ts";
+import { withKernel } from "@/src/model/levels.ts";
 
 type Schema = SchemaFields & { type?: string; literal?: unknown; options?: readonly unknown[] };
 

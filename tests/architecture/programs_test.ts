@@ -3,8 +3,7 @@
  * start.
  */
 import assert from "node:assert/strict";
-import { PROGRAMS, programsOf } from "../../src/base/programs.ts";
-import type { Family } from "../../src/base/programs.ts";
+import { type Family, PROGRAMS, programsOf } from "@/src/base/programs.ts";
 import { shellCommands } from "./shell_commands.ts";
 import { fromRoot, sourceFiles, sourceText } from "./source_files.ts";
 import { startedPrograms } from "./started_programs.ts";

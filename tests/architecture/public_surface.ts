@@ -1,21 +1,21 @@
 /** Lists the names and arguments that other programs can depend on. */
-import { agentOptions } from "../../cli/agent_flags.ts";
-import { COMMANDS } from "../../cli/commands.ts";
-import { EXIT } from "../../cli/exit_codes.ts";
-import { FleetCommand } from "../../cli/fleet_command.ts";
-import { runFleet } from "../../cli/testing/fake_environment.ts";
-import type { Entry } from "../../cli/verb.ts";
-import * as cluster from "../../src/adapters/metrics/cluster_figures.ts";
-import * as node from "../../src/adapters/metrics/node_figures.ts";
-import { meteredRegistry } from "../../src/adapters/metrics/registry.ts";
-import { exchangedContainer, remoteExec } from "../../src/api/front/route_choice.ts";
-import { mayPass } from "../../src/api/ui/security.ts";
+import { agentOptions } from "@/cli/agent_flags.ts";
+import { COMMANDS } from "@/cli/commands.ts";
+import { EXIT } from "@/cli/exit_codes.ts";
+import { FleetCommand } from "@/cli/fleet_command.ts";
+import { runFleet } from "@/cli/testing/fake_environment.ts";
+import type { Entry } from "@/cli/verb.ts";
+import * as cluster from "@/src/adapters/metrics/cluster_figures.ts";
+import * as node from "@/src/adapters/metrics/node_figures.ts";
+import { meteredRegistry } from "@/src/adapters/metrics/registry.ts";
+import { exchangedContainer, remoteExec } from "@/src/api/front/route_choice.ts";
+import { mayPass } from "@/src/api/ui/security.ts";
 import { api } from "../scenario/cluster_api.ts";
 import { clientSurface } from "./client_surface.ts";
 import { RECORDED_LEVELS } from "./recorded_levels.ts";
 import { fromRoot, sourceFiles } from "./source_files.ts";
-import { FEATURES } from "../../src/wiring/features.ts";
-import { fleetRoutes } from "../../src/api/routes/fleet_routes.ts";
+import { FEATURES } from "@/src/wiring/features.ts";
+import { fleetRoutes } from "@/src/api/routes/fleet_routes.ts";
 
 /**
  * A subject, such as a command, and its items, such as flags. An item contains no spaces. Each item
@@ -39,7 +39,7 @@ export async function publicSurface(): Promise<Row[]> {
     ...FEATURES.flatMap(({ webhooks = {} }) => Object.keys(webhooks))
       .map((path): Row => ["dashboard POST", ...patterns(path)]),
     ...(await clientSurface()).map(([name, ...items]): Row => [`client ${name}`, ...items]),
-    ["main.ts", ...Object.keys(await import("../../main.ts"))],
+    ["main.ts", ...Object.keys(await import("@/main.ts"))],
     ...await variablesAndLabels(),
     ...metrics(),
     ...RECORDED_LEVELS.map(({ name, lines }): Row => [

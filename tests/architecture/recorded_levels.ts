@@ -1,9 +1,9 @@
 /** Each feature's `levels.txt` has a digest of its stored schemas for each of its levels. */
-import { StackRecord } from "../../src/features/volumes/backups/model/stack_backup.ts";
-import { withKernel } from "../../src/model/levels.ts";
-import { FEATURES } from "../../src/wiring/features.ts";
+import { StackRecord } from "@/src/features/volumes/backups/model/stack_backup.ts";
+import { withKernel } from "@/src/model/levels.ts";
+import { FEATURES } from "@/src/wiring/features.ts";
 import { fromRoot } from "./source_files.ts";
-import { DeploymentOrder } from "../../src/features/stacks/deploy/model/deploy_arguments.ts";
+import { DeploymentOrder } from "@/src/features/stacks/deploy/model/deploy_arguments.ts";
 
 interface Stored {
   readonly name: string;

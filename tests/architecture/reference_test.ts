@@ -3,11 +3,11 @@
  * code.
  */
 import assert from "node:assert/strict";
-import { addAgentFlags } from "../../cli/agent_flags.ts";
-import { EXIT } from "../../cli/exit_codes.ts";
-import { FleetCommand } from "../../cli/fleet_command.ts";
-import { verb as policyVerb } from "../../cli/policy/set.ts";
-import { verb as updateVerb } from "../../cli/swarm/update.ts";
+import { addAgentFlags } from "@/cli/agent_flags.ts";
+import { EXIT } from "@/cli/exit_codes.ts";
+import { FleetCommand } from "@/cli/fleet_command.ts";
+import { verb as policyVerb } from "@/cli/policy/set.ts";
+import { verb as updateVerb } from "@/cli/swarm/update.ts";
 import { fromRoot, sourceFiles } from "./source_files.ts";
 import { REPO_LIMITS } from "./repos/limits.ts";
 

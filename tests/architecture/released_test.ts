@@ -2,8 +2,7 @@
  * Everything in released.txt is still there. RELEASING.md says how a release extends the list.
  */
 import assert from "node:assert/strict";
-import { publicSurface } from "./public_surface.ts";
-import type { Row } from "./public_surface.ts";
+import { publicSurface, type Row } from "./public_surface.ts";
 import { fromRoot } from "./source_files.ts";
 import { isLeftOut } from "../support/left_out.ts";
 

@@ -37,16 +37,22 @@ export function codeOnly(text: string): string {
     .replace(/"(?:[^"\\\n]|\\.)*"|'(?:[^'\\\n]|\\.)*'/g, '""');
 }
 
-const LAYERS = "model|core|calls|leader|node|routes|adapters|client|wiring";
-const SUBJECTS = new RegExp(`^(src/features/\\w+)/(?:\\w+/)*?((?:${LAYERS})/)`);
+export const LAYERS = "model|core|calls|leader|node|routes|adapters|client|wiring".split("|");
+const SUBJECTS = new RegExp(`^(src/features/\\w+)/(?:\\w+/)*?((?:${LAYERS.join("|")})/)`);
 
 /** A feature's file without the folders of its subject, so that its layer follows the feature. */
 export const byLayer = (file: string): string => file.replace(SUBJECTS, "$1/$2");
 
+/** The file of the checkout that an import of `file` names, or undefined for a package. */
+export function importTarget(file: string, specifier: string): string | undefined {
+  if (specifier.startsWith("@/")) return specifier.slice("@/".length);
+  return specifier.startsWith(".") ? join(dirname(file), specifier) : undefined;
+}
+
 /** Returns the project files that `file` imports, without duplicates. */
 export async function importedFiles(file: string): Promise<string[]> {
-  const local = (await moduleImports(file)).filter((specifier) => specifier.startsWith("."));
-  return [...new Set(local.map((path) => join(dirname(file), path)))];
+  const specifiers = await moduleImports(file);
+  return [...new Set(specifiers.flatMap((specifier) => importTarget(file, specifier) ?? []))];
 }
 
 /** Specifiers of all static, dynamic and type imports and re-exports of a file. */

@@ -1,6 +1,6 @@
-import { unixHttpClient } from "../../src/base/outgoing.ts";
-import { until } from "../../src/adapters/lab_hosts/process.ts";
-import type { LabHost } from "../../src/adapters/lab_hosts/host.ts";
+import { unixHttpClient } from "@/src/base/outgoing.ts";
+import { until } from "@/src/adapters/lab_hosts/process.ts";
+import type { LabHost } from "@/src/adapters/lab_hosts/host.ts";
 import { FleetLab } from "../lab/support/fleet_lab.ts";
 import { percentile, printTable } from "./figures.ts";
 

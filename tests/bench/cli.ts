@@ -1,4 +1,4 @@
-import { capture } from "../../src/adapters/lab_hosts/process.ts";
+import { capture } from "@/src/adapters/lab_hosts/process.ts";
 import { BINARY, FleetLab } from "../lab/support/fleet_lab.ts";
 import { median, printTable } from "./figures.ts";
 

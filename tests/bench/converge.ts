@@ -12,7 +12,7 @@
  * The sizes take turns in three rounds, and each figure is the median. Each run gets memory that
  * was just in use (see `warm_memory.ts`); with `FLEET_COLD_MEMORY=1` it does not.
  */
-import { messageOf } from "../../src/base/errors.ts";
+import { messageOf } from "@/src/base/errors.ts";
 import type { ClusterCost, Cost } from "./converge_cluster.ts";
 import type { WorkloadName } from "./converge_workloads.ts";
 import { median, printTable } from "./figures.ts";

@@ -1,21 +1,21 @@
-import { realClock } from "../../src/adapters/host/real_clock.ts";
+import { realClock } from "@/src/adapters/host/real_clock.ts";
 import { SharedTimers } from "./shared_timers.ts";
-import { until } from "../../src/adapters/lab_hosts/process.ts";
-import { assert } from "../../src/base/assert.ts";
-import { sleep } from "../../src/base/clock.ts";
-import type { Clock } from "../../src/base/clock.ts";
-import { SeededRandom } from "../../src/base/random.ts";
-import type { Task } from "../../src/model/tasks/task.ts";
-import type { Applied } from "../../src/model/view.ts";
+import { until } from "@/src/adapters/lab_hosts/process.ts";
+import { assert } from "@/src/base/assert.ts";
+import { type Clock, sleep } from "@/src/base/clock.ts";
+import { SeededRandom } from "@/src/base/random.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
+import type { Applied } from "@/src/model/view.ts";
 import { SimNode } from "../sim/control/node.ts";
 import { RaftManagers } from "./converge_managers.ts";
 import {
   changeImage,
   createNetworkAndSecret,
   createService,
+  type Workload,
+  type WorkloadName,
   WORKLOADS,
 } from "./converge_workloads.ts";
-import type { Workload, WorkloadName } from "./converge_workloads.ts";
 import { cpuSeconds } from "./figures.ts";
 
 const MANAGERS = 5;

@@ -1,20 +1,19 @@
 import { setImmediate } from "node:timers";
-import { realClock } from "../../src/adapters/host/real_clock.ts";
-import { until } from "../../src/adapters/lab_hosts/process.ts";
-import { must } from "../../src/base/assert.ts";
-import { FleetError } from "../../src/base/errors.ts";
-import type { Logger } from "../../src/base/log.ts";
-import { SeededRandom } from "../../src/base/random.ts";
-import { initialClusterSpec } from "../../src/core/control/cluster.ts";
-import type { Message } from "../../src/core/raft/message.ts";
-import type { MemoryStore } from "../../src/core/store/memory_store.ts";
-import { startClusterWork } from "../../src/roles/manager/cluster_work.ts";
-import type { LeaderWork } from "../../src/roles/manager/leader_work.ts";
-import { Manager } from "../../src/roles/manager/manager.ts";
-import type { ManagerOptions, RaftInbox } from "../../src/roles/manager/manager.ts";
+import { realClock } from "@/src/adapters/host/real_clock.ts";
+import { until } from "@/src/adapters/lab_hosts/process.ts";
+import { must } from "@/src/base/assert.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { Logger } from "@/src/base/log.ts";
+import { SeededRandom } from "@/src/base/random.ts";
+import { initialClusterSpec } from "@/src/core/control/cluster.ts";
+import type { Message } from "@/src/core/raft/message.ts";
+import type { MemoryStore } from "@/src/core/store/memory_store.ts";
+import { startClusterWork } from "@/src/roles/manager/cluster_work.ts";
+import type { LeaderWork } from "@/src/roles/manager/leader_work.ts";
+import { Manager, type ManagerOptions, type RaftInbox } from "@/src/roles/manager/manager.ts";
 import { memoryRaftLog } from "../support/memory_raft_log.ts";
 import { TestCluster } from "../support/test_cluster.ts";
-import { FEATURES } from "../../src/wiring/features.ts";
+import { FEATURES } from "@/src/wiring/features.ts";
 
 const TICK_MS = 100;
 /**

@@ -1,5 +1,5 @@
-import type { ServiceSpec } from "../../src/model/services/service_spec.ts";
-import type { Manager } from "../../src/roles/manager/manager.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import type { Manager } from "@/src/roles/manager/manager.ts";
 
 /** An update replaces a tenth of a service's tasks at a time. */
 const UPDATE_STEPS = 10;

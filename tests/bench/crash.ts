@@ -1,8 +1,8 @@
-import { fetchCompose } from "../../scripts/fetch_compose.ts";
-import { engineFolder } from "../../scripts/fetch_engine.ts";
-import { realClock } from "../../src/adapters/host/real_clock.ts";
-import { must, until } from "../../src/adapters/lab_hosts/process.ts";
-import { sleep } from "../../src/base/clock.ts";
+import { fetchCompose } from "@/scripts/fetch_compose.ts";
+import { engineFolder } from "@/scripts/fetch_engine.ts";
+import { realClock } from "@/src/adapters/host/real_clock.ts";
+import { must, until } from "@/src/adapters/lab_hosts/process.ts";
+import { sleep } from "@/src/base/clock.ts";
 import { BINARY, FleetLab } from "../lab/support/fleet_lab.ts";
 import { median, printTable } from "./figures.ts";
 

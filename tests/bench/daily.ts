@@ -1,8 +1,8 @@
-import { fetchCompose } from "../../scripts/fetch_compose.ts";
-import { engineFolder } from "../../scripts/fetch_engine.ts";
-import { must } from "../../src/adapters/lab_hosts/process.ts";
-import { pause } from "../../src/base/abortable.ts";
-import { runPool } from "../../src/base/worker_pool.ts";
+import { fetchCompose } from "@/scripts/fetch_compose.ts";
+import { engineFolder } from "@/scripts/fetch_engine.ts";
+import { must } from "@/src/adapters/lab_hosts/process.ts";
+import { pause } from "@/src/base/abortable.ts";
+import { runPool } from "@/src/base/worker_pool.ts";
 import { BINARY, FleetLab } from "../lab/support/fleet_lab.ts";
 import { median, printTable, timed } from "./figures.ts";
 import { untilAnswer } from "./many_apps.ts";

@@ -1,7 +1,7 @@
-import { unixHttpClient } from "../../src/base/outgoing.ts";
-import { Engine, engineCall, engineJson } from "../../src/adapters/docker/engine.ts";
-import { until } from "../../src/adapters/lab_hosts/process.ts";
-import type { Lab } from "../../src/adapters/lab_hosts/lab.ts";
+import { unixHttpClient } from "@/src/base/outgoing.ts";
+import { Engine, engineCall, engineJson } from "@/src/adapters/docker/engine.ts";
+import { until } from "@/src/adapters/lab_hosts/process.ts";
+import type { Lab } from "@/src/adapters/lab_hosts/lab.ts";
 import { FleetLab } from "../lab/support/fleet_lab.ts";
 import { cpuSeconds, median, printTable, timed } from "./figures.ts";
 import { formSwarm, leaveSwarm } from "./swarm_peer.ts";

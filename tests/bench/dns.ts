@@ -9,8 +9,8 @@ import { Buffer } from "node:buffer";
 import dgram from "node:dgram";
 // @ts-types="../../src/adapters/dns/dns_packet.d.ts"
 import packet from "dns-packet";
-import { DnsServer } from "../../src/adapters/dns/server.ts";
-import { realClock, realRandom } from "../../src/adapters/host/real_clock.ts";
+import { DnsServer } from "@/src/adapters/dns/server.ts";
+import { realClock, realRandom } from "@/src/adapters/host/real_clock.ts";
 import { median, percentile, printTable } from "./figures.ts";
 
 const SERVICES = 1_000;

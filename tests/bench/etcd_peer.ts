@@ -1,4 +1,4 @@
-import { until } from "../../src/adapters/lab_hosts/process.ts";
+import { until } from "@/src/adapters/lab_hosts/process.ts";
 
 const PORTS = [23790, 23791, 23792];
 

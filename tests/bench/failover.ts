@@ -1,6 +1,6 @@
-import type { LabHost } from "../../src/adapters/lab_hosts/host.ts";
-import { until } from "../../src/adapters/lab_hosts/process.ts";
-import { unixHttpClient } from "../../src/base/outgoing.ts";
+import type { LabHost } from "@/src/adapters/lab_hosts/host.ts";
+import { until } from "@/src/adapters/lab_hosts/process.ts";
+import { unixHttpClient } from "@/src/base/outgoing.ts";
 import { FleetLab } from "../lab/support/fleet_lab.ts";
 import { median, printTable } from "./figures.ts";
 import { formSwarm } from "./swarm_peer.ts";

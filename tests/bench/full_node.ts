@@ -1,7 +1,7 @@
 /** One machine with many apps and containerd's image store, beside an empty machine. */
-import { must } from "../../src/adapters/lab_hosts/process.ts";
-import { pause } from "../../src/base/abortable.ts";
-import { runPool } from "../../src/base/worker_pool.ts";
+import { must } from "@/src/adapters/lab_hosts/process.ts";
+import { pause } from "@/src/base/abortable.ts";
+import { runPool } from "@/src/base/worker_pool.ts";
 import { BINARY, FleetLab } from "../lab/support/fleet_lab.ts";
 import { cpuSeconds, median, memoryMib, printTable, timed } from "./figures.ts";
 

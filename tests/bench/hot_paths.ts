@@ -1,11 +1,11 @@
 /** The code paths whose work `speed_test.ts` limits. */
 import { equal, fail } from "node:assert/strict";
-import { serveConnection } from "../../src/api/front/front.ts";
-import { silentLogger } from "../../src/base/log.ts";
-import { NameIndex } from "../../src/core/network/names/names.ts";
-import { TestCluster } from "../../src/core/raft/test_cluster.ts";
-import { Scheduler } from "../../src/core/scheduler/scheduler.ts";
-import type { Change } from "../../src/model/view.ts";
+import { serveConnection } from "@/src/api/front/front.ts";
+import { silentLogger } from "@/src/base/log.ts";
+import { NameIndex } from "@/src/core/network/names/names.ts";
+import { TestCluster } from "@/src/core/raft/test_cluster.ts";
+import { Scheduler } from "@/src/core/scheduler/scheduler.ts";
+import type { Change } from "@/src/model/view.ts";
 import { api } from "../scenario/cluster_api.ts";
 import { storeOf } from "./schedule.ts";
 import { decodeChanges, encodeChanges } from "../support/codec.ts";

@@ -1,4 +1,4 @@
-import { until } from "../../src/adapters/lab_hosts/process.ts";
+import { until } from "@/src/adapters/lab_hosts/process.ts";
 import { loadNetworkImage, NETWORK_IMAGE } from "../lab/support/network_image.ts";
 import { FleetLab } from "../lab/support/fleet_lab.ts";
 import { cpuSeconds, median, memoryMib, printTable } from "./figures.ts";

@@ -1,5 +1,5 @@
-import { engineFolder, fetchEngine } from "../../scripts/fetch_engine.ts";
-import { must } from "../../src/adapters/lab_hosts/process.ts";
+import { engineFolder, fetchEngine } from "@/scripts/fetch_engine.ts";
+import { must } from "@/src/adapters/lab_hosts/process.ts";
 import { FleetLab } from "../lab/support/fleet_lab.ts";
 import { median, printTable, timed } from "./figures.ts";
 import { ownClient } from "../lab/support/own_client.ts";

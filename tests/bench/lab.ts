@@ -1,5 +1,5 @@
-import { Lab } from "../../src/adapters/lab_hosts/lab.ts";
-import { capture } from "../../src/adapters/lab_hosts/process.ts";
+import { Lab } from "@/src/adapters/lab_hosts/lab.ts";
+import { capture } from "@/src/adapters/lab_hosts/process.ts";
 import { BINARY } from "../lab/support/fleet_lab.ts";
 import { median, printTable, timed } from "./figures.ts";
 

@@ -6,8 +6,7 @@
  *     deno task load [--requests 50000]
  */
 import { parseArgs } from "node:util";
-import { withFleetLab } from "../lab/support/fleet_lab.ts";
-import type { FleetLab } from "../lab/support/fleet_lab.ts";
+import { type FleetLab, withFleetLab } from "../lab/support/fleet_lab.ts";
 import { startLoad } from "../lab/support/http_load.ts";
 import { loadNetworkImage, NETWORK_IMAGE } from "../lab/support/network_image.ts";
 import { until } from "../support/until.ts";

@@ -1,4 +1,4 @@
-import { until } from "../../src/adapters/lab_hosts/process.ts";
+import { until } from "@/src/adapters/lab_hosts/process.ts";
 import { FleetLab } from "../lab/support/fleet_lab.ts";
 import { median, printTable, timed } from "./figures.ts";
 

@@ -1,6 +1,5 @@
-import { must, until } from "../../src/adapters/lab_hosts/process.ts";
-import { BINARY } from "../lab/support/fleet_lab.ts";
-import type { FleetLab } from "../lab/support/fleet_lab.ts";
+import { must, until } from "@/src/adapters/lab_hosts/process.ts";
+import { BINARY, type FleetLab } from "../lab/support/fleet_lab.ts";
 import { median, printTable, timed } from "./figures.ts";
 
 /** `fetch` refuses some lower ports, such as 10080. */

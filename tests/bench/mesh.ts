@@ -1,11 +1,10 @@
-import { must, until } from "../../src/adapters/lab_hosts/process.ts";
-import { nftPatch, nftScript } from "../../src/core/network/nftables/patch.ts";
-import { nftRuleset } from "../../src/core/network/nftables/ruleset.ts";
+import { must, until } from "@/src/adapters/lab_hosts/process.ts";
+import { nftPatch, nftScript } from "@/src/core/network/nftables/patch.ts";
+import { nftRuleset } from "@/src/core/network/nftables/ruleset.ts";
 import { FleetLab } from "../lab/support/fleet_lab.ts";
 import { SERVICES, TASKS, thousandServices } from "../support/thousand_services.ts";
 import { median, printTable, timed } from "./figures.ts";
-import { parseWrk } from "./wrk.ts";
-import type { Measured } from "./wrk.ts";
+import { type Measured, parseWrk } from "./wrk.ts";
 
 const SECONDS = 4;
 const ROUNDS = 3;

@@ -2,11 +2,11 @@
  * Measures the duration and size of a metrics scrape. No nodes run: the benchmark only fills a
  * store with a cluster's objects.
  */
-import { registerClusterFigures } from "../../src/adapters/metrics/cluster_figures.ts";
-import { registerProcessFigures } from "../../src/adapters/metrics/node_figures.ts";
-import { meteredRegistry } from "../../src/adapters/metrics/registry.ts";
+import { registerClusterFigures } from "@/src/adapters/metrics/cluster_figures.ts";
+import { registerProcessFigures } from "@/src/adapters/metrics/node_figures.ts";
+import { meteredRegistry } from "@/src/adapters/metrics/registry.ts";
 import { FakeCluster } from "../support/fake_cluster.ts";
-import { FEATURES } from "../../src/wiring/features.ts";
+import { FEATURES } from "@/src/wiring/features.ts";
 
 const SERVICES = 1_000;
 const TASKS = 10_000;

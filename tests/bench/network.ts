@@ -1,6 +1,5 @@
-import { until } from "../../src/adapters/lab_hosts/process.ts";
-import type { Output } from "../../src/adapters/lab_hosts/process.ts";
-import type { Lab } from "../../src/adapters/lab_hosts/lab.ts";
+import { type Output, until } from "@/src/adapters/lab_hosts/process.ts";
+import type { Lab } from "@/src/adapters/lab_hosts/lab.ts";
 import { FleetLab } from "../lab/support/fleet_lab.ts";
 import { loadNetworkImage, NETWORK_IMAGE } from "../lab/support/network_image.ts";
 import { median, percentile, printTable } from "./figures.ts";

@@ -1,5 +1,4 @@
-import { withFleetLab } from "../lab/support/fleet_lab.ts";
-import type { FleetLab } from "../lab/support/fleet_lab.ts";
+import { type FleetLab, withFleetLab } from "../lab/support/fleet_lab.ts";
 import { inContainer, outages, outageText } from "../lab/support/outage.ts";
 import { until } from "../support/until.ts";
 import { printTable } from "./figures.ts";

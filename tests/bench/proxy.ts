@@ -1,6 +1,6 @@
-import { createWebRoot, signHost } from "../../src/adapters/crypto/domain_certificate.ts";
-import { proxySpec } from "../../src/features/domains/core/proxy_service.ts";
-import type { LabHost } from "../../src/adapters/lab_hosts/host.ts";
+import { createWebRoot, signHost } from "@/src/adapters/crypto/domain_certificate.ts";
+import { proxySpec } from "@/src/features/domains/core/proxy_service.ts";
+import type { LabHost } from "@/src/adapters/lab_hosts/host.ts";
 import { FleetLab } from "../lab/support/fleet_lab.ts";
 import { until } from "../support/until.ts";
 import { openSockets } from "../lab/support/web_sockets.ts";
@@ -8,8 +8,7 @@ import { TALK } from "../lab/support/https_load.ts";
 import { loadNetworkImage, NETWORK_IMAGE } from "../lab/support/network_image.ts";
 import { loadProxyImage } from "../lab/support/proxy_image.ts";
 import { median, printTable } from "./figures.ts";
-import { parseWrk } from "./wrk.ts";
-import type { Measured } from "./wrk.ts";
+import { type Measured, parseWrk } from "./wrk.ts";
 
 const ROUNDS = 5;
 const SECONDS = 4;

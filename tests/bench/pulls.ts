@@ -1,6 +1,6 @@
-import { fetchCompose } from "../../scripts/fetch_compose.ts";
-import { engineFolder } from "../../scripts/fetch_engine.ts";
-import { must } from "../../src/adapters/lab_hosts/process.ts";
+import { fetchCompose } from "@/scripts/fetch_compose.ts";
+import { engineFolder } from "@/scripts/fetch_engine.ts";
+import { must } from "@/src/adapters/lab_hosts/process.ts";
 import { BINARY, FleetLab } from "../lab/support/fleet_lab.ts";
 import { countPulls, pushApp } from "../lab/support/public_app.ts";
 import { REGISTRY_SETTINGS } from "../lab/support/registry.ts";

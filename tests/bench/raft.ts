@@ -1,5 +1,5 @@
-import { unixHttpClient } from "../../src/base/outgoing.ts";
-import { until } from "../../src/adapters/lab_hosts/process.ts";
+import { unixHttpClient } from "@/src/base/outgoing.ts";
+import { until } from "@/src/adapters/lab_hosts/process.ts";
 import { FleetLab } from "../lab/support/fleet_lab.ts";
 import { percentile, printTable } from "./figures.ts";
 import { EtcdPeer } from "./etcd_peer.ts";

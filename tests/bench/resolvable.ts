@@ -1,7 +1,6 @@
-import { killTree, until } from "../../src/adapters/lab_hosts/process.ts";
+import { killTree, until } from "@/src/adapters/lab_hosts/process.ts";
 import { FleetLab } from "../lab/support/fleet_lab.ts";
-import { sample } from "../lab/support/balance_watch.ts";
-import type { Sample } from "../lab/support/balance_watch.ts";
+import { type Sample, sample } from "../lab/support/balance_watch.ts";
 import { loadNetworkImage, NETWORK_IMAGE } from "../lab/support/network_image.ts";
 import { median, percentile, printTable } from "./figures.ts";
 

@@ -1,12 +1,12 @@
-import { until } from "../../src/adapters/lab_hosts/process.ts";
-import { dataKeys, stateFiles } from "../../src/adapters/host/data_directory.ts";
-import { RaftLogStore } from "../../src/adapters/sqlite/raft_log_store.ts";
-import { MemoryStore } from "../../src/core/store/memory_store.ts";
+import { until } from "@/src/adapters/lab_hosts/process.ts";
+import { dataKeys, stateFiles } from "@/src/adapters/host/data_directory.ts";
+import { RaftLogStore } from "@/src/adapters/sqlite/raft_log_store.ts";
+import { MemoryStore } from "@/src/core/store/memory_store.ts";
 import { FleetLab } from "../lab/support/fleet_lab.ts";
 import { makeTask } from "../support/make_task.ts";
 import { median, printTable } from "./figures.ts";
 import { decodeChanges, decodeSnapshot, encodeSnapshot } from "../support/codec.ts";
-import { FEATURES } from "../../src/wiring/features.ts";
+import { FEATURES } from "@/src/wiring/features.ts";
 
 const OBJECTS = 100_000;
 const ROUNDS = 5;

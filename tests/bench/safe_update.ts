@@ -1,7 +1,7 @@
-import { fetchCompose } from "../../scripts/fetch_compose.ts";
-import { realClock } from "../../src/adapters/host/real_clock.ts";
-import { must } from "../../src/adapters/lab_hosts/process.ts";
-import { sleep } from "../../src/base/clock.ts";
+import { fetchCompose } from "@/scripts/fetch_compose.ts";
+import { realClock } from "@/src/adapters/host/real_clock.ts";
+import { must } from "@/src/adapters/lab_hosts/process.ts";
+import { sleep } from "@/src/base/clock.ts";
 import { withFleetLab } from "../lab/support/fleet_lab.ts";
 import { sh, volumesOf } from "../lab/support/power_cuts.ts";
 import { REGISTRY_SETTINGS } from "../lab/support/registry.ts";

@@ -6,12 +6,12 @@
  *     deno run -A tests/bench/schedule.ts
  */
 import { printTable } from "./figures.ts";
-import { Scheduler } from "../../src/core/scheduler/scheduler.ts";
-import { MemoryStore } from "../../src/core/store/memory_store.ts";
-import type { Node } from "../../src/model/nodes/node.ts";
-import type { Task } from "../../src/model/tasks/task.ts";
-import type { Change } from "../../src/model/view.ts";
-import { FEATURES } from "../../src/wiring/features.ts";
+import { Scheduler } from "@/src/core/scheduler/scheduler.ts";
+import { MemoryStore } from "@/src/core/store/memory_store.ts";
+import type { Node } from "@/src/model/nodes/node.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
+import type { Change } from "@/src/model/view.ts";
+import { FEATURES } from "@/src/wiring/features.ts";
 
 const SIZES = [[1_000, 1_000], [1_000, 10_000], [1_000, 100_000], [10_000, 100_000]] as const;
 const ROUNDS = 3;

@@ -1,4 +1,4 @@
-import type { Clock } from "../../src/base/clock.ts";
+import type { Clock } from "@/src/base/clock.ts";
 
 /** Timers that are due within the same slot of this length fire together, at the slot's end. */
 const SLOT_MS = 10;

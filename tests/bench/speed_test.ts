@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { must } from "../../src/adapters/lab_hosts/process.ts";
+import { must } from "@/src/adapters/lab_hosts/process.ts";
 import type { Work } from "./count_work.ts";
 
 /**

@@ -1,5 +1,5 @@
-import { until } from "../../src/adapters/lab_hosts/process.ts";
-import type { Lab } from "../../src/adapters/lab_hosts/lab.ts";
+import { until } from "@/src/adapters/lab_hosts/process.ts";
+import type { Lab } from "@/src/adapters/lab_hosts/lab.ts";
 
 /** Joins a lab's engines into a Docker Swarm, for comparison. Stop fleet's agents first. */
 export async function formSwarm(lab: Lab, managers: number): Promise<void> {

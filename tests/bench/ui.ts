@@ -4,18 +4,18 @@
  * an in-memory store.
  */
 import type { Page } from "playwright-core";
-import { realClock, realRandom } from "../../src/adapters/host/real_clock.ts";
-import { serveHttp } from "../../src/adapters/host/http_server.ts";
-import { createUi } from "../../src/api/ui/app.ts";
-import { UiSessions } from "../../src/api/ui/sessions.ts";
-import { loadUiAssets } from "../../src/wiring/ui_assets.ts";
-import { bundleUi } from "../../scripts/bundle_ui.ts";
-import { fromRoot } from "../../scripts/run.ts";
+import { realClock, realRandom } from "@/src/adapters/host/real_clock.ts";
+import { serveHttp } from "@/src/adapters/host/http_server.ts";
+import { createUi } from "@/src/api/ui/app.ts";
+import { UiSessions } from "@/src/api/ui/sessions.ts";
+import { loadUiAssets } from "@/src/wiring/ui_assets.ts";
+import { bundleUi } from "@/scripts/bundle_ui.ts";
+import { fromRoot } from "@/scripts/run.ts";
 import { launchBrowser } from "../browser/support/browser.ts";
 import { fakePasswords, noSignOn } from "../support/fake_access.ts";
 import { FakeCluster } from "../support/fake_cluster.ts";
-import { FEATURES } from "../../src/wiring/features.ts";
-import { logins } from "../../src/features/accounts/routes/log_in.ts";
+import { FEATURES } from "@/src/wiring/features.ts";
+import { logins } from "@/src/features/accounts/routes/log_in.ts";
 
 const TASKS = 5_000;
 const NODES = 100;

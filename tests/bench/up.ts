@@ -1,4 +1,4 @@
-import { engineFolder } from "../../scripts/fetch_engine.ts";
+import { engineFolder } from "@/scripts/fetch_engine.ts";
 import { FleetLab } from "../lab/support/fleet_lab.ts";
 import { measureManyApps } from "./many_apps.ts";
 

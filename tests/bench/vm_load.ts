@@ -6,9 +6,8 @@
  *     deno task vm-load [--rounds 2]
  */
 import { parseArgs } from "node:util";
-import { capture } from "../../src/adapters/lab_hosts/process.ts";
-import { startLoad } from "../lab/support/http_load.ts";
-import type { LoadPlace, LoadResult } from "../lab/support/http_load.ts";
+import { capture } from "@/src/adapters/lab_hosts/process.ts";
+import { type LoadPlace, type LoadResult, startLoad } from "../lab/support/http_load.ts";
 import { CLIENT, formCluster, IMAGE, PATIENCE_MS, withEngines } from "../vm/support/vm_cluster.ts";
 import type { VmLab } from "../vm/support/vm_lab.ts";
 import type { VirtualMachine } from "../vm/support/virtual_machine.ts";

@@ -5,11 +5,10 @@
  *
  *     deno task vm-bench-mesh
  */
-import { capture } from "../../src/adapters/lab_hosts/process.ts";
-import type { MeshKind } from "../../src/core/network/balancing/balancer.ts";
+import { capture } from "@/src/adapters/lab_hosts/process.ts";
+import type { MeshKind } from "@/src/core/network/balancing/balancer.ts";
 import { median, printTable } from "./figures.ts";
-import { parseWrk } from "./wrk.ts";
-import type { Measured } from "./wrk.ts";
+import { type Measured, parseWrk } from "./wrk.ts";
 import {
   CLIENT,
   IMAGE,

@@ -1,6 +1,6 @@
-import { must } from "../../src/adapters/lab_hosts/process.ts";
-import type { LabHost } from "../../src/adapters/lab_hosts/host.ts";
-import type { Volume } from "../../src/model/data/volume.ts";
+import { must } from "@/src/adapters/lab_hosts/process.ts";
+import type { LabHost } from "@/src/adapters/lab_hosts/host.ts";
+import type { Volume } from "@/src/model/data/volume.ts";
 import { FleetLab } from "../lab/support/fleet_lab.ts";
 import { median, printTable, timed } from "./figures.ts";
 

@@ -1,5 +1,5 @@
-import type { LabHost } from "../../src/adapters/lab_hosts/host.ts";
-import { must, until } from "../../src/adapters/lab_hosts/process.ts";
+import type { LabHost } from "@/src/adapters/lab_hosts/host.ts";
+import { must, until } from "@/src/adapters/lab_hosts/process.ts";
 import { FleetLab } from "../lab/support/fleet_lab.ts";
 import { median, percentile, printTable } from "./figures.ts";
 import { clientOf, deployOnFleet, gbits, IPERF_PORT, outputOf, serveOnHost } from "./network.ts";

@@ -3,8 +3,8 @@
  * the same small data, so the times are those of the number of backups.
  */
 import assert from "node:assert/strict";
-import { capture } from "../../src/adapters/lab_hosts/process.ts";
-import { Restic } from "../../src/features/volumes/backups/repository/adapters/restic.ts";
+import { capture } from "@/src/adapters/lab_hosts/process.ts";
+import { Restic } from "@/src/features/volumes/backups/repository/adapters/restic.ts";
 import { BINARY, FleetLab } from "../lab/support/fleet_lab.ts";
 import { addBackups } from "../support/many_backups.ts";
 import { quickRepository } from "../support/quick_repository.ts";

@@ -1,9 +1,8 @@
 /** What a link, a cookie and a read-only session open, and what a page does with hostile text. */
 import assert from "node:assert/strict";
-import type { LabHost } from "../../src/adapters/lab_hosts/host.ts";
+import type { LabHost } from "@/src/adapters/lab_hosts/host.ts";
 import { askUi, cookieOfApp, UI, UI_ARGS } from "../lab/support/dashboard_attacks.ts";
-import { withFleetLab } from "../lab/support/fleet_lab.ts";
-import type { FleetLab } from "../lab/support/fleet_lab.ts";
+import { type FleetLab, withFleetLab } from "../lab/support/fleet_lab.ts";
 import { until } from "../support/until.ts";
 import { launchBrowser } from "./support/browser.ts";
 import { link, logIn, open } from "./support/lab_dashboard.ts";

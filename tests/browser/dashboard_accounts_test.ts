@@ -1,9 +1,9 @@
 /** Roles, logins and sessions in the dashboard. This test needs no engine. */
 import assert from "node:assert/strict";
 import type { Browser, Page } from "playwright-core";
-import { bundleUi } from "../../scripts/bundle_ui.ts";
-import { fromRoot } from "../../scripts/run.ts";
-import { codeAt } from "../../src/features/accounts/routes/codes.ts";
+import { bundleUi } from "@/scripts/bundle_ui.ts";
+import { fromRoot } from "@/scripts/run.ts";
+import { codeAt } from "@/src/features/accounts/routes/codes.ts";
 import { OPEN_ID_CLIENT, openIdServer } from "../support/open_id_server.ts";
 import {
   check,
@@ -14,8 +14,7 @@ import {
   visitor,
 } from "./support/account_actions.ts";
 import { launchBrowser } from "./support/browser.ts";
-import { openLoaded, openPage, pageWorld } from "./support/page_world.ts";
-import type { PageWorld } from "./support/page_world.ts";
+import { openLoaded, openPage, type PageWorld, pageWorld } from "./support/page_world.ts";
 import {
   breakSamples,
   deploySamples,

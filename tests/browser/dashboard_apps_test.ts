@@ -1,10 +1,10 @@
 /** The overview, actions on whole stacks, and the layout of all pages. This test needs no engine. */
 import assert from "node:assert/strict";
 import type { Page } from "playwright-core";
-import { bundleUi } from "../../scripts/bundle_ui.ts";
-import { fromRoot } from "../../scripts/run.ts";
-import { noteEdit } from "../../src/features/stacks/versions/core/edits.ts";
-import { advance } from "../../src/features/stacks/deploy/core/deployment_step.ts";
+import { bundleUi } from "@/scripts/bundle_ui.ts";
+import { fromRoot } from "@/scripts/run.ts";
+import { noteEdit } from "@/src/features/stacks/versions/core/edits.ts";
+import { advance } from "@/src/features/stacks/deploy/core/deployment_step.ts";
 import { violations } from "./support/accessibility.ts";
 import { launchBrowser, newPage } from "./support/browser.ts";
 import { openLoaded, pageWorld } from "./support/page_world.ts";

@@ -1,7 +1,7 @@
 /** An administrator browses a backup downloads files and puts one back, on real engines. */
 import assert from "node:assert/strict";
-import { fromRoot } from "../../scripts/run.ts";
-import { readTar } from "../../src/base/tar_stream.ts";
+import { fromRoot } from "@/scripts/run.ts";
+import { readTar } from "@/src/base/tar_stream.ts";
 import { UI_ARGS } from "../lab/support/dashboard_attacks.ts";
 import { HOME } from "../lab/support/home_server/folders.ts";
 import { withHomeServer } from "../lab/support/home_server/home_server.ts";

@@ -5,9 +5,9 @@
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import type { Page } from "playwright-core";
-import { bundleUi } from "../../scripts/bundle_ui.ts";
-import { fromRoot } from "../../scripts/run.ts";
-import { followsCompose } from "../../src/model/stacks/compose_labels.ts";
+import { bundleUi } from "@/scripts/bundle_ui.ts";
+import { fromRoot } from "@/scripts/run.ts";
+import { followsCompose } from "@/src/model/stacks/compose_labels.ts";
 import { violations } from "./support/accessibility.ts";
 import { launchBrowser, newPage } from "./support/browser.ts";
 import { openPage, pageWorld } from "./support/page_world.ts";

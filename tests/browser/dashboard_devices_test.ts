@@ -1,7 +1,7 @@
 /** Accounts on a tablet, on a phone and without a mouse. This test needs no engine. */
 import assert from "node:assert/strict";
-import { bundleUi } from "../../scripts/bundle_ui.ts";
-import { fromRoot } from "../../scripts/run.ts";
+import { bundleUi } from "@/scripts/bundle_ui.ts";
+import { fromRoot } from "@/scripts/run.ts";
 import { violations } from "./support/accessibility.ts";
 import { everyAction, service, SHOTS, visitor } from "./support/account_actions.ts";
 import { launchBrowser } from "./support/browser.ts";

@@ -4,13 +4,12 @@
  */
 import assert from "node:assert/strict";
 import type { Page } from "playwright-core";
-import { bundleUi } from "../../scripts/bundle_ui.ts";
-import { fromRoot } from "../../scripts/run.ts";
+import { bundleUi } from "@/scripts/bundle_ui.ts";
+import { fromRoot } from "@/scripts/run.ts";
 import { violations } from "./support/accessibility.ts";
 import { launchBrowser, newPage } from "./support/browser.ts";
 import { submit } from "./support/forms.ts";
-import { openPage, pageWorld } from "./support/page_world.ts";
-import type { PageWorld } from "./support/page_world.ts";
+import { openPage, type PageWorld, pageWorld } from "./support/page_world.ts";
 
 const SHOTS = fromRoot("dist/screenshots");
 /** Enough tabs to exceed the browser's limit of six connections per server. */

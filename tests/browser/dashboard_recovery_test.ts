@@ -1,6 +1,6 @@
 /** After a power cut, each app's best way out is a button that says what it loses. */
 import assert from "node:assert/strict";
-import { fromRoot } from "../../scripts/run.ts";
+import { fromRoot } from "@/scripts/run.ts";
 import { withFleetLab } from "../lab/support/fleet_lab.ts";
 import { inContainer } from "../lab/support/in_container.ts";
 import { until } from "../support/until.ts";

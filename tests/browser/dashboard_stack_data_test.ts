@@ -1,6 +1,6 @@
 /** A stack is backed up, restored and moved from its card, on real engines. */
 import assert from "node:assert/strict";
-import { fromRoot } from "../../scripts/run.ts";
+import { fromRoot } from "@/scripts/run.ts";
 import { UI_ARGS } from "../lab/support/dashboard_attacks.ts";
 import { withFleetLab } from "../lab/support/fleet_lab.ts";
 import { loadPostgresImage } from "../lab/support/postgres_image.ts";

@@ -1,14 +1,13 @@
 /** The dashboard says what happens if an app's machine dies, and has the standby's switch. */
 import assert from "node:assert/strict";
-import { bundleUi } from "../../scripts/bundle_ui.ts";
-import { fromRoot } from "../../scripts/run.ts";
-import { DATA_LEVEL } from "../../src/model/data/volume.ts";
-import { levelsOf } from "../../src/model/levels.ts";
-import { FEATURES } from "../../src/wiring/features.ts";
+import { bundleUi } from "@/scripts/bundle_ui.ts";
+import { fromRoot } from "@/scripts/run.ts";
+import { DATA_LEVEL } from "@/src/model/data/volume.ts";
+import { levelsOf } from "@/src/model/levels.ts";
+import { FEATURES } from "@/src/wiring/features.ts";
 import { violations } from "./support/accessibility.ts";
 import { launchBrowser, newPage } from "./support/browser.ts";
-import { openLoaded, pageWorld } from "./support/page_world.ts";
-import type { PageWorld } from "./support/page_world.ts";
+import { openLoaded, type PageWorld, pageWorld } from "./support/page_world.ts";
 import { deploySamples } from "./support/sample_cluster.ts";
 
 const SHOTS = fromRoot("dist/screenshots");

@@ -1,8 +1,8 @@
 import { Buffer } from "node:buffer";
 import assert from "node:assert/strict";
 import type { Page } from "playwright-core";
-import { must } from "../../src/adapters/lab_hosts/process.ts";
-import { fromRoot } from "../../scripts/run.ts";
+import { must } from "@/src/adapters/lab_hosts/process.ts";
+import { fromRoot } from "@/scripts/run.ts";
 import { launchBrowser } from "./support/browser.ts";
 import { link, logIn, open, TIMEOUT_MS } from "./support/lab_dashboard.ts";
 import { violations } from "./support/accessibility.ts";

@@ -1,6 +1,6 @@
 /** From the notice of a newer image to an update that undoes itself, on a real engine. */
 import assert from "node:assert/strict";
-import { fromRoot } from "../../scripts/run.ts";
+import { fromRoot } from "@/scripts/run.ts";
 import { UI_ARGS } from "../lab/support/dashboard_attacks.ts";
 import { withFleetLab } from "../lab/support/fleet_lab.ts";
 import { REGISTRY_SETTINGS } from "../lab/support/registry.ts";

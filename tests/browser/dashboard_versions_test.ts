@@ -1,7 +1,7 @@
 /** From the notice of a pinned tag to a safe update, and on to `fleet up` in the folder. */
 import assert from "node:assert/strict";
-import { fromRoot } from "../../scripts/run.ts";
-import { capture } from "../../src/adapters/lab_hosts/process.ts";
+import { fromRoot } from "@/scripts/run.ts";
+import { capture } from "@/src/adapters/lab_hosts/process.ts";
 import { UI_ARGS } from "../lab/support/dashboard_attacks.ts";
 import { BINARY, withFleetLab } from "../lab/support/fleet_lab.ts";
 import { REGISTRY_SETTINGS } from "../lab/support/registry.ts";

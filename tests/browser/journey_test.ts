@@ -1,9 +1,9 @@
 /** A day's work on a fresh node. After `fleet ui enable`, only the browser changes the cluster. */
 import assert from "node:assert/strict";
 import type { Page } from "playwright-core";
-import { fromRoot } from "../../scripts/run.ts";
-import type { LabHost } from "../../src/adapters/lab_hosts/host.ts";
-import { STACKS_FOLDER } from "../../src/model/containers/bind_settings.ts";
+import { fromRoot } from "@/scripts/run.ts";
+import type { LabHost } from "@/src/adapters/lab_hosts/host.ts";
+import { STACKS_FOLDER } from "@/src/model/containers/bind_settings.ts";
 import { withFleetLab } from "../lab/support/fleet_lab.ts";
 import { loadProxyImage } from "../lab/support/proxy_image.ts";
 import { LabRegistry, PASSWORD, REGISTRY_SETTINGS, USER } from "../lab/support/registry.ts";

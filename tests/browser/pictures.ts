@@ -7,12 +7,11 @@
  *                                   such as failing-overview-dark-390
  */
 import type { Page } from "playwright-core";
-import { bundleUi } from "../../scripts/bundle_ui.ts";
-import { fromRoot } from "../../scripts/run.ts";
+import { bundleUi } from "@/scripts/bundle_ui.ts";
+import { fromRoot } from "@/scripts/run.ts";
 import { blocksOf, GUIDES } from "../support/guide_blocks.ts";
 import { launchBrowser } from "./support/browser.ts";
-import { openLoaded, pageWorld } from "./support/page_world.ts";
-import type { PageWorld } from "./support/page_world.ts";
+import { openLoaded, type PageWorld, pageWorld } from "./support/page_world.ts";
 import {
   breakSamples,
   deploySamples,

@@ -1,8 +1,7 @@
-import { unixHttpClient } from "../../src/base/outgoing.ts";
-import { capture } from "../../src/adapters/lab_hosts/process.ts";
+import { unixHttpClient } from "@/src/base/outgoing.ts";
+import { capture } from "@/src/adapters/lab_hosts/process.ts";
 import type { Step } from "./case_file.ts";
-import { jsonLines, outputLines } from "./normalise.ts";
-import type { Local } from "./normalise.ts";
+import { jsonLines, type Local, outputLines } from "./normalise.ts";
 import { until } from "../support/until.ts";
 
 export interface TargetOptions extends Local {

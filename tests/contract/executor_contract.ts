@@ -1,14 +1,12 @@
 import assert from "node:assert/strict";
-import { checkEngine, DockerExecutor } from "../../src/adapters/docker/executor.ts";
-import { engineCall, engineJson } from "../../src/adapters/docker/engine.ts";
-import type { EngineApi } from "../../src/adapters/docker/engine.ts";
-import { TaskFiles } from "../../src/adapters/docker/task_files.ts";
-import { silentLogger } from "../../src/base/log.ts";
-import { step } from "../../src/core/task/step.ts";
-import type { Controller } from "../../src/core/task/controller.ts";
-import type { TaskState } from "../../src/model/tasks/task_state.ts";
-import { isEvicted } from "../../src/model/tasks/task.ts";
-import type { Task, TaskStatus } from "../../src/model/tasks/task.ts";
+import { checkEngine, DockerExecutor } from "@/src/adapters/docker/executor.ts";
+import { type EngineApi, engineCall, engineJson } from "@/src/adapters/docker/engine.ts";
+import { TaskFiles } from "@/src/adapters/docker/task_files.ts";
+import { silentLogger } from "@/src/base/log.ts";
+import { step } from "@/src/core/task/step.ts";
+import type { Controller } from "@/src/core/task/controller.ts";
+import type { TaskState } from "@/src/model/tasks/task_state.ts";
+import { isEvicted, type Task, type TaskStatus } from "@/src/model/tasks/task.ts";
 import { makeTask } from "../support/make_task.ts";
 import { until } from "../support/until.ts";
 

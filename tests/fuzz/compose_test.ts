@@ -1,11 +1,10 @@
 import assert from "node:assert/strict";
 import { parse } from "yaml";
-import { configText } from "../../src/core/stack/write/config_text.ts";
-import { desiredStack } from "../../src/core/stack/convert/desired.ts";
-import { load } from "../../src/core/stack/test_support.ts";
-import { withoutValues } from "../../src/core/stack/yaml/without_values.ts";
-import { fuzzTexts, refusal } from "../support/fuzzed_text.ts";
-import type { Dice } from "../support/fuzzed_text.ts";
+import { configText } from "@/src/core/stack/write/config_text.ts";
+import { desiredStack } from "@/src/core/stack/convert/desired.ts";
+import { load } from "@/src/core/stack/test_support.ts";
+import { withoutValues } from "@/src/core/stack/yaml/without_values.ts";
+import { type Dice, fuzzTexts, refusal } from "../support/fuzzed_text.ts";
 
 const FILE = `version: "3.9"
 name: shop

@@ -1,9 +1,5 @@
 import assert from "node:assert/strict";
-import {
-  parseDotEnv,
-  parseEnvFile,
-  readDifferently,
-} from "../../src/core/stack/variables/env_file.ts";
+import { parseDotEnv, parseEnvFile, readDifferently } from "@/src/core/stack/variables/env_file.ts";
 import { fuzzTexts, refusal } from "../support/fuzzed_text.ts";
 
 /** Stands for a password. A variable's name cannot contain it. */

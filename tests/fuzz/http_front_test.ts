@@ -1,11 +1,10 @@
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
-import { serveConnection } from "../../src/api/front/front.ts";
-import { isClusterPath } from "../../src/api/front/route_choice.ts";
-import type { Duplex } from "../../src/base/duplex.ts";
-import { silentLogger } from "../../src/base/log.ts";
-import { fuzzTexts } from "../support/fuzzed_text.ts";
-import type { Dice } from "../support/fuzzed_text.ts";
+import { serveConnection } from "@/src/api/front/front.ts";
+import { isClusterPath } from "@/src/api/front/route_choice.ts";
+import type { Duplex } from "@/src/base/duplex.ts";
+import { silentLogger } from "@/src/base/log.ts";
+import { type Dice, fuzzTexts } from "../support/fuzzed_text.ts";
 
 const REQUESTS = [
   "GET /v1.41/services?filters=%7B%7D HTTP/1.1\r\nHost: f\r\n\r\n",

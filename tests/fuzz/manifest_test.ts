@@ -1,8 +1,7 @@
 import assert from "node:assert/strict";
-import { readManifest } from "../../src/features/images/core/manifest.ts";
-import { fuzzTexts, refusal } from "../support/fuzzed_text.ts";
-import type { Dice } from "../support/fuzzed_text.ts";
-import { isDigest } from "../../src/model/images/cluster_image.ts";
+import { readManifest } from "@/src/features/images/core/manifest.ts";
+import { type Dice, fuzzTexts, refusal } from "../support/fuzzed_text.ts";
+import { isDigest } from "@/src/model/images/cluster_image.ts";
 
 const TYPES = ["manifest", "index"].map((kind) => `application/vnd.oci.image.${kind}.v1+json`);
 const ODD: unknown[] = [null, true, -1, 0.5, 2 ** 53, "", "../x", [], [null], {}, { toString: 1 }];

@@ -1,9 +1,8 @@
 import assert from "node:assert/strict";
-import { checkServiceDomains, Domain } from "../../src/model/domains/domain.ts";
-import { traefikDomains } from "../../src/model/domains/traefik_labels.ts";
+import { checkServiceDomains, Domain } from "@/src/model/domains/domain.ts";
+import { traefikDomains } from "@/src/model/domains/traefik_labels.ts";
 import { is } from "valibot";
-import { fuzzTexts } from "../support/fuzzed_text.ts";
-import type { Dice } from "../support/fuzzed_text.ts";
+import { type Dice, fuzzTexts } from "../support/fuzzed_text.ts";
 
 const LABELS = Object.entries({
   "http.routers.r#.rule": "(Host(`a#.lan`, `bü.lan`) || Host(`*.c.lan`)) && PathPrefix(`/x/`)",

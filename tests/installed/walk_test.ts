@@ -5,11 +5,10 @@
 import assert from "node:assert/strict";
 import { until } from "../support/until.ts";
 import type { Machine } from "./support/machine.ts";
-import { OUTSIDE } from "./support/outside.ts";
+import { OUTSIDE, type Outside } from "./support/outside.ts";
 import { NEXT_VERSION } from "../support/versions.ts";
 import { allEnded, RELEASES, withSite } from "./support/site.ts";
 import { DATA, FILL, LIST, PROBE_PORTS, WRITE_SHOP } from "./support/stack.ts";
-import type { Outside } from "./support/outside.ts";
 import { deployFromGit } from "./repos/from_git.ts";
 
 /** Ways to deploy the stack `shop`. The walk takes the first. */

@@ -1,8 +1,8 @@
 /** Creates a cluster with at least one object of every kind that the API shows. */
-import { withDefaults } from "../../src/model/services/defaults.ts";
-import type { Service } from "../../src/model/services/service.ts";
-import type { Task } from "../../src/model/tasks/task.ts";
-import { Transaction } from "../../src/core/store/transaction.ts";
+import { withDefaults } from "@/src/model/services/defaults.ts";
+import type { Service } from "@/src/model/services/service.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
+import { Transaction } from "@/src/core/store/transaction.ts";
 import { api } from "./cluster_api.ts";
 
 const NOW = Date.UTC(2026, 0, 1);

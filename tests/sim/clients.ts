@@ -1,4 +1,4 @@
-import type { Random } from "../../src/base/random.ts";
+import type { Random } from "@/src/base/random.ts";
 import { between, chance, logBetween, pick } from "./draw.ts";
 import type { HistoryEvent } from "./linearizability.ts";
 import type { Operation } from "./machine.ts";

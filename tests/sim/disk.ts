@@ -1,7 +1,6 @@
-import type { Random } from "../../src/base/random.ts";
-import { randomInt } from "../../src/base/random.ts";
-import { MemoryStorage } from "../../src/core/raft/memory_storage.ts";
-import type { ConfState, Entry, HardState, Snapshot } from "../../src/core/raft/types.ts";
+import { type Random, randomInt } from "@/src/base/random.ts";
+import { MemoryStorage } from "@/src/core/raft/memory_storage.ts";
+import type { ConfState, Entry, HardState, Snapshot } from "@/src/core/raft/types.ts";
 import { chance } from "./draw.ts";
 import type { VirtualTime } from "./virtual_time.ts";
 

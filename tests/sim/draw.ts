@@ -1,5 +1,4 @@
-import { randomInt } from "../../src/base/random.ts";
-import type { Random } from "../../src/base/random.ts";
+import { type Random, randomInt } from "@/src/base/random.ts";
 
 /** An integer from `low` to `high`, both included. */
 export function between(random: Random, low: number, high: number): number {

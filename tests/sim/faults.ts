@@ -1,5 +1,4 @@
-import { randomInt } from "../../src/base/random.ts";
-import type { Random } from "../../src/base/random.ts";
+import { type Random, randomInt } from "@/src/base/random.ts";
 import { between, chance, logBetween, pick, sample } from "./draw.ts";
 import type { SimMember } from "./member.ts";
 import type { SimNetwork } from "./network.ts";

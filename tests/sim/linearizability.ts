@@ -1,5 +1,4 @@
-import { perform } from "./machine.ts";
-import type { Operation, Output } from "./machine.ts";
+import { type Operation, type Output, perform } from "./machine.ts";
 
 /** An operation of a client, from its call to its return. */
 export interface HistoryEvent {

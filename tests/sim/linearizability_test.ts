@@ -1,9 +1,7 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
-import { checkHistory } from "./linearizability.ts";
-import type { HistoryEvent } from "./linearizability.ts";
-import { perform } from "./machine.ts";
-import type { Operation, Output } from "./machine.ts";
+import { checkHistory, type HistoryEvent } from "./linearizability.ts";
+import { type Operation, type Output, perform } from "./machine.ts";
 
 const read = (): Operation => ({ kind: "read", key: "k" });
 const write = (value: string): Operation => ({ kind: "write", key: "k", value });

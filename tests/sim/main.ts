@@ -5,10 +5,8 @@
  * failure. The exit status is 1 after a failure.
  */
 import { parseArgs } from "node:util";
-import { describe, drawOptions, FAULTS } from "./options.ts";
-import type { Fault } from "./options.ts";
-import { inProcesses, printTally, sum, tallyOf } from "./parallel.ts";
-import type { Tally } from "./parallel.ts";
+import { describe, drawOptions, type Fault, FAULTS } from "./options.ts";
+import { inProcesses, printTally, sum, type Tally, tallyOf } from "./parallel.ts";
 import { runSeeds } from "./run.ts";
 import { simulate } from "./simulation.ts";
 

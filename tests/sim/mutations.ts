@@ -1,9 +1,8 @@
-import type { MemoryStorage } from "../../src/core/raft/memory_storage.ts";
-import type { Message } from "../../src/core/raft/message.ts";
-import { RaftNode } from "../../src/core/raft/node.ts";
-import { PAPER_RULES } from "../../src/core/raft/rules.ts";
-import type { Rules } from "../../src/core/raft/rules.ts";
-import type { HardState, RaftId } from "../../src/core/raft/types.ts";
+import type { MemoryStorage } from "@/src/core/raft/memory_storage.ts";
+import type { Message } from "@/src/core/raft/message.ts";
+import { RaftNode } from "@/src/core/raft/node.ts";
+import { PAPER_RULES, type Rules } from "@/src/core/raft/rules.ts";
+import type { HardState, RaftId } from "@/src/core/raft/types.ts";
 
 /** A deliberate bug, in the core's rules or in the code around the core. */
 export interface Mutation {

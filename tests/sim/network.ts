@@ -1,14 +1,14 @@
-import { assert, must } from "../../src/base/assert.ts";
-import type { Random } from "../../src/base/random.ts";
-import type { Message } from "../../src/core/raft/message.ts";
+import { assert, must } from "@/src/base/assert.ts";
+import type { Random } from "@/src/base/random.ts";
+import type { Message } from "@/src/core/raft/message.ts";
 import {
   BatchEncoder,
   decodeBatch,
   readSnapshotHead,
   snapshotHead,
   snapshotMessage,
-} from "../../src/core/raft/message_codec.ts";
-import type { RaftId } from "../../src/core/raft/types.ts";
+} from "@/src/core/raft/message_codec.ts";
+import type { RaftId } from "@/src/core/raft/types.ts";
 import { between, chance } from "./draw.ts";
 import type { Options } from "./options.ts";
 import type { VirtualTime } from "./virtual_time.ts";

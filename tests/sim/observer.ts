@@ -1,10 +1,10 @@
-import type { MemoryStorage } from "../../src/core/raft/memory_storage.ts";
-import type { Message } from "../../src/core/raft/message.ts";
-import type { RaftNode } from "../../src/core/raft/node.ts";
+import type { MemoryStorage } from "@/src/core/raft/memory_storage.ts";
+import type { Message } from "@/src/core/raft/message.ts";
+import type { RaftNode } from "@/src/core/raft/node.ts";
 import { decodeCommand, Machine } from "./machine.ts";
 import type { HistoryEvent } from "./linearizability.ts";
-import { changeOf } from "../../src/core/raft/conf_change.ts";
-import type { ConfChange, ConfState, Entry, RaftId } from "../../src/core/raft/types.ts";
+import { changeOf } from "@/src/core/raft/conf_change.ts";
+import type { ConfChange, ConfState, Entry, RaftId } from "@/src/core/raft/types.ts";
 
 /** Thrown when a simulated group breaks a guarantee of Raft or does not recover. */
 export class Violation extends Error {

@@ -1,5 +1,4 @@
-import { SeededRandom } from "../../src/base/random.ts";
-import type { Random } from "../../src/base/random.ts";
+import { type Random, SeededRandom } from "@/src/base/random.ts";
 import { between, chance, logBetween, pick } from "./draw.ts";
 
 /** Possible faults. Each run selects some of them at random, because one fault may hide another. */

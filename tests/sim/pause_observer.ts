@@ -1,11 +1,10 @@
-import type { Message } from "../../src/core/raft/message.ts";
-import type { RaftNode } from "../../src/core/raft/node.ts";
-import { IDLE_HEARTBEATS } from "../../src/core/raft/pause.ts";
-import type { ConfState, RaftId } from "../../src/core/raft/types.ts";
+import type { Message } from "@/src/core/raft/message.ts";
+import type { RaftNode } from "@/src/core/raft/node.ts";
+import { IDLE_HEARTBEATS } from "@/src/core/raft/pause.ts";
+import type { ConfState, RaftId } from "@/src/core/raft/types.ts";
 import type { SimMember } from "./member.ts";
 import { Violation } from "./observer.ts";
-import { TICK_MS } from "./options.ts";
-import type { Options } from "./options.ts";
+import { type Options, TICK_MS } from "./options.ts";
 import type { VirtualTime } from "./virtual_time.ts";
 
 /**

@@ -1,9 +1,6 @@
-import { CORRECT } from "./mutations.ts";
-import type { Mutation } from "./mutations.ts";
-import { describe, drawOptions } from "./options.ts";
-import type { Fault } from "./options.ts";
-import { simulate } from "./simulation.ts";
-import type { Result } from "./simulation.ts";
+import { CORRECT, type Mutation } from "./mutations.ts";
+import { describe, drawOptions, type Fault } from "./options.ts";
+import { type Result, simulate } from "./simulation.ts";
 
 /** Number of seeds to run before yielding to the event loop. */
 const SEEDS_PER_TURN = 10;

@@ -1,18 +1,15 @@
-import { SeededRandom } from "../../src/base/random.ts";
-import type { MemoryStorage } from "../../src/core/raft/memory_storage.ts";
-import type { ConfChange, RaftId } from "../../src/core/raft/types.ts";
+import { SeededRandom } from "@/src/base/random.ts";
+import type { MemoryStorage } from "@/src/core/raft/memory_storage.ts";
+import type { ConfChange, RaftId } from "@/src/core/raft/types.ts";
 import { Workload } from "./clients.ts";
 import { between, chance, pick } from "./draw.ts";
 import { crash, Nemesis } from "./faults.ts";
 import { checkHistory } from "./linearizability.ts";
-import { SimMember } from "./member.ts";
-import type { Surroundings } from "./member.ts";
-import { CORRECT } from "./mutations.ts";
-import type { Mutation } from "./mutations.ts";
+import { SimMember, type Surroundings } from "./member.ts";
+import { CORRECT, type Mutation } from "./mutations.ts";
 import { SimNetwork } from "./network.ts";
 import { formatHistory, Observer, Violation } from "./observer.ts";
-import type { Fault, Options } from "./options.ts";
-import { TICK_MS } from "./options.ts";
+import { type Fault, type Options, TICK_MS } from "./options.ts";
 import { PauseObserver } from "./pause_observer.ts";
 import { VirtualTime } from "./virtual_time.ts";
 

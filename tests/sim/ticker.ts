@@ -1,6 +1,5 @@
-import type { Clock } from "../../src/base/clock.ts";
-import { RaftTicker } from "../../src/roles/manager/raft_ticker.ts";
-import type { Ticking } from "../../src/roles/manager/raft_ticker.ts";
+import type { Clock } from "@/src/base/clock.ts";
+import { RaftTicker, type Ticking } from "@/src/roles/manager/raft_ticker.ts";
 
 interface Process {
   readonly tickMs: number;

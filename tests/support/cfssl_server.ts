@@ -3,8 +3,8 @@ import { Buffer } from "node:buffer";
 import { createServer } from "node:https";
 import type { AddressInfo } from "node:net";
 import { createPrivateKey } from "node:crypto";
-import { parseCsr } from "../../src/adapters/crypto/certificate_request.ts";
-import { context, sequence } from "../../src/adapters/crypto/der.ts";
+import { parseCsr } from "@/src/adapters/crypto/certificate_request.ts";
+import { context, sequence } from "@/src/adapters/crypto/der.ts";
 import {
   ALTERNATIVE_NAMES,
   extension,
@@ -13,7 +13,7 @@ import {
   parseCertificates,
   signCertificate,
   spkiOf,
-} from "../../src/adapters/crypto/x509.ts";
+} from "@/src/adapters/crypto/x509.ts";
 
 /** A request as described in cfssl's API documentation. */
 export interface CfsslRequest {

@@ -1,6 +1,6 @@
 /** Trees of files for the tests of copies and backups. */
-import { must } from "../../src/adapters/lab_hosts/process.ts";
-import { MANY_FILES } from "../../src/features/volumes/freeze/adapters/many_files.ts";
+import { must } from "@/src/adapters/lab_hosts/process.ts";
+import { MANY_FILES } from "@/src/features/volumes/freeze/adapters/many_files.ts";
 
 /** Runs a test in a folder on a real disk. `sh` runs a script there. Mounts in it are removed. */
 export async function withFolder(

@@ -1,23 +1,21 @@
 /** Runs the command line against the real API of a cluster in memory. */
-import { FakeAgent, refusal } from "../../cli/testing/fake_agent.ts";
-import type { Answer, SeenRequest } from "../../cli/testing/fake_agent.ts";
-import { NOW, runFleet } from "../../cli/testing/fake_environment.ts";
-import type { FakeEnvironmentOptions } from "../../cli/testing/fake_environment.ts";
-import type { Backend } from "../../src/api/backend.ts";
-import type { ControlArgs } from "../../src/core/control/methods.ts";
-import type { Transaction } from "../../src/core/store/transaction.ts";
-import { advance } from "../../src/features/stacks/deploy/core/deployment_step.ts";
-import type { Write } from "../../src/features/stacks/plan/core/writes.ts";
-import { levelsOf } from "../../src/model/levels.ts";
-import { timeText } from "../../src/model/meta.ts";
-import type { Node } from "../../src/model/nodes/node.ts";
-import type { Service } from "../../src/model/services/service.ts";
-import { FEATURES } from "../../src/wiring/features.ts";
+import { type Answer, FakeAgent, refusal, type SeenRequest } from "@/cli/testing/fake_agent.ts";
+import { type FakeEnvironmentOptions, NOW, runFleet } from "@/cli/testing/fake_environment.ts";
+import type { Backend } from "@/src/api/backend.ts";
+import type { ControlArgs } from "@/src/core/control/methods.ts";
+import type { Transaction } from "@/src/core/store/transaction.ts";
+import { advance } from "@/src/features/stacks/deploy/core/deployment_step.ts";
+import type { Write } from "@/src/features/stacks/plan/core/writes.ts";
+import { levelsOf } from "@/src/model/levels.ts";
+import { timeText } from "@/src/model/meta.ts";
+import type { Node } from "@/src/model/nodes/node.ts";
+import type { Service } from "@/src/model/services/service.ts";
+import { FEATURES } from "@/src/wiring/features.ts";
 import { api } from "../scenario/cluster_api.ts";
 import { makeTask } from "./make_task.ts";
-import { advanceOperations } from "../../src/features/stacks/operations/core/records.ts";
-import { wantsNoTasks } from "../../src/model/services/stopped.ts";
-import { isOnlyCreated } from "../../src/model/containers/kept_containers.ts";
+import { advanceOperations } from "@/src/features/stacks/operations/core/records.ts";
+import { wantsNoTasks } from "@/src/model/services/stopped.ts";
+import { isOnlyCreated } from "@/src/model/containers/kept_containers.ts";
 
 /** The paths that the front passes to the engine. */
 const ENGINE_PATH = /^\/(containers|images|distribution|volumes)\b/;

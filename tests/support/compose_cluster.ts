@@ -1,11 +1,11 @@
 /** A cluster in memory whose one node starts and stops tasks at once. */
-import { concatBytes } from "../../src/base/concat_bytes.ts";
-import type { Transaction } from "../../src/core/store/transaction.ts";
-import { replicasOf } from "../../src/model/services/service.ts";
-import type { TaskStatus } from "../../src/model/tasks/task.ts";
+import { concatBytes } from "@/src/base/concat_bytes.ts";
+import type { Transaction } from "@/src/core/store/transaction.ts";
+import { replicasOf } from "@/src/model/services/service.ts";
+import type { TaskStatus } from "@/src/model/tasks/task.ts";
 import { CliCluster } from "./cli_cluster.ts";
 import { makeTask } from "./make_task.ts";
-import type { Answer } from "../../cli/testing/fake_agent.ts";
+import type { Answer } from "@/cli/testing/fake_agent.ts";
 
 const Timestamp = "2026-11-20T11:00:00Z";
 

@@ -1,7 +1,7 @@
-import type { ControlContext } from "../../src/core/control/context.ts";
-import { MemoryStore } from "../../src/core/store/memory_store.ts";
-import { Transaction } from "../../src/core/store/transaction.ts";
-import { FEATURES } from "../../src/wiring/features.ts";
+import type { ControlContext } from "@/src/core/control/context.ts";
+import { MemoryStore } from "@/src/core/store/memory_store.ts";
+import { Transaction } from "@/src/core/store/transaction.ts";
+import { FEATURES } from "@/src/wiring/features.ts";
 
 /** The fixed time that control methods see as "now" in tests. */
 export const CONTROL_NOW = Date.UTC(2026, 0, 1);

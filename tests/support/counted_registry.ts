@@ -1,8 +1,8 @@
 /** Debian's docker-registry behind a proxy that counts, and that adds the habits of public ones. */
 import { createHash } from "node:crypto";
 import { gzipSync } from "node:zlib";
-import { unixHttpClient } from "../../src/base/outgoing.ts";
-import { must } from "../../src/adapters/lab_hosts/process.ts";
+import { unixHttpClient } from "@/src/base/outgoing.ts";
+import { must } from "@/src/adapters/lab_hosts/process.ts";
 import { until } from "./until.ts";
 
 const OCI = "application/vnd.oci.image";

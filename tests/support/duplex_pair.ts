@@ -1,4 +1,4 @@
-import type { Duplex } from "../../src/base/duplex.ts";
+import type { Duplex } from "@/src/base/duplex.ts";
 
 /**
  * One direction of an in-memory connection. `write` waits until the other end has read all bytes.

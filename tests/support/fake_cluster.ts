@@ -1,12 +1,12 @@
-import type { Backend } from "../../src/api/backend.ts";
-import { MemoryStore } from "../../src/core/store/memory_store.ts";
-import type { Node } from "../../src/model/nodes/node.ts";
-import type { Service } from "../../src/model/services/service.ts";
-import type { TaskState } from "../../src/model/tasks/task_state.ts";
-import type { Task } from "../../src/model/tasks/task.ts";
-import type { Change } from "../../src/model/view.ts";
-import { FleetError } from "../../src/base/errors.ts";
-import { FEATURES } from "../../src/wiring/features.ts";
+import type { Backend } from "@/src/api/backend.ts";
+import { MemoryStore } from "@/src/core/store/memory_store.ts";
+import type { Node } from "@/src/model/nodes/node.ts";
+import type { Service } from "@/src/model/services/service.ts";
+import type { TaskState } from "@/src/model/tasks/task_state.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
+import type { Change } from "@/src/model/view.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { FEATURES } from "@/src/wiring/features.ts";
 
 const TIME = "2026-01-01T00:00:00.000Z";
 

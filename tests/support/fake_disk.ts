@@ -1,7 +1,7 @@
-import { FleetError } from "../../src/base/errors.ts";
-import { BACKUP_CALLS } from "../../src/features/volumes/backups/model/backup_calls.ts";
-import type { PartResult } from "../../src/features/volumes/replace/model/replacement.ts";
-import { decodeArgs } from "../../src/model/calls/node_call.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { BACKUP_CALLS } from "@/src/features/volumes/backups/model/backup_calls.ts";
+import type { PartResult } from "@/src/features/volumes/replace/model/replacement.ts";
+import { decodeArgs } from "@/src/model/calls/node_call.ts";
 
 /** A node's answers to `data-replace`, on a disk with room for what `kept` says. */
 export class FakeDisk {

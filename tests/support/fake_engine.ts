@@ -1,8 +1,6 @@
-import { EngineError } from "../../src/adapters/docker/engine.ts";
-import type { EngineApi, EngineCall } from "../../src/adapters/docker/engine.ts";
-import { FleetError } from "../../src/base/errors.ts";
-import { FakeContainer } from "./fake_container.ts";
-import type { CreateBody } from "./fake_container.ts";
+import { type EngineApi, type EngineCall, EngineError } from "@/src/adapters/docker/engine.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { type CreateBody, FakeContainer } from "./fake_container.ts";
 
 interface FakeVolume {
   readonly Name: string;

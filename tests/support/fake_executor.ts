@@ -1,10 +1,14 @@
 import { createHash } from "node:crypto";
-import { FleetError } from "../../src/base/errors.ts";
-import { TemporaryError } from "../../src/core/task/controller.ts";
-import type { Controller, Exit, TaskFacts } from "../../src/core/task/controller.ts";
-import type { NodeDescription } from "../../src/model/nodes/node.ts";
-import type { StopGrace, Task } from "../../src/model/tasks/task.ts";
-import type { AgentExecutor } from "../../src/roles/agent/agent_ports.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import {
+  type Controller,
+  type Exit,
+  type TaskFacts,
+  TemporaryError,
+} from "@/src/core/task/controller.ts";
+import type { NodeDescription } from "@/src/model/nodes/node.ts";
+import type { StopGrace, Task } from "@/src/model/tasks/task.ts";
+import type { AgentExecutor } from "@/src/roles/agent/agent_ports.ts";
 
 /** A container id in the engine's format. Managers refuse ids in other formats. */
 export const fakeContainerId = (taskId: string): string =>

@@ -1,12 +1,12 @@
-import { FleetError } from "../../src/base/errors.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import type {
   Assignment,
   Assignments,
   FromAgent,
   FromDispatcher,
-} from "../../src/model/calls/session.ts";
-import type { Task, TaskStatus } from "../../src/model/tasks/task.ts";
-import type { OpenSession, SessionOpener } from "../../src/roles/agent/agent_ports.ts";
+} from "@/src/model/calls/session.ts";
+import type { Task, TaskStatus } from "@/src/model/tasks/task.ts";
+import type { OpenSession, SessionOpener } from "@/src/roles/agent/agent_ports.ts";
 
 /** The dispatcher's side of sessions, controlled by the test. */
 export class FakeDispatcher implements SessionOpener {

@@ -1,4 +1,4 @@
-import type { Span, SpanOptions, Tracer } from "../../src/base/tracer.ts";
+import type { Span, SpanOptions, Tracer } from "@/src/base/tracer.ts";
 
 export interface FakeSpan {
   readonly name: string;

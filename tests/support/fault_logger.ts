@@ -1,6 +1,6 @@
-import type { Clock } from "../../src/base/clock.ts";
-import { Faults } from "../../src/base/faults.ts";
-import type { Logger } from "../../src/base/log.ts";
+import type { Clock } from "@/src/base/clock.ts";
+import { Faults } from "@/src/base/faults.ts";
+import type { Logger } from "@/src/base/log.ts";
 import { ManualClock } from "./manual_clock.ts";
 
 /** A silent logger that keeps faults, as an agent's logger does. */

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { FleetError } from "../../src/base/errors.ts";
+import { FleetError } from "@/src/base/errors.ts";
 
 const SECONDS = Number(Deno.env.get("FLEET_FUZZ_SECONDS") ?? 0);
 const SEED = Number(Deno.env.get("FLEET_FUZZ_SEED") ?? 1);

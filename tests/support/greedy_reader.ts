@@ -1,7 +1,7 @@
 /** A reader whose jobs exceed each limit. */
 import { cpuUsage } from "node:process";
 import { getHeapStatistics } from "node:v8";
-import { serveJobs } from "../../src/adapters/reader/protocol.ts";
+import { serveJobs } from "@/src/adapters/reader/protocol.ts";
 
 export const JOBS = {
   pid: () => Deno.pid,

@@ -1,5 +1,5 @@
 /** Finds the code blocks of the manual: README.md and docs/. */
-import { fromRoot } from "../../scripts/run.ts";
+import { fromRoot } from "@/scripts/run.ts";
 
 /** The pages in this folder run on the home server. The other pages share a plain lab. */
 export const GUIDES = "docs/guides";

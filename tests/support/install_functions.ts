@@ -1,5 +1,5 @@
-import { capture } from "../../src/adapters/lab_hosts/process.ts";
-import { fromRoot } from "../../scripts/run.ts";
+import { capture } from "@/src/adapters/lab_hosts/process.ts";
+import { fromRoot } from "@/scripts/run.ts";
 
 /**
  * Runs `script` with the functions of install.sh defined. The last line of install.sh, which starts

@@ -1,6 +1,5 @@
-import { levelsOf } from "../../src/model/levels.ts";
-import type { Levels } from "../../src/model/levels.ts";
-import { FEATURES } from "../../src/wiring/features.ts";
+import { type Levels, levelsOf } from "@/src/model/levels.ts";
+import { FEATURES } from "@/src/wiring/features.ts";
 
 /** The levels of a node of the release with this level: 3 is 0.3.0. */
 export const levelsUpTo = (level: number): Levels =>

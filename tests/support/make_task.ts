@@ -1,5 +1,5 @@
-import type { ContainerSpec } from "../../src/model/containers/container_spec.ts";
-import type { Task } from "../../src/model/tasks/task.ts";
+import type { ContainerSpec } from "@/src/model/containers/container_spec.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
 
 const CREATED = "2026-01-01T00:00:00Z";
 

@@ -1,4 +1,4 @@
-import type { Clock } from "../../src/base/clock.ts";
+import type { Clock } from "@/src/base/clock.ts";
 
 /** Number of microtask turns to run before the next timer fires. */
 const TURNS = 200;

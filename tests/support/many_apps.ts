@@ -1,14 +1,13 @@
 /** A node with numbered apps, for tests of its nftables rules. App `n` has the subnet 10.1.n.0/24. */
-import type { MeshKind } from "../../src/core/network/balancing/balancer.ts";
-import { desiredState } from "../../src/core/network/desired.ts";
-import type { DesiredState } from "../../src/core/network/desired.ts";
-import { nftBridgeRules } from "../../src/core/network/nftables/bridge.ts";
-import { nftIpv6Rules } from "../../src/core/network/nftables/ipv6.ts";
-import { nftMemoryRules } from "../../src/core/network/nftables/memory.ts";
-import { nftRuleset } from "../../src/core/network/nftables/ruleset.ts";
-import type { MeshPorts } from "../../src/core/network/nftables/senders.ts";
-import type { Table } from "../../src/core/network/nftables/table.ts";
-import type { NetworkAssignment, PublishedPort } from "../../src/model/calls/session.ts";
+import type { MeshKind } from "@/src/core/network/balancing/balancer.ts";
+import { type DesiredState, desiredState } from "@/src/core/network/desired.ts";
+import { nftBridgeRules } from "@/src/core/network/nftables/bridge.ts";
+import { nftIpv6Rules } from "@/src/core/network/nftables/ipv6.ts";
+import { nftMemoryRules } from "@/src/core/network/nftables/memory.ts";
+import { nftRuleset } from "@/src/core/network/nftables/ruleset.ts";
+import type { MeshPorts } from "@/src/core/network/nftables/senders.ts";
+import type { Table } from "@/src/core/network/nftables/table.ts";
+import type { NetworkAssignment, PublishedPort } from "@/src/model/calls/session.ts";
 
 export interface App {
   /** From 1 to 250. */

@@ -1,7 +1,7 @@
-import { MemoryStorage } from "../../src/core/raft/memory_storage.ts";
-import type { ConfState, Entry, HardState, Snapshot } from "../../src/core/raft/types.ts";
-import type { ManagerOptions } from "../../src/roles/manager/manager.ts";
-import type { MemoryRecord } from "../../src/roles/manager/member_memory.ts";
+import { MemoryStorage } from "@/src/core/raft/memory_storage.ts";
+import type { ConfState, Entry, HardState, Snapshot } from "@/src/core/raft/types.ts";
+import type { ManagerOptions } from "@/src/roles/manager/manager.ts";
+import type { MemoryRecord } from "@/src/roles/manager/member_memory.ts";
 import type { TestCluster } from "./test_cluster.ts";
 import { encodeSnapshot } from "./codec.ts";
 

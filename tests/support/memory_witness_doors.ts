@@ -1,5 +1,5 @@
-import { FleetError } from "../../src/base/errors.ts";
-import type { WitnessDesk, WitnessDoor } from "../../src/roles/agent/lease_ports.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { WitnessDesk, WitnessDoor } from "@/src/roles/agent/lease_ports.ts";
 
 /** The witness doors of simulated nodes. A question that finds no path gets no answer. */
 export class MemoryWitnessDoors {

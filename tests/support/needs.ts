@@ -1,5 +1,5 @@
 /** Tests that are skipped, with the reason, on a machine that cannot run them. */
-import { isOnPath } from "../../src/base/installed.ts";
+import { isOnPath } from "@/src/base/installed.ts";
 
 const CAP_SYS_ADMIN = 21n;
 

@@ -1,23 +1,20 @@
-import type { NodePorts } from "../../src/core/network/firewall/guard_plan.ts";
-import type { Logger } from "../../src/base/log.ts";
-import { silentLogger } from "../../src/base/log.ts";
-import type { IpvsService } from "../../src/core/network/balancing/ipvs.ts";
-import type { ObservedState } from "../../src/core/network/observed.ts";
-import { assume } from "../../src/core/network/operations.ts";
-import type { Operation } from "../../src/core/network/operations.ts";
-import type { NameTable } from "../../src/core/network/names/names.ts";
-import { relayedKey } from "../../src/core/network/relay/relayed_ports.ts";
-import type { RelayedPort } from "../../src/core/network/relay/relayed_ports.ts";
-import { desiredState } from "../../src/core/network/desired.ts";
-import { applyToPicture, EMPTY_PICTURE } from "../../src/core/network/picture.ts";
-import type { Assignments } from "../../src/model/calls/session.ts";
+import type { NodePorts } from "@/src/core/network/firewall/guard_plan.ts";
+import { type Logger, silentLogger } from "@/src/base/log.ts";
+import type { IpvsService } from "@/src/core/network/balancing/ipvs.ts";
+import type { ObservedState } from "@/src/core/network/observed.ts";
+import { assume, type Operation } from "@/src/core/network/operations.ts";
+import type { NameTable } from "@/src/core/network/names/names.ts";
+import { relayedKey, type RelayedPort } from "@/src/core/network/relay/relayed_ports.ts";
+import { desiredState } from "@/src/core/network/desired.ts";
+import { applyToPicture, EMPTY_PICTURE } from "@/src/core/network/picture.ts";
+import type { Assignments } from "@/src/model/calls/session.ts";
 import { ManualClock } from "./manual_clock.ts";
-import type { ChangeWatch } from "../../src/roles/agent/audit_need.ts";
-import { NetworkSync } from "../../src/roles/agent/network_sync.ts";
-import { PeerWatch } from "../../src/roles/agent/peer_watch.ts";
+import type { ChangeWatch } from "@/src/roles/agent/audit_need.ts";
+import { NetworkSync } from "@/src/roles/agent/network_sync.ts";
+import { PeerWatch } from "@/src/roles/agent/peer_watch.ts";
 import { FakeNft } from "./fake_nft.ts";
 import { NOTHING_OBSERVED } from "./observed_state.ts";
-import type { Flow } from "../../src/core/network/balancing/stale_flows.ts";
+import type { Flow } from "@/src/core/network/balancing/stale_flows.ts";
 
 export const FACTS = {
   nodeId: "n1",

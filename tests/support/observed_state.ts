@@ -1,4 +1,4 @@
-import type { ObservedState } from "../../src/core/network/observed.ts";
+import type { ObservedState } from "@/src/core/network/observed.ts";
 
 /** The state of a machine without overlay networks. */
 export const NOTHING_OBSERVED: ObservedState = {

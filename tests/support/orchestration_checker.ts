@@ -1,15 +1,13 @@
-import { assert } from "../../src/base/assert.ts";
-import { matches, parseConstraints } from "../../src/model/services/constraint.ts";
-import { updateConfigOf } from "../../src/model/services/defaults.ts";
-import { modeOf, replicasOf } from "../../src/model/services/service.ts";
-import { isLaterLife } from "../../src/model/containers/kept_containers.ts";
-import type { Service } from "../../src/model/services/service.ts";
-import type { GenericResource } from "../../src/model/services/service_spec.ts";
-import { compareStates, isTerminal } from "../../src/model/tasks/task_state.ts";
-import type { Task } from "../../src/model/tasks/task.ts";
-import { slotName } from "../../src/model/tasks/task.ts";
-import type { Applied } from "../../src/model/view.ts";
-import type { MemoryStore } from "../../src/core/store/memory_store.ts";
+import { assert } from "@/src/base/assert.ts";
+import { matches, parseConstraints } from "@/src/model/services/constraint.ts";
+import { updateConfigOf } from "@/src/model/services/defaults.ts";
+import { modeOf, replicasOf, type Service } from "@/src/model/services/service.ts";
+import { isLaterLife } from "@/src/model/containers/kept_containers.ts";
+import type { GenericResource } from "@/src/model/services/service_spec.ts";
+import { compareStates, isTerminal } from "@/src/model/tasks/task_state.ts";
+import { slotName, type Task } from "@/src/model/tasks/task.ts";
+import type { Applied } from "@/src/model/view.ts";
+import type { MemoryStore } from "@/src/core/store/memory_store.ts";
 
 /**
  * Checks every applied change independently of the code under test, and throws at the first

@@ -1,15 +1,13 @@
-import { SECOND_NS } from "../../src/base/duration.ts";
-import { relocate } from "../../src/core/orchestrator/relocate.ts";
-import { planRebalance } from "../../src/core/scheduler/rebalance.ts";
-import { DEPENDS_LABEL } from "../../src/model/services/dependencies.ts";
-import type { Node } from "../../src/model/nodes/node.ts";
-import type { ServiceSpec, TaskSpec, UpdateConfig } from "../../src/model/services/service_spec.ts";
-import { INTERRUPTED, slotName } from "../../src/model/tasks/task.ts";
-import type { Task } from "../../src/model/tasks/task.ts";
-import { isTerminal } from "../../src/model/tasks/task_state.ts";
-import type { Applied } from "../../src/model/view.ts";
-import { EPOCH_MS, TestCluster } from "./test_cluster.ts";
-import type { Work } from "./test_cluster.ts";
+import { SECOND_NS } from "@/src/base/duration.ts";
+import { relocate } from "@/src/core/orchestrator/relocate.ts";
+import { planRebalance } from "@/src/core/scheduler/rebalance.ts";
+import { DEPENDS_LABEL } from "@/src/model/services/dependencies.ts";
+import type { Node } from "@/src/model/nodes/node.ts";
+import type { ServiceSpec, TaskSpec, UpdateConfig } from "@/src/model/services/service_spec.ts";
+import { INTERRUPTED, slotName, type Task } from "@/src/model/tasks/task.ts";
+import { isTerminal } from "@/src/model/tasks/task_state.ts";
+import type { Applied } from "@/src/model/view.ts";
+import { EPOCH_MS, TestCluster, type Work } from "./test_cluster.ts";
 
 /**
  * Runs the scenario in `text`. Lines that start with `> ` are commands. The lines below a command

@@ -1,4 +1,4 @@
-import { pack } from "../../src/model/project_files/packed_files.ts";
+import { pack } from "@/src/model/project_files/packed_files.ts";
 
 /** A packed folder in base64, with a file for each name. */
 export function packedFolder(files: Readonly<Record<string, string>>, mode = 0o644): string {

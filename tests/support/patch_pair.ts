@@ -1,15 +1,15 @@
 /** Two nodes on this machine that send each other patches, with real files and no engine. */
-import type { EngineApi } from "../../src/adapters/docker/engine.ts";
-import type { Duplex } from "../../src/base/duplex.ts";
-import { silentLogger } from "../../src/base/log.ts";
-import type { Quiet } from "../../src/features/volumes/adapters/consistent_reads.ts";
-import { NodeVolumes } from "../../src/features/volumes/adapters/node_volumes.ts";
-import { contentOf, keyOf } from "../../src/features/volumes/inventory/adapters/own_folder.ts";
-import type { StartHelper } from "../../src/features/volumes/patch/adapters/agent/helper_process.ts";
-import { PatchSender } from "../../src/features/volumes/patch/adapters/agent/patch_sender.ts";
-import { partnerOf } from "../../src/features/volumes/patch/adapters/frames.ts";
-import { serveJob } from "../../src/features/volumes/patch/adapters/serve_job.ts";
-import { duplexOf } from "../../src/features/volumes/patch/adapters/stream_duplex.ts";
+import type { EngineApi } from "@/src/adapters/docker/engine.ts";
+import type { Duplex } from "@/src/base/duplex.ts";
+import { silentLogger } from "@/src/base/log.ts";
+import type { Quiet } from "@/src/features/volumes/adapters/consistent_reads.ts";
+import { NodeVolumes } from "@/src/features/volumes/adapters/node_volumes.ts";
+import { contentOf, keyOf } from "@/src/features/volumes/inventory/adapters/own_folder.ts";
+import type { StartHelper } from "@/src/features/volumes/patch/adapters/agent/helper_process.ts";
+import { PatchSender } from "@/src/features/volumes/patch/adapters/agent/patch_sender.ts";
+import { partnerOf } from "@/src/features/volumes/patch/adapters/frames.ts";
+import { serveJob } from "@/src/features/volumes/patch/adapters/serve_job.ts";
+import { duplexOf } from "@/src/features/volumes/patch/adapters/stream_duplex.ts";
 
 export interface PairOptions {
   /** The folders of the two engines. */

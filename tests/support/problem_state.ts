@@ -1,8 +1,8 @@
-import { listProblems } from "../../src/core/problems/list.ts";
-import { MemoryStore } from "../../src/core/store/memory_store.ts";
-import type { TableName } from "../../src/model/objects.ts";
-import type { Managers } from "../../src/model/cluster/tolerance.ts";
-import { FEATURES } from "../../src/wiring/features.ts";
+import { listProblems } from "@/src/core/problems/list.ts";
+import { MemoryStore } from "@/src/core/store/memory_store.ts";
+import type { TableName } from "@/src/model/objects.ts";
+import type { Managers } from "@/src/model/cluster/tolerance.ts";
+import { FEATURES } from "@/src/wiring/features.ts";
 import { makeTask } from "./make_task.ts";
 
 export const NOW = Date.UTC(2026, 10, 20);

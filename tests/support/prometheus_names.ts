@@ -1,5 +1,5 @@
 import { parse } from "yaml";
-import { fromRoot } from "../../scripts/run.ts";
+import { fromRoot } from "@/scripts/run.ts";
 
 /** The fields of a Grafana dashboard that tests read. */
 export interface GrafanaDashboard {

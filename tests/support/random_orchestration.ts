@@ -1,12 +1,11 @@
 /** Generates and runs random services and events for the orchestrator's property tests. */
 import fc from "fast-check";
-import { relocate } from "../../src/core/orchestrator/relocate.ts";
-import { modeOf } from "../../src/model/services/service.ts";
-import type { GenericResource, ServiceSpec } from "../../src/model/services/service_spec.ts";
-import type { Task } from "../../src/model/tasks/task.ts";
+import { relocate } from "@/src/core/orchestrator/relocate.ts";
+import { modeOf } from "@/src/model/services/service.ts";
+import type { GenericResource, ServiceSpec } from "@/src/model/services/service_spec.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
 import { OrchestrationChecker } from "./orchestration_checker.ts";
-import { TestCluster } from "./test_cluster.ts";
-import type { Work } from "./test_cluster.ts";
+import { TestCluster, type Work } from "./test_cluster.ts";
 
 const SECOND_NS = 1_000_000_000;
 const GIB = 1024 ** 3;

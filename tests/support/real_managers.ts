@@ -1,20 +1,26 @@
-import { realClock } from "../../src/adapters/host/real_clock.ts";
-import { RaftEndpoint } from "../../src/adapters/rpc/raft_transport.ts";
-import { Routes } from "../../src/adapters/rpc/routes.ts";
-import { listenRpc } from "../../src/adapters/rpc/server.ts";
-import { rpcDialer } from "../../src/adapters/rpc/client.ts";
-import { CLUSTER, FixedCredentials, issue, makeCa } from "../../src/adapters/rpc/test_support.ts";
-import type { TestCa } from "../../src/adapters/rpc/test_support.ts";
-import { silentLogger } from "../../src/base/log.ts";
-import { SeededRandom } from "../../src/base/random.ts";
-import type { RpcCaller, RpcListener, TlsCredentials } from "../../src/model/calls/rpc.ts";
-import { Manager } from "../../src/roles/manager/manager.ts";
-import type { ManagerOptions } from "../../src/roles/manager/manager.ts";
-import { registerManagerRoutes } from "../../src/roles/node/manager_routes.ts";
-import type { ManagerRoutesOptions } from "../../src/roles/node/manager_routes.ts";
+import { realClock } from "@/src/adapters/host/real_clock.ts";
+import { RaftEndpoint } from "@/src/adapters/rpc/raft_transport.ts";
+import { Routes } from "@/src/adapters/rpc/routes.ts";
+import { listenRpc } from "@/src/adapters/rpc/server.ts";
+import { rpcDialer } from "@/src/adapters/rpc/client.ts";
+import {
+  CLUSTER,
+  FixedCredentials,
+  issue,
+  makeCa,
+  type TestCa,
+} from "@/src/adapters/rpc/test_support.ts";
+import { silentLogger } from "@/src/base/log.ts";
+import { SeededRandom } from "@/src/base/random.ts";
+import type { RpcCaller, RpcListener, TlsCredentials } from "@/src/model/calls/rpc.ts";
+import { Manager, type ManagerOptions } from "@/src/roles/manager/manager.ts";
+import {
+  type ManagerRoutesOptions,
+  registerManagerRoutes,
+} from "@/src/roles/node/manager_routes.ts";
 import { memoryRaftLog } from "./memory_raft_log.ts";
 import { TestCluster } from "./test_cluster.ts";
-import { FEATURES } from "../../src/wiring/features.ts";
+import { FEATURES } from "@/src/wiring/features.ts";
 
 const TICK_MS = 50;
 

@@ -1,17 +1,17 @@
 /** A node with real disks and no containers, for the tests that replace data. */
-import type { EngineApi } from "../../src/adapters/docker/engine.ts";
-import { must } from "../../src/adapters/lab_hosts/process.ts";
-import { silentLogger } from "../../src/base/log.ts";
-import { tagsOf } from "../../src/features/volumes/backups/repository/adapters/write_tags.ts";
-import { listAside } from "../../src/features/volumes/set_aside/adapters/entries.ts";
-import { Checkpoints } from "../../src/features/volumes/checkpoints/adapters/checkpoints.ts";
-import { NodeVolumes } from "../../src/features/volumes/adapters/node_volumes.ts";
-import { replaceStep } from "../../src/features/volumes/replace/adapters/request_sources.ts";
-import { Restic } from "../../src/features/volumes/backups/repository/adapters/restic.ts";
+import type { EngineApi } from "@/src/adapters/docker/engine.ts";
+import { must } from "@/src/adapters/lab_hosts/process.ts";
+import { silentLogger } from "@/src/base/log.ts";
+import { tagsOf } from "@/src/features/volumes/backups/repository/adapters/write_tags.ts";
+import { listAside } from "@/src/features/volumes/set_aside/adapters/entries.ts";
+import { Checkpoints } from "@/src/features/volumes/checkpoints/adapters/checkpoints.ts";
+import { NodeVolumes } from "@/src/features/volumes/adapters/node_volumes.ts";
+import { replaceStep } from "@/src/features/volumes/replace/adapters/request_sources.ts";
+import { Restic } from "@/src/features/volumes/backups/repository/adapters/restic.ts";
 import type {
   ReplaceRequest,
   ReplaceStep,
-} from "../../src/features/volumes/replace/model/replacement.ts";
+} from "@/src/features/volumes/replace/model/replacement.ts";
 import { emptyRepository } from "./backup_node.ts";
 import { printTrees } from "./tree_print.ts";
 

@@ -1,10 +1,10 @@
-import { assert } from "../../src/base/assert.ts";
-import { SeededRandom } from "../../src/base/random.ts";
-import { orchestrate } from "../../src/core/orchestrator/orchestrate.ts";
-import { isLostRace } from "../../src/roles/manager/control_loop.ts";
-import { timeMs, timeText } from "../../src/model/meta.ts";
-import type { Service } from "../../src/model/services/service.ts";
-import type { Change } from "../../src/model/view.ts";
+import { assert } from "@/src/base/assert.ts";
+import { SeededRandom } from "@/src/base/random.ts";
+import { orchestrate } from "@/src/core/orchestrator/orchestrate.ts";
+import { isLostRace } from "@/src/roles/manager/control_loop.ts";
+import { timeMs, timeText } from "@/src/model/meta.ts";
+import type { Service } from "@/src/model/services/service.ts";
+import type { Change } from "@/src/model/view.ts";
 import { between, chance, pick } from "../sim/draw.ts";
 import { TestCluster } from "./test_cluster.ts";
 

@@ -1,5 +1,4 @@
-import { FakeAgent, refusal } from "../../cli/testing/fake_agent.ts";
-import type { SeenRequest } from "../../cli/testing/fake_agent.ts";
+import { FakeAgent, refusal, type SeenRequest } from "@/cli/testing/fake_agent.ts";
 
 /**
  * Simulates an empty cluster for a client that deploys a stack. Only the network `host` exists, but

@@ -1,6 +1,5 @@
-import { writeAll } from "../../src/base/duplex.ts";
-import { CONTAINER } from "./exchange_world.ts";
-import type { EngineRequest } from "./exchange_world.ts";
+import { writeAll } from "@/src/base/duplex.ts";
+import { CONTAINER, type EngineRequest } from "./exchange_world.ts";
 
 const EXEC = "e".repeat(64);
 

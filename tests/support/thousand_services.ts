@@ -1,6 +1,5 @@
-import { desiredState } from "../../src/core/network/desired.ts";
-import type { DesiredState } from "../../src/core/network/desired.ts";
-import type { EndpointAssignment, ServiceAssignment } from "../../src/model/calls/session.ts";
+import { type DesiredState, desiredState } from "@/src/core/network/desired.ts";
+import type { EndpointAssignment, ServiceAssignment } from "@/src/model/calls/session.ts";
 
 export const SERVICES = 1_000;
 export const TASKS = 10;

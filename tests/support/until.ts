@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { until as untilTrue } from "../../src/adapters/lab_hosts/process.ts";
-import { messageOf } from "../../src/base/errors.ts";
+import { until as untilTrue } from "@/src/adapters/lab_hosts/process.ts";
+import { messageOf } from "@/src/base/errors.ts";
 
 /** Default timeout. Long enough for a leader change or a container start on a busy machine. */
 const PATIENCE_MS = 60_000;

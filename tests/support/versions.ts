@@ -1,4 +1,4 @@
-import { buildInfo } from "../../src/wiring/build_info.ts";
+import { buildInfo } from "@/src/wiring/build_info.ts";
 
 /** The version of this checkout. */
 export const VERSION = buildInfo().version;

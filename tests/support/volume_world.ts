@@ -1,16 +1,16 @@
-import type { ControlContext } from "../../src/core/control/context.ts";
-import { perform } from "../../src/core/control/perform.ts";
-import { schedule } from "../../src/core/scheduler/scheduler.ts";
-import { MemoryStore } from "../../src/core/store/memory_store.ts";
-import { Transaction } from "../../src/core/store/transaction.ts";
-import { levelsOf } from "../../src/model/levels.ts";
-import { timeText } from "../../src/model/meta.ts";
-import type { Node } from "../../src/model/nodes/node.ts";
-import type { Task } from "../../src/model/tasks/task.ts";
-import { isFolder } from "../../src/model/data/task_data.ts";
-import type { Change } from "../../src/model/view.ts";
+import type { ControlContext } from "@/src/core/control/context.ts";
+import { perform } from "@/src/core/control/perform.ts";
+import { schedule } from "@/src/core/scheduler/scheduler.ts";
+import { MemoryStore } from "@/src/core/store/memory_store.ts";
+import { Transaction } from "@/src/core/store/transaction.ts";
+import { levelsOf } from "@/src/model/levels.ts";
+import { timeText } from "@/src/model/meta.ts";
+import type { Node } from "@/src/model/nodes/node.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
+import { isFolder } from "@/src/model/data/task_data.ts";
+import type { Change } from "@/src/model/view.ts";
 import { makeTask } from "./make_task.ts";
-import { FEATURES } from "../../src/wiring/features.ts";
+import { FEATURES } from "@/src/wiring/features.ts";
 
 export const NOW = Date.UTC(2026, 0, 1, 14, 2);
 export const META = { Version: { Index: 0 }, CreatedAt: timeText(NOW), UpdatedAt: timeText(NOW) };

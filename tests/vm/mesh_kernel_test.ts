@@ -4,33 +4,26 @@
  * requests come from the virtual machines' network. The test is fast, and covers both backends.
  */
 import assert from "node:assert/strict";
-import { deriveKey } from "../../src/adapters/network/esp_host.ts";
-import type { MeshKind } from "../../src/core/network/balancing/balancer.ts";
-import { desiredState } from "../../src/core/network/desired.ts";
-import type { DesiredState } from "../../src/core/network/desired.ts";
-import { desiredEsp, planEsp } from "../../src/core/network/esp.ts";
-import {
-  ipvsLine,
-  ipvsServices,
-  parseIpvs,
-  planIpvs,
-} from "../../src/core/network/balancing/ipvs.ts";
-import { nftBridgeRules } from "../../src/core/network/nftables/bridge.ts";
-import { nftScript } from "../../src/core/network/nftables/patch.ts";
-import { nftRuleset } from "../../src/core/network/nftables/ruleset.ts";
-import type { EndpointAssignment, NetworkAssignment } from "../../src/model/calls/session.ts";
+import { deriveKey } from "@/src/adapters/network/esp_host.ts";
+import type { MeshKind } from "@/src/core/network/balancing/balancer.ts";
+import { type DesiredState, desiredState } from "@/src/core/network/desired.ts";
+import { desiredEsp, planEsp } from "@/src/core/network/esp.ts";
+import { ipvsLine, ipvsServices, parseIpvs, planIpvs } from "@/src/core/network/balancing/ipvs.ts";
+import { nftBridgeRules } from "@/src/core/network/nftables/bridge.ts";
+import { nftScript } from "@/src/core/network/nftables/patch.ts";
+import { nftRuleset } from "@/src/core/network/nftables/ruleset.ts";
+import type { EndpointAssignment, NetworkAssignment } from "@/src/model/calls/session.ts";
 import { thousandServices } from "../support/thousand_services.ts";
 import { captureDuring } from "./support/cable_capture.ts";
 import { leanImage } from "./support/lean_image.ts";
 import type { VirtualMachine } from "./support/virtual_machine.ts";
-import { withVms } from "./support/vm_lab.ts";
-import type { VmLab } from "./support/vm_lab.ts";
+import { type VmLab, withVms } from "./support/vm_lab.ts";
 import { VM_PREFIX } from "./support/vm_network.ts";
-import { deletions, parseFlows } from "../../src/adapters/network/conntrack.ts";
-import { staleFlows } from "../../src/core/network/balancing/stale_flows.ts";
-import { nodePorts, planGuards } from "../../src/core/network/firewall/guard_plan.ts";
-import { ownerRules } from "../../src/core/network/firewall/port_guard.ts";
-import { EMPTY_PICTURE } from "../../src/core/network/picture.ts";
+import { deletions, parseFlows } from "@/src/adapters/network/conntrack.ts";
+import { staleFlows } from "@/src/core/network/balancing/stale_flows.ts";
+import { nodePorts, planGuards } from "@/src/core/network/firewall/guard_plan.ts";
+import { ownerRules } from "@/src/core/network/firewall/port_guard.ts";
+import { EMPTY_PICTURE } from "@/src/core/network/picture.ts";
 import { firewallSteps } from "./support/firewall_steps.ts";
 import { dependentSteps } from "./support/vm_cluster.ts";
 

@@ -1,11 +1,11 @@
 /** The dialog in which an administrator looks into a stack's backup, and gets files back. */
 import { useState } from "preact/hooks";
-import { SQLITE_ENDINGS } from "../../src/features/volumes/backups/files/model/backup_files.ts";
-import type {
-  BackupFile,
-  BackupListing,
-} from "../../src/features/volumes/backups/files/model/backup_files.ts";
-import type { StackBackup } from "../../src/features/volumes/backups/model/stack_backup.ts";
+import {
+  type BackupFile,
+  type BackupListing,
+  SQLITE_ENDINGS,
+} from "@/src/features/volumes/backups/files/model/backup_files.ts";
+import type { StackBackup } from "@/src/features/volumes/backups/model/stack_backup.ts";
 import { getJson, send } from "../api.ts";
 import { bytes, dateTime } from "../format.ts";
 import { useLoaded } from "../hooks.ts";

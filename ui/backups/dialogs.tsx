@@ -1,14 +1,14 @@
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
-import type { ListedVolume } from "../../src/features/volumes/inventory/model/volume_list.ts";
-import type { BackupPlan } from "../../src/model/data/volume_backup.ts";
+import type { ListedVolume } from "@/src/features/volumes/inventory/model/volume_list.ts";
+import type { BackupPlan } from "@/src/model/data/volume_backup.ts";
 import {
   growsForEver,
   keepText,
   NO_RULES_TEXT,
   PROPOSED_KEEP,
-} from "../../src/features/volumes/backups/schedules/model/keep_words.ts";
-import type { PlannedRestore } from "../../src/features/volumes/backups/model/snapshot.ts";
+} from "@/src/features/volumes/backups/schedules/model/keep_words.ts";
+import type { PlannedRestore } from "@/src/features/volumes/backups/model/snapshot.ts";
 import { getJson, send } from "../api.ts";
 import { dateTime } from "../format.ts";
 import { useLoaded, useStore } from "../hooks.ts";

@@ -1,7 +1,7 @@
 import { useState } from "preact/hooks";
-import type { PlannedRestore } from "../../src/features/volumes/backups/model/snapshot.ts";
-import type { Recovery } from "../../src/model/problem.ts";
-import type { Way } from "../../src/model/tasks/wait.ts";
+import type { PlannedRestore } from "@/src/features/volumes/backups/model/snapshot.ts";
+import type { Recovery } from "@/src/model/problem.ts";
+import type { Way } from "@/src/model/tasks/wait.ts";
 import { getJson, send } from "../api.ts";
 import { dateTime, inLocalTime } from "../format.ts";
 import { useLoaded } from "../hooks.ts";

@@ -2,12 +2,12 @@
 import type {
   BackupSchedule,
   StackDataStatus,
-} from "../../src/features/volumes/backups/model/stack_backup.ts";
-import { nameOfAside } from "../../src/features/volumes/inventory/model/volume_list.ts";
-import type {
-  AsideVolume,
-  ListedVolume,
-} from "../../src/features/volumes/inventory/model/volume_list.ts";
+} from "@/src/features/volumes/backups/model/stack_backup.ts";
+import {
+  type AsideVolume,
+  type ListedVolume,
+  nameOfAside,
+} from "@/src/features/volumes/inventory/model/volume_list.ts";
 import type { App } from "../apps.ts";
 
 export interface ClusterData {

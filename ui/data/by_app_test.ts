@@ -1,8 +1,7 @@
 import assert from "node:assert/strict";
-import type { ListedVolume } from "../../src/features/volumes/inventory/model/volume_list.ts";
+import type { ListedVolume } from "@/src/features/volumes/inventory/model/volume_list.ts";
 import type { App } from "../apps.ts";
-import { dataByApp, schedulesText } from "./by_app.ts";
-import type { ClusterData } from "./by_app.ts";
+import { type ClusterData, dataByApp, schedulesText } from "./by_app.ts";
 
 const volume = (Name: string, Node = "h1"): ListedVolume => (
   { Name, Node, NodeID: Node, Available: true, Tasks: [], Copies: [] }

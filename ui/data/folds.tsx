@@ -1,9 +1,9 @@
 /** An app's volumes, and each set of its set-aside data, as folded tables. */
-import { nameOfAside } from "../../src/features/volumes/inventory/model/volume_list.ts";
-import type {
-  AsideVolume,
-  ListedVolume,
-} from "../../src/features/volumes/inventory/model/volume_list.ts";
+import {
+  type AsideVolume,
+  type ListedVolume,
+  nameOfAside,
+} from "@/src/features/volumes/inventory/model/volume_list.ts";
 import { isOperator } from "../api.ts";
 import { backupsPage, DATA_PAGE } from "../backups/paths.ts";
 import { ago, bytes, counted, dateTime } from "../format.ts";

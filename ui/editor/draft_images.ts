@@ -1,5 +1,5 @@
-import type { StackVersion } from "../../src/features/stacks/deploy/model/request.ts";
-import type { StackProject } from "../../src/model/stacks/stack_project.ts";
+import type { StackVersion } from "@/src/features/stacks/deploy/model/request.ts";
+import type { StackProject } from "@/src/model/stacks/stack_project.ts";
 import { getJson } from "../api.ts";
 import { draftKeyOf, keepDraft, readDraft } from "../draft.ts";
 import { withEntries } from "./entries.ts";
@@ -14,7 +14,7 @@ export async function draftImages(
   { Version: after, Overrides = [] }: StackVersion,
   images: readonly (readonly [string, string])[],
 ): Promise<void> {
-  const { withImage } = await import("../../src/core/stack/write/with_image.ts");
+  const { withImage } = await import("@/src/core/stack/write/with_image.ts");
   const [key, path] = [draftKeyOf(stack, ""), `/api/fleet/stacks/${stack}/versions/${after}`];
   const draft = readDraft(sessionStorage, key, after) ??
     { text: (await getJson<{ File: string }>(path)).File, after };

@@ -1,6 +1,6 @@
 /** Changes to the lists of a stack's variables and files. */
-import { parseDotEnv } from "../../src/core/stack/variables/env_file.ts";
-import type { ProjectEntry, StackProject } from "../../src/model/stacks/stack_project.ts";
+import { parseDotEnv } from "@/src/core/stack/variables/env_file.ts";
+import type { ProjectEntry, StackProject } from "@/src/model/stacks/stack_project.ts";
 
 type Entries = readonly ProjectEntry[];
 

@@ -1,6 +1,9 @@
 import { useState } from "preact/hooks";
-import type { ProjectEntry, StackProject } from "../../src/model/stacks/stack_project.ts";
-import { MAX_PROJECT_KIB } from "../../src/model/stacks/stack_project.ts";
+import {
+  MAX_PROJECT_KIB,
+  type ProjectEntry,
+  type StackProject,
+} from "@/src/model/stacks/stack_project.ts";
 import { Dialog, Failure, forgetFile, unreadable, VERBATIM } from "../parts/basics.tsx";
 import { Check, Field } from "../parts/field.tsx";
 import { looksSecret, withDotEnv, withEntries } from "./entries.ts";

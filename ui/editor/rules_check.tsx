@@ -16,7 +16,7 @@ export function useRules(
   text: string | undefined,
   { isPreselected, onChange }: { isPreselected: boolean; onChange: (text: string) => void },
 ): ChosenRules {
-  const loaded = useLoaded("rules", () => import("../../src/core/stack/write/rules_line.ts"));
+  const loaded = useLoaded("rules", () => import("@/src/core/stack/write/rules_line.ts"));
   const rules = loaded.kind === "there" ? loaded.value : undefined;
   const [isWanted = isPreselected, setWanted] = useState<boolean>();
   const [file, isChecked] = useMemo((): [string | undefined, boolean] => {

@@ -1,5 +1,5 @@
 import { useState } from "preact/hooks";
-import type { ShownUser } from "../../src/features/accounts/model/user.ts";
+import type { ShownUser } from "@/src/features/accounts/model/user.ts";
 import { getJson, send } from "../api.ts";
 import { ago, dateTime } from "../format.ts";
 import { backTo, showPage, useLoaded } from "../hooks.ts";

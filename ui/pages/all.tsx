@@ -1,6 +1,5 @@
 import { Empty } from "../parts/basics.tsx";
-import { Lazy } from "../parts/lazy.tsx";
-import type { PageProps } from "../parts/lazy.tsx";
+import { Lazy, type PageProps } from "../parts/lazy.tsx";
 import { Account } from "./account.tsx";
 import { Domains } from "./domains.tsx";
 import { Audit, Events } from "./events.tsx";

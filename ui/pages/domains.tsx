@@ -1,9 +1,9 @@
-import type { ListedDomain } from "../../src/features/domains/model/listed_domain.ts";
+import type { ListedDomain } from "@/src/features/domains/model/listed_domain.ts";
 import { getJson, isOperator, mayDeploy, send } from "../api.ts";
 import { backTo, showPage, useLoaded } from "../hooks.ts";
 import { Dialog, Empty, Name, Table, WhenLoaded } from "../parts/basics.tsx";
 import { AddDomain } from "./add_domain.tsx";
-import { openTo } from "../../src/features/domains/model/open_to.ts";
+import { openTo } from "@/src/features/domains/model/open_to.ts";
 
 const PAGE = "#/domains";
 const LOOK_EVERY_MS = 5_000;

@@ -1,14 +1,13 @@
 import { useEffect, useState } from "preact/hooks";
-import { LineSplitter } from "../../src/base/lines.ts";
+import { LineSplitter } from "@/src/base/lines.ts";
 import { getJson } from "../api.ts";
 import { clockTime, dateTime } from "../format.ts";
 import { useLoaded, useParameter } from "../hooks.ts";
 import { sinceEvent } from "../log_resume.ts";
 import { CutNote, Dot, Empty, Failure, Skeleton, Table, WhenLoaded } from "../parts/basics.tsx";
 import { nodeLabel } from "../parts/task_table.tsx";
-import { getStream, keepReading } from "../streams.ts";
-import type { Following } from "../streams.ts";
-import type { ShownAudit } from "../../src/model/cluster/audit.ts";
+import { type Following, getStream, keepReading } from "../streams.ts";
+import type { ShownAudit } from "@/src/model/cluster/audit.ts";
 import { chunksOf } from "../chunks.ts";
 
 /** A message from the agent's /events. */

@@ -1,7 +1,7 @@
 import { useState } from "preact/hooks";
-import type { FileRow, ServiceRow } from "../../src/api/ui/rows.ts";
-import { SUPERSEDED_LABEL } from "../../src/model/files/file_versions.ts";
-import { isKeptConfig, PROJECT_SECRET_LABEL } from "../../src/model/stacks/stack_version.ts";
+import type { FileRow, ServiceRow } from "@/src/api/ui/rows.ts";
+import { SUPERSEDED_LABEL } from "@/src/model/files/file_versions.ts";
+import { isKeptConfig, PROJECT_SECRET_LABEL } from "@/src/model/stacks/stack_version.ts";
 import { getJson, isOperator, mayDeploy, send } from "../api.ts";
 import { ago } from "../format.ts";
 import { backTo, showPage, useLoaded, useStore } from "../hooks.ts";
@@ -19,7 +19,7 @@ import {
 } from "../parts/basics.tsx";
 import { ServiceLinks } from "../parts/service_links.tsx";
 import type { Store } from "../store.ts";
-import { PACKED_LABEL } from "../../src/model/project_files/packed_files.ts";
+import { PACKED_LABEL } from "@/src/model/project_files/packed_files.ts";
 import { Field } from "../parts/field.tsx";
 
 const PAGE = "#/files";

@@ -1,4 +1,4 @@
-import type { HistoryEntry } from "../../src/features/history/model/happening.ts";
+import type { HistoryEntry } from "@/src/features/history/model/happening.ts";
 import { getJson } from "../api.ts";
 import { dateTime, inLocalTime } from "../format.ts";
 import { useLoaded, useParameter, useStore } from "../hooks.ts";

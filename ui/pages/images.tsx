@@ -1,5 +1,5 @@
 import { useState } from "preact/hooks";
-import type { ListedImage } from "../../src/features/images/model/image.ts";
+import type { ListedImage } from "@/src/features/images/model/image.ts";
 import { getJson, isOperator, send } from "../api.ts";
 import { ago, bytes } from "../format.ts";
 import { backTo, showPage, useLoaded } from "../hooks.ts";

@@ -1,5 +1,5 @@
 import { useState } from "preact/hooks";
-import { CODE_NEEDED } from "../../src/features/accounts/model/totp.ts";
+import { CODE_NEEDED } from "@/src/features/accounts/model/totp.ts";
 import { getJson, logIn, toProvider } from "../api.ts";
 import { useLoaded } from "../hooks.ts";
 import { Failure, VERBATIM } from "../parts/basics.tsx";

@@ -1,16 +1,14 @@
 import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
-import type { TaskRow } from "../../src/api/ui/rows.ts";
+import type { TaskRow } from "@/src/api/ui/rows.ts";
 import { plain, preciseTime, shortId, taskLabel } from "../format.ts";
 import { useParameter, useStore } from "../hooks.ts";
-import { readLogLines } from "../log_frames.ts";
-import type { LogLine } from "../log_frames.ts";
+import { type LogLine, readLogLines } from "../log_frames.ts";
 import { mergeLogs } from "../log_merge.ts";
 import { isNew, resumeSince } from "../log_resume.ts";
 import { CutNote, Empty, Failure, Table } from "../parts/basics.tsx";
 import { nodeLabel } from "../parts/task_table.tsx";
 import { secondsOf, TimeRange } from "../parts/time_range.tsx";
-import { getStream, keepReading } from "../streams.ts";
-import type { Following } from "../streams.ts";
+import { type Following, getStream, keepReading } from "../streams.ts";
 
 /** Maximum number of lines that the page keeps. */
 const MAX_LINES = 5_000;

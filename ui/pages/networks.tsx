@@ -1,5 +1,5 @@
 import { useState } from "preact/hooks";
-import type { NetworkRow, ServiceRow } from "../../src/api/ui/rows.ts";
+import type { NetworkRow, ServiceRow } from "@/src/api/ui/rows.ts";
 import { isOperator, send } from "../api.ts";
 import { backTo, showPage, useStore } from "../hooks.ts";
 import { Bar, Dialog, Empty, Name, Table } from "../parts/basics.tsx";

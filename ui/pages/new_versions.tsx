@@ -3,16 +3,13 @@ import { useState } from "preact/hooks";
 import {
   changeText,
   MAJOR_ADVICE,
+  type ServiceUpdates,
+  type Update,
   updateText,
-} from "../../src/features/updates/newer_images/model/outdated.ts";
-import type {
-  ServiceUpdates,
-  Update,
-} from "../../src/features/updates/newer_images/model/outdated.ts";
+} from "@/src/features/updates/newer_images/model/outdated.ts";
 import { draftImages } from "../editor/draft_images.ts";
 import { Dialog } from "../parts/basics.tsx";
-import { currentFile } from "../stack_rows.ts";
-import type { StackRow } from "../stack_rows.ts";
+import { currentFile, type StackRow } from "../stack_rows.ts";
 
 interface Props {
   readonly stack: StackRow;

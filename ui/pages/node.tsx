@@ -2,7 +2,7 @@ import { getJson, isLimited, isOperator } from "../api.ts";
 import { ago, bytes, counted, cpus } from "../format.ts";
 import type { Loaded } from "../loading.ts";
 import { backTo, showPage, useLoaded, useStore } from "../hooks.ts";
-import type { NodeRow } from "../../src/api/ui/rows.ts";
+import type { NodeRow } from "@/src/api/ui/rows.ts";
 import { Bar, Dot, Empty, Facts, Labels, Title } from "../parts/basics.tsx";
 import { DayCharts } from "../parts/day_charts.tsx";
 import { TaskTable } from "../parts/task_table.tsx";
@@ -10,8 +10,7 @@ import { Problems } from "../parts/attention.tsx";
 import { useProblems } from "../problems.ts";
 import { nodeState } from "../states.ts";
 import { reserved } from "../task_counts.ts";
-import { NODE_ACTIONS, NodeChange } from "./node_changes.tsx";
-import type { NodeAction } from "./node_changes.tsx";
+import { NODE_ACTIONS, type NodeAction, NodeChange } from "./node_changes.tsx";
 import { daysLeft } from "./nodes.tsx";
 
 /** A node's own health report. */

@@ -1,6 +1,6 @@
 import { useEffect, useState } from "preact/hooks";
-import type { NodeRow } from "../../src/api/ui/rows.ts";
-import { shellWord } from "../../src/base/shell_words.ts";
+import type { NodeRow } from "@/src/api/ui/rows.ts";
+import { shellWord } from "@/src/base/shell_words.ts";
 import { getJson, send } from "../api.ts";
 import { labelsOf, linesOfLabels, mergedLabels } from "../label_lines.ts";
 import { Command, Dialog, Warnings } from "../parts/basics.tsx";

@@ -6,7 +6,7 @@ import { USAGE_HEAD, useStats } from "../parts/usage.tsx";
 import { nodeState } from "../states.ts";
 import { reserved } from "../task_counts.ts";
 import { AddNode } from "./node_changes.tsx";
-import type { NodeRow } from "../../src/api/ui/rows.ts";
+import type { NodeRow } from "@/src/api/ui/rows.ts";
 
 export function daysLeft(node: NodeRow): number | undefined {
   if (node.certificate === 0) return undefined;

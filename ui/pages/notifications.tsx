@@ -1,7 +1,12 @@
 import { useState } from "preact/hooks";
-import type { ListedChannel } from "../../src/features/notifications/model/channel.ts";
-import { CHANNEL_KINDS, FORMS, SETTINGS } from "../../src/features/notifications/model/kinds.ts";
-import type { ChannelKind, Setting } from "../../src/features/notifications/model/kinds.ts";
+import type { ListedChannel } from "@/src/features/notifications/model/channel.ts";
+import {
+  CHANNEL_KINDS,
+  type ChannelKind,
+  FORMS,
+  type Setting,
+  SETTINGS,
+} from "@/src/features/notifications/model/kinds.ts";
 import { getJson, isOperator, send } from "../api.ts";
 import { ago } from "../format.ts";
 import { backTo, showPage, useLoaded, useNow, useStore } from "../hooks.ts";

@@ -1,8 +1,6 @@
-import { Bell, Boxes, Database, GitBranch, Layers, Plus, Server } from "lucide";
-import type { IconNode } from "lucide";
+import { Bell, Boxes, Database, GitBranch, type IconNode, Layers, Plus, Server } from "lucide";
 import { isOperator, mayDeploy, mayMaintain } from "../api.ts";
-import { byUrgency, whereabouts } from "../apps.ts";
-import type { App } from "../apps.ts";
+import { type App, byUrgency, whereabouts } from "../apps.ts";
 import { counted } from "../format.ts";
 import { jobsOf, useJobs } from "../jobs.ts";
 import { Addresses, AppActions, appFacts, JobLines, useApps } from "../parts/app_facts.tsx";
@@ -10,8 +8,7 @@ import { NeedsAttention } from "../parts/attention.tsx";
 import { Badge, Dot, Empty, Facts } from "../parts/basics.tsx";
 import { Icon } from "../parts/icon.tsx";
 import { useProblems } from "../problems.ts";
-import { nodeState, serviceState, state, summaryOf } from "../states.ts";
-import type { State, Tone } from "../states.ts";
+import { nodeState, serviceState, type State, state, summaryOf, type Tone } from "../states.ts";
 import { store } from "../store.ts";
 import { ComposeProjectsLink } from "../parts/compose_projects.tsx";
 

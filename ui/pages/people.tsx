@@ -1,7 +1,6 @@
 import { useState } from "preact/hooks";
-import { ROLES } from "../../src/model/access/roles.ts";
-import type { Role } from "../../src/model/access/roles.ts";
-import type { ShownUser } from "../../src/features/accounts/model/user.ts";
+import { type Role, ROLES } from "@/src/model/access/roles.ts";
+import type { ShownUser } from "@/src/features/accounts/model/user.ts";
 import { getJson, send } from "../api.ts";
 import { changedRights } from "../changed_rights.ts";
 import { backTo, showPage, useLoaded } from "../hooks.ts";

@@ -1,4 +1,4 @@
-import type { RegistryLogin } from "../../src/model/images/registry_login.ts";
+import type { RegistryLogin } from "@/src/model/images/registry_login.ts";
 import { getJson, send } from "../api.ts";
 import { backTo, showPage, useLoaded } from "../hooks.ts";
 import { Dialog, Table, WhenLoaded } from "../parts/basics.tsx";

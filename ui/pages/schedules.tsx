@@ -1,14 +1,13 @@
-import type { BackupSchedule } from "../../src/features/volumes/backups/model/stack_backup.ts";
-import { CRONJOB, isCronjob } from "../../src/model/services/schedule_labels.ts";
-import type { ScheduledRun } from "../../src/model/services/service.ts";
-import type { ServiceSpec } from "../../src/model/services/service_spec.ts";
-import { isStopped } from "../../src/model/services/stopped.ts";
+import type { BackupSchedule } from "@/src/features/volumes/backups/model/stack_backup.ts";
+import { CRONJOB, isCronjob } from "@/src/model/services/schedule_labels.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { isStopped } from "@/src/model/services/stopped.ts";
 import { getJson, mayMaintain } from "../api.ts";
 import { changeService } from "../change_service.ts";
 import { dateTime, span } from "../format.ts";
 import { backTo, showPage, useLoaded, useNow, useStore } from "../hooks.ts";
 import { Dialog, Empty, Name, Table, Warnings, WhenLoaded } from "../parts/basics.tsx";
-import { forced } from "../../src/model/services/service.ts";
+import { forced, type ScheduledRun } from "@/src/model/services/service.ts";
 
 const PAGE = "#/schedules";
 const LOOK_EVERY_MS = 3_000;

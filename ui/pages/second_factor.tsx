@@ -1,6 +1,6 @@
 import { useState } from "preact/hooks";
-import { randomDigits, SECRET_DIGITS } from "../../src/features/accounts/model/totp.ts";
-import type { ShownUser } from "../../src/features/accounts/model/user.ts";
+import { randomDigits, SECRET_DIGITS } from "@/src/features/accounts/model/totp.ts";
+import type { ShownUser } from "@/src/features/accounts/model/user.ts";
 import { send } from "../api.ts";
 import { showPage } from "../hooks.ts";
 import { Command, Dialog, VERBATIM } from "../parts/basics.tsx";

@@ -18,11 +18,15 @@ import { jobsOf, useJobs } from "../jobs.ts";
 import { isAbout, serviceState } from "../states.ts";
 import { RecentHistory } from "./history.tsx";
 import { LastLines } from "./logs.tsx";
-import { SERVICE_ACTIONS, ServiceChange } from "./service_changes.tsx";
-import type { FullService, ServiceAction } from "./service_changes.tsx";
+import {
+  type FullService,
+  SERVICE_ACTIONS,
+  type ServiceAction,
+  ServiceChange,
+} from "./service_changes.tsx";
 import { Running, UpdateWord } from "./services.tsx";
-import type { ServiceRow } from "../../src/api/ui/rows.ts";
-import type { ServiceSpec } from "../../src/model/services/service_spec.ts";
+import type { ServiceRow } from "@/src/api/ui/rows.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { whySpared } from "../stack_upkeep.ts";
 
 /**

@@ -1,9 +1,9 @@
 import { useState } from "preact/hooks";
 import { useUpdates } from "../parts/updates.tsx";
-import { MAJOR_ADVICE } from "../../src/features/updates/newer_images/model/outdated.ts";
-import type { ServiceRow } from "../../src/api/ui/rows.ts";
-import type { ServiceSpec } from "../../src/model/services/service_spec.ts";
-import { resumedSpec } from "../../src/model/services/stopped.ts";
+import { MAJOR_ADVICE } from "@/src/features/updates/newer_images/model/outdated.ts";
+import type { ServiceRow } from "@/src/api/ui/rows.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { resumedSpec } from "@/src/model/services/stopped.ts";
 import { mayDeploy, send } from "../api.ts";
 import { draftImages } from "../editor/draft_images.ts";
 import { useApps } from "../parts/app_facts.tsx";
@@ -13,13 +13,12 @@ import { mergedLines } from "../merged_lines.ts";
 import { Dialog, VERBATIM, Warnings } from "../parts/basics.tsx";
 import { SpecDifference } from "../parts/spec_difference.tsx";
 import { useValuesShown } from "../parts/variables.tsx";
-import { withoutValue } from "../../src/model/access/hidden_values.ts";
-import { fieldsOf, withFields } from "../spec_fields.ts";
-import type { SpecFields } from "../spec_fields.ts";
-import { restartsInPlace } from "../../src/model/containers/kept_containers.ts";
+import { withoutValue } from "@/src/model/access/hidden_values.ts";
+import { fieldsOf, type SpecFields, withFields } from "../spec_fields.ts";
+import { restartsInPlace } from "@/src/model/containers/kept_containers.ts";
 import { operate } from "../operate.ts";
 import type { Upkeep } from "../stack_upkeep.ts";
-import { forced } from "../../src/model/services/service.ts";
+import { forced } from "@/src/model/services/service.ts";
 
 /** A service as returned by Docker's API. */
 export interface FullService {

@@ -1,4 +1,4 @@
-import type { ServiceRow } from "../../src/api/ui/rows.ts";
+import type { ServiceRow } from "@/src/api/ui/rows.ts";
 import { mayDeploy } from "../api.ts";
 import { useStore } from "../hooks.ts";
 import { Badge, Bar, Dot, Empty, Name, Table } from "../parts/basics.tsx";

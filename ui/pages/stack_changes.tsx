@@ -3,8 +3,7 @@ import { send } from "../api.ts";
 import { backTo } from "../hooks.ts";
 import { Dialog, Warnings } from "../parts/basics.tsx";
 import type { StackRow } from "../stack_rows.ts";
-import { haveAllFinished, UPKEEP, whySpared } from "../stack_upkeep.ts";
-import type { Upkeep } from "../stack_upkeep.ts";
+import { haveAllFinished, UPKEEP, type Upkeep, whySpared } from "../stack_upkeep.ts";
 import { store } from "../store.ts";
 import { operate } from "../operate.ts";
 

@@ -3,10 +3,13 @@ import { getJson, send } from "../api.ts";
 import { draftKeyOf, dropDraft, keepDraft, readDraft } from "../draft.ts";
 import { Failure, forgetFile, Skeleton, unreadable } from "../parts/basics.tsx";
 import { currentFile, runsUnderCompose, useStacks } from "../stack_rows.ts";
-import type { StackProject } from "../../src/model/stacks/stack_project.ts";
-import { originText } from "../../src/features/stacks/images/model/image_behind.ts";
-import { lostSentence, startWithout } from "../../src/features/stacks/data/model/lost_data.ts";
-import type { LostData } from "../../src/features/stacks/data/model/lost_data.ts";
+import type { StackProject } from "@/src/model/stacks/stack_project.ts";
+import { originText } from "@/src/features/stacks/images/model/image_behind.ts";
+import {
+  type LostData,
+  lostSentence,
+  startWithout,
+} from "@/src/features/stacks/data/model/lost_data.ts";
 import type { Mirror } from "../editor/code_mirror.ts";
 import { mapProject } from "../editor/entries.ts";
 import { lineFault } from "../editor/line_fault.ts";

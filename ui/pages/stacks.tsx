@@ -1,13 +1,12 @@
 import { SquareTerminal } from "lucide";
-import type { ServiceRow } from "../../src/api/ui/rows.ts";
+import type { ServiceRow } from "@/src/api/ui/rows.ts";
 import { mayDeploy, mayMaintain, send } from "../api.ts";
 import { byUrgency, whereabouts } from "../apps.ts";
 import { ago, dateTime } from "../format.ts";
 import { backTo, showPage } from "../hooks.ts";
 import { Badge, Dialog, Empty, Facts, Name, Table, Title } from "../parts/basics.tsx";
-import { authorText } from "../../src/features/stacks/versions/model/author_text.ts";
-import { currentFile } from "../stack_rows.ts";
-import type { StackRow } from "../stack_rows.ts";
+import { authorText } from "@/src/features/stacks/versions/model/author_text.ts";
+import { currentFile, type StackRow } from "../stack_rows.ts";
 import { Repos } from "../repos/repos.tsx";
 import { Addresses, AppActions, appFacts, useApps } from "../parts/app_facts.tsx";
 import { Problems } from "../parts/attention.tsx";

@@ -1,5 +1,5 @@
 import { useLayoutEffect, useMemo } from "preact/hooks";
-import type { NodeRow, TaskRow } from "../../src/api/ui/rows.ts";
+import type { NodeRow, TaskRow } from "@/src/api/ui/rows.ts";
 import { useParameter, useStore } from "../hooks.ts";
 import { Empty } from "../parts/basics.tsx";
 import { drawSome } from "../parts/later.ts";

@@ -1,4 +1,4 @@
-import { nameOfAside } from "../../src/features/volumes/inventory/model/volume_list.ts";
+import { nameOfAside } from "@/src/features/volumes/inventory/model/volume_list.ts";
 import { getJson, isOperator } from "../api.ts";
 import { listApps } from "../apps.ts";
 import { AllBackups, Backups } from "../backups/backups.tsx";
@@ -7,8 +7,7 @@ import { backupsPage, DATA_PAGE } from "../backups/paths.ts";
 import { Recover } from "../backups/recover.tsx";
 import { BackupPlace } from "../backups/repository.tsx";
 import { AppDataCard } from "../data/app_data.tsx";
-import { dataByApp, schedulesText } from "../data/by_app.ts";
-import type { ClusterData } from "../data/by_app.ts";
+import { type ClusterData, dataByApp, schedulesText } from "../data/by_app.ts";
 import { Folds } from "../data/folds.tsx";
 import { Copies, Move, Remove } from "../data/volume_changes.tsx";
 import { backTo, showPage, useLoaded } from "../hooks.ts";

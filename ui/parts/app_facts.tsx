@@ -9,11 +9,12 @@ import {
   ScrollText,
   Truck,
 } from "lucide";
-import type { ServiceRow } from "../../src/api/ui/rows.ts";
-import { findingText } from "../../src/features/stacks/verdict/model/finding.ts";
-import type { ListedVolume } from "../../src/features/volumes/inventory/model/volume_list.ts";
+import type { ServiceRow } from "@/src/api/ui/rows.ts";
+import { findingText } from "@/src/features/stacks/verdict/model/finding.ts";
+import type { ListedVolume } from "@/src/features/volumes/inventory/model/volume_list.ts";
 import { getJson, isOperator, mayDeploy, mayMaintain } from "../api.ts";
 import {
+  type App,
   appAddresses,
   appBackupState,
   findingsState,
@@ -21,15 +22,13 @@ import {
   listApps,
   withoutScheme,
 } from "../apps.ts";
-import type { App } from "../apps.ts";
 import { useFloating } from "../floating.ts";
 import { ago } from "../format.ts";
 import { useLoaded } from "../hooks.ts";
 import { isStuck, jobText, useJobs } from "../jobs.ts";
 import { useProblemList } from "../problems.ts";
 import { currentFile, useStacks } from "../stack_rows.ts";
-import { haveAllFinished, UPKEEP, whySpared } from "../stack_upkeep.ts";
-import type { Upkeep } from "../stack_upkeep.ts";
+import { haveAllFinished, UPKEEP, type Upkeep, whySpared } from "../stack_upkeep.ts";
 import { store } from "../store.ts";
 import { survivalFacts, useStatuses } from "./app_status.tsx";
 import { Dot } from "./basics.tsx";

@@ -1,20 +1,13 @@
 import { ChevronDown, ChevronUp, TriangleAlert } from "lucide";
-import type { Role } from "../../src/model/access/roles.ts";
+import type { Role } from "@/src/model/access/roles.ts";
 import { get, isOperator, mayDeploy, mayMaintain } from "../api.ts";
-import { needsAttention } from "../attention.ts";
-import type { Cause } from "../attention.ts";
+import { type Cause, needsAttention } from "../attention.ts";
 import { inLocalTime, plain } from "../format.ts";
 import { useLoaded } from "../hooks.ts";
 import { readLogLines } from "../log_frames.ts";
-import {
-  hasOutage,
-  headlineOf,
-  isNamed,
-  stepBeyondList,
-  stepText,
-} from "../../src/model/app_words.ts";
-import type { AppVerdict } from "../../src/model/app_verdict.ts";
-import type { Problem, Recovery } from "../../src/model/problem.ts";
+import { hasOutage, headlineOf, isNamed, stepBeyondList, stepText } from "@/src/model/app_words.ts";
+import type { AppVerdict } from "@/src/model/app_verdict.ts";
+import type { Problem, Recovery } from "@/src/model/problem.ts";
 import { KnownProblems, useProblemList, useRecoveries } from "../problems.ts";
 import { givesUp, recoveryLabel, recoveryLoss, recoveryPage } from "../recovery_words.ts";
 import { KeptStacks, stackRollback } from "../stack_rows.ts";
@@ -23,7 +16,7 @@ import { Icon } from "./icon.tsx";
 import { useContext, useEffect, useState } from "preact/hooks";
 import type { ComponentChildren } from "preact";
 import { LogLines } from "./log_lines.tsx";
-import { cutAfterWord } from "../../src/model/containers/output_lines.ts";
+import { cutAfterWord } from "@/src/model/containers/output_lines.ts";
 
 /** Maximum number of problems shown at once. */
 const MAX_PROBLEMS = 12;

@@ -1,5 +1,11 @@
-import { linePath, timeLabel, timeMarks, topOf, valueMarks } from "../chart_lines.ts";
-import type { Counting } from "../chart_lines.ts";
+import {
+  type Counting,
+  linePath,
+  timeLabel,
+  timeMarks,
+  topOf,
+  valueMarks,
+} from "../chart_lines.ts";
 
 interface ChartProps {
   /** Seconds since 1970, ascending. */

@@ -1,6 +1,5 @@
-import { DAY_STEP_MS } from "../../src/model/metrics/day_steps.ts";
-import type { DayFigures } from "../../src/model/metrics/day_figures.ts";
-import type { DayKind } from "../../src/model/metrics/day_steps.ts";
+import { DAY_STEP_MS, type DayKind } from "@/src/model/metrics/day_steps.ts";
+import type { DayFigures } from "@/src/model/metrics/day_figures.ts";
 import { getJson } from "../api.ts";
 import { bytes, cpus } from "../format.ts";
 import { useLoaded, useNow } from "../hooks.ts";

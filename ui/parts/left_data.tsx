@@ -4,9 +4,9 @@ import {
   drainMoveText,
   isOfScaledAwayReplicas,
   nextToMove,
-} from "../../src/features/volumes/inventory/model/left_behind.ts";
-import type { Parting } from "../../src/features/volumes/inventory/model/left_behind.ts";
-import type { ListedVolume } from "../../src/features/volumes/inventory/model/volume_list.ts";
+  type Parting,
+} from "@/src/features/volumes/inventory/model/left_behind.ts";
+import type { ListedVolume } from "@/src/features/volumes/inventory/model/volume_list.ts";
 import { getJson, send } from "../api.ts";
 import { useLoaded } from "../hooks.ts";
 import { Warnings } from "./basics.tsx";

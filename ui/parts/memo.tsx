@@ -1,5 +1,4 @@
-import { Component } from "preact";
-import type { ComponentChildren } from "preact";
+import { Component, type ComponentChildren } from "preact";
 
 /**
  * Creates a component that is drawn again only when one of its properties has changed. `draw` must

@@ -1,6 +1,7 @@
 import {
   Database,
   History,
+  type IconNode,
   Layers,
   LayoutDashboard,
   ScrollText,
@@ -8,7 +9,6 @@ import {
   Settings,
   SunMoon,
 } from "lucide";
-import type { IconNode } from "lucide";
 import { useEffect, useState } from "preact/hooks";
 import { isOperator } from "../api.ts";
 import { Icon } from "./icon.tsx";

@@ -1,5 +1,5 @@
 import { Component, createRef } from "preact";
-import type { NodeRow, TaskRow } from "../../src/api/ui/rows.ts";
+import type { NodeRow, TaskRow } from "@/src/api/ui/rows.ts";
 import { inLocalTime, taskLabel } from "../format.ts";
 import { nodeState, taskState } from "../states.ts";
 import { Dot, Name } from "./basics.tsx";

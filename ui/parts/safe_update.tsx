@@ -1,18 +1,18 @@
 /** A stack's safe updates on its page: what is new, what happens now, and the last result. */
 import { useState } from "preact/hooks";
-import type { ServiceUpdates } from "../../src/features/updates/newer_images/model/outdated.ts";
-import { findingsText, withResult } from "../../src/features/stacks/verdict/model/finding.ts";
-import { DEFAULT_MIN_AGE_MS } from "../../src/features/updates/safe_update/model/update.ts";
+import type { ServiceUpdates } from "@/src/features/updates/newer_images/model/outdated.ts";
+import { findingsText, withResult } from "@/src/features/stacks/verdict/model/finding.ts";
+import {
+  DEFAULT_MIN_AGE_MS,
+  type UpdateAnswer,
+  type UpdateStatus,
+} from "@/src/features/updates/safe_update/model/update.ts";
 import {
   logLines,
   newFilesText,
   resultText,
   stepText,
-} from "../../src/features/updates/safe_update/model/update_texts.ts";
-import type {
-  UpdateAnswer,
-  UpdateStatus,
-} from "../../src/features/updates/safe_update/model/update.ts";
+} from "@/src/features/updates/safe_update/model/update_texts.ts";
 import { getJson, mayDeploy, send } from "../api.ts";
 import { useOverwrite } from "../backups/overwrite.tsx";
 import { ago, dateTime } from "../format.ts";

@@ -1,4 +1,4 @@
-import type { ServiceRow } from "../../src/api/ui/rows.ts";
+import type { ServiceRow } from "@/src/api/ui/rows.ts";
 
 export function ServiceLinks({ services }: { services: readonly ServiceRow[] }) {
   return (

@@ -1,4 +1,4 @@
-import { HIDDEN } from "../../src/model/access/hidden_values.ts";
+import { HIDDEN } from "@/src/model/access/hidden_values.ts";
 import { useValuesShown } from "./variables.tsx";
 
 /** Maximum number of differences shown; a completely new spec would have too many. */

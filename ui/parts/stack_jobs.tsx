@@ -1,7 +1,10 @@
 /** What runs on a stack and its volumes, and the one dialog that cancels it. */
-import { needsAdministrator } from "../../src/features/jobs/model/listed_job.ts";
-import type { CancelOutcome, ListedJob } from "../../src/features/jobs/model/listed_job.ts";
-import { jobTitle } from "../../src/model/job.ts";
+import {
+  type CancelOutcome,
+  type ListedJob,
+  needsAdministrator,
+} from "@/src/features/jobs/model/listed_job.ts";
+import { jobTitle } from "@/src/model/job.ts";
 import { isOperator, mayDeploy, send } from "../api.ts";
 import { backTo } from "../hooks.ts";
 import { isStuck, jobsOf, useJobs } from "../jobs.ts";

@@ -1,11 +1,11 @@
 /** The card with an app's standby: its switch, its progress, and what prevents it. */
-import type { PreparingStandby, StandbyState } from "../../src/model/stacks/standby_state.ts";
+import type { PreparingStandby, StandbyState } from "@/src/model/stacks/standby_state.ts";
 import {
   failoverText,
   obstacleWords,
   preparingText,
   readyText,
-} from "../../src/model/stacks/standby_words.ts";
+} from "@/src/model/stacks/standby_words.ts";
 import { getJson, isOperator, send } from "../api.ts";
 import { ago } from "../format.ts";
 import { backTo, showPage, useLoaded } from "../hooks.ts";

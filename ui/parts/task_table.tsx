@@ -1,4 +1,4 @@
-import type { TaskRow } from "../../src/api/ui/rows.ts";
+import type { TaskRow } from "@/src/api/ui/rows.ts";
 import { ago, inLocalTime, shortId, taskLabel } from "../format.ts";
 import { useNow } from "../hooks.ts";
 import { taskState } from "../states.ts";

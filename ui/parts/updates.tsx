@@ -1,11 +1,11 @@
 /** The newer images and versions that the daily check has found. */
-import type { ServiceRow } from "../../src/api/ui/rows.ts";
+import type { ServiceRow } from "@/src/api/ui/rows.ts";
 import {
   changeText,
   MAJOR_ADVICE,
+  type ServiceUpdates,
   updateText,
-} from "../../src/features/updates/newer_images/model/outdated.ts";
-import type { ServiceUpdates } from "../../src/features/updates/newer_images/model/outdated.ts";
+} from "@/src/features/updates/newer_images/model/outdated.ts";
 import { getJson, mayDeploy } from "../api.ts";
 import { showPage, useLoaded, useStore } from "../hooks.ts";
 import { useStacks } from "../stack_rows.ts";

@@ -1,6 +1,11 @@
-import { amountText, dataOf, sizeOfData, usedBy } from "../../src/features/history/model/stats.ts";
-import type { Stats } from "../../src/features/history/model/stats.ts";
-import type { ListedVolume } from "../../src/features/volumes/inventory/model/volume_list.ts";
+import {
+  amountText,
+  dataOf,
+  sizeOfData,
+  type Stats,
+  usedBy,
+} from "@/src/features/history/model/stats.ts";
+import type { ListedVolume } from "@/src/features/volumes/inventory/model/volume_list.ts";
 import { getJson } from "../api.ts";
 import { bytes, cpus } from "../format.ts";
 import { useLoaded } from "../hooks.ts";

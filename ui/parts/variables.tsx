@@ -1,5 +1,5 @@
 import { useState } from "preact/hooks";
-import { withoutValue } from "../../src/model/access/hidden_values.ts";
+import { withoutValue } from "@/src/model/access/hidden_values.ts";
 
 /** Values of environment variables are often passwords, so they stay hidden until a click. */
 export function useValuesShown() {

@@ -1,10 +1,10 @@
 import { useRef } from "preact/hooks";
 import {
+  type ListedRepo,
   shortCommit,
   stackState,
   waitingStacks,
-} from "../../src/features/repos/model/repo_state.ts";
-import type { ListedRepo } from "../../src/features/repos/model/repo_state.ts";
+} from "@/src/features/repos/model/repo_state.ts";
 import { getJson, isOperator, send } from "../api.ts";
 import { backTo, showPage, useLoaded, useStore } from "../hooks.ts";
 import { Dialog, Name, Table } from "../parts/basics.tsx";

@@ -1,12 +1,12 @@
-import { messageOf } from "../../../src/base/errors.ts";
-import { runPool } from "../../../src/base/worker_pool.ts";
-import { callMachine } from "../../../src/client/call_machine.ts";
-import { MACHINE_CALLS } from "../../../src/model/calls/kernel_calls.ts";
-import type { TunnelSettings, TunnelState } from "../../../src/model/networks/tunnel.ts";
-import type { ApiNode } from "../../../src/client/api_types.ts";
-import type { ApiClient } from "../../../src/client/client.ts";
+import { messageOf } from "@/src/base/errors.ts";
+import { runPool } from "@/src/base/worker_pool.ts";
+import { callMachine } from "@/src/client/call_machine.ts";
+import { MACHINE_CALLS } from "@/src/model/calls/kernel_calls.ts";
+import type { TunnelSettings, TunnelState } from "@/src/model/networks/tunnel.ts";
+import type { ApiNode } from "@/src/client/api_types.ts";
+import type { ApiClient } from "@/src/client/client.ts";
 import { naturalCompare } from "../../render/natural_sort.ts";
-import { hostname } from "../../../src/client/nodes.ts";
+import { hostname } from "@/src/client/nodes.ts";
 
 const AT_ONCE = 8;
 

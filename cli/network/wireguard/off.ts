@@ -1,10 +1,10 @@
-import { FleetError } from "../../../src/base/errors.ts";
-import type { ApiNode } from "../../../src/client/api_types.ts";
-import { callMachine } from "../../../src/client/call_machine.ts";
-import type { ApiClient } from "../../../src/client/client.ts";
-import { MACHINE_CALLS } from "../../../src/model/calls/kernel_calls.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { ApiNode } from "@/src/client/api_types.ts";
+import { callMachine } from "@/src/client/call_machine.ts";
+import type { ApiClient } from "@/src/client/client.ts";
+import { MACHINE_CALLS } from "@/src/model/calls/kernel_calls.ts";
 import { confirm } from "../../confirm.ts";
-import { hostname } from "../../../src/client/nodes.ts";
+import { hostname } from "@/src/client/nodes.ts";
 import { defineVerb } from "../../verb.ts";
 import { tunnelSettings } from "./ends.ts";
 

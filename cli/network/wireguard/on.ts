@@ -1,4 +1,4 @@
-import { TUNNEL_DEFAULTS } from "../../../src/model/networks/tunnel.ts";
+import { TUNNEL_DEFAULTS } from "@/src/model/networks/tunnel.ts";
 import { parseUint } from "../../spec/values.ts";
 import { defineVerb } from "../../verb.ts";
 import { turnWireguardOn } from "./turn_on.ts";

@@ -1,5 +1,4 @@
-import { renderList } from "../../render/list.ts";
-import type { ListShape } from "../../render/list.ts";
+import { type ListShape, renderList } from "../../render/list.ts";
 import { defineVerb } from "../../verb.ts";
 import { tunnelEnds, tunnelSettings } from "./ends.ts";
 import { show } from "../../show.ts";

@@ -1,7 +1,6 @@
-import { FleetError } from "../../../src/base/errors.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import type { VerbContext } from "../../verb.ts";
-import { tunnelEnds, tunnelSettings } from "./ends.ts";
-import type { End } from "./ends.ts";
+import { type End, tunnelEnds, tunnelSettings } from "./ends.ts";
 
 /** Long enough to try each address of a node. Large clusters probe more slowly. */
 const TRIAL_MS = 45_000;

@@ -1,8 +1,8 @@
-import { FleetError } from "../../../src/base/errors.ts";
-import { ROLES } from "../../../src/model/access/roles.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { ROLES } from "@/src/model/access/roles.ts";
 import { defineVerb } from "../../verb.ts";
 import { secretIn } from "../shared.ts";
-import type { SignOnRule } from "../../../src/model/access/sign_on.ts";
+import type { SignOnRule } from "@/src/model/access/sign_on.ts";
 
 export const verb = defineVerb({
   define: (command) =>

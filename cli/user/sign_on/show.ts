@@ -1,6 +1,6 @@
 import { Blocks } from "../../render/blocks.ts";
 import { defineVerb } from "../../verb.ts";
-import type { SignOn } from "../../../src/model/access/sign_on.ts";
+import type { SignOn } from "@/src/model/access/sign_on.ts";
 import { addJsonFlag, printJson } from "../../json_flag.ts";
 
 export const verb = defineVerb({

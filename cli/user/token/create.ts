@@ -1,4 +1,4 @@
-import { parseDuration } from "../../../src/base/duration.ts";
+import { parseDuration } from "@/src/base/duration.ts";
 import { defineVerb } from "../../verb.ts";
 import { userPath } from "../shared.ts";
 

@@ -1,7 +1,6 @@
-import { humanDuration } from "../../../src/base/duration.ts";
+import { humanDuration } from "@/src/base/duration.ts";
 import { addFormatFlags } from "../../list_flags.ts";
-import { renderList } from "../../render/list.ts";
-import type { ListShape } from "../../render/list.ts";
+import { type ListShape, renderList } from "../../render/list.ts";
 import { ago } from "../../render/text.ts";
 import { defineVerb } from "../../verb.ts";
 import { usersNamed } from "../shared.ts";

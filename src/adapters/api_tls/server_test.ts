@@ -5,12 +5,10 @@ import { FleetError } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
 import type { TlsCredentials } from "../../model/calls/rpc.ts";
 import { realClock } from "../host/real_clock.ts";
-import { eventually, issue, makeCa } from "../rpc/test_support.ts";
-import type { TestCa } from "../rpc/test_support.ts";
-import { serveTls } from "./server.ts";
-import type { TlsClient, TlsServer } from "./server.ts";
+import { eventually, issue, makeCa, type TestCa } from "../rpc/test_support.ts";
+import { serveTls, type TlsClient, type TlsServer } from "./server.ts";
 import type { TlsDuplex } from "./tls_duplex.ts";
-import { needing } from "../../../tests/support/needs.ts";
+import { needing } from "@/tests/support/needs.ts";
 
 const { test } = needing("openssl");
 

@@ -1,5 +1,4 @@
-import { fetchOutside } from "../outgoing/fetch_outside.ts";
-import type { OutsideRequest } from "../outgoing/fetch_outside.ts";
+import { fetchOutside, type OutsideRequest } from "../outgoing/fetch_outside.ts";
 import { FleetError, messageOf } from "../../base/errors.ts";
 import { maybeJson } from "../../base/parse_json.ts";
 import { readText } from "../../base/read_text.ts";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { startCfssl } from "../../../tests/support/cfssl_server.ts";
+import { startCfssl } from "@/tests/support/cfssl_server.ts";
 import { createKeyAndCsr, requestKeyId } from "../crypto/certificate_request.ts";
 import { inspect, issue, verifyCertificate } from "../crypto/node_certificate.ts";
 import { createRootCa } from "../crypto/root_ca.ts";

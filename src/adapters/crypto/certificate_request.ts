@@ -1,8 +1,8 @@
 import { Buffer } from "node:buffer";
-import { createPublicKey, sign, verify } from "node:crypto";
-import type { KeyObject } from "node:crypto";
+import { createPublicKey, type KeyObject, sign, verify } from "node:crypto";
 import { FleetError, messageOf } from "../../base/errors.ts";
 import {
+  type Asn1,
   bits,
   child,
   context,
@@ -14,7 +14,6 @@ import {
   toDer,
 } from "./der.ts";
 import { pem, unpemAll } from "./pem.ts";
-import type { Asn1 } from "./der.ts";
 import {
   keyId,
   nameIn,

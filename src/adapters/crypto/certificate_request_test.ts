@@ -5,7 +5,7 @@ import fc from "fast-check";
 import { createKeyAndCsr, parseCsr } from "./certificate_request.ts";
 import { pem } from "./pem.ts";
 import { openssl, withFiles } from "./test_support.ts";
-import { needing } from "../../../tests/support/needs.ts";
+import { needing } from "@/tests/support/needs.ts";
 
 const withOpenssl = needing("openssl");
 

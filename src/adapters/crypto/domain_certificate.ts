@@ -2,8 +2,18 @@ import { Buffer } from "node:buffer";
 import type { X509Certificate } from "node:crypto";
 import { FleetError } from "../../base/errors.ts";
 import { signedRequest } from "./certificate_request.ts";
-import { bits, child, context, fromBinary, fromDer, oid, sequence, set, toDer } from "./der.ts";
-import type { Asn1 } from "./der.ts";
+import {
+  type Asn1,
+  bits,
+  child,
+  context,
+  fromBinary,
+  fromDer,
+  oid,
+  sequence,
+  set,
+  toDer,
+} from "./der.ts";
 import { unpemAll } from "./pem.ts";
 import {
   ALTERNATIVE_NAMES,

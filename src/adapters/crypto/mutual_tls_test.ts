@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
-import { connect, createServer } from "node:tls";
-import type { PeerCertificate, TLSSocket } from "node:tls";
+import { connect, createServer, type PeerCertificate, type TLSSocket } from "node:tls";
 import type { AddressInfo } from "node:net";
 import { createRootCa, crossSign } from "./root_ca.ts";
 import { CLUSTER, issueFor } from "./test_support.ts";

@@ -4,7 +4,7 @@ import { createKeyAndCsr } from "./certificate_request.ts";
 import { inspect, issue, verifyCertificate } from "./node_certificate.ts";
 import { createRootCa, crossSign } from "./root_ca.ts";
 import { CLUSTER, DAY_MS, issueFor, NODE, NOW, openssl, withFiles } from "./test_support.ts";
-import { needing } from "../../../tests/support/needs.ts";
+import { needing } from "@/tests/support/needs.ts";
 
 const withOpenssl = needing("openssl");
 

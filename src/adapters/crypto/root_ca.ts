@@ -1,6 +1,5 @@
 import { Buffer } from "node:buffer";
-import { createHash } from "node:crypto";
-import type { X509Certificate } from "node:crypto";
+import { createHash, type X509Certificate } from "node:crypto";
 import { FleetError } from "../../base/errors.ts";
 import { base36 } from "../../base/ids.ts";
 import { DIGEST_LENGTH } from "../../core/pki/join_token.ts";

@@ -3,7 +3,7 @@ import { verifyCertificate } from "./node_certificate.ts";
 import { caDigest, checkRootCa, createRootCa, crossSign } from "./root_ca.ts";
 import { issueFor, NODE, NOW, openssl, withFiles } from "./test_support.ts";
 import { equalTexts } from "./constant_time.ts";
-import { needing } from "../../../tests/support/needs.ts";
+import { needing } from "@/tests/support/needs.ts";
 
 const withOpenssl = needing("openssl");
 

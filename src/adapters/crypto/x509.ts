@@ -2,14 +2,15 @@ import {
   createHash,
   createPrivateKey,
   generateKeyPairSync,
+  type KeyObject,
   randomBytes,
   sign,
   X509Certificate,
 } from "node:crypto";
-import type { KeyObject } from "node:crypto";
 import { Buffer } from "node:buffer";
 import { FleetError } from "../../base/errors.ts";
 import {
+  type Asn1,
   bits,
   boolean,
   child,
@@ -27,7 +28,6 @@ import {
   toBinary,
   toDer,
 } from "./der.ts";
-import type { Asn1 } from "./der.ts";
 import { pem, unpemAll } from "./pem.ts";
 
 /** The subject fields in a cluster's certificates. */

@@ -1,11 +1,9 @@
 import type { Clock } from "../../base/clock.ts";
-import type { Random } from "../../base/random.ts";
-import { randomInt } from "../../base/random.ts";
+import { type Random, randomInt } from "../../base/random.ts";
 import type { Upstream } from "../../core/network/names/upstreams.ts";
 import { NAME_PORT } from "../../core/network/nftables/name_port.ts";
 import type { ContainerNamespaces } from "./container_namespaces.ts";
-import { startExchange } from "./exchange.ts";
-import type { Exchange, Origin } from "./exchange.ts";
+import { type Exchange, type Origin, startExchange } from "./exchange.ts";
 import { isRefusal, withId } from "./wire.ts";
 
 /**

@@ -1,8 +1,7 @@
 import { readFileSync } from "node:fs";
 import type { Logger } from "../../base/log.ts";
 import type { NameTable } from "../../core/network/names/names.ts";
-import { newCounts, statsOf } from "./stats.ts";
-import type { DnsStats } from "./stats.ts";
+import { type DnsStats, newCounts, statsOf } from "./stats.ts";
 import type { FromThread, ListenFailure, ToThread } from "./thread_messages.ts";
 
 /**

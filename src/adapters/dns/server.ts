@@ -2,22 +2,19 @@ import net from "node:net";
 import type { Clock } from "../../base/clock.ts";
 import { concatBytes } from "../../base/concat_bytes.ts";
 import { messageOf } from "../../base/errors.ts";
-import { randomInt } from "../../base/random.ts";
-import type { Random } from "../../base/random.ts";
-import { NameIndex } from "../../core/network/names/names.ts";
-import type { NameAnswer, NameTable } from "../../core/network/names/names.ts";
-import { upstreamsOf } from "../../core/network/names/upstreams.ts";
-import type { DefaultServers, Upstream } from "../../core/network/names/upstreams.ts";
+import { type Random, randomInt } from "../../base/random.ts";
+import { type NameAnswer, NameIndex, type NameTable } from "../../core/network/names/names.ts";
+import {
+  type DefaultServers,
+  type Upstream,
+  upstreamsOf,
+} from "../../core/network/names/upstreams.ts";
 import { NAME_SOCKET_PORT } from "../../model/networks/network.ts";
-import { Forwarder } from "./forwarder.ts";
-import type { ForwarderOptions } from "./forwarder.ts";
-import { count, newCounts, statsOf } from "./stats.ts";
-import type { Counts, DnsStats } from "./stats.ts";
+import { Forwarder, type ForwarderOptions } from "./forwarder.ts";
+import { count, type Counts, type DnsStats, newCounts, statsOf } from "./stats.ts";
 import type { ListenFailure } from "./thread_messages.ts";
-import { listenUdp } from "./udp_listener.ts";
-import type { Listener, Reply } from "./udp_listener.ts";
-import { decodeQuery, encodeAnswer, encodeError, framed } from "./wire.ts";
-import type { Query, Record } from "./wire.ts";
+import { type Listener, listenUdp, type Reply } from "./udp_listener.ts";
+import { decodeQuery, encodeAnswer, encodeError, framed, type Query, type Record } from "./wire.ts";
 
 /**
  * Maximum number of open TCP connections per listening address. Further connections are closed at

@@ -4,8 +4,7 @@ import { Buffer } from "node:buffer";
 import packet from "dns-packet";
 import type { Packet } from "./dns_packet.d.ts";
 import fc from "fast-check";
-import { answers, decodeQuery, encodeAnswer, encodeError, withId } from "./wire.ts";
-import type { Query } from "./wire.ts";
+import { answers, decodeQuery, encodeAnswer, encodeError, type Query, withId } from "./wire.ts";
 
 function question(name: string, more: Packet = {}): Uint8Array {
   return packet.encode({

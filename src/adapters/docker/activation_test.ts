@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
-import { needing } from "../../../tests/support/needs.ts";
-import { until } from "../../../tests/support/until.ts";
+import { needing } from "@/tests/support/needs.ts";
+import { until } from "@/tests/support/until.ts";
 import { Engine, engineCall } from "./engine.ts";
 
 const STOPPED = { kind: "unavailable", message: /is stopped: start it .*systemctl start docker$/ };

@@ -9,10 +9,8 @@ import type { Task } from "../../model/tasks/task.ts";
 import { compareStates } from "../../model/tasks/task_state.ts";
 import { realClock } from "../host/real_clock.ts";
 import { connect, disconnect, joinsNetwork } from "./connections.ts";
-import { aliasesOf, containerNetworks } from "./container_networks.ts";
-import type { OverlayNetworks } from "./container_networks.ts";
-import { engineFind } from "./engine.ts";
-import type { EngineApi } from "./engine.ts";
+import { aliasesOf, containerNetworks, type OverlayNetworks } from "./container_networks.ts";
+import { type EngineApi, engineFind } from "./engine.ts";
 import type { Inspection } from "./inspection.ts";
 
 const RETRY_MS = 5_000;

@@ -1,6 +1,10 @@
 import { pause } from "../../base/abortable.ts";
-import type { Controller, Exit, TaskFacts } from "../../core/task/controller.ts";
-import { TemporaryError } from "../../core/task/controller.ts";
+import {
+  type Controller,
+  type Exit,
+  type TaskFacts,
+  TemporaryError,
+} from "../../core/task/controller.ts";
 import { FleetError, messageOf } from "../../base/errors.ts";
 import { ATTACHMENT_LABEL } from "../../model/networks/network.ts";
 import type { Task } from "../../model/tasks/task.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { FakeEngine } from "../../../tests/support/fake_engine.ts";
-import { makeTask } from "../../../tests/support/make_task.ts";
+import { FakeEngine } from "@/tests/support/fake_engine.ts";
+import { makeTask } from "@/tests/support/make_task.ts";
 import { TemporaryError } from "../../core/task/controller.ts";
 import { ATTACHMENT_LABEL } from "../../model/networks/network.ts";
 import { AttachmentController } from "./attachment_controller.ts";

@@ -5,8 +5,7 @@ import {
 } from "../../model/stacks/compose_labels.ts";
 import type { Task } from "../../model/tasks/task.ts";
 import { writtenSources } from "../../model/data/task_data.ts";
-import { engineGet, filtersQuery } from "./engine.ts";
-import type { EngineApi } from "./engine.ts";
+import { type EngineApi, engineGet, filtersQuery } from "./engine.ts";
 import type { ListedContainer } from "./inspection.ts";
 
 /**

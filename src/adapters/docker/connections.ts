@@ -3,10 +3,8 @@ import { messageOf } from "../../base/errors.ts";
 import { withoutLength } from "../../model/networks/network.ts";
 import { sharesOf } from "../../model/services/sharing.ts";
 import type { Task } from "../../model/tasks/task.ts";
-import { endpointSettings } from "./container_networks.ts";
-import type { ContainerEndpoint } from "./container_networks.ts";
-import { engineCall, engineGet } from "./engine.ts";
-import type { EngineApi } from "./engine.ts";
+import { type ContainerEndpoint, endpointSettings } from "./container_networks.ts";
+import { type EngineApi, engineCall, engineGet } from "./engine.ts";
 import type { Inspection } from "./inspection.ts";
 
 const pathOf = ({ network }: ContainerEndpoint): string =>

@@ -1,6 +1,11 @@
 import { messageOf } from "../../base/errors.ts";
-import { exitSentence, TemporaryError } from "../../core/task/controller.ts";
-import type { Controller, Exit, TaskFacts } from "../../core/task/controller.ts";
+import {
+  type Controller,
+  type Exit,
+  exitSentence,
+  type TaskFacts,
+  TemporaryError,
+} from "../../core/task/controller.ts";
 import { followsCompose } from "../../model/stacks/compose_labels.ts";
 import { timeMs } from "../../model/meta.ts";
 import type { StopGrace, Task } from "../../model/tasks/task.ts";
@@ -8,7 +13,7 @@ import { writtenSources } from "../../model/data/task_data.ts";
 import { keepsUnhealthy } from "../../model/tasks/task_health.ts";
 import { checkComposeWriters } from "./compose_check.ts";
 import { exitOf, factsOf } from "./container_facts.ts";
-import { isPruned, PRUNED_MS } from "./connections.ts";
+import { checkAddresses, connectMissing, isPruned, PRUNED_MS } from "./connections.ts";
 import { ContainerHooks } from "./container_hooks.ts";
 import type { ContainerParts } from "./container_parts.ts";
 import { createContainer, finishCreating, prepareAgain } from "./container_prepare.ts";
@@ -18,9 +23,7 @@ import { ContainerWait } from "./container_wait.ts";
 import { endedBy } from "./ending.ts";
 import { engineCall } from "./engine.ts";
 import { isPortTaken, waitForPorts } from "./host_ports.ts";
-import { checkAddresses, connectMissing } from "./connections.ts";
-import { hasEnded, healthOf } from "./inspection.ts";
-import type { Inspection } from "./inspection.ts";
+import { hasEnded, healthOf, type Inspection } from "./inspection.ts";
 import { TaskContainer } from "./task_container.ts";
 import { checkBirths } from "./volume_check.ts";
 import { addBar, isBarred, liftBar, takesBar } from "./start_bar.ts";

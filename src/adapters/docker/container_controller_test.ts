@@ -1,11 +1,10 @@
 import assert from "node:assert/strict";
-import { FakeEngine } from "../../../tests/support/fake_engine.ts";
-import { makeTask } from "../../../tests/support/make_task.ts";
+import { FakeEngine } from "@/tests/support/fake_engine.ts";
+import { makeTask } from "@/tests/support/make_task.ts";
 import { SECOND_NS } from "../../base/duration.ts";
 import { FleetError } from "../../base/errors.ts";
 import { silentLogger } from "../../base/log.ts";
-import { TemporaryError } from "../../core/task/controller.ts";
-import type { TaskFacts } from "../../core/task/controller.ts";
+import { type TaskFacts, TemporaryError } from "../../core/task/controller.ts";
 import { settingLabels } from "../../model/containers/container_settings.ts";
 import { RULES_LABEL } from "../../model/stacks/compose_labels.ts";
 import { HIDDEN } from "../../model/access/hidden_values.ts";
@@ -13,7 +12,7 @@ import { exitOf } from "./container_facts.ts";
 import { EngineError } from "./engine.ts";
 import { DockerExecutor } from "./executor.ts";
 import { TaskFiles } from "./task_files.ts";
-import { needing } from "../../../tests/support/needs.ts";
+import { needing } from "@/tests/support/needs.ts";
 
 const withRoot = needing("root");
 

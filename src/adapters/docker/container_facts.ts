@@ -2,8 +2,7 @@
 import type { Exit, TaskFacts } from "../../core/task/controller.ts";
 import { timeMs } from "../../model/meta.ts";
 import { engineSentence, unhealthySentence } from "./container_text.ts";
-import { hasEnded, healthOf, publishedPorts } from "./inspection.ts";
-import type { Inspection } from "./inspection.ts";
+import { hasEnded, healthOf, type Inspection, publishedPorts } from "./inspection.ts";
 import type { HookOutput, Task } from "../../model/tasks/task.ts";
 import { keepsUnhealthy } from "../../model/tasks/task_health.ts";
 import { followsCompose } from "../../model/stacks/compose_labels.ts";

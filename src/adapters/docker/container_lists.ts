@@ -4,8 +4,7 @@
  * can exclude containers.
  */
 import { abortable } from "../../base/abortable.ts";
-import { engineGet, filtersQuery } from "./engine.ts";
-import type { EngineApi } from "./engine.ts";
+import { type EngineApi, engineGet, filtersQuery } from "./engine.ts";
 import { engineRoot } from "./event_stream.ts";
 import type { ListedContainer } from "./inspection.ts";
 

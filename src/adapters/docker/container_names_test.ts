@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import type { FakeContainer } from "../../../tests/support/fake_container.ts";
-import { FakeEngine } from "../../../tests/support/fake_engine.ts";
-import { until } from "../../../tests/support/until.ts";
+import type { FakeContainer } from "@/tests/support/fake_container.ts";
+import { FakeEngine } from "@/tests/support/fake_engine.ts";
+import { until } from "@/tests/support/until.ts";
 import { silentLogger } from "../../base/log.ts";
 import {
   CONTAINER_NAME_LABEL,
@@ -9,8 +9,7 @@ import {
   RULES_LABEL,
 } from "../../model/stacks/compose_labels.ts";
 import { composeName } from "../../model/containers/container_name.ts";
-import { taskName } from "../../model/tasks/task.ts";
-import type { Task } from "../../model/tasks/task.ts";
+import { type Task, taskName } from "../../model/tasks/task.ts";
 import { ContainerNames } from "./container_names.ts";
 import { engineCall } from "./engine.ts";
 import { containerLabels, LABEL } from "./labels.ts";

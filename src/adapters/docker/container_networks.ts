@@ -1,7 +1,6 @@
 import type { NetworkAttachment, Task } from "../../model/tasks/task.ts";
-import { withoutLength } from "../../model/networks/network.ts";
+import { type NetworkSpec, withoutLength } from "../../model/networks/network.ts";
 import { driverOptionsOf, optionsOf } from "../../model/networks/endpoint_options.ts";
-import type { NetworkSpec } from "../../model/networks/network.ts";
 import { isExternal } from "../../model/networks/node_networks.ts";
 import { isLocalPort } from "../../model/ports/port_source.ts";
 import { ingressPorts } from "../../model/services/service.ts";

@@ -3,12 +3,15 @@ import { containerServers } from "../../model/containers/container_servers.ts";
 import type { Mount } from "../../model/containers/container_spec.ts";
 import { devicesOf, grantedAccess, isPrivileged } from "../../model/access/host_access.ts";
 import type { Task } from "../../model/tasks/task.ts";
-import { endpointSettings } from "./container_networks.ts";
-import type { ContainerNetworks } from "./container_networks.ts";
+import { type ContainerNetworks, endpointSettings } from "./container_networks.ts";
 import { exposedPorts, grantedSettings, hostSettings } from "./setting_request.ts";
 import { containerLabels } from "./labels.ts";
-import { expand, expandHostname, expandVariable } from "../../model/tasks/task_template.ts";
-import type { TemplateNode } from "../../model/tasks/task_template.ts";
+import {
+  expand,
+  expandHostname,
+  expandVariable,
+  type TemplateNode,
+} from "../../model/tasks/task_template.ts";
 import { portAddresses } from "../../model/ports/port_addresses.ts";
 import { enginePorts } from "../../model/ports/publishing.ts";
 import { traefikNetworkLabel } from "../../model/ports/mesh_attachment.ts";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { makeTask } from "../../../tests/support/make_task.ts";
+import { makeTask } from "@/tests/support/make_task.ts";
 import { containerRequest } from "./container_request.ts";
 import { ATTACHED_LABEL } from "../../model/services/one_off.ts";
 import { expand } from "../../model/tasks/task_template.ts";

@@ -1,8 +1,7 @@
 /** Stops and removes a task's container. */
 import { NS_PER_MS } from "../../base/duration.ts";
 import { messageOf } from "../../base/errors.ts";
-import { taskName } from "../../model/tasks/task.ts";
-import type { StopGrace, Task } from "../../model/tasks/task.ts";
+import { type StopGrace, type Task, taskName } from "../../model/tasks/task.ts";
 import type { ContainerHooks } from "./container_hooks.ts";
 import { engineCall, tolerateGone } from "./engine.ts";
 import { hookLimitMs } from "./hooks.ts";

@@ -1,8 +1,6 @@
 import { timeMs } from "../../model/meta.ts";
-import { engineFind, filtersQuery, jsonLines } from "./engine.ts";
-import type { EngineApi } from "./engine.ts";
-import { engineRoot, signalOf } from "./event_stream.ts";
-import type { EngineEvent } from "./event_stream.ts";
+import { type EngineApi, engineFind, filtersQuery, jsonLines } from "./engine.ts";
+import { type EngineEvent, engineRoot, signalOf } from "./event_stream.ts";
 import type { ContainerEvents } from "./events.ts";
 import type { Inspection } from "./inspection.ts";
 

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { makeTask } from "../../../tests/support/make_task.ts";
+import { makeTask } from "@/tests/support/make_task.ts";
 import { step } from "../../core/task/step.ts";
 import { EngineError } from "./engine.ts";
 import { PullError } from "./images.ts";

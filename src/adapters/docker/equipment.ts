@@ -1,5 +1,4 @@
-import { isListedDevice } from "../../model/nodes/equipment.ts";
-import type { Equipment } from "../../model/nodes/equipment.ts";
+import { type Equipment, isListedDevice } from "../../model/nodes/equipment.ts";
 import { hasFeature } from "../../model/nodes/engine_features.ts";
 import type { EngineInfo } from "./description.ts";
 import { emulatedArchitectures } from "./emulation.ts";

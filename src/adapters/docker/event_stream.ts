@@ -1,6 +1,5 @@
 import { pause } from "../../base/abortable.ts";
-import { engineGet, filtersQuery, jsonLines } from "./engine.ts";
-import type { EngineApi } from "./engine.ts";
+import { type EngineApi, engineGet, filtersQuery, jsonLines } from "./engine.ts";
 
 /** The fields of an engine event that fleet reads. */
 export interface EngineEvent {

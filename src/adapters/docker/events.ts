@@ -1,11 +1,9 @@
-import { untilBeat } from "../../base/clock.ts";
-import type { Clock } from "../../base/clock.ts";
+import { type Clock, untilBeat } from "../../base/clock.ts";
 import type { Logger } from "../../base/log.ts";
 import { messageOf } from "../../base/errors.ts";
 import { realClock } from "../host/real_clock.ts";
 import type { EngineApi } from "./engine.ts";
-import { followEvents, signalOf } from "./event_stream.ts";
-import type { EngineEvent } from "./event_stream.ts";
+import { type EngineEvent, followEvents, signalOf } from "./event_stream.ts";
 
 /**
  * Events that can change a task's state. `health_status` also selects `health_status: healthy`, and

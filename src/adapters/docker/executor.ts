@@ -1,8 +1,7 @@
 import { FleetError, messageOf } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
 import { Semaphore } from "../../base/semaphore.ts";
-import { TemporaryError } from "../../core/task/controller.ts";
-import type { Controller, Executor } from "../../core/task/controller.ts";
+import { type Controller, type Executor, TemporaryError } from "../../core/task/controller.ts";
 import type {
   ImageSupport,
   NodeDescription,
@@ -14,19 +13,15 @@ import type { Task } from "../../model/tasks/task.ts";
 import { UNFIT_ENGINES, unfitEngine } from "../../model/nodes/unfit_engines.ts";
 import type { Aliases } from "./aliases.ts";
 import { AttachmentController } from "./attachment_controller.ts";
-import { containerNetworks } from "./container_networks.ts";
-import type { OverlayNetworks } from "./container_networks.ts";
+import { containerNetworks, type OverlayNetworks } from "./container_networks.ts";
 import { ContainerController } from "./container_controller.ts";
 import type { ContainerNames } from "./container_names.ts";
 import type { ContainerParts } from "./container_parts.ts";
-import { containerRoot, describeEngine, labelsFiles } from "./description.ts";
-import type { EngineInfo } from "./description.ts";
-import { engineCall, engineFind, engineGet, tolerateGone } from "./engine.ts";
-import type { EngineApi } from "./engine.ts";
+import { containerRoot, describeEngine, type EngineInfo, labelsFiles } from "./description.ts";
+import { type EngineApi, engineCall, engineFind, engineGet, tolerateGone } from "./engine.ts";
 import { followEvents } from "./event_stream.ts";
 import { ContainerEvents } from "./events.ts";
-import { Images } from "./images.ts";
-import type { ImageSources } from "./images.ts";
+import { Images, type ImageSources } from "./images.ts";
 import { LABEL } from "./labels.ts";
 import { LogLimit } from "./log_limit.ts";
 import type { TaskFiles } from "./task_files.ts";

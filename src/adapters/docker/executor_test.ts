@@ -1,5 +1,5 @@
-import { ExecutorContract } from "../../../tests/contract/executor_contract.ts";
-import { FakeEngine } from "../../../tests/support/fake_engine.ts";
+import { ExecutorContract } from "@/tests/contract/executor_contract.ts";
+import { FakeEngine } from "@/tests/support/fake_engine.ts";
 
 // The same rules run on a real engine in tests/lab/engines/docker_contract_test.ts.
 const contract = new ExecutorContract({ api: new FakeEngine(), filesFolder: "/nonexistent" });

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
-import { FakeEngine } from "../../../tests/support/fake_engine.ts";
-import { faultLogger } from "../../../tests/support/fault_logger.ts";
-import { makeTask } from "../../../tests/support/make_task.ts";
-import { ManualClock } from "../../../tests/support/manual_clock.ts";
+import { FakeEngine } from "@/tests/support/fake_engine.ts";
+import { faultLogger } from "@/tests/support/fault_logger.ts";
+import { makeTask } from "@/tests/support/make_task.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
 import { SETTING_PREFIX } from "../../model/containers/container_settings.ts";
 import { pack, partTarget } from "../../model/project_files/packed_files.ts";
 import { EngineError } from "./engine.ts";

@@ -1,9 +1,7 @@
 import { StartError, TemporaryError } from "../../core/task/controller.ts";
 import { inUseBy, isResolved, portProblem } from "../../model/networks/network_problem.ts";
-import { portUsers } from "../host/port_users.ts";
-import type { UsedPort } from "../host/port_users.ts";
-import { engineGet } from "./engine.ts";
-import type { EngineApi } from "./engine.ts";
+import { portUsers, type UsedPort } from "../host/port_users.ts";
+import { type EngineApi, engineGet } from "./engine.ts";
 import { LABEL } from "./labels.ts";
 import type { ListedContainer } from "./inspection.ts";
 import { messageOf } from "../../base/errors.ts";

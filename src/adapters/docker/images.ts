@@ -2,12 +2,12 @@ import { abortable } from "../../base/abortable.ts";
 import { usualArchitecture } from "../../model/nodes/architecture.ts";
 import { messageOf } from "../../base/errors.ts";
 import { Semaphore } from "../../base/semaphore.ts";
-import { pullProblem } from "../../model/images/pull_problem.ts";
-import type { PullProblem } from "../../model/images/pull_problem.ts";
+import { type PullProblem, pullProblem } from "../../model/images/pull_problem.ts";
 import { registryOf } from "../../model/images/registry_login.ts";
 import { taggedImage } from "../../model/images/tagged_image.ts";
 import { runsHere } from "./emulation.ts";
 import {
+  type EngineApi,
   engineCall,
   EngineError,
   engineFault,
@@ -15,12 +15,10 @@ import {
   isDiskFull,
   jsonLines,
 } from "./engine.ts";
-import type { EngineApi } from "./engine.ts";
 import { clusterImage, clusterReference, copyOf } from "../../model/images/cluster_image.ts";
 import { composeImages } from "../../model/containers/container_name.ts";
 import type { Task } from "../../model/tasks/task.ts";
-import { settingsOf } from "../../model/containers/container_settings.ts";
-import type { ContainerSettings } from "../../model/containers/container_settings.ts";
+import { type ContainerSettings, settingsOf } from "../../model/containers/container_settings.ts";
 import { StartError } from "../../core/task/controller.ts";
 import { sampling } from "../host/progress.ts";
 import { PullProgress, REPORT_MS } from "./pull_progress.ts";

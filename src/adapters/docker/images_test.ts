@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { FakeEngine } from "../../../tests/support/fake_engine.ts";
+import { FakeEngine } from "@/tests/support/fake_engine.ts";
 import { EngineError } from "./engine.ts";
 import { pullProblem } from "../../model/images/pull_problem.ts";
 import { Images, PullError, splitTag } from "./images.ts";

@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { noteFreeze } from "./freeze_times.ts";
-import { healthOf } from "./inspection.ts";
-import type { Inspection } from "./inspection.ts";
+import { healthOf, type Inspection } from "./inspection.ts";
 
 function health(FailingStreak: number, codes: readonly number[], Retries?: number) {
   const Log = codes.map((ExitCode) => ({ ExitCode, Output: "" }));

@@ -1,9 +1,7 @@
 /** Gives a task's container the namespaces and volumes of the host or of other containers. */
-import { sharesOf } from "../../model/services/sharing.ts";
-import type { Share } from "../../model/services/sharing.ts";
+import { type Share, sharesOf } from "../../model/services/sharing.ts";
 import type { Task } from "../../model/tasks/task.ts";
-import { engineFind } from "./engine.ts";
-import type { EngineApi } from "./engine.ts";
+import { type EngineApi, engineFind } from "./engine.ts";
 import type { Inspection } from "./inspection.ts";
 import { LABEL } from "./labels.ts";
 import { StartError } from "../../core/task/controller.ts";

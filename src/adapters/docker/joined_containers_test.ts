@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { makeTask } from "../../../tests/support/make_task.ts";
+import { makeTask } from "@/tests/support/make_task.ts";
 import type { EngineApi } from "./engine.ts";
 import { withShares } from "./joined_containers.ts";
 import { LABEL } from "./labels.ts";

@@ -1,7 +1,6 @@
 import { projectLabels } from "../../model/stacks/compose_labels.ts";
 import { isOneOff, ONE_OFF_LABEL } from "../../model/services/one_off.ts";
-import { taskName } from "../../model/tasks/task.ts";
-import type { Task } from "../../model/tasks/task.ts";
+import { type Task, taskName } from "../../model/tasks/task.ts";
 
 /**
  * Swarm's container labels. Dashboards and log collectors use them to find a service's containers.

@@ -1,6 +1,12 @@
 /** The engine's default log driver, `json-file`, never rotates unless it gets a limit. */
-import { engineCall, EngineError, engineGet, engineJson, tolerateGone } from "./engine.ts";
-import type { EngineApi } from "./engine.ts";
+import {
+  type EngineApi,
+  engineCall,
+  EngineError,
+  engineGet,
+  engineJson,
+  tolerateGone,
+} from "./engine.ts";
 
 const JSON_FILE = "json-file";
 /** With a single file, the engine would drop the whole log at each rotation. */

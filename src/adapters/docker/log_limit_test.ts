@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
-import { EngineError } from "./engine.ts";
-import type { EngineApi } from "./engine.ts";
+import { type EngineApi, EngineError } from "./engine.ts";
 import { limited, LogLimit } from "./log_limit.ts";
 
 const PLAIN = { Type: "json-file", Config: {} };

@@ -1,11 +1,13 @@
 import { Semaphore } from "../../base/semaphore.ts";
 import { TemporaryError } from "../../core/task/controller.ts";
-import { NETWORK_LABEL } from "../../model/networks/network.ts";
-import type { NetworkSpec, ShownNetwork } from "../../model/networks/network.ts";
+import {
+  NETWORK_LABEL,
+  type NetworkSpec,
+  type ShownNetwork,
+} from "../../model/networks/network.ts";
 import { isExternal, LAN_DRIVERS } from "../../model/networks/node_networks.ts";
 import type { Task } from "../../model/tasks/task.ts";
-import { engineCall, EngineError, engineGet, filtersQuery } from "./engine.ts";
-import type { EngineApi } from "./engine.ts";
+import { type EngineApi, engineCall, EngineError, engineGet, filtersQuery } from "./engine.ts";
 import type { OverlaySupport } from "../../model/nodes/node.ts";
 import { messageOf } from "../../base/errors.ts";
 

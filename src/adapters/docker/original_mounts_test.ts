@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { faultLogger } from "../../../tests/support/fault_logger.ts";
-import { makeTask } from "../../../tests/support/make_task.ts";
+import { faultLogger } from "@/tests/support/fault_logger.ts";
+import { makeTask } from "@/tests/support/make_task.ts";
 import { secretFilesLabel, textFrom } from "./container_text.ts";
 import type { Inspection } from "./inspection.ts";
 import { LABEL } from "./labels.ts";

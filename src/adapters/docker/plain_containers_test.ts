@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import type { FakeContainer } from "../../../tests/support/fake_container.ts";
-import { FakeEngine } from "../../../tests/support/fake_engine.ts";
-import { makeTask } from "../../../tests/support/make_task.ts";
+import type { FakeContainer } from "@/tests/support/fake_container.ts";
+import { FakeEngine } from "@/tests/support/fake_engine.ts";
+import { makeTask } from "@/tests/support/make_task.ts";
 import { engineCall } from "./engine.ts";
 import { containerLabels } from "./labels.ts";
 import { plainContainers } from "./plain_containers.ts";

@@ -8,8 +8,14 @@ import type { TemplateNode } from "../../model/tasks/task_template.ts";
 import { type ContainerNetworks, endpointSettings } from "./container_networks.ts";
 import { containerRequest } from "./container_request.ts";
 import { hookText, textFrom } from "./container_text.ts";
-import { engineCall, engineFind, engineGet, engineJson, tolerateGone } from "./engine.ts";
-import type { EngineApi } from "./engine.ts";
+import {
+  type EngineApi,
+  engineCall,
+  engineFind,
+  engineGet,
+  engineJson,
+  tolerateGone,
+} from "./engine.ts";
 import type { Images } from "./images.ts";
 import type { Inspection } from "./inspection.ts";
 import { lastWords } from "./run_in_container.ts";

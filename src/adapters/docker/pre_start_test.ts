@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { FakeEngine } from "../../../tests/support/fake_engine.ts";
-import { makeTask } from "../../../tests/support/make_task.ts";
+import { FakeEngine } from "@/tests/support/fake_engine.ts";
+import { makeTask } from "@/tests/support/make_task.ts";
 import { silentLogger } from "../../base/log.ts";
 import { RULES_LABEL } from "../../model/stacks/compose_labels.ts";
 import { settingLabels } from "../../model/containers/container_settings.ts";

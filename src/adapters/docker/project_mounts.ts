@@ -3,14 +3,12 @@ import { FleetError } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
 import { Semaphore } from "../../base/semaphore.ts";
 import { ASIDE_NAME, STACKS_FOLDER } from "../../model/containers/bind_settings.ts";
-import { packedMounts, unpack } from "../../model/project_files/packed_files.ts";
-import type { PackedEntry } from "../../model/project_files/packed_files.ts";
+import { type PackedEntry, packedMounts, unpack } from "../../model/project_files/packed_files.ts";
 import type { Task } from "../../model/tasks/task.ts";
 import { cleanPath } from "../../model/data/task_data.ts";
 import { deliverFiles, digestOf } from "../host/deliver_files.ts";
 import type { MountedFile } from "./container_request.ts";
-import { namesIn, removeTree } from "./task_files.ts";
-import type { MountContext, TaskMounts } from "./task_files.ts";
+import { type MountContext, namesIn, removeTree, type TaskMounts } from "./task_files.ts";
 
 /** How many deliveries of one stack can have files set aside. Each has at most 4 MiB. */
 const MAX_ASIDE = 1_000;

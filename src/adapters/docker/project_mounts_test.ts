@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import { faultLogger } from "../../../tests/support/fault_logger.ts";
-import { makeTask } from "../../../tests/support/make_task.ts";
-import { packedFolder } from "../../../tests/support/packed_folder.ts";
+import { faultLogger } from "@/tests/support/fault_logger.ts";
+import { makeTask } from "@/tests/support/make_task.ts";
+import { packedFolder } from "@/tests/support/packed_folder.ts";
 import { partTarget } from "../../model/project_files/packed_files.ts";
 import { ProjectMounts } from "./project_mounts.ts";
 

@@ -8,6 +8,7 @@ import { abortable } from "../../base/abortable.ts";
 import { ANONYMOUS_LABEL } from "../../model/stacks/compose_labels.ts";
 import { syncDirectory } from "../host/replace_file.ts";
 import {
+  type EngineApi,
   engineCall,
   EngineError,
   engineFind,
@@ -15,7 +16,6 @@ import {
   engineJson,
   filtersQuery,
 } from "./engine.ts";
-import type { EngineApi } from "./engine.ts";
 import type { ListedContainer } from "./inspection.ts";
 import { LABEL } from "./labels.ts";
 import { hasInheritedLabels } from "./strays.ts";

@@ -1,7 +1,6 @@
 import { pause } from "../../base/abortable.ts";
 import { FleetError } from "../../base/errors.ts";
-import { engineGet, engineJson } from "./engine.ts";
-import type { EngineApi } from "./engine.ts";
+import { type EngineApi, engineGet, engineJson } from "./engine.ts";
 import type { Hook } from "../../model/containers/container_settings.ts";
 import { textFrom } from "./container_text.ts";
 import type { Inspection } from "./inspection.ts";

@@ -6,8 +6,11 @@ import { messageOf } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
 import { STACK_LABEL } from "../../core/stack/naming.ts";
 import { ONE_OFF_LABEL } from "../../model/services/one_off.ts";
-import { MAX_SAVED_BYTES, MAX_SAVED_LINES } from "../../model/containers/saved_log.ts";
-import type { SavedLog } from "../../model/containers/saved_log.ts";
+import {
+  MAX_SAVED_BYTES,
+  MAX_SAVED_LINES,
+  type SavedLog,
+} from "../../model/containers/saved_log.ts";
 import type { EngineApi } from "./engine.ts";
 import type { Inspection } from "./inspection.ts";
 import { LABEL } from "./labels.ts";

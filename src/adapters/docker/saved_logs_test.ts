@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { makeTask } from "../../../tests/support/make_task.ts";
+import { makeTask } from "@/tests/support/make_task.ts";
 import { concatBytes } from "../../base/concat_bytes.ts";
 import { silentLogger } from "../../base/log.ts";
 import { readLogFrames } from "../../base/log_frames.ts";

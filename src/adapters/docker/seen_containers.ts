@@ -1,7 +1,6 @@
 import { silentLogger } from "../../base/log.ts";
 import { attachmentIds } from "../../model/networks/network.ts";
-import { engineCall, EngineError, engineGet } from "./engine.ts";
-import type { EngineApi } from "./engine.ts";
+import { type EngineApi, engineCall, EngineError, engineGet } from "./engine.ts";
 import { ContainerEvents } from "./events.ts";
 
 /** Events that signal that a container has started or stopped. */

@@ -2,11 +2,11 @@
 import { FleetError } from "../../base/errors.ts";
 import {
   checkSettingLabels,
+  type ContainerSettings,
   exposedRange,
   settingsOf,
   tmpfsParts,
 } from "../../model/containers/container_settings.ts";
-import type { ContainerSettings } from "../../model/containers/container_settings.ts";
 import { securityOptions } from "../../model/containers/security_options.ts";
 import { hostShares } from "../../model/services/sharing.ts";
 import { settingAccesses } from "../../model/access/setting_access.ts";

@@ -3,8 +3,7 @@
  * and its start then fails before its program runs. That outlasts the agent and a reboot, and leaves
  * the container's files, its log and `docker cp` as they are.
  */
-import { engineCall, engineGet } from "./engine.ts";
-import type { EngineApi } from "./engine.ts";
+import { type EngineApi, engineCall, engineGet } from "./engine.ts";
 import type { Inspection, ListedContainer } from "./inspection.ts";
 
 /** The engine's error quotes this name. */

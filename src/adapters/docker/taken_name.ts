@@ -1,8 +1,6 @@
 /** A revived task needs its name again, although its own container is gone. */
-import { taskName } from "../../model/tasks/task.ts";
-import type { Task } from "../../model/tasks/task.ts";
-import { engineCall, engineFind, tolerateGone } from "./engine.ts";
-import type { EngineApi } from "./engine.ts";
+import { type Task, taskName } from "../../model/tasks/task.ts";
+import { type EngineApi, engineCall, engineFind, tolerateGone } from "./engine.ts";
 import type { Inspection } from "./inspection.ts";
 import { LABEL } from "./labels.ts";
 

@@ -1,8 +1,7 @@
 import { FleetError, messageOf } from "../../base/errors.ts";
 import { TemporaryError } from "../../core/task/controller.ts";
 import { composeName } from "../../model/containers/container_name.ts";
-import { taskName } from "../../model/tasks/task.ts";
-import type { Task } from "../../model/tasks/task.ts";
+import { type Task, taskName } from "../../model/tasks/task.ts";
 import { anonymousVolumes, spareFromPrune } from "./anonymous_volumes.ts";
 import type { ContainerParts } from "./container_parts.ts";
 import { engineSentence } from "./container_text.ts";

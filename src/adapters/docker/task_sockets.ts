@@ -1,5 +1,4 @@
-import { close } from "../../base/duplex.ts";
-import type { Duplex } from "../../base/duplex.ts";
+import { close, type Duplex } from "../../base/duplex.ts";
 import { FleetError, messageOf } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
 import { Semaphore } from "../../base/semaphore.ts";
@@ -10,8 +9,7 @@ import {
 } from "../../model/containers/bind_settings.ts";
 import type { Task } from "../../model/tasks/task.ts";
 import type { MountedFile } from "./container_request.ts";
-import { mountTool, namesIn, removeTree } from "./task_files.ts";
-import type { TaskMounts } from "./task_files.ts";
+import { mountTool, namesIn, removeTree, type TaskMounts } from "./task_files.ts";
 import { accepted } from "../host/accepted.ts";
 
 /** The task behind a connection. */

@@ -1,7 +1,6 @@
 import { PLAIN_VOLUMES_LABEL, plainVolumes } from "../../model/data/plain_volumes.ts";
 import type { Task } from "../../model/tasks/task.ts";
-import { engineFind } from "./engine.ts";
-import type { EngineApi } from "./engine.ts";
+import { type EngineApi, engineFind } from "./engine.ts";
 import { PROJECT_LABEL } from "../../model/stacks/compose_labels.ts";
 import { dataTitle } from "../../model/data/data_title.ts";
 

@@ -1,8 +1,7 @@
 import { rejects } from "node:assert/strict";
 import type { Task } from "../../model/tasks/task.ts";
 import type { EngineApi } from "./engine.ts";
-import { checkVolumes } from "./volume_check.ts";
-import type { WantedMount } from "./volume_check.ts";
+import { checkVolumes, type WantedMount } from "./volume_check.ts";
 
 const STACK = { "com.docker.stack.namespace": "shop" };
 

@@ -1,8 +1,7 @@
 /** Reads the counters of the machine and of its tasks' containers. */
 import type { ContainerStats } from "../../model/containers/container_stats.ts";
 import type { DayKind } from "../../model/metrics/day_steps.ts";
-import { engineGet, filtersQuery } from "../docker/engine.ts";
-import type { EngineApi } from "../docker/engine.ts";
+import { type EngineApi, engineGet, filtersQuery } from "../docker/engine.ts";
 import type { ListedContainer } from "../docker/inspection.ts";
 import { LABEL } from "../docker/labels.ts";
 import { textOrEmpty } from "../host/maybe_file.ts";

@@ -1,13 +1,15 @@
 import { gunzipSync, gzipSync } from "node:zlib";
 import { addMemory, memoryOf } from "../../model/containers/container_stats.ts";
 import { DayFigures } from "../../model/metrics/day_figures.ts";
-import { DAY_KINDS, DAY_STEP_MS, DAY_STEPS } from "../../model/metrics/day_steps.ts";
-import type { DayKind } from "../../model/metrics/day_steps.ts";
+import { DAY_KINDS, DAY_STEP_MS, DAY_STEPS, type DayKind } from "../../model/metrics/day_steps.ts";
 import { decode, map, obj } from "../../model/json.ts";
 import type { EngineApi } from "../docker/engine.ts";
 import { LABEL } from "../docker/labels.ts";
 import {
+  type Counters,
   countersOf,
+  type Figures,
+  type Look,
   machineCounters,
   rates,
   statsOf,
@@ -15,7 +17,6 @@ import {
   usedMemory,
   zero,
 } from "./counters.ts";
-import type { Counters, Figures, Look } from "./counters.ts";
 import { cardWith, disk } from "./machine.ts";
 
 /** The figures of one service take 11.5 KB of memory, so this limit caps the total at 2.3 MB. */

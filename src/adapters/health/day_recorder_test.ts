@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { ManualClock } from "../../../tests/support/manual_clock.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
 import { sumOfDays } from "../../model/metrics/day_figures.ts";
 import { DAY_STEP_MS, DAY_STEPS } from "../../model/metrics/day_steps.ts";
 import type { EngineApi } from "../docker/engine.ts";

@@ -3,10 +3,8 @@ import { existsSync, statfsSync, statSync } from "node:fs";
 import { basename } from "node:path";
 import { STACKS_FOLDER } from "../../model/containers/bind_settings.ts";
 import type { DiskUse, UsedDisk, UseKind } from "../../model/nodes/disk_use.ts";
-import { engineGet } from "../docker/engine.ts";
-import type { EngineApi } from "../docker/engine.ts";
-import { imageFolder } from "../docker/image_folder.ts";
-import type { EngineFolders } from "../docker/image_folder.ts";
+import { type EngineApi, engineGet } from "../docker/engine.ts";
+import { type EngineFolders, imageFolder } from "../docker/image_folder.ts";
 
 const MEASURE_MS = 20_000;
 

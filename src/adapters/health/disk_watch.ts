@@ -1,10 +1,8 @@
 import { untilBeat } from "../../base/clock.ts";
 import type { Faults } from "../../base/faults.ts";
 import { FULL_DISK, LOW_DISK } from "../../model/nodes/disk_limits.ts";
-import { engineJson } from "../docker/engine.ts";
-import type { EngineApi } from "../docker/engine.ts";
-import { imageFolder } from "../docker/image_folder.ts";
-import type { EngineFolders } from "../docker/image_folder.ts";
+import { type EngineApi, engineJson } from "../docker/engine.ts";
+import { type EngineFolders, imageFolder } from "../docker/image_folder.ts";
 import { maybeShortenLog, OPENRC_LOG } from "../host/own_log.ts";
 import { realClock } from "../host/real_clock.ts";
 import { disk } from "./machine.ts";

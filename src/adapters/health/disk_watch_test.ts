@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { needing } from "../../../tests/support/needs.ts";
+import { needing } from "@/tests/support/needs.ts";
 import { Faults } from "../../base/faults.ts";
 import { realClock } from "../host/real_clock.ts";
 import { judgeDisks } from "./disk_watch.ts";

@@ -1,8 +1,7 @@
 /** Finds an engine that takes requests without answering them. */
 import type { Clock } from "../../base/clock.ts";
 import type { Freeze } from "../../model/nodes/node_health.ts";
-import { engineCall } from "../docker/engine.ts";
-import type { EngineApi } from "../docker/engine.ts";
+import { type EngineApi, engineCall } from "../docker/engine.ts";
 
 const PING_WITHIN_MS = 10_000;
 /** A busy machine must not get the advice to restart its engine. */

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { ManualClock } from "../../../tests/support/manual_clock.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
 import { abortable } from "../../base/abortable.ts";
 import type { EngineApi } from "../docker/engine.ts";
 import { freezeOf } from "./frozen_engine.ts";

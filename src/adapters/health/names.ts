@@ -1,8 +1,7 @@
 import { networkInterfaces } from "node:os";
 // @ts-types="../dns/dns_packet.d.ts"
 import packet from "dns-packet";
-import { engineGet } from "../docker/engine.ts";
-import type { EngineApi } from "../docker/engine.ts";
+import { type EngineApi, engineGet } from "../docker/engine.ts";
 import { runTool } from "../network/run_tool.ts";
 
 /** How many containers are looked at. One that gets an answer is enough. */

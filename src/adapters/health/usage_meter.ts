@@ -1,14 +1,14 @@
-import { sleep } from "../../base/clock.ts";
-import type { Clock } from "../../base/clock.ts";
+import { type Clock, sleep } from "../../base/clock.ts";
 import { runPool } from "../../base/worker_pool.ts";
 import { addMemory, memoryOf } from "../../model/containers/container_stats.ts";
 import type { NodeUsage } from "../../model/nodes/node_usage.ts";
-import { engineGet } from "../docker/engine.ts";
-import type { EngineApi } from "../docker/engine.ts";
+import { type EngineApi, engineGet } from "../docker/engine.ts";
 import type { EngineFolders } from "../docker/image_folder.ts";
 import { LABEL } from "../docker/labels.ts";
 import {
+  type Counters,
   countersOf,
+  type Look,
   machineCounters,
   rates,
   statsOf,
@@ -16,7 +16,6 @@ import {
   usedMemory,
   zero,
 } from "./counters.ts";
-import type { Counters, Look } from "./counters.ts";
 import { disk } from "./machine.ts";
 
 /** Requests within this time share one measurement. */

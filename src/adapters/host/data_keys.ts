@@ -2,8 +2,7 @@ import { kindOf, messageOf } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
 import { newDataKey } from "../crypto/data_key.ts";
 import type { RecordKeys } from "../crypto/record_keys.ts";
-import { DATA_KEY, dataKeys, saveDataKeys } from "./data_directory.ts";
-import type { StateFiles } from "./data_directory.ts";
+import { DATA_KEY, dataKeys, saveDataKeys, type StateFiles } from "./data_directory.ts";
 
 /** A database whose records can be encrypted again with a new key. */
 export interface Resealable {

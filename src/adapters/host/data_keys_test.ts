@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
-import { faultLogger } from "../../../tests/support/fault_logger.ts";
-import { dataKeys } from "./data_directory.ts";
-import type { StateFiles } from "./data_directory.ts";
+import { faultLogger } from "@/tests/support/fault_logger.ts";
+import { dataKeys, type StateFiles } from "./data_directory.ts";
 import { DataKeys } from "./data_keys.ts";
 
 /**

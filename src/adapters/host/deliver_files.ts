@@ -5,8 +5,12 @@
 import { createHash } from "node:crypto";
 import * as fs from "node:fs";
 import { basename, dirname } from "node:path";
-import { MAX_PACKED_DEPTH, MAX_PACKED_MIB, MIB } from "../../model/project_files/packed_files.ts";
-import type { PackedEntry } from "../../model/project_files/packed_files.ts";
+import {
+  MAX_PACKED_DEPTH,
+  MAX_PACKED_MIB,
+  MIB,
+  type PackedEntry,
+} from "../../model/project_files/packed_files.ts";
 import { FleetError } from "../../base/errors.ts";
 
 const { O_DIRECTORY, O_NOFOLLOW, O_NONBLOCK } = fs.constants;

@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
-import { pack, unpack } from "../../model/project_files/packed_files.ts";
-import type { PackedEntry } from "../../model/project_files/packed_files.ts";
+import { pack, type PackedEntry, unpack } from "../../model/project_files/packed_files.ts";
 import { deliverFiles } from "./deliver_files.ts";
 import { examinePath } from "./project_files.ts";
 

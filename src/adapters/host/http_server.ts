@@ -1,6 +1,5 @@
 import { FleetError, messageOf } from "../../base/errors.ts";
-import { formatHostPort, parseHostPort } from "../../base/addresses.ts";
-import type { HostPort } from "../../base/addresses.ts";
+import { formatHostPort, type HostPort, parseHostPort } from "../../base/addresses.ts";
 
 export interface HttpServerOptions {
   /** The command line flag that configured this server. Error messages quote it. */

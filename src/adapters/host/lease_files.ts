@@ -1,5 +1,4 @@
-import { stateFiles } from "./data_directory.ts";
-import type { StateFiles } from "./data_directory.ts";
+import { type StateFiles, stateFiles } from "./data_directory.ts";
 
 const FILES = {
   terms: "lease",

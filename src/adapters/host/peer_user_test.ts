@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
-import { PeerUsers } from "./peer_user.ts";
-import type { PeerUser } from "./peer_user.ts";
+import { type PeerUser, PeerUsers } from "./peer_user.ts";
 
 const CONNECTIONS = 400;
 

@@ -7,9 +7,9 @@ import {
   MAX_PACKED_MIB,
   MIB,
   pack,
+  type PackedEntry,
   REPLACED_FOLDER,
 } from "../../model/project_files/packed_files.ts";
-import type { PackedEntry } from "../../model/project_files/packed_files.ts";
 
 const PLACEHOLDER = /(^|\/)\.(gitkeep|keep|gitignore|DS_Store)$/;
 /** Files of PostgreSQL, MySQL, MongoDB, Redis, LevelDB and SQLite's log. */

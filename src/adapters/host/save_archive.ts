@@ -4,8 +4,13 @@
  */
 import { lchownSync, statfsSync } from "node:fs";
 import { FleetError } from "../../base/errors.ts";
-import { fromTarPath, readTar, toTarPath } from "../../base/tar_stream.ts";
-import type { TarHeader, TarItem } from "../../base/tar_stream.ts";
+import {
+  fromTarPath,
+  readTar,
+  type TarHeader,
+  type TarItem,
+  toTarPath,
+} from "../../base/tar_stream.ts";
 
 const IS_WINDOWS = Deno.build.os === "windows";
 

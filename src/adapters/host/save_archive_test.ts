@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { concatBytes } from "../../base/concat_bytes.ts";
-import { writeTar } from "../../base/tar_stream.ts";
-import type { TarItem } from "../../base/tar_stream.ts";
+import { type TarItem, writeTar } from "../../base/tar_stream.ts";
 import { saveArchive } from "./save_archive.ts";
 
 const facts = { mode: 0o755, uid: Deno.uid()!, gid: Deno.gid()!, mtime: 1, size: 0, body: [] };

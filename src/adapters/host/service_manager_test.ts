@@ -1,7 +1,6 @@
 import { deepStrictEqual, match } from "node:assert/strict";
-import type { Logger } from "../../base/log.ts";
-import { silentLogger } from "../../base/log.ts";
-import { ManualClock } from "../../../tests/support/manual_clock.ts";
+import { type Logger, silentLogger } from "../../base/log.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
 import { datagramSender, ServiceManager } from "./service_manager.ts";
 
 function setUp(variables: Record<string, string>, send?: () => Promise<void>) {

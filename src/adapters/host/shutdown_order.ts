@@ -8,8 +8,7 @@
  */
 import { dirname } from "node:path";
 import { textOrEmpty } from "./maybe_file.ts";
-import { systemctlScope, writeUnitFile } from "./own_unit.ts";
-import type { Systemctl } from "./own_unit.ts";
+import { type Systemctl, systemctlScope, writeUnitFile } from "./own_unit.ts";
 
 const UNIT = "fleet-shutdown.service";
 const DROP_IN = "fleet-shutdown.conf";

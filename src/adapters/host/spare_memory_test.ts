@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { ManualClock } from "../../../tests/support/manual_clock.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
 import { LOOK_EVERY_MS, releaseSpareMemory } from "./spare_memory.ts";
 
 /** A process that needs 100 MiB, and whose collections take `pause`. */

@@ -5,8 +5,7 @@ import { encodeHead } from "../../base/http/request.ts";
 import { OPENRC_RUNLEVEL_FILE } from "../host/machine_state.ts";
 import { textOrEmpty } from "../host/maybe_file.ts";
 import { BOOT_SCRIPT, bootArgv, engineConfig, hostEnvironment, ownExecutable } from "./boot.ts";
-import { nameFlag } from "./layout.ts";
-import type { HostLayout, LabLayout } from "./layout.ts";
+import { type HostLayout, type LabLayout, nameFlag } from "./layout.ts";
 import {
   findInner,
   killAll,
@@ -16,8 +15,16 @@ import {
   removeCgroup,
   removeNamespaces,
 } from "./leftovers.ts";
-import { capture, hasInEnvironment, isAlive, must, signalPid, until } from "./process.ts";
-import type { CaptureOptions, Output } from "./process.ts";
+import {
+  capture,
+  type CaptureOptions,
+  hasInEnvironment,
+  isAlive,
+  must,
+  type Output,
+  signalPid,
+  until,
+} from "./process.ts";
 import { plugIn, replaceAddress, setPort } from "./switch.ts";
 
 /** The programs that a lab manages on a host. */

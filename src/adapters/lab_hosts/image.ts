@@ -1,8 +1,7 @@
 import { createHash } from "node:crypto";
 import { FleetError } from "../../base/errors.ts";
 import { must } from "./process.ts";
-import { tar } from "./tar.ts";
-import type { TarEntry } from "./tar.ts";
+import { tar, type TarEntry } from "./tar.ts";
 
 export interface ImageOptions {
   /** `name:tag` */

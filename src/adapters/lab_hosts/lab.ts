@@ -8,19 +8,24 @@ import {
   checkLabName,
   defaultEngines,
   hostLayout,
+  type LabLayout,
   labLayout,
   MAX_HOSTS,
   nameFlag,
 } from "./layout.ts";
-import type { LabLayout } from "./layout.ts";
 import { anythingLeft, removeEverything } from "./leftovers.ts";
 import { requireRoot, requireTools } from "./requirements.ts";
-import { claim, labNames, readState, withLab } from "./state.ts";
-import type { LabState } from "./state.ts";
+import { claim, labNames, type LabState, readState, withLab } from "./state.ts";
 import { LabRouter } from "./router.ts";
 import { addIpv6Gateway, closeUplink, createSwitch, cuts, impair, separate } from "./switch.ts";
-import { checkRouters, nextAddress, onIpv6, placeHost, routerLayout } from "./topology.ts";
-import type { RouterSpec } from "./topology.ts";
+import {
+  checkRouters,
+  nextAddress,
+  onIpv6,
+  placeHost,
+  routerLayout,
+  type RouterSpec,
+} from "./topology.ts";
 
 /**
  * A short timeout, so that `up` fails instead of waiting while another process creates the same

@@ -1,7 +1,6 @@
 import { FleetError } from "../../base/errors.ts";
 import { machineFamily, missingOf } from "../../base/installed.ts";
-import { programsOf, withPackage } from "../../base/programs.ts";
-import type { Program } from "../../base/programs.ts";
+import { type Program, programsOf, withPackage } from "../../base/programs.ts";
 
 /** The programs without which a lab or its agents cannot run. */
 const REQUIRED = programsOf("lab", "agent").filter(({ optional }) => !optional);

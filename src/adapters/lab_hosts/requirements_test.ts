@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { programsOf } from "../../base/programs.ts";
 import { requireRoot, requireTools } from "./requirements.ts";
-import { needing } from "../../../tests/support/needs.ts";
+import { needing } from "@/tests/support/needs.ts";
 
 Deno.test("a lab without root is refused with this reason", () => {
   requireRoot(0);

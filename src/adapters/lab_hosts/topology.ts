@@ -1,6 +1,5 @@
 import { FleetError } from "../../base/errors.ts";
-import { MAX_HOSTS, namespacePrefix } from "./layout.ts";
-import type { HostLayout, LabLayout } from "./layout.ts";
+import { type HostLayout, type LabLayout, MAX_HOSTS, namespacePrefix } from "./layout.ts";
 
 /** A router between some hosts and the lab's network, which then stands for the internet. */
 export interface RouterSpec {

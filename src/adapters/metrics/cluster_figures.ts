@@ -3,11 +3,9 @@ import { nodeName } from "../../model/nodes/node.ts";
 import { schemasOf, tablesIn } from "../../model/objects.ts";
 import { isTerminal } from "../../model/tasks/task_state.ts";
 import type { Task } from "../../model/tasks/task.ts";
-import type { Applied, View } from "../../model/view.ts";
-import { clusterOf } from "../../model/view.ts";
+import { type Applied, clusterOf, type View } from "../../model/view.ts";
 import { metricsIn } from "./registry.ts";
-import { listProblems } from "../../core/problems/list.ts";
-import type { WatchedFeature } from "../../core/problems/list.ts";
+import { listProblems, type WatchedFeature } from "../../core/problems/list.ts";
 import { isRunning } from "../../model/services/service_status.ts";
 import type { Managers } from "../../model/cluster/tolerance.ts";
 

@@ -1,6 +1,5 @@
 import { Counter, Gauge, Histogram, Registry } from "prom-client";
-import { MEASURES } from "../../base/meter.ts";
-import type { Measure, MeasureName, Meter } from "../../base/meter.ts";
+import { type Measure, type MeasureName, MEASURES, type Meter } from "../../base/meter.ts";
 
 const PREFIX = "fleet_";
 

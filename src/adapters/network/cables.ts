@@ -1,6 +1,5 @@
 import { macOf, withoutLength } from "../../model/networks/network.ts";
-import { EngineError, engineGet } from "../docker/engine.ts";
-import type { EngineApi } from "../docker/engine.ts";
+import { type EngineApi, EngineError, engineGet } from "../docker/engine.ts";
 import { runTool } from "./run_tool.ts";
 import { Veths } from "./veths.ts";
 import type { Inspection } from "../docker/inspection.ts";

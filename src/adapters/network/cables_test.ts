@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
-import { EngineError } from "../docker/engine.ts";
-import type { EngineApi } from "../docker/engine.ts";
+import { type EngineApi, EngineError } from "../docker/engine.ts";
 import { cablesOf } from "./cables.ts";
 import { Veths } from "./veths.ts";
 

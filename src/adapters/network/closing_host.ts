@@ -1,11 +1,8 @@
 /** The kernel and the engine, as `roles/agent/closed_apps.ts` needs them. */
-import { closingScript } from "../../core/network/closed_apps.ts";
-import type { LocalBridge } from "../../core/network/closed_apps.ts";
+import { closingScript, type LocalBridge } from "../../core/network/closed_apps.ts";
 import { STACK_LABEL } from "../../core/stack/naming.ts";
-import { withoutLength } from "../../model/networks/network.ts";
-import type { ShownNetwork } from "../../model/networks/network.ts";
-import { engineFind, engineGet, filtersQuery } from "../docker/engine.ts";
-import type { EngineApi } from "../docker/engine.ts";
+import { type ShownNetwork, withoutLength } from "../../model/networks/network.ts";
+import { type EngineApi, engineFind, engineGet, filtersQuery } from "../docker/engine.ts";
 import type { ListedContainer } from "../docker/inspection.ts";
 import { LABEL } from "../docker/labels.ts";
 import { mustRun, runTool } from "./run_tool.ts";

@@ -1,8 +1,7 @@
 /** Lists and ends the TCP connections of this machine and its containers, with `conntrack` and `ss`. */
 import type { Connection } from "../../core/network/resets/tickle.ts";
 import { listContainers } from "../docker/container_lists.ts";
-import { engineGet } from "../docker/engine.ts";
-import type { EngineApi } from "../docker/engine.ts";
+import { type EngineApi, engineGet } from "../docker/engine.ts";
 import type { Inspection } from "../docker/inspection.ts";
 import { runTool } from "./run_tool.ts";
 import { sendTickles } from "./tickle_socket.ts";

@@ -1,6 +1,5 @@
 import { withoutLength } from "../../model/networks/network.ts";
-import { engineGet } from "../docker/engine.ts";
-import type { EngineApi } from "../docker/engine.ts";
+import { type EngineApi, engineGet } from "../docker/engine.ts";
 import { textOrEmpty } from "../host/maybe_file.ts";
 import { cablesOf } from "./cables.ts";
 import { interfaceOf } from "./parse.ts";

@@ -1,10 +1,8 @@
 import type { Clock } from "../../base/clock.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
-import { DatagramFlows } from "../../core/network/relay/datagram_flows.ts";
-import type { DatagramFlow } from "../../core/network/relay/datagram_flows.ts";
-import { relayedKey } from "../../core/network/relay/relayed_ports.ts";
-import type { RelayedPort } from "../../core/network/relay/relayed_ports.ts";
+import { type DatagramFlow, DatagramFlows } from "../../core/network/relay/datagram_flows.ts";
+import { relayedKey, type RelayedPort } from "../../core/network/relay/relayed_ports.ts";
 import { localIpv6 } from "./local_addresses.ts";
 import { ReceiveBuffers } from "./receive_buffers.ts";
 

@@ -1,15 +1,14 @@
 import { isOnPath } from "../../base/installed.ts";
 import {
+  type EngineBridge,
   firewallOf,
   forwardingRules,
+  type LostRules,
   lostRules,
   planForwarding,
 } from "../../core/network/engine_rules.ts";
-import type { EngineBridge, LostRules } from "../../core/network/engine_rules.ts";
-import { NETWORK_LABEL } from "../../model/networks/network.ts";
-import type { ShownNetwork } from "../../model/networks/network.ts";
-import { engineGet } from "../docker/engine.ts";
-import type { EngineApi } from "../docker/engine.ts";
+import { NETWORK_LABEL, type ShownNetwork } from "../../model/networks/network.ts";
+import { type EngineApi, engineGet } from "../docker/engine.ts";
 import { engineSettings } from "../docker/engine_settings.ts";
 import { textOrEmpty } from "../host/maybe_file.ts";
 import { mustRun, runTool } from "./run_tool.ts";

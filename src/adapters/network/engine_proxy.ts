@@ -1,8 +1,7 @@
 import type { Clock } from "../../base/clock.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
-import { relayedKey } from "../../core/network/relay/relayed_ports.ts";
-import type { RelayedPort } from "../../core/network/relay/relayed_ports.ts";
+import { relayedKey, type RelayedPort } from "../../core/network/relay/relayed_ports.ts";
 import { localIpv6 } from "./local_addresses.ts";
 
 const PROGRAM = "docker-proxy";

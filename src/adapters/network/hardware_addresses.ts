@@ -1,8 +1,7 @@
 import { FleetError, messageOf } from "../../base/errors.ts";
 import { macOf } from "../../model/networks/network.ts";
 import { listContainers } from "../docker/container_lists.ts";
-import { engineGet } from "../docker/engine.ts";
-import type { EngineApi } from "../docker/engine.ts";
+import { type EngineApi, engineGet } from "../docker/engine.ts";
 import { followEvents } from "../docker/event_stream.ts";
 import { LABEL } from "../docker/labels.ts";
 import { plainContainers } from "../docker/plain_containers.ts";

@@ -2,8 +2,12 @@ import { FleetError, messageOf } from "../../base/errors.ts";
 import { MissingProgram } from "../../base/installed.ts";
 import type { Logger } from "../../base/log.ts";
 import type { MeshKind } from "../../core/network/balancing/balancer.ts";
-import { ipvsLine, parseIpvs, planIpvs } from "../../core/network/balancing/ipvs.ts";
-import type { IpvsService } from "../../core/network/balancing/ipvs.ts";
+import {
+  ipvsLine,
+  type IpvsService,
+  parseIpvs,
+  planIpvs,
+} from "../../core/network/balancing/ipvs.ts";
 import { runTool } from "./run_tool.ts";
 
 const NO_TOOL =

@@ -1,5 +1,5 @@
 import { deepStrictEqual, rejects } from "node:assert/strict";
-import { until } from "../../../tests/support/until.ts";
+import { until } from "@/tests/support/until.ts";
 import { localIpv6 } from "./local_addresses.ts";
 
 const ipv4 = (name: string, address: string) => ({

@@ -4,14 +4,17 @@ import type { DesiredNetwork } from "../../core/network/desired_network.ts";
 import { TABLE } from "../../core/network/nftables/table.ts";
 import type { EngineNetwork, ObservedState } from "../../core/network/observed.ts";
 import type { Operation } from "../../core/network/operations.ts";
-import { NETWORK_LABEL, OPTION } from "../../model/networks/network.ts";
-import { engineCall, EngineError, engineGet } from "../docker/engine.ts";
-import type { EngineApi } from "../docker/engine.ts";
+import {
+  type IPAMConfig,
+  NETWORK_LABEL,
+  OPTION,
+  type ShownNetwork,
+} from "../../model/networks/network.ts";
+import { type EngineApi, engineCall, EngineError, engineGet } from "../docker/engine.ts";
 import { taskPorts } from "../docker/host_ports.ts";
 import { closeEchoes } from "../health/paths.ts";
 import { refreshOpenings } from "../wireguard/firewall.ts";
-import { portUsers } from "../host/port_users.ts";
-import type { UsedPort } from "../host/port_users.ts";
+import { portUsers, type UsedPort } from "../host/port_users.ts";
 import type { Flow } from "../../core/network/balancing/stale_flows.ts";
 import { forgetFlows, listFlows } from "./conntrack.ts";
 import { observeEngineFirewall, repairForwarding } from "./engine_firewall.ts";
@@ -28,7 +31,6 @@ import { maybeMergePackets } from "./merged_packets.ts";
 import { mustRun, runTool } from "./run_tool.ts";
 import { restoreBridge } from "./restore_bridge.ts";
 import { BLOCK_LENGTH, ipv6For } from "../../model/networks/ipv6_addresses.ts";
-import type { IPAMConfig, ShownNetwork } from "../../model/networks/network.ts";
 import { LAN_DRIVERS } from "../../model/networks/node_networks.ts";
 import type { OwnRoutes } from "../../model/networks/hidden_routes.ts";
 import { ownRoutes } from "./own_routes.ts";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { ManualClock } from "../../../tests/support/manual_clock.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
 import { EspHost } from "./esp_host.ts";
 import { OverlaySupportCheck } from "./overlay_support.ts";
 import type { runTool } from "./run_tool.ts";

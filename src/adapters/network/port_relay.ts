@@ -2,8 +2,7 @@ import { close, pump, writeAll } from "../../base/duplex.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
 import { proxyHeader, unmapped } from "../../core/network/relay/proxy_header.ts";
-import { relayedKey } from "../../core/network/relay/relayed_ports.ts";
-import type { RelayedPort } from "../../core/network/relay/relayed_ports.ts";
+import { relayedKey, type RelayedPort } from "../../core/network/relay/relayed_ports.ts";
 
 /**
  * Maximum number of relayed connections. Each uses one socket to the client and one to the task.

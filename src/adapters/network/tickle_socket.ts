@@ -1,7 +1,6 @@
 /** Sends the packets of `core/network/resets/tickle.ts` over a raw socket. */
 import { FleetError } from "../../base/errors.ts";
-import { ticklePacket } from "../../core/network/resets/tickle.ts";
-import type { Connection } from "../../core/network/resets/tickle.ts";
+import { type Connection, ticklePacket } from "../../core/network/resets/tickle.ts";
 
 const AF_INET = 2;
 /** SOCK_RAW | SOCK_NONBLOCK | SOCK_CLOEXEC */

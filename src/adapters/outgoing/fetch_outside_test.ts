@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { needing } from "../../../tests/support/needs.ts";
-import { selfSigned } from "../../../tests/support/self_signed.ts";
+import { needing } from "@/tests/support/needs.ts";
+import { selfSigned } from "@/tests/support/self_signed.ts";
 import { messageOf } from "../../base/errors.ts";
 import { fetchOutside } from "./fetch_outside.ts";
 import { installedTrust } from "./self_signed.ts";

@@ -1,6 +1,5 @@
 /** A request to a reader is one line of JSON on its standard input, and so is its answer. */
-import { FleetError, kindOf, messageOf } from "../../base/errors.ts";
-import type { ErrorKind } from "../../base/errors.ts";
+import { type ErrorKind, FleetError, kindOf, messageOf } from "../../base/errors.ts";
 import { readLines } from "../../base/lines.ts";
 
 /** Limits of an answer. They bound the agent's own work with a stack. */

@@ -1,8 +1,7 @@
 import { abortable } from "../../base/abortable.ts";
 import { FleetError } from "../../base/errors.ts";
 import type { Answer, Jobs } from "./protocol.ts";
-import { ReaderProcess } from "./reader_process.ts";
-import type { ReaderOptions } from "./reader_process.ts";
+import { type ReaderOptions, ReaderProcess } from "./reader_process.ts";
 
 /** Maximum number of one caller's requests that wait. */
 const MAX_WAITING = 32;

@@ -1,6 +1,5 @@
 import { FleetError } from "../../base/errors.ts";
-import { messagesOf } from "./protocol.ts";
-import type { Answer } from "./protocol.ts";
+import { type Answer, messagesOf } from "./protocol.ts";
 
 export interface ReaderOptions {
   /** The command that runs `serveJobs`. */

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
-import type { JOBS } from "../../../tests/support/greedy_reader.ts";
-import { until } from "../../../tests/support/until.ts";
+import type { JOBS } from "@/tests/support/greedy_reader.ts";
+import { until } from "@/tests/support/until.ts";
 import { Reader } from "./reader.ts";
 import type { ReaderOptions } from "./reader_process.ts";
 
-const PROGRAM = import.meta.resolve("../../../tests/support/greedy_reader.ts");
+const PROGRAM = import.meta.resolve("@/tests/support/greedy_reader.ts");
 const ANN = { name: "ann" };
 
 const ends = (pid: number) =>
@@ -14,7 +14,7 @@ function start(limits: Partial<ReaderOptions> = {}) {
   const reader = new Reader<typeof JOBS>({
     // An agent writes no core dumps either.
     command: "sh",
-    args: ["-c", 'ulimit -c 0; exec "$0" run -A --no-config "$1"', Deno.execPath(), PROGRAM],
+    args: ["-c", 'ulimit -c 0; exec "$0" run -A "$1"', Deno.execPath(), PROGRAM],
     ...{ memoryMib: 256, cpuSeconds: 60, timeoutMs: 300_000, idleMs: 300_000, ...limits },
   });
   return Object.assign(reader, { [Symbol.asyncDispose]: () => reader.release() });

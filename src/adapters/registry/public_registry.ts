@@ -1,10 +1,8 @@
 import { inCidr } from "../../base/cidr.ts";
 import { FleetError } from "../../base/errors.ts";
 import { IMAGE_REGISTRY } from "../../model/images/cluster_image.ts";
-import { HUB, repositoryOf } from "../../model/images/registry_login.ts";
-import type { PullLogin } from "../../model/images/registry_login.ts";
-import { engineGet } from "../docker/engine.ts";
-import type { EngineApi } from "../docker/engine.ts";
+import { HUB, type PullLogin, repositoryOf } from "../../model/images/registry_login.ts";
+import { type EngineApi, engineGet } from "../docker/engine.ts";
 import { Upstream } from "./upstream.ts";
 import type { RemoteRepository } from "../../model/images/remote_image.ts";
 

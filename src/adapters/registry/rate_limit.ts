@@ -1,6 +1,5 @@
 /** A registry's status 429. ghcr.io and lscr.io send it to single requests, with waits of milliseconds. */
-import { sleep } from "../../base/clock.ts";
-import type { Clock } from "../../base/clock.ts";
+import { type Clock, sleep } from "../../base/clock.ts";
 import { NS_PER_MS, parseDuration } from "../../base/duration.ts";
 import { FleetError } from "../../base/errors.ts";
 

@@ -3,12 +3,15 @@ import { abortable } from "../../base/abortable.ts";
 import type { Clock } from "../../base/clock.ts";
 import { FleetError, messageOf } from "../../base/errors.ts";
 import { isDigest } from "../../model/images/cluster_image.ts";
-import { tagsIn, tokenIn } from "../../model/images/remote_image.ts";
-import type { FetchedManifest, TagHead } from "../../model/images/remote_image.ts";
+import {
+  type FetchedManifest,
+  type TagHead,
+  tagsIn,
+  tokenIn,
+} from "../../model/images/remote_image.ts";
 import { HUB } from "../../model/images/registry_login.ts";
 import { realClock } from "../host/real_clock.ts";
-import { fetchOutside } from "../outgoing/fetch_outside.ts";
-import type { OutsideRequest } from "../outgoing/fetch_outside.ts";
+import { fetchOutside, type OutsideRequest } from "../outgoing/fetch_outside.ts";
 import { addressesOf, isOffLimits } from "./local_targets.ts";
 import { withinLimit } from "./rate_limit.ts";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { needing } from "../../../tests/support/needs.ts";
-import { selfSigned } from "../../../tests/support/self_signed.ts";
+import { needing } from "@/tests/support/needs.ts";
+import { selfSigned } from "@/tests/support/self_signed.ts";
 import type { Clock } from "../../base/clock.ts";
 import { factsOf } from "../../base/errors.ts";
 import { Upstream } from "./upstream.ts";

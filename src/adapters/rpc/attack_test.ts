@@ -6,14 +6,14 @@ import * as tls from "node:tls";
 import fc from "fast-check";
 import { FleetError } from "../../base/errors.ts";
 import type { TlsCredentials } from "../../model/calls/rpc.ts";
-import { ManualClock } from "../../../tests/support/manual_clock.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
 import { appendFrame, FrameKind, putU32 } from "./frame.ts";
 import { GrowBuffer } from "./grow_buffer.ts";
 import * as bound from "./limits.ts";
 import { parseAddress } from "./address.ts";
 import { Routes } from "./routes.ts";
 import { eventually, fixtures, issue, makeCa, startLab } from "./test_support.ts";
-import { needing } from "../../../tests/support/needs.ts";
+import { needing } from "@/tests/support/needs.ts";
 
 const suspectOf = (attempt: Promise<unknown>) => attempt.catch((error) => error.facts?.suspect);
 

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import type { RpcCaller } from "../../model/calls/rpc.ts";
 import { BulkStreams } from "../../roles/bulk_streams.ts";
-import { ManualClock } from "../../../tests/support/manual_clock.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
 import { MAX_CONNECTIONS_PER_NODE } from "./limits.ts";
 import { Routes } from "./routes.ts";
 import { eventually, fixtures, startLab } from "./test_support.ts";
-import { needing } from "../../../tests/support/needs.ts";
+import { needing } from "@/tests/support/needs.ts";
 
 const { test } = needing("openssl");
 

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { ManualClock } from "../../../tests/support/manual_clock.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
 import { Connection } from "./connection.ts";
 import { appendFrame, FrameKind } from "./frame.ts";
 import { GrowBuffer } from "./grow_buffer.ts";

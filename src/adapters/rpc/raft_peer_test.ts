@@ -2,7 +2,7 @@ import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
 import { FleetError } from "../../base/errors.ts";
 import { silentLogger } from "../../base/log.ts";
 import { SeededRandom } from "../../base/random.ts";
-import { ManualClock } from "../../../tests/support/manual_clock.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
 import { RaftPeer } from "./raft_peer.ts";
 
 Deno.test("an unreachable member is tried less and less often, and at once when it makes contact", async () => {

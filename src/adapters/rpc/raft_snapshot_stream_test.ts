@@ -1,6 +1,6 @@
 import { deepStrictEqual, rejects } from "node:assert/strict";
 import type { InstallSnapshot } from "../../core/raft/message.ts";
-import { ManualClock } from "../../../tests/support/manual_clock.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
 import { snapshotHead } from "../../core/raft/message_codec.ts";
 import type { RpcStream } from "../../model/calls/rpc.ts";
 import { MAX_SNAPSHOT_BYTES, receiveSnapshot, SNAPSHOT_STALL_MS } from "./raft_snapshot_stream.ts";

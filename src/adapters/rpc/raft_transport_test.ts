@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
-import { readAbilities } from "./raft_hello.ts";
+import { helloOf, readAbilities } from "./raft_hello.ts";
 import { Buffer } from "node:buffer";
 import { FleetError } from "../../base/errors.ts";
 import { SeededRandom } from "../../base/random.ts";
 import type { Append, Heartbeat, InstallSnapshot, Message } from "../../core/raft/message.ts";
 import type { RpcContext, RpcListener, RpcStream, TlsCredentials } from "../../model/calls/rpc.ts";
-import { faultLogger } from "../../../tests/support/fault_logger.ts";
-import { ManualClock } from "../../../tests/support/manual_clock.ts";
+import { faultLogger } from "@/tests/support/fault_logger.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
 import { realClock } from "../host/real_clock.ts";
 import { rpcDialer } from "./client.ts";
 import { RaftEndpoint, type RaftInbox, type RaftTransport } from "./raft_transport.ts";
@@ -21,8 +21,7 @@ import {
   silentLogger,
 } from "./test_support.ts";
 import type { Run } from "../../model/cluster/raft_link.ts";
-import { helloOf } from "./raft_hello.ts";
-import { needing } from "../../../tests/support/needs.ts";
+import { needing } from "@/tests/support/needs.ts";
 
 const withOpenssl = needing("openssl");
 

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { Routes } from "./routes.ts";
 import { fixtures, issue, makeCa, startLab } from "./test_support.ts";
-import { needing } from "../../../tests/support/needs.ts";
+import { needing } from "@/tests/support/needs.ts";
 
 const { test } = needing("openssl");
 

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { FleetError } from "../../base/errors.ts";
 import { Routes } from "./routes.ts";
 import { eventually, fixtures, startLab } from "./test_support.ts";
-import { faultLogger } from "../../../tests/support/fault_logger.ts";
-import { needing } from "../../../tests/support/needs.ts";
+import { faultLogger } from "@/tests/support/fault_logger.ts";
+import { needing } from "@/tests/support/needs.ts";
 
 const { test } = needing("openssl");
 

@@ -1,8 +1,6 @@
 import { dirname } from "node:path";
-import { DatabaseSync } from "node:sqlite";
-import type { StatementSync } from "node:sqlite";
-import { Kysely } from "kysely";
-import type { Compilable } from "kysely";
+import { DatabaseSync, type StatementSync } from "node:sqlite";
+import { type Compilable, Kysely } from "kysely";
 import { FleetError } from "../../base/errors.ts";
 import { syncDirectory } from "../host/replace_file.ts";
 import { nodeSqliteDialect } from "./dialect.ts";

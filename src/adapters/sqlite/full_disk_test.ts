@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { Database } from "./database.ts";
-import { WORKER_FORMAT } from "./schema.ts";
-import type { WorkerSchema } from "./schema.ts";
+import { WORKER_FORMAT, type WorkerSchema } from "./schema.ts";
 import { withFolder } from "./test_support.ts";
 
 Deno.test("a full disk refuses the change and keeps the rest, and writing works again once there is space", () =>

@@ -8,15 +8,12 @@ import type {
   RaftLogStorage,
   Snapshot,
 } from "../../core/raft/types.ts";
-import { recordKeys } from "../crypto/record_keys.ts";
-import type { RecordKeys } from "../crypto/record_keys.ts";
+import { type RecordKeys, recordKeys } from "../crypto/record_keys.ts";
 import { BrokenSeal } from "../crypto/sealing.ts";
 import { Database, removeDatabase } from "./database.ts";
-import { EMPTY_LOG, MissingParts, partsOf, RaftRows } from "./raft_rows.ts";
-import type { LogState } from "./raft_rows.ts";
+import { EMPTY_LOG, type LogState, MissingParts, partsOf, RaftRows } from "./raft_rows.ts";
 import { RecentEntries } from "./recent_entries.ts";
-import { RAFT_FORMAT } from "./schema.ts";
-import type { RaftSchema } from "./schema.ts";
+import { RAFT_FORMAT, type RaftSchema } from "./schema.ts";
 import { damaged } from "./sqlite_error.ts";
 import { WriteMark } from "./write_mark.ts";
 import { AFTER_DAMAGE } from "../../base/after_damage.ts";

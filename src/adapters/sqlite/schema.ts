@@ -1,5 +1,4 @@
-import { sql } from "kysely";
-import type { Compilable, SchemaModule } from "kysely";
+import { type Compilable, type SchemaModule, sql } from "kysely";
 
 /**
  * Tables of a manager's raft log. All blobs are encrypted. A blob can only be decrypted together

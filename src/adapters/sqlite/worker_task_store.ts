@@ -1,13 +1,11 @@
 import { factsOf } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
 import type { Task, TaskStatus } from "../../model/tasks/task.ts";
-import { recordKeys } from "../crypto/record_keys.ts";
-import type { RecordKeys } from "../crypto/record_keys.ts";
+import { type RecordKeys, recordKeys } from "../crypto/record_keys.ts";
 import { damagedPath, reportRebuilt } from "../host/damaged_file.ts";
 import { exists } from "../host/maybe_file.ts";
 import { Database, removeDatabase, setDatabaseAside } from "./database.ts";
-import { WORKER_FORMAT } from "./schema.ts";
-import type { WorkerSchema } from "./schema.ts";
+import { WORKER_FORMAT, type WorkerSchema } from "./schema.ts";
 import { damaged } from "./sqlite_error.ts";
 
 /** A task that was assigned to this node, with its last known state. */

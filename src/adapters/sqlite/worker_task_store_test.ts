@@ -1,8 +1,7 @@
 import assert from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
 import { silentLogger } from "../../base/log.ts";
-import { MemoryTaskStore } from "../../roles/agent/task_store.ts";
-import type { TaskStore } from "../../roles/agent/task_store.ts";
+import { MemoryTaskStore, type TaskStore } from "../../roles/agent/task_store.ts";
 import type { Task, TaskStatus } from "../../model/tasks/task.ts";
 import { withFolder } from "./test_support.ts";
 import { WorkerTaskStore } from "./worker_task_store.ts";

@@ -1,8 +1,14 @@
-import { context, ROOT_CONTEXT, SpanKind, SpanStatusCode, trace } from "@opentelemetry/api";
-import type { Span as OtelSpan, SpanContext } from "@opentelemetry/api";
+import {
+  context,
+  ROOT_CONTEXT,
+  type Span as OtelSpan,
+  type SpanContext,
+  SpanKind,
+  SpanStatusCode,
+  trace,
+} from "@opentelemetry/api";
 import { messageOf } from "../../base/errors.ts";
-import { isTraceContext } from "../../base/tracer.ts";
-import type { Span, Tracer } from "../../base/tracer.ts";
+import { isTraceContext, type Span, type Tracer } from "../../base/tracer.ts";
 
 /**
  * Maximum length of an error message, in characters. The limit is needed because Docker Engine can

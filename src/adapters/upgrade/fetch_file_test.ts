@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { ManualClock } from "../../../tests/support/manual_clock.ts";
-import { until } from "../../../tests/support/until.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
+import { until } from "@/tests/support/until.ts";
 import { fetchFile } from "./fetch_file.ts";
 
 /** Counts the started timers. A download starts a timer each time it waits for data. */

@@ -1,6 +1,5 @@
 import { FleetError } from "../../base/errors.ts";
-import { lacking } from "../../model/levels.ts";
-import type { Levels } from "../../model/levels.ts";
+import { lacking, type Levels } from "../../model/levels.ts";
 import { outputOf } from "./swap.ts";
 
 /** The levels that a manager's data or a worker's tasks need. */

@@ -1,5 +1,4 @@
-import { ownUnitPath, writeUnitFile } from "../host/own_unit.ts";
-import type { Systemctl } from "../host/own_unit.ts";
+import { ownUnitPath, type Systemctl, writeUnitFile } from "../host/own_unit.ts";
 
 /** Earlier versions wrote this line into their unit. Volumes with setgid folders cannot move then. */
 const OLD_LINE = /^RestrictSUIDSGID=yes\n/m;

@@ -1,10 +1,9 @@
 import assert from "node:assert/strict";
 import { createHash, createVerify } from "node:crypto";
-import { layOutRelease } from "../../../scripts/release.ts";
-import { releaseKeys } from "../../../tests/support/release_keys.ts";
+import { layOutRelease } from "@/scripts/release.ts";
+import { releaseKeys } from "@/tests/support/release_keys.ts";
 import { silentLogger } from "../../base/log.ts";
-import { Upgrader } from "./upgrader.ts";
-import type { UpgradeRequest } from "./upgrader.ts";
+import { Upgrader, type UpgradeRequest } from "./upgrader.ts";
 
 const ARCH = Deno.build.arch;
 const NAME = `fleet-linux-${ARCH}`;

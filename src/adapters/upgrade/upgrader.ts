@@ -2,11 +2,9 @@ import { FleetError, messageOf } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
 import { quoted } from "../../base/shell_words.ts";
 import { compareVersions, isOlder } from "../../base/versions.ts";
-import { findOffer, obtain } from "./release.ts";
-import type { ReleaseMachine, ReleaseRequest } from "./release.ts";
+import { findOffer, obtain, type ReleaseMachine, type ReleaseRequest } from "./release.ts";
 import { guardPath, placesOf, stage, swap, versionOf } from "./swap.ts";
-import { checkGoingBack } from "./going_back.ts";
-import type { Needs } from "./going_back.ts";
+import { checkGoingBack, type Needs } from "./going_back.ts";
 
 export interface UpgraderOptions {
   /** The executable of this process; undefined when it runs from source. */

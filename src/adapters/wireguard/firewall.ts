@@ -1,7 +1,6 @@
 /** Keeps the tunnel's rules in iptables. The state is global, as the machine's firewall is. */
 import { Semaphore } from "../../base/semaphore.ts";
-import { planOpenings, planRemoval } from "../../core/network/tunnel/openings.ts";
-import type { OwnPort } from "../../core/network/tunnel/openings.ts";
+import { type OwnPort, planOpenings, planRemoval } from "../../core/network/tunnel/openings.ts";
 import { parseLinks } from "../network/parse.ts";
 import { mustRun, runTool } from "../network/run_tool.ts";
 

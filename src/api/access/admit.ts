@@ -1,13 +1,17 @@
 import { FleetError, kindOf } from "../../base/errors.ts";
 import type { View } from "../../model/view.ts";
 import type { Backend } from "../backend.ts";
-import { header } from "../front/request_head.ts";
-import type { RequestHead } from "../front/request_head.ts";
+import { header, type RequestHead } from "../front/request_head.ts";
 import { apiPath, isClusterPath, isFleetRoute } from "../front/route_choice.ts";
 import { refusal } from "./changes.ts";
 import { beyondSight, checkRequest } from "./guard.ts";
-import { clientOfCertificate, clientOfToken, isStanding, tokenIn } from "./identify.ts";
-import type { Client } from "./identify.ts";
+import {
+  type Client,
+  clientOfCertificate,
+  clientOfToken,
+  isStanding,
+  tokenIn,
+} from "./identify.ts";
 import type { Person } from "../../model/access/person.ts";
 import type { Access } from "./actions.ts";
 import { accessFeatures } from "./feature.ts";

@@ -16,8 +16,7 @@ import {
 } from "./service_change.ts";
 import { isUpkeep } from "./upkeep.ts";
 import { checkNotRepos, stackOf } from "./uses.ts";
-import { coversStack } from "../../model/access/person.ts";
-import type { Person } from "../../model/access/person.ts";
+import { coversStack, type Person } from "../../model/access/person.ts";
 import { accessFeatures } from "./feature.ts";
 import { inRange, parseRange } from "../../base/address_range.ts";
 import { OWN_SUBNETS_6 } from "../../core/allocator/ipv6_subnets.ts";

@@ -6,13 +6,11 @@ import type { Backend } from "../backend.ts";
 import type { EngineFetch } from "../engine_fetch.ts";
 import { apiPath } from "../front/route_choice.ts";
 import { lookUp } from "../routes/lookup.ts";
-import { accessOf, actionOf } from "./actions.ts";
+import { type Access, accessOf, actionOf } from "./actions.ts";
 import { authorised, checkStack, refusal } from "./changes.ts";
 import { noteRefusedChange, noteRefusedRequest } from "./refusals.ts";
 import { checkNotRepos, stackOf } from "./uses.ts";
-import { seesStack } from "../../model/access/person.ts";
-import type { Person } from "../../model/access/person.ts";
-import type { Access } from "./actions.ts";
+import { type Person, seesStack } from "../../model/access/person.ts";
 
 /**
  * Checks that the person's role allows this method and path. The changes that the request then

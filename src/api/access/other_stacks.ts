@@ -1,6 +1,5 @@
 /** The stacks that a person may not change. A stack keeps its names while it is down. */
-import { coversStack } from "../../model/access/person.ts";
-import type { Person } from "../../model/access/person.ts";
+import { coversStack, type Person } from "../../model/access/person.ts";
 import type { ServiceSpec } from "../../model/services/service_spec.ts";
 import type { View } from "../../model/view.ts";
 import { accessFeatures } from "./feature.ts";

@@ -1,5 +1,9 @@
-import { fileIds, SUPERSEDED_LABEL, withVersions } from "../../model/files/file_versions.ts";
-import type { FileKind } from "../../model/files/file_versions.ts";
+import {
+  fileIds,
+  type FileKind,
+  SUPERSEDED_LABEL,
+  withVersions,
+} from "../../model/files/file_versions.ts";
 import type { ServiceSpec } from "../../model/services/service_spec.ts";
 import type { View } from "../../model/view.ts";
 import { stackOf } from "./uses.ts";

@@ -1,8 +1,7 @@
 /** Keeps a person with some stacks from taking names by which others reach each other. */
 import { FleetError } from "../../base/errors.ts";
 import type { Network } from "../../model/networks/network.ts";
-import { coversStack } from "../../model/access/person.ts";
-import type { Person } from "../../model/access/person.ts";
+import { coversStack, type Person } from "../../model/access/person.ts";
 import { sharedPorts } from "../../model/ports/port_clashes.ts";
 import { servicesOnNetwork } from "../../model/relations.ts";
 import type { ServiceSpec } from "../../model/services/service_spec.ts";

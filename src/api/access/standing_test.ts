@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { ManualClock } from "../../../tests/support/manual_clock.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
 import { standingStream } from "./standing.ts";
 
 Deno.test("a stream ends soon after its reader has lost the rights", async () => {

@@ -8,8 +8,7 @@ import { ownLabel } from "../../model/labels/own_labels.ts";
 import { isOfOtherProject } from "../../model/data/plain_volumes.ts";
 import { addedVolumes, hasVolume } from "./added_volumes.ts";
 import { longerStack } from "./other_stacks.ts";
-import { coversStack } from "../../model/access/person.ts";
-import type { Person } from "../../model/access/person.ts";
+import { coversStack, type Person } from "../../model/access/person.ts";
 import { isRepoSecret } from "../../model/stacks/repo_names.ts";
 import { perObject } from "../../base/per_object.ts";
 

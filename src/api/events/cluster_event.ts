@@ -1,6 +1,5 @@
 import { nodeName } from "../../model/nodes/node.ts";
-import { replicasOf } from "../../model/services/service.ts";
-import type { Service } from "../../model/services/service.ts";
+import { replicasOf, type Service } from "../../model/services/service.ts";
 import { taskName } from "../../model/tasks/task.ts";
 import type { Applied, ChangeEvent } from "../../model/view.ts";
 import type { TableName } from "../../model/objects.ts";

@@ -3,8 +3,7 @@ import { parseExactJson } from "../../base/parse_json.ts";
 import { withoutAddedLabels } from "../routes/containers/asked_settings.ts";
 import type { NetworkIds } from "../routes/containers/network_ids.ts";
 import type { ClusterEvent } from "./cluster_event.ts";
-import { isWanted } from "./event_query.ts";
-import type { EventQuery } from "./event_query.ts";
+import { type EventQuery, isWanted } from "./event_query.ts";
 
 /** Other lines pass unparsed. */
 const MAY_CHANGE = /"Type":"network"|"io\.fleet\.attachment\./;

@@ -1,10 +1,8 @@
 import { stackOf } from "../../model/access/shared_names.ts";
 import type { Applied } from "../../model/view.ts";
 import type { Backend } from "../backend.ts";
-import { eventsOf } from "./cluster_event.ts";
-import type { ClusterEvent, EventFeature } from "./cluster_event.ts";
-import { isInTime, isWanted } from "./event_query.ts";
-import type { EventQuery } from "./event_query.ts";
+import { type ClusterEvent, type EventFeature, eventsOf } from "./cluster_event.ts";
+import { type EventQuery, isInTime, isWanted } from "./event_query.ts";
 
 /** Maximum number of past events to keep; the engine keeps 256 of its own. */
 export const MAX_HISTORY = 4_096;

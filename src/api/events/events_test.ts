@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import type { Applied } from "../../model/view.ts";
-import { eventsOf } from "./cluster_event.ts";
-import type { ClusterEvent } from "./cluster_event.ts";
+import { type ClusterEvent, eventsOf } from "./cluster_event.ts";
 import { EventHistory, MAX_HISTORY } from "./event_history.ts";
 import { isWanted, readEventQuery } from "./event_query.ts";
 import { mergeEvents } from "./merge_events.ts";

@@ -4,11 +4,16 @@ import { FleetError, messageOf } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
 import { errorResponse } from "../error_status.ts";
 import { BodyReader, BodyTooLargeError } from "./body_reader.ts";
-import { close, splice, writeAll } from "../../base/duplex.ts";
-import type { Duplex } from "../../base/duplex.ts";
+import { close, type Duplex, splice, writeAll } from "../../base/duplex.ts";
 import { frontRequest } from "./front_request.ts";
-import { engineHead, headEnd, header, MAX_HEAD_BYTES, parseHead } from "./request_head.ts";
-import type { RequestHead } from "./request_head.ts";
+import {
+  engineHead,
+  headEnd,
+  header,
+  MAX_HEAD_BYTES,
+  parseHead,
+  type RequestHead,
+} from "./request_head.ts";
 import {
   apiPath,
   isClusterPath,
@@ -18,8 +23,7 @@ import {
 } from "./route_choice.ts";
 import { STREAM_HEADER, writeResponse, writeWhole } from "./write_response.ts";
 import { MAX_BODY_BYTES, MAX_THROWN_BYTES, maxBodyBytes } from "../body_limits.ts";
-import { engineBody, engineTarget } from "./task_names.ts";
-import type { Renamed } from "./task_names.ts";
+import { engineBody, engineTarget, type Renamed } from "./task_names.ts";
 import { serverOf } from "./upgrade.ts";
 
 export { STREAM_HEADER };

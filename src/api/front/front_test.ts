@@ -2,11 +2,10 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
 import { silentLogger } from "../../base/log.ts";
-import { ManualClock } from "../../../tests/support/manual_clock.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
 import type { Duplex } from "../../base/duplex.ts";
 import { FleetError } from "../../base/errors.ts";
-import { serveConnection, STREAM_HEADER } from "./front.ts";
-import type { FrontOptions } from "./front.ts";
+import { type FrontOptions, serveConnection, STREAM_HEADER } from "./front.ts";
 import { engineHead, parseHead } from "./request_head.ts";
 
 const encoder = new TextEncoder();

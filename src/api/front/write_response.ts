@@ -1,7 +1,6 @@
 /** Writes responses to a client of the front. */
 import { concatBytes } from "../../base/concat_bytes.ts";
-import { writeAll } from "../../base/duplex.ts";
-import type { Duplex } from "../../base/duplex.ts";
+import { type Duplex, writeAll } from "../../base/duplex.ts";
 import type { RequestHead } from "./request_head.ts";
 
 /**

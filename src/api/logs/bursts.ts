@@ -2,8 +2,7 @@
  * An engine that follows a log skips whole files of it, without a word, if the log rotates twice
  * before the reader catches up. A request without `follow` opens all files first, and skips none.
  */
-import { after, engineTime } from "./lines.ts";
-import type { LineSource } from "./lines.ts";
+import { after, engineTime, type LineSource } from "./lines.ts";
 import type { LogQuery } from "./task_log.ts";
 
 /**

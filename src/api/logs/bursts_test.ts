@@ -2,8 +2,7 @@ import assert from "node:assert/strict";
 import type { Task } from "../../model/tasks/task.ts";
 import { followedWithoutGaps } from "./bursts.ts";
 import { STDOUT } from "./frames.ts";
-import { lineOf } from "./lines.ts";
-import type { LineSource } from "./lines.ts";
+import { lineOf, type LineSource } from "./lines.ts";
 
 const [LINES, BATCH] = [12_000, 100];
 /** Three lines have the same time, as the parts of a long line do. */

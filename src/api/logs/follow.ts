@@ -3,10 +3,8 @@ import type { Applied } from "../../model/view.ts";
 import { compareStates, isTerminal } from "../../model/tasks/task_state.ts";
 import type { Task } from "../../model/tasks/task.ts";
 import { followedWithoutGaps } from "./bursts.ts";
-import { after, inPieces } from "./lines.ts";
-import type { LogLine } from "./lines.ts";
-import { linesOf, MAX_TASKS, withContainers } from "./task_log.ts";
-import type { Gathering } from "./task_log.ts";
+import { after, inPieces, type LogLine } from "./lines.ts";
+import { type Gathering, linesOf, MAX_TASKS, withContainers } from "./task_log.ts";
 
 /**
  * How long to wait after a failure before requesting a running task's log again. The wait doubles

@@ -2,11 +2,16 @@ import { messageOf } from "../../base/errors.ts";
 import type { Backend } from "../backend.ts";
 import { followed } from "./follow.ts";
 import { SYSTEM } from "./frames.ts";
-import { inPieces, merged } from "./lines.ts";
-import type { LineSource, LogLine } from "./lines.ts";
+import { inPieces, type LineSource, type LogLine, merged } from "./lines.ts";
 import { savedLines } from "./saved.ts";
-import { linesOf, MAX_TASKS, withContainers } from "./task_log.ts";
-import type { Gathering, LogQuery, LogSelection } from "./task_log.ts";
+import {
+  type Gathering,
+  linesOf,
+  type LogQuery,
+  type LogSelection,
+  MAX_TASKS,
+  withContainers,
+} from "./task_log.ts";
 import { frame } from "../../base/log_frames.ts";
 
 /** How many lines of a `tail` are counted before any is sent. */

@@ -1,7 +1,6 @@
 import { giveTurn } from "../../base/abortable.ts";
 import type { Task } from "../../model/tasks/task.ts";
-import { HEAD_BYTES, writeHead } from "./frames.ts";
-import type { LogFrame } from "./frames.ts";
+import { HEAD_BYTES, type LogFrame, writeHead } from "./frames.ts";
 
 /** One message of one task, with the engine's timestamp. */
 export interface LogLine {

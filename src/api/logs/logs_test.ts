@@ -4,8 +4,7 @@ import fc from "fast-check";
 import type { Task } from "../../model/tasks/task.ts";
 import { FleetError } from "../../base/errors.ts";
 import { readFrames, STDOUT, SYSTEM, withReason } from "./frames.ts";
-import { after, inPieces, lineOf, merged } from "./lines.ts";
-import type { LogLine } from "./lines.ts";
+import { after, inPieces, lineOf, type LogLine, merged } from "./lines.ts";
 import { readTerminalLines } from "./terminal_lines.ts";
 import { frame } from "../../base/log_frames.ts";
 

@@ -9,8 +9,7 @@ import type { Task } from "../../model/tasks/task.ts";
 import type { Backend } from "../backend.ts";
 import { nodeLink } from "../node_answer.ts";
 import { readFrames, STDOUT } from "./frames.ts";
-import { lineOf } from "./lines.ts";
-import type { LineSource, LogLine } from "./lines.ts";
+import { lineOf, type LineSource, type LogLine } from "./lines.ts";
 import type { FoundLog, Gathering } from "./task_log.ts";
 import { readTerminalLines } from "./terminal_lines.ts";
 

@@ -7,8 +7,7 @@ import type { View } from "../../model/view.ts";
 import type { Backend } from "../backend.ts";
 import { answerOfNode } from "../node_answer.ts";
 import { readFrames } from "./frames.ts";
-import { lineOf } from "./lines.ts";
-import type { LineFormat, LineSource } from "./lines.ts";
+import { type LineFormat, lineOf, type LineSource } from "./lines.ts";
 import { readTerminalLines } from "./terminal_lines.ts";
 
 export interface LogQuery extends LineFormat {

@@ -1,5 +1,4 @@
-import { STDOUT } from "./frames.ts";
-import type { LogFrame } from "./frames.ts";
+import { type LogFrame, STDOUT } from "./frames.ts";
 import { concatBytes } from "../../base/concat_bytes.ts";
 
 /** The engine splits a long line into pieces of this many bytes, each with its own timestamp. */

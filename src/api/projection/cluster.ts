@@ -1,6 +1,5 @@
-import { CLUSTER_DEFAULTS } from "../../model/cluster/cluster.ts";
+import { type Cluster, CLUSTER_DEFAULTS } from "../../model/cluster/cluster.ts";
 import { wantedIssuer } from "../../core/pki/root_rotation.ts";
-import type { Cluster } from "../../model/cluster/cluster.ts";
 import { metaOf } from "../../model/meta.ts";
 
 /** The cluster without tokens and keys, for `GET /info`. */

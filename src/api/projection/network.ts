@@ -1,7 +1,5 @@
-import { withoutLength } from "../../model/networks/network.ts";
-import type { IPAMOptions, Network } from "../../model/networks/network.ts";
-import { isMeshed } from "../../model/services/service.ts";
-import type { Service } from "../../model/services/service.ts";
+import { type IPAMOptions, type Network, withoutLength } from "../../model/networks/network.ts";
+import { isMeshed, type Service } from "../../model/services/service.ts";
 import { taskName } from "../../model/tasks/task.ts";
 import { isTerminal } from "../../model/tasks/task_state.ts";
 import type { View } from "../../model/view.ts";

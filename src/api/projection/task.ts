@@ -1,8 +1,7 @@
 import { dataNote } from "../../core/data/waits/data_flaws.ts";
 import { isStranded } from "../../core/orchestrator/stranded.ts";
 import { restartWait } from "../../model/tasks/restart_wait.ts";
-import { waitOf } from "../../model/tasks/task.ts";
-import type { NetworkAttachment, Task } from "../../model/tasks/task.ts";
+import { type NetworkAttachment, type Task, waitOf } from "../../model/tasks/task.ts";
 import type { View } from "../../model/view.ts";
 import { networkJson } from "./network.ts";
 import { taskSpecJson } from "./task_spec.ts";

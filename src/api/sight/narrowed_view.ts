@@ -1,7 +1,6 @@
 /** The store as a limited account sees it. */
 import { perObject } from "../../base/per_object.ts";
-import { seesStack } from "../../model/access/person.ts";
-import type { Person } from "../../model/access/person.ts";
+import { type Person, seesStack } from "../../model/access/person.ts";
 import type { Sight, SightFeature, SightRules, TableSight } from "../../model/access/sight.ts";
 import type { Objects, TableName } from "../../model/objects.ts";
 import type { View } from "../../model/view.ts";

@@ -1,8 +1,7 @@
 /** Chooses the events that a limited account gets. */
 import { maybeJson } from "../../base/parse_json.ts";
 import { STACK_LABEL } from "../../core/stack/naming.ts";
-import { seesStack } from "../../model/access/person.ts";
-import type { Person } from "../../model/access/person.ts";
+import { type Person, seesStack } from "../../model/access/person.ts";
 import type { TableName } from "../../model/objects.ts";
 import type { View } from "../../model/view.ts";
 import type { ClusterEvent } from "../events/cluster_event.ts";

@@ -2,8 +2,7 @@
 import { isNamed } from "../../model/app_words.ts";
 import type { AppVerdict } from "../../model/app_verdict.ts";
 import { HIDDEN } from "../../model/access/hidden_values.ts";
-import { seesStack } from "../../model/access/person.ts";
-import type { Person } from "../../model/access/person.ts";
+import { type Person, seesStack } from "../../model/access/person.ts";
 import type { Check, ProblemList } from "../../model/problem.ts";
 import type { View } from "../../model/view.ts";
 import { seenBy, withoutHiddenNames } from "./narrowed_view.ts";

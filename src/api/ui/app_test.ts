@@ -1,15 +1,14 @@
 import assert from "node:assert/strict";
 import { brotliCompressSync, gzipSync } from "node:zlib";
 import { SeededRandom } from "../../base/random.ts";
-import { fakePasswords, noSignOn } from "../../../tests/support/fake_access.ts";
-import { FakeCluster } from "../../../tests/support/fake_cluster.ts";
-import { ManualClock } from "../../../tests/support/manual_clock.ts";
+import { fakePasswords, noSignOn } from "@/tests/support/fake_access.ts";
+import { FakeCluster } from "@/tests/support/fake_cluster.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
 import { createUi } from "./app.ts";
 import { MAX_STREAMS } from "./event_stream.ts";
-import { LINK_LIFE_MS, SESSION_LIFE_MS, UiSessions } from "./sessions.ts";
-import type { UiRole } from "./sessions.ts";
+import { LINK_LIFE_MS, SESSION_LIFE_MS, type UiRole, UiSessions } from "./sessions.ts";
 import { FEATURES } from "../../wiring/features.ts";
-import { logins } from "../../features/accounts/routes/log_in.ts";
+import { logins } from "@/src/features/accounts/routes/log_in.ts";
 
 const HOST = "fleet.test:2380";
 const SAME = { origin: `http://${HOST}`, host: HOST, "sec-fetch-site": "same-origin" };

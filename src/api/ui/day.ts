@@ -1,6 +1,5 @@
 import { callNode } from "../../model/calls/call_node.ts";
-import { sumOfDays } from "../../model/metrics/day_figures.ts";
-import type { DayFigures } from "../../model/metrics/day_figures.ts";
+import { type DayFigures, sumOfDays } from "../../model/metrics/day_figures.ts";
 import { KERNEL_CALLS } from "../../model/calls/kernel_calls.ts";
 import type { Backend } from "../backend.ts";
 import { nodeLink } from "../node_answer.ts";

@@ -1,13 +1,20 @@
 import type { Clock } from "../../base/clock.ts";
-import { clusterOf } from "../../model/view.ts";
-import type { Applied, View } from "../../model/view.ts";
+import { type Applied, clusterOf, type View } from "../../model/view.ts";
 import type { Backend, ManagerState } from "../backend.ts";
 import { toleranceSentence } from "../../model/cluster/tolerance.ts";
-import { replicaCount } from "../../model/services/service_status.ts";
-import type { ReplicaCount } from "../../model/services/service_status.ts";
+import { type ReplicaCount, replicaCount } from "../../model/services/service_status.ts";
 import { readinessOf } from "../../core/orchestrator/readiness.ts";
-import { ROW_TABLES, rowOf } from "./rows.ts";
-import type { Batch, ClusterRow, Counts, Rows, RowTable, ServiceCount, Snapshot } from "./rows.ts";
+import {
+  type Batch,
+  type ClusterRow,
+  type Counts,
+  ROW_TABLES,
+  rowOf,
+  type Rows,
+  type RowTable,
+  type ServiceCount,
+  type Snapshot,
+} from "./rows.ts";
 import type { DashboardFeature } from "./dashboard_feature.ts";
 
 /**

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { FakeCluster } from "../../../tests/support/fake_cluster.ts";
-import { ManualClock } from "../../../tests/support/manual_clock.ts";
+import { FakeCluster } from "@/tests/support/fake_cluster.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
 import { serviceStatus } from "../../model/services/service_status.ts";
 import { LiveFeed } from "./live_feed.ts";
 import type { Batch, ClusterRow } from "./rows.ts";

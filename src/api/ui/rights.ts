@@ -1,10 +1,9 @@
 import { FleetError } from "../../base/errors.ts";
-import { actionOf, fitsPath } from "../access/actions.ts";
+import { type Access, actionOf, fitsPath } from "../access/actions.ts";
 
 import { beyondSight, checkRequest } from "../access/guard.ts";
 import { mayPass } from "./security.ts";
 import type { UiSession } from "./sessions.ts";
-import type { Access } from "../access/actions.ts";
 
 export const READ_ONLY =
   "this session is read-only: for changes, open a link from fleet ui without --read-only";

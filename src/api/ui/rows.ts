@@ -1,14 +1,10 @@
 import { timeMs } from "../../model/meta.ts";
-import { subnetOf, withoutLength } from "../../model/networks/network.ts";
-import type { Network } from "../../model/networks/network.ts";
-import { nodeName } from "../../model/nodes/node.ts";
-import type { Node } from "../../model/nodes/node.ts";
+import { type Network, subnetOf, withoutLength } from "../../model/networks/network.ts";
+import { type Node, nodeName } from "../../model/nodes/node.ts";
 import type { Objects } from "../../model/objects.ts";
 import { restartWait } from "../../model/tasks/restart_wait.ts";
-import { isJobMode, modeOf, replicasOf } from "../../model/services/service.ts";
-import type { Service } from "../../model/services/service.ts";
-import { DATA_MOVES } from "../../model/tasks/task.ts";
-import type { Task } from "../../model/tasks/task.ts";
+import { isJobMode, modeOf, replicasOf, type Service } from "../../model/services/service.ts";
+import { DATA_MOVES, type Task } from "../../model/tasks/task.ts";
 import { startFirstWarnings } from "../../model/data/data_warnings.ts";
 import { withoutLogins } from "../../model/access/hidden_values.ts";
 import { isLocalPort } from "../../model/ports/port_source.ts";

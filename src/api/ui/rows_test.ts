@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { makeTask } from "../../../tests/support/make_task.ts";
+import { makeTask } from "@/tests/support/make_task.ts";
 import { DATA_MOVES } from "../../model/tasks/task.ts";
 import { rowOf } from "./rows.ts";
 

@@ -1,7 +1,5 @@
-import { SESSION_LIFE_MS } from "./sessions.ts";
-import type { UiRole, UiSession } from "./sessions.ts";
-import { fitsPath } from "../access/actions.ts";
-import type { Access } from "../access/actions.ts";
+import { SESSION_LIFE_MS, type UiRole, type UiSession } from "./sessions.ts";
+import { type Access, fitsPath } from "../access/actions.ts";
 
 /** The maximum number of session ids stored in a cookie, or checked for one request. */
 const MAX_IDS = 4;

@@ -1,8 +1,7 @@
 import type { Context } from "hono";
 import type { Clock } from "../../base/clock.ts";
 import { FleetError, messageOf } from "../../base/errors.ts";
-import { runInTerminal } from "../../base/http/exec.ts";
-import type { OpenRequest, TerminalInput } from "../../base/http/exec.ts";
+import { type OpenRequest, runInTerminal, type TerminalInput } from "../../base/http/exec.ts";
 import { whileStanding } from "../access/standing.ts";
 import type { Backend } from "../backend.ts";
 import type { UiSession } from "./sessions.ts";

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { SeededRandom } from "../../base/random.ts";
 import { realClock } from "../../adapters/host/real_clock.ts";
-import { FakeCluster } from "../../../tests/support/fake_cluster.ts";
-import { fakePasswords, noSignOn } from "../../../tests/support/fake_access.ts";
+import { FakeCluster } from "@/tests/support/fake_cluster.ts";
+import { fakePasswords, noSignOn } from "@/tests/support/fake_access.ts";
 import { createUi } from "./app.ts";
 import { UiSessions } from "./sessions.ts";
 import { FEATURES } from "../../wiring/features.ts";
-import { logins } from "../../features/accounts/routes/log_in.ts";
+import { logins } from "@/src/features/accounts/routes/log_in.ts";
 
 /** Deno's WebSocket constructor also accepts headers. */
 const Socket = WebSocket as unknown as new (

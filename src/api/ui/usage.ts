@@ -1,8 +1,11 @@
 import { textOf } from "../../base/http/answer.ts";
 import type { Backend } from "../backend.ts";
 import { answerOfNode } from "../node_answer.ts";
-import { addMemory, memoryOf } from "../../model/containers/container_stats.ts";
-import type { ContainerStats } from "../../model/containers/container_stats.ts";
+import {
+  addMemory,
+  type ContainerStats,
+  memoryOf,
+} from "../../model/containers/container_stats.ts";
 
 /** The resource usage of a node's tasks, measured by the node's engine over one second. */
 export interface Usage {

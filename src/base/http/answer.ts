@@ -1,5 +1,4 @@
-import { close } from "../duplex.ts";
-import type { Duplex } from "../duplex.ts";
+import { close, type Duplex } from "../duplex.ts";
 import { FleetError } from "../errors.ts";
 import { readText } from "../read_text.ts";
 import { Dechunker } from "./chunks.ts";

@@ -1,4 +1,4 @@
-import { FleetError } from "../../base/errors.ts";
+import { FleetError } from "../errors.ts";
 
 /** Longest accepted chunk-size line or trailer line; engines write much shorter ones. */
 const MAX_LINE_BYTES = 4 * 1024;

@@ -1,9 +1,7 @@
-import { close, writeAll } from "../duplex.ts";
-import type { Duplex } from "../duplex.ts";
+import { close, type Duplex, writeAll } from "../duplex.ts";
 import { FleetError } from "../errors.ts";
 import { parseJson } from "../parse_json.ts";
-import { readAnswer, textOf } from "./answer.ts";
-import type { HttpAnswer } from "./answer.ts";
+import { type HttpAnswer, readAnswer, textOf } from "./answer.ts";
 
 export type HttpHeaders = readonly (readonly [string, string])[];
 

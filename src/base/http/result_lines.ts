@@ -1,5 +1,11 @@
-import { factsOf, FleetError, kindOf, messageOf } from "../errors.ts";
-import type { ErrorFacts, ErrorKind } from "../errors.ts";
+import {
+  type ErrorFacts,
+  type ErrorKind,
+  factsOf,
+  FleetError,
+  kindOf,
+  messageOf,
+} from "../errors.ts";
 import { LineSplitter } from "../lines.ts";
 import type { HttpAnswer } from "./answer.ts";
 

@@ -1,10 +1,8 @@
 import { ownValue } from "../own_value.ts";
 import { TemplateError } from "./error.ts";
 import { goText } from "./go_text.ts";
-import { TEMPLATE_FUNCTIONS, truth } from "./functions.ts";
-import type { TemplateFunction } from "./functions.ts";
-import { parseTemplate } from "./parse.ts";
-import type { Operand, Pipeline, TemplateNode } from "./parse.ts";
+import { TEMPLATE_FUNCTIONS, type TemplateFunction, truth } from "./functions.ts";
+import { type Operand, parseTemplate, type Pipeline, type TemplateNode } from "./parse.ts";
 import { TemplateMap, TemplateRow } from "./row.ts";
 
 /**

@@ -1,6 +1,5 @@
 import { assert } from "../../base/assert.ts";
-import { addressesIn, intToIPv4, ipv4ToInt, parseCidr } from "../../base/cidr.ts";
-import type { Cidr } from "../../base/cidr.ts";
+import { addressesIn, type Cidr, intToIPv4, ipv4ToInt, parseCidr } from "../../base/cidr.ts";
 import type { IPAMConfig } from "../../model/networks/network.ts";
 
 /** Users are warned when this fraction of the addresses is in use. */

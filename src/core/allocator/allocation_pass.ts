@@ -1,6 +1,12 @@
 import { compareStates, isTerminal } from "../../model/tasks/task_state.ts";
 import { timeText } from "../../model/meta.ts";
-import { isOverlay, macOf, subnetOf, withoutLength } from "../../model/networks/network.ts";
+import {
+  isOverlay,
+  macOf,
+  type Network,
+  subnetOf,
+  withoutLength,
+} from "../../model/networks/network.ts";
 import {
   ingressNetwork,
   meshedServices,
@@ -9,23 +15,19 @@ import {
   servicesOnNetwork,
   tasksOnNetwork,
 } from "../../model/relations.ts";
-import { ingressPorts } from "../../model/services/service.ts";
-import type { Service } from "../../model/services/service.ts";
+import { ingressPorts, type Service } from "../../model/services/service.ts";
 import { assertTransition, isOnNode } from "../../model/tasks/task_transitions.ts";
 import type { NetworkAttachment, Task } from "../../model/tasks/task.ts";
 import type { Change, View } from "../../model/view.ts";
-import { WARN_AT } from "./address_pool.ts";
-import type { AddressPool } from "./address_pool.ts";
+import { type AddressPool, WARN_AT } from "./address_pool.ts";
 import { gatewayOwner, holdsAddresses, sortedById, taskOwner, TASKS, vipOwner } from "./claims.ts";
 import { keptGateway } from "../../model/networks/kept_subnets.ts";
 import { formerAddressOf } from "../../model/networks/former_addresses.ts";
-import { Room } from "./room.ts";
-import type { Gateways } from "./room.ts";
+import { type Gateways, Room } from "./room.ts";
 import { hasFixedAddress, optionsOf } from "../../model/networks/endpoint_options.ts";
 import { isLan } from "../../model/networks/node_networks.ts";
 import { addressesIn, inCidr } from "../../base/cidr.ts";
 import { ipv6For, subnet6Of } from "../../model/networks/ipv6_addresses.ts";
-import type { Network } from "../../model/networks/network.ts";
 import { takenMessage } from "./fixed_addresses.ts";
 import { managerBelow } from "../../model/levels.ts";
 import { isOldAddress, renumberCommand } from "../../model/networks/renumbering.ts";

@@ -1,13 +1,19 @@
-import { isOverlay, subnetOf, withoutLength } from "../../model/networks/network.ts";
-import type { Network } from "../../model/networks/network.ts";
+import { isOverlay, type Network, subnetOf, withoutLength } from "../../model/networks/network.ts";
 import type { Node } from "../../model/nodes/node.ts";
 import { networksOfService } from "../../model/relations.ts";
 import type { Task } from "../../model/tasks/task.ts";
 import type { Applied, Change, View } from "../../model/view.ts";
 import { AddressPool, WARN_AT } from "./address_pool.ts";
 import { AllocationPass } from "./allocation_pass.ts";
-import { allClaims, NETWORKS, SERVICES, sortedById, TASKS } from "./claims.ts";
-import type { Claim, Holders } from "./claims.ts";
+import {
+  allClaims,
+  type Claim,
+  type Holders,
+  NETWORKS,
+  SERVICES,
+  sortedById,
+  TASKS,
+} from "./claims.ts";
 import { DueNetworks } from "./due_networks.ts";
 import { isChoosable } from "./room.ts";
 import { isLan } from "../../model/networks/node_networks.ts";

@@ -1,8 +1,6 @@
 import { isTerminal } from "../../model/tasks/task_state.ts";
-import { isOverlay, withoutLength } from "../../model/networks/network.ts";
-import type { Network } from "../../model/networks/network.ts";
-import { isMeshed } from "../../model/services/service.ts";
-import type { Service } from "../../model/services/service.ts";
+import { isOverlay, type Network, withoutLength } from "../../model/networks/network.ts";
+import { isMeshed, type Service } from "../../model/services/service.ts";
 import type { Task } from "../../model/tasks/task.ts";
 import type { View } from "../../model/view.ts";
 import { addressesIn } from "../../base/cidr.ts";

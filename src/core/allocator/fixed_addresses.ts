@@ -1,12 +1,10 @@
 /** Finds what keeps a service or container from the address that it asks for. */
 import { inCidr } from "../../base/cidr.ts";
 import { FIXED_OPTIONS, optionsOf } from "../../model/networks/endpoint_options.ts";
-import { subnetOf, withoutLength } from "../../model/networks/network.ts";
-import type { Network } from "../../model/networks/network.ts";
+import { type Network, subnetOf, withoutLength } from "../../model/networks/network.ts";
 import { servicesOnNetwork, tasksOnNetwork } from "../../model/relations.ts";
 import type { NetworkAttachmentConfig } from "../../model/services/service_spec.ts";
-import { taskName } from "../../model/tasks/task.ts";
-import type { Task } from "../../model/tasks/task.ts";
+import { type Task, taskName } from "../../model/tasks/task.ts";
 import { compareStates, isTerminal } from "../../model/tasks/task_state.ts";
 import type { View } from "../../model/view.ts";
 

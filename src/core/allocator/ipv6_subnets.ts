@@ -2,11 +2,9 @@ import { inRange, ipv6Text, parseRange } from "../../base/address_range.ts";
 import { parseCidr } from "../../base/cidr.ts";
 import { FleetError } from "../../base/errors.ts";
 import { blocksLength, subnet6Of } from "../../model/networks/ipv6_addresses.ts";
-import { withoutLength } from "../../model/networks/network.ts";
-import type { IPAMConfig, NetworkSpec } from "../../model/networks/network.ts";
+import { type IPAMConfig, type NetworkSpec, withoutLength } from "../../model/networks/network.ts";
 import type { View } from "../../model/view.ts";
-import { chooseSubnet, usualLength } from "./subnets.ts";
-import type { SubnetChange } from "./subnets.ts";
+import { chooseSubnet, type SubnetChange, usualLength } from "./subnets.ts";
 import { CLUSTER_DEFAULTS } from "../../model/cluster/cluster.ts";
 
 /** A chosen subnet begins with these 32 bits, followed by the IPv4 subnet (RFC 4193). */

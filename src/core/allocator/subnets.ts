@@ -1,14 +1,25 @@
-import { cidrText, contains, intToIPv4, ipv4ToInt, overlap, parseCidr } from "../../base/cidr.ts";
-import type { Cidr } from "../../base/cidr.ts";
+import {
+  type Cidr,
+  cidrText,
+  contains,
+  intToIPv4,
+  ipv4ToInt,
+  overlap,
+  parseCidr,
+} from "../../base/cidr.ts";
 import { bad, FleetError } from "../../base/errors.ts";
 import { CLUSTER_DEFAULTS, NEW_CLUSTER_ADDRESSES } from "../../model/cluster/cluster.ts";
-import { OPTION, subnetOf } from "../../model/networks/network.ts";
-import type { IPAMConfig, Network, NetworkSpec } from "../../model/networks/network.ts";
+import {
+  type IPAMConfig,
+  type Network,
+  type NetworkSpec,
+  OPTION,
+  subnetOf,
+} from "../../model/networks/network.ts";
 import { nodeName } from "../../model/nodes/node.ts";
 import { reportedAddresses } from "../../model/relations.ts";
 import { AddressPool } from "./address_pool.ts";
-import { clusterOf } from "../../model/view.ts";
-import type { View } from "../../model/view.ts";
+import { clusterOf, type View } from "../../model/view.ts";
 import { removedNetwork } from "../../model/networks/former_addresses.ts";
 import { isLan } from "../../model/networks/node_networks.ts";
 import { isCatchAll } from "../../model/networks/hidden_routes.ts";

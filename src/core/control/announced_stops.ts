@@ -3,12 +3,14 @@
  * stores the announcement, and tells the node whether to wait for last copies: standby copies of
  * data whose tasks have stopped.
  */
-import { MAX_FAILED_COPIES } from "../../model/data/planned_stop.ts";
-import type { NodeStop, StopAnswer } from "../../model/data/planned_stop.ts";
+import {
+  MAX_FAILED_COPIES,
+  type NodeStop,
+  type StopAnswer,
+} from "../../model/data/planned_stop.ts";
 import type { Node } from "../../model/nodes/node.ts";
 import type { View } from "../../model/view.ts";
-import { copiedSets } from "../data/failover/copied_sets.ts";
-import type { CopiedSet } from "../data/failover/copied_sets.ts";
+import { type CopiedSet, copiedSets } from "../data/failover/copied_sets.ts";
 import { lacksLastCopy } from "../data/failover/last_copies.ts";
 import {
   isCopiedFrom,

@@ -2,15 +2,12 @@ import { FleetError } from "../../base/errors.ts";
 import type { Audit } from "../../model/cluster/audit.ts";
 import { timeText } from "../../model/meta.ts";
 import { nodeName } from "../../model/nodes/node.ts";
-import { schemasOf } from "../../model/objects.ts";
-import type { Objects, TableName } from "../../model/objects.ts";
+import { type Objects, schemasOf, type TableName } from "../../model/objects.ts";
 import { taskName } from "../../model/tasks/task.ts";
-import { clusterOf } from "../../model/view.ts";
-import type { View } from "../../model/view.ts";
+import { clusterOf, type View } from "../../model/view.ts";
 import type { Asker, ControlContext } from "./context.ts";
-import type { ControlArgs, ControlMethod } from "./methods.ts";
+import type { ControlArgs, ControlMethod, ControlResult } from "./methods.ts";
 import { perform } from "./perform.ts";
-import type { ControlResult } from "./methods.ts";
 import { controlFeatures } from "./feature.ts";
 
 /** Messages are truncated to this many characters, because a refusal can quote a whole spec. */

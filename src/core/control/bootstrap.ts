@@ -1,9 +1,12 @@
-import type { Cluster, ClusterSpec } from "../../model/cluster/cluster.ts";
-import { CLUSTER_DEFAULTS, NEW_CLUSTER_ADDRESSES } from "../../model/cluster/cluster.ts";
+import {
+  type Cluster,
+  CLUSTER_DEFAULTS,
+  type ClusterSpec,
+  NEW_CLUSTER_ADDRESSES,
+} from "../../model/cluster/cluster.ts";
 import type { NodeSpec } from "../../model/nodes/node.ts";
 import type { Transaction } from "../store/transaction.ts";
-import { certificateFields } from "./admission.ts";
-import type { IssuedCertificate } from "./admission.ts";
+import { certificateFields, type IssuedCertificate } from "./admission.ts";
 import { initialClusterSpec } from "./cluster.ts";
 import { PREDEFINED_LABEL, PREDEFINED_NETWORKS } from "./networks.ts";
 

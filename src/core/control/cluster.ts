@@ -1,8 +1,7 @@
 import { formatDuration, NS_PER_MS } from "../../base/duration.ts";
 import { FleetError } from "../../base/errors.ts";
 import { base36 } from "../../base/ids.ts";
-import { CLUSTER_DEFAULTS } from "../../model/cluster/cluster.ts";
-import type { ClusterSpec } from "../../model/cluster/cluster.ts";
+import { CLUSTER_DEFAULTS, type ClusterSpec } from "../../model/cluster/cluster.ts";
 import { checkFloor } from "../../model/cluster/floor.ts";
 import { MIN_VALIDITY_MS } from "../pki/node_certificate.ts";
 import { changeRoot } from "../pki/root_change.ts";

@@ -1,6 +1,5 @@
 import { FleetError } from "../../base/errors.ts";
-import { withoutLength } from "../../model/networks/network.ts";
-import type { Network } from "../../model/networks/network.ts";
+import { type Network, withoutLength } from "../../model/networks/network.ts";
 import type { TaskSpec } from "../../model/services/service_spec.ts";
 import { isTerminal } from "../../model/tasks/task_state.ts";
 import type { Task } from "../../model/tasks/task.ts";

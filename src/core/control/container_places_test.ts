@@ -1,7 +1,7 @@
 import { deepStrictEqual, strictEqual, throws } from "node:assert/strict";
 import type { Cluster } from "../../model/cluster/cluster.ts";
 import type { Node } from "../../model/nodes/node.ts";
-import { controlContext } from "../../../tests/support/control_context.ts";
+import { controlContext } from "@/tests/support/control_context.ts";
 import { startContainer, stopContainer } from "./container_places.ts";
 import { attachContainer, createNetwork, networkUsers, removeNetwork } from "./networks.ts";
 

@@ -1,5 +1,5 @@
 import { strictEqual, throws } from "node:assert/strict";
-import { controlContext } from "../../../tests/support/control_context.ts";
+import { controlContext } from "@/tests/support/control_context.ts";
 import { updateNode } from "./nodes.ts";
 
 /**

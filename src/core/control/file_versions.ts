@@ -1,7 +1,6 @@
 import { FleetError } from "../../base/errors.ts";
 import type { Config } from "../../model/files/config.ts";
-import { SUPERSEDED_LABEL, withVersions } from "../../model/files/file_versions.ts";
-import type { FileKind } from "../../model/files/file_versions.ts";
+import { type FileKind, SUPERSEDED_LABEL, withVersions } from "../../model/files/file_versions.ts";
 import { isJobMode, modeOf } from "../../model/services/service.ts";
 import type { Secret } from "../../model/files/secret.ts";
 import type { View } from "../../model/view.ts";

@@ -1,11 +1,11 @@
 import { deepStrictEqual, strictEqual, throws } from "node:assert/strict";
 import type { Service } from "../../model/services/service.ts";
 import { forgetSuperseded } from "../orchestrator/superseded.ts";
-import { controlContext } from "../../../tests/support/control_context.ts";
+import { controlContext } from "@/tests/support/control_context.ts";
 import { createFileObject, removeFileObject } from "./file_objects.ts";
 import { rotateFileObject } from "./file_versions.ts";
 import { createService } from "./services.ts";
-import { createUser } from "../../features/accounts/core/users.ts";
+import { createUser } from "@/src/features/accounts/core/users.ts";
 
 function world() {
   const context = controlContext();

@@ -1,8 +1,7 @@
 /** What the other fields of `init --force-new-cluster` do to the cluster that continues. */
 import { FleetError } from "../../base/errors.ts";
 import { isSameJson } from "../../base/same_json.ts";
-import { CLUSTER_DEFAULTS } from "../../model/cluster/cluster.ts";
-import type { Cluster, ClusterSpec } from "../../model/cluster/cluster.ts";
+import { type Cluster, CLUSTER_DEFAULTS, type ClusterSpec } from "../../model/cluster/cluster.ts";
 import { askedRootChange } from "../pki/root_change.ts";
 import type { Foundation } from "./bootstrap.ts";
 import { NO_ROTATION, updateCluster } from "./cluster.ts";

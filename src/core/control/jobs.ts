@@ -1,8 +1,7 @@
 /** The one list of jobs, the rule on which of them share a stack, and the one way to cancel. */
 import { compareText } from "../../base/compare_text.ts";
 import { FleetError } from "../../base/errors.ts";
-import { busyWith, jobTitle } from "../../model/job.ts";
-import type { Job, Silence } from "../../model/job.ts";
+import { busyWith, type Job, jobTitle, type Silence } from "../../model/job.ts";
 import type { View } from "../../model/view.ts";
 import type { ControlContext } from "./context.ts";
 import { controlFeatures } from "./feature.ts";

@@ -1,8 +1,7 @@
 import { FleetError } from "../../base/errors.ts";
 import type { Cluster } from "../../model/cluster/cluster.ts";
 import type { Objects, TableName } from "../../model/objects.ts";
-import { clusterOf } from "../../model/view.ts";
-import type { View } from "../../model/view.ts";
+import { clusterOf, type View } from "../../model/view.ts";
 
 /**
  * The object with this full id.

@@ -4,19 +4,17 @@ import { upgradeRefusal } from "../../model/cluster/floor.ts";
 import { COPY_PACE_LEVEL } from "../../model/data/volume.ts";
 import {
   lacking,
+  type Levels,
   levelsInUse,
   managerBelow,
   mayManage,
   nodeLevel,
   withKernel,
 } from "../../model/levels.ts";
-import type { Levels } from "../../model/levels.ts";
-import { nodeName } from "../../model/nodes/node.ts";
-import type { Node } from "../../model/nodes/node.ts";
+import { type Node, nodeName } from "../../model/nodes/node.ts";
 import type { ServiceSpec } from "../../model/services/service_spec.ts";
 import { hasNewSettings } from "../../model/tasks/task_levels.ts";
-import { clusterOf } from "../../model/view.ts";
-import type { Change, View } from "../../model/view.ts";
+import { type Change, clusterOf, type View } from "../../model/view.ts";
 import type { Transaction } from "../store/transaction.ts";
 import { controlFeatures } from "./feature.ts";
 

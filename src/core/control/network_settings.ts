@@ -2,11 +2,9 @@
 import { inRange } from "../../base/address_range.ts";
 import { inCidr } from "../../base/cidr.ts";
 import { FleetError } from "../../base/errors.ts";
-import { optionsOf } from "../../model/networks/endpoint_options.ts";
-import type { EndpointOptions } from "../../model/networks/endpoint_options.ts";
+import { type EndpointOptions, optionsOf } from "../../model/networks/endpoint_options.ts";
 import { blocksLength, ipv6For, subnet6Of } from "../../model/networks/ipv6_addresses.ts";
-import { subnetOf, withoutLength } from "../../model/networks/network.ts";
-import type { Network } from "../../model/networks/network.ts";
+import { type Network, subnetOf, withoutLength } from "../../model/networks/network.ts";
 import { isExternal, KEPT_FOR, optionRefusal } from "../../model/networks/node_networks.ts";
 import { hasPortAddresses, isLoopback, portAddresses } from "../../model/ports/port_addresses.ts";
 import { reportedAddresses } from "../../model/relations.ts";

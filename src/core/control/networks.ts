@@ -3,8 +3,14 @@ import { FleetError } from "../../base/errors.ts";
 import { checkFloor } from "../../model/cluster/floor.ts";
 import { timeText } from "../../model/meta.ts";
 import { checkName } from "../../model/names.ts";
-import { isEncrypted, isOverlay, OPTION, subnetOf } from "../../model/networks/network.ts";
-import type { Network, NetworkSpec } from "../../model/networks/network.ts";
+import {
+  isEncrypted,
+  isOverlay,
+  type Network,
+  type NetworkSpec,
+  OPTION,
+  subnetOf,
+} from "../../model/networks/network.ts";
 import { isAwaited, nodeName } from "../../model/nodes/node.ts";
 import {
   ingressNetwork,
@@ -13,10 +19,8 @@ import {
   tasksOnNetwork,
 } from "../../model/relations.ts";
 import { compareStates, isTerminal } from "../../model/tasks/task_state.ts";
-import { taskName } from "../../model/tasks/task.ts";
-import type { Task } from "../../model/tasks/task.ts";
-import { clusterOf } from "../../model/view.ts";
-import type { View } from "../../model/view.ts";
+import { type Task, taskName } from "../../model/tasks/task.ts";
+import { clusterOf, type View } from "../../model/view.ts";
 import { AddressPool } from "../allocator/address_pool.ts";
 import { canYield } from "../../model/networks/kept_subnets.ts";
 import { chooseSubnet, chooseVni, hiddenBy } from "../allocator/subnets.ts";

@@ -1,9 +1,8 @@
 import { deepStrictEqual, match, strictEqual, throws } from "node:assert/strict";
-import type { NetworkSpec } from "../../model/networks/network.ts";
-import { OPTION } from "../../model/networks/network.ts";
+import { type NetworkSpec, OPTION } from "../../model/networks/network.ts";
 import type { Cluster } from "../../model/cluster/cluster.ts";
 import type { Node } from "../../model/nodes/node.ts";
-import { CONTROL_NOW, controlContext } from "../../../tests/support/control_context.ts";
+import { CONTROL_NOW, controlContext } from "@/tests/support/control_context.ts";
 import { SubnetOnNode } from "../allocator/subnets.ts";
 import {
   attachContainer,

@@ -11,8 +11,9 @@ import {
   isProxied,
   isRollingOut,
   modeOf,
+  type Service,
+  type UpdateOrder,
 } from "../../model/services/service.ts";
-import type { Service, UpdateOrder } from "../../model/services/service.ts";
 import type { ServiceSpec } from "../../model/services/service_spec.ts";
 import { isSameSpec, makesSameTasks } from "../../model/services/significant_spec.ts";
 import type { ControlContext } from "./context.ts";

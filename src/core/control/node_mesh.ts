@@ -8,8 +8,15 @@ import {
 } from "../../model/cluster/floor.ts";
 import { internetAddressesOf } from "../../model/networks/internet_addresses.ts";
 import { type Node, nodeName } from "../../model/nodes/node.ts";
-import { hasLocalMesh, MESH_LABEL, meshCommand, meshOf } from "../../model/ports/node_mesh.ts";
-import type { JoinPreview, NodeMesh, PublicPorts } from "../../model/ports/node_mesh.ts";
+import {
+  hasLocalMesh,
+  type JoinPreview,
+  MESH_LABEL,
+  meshCommand,
+  meshOf,
+  type NodeMesh,
+  type PublicPorts,
+} from "../../model/ports/node_mesh.ts";
 import { otherSpelling, withOwnLabel } from "../../model/labels/own_labels.ts";
 import { closingAdvice, isUndecided, textOfOffer } from "../../model/ports/public_port_warnings.ts";
 import { exposes, type Offer, publicOffers } from "../../model/ports/public_ports.ts";

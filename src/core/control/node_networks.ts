@@ -5,8 +5,7 @@ import { lanApplicant, policyRefusal } from "../../model/access/host_access.ts";
 import { checkFloor } from "../../model/cluster/floor.ts";
 import type { IPAMConfig, NetworkSpec } from "../../model/networks/network.ts";
 import { isExternal, isLan } from "../../model/networks/node_networks.ts";
-import { clusterOf } from "../../model/view.ts";
-import type { View } from "../../model/view.ts";
+import { clusterOf, type View } from "../../model/view.ts";
 import { chooseSubnets } from "../allocator/ipv6_subnets.ts";
 
 /** @throws FleetError forbidden */

@@ -1,5 +1,5 @@
 import { strictEqual, throws } from "node:assert/strict";
-import { CONTROL_NOW, controlContext } from "../../../tests/support/control_context.ts";
+import { CONTROL_NOW, controlContext } from "@/tests/support/control_context.ts";
 import type { Cluster } from "../../model/cluster/cluster.ts";
 import type { Node } from "../../model/nodes/node.ts";
 import { removeNode } from "./nodes.ts";

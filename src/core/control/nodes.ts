@@ -1,7 +1,6 @@
 import { FleetError } from "../../base/errors.ts";
 import { checkNodeName } from "../../model/names.ts";
-import { nodeName } from "../../model/nodes/node.ts";
-import type { Node } from "../../model/nodes/node.ts";
+import { type Node, nodeName } from "../../model/nodes/node.ts";
 import { holderOf } from "../../model/nodes/node_names.ts";
 import { nodeRemoval } from "../../model/nodes/node_removal.ts";
 import type { View } from "../../model/view.ts";

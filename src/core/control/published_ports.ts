@@ -2,11 +2,9 @@ import { FleetError } from "../../base/errors.ts";
 import { CLUSTER_DEFAULTS } from "../../model/cluster/cluster.ts";
 import { encryptedPort } from "../../model/networks/network.ts";
 import { FREE_PORTS, portKey, withFreePorts } from "../../model/ports/free_ports.ts";
-import { ingressPorts } from "../../model/services/service.ts";
-import type { Endpoint, Service } from "../../model/services/service.ts";
+import { type Endpoint, ingressPorts, type Service } from "../../model/services/service.ts";
 import type { ServiceSpec } from "../../model/services/service_spec.ts";
-import { clusterOf } from "../../model/view.ts";
-import type { View } from "../../model/view.ts";
+import { clusterOf, type View } from "../../model/view.ts";
 import { dashboardOf } from "../../model/cluster/dashboard.ts";
 import {
   eachPort,

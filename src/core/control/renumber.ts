@@ -5,15 +5,20 @@ import { checkFloor } from "../../model/cluster/floor.ts";
 import { optionsOf } from "../../model/networks/endpoint_options.ts";
 import { routeInTheWay } from "../../model/networks/hidden_routes.ts";
 import { timeText } from "../../model/meta.ts";
-import { isOverlay, OPTION, subnetOf, withoutLength } from "../../model/networks/network.ts";
-import type { IPAMConfig, Network, NetworkSpec } from "../../model/networks/network.ts";
+import {
+  type IPAMConfig,
+  isOverlay,
+  type Network,
+  type NetworkSpec,
+  OPTION,
+  subnetOf,
+  withoutLength,
+} from "../../model/networks/network.ts";
 import { nodeName } from "../../model/nodes/node.ts";
 import { meshedServices, servicesOnNetwork, tasksOnNetwork } from "../../model/relations.ts";
 import type { Renumbering } from "../../model/networks/renumbering.ts";
-import { isJobMode, modeOf } from "../../model/services/service.ts";
-import type { Service } from "../../model/services/service.ts";
-import { taskName } from "../../model/tasks/task.ts";
-import type { Task } from "../../model/tasks/task.ts";
+import { isJobMode, modeOf, type Service } from "../../model/services/service.ts";
+import { type Task, taskName } from "../../model/tasks/task.ts";
 import { runsAtMostOnce } from "../../model/tasks/task_endings.ts";
 import { canYield, withoutKeptSubnet } from "../../model/networks/kept_subnets.ts";
 import { isTerminal } from "../../model/tasks/task_state.ts";

@@ -9,8 +9,8 @@ import {
   isPaused,
   modeOf,
   replicasOf,
+  type Service,
 } from "../../model/services/service.ts";
-import type { Service } from "../../model/services/service.ts";
 import type { ServiceSpec, TaskSpec } from "../../model/services/service_spec.ts";
 import { timeText } from "../../model/meta.ts";
 import { checkHostAccess } from "../../model/access/host_access.ts";
@@ -19,8 +19,7 @@ import { scheduleOf, workingSchedule } from "../../model/services/schedule.ts";
 import { isCronjob } from "../../model/services/schedule_labels.ts";
 import { validateServiceSpec } from "../../model/services/validate_service.ts";
 import { STOPPED, stopWarnings } from "../../model/services/stopped.ts";
-import { clusterOf } from "../../model/view.ts";
-import type { View } from "../../model/view.ts";
+import { clusterOf, type View } from "../../model/view.ts";
 import type { ControlContext } from "./context.ts";
 import { checkOwners } from "./sharing.ts";
 import { generateName } from "./generated_name.ts";

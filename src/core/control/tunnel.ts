@@ -15,8 +15,7 @@ import {
   isBelowFloor,
   upgradeRefusal,
 } from "../../model/cluster/floor.ts";
-import { CLUSTER_DEFAULTS } from "../../model/cluster/cluster.ts";
-import type { Cluster } from "../../model/cluster/cluster.ts";
+import { type Cluster, CLUSTER_DEFAULTS } from "../../model/cluster/cluster.ts";
 import type { Levels } from "../../model/levels.ts";
 import { encryptedPort, subnetOf } from "../../model/networks/network.ts";
 import { nodeName } from "../../model/nodes/node.ts";
@@ -28,10 +27,10 @@ import {
   TUNNEL_DEFAULTS,
   TUNNEL_DEVICE,
   TUNNEL_PREFIX_LENGTH,
+  type TunnelCard,
+  type TunnelSettings,
 } from "../../model/networks/tunnel.ts";
-import type { TunnelCard, TunnelSettings } from "../../model/networks/tunnel.ts";
-import { clusterOf } from "../../model/view.ts";
-import type { View } from "../../model/view.ts";
+import { clusterOf, type View } from "../../model/view.ts";
 import type { ControlContext } from "./context.ts";
 import { findCluster } from "./lookup.ts";
 import { hasPort } from "../../model/ports/port_ranges.ts";

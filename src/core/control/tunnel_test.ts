@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { controlContext } from "../../../tests/support/control_context.ts";
+import { controlContext } from "@/tests/support/control_context.ts";
 import type { Cluster } from "../../model/cluster/cluster.ts";
 import { FLOOR_LEVEL } from "../../model/cluster/floor.ts";
 import type { Node } from "../../model/nodes/node.ts";

@@ -1,15 +1,13 @@
 /** Changes to a volume's record that several control methods share. */
 import { dataNames, isFolder } from "../../model/data/task_data.ts";
-import { clusterOf } from "../../model/view.ts";
-import type { View } from "../../model/view.ts";
-import type { VolumePlace } from "../../model/data/volume.ts";
+import { clusterOf, type View } from "../../model/view.ts";
 import type { Transaction } from "../store/transaction.ts";
 import { withoutFound } from "../data/waits/awaited_after_loss.ts";
 import { hasCopyOf, placeOn, slotsWithDataOn } from "../data/location/places.ts";
 import { dataOf, nextTaskOf } from "../data/location/task_data.ts";
 import { withPlace } from "../data/location/uses.ts";
 import { canonical } from "../../model/json.ts";
-import { Volume } from "../../model/data/volume.ts";
+import { Volume, type VolumePlace } from "../../model/data/volume.ts";
 import { reservationOf } from "../data/jobs/reservation.ts";
 
 /** Stores a volume's record if it has changed, and removes a record with nothing left in it. */

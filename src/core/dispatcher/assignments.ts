@@ -5,12 +5,10 @@ import { commonMounts, writtenSources } from "../../model/data/task_data.ts";
 import { withStoredEdits } from "../../model/project_files/stored_edits.ts";
 import { networksOfTask } from "../../model/relations.ts";
 import { isOnNode } from "../../model/tasks/task_transitions.ts";
-import { clusterOf } from "../../model/view.ts";
-import type { Applied, View } from "../../model/view.ts";
+import { type Applied, clusterOf, type View } from "../../model/view.ts";
 import { addNetworks, networkOf, serviceOf, taskEndpoint } from "./network_assignments.ts";
 import { withLabelsForNode } from "./task_labels.ts";
-import type { StoredFeature, TableName } from "../../model/objects.ts";
-import { tablesIn } from "../../model/objects.ts";
+import { type StoredFeature, type TableName, tablesIn } from "../../model/objects.ts";
 
 type Kind = Assignment["kind"];
 

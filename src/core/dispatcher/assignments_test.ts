@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import type { Task } from "../../model/tasks/task.ts";
-import { TASK_STATES } from "../../model/tasks/task_state.ts";
-import type { TaskState } from "../../model/tasks/task_state.ts";
+import { TASK_STATES, type TaskState } from "../../model/tasks/task_state.ts";
 import type { View } from "../../model/view.ts";
 import {
   assignmentsOf,

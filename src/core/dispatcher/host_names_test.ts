@@ -7,7 +7,7 @@ import { MemoryStore } from "../store/memory_store.ts";
 import { Transaction } from "../store/transaction.ts";
 import { dropOtherManagers } from "../../roles/manager/force_new_cluster.ts";
 import { Sessions } from "./sessions.ts";
-import { decodeChanges, encodeChanges } from "../../../tests/support/codec.ts";
+import { decodeChanges, encodeChanges } from "@/tests/support/codec.ts";
 import { FEATURES } from "../../wiring/features.ts";
 
 const NOW = { wallMs: Date.UTC(2026, 0, 1), monotonicMs: 0 };

@@ -1,15 +1,18 @@
 import { unlessRefused } from "../../base/errors.ts";
-import { CLUSTER_DEFAULTS, primaryKey } from "../../model/cluster/cluster.ts";
-import type { StoredNetworkKey } from "../../model/cluster/cluster.ts";
+import {
+  CLUSTER_DEFAULTS,
+  primaryKey,
+  type StoredNetworkKey,
+} from "../../model/cluster/cluster.ts";
 import {
   encryptedPort,
   isEncrypted,
   isOverlay,
+  type Network,
   OPTION,
   subnetOf,
   withoutLength,
 } from "../../model/networks/network.ts";
-import type { Network } from "../../model/networks/network.ts";
 import { addressBetween, dataPathOf } from "../../model/networks/data_path.ts";
 import type {
   Assignment,
@@ -27,14 +30,11 @@ import {
   servicesOnNetwork,
   tasksOnNetwork,
 } from "../../model/relations.ts";
-import { ingressPorts, isClosed } from "../../model/services/service.ts";
-import type { Service } from "../../model/services/service.ts";
+import { ingressPorts, isClosed, type Service } from "../../model/services/service.ts";
 import { compareStates } from "../../model/tasks/task_state.ts";
-import { containerKey, taskName } from "../../model/tasks/task.ts";
+import { containerKey, type Task, taskName } from "../../model/tasks/task.ts";
 import { expandHostname } from "../../model/tasks/task_template.ts";
-import type { Task } from "../../model/tasks/task.ts";
-import { clusterOf } from "../../model/view.ts";
-import type { View } from "../../model/view.ts";
+import { clusterOf, type View } from "../../model/view.ts";
 import { optionsOf } from "../../model/networks/endpoint_options.ts";
 import { portAddresses } from "../../model/ports/port_addresses.ts";
 import { linksOf } from "../../model/services/links.ts";

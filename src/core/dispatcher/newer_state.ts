@@ -1,10 +1,14 @@
 /** Whether a node has run a newer state than the managers have, and what their state would undo. */
 import type { FaultKind } from "../../base/fault_kinds.ts";
 import type { Node, NodeDescription } from "../../model/nodes/node.ts";
-import { countSlots, fingerprintOf, isToRun } from "../../model/nodes/node_past.ts";
-import type { NodePast, ServiceOnNode } from "../../model/nodes/node_past.ts";
-import { isJobMode, modeOf } from "../../model/services/service.ts";
-import type { Service } from "../../model/services/service.ts";
+import {
+  countSlots,
+  fingerprintOf,
+  isToRun,
+  type NodePast,
+  type ServiceOnNode,
+} from "../../model/nodes/node_past.ts";
+import { isJobMode, modeOf, type Service } from "../../model/services/service.ts";
 import { wantsNoTasks } from "../../model/services/stopped.ts";
 import type { Task } from "../../model/tasks/task.ts";
 import { isTerminal } from "../../model/tasks/task_state.ts";

@@ -7,20 +7,18 @@ import {
   networksWithGateway,
   tasksOnNetwork,
 } from "../../model/relations.ts";
-import { isClosed, isMeshed } from "../../model/services/service.ts";
-import type { Service } from "../../model/services/service.ts";
+import { isClosed, isMeshed, type Service } from "../../model/services/service.ts";
 import type { Task } from "../../model/tasks/task.ts";
 import { isOnNode } from "../../model/tasks/task_transitions.ts";
-import { clusterOf } from "../../model/view.ts";
-import type { Applied, View } from "../../model/view.ts";
+import { type Applied, clusterOf, type View } from "../../model/view.ts";
 import {
   assigning,
   changesAssignments,
   hasSameNeeds,
+  type Part,
   sameValue,
   standsAlone,
 } from "./assignments.ts";
-import type { Part } from "./assignments.ts";
 import { mayHavePlainTasks, passesAddressOn } from "../../model/containers/plain.ts";
 import { hasLocalMesh } from "../../model/ports/node_mesh.ts";
 

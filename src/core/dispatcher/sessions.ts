@@ -8,8 +8,7 @@ import { withKnownCopies } from "../../model/data/stopped_copies.ts";
 import { compareStates } from "../../model/tasks/task_state.ts";
 import type { Task } from "../../model/tasks/task.ts";
 import { assertTransition, isOnNode } from "../../model/tasks/task_transitions.ts";
-import { clusterOf } from "../../model/view.ts";
-import type { Change, View } from "../../model/view.ts";
+import { type Change, clusterOf, type View } from "../../model/view.ts";
 import { outerAddress } from "../../model/networks/tunnel_plan.ts";
 
 /** A session ends after this many heartbeat periods without a message. */

@@ -6,11 +6,11 @@ import {
   AGENT_GRACE_MS,
   ASK_AFTER_LEADER_CHANGE_MS,
   CLOSED_GRACE_MS,
+  type Now,
   ORPHAN_AFTER_MS,
   RESTART_GRACE_MS,
   Sessions,
 } from "./sessions.ts";
-import type { Now } from "./sessions.ts";
 
 const META = { Version: { Index: 1 }, CreatedAt: "", UpdatedAt: "" };
 const START = Date.UTC(2026, 0, 1);

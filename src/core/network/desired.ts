@@ -2,14 +2,17 @@ import { addressesIn } from "../../base/cidr.ts";
 import { compareText } from "../../base/compare_text.ts";
 import { macOf } from "../../model/networks/network.ts";
 import type { NetworkAssignment } from "../../model/calls/session.ts";
-import { desiredBalancers, desiredPublished } from "./balancing/balancer.ts";
-import type { PublishedServer, VirtualServer } from "./balancing/balancer.ts";
+import {
+  desiredBalancers,
+  desiredPublished,
+  type PublishedServer,
+  type VirtualServer,
+} from "./balancing/balancer.ts";
 import { ownerOf, ownersWithWayOut } from "./confined.ts";
 import type { DesiredNetwork, Remote } from "./desired_network.ts";
 import { ESP_OVERHEAD } from "./esp.ts";
 import type { Picture } from "./picture.ts";
-import { companionsOn, openingsOn } from "./openings.ts";
-import type { Opening } from "./openings.ts";
+import { companionsOn, type Opening, openingsOn } from "./openings.ts";
 import { withOneHolder } from "./one_holder.ts";
 import { isIPv4 } from "../../base/addresses.ts";
 import { isMachineAddress, isSameFamily } from "../../model/nodes/machine_address.ts";

@@ -1,8 +1,7 @@
 import type { DesiredState } from "./desired.ts";
 import { ipvsLine, isOwnMark, planIpvs } from "./balancing/ipvs.ts";
 import type { ObservedState } from "./observed.ts";
-import { describeOperation, planOperations } from "./operations.ts";
-import type { Operation, Plan } from "./operations.ts";
+import { describeOperation, type Operation, type Plan, planOperations } from "./operations.ts";
 
 /**
  * Describes each planned operation that repairs drift. Drift is a change that another program has

@@ -2,8 +2,14 @@ import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import type { NetworkKey } from "../../model/calls/session.ts";
 import { desiredState } from "./desired.ts";
 import type { DesiredNetwork } from "./desired_network.ts";
-import { desiredEsp, parseAssociations, parsePolicies, planEsp, spiOf } from "./esp.ts";
-import type { EspState } from "./esp.ts";
+import {
+  desiredEsp,
+  type EspState,
+  parseAssociations,
+  parsePolicies,
+  planEsp,
+  spiOf,
+} from "./esp.ts";
 import { nftScript } from "./nftables/patch.ts";
 import { nftRuleset } from "./nftables/ruleset.ts";
 

@@ -1,10 +1,8 @@
 import { overlap, parseCidr } from "../../base/cidr.ts";
 import { macOf } from "../../model/networks/network.ts";
-import { bridgeName } from "./desired.ts";
-import type { DesiredState } from "./desired.ts";
+import { bridgeName, type DesiredState } from "./desired.ts";
 import type { DesiredNetwork } from "./desired_network.ts";
-import { routedBridges } from "./observed.ts";
-import type { EngineNetwork, Link, ObservedState } from "./observed.ts";
+import { type EngineNetwork, type Link, type ObservedState, routedBridges } from "./observed.ts";
 
 /**
  * One idempotent change to the node. `network` is the id of the network that needs the change; it

@@ -1,12 +1,10 @@
 import { deepStrictEqual, ok } from "node:assert/strict";
 import fc from "fast-check";
 import { macOf } from "../../model/networks/network.ts";
-import { desiredState } from "./desired.ts";
-import type { DesiredState } from "./desired.ts";
+import { type DesiredState, desiredState } from "./desired.ts";
 import type { DesiredNetwork } from "./desired_network.ts";
 import type { EngineNetwork, Link, ObservedState } from "./observed.ts";
-import { describeOperation, planOperations } from "./operations.ts";
-import type { Operation } from "./operations.ts";
+import { describeOperation, type Operation, planOperations } from "./operations.ts";
 import type { Picture } from "./picture.ts";
 
 /**

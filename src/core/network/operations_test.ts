@@ -1,8 +1,7 @@
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
 import fc from "fast-check";
 import { portOwners } from "./balancing/balancer.ts";
-import { desiredState } from "./desired.ts";
-import type { NodeFacts } from "./desired.ts";
+import { desiredState, type NodeFacts } from "./desired.ts";
 import { ipvsServices } from "./balancing/ipvs.ts";
 import { nftScript } from "./nftables/patch.ts";
 import { nftRuleset } from "./nftables/ruleset.ts";
@@ -10,7 +9,7 @@ import type { ObservedState } from "./observed.ts";
 import { assume, describeOperation, planOperations } from "./operations.ts";
 import type { Picture } from "./picture.ts";
 import { portionOf } from "./portion.ts";
-import { NOTHING_OBSERVED } from "../../../tests/support/observed_state.ts";
+import { NOTHING_OBSERVED } from "@/tests/support/observed_state.ts";
 
 const FACTS: NodeFacts = {
   nodeId: "n1",

@@ -4,8 +4,7 @@ import type {
   NetworkAssignment,
   ServiceAssignment,
 } from "../../model/calls/session.ts";
-import { applyToDeclared } from "./declared_ports.ts";
-import type { DeclaredPorts } from "./declared_ports.ts";
+import { applyToDeclared, type DeclaredPorts } from "./declared_ports.ts";
 import { asRanges } from "./port_spans.ts";
 
 /** The overlay networks, endpoints and services that the managers sent to this node, by id. */

@@ -1,7 +1,6 @@
 import { matches, parseConstraints } from "../../model/services/constraint.ts";
 import type { Node } from "../../model/nodes/node.ts";
-import { isMeshed, isProxied, isRollingOut } from "../../model/services/service.ts";
-import type { Service } from "../../model/services/service.ts";
+import { isMeshed, isProxied, isRollingOut, type Service } from "../../model/services/service.ts";
 import type { TaskSpec } from "../../model/services/service_spec.ts";
 import { endpointText, significant } from "../../model/services/significant_spec.ts";
 import type { Task } from "../../model/tasks/task.ts";

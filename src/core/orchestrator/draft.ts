@@ -1,13 +1,11 @@
 import { must } from "../../base/assert.ts";
 import { timeText } from "../../model/meta.ts";
 import type { Service } from "../../model/services/service.ts";
-import { compareStates } from "../../model/tasks/task_state.ts";
-import type { TaskState } from "../../model/tasks/task_state.ts";
+import { compareStates, type TaskState } from "../../model/tasks/task_state.ts";
 import type { Task } from "../../model/tasks/task.ts";
 import { assertTransition } from "../../model/tasks/task_transitions.ts";
 import type { Change } from "../../model/view.ts";
-import { outcomeOf } from "./outcome.ts";
-import type { Outcome, Situation } from "./outcome.ts";
+import { type Outcome, outcomeOf, type Situation } from "./outcome.ts";
 
 /**
  * The maximum number of tasks that one pass changes. Short passes let the leader send heartbeats in

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { TestCluster } from "../../../tests/support/test_cluster.ts";
+import { TestCluster } from "@/tests/support/test_cluster.ts";
 
 Deno.test("a node's change does not reject a successor that waits for its predecessor's resources", async () => {
   const cluster = new TestCluster();

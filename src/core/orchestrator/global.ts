@@ -1,15 +1,12 @@
-import { matches, parseConstraints } from "../../model/services/constraint.ts";
-import type { Constraint } from "../../model/services/constraint.ts";
+import { type Constraint, matches, parseConstraints } from "../../model/services/constraint.ts";
 import type { Node } from "../../model/nodes/node.ts";
 import type { Service } from "../../model/services/service.ts";
 import type { Task } from "../../model/tasks/task.ts";
 import { clusterOf } from "../../model/view.ts";
 import { isOutdated } from "./dirty.ts";
 import type { Draft } from "./draft.ts";
-import { isWanted, nodeKey, occupantsOf, slotsOf } from "./slots.ts";
-import type { Slot } from "./slots.ts";
-import { createWaiting, isInUse, superviseSlot } from "./supervise.ts";
-import type { SlotState } from "./supervise.ts";
+import { isWanted, nodeKey, occupantsOf, type Slot, slotsOf } from "./slots.ts";
+import { createWaiting, isInUse, type SlotState, superviseSlot } from "./supervise.ts";
 import { planUpdate } from "./update.ts";
 import { isStopped } from "../../model/services/stopped.ts";
 

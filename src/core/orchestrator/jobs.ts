@@ -3,10 +3,8 @@ import type { Task } from "../../model/tasks/task.ts";
 import type { Draft } from "./draft.ts";
 import { endRun, errorOf, openIterations } from "./runs.ts";
 import { belongsOn, constraintsOf, sortedNodes, stopOrRemove } from "./global.ts";
-import { isGone, isVacated, isWanted, nodeKey, slotKey, slotsOf } from "./slots.ts";
-import type { Slot } from "./slots.ts";
-import { createWaiting, isInUse, superviseSlot } from "./supervise.ts";
-import type { SlotState } from "./supervise.ts";
+import { isGone, isVacated, isWanted, nodeKey, type Slot, slotKey, slotsOf } from "./slots.ts";
+import { createWaiting, isInUse, type SlotState, superviseSlot } from "./supervise.ts";
 
 /**
  * Runs a job's slots (0, 1, …) to completion, at most `MaxConcurrent` at a time. A completed slot

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { TestCluster } from "../../../tests/support/test_cluster.ts";
+import { TestCluster } from "@/tests/support/test_cluster.ts";
 import { MAX_REPLICAS } from "../../model/services/service.ts";
 import { validateServiceSpec } from "../../model/services/validate_service.ts";
 import type { ServiceSpec } from "../../model/services/service_spec.ts";

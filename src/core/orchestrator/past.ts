@@ -3,17 +3,13 @@
  * facts and write them back as ended tasks, so that the usual rules start only what ran before.
  */
 import { restartPolicyOf } from "../../model/services/defaults.ts";
-import { dependenciesOf } from "../../model/services/dependencies.ts";
-import type { ServiceDependency } from "../../model/services/dependencies.ts";
+import { dependenciesOf, type ServiceDependency } from "../../model/services/dependencies.ts";
 import { timeText } from "../../model/meta.ts";
-import type { PastTask } from "../../model/tasks/past_task.ts";
-import { failedIn, hadEnded } from "../../model/tasks/past_task.ts";
+import { failedIn, hadEnded, type PastTask } from "../../model/tasks/past_task.ts";
 import { workingSchedule } from "../../model/services/schedule.ts";
-import type { Service } from "../../model/services/service.ts";
-import { isJobMode, modeOf } from "../../model/services/service.ts";
+import { isJobMode, modeOf, type Service } from "../../model/services/service.ts";
 import { ownerNames } from "../../model/services/sharing.ts";
-import type { Task } from "../../model/tasks/task.ts";
-import { isEvicted } from "../../model/tasks/task.ts";
+import { isEvicted, type Task } from "../../model/tasks/task.ts";
 import { mayFinish } from "../../model/tasks/task_endings.ts";
 import { isTerminal } from "../../model/tasks/task_state.ts";
 import type { Change, View } from "../../model/view.ts";

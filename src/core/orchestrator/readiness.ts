@@ -2,13 +2,14 @@
 import { firstRunMs } from "../../model/tasks/clean_exits.ts";
 import { waitsForPerson } from "../../model/data/data_waits.ts";
 import { timeMs } from "../../model/meta.ts";
-import { READINESS_STATES } from "../../model/services/readiness.ts";
-import type { Readiness, ReadinessState } from "../../model/services/readiness.ts";
-import { isPaused, replicasOf } from "../../model/services/service.ts";
-import type { Service } from "../../model/services/service.ts";
+import {
+  type Readiness,
+  READINESS_STATES,
+  type ReadinessState,
+} from "../../model/services/readiness.ts";
+import { isPaused, replicasOf, type Service } from "../../model/services/service.ts";
 import { isStopped } from "../../model/services/stopped.ts";
-import { isEvicted, waitOf, wasRefused } from "../../model/tasks/task.ts";
-import type { Task } from "../../model/tasks/task.ts";
+import { isEvicted, type Task, waitOf, wasRefused } from "../../model/tasks/task.ts";
 import { poorHealth } from "../../model/tasks/task_health.ts";
 import { DOWN, errorWithRestarts } from "../../model/tasks/task_restarts.ts";
 import { isTerminal } from "../../model/tasks/task_state.ts";

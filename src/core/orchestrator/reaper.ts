@@ -1,12 +1,9 @@
 import { CLUSTER_DEFAULTS } from "../../model/cluster/cluster.ts";
-import { isJobMode, modeOf } from "../../model/services/service.ts";
-import type { Service } from "../../model/services/service.ts";
+import { isJobMode, modeOf, type Service } from "../../model/services/service.ts";
 import { compareStates, isTerminal } from "../../model/tasks/task_state.ts";
 import type { Task } from "../../model/tasks/task.ts";
-import { clusterOf } from "../../model/view.ts";
-import type { Change, View } from "../../model/view.ts";
-import { outcomeOf } from "./outcome.ts";
-import type { Outcome, Situation } from "./outcome.ts";
+import { type Change, clusterOf, type View } from "../../model/view.ts";
+import { type Outcome, outcomeOf, type Situation } from "./outcome.ts";
 import { iterationOf, lastBeforeRestart } from "./runs.ts";
 import { isGone, isLive, isWanted, slotsOf } from "./slots.ts";
 import { countsAsFailure } from "./update.ts";

@@ -1,6 +1,5 @@
 import { timeMs, timeText } from "../../model/meta.ts";
-import { relocatesUntilMs } from "../../model/tasks/task.ts";
-import type { Task } from "../../model/tasks/task.ts";
+import { relocatesUntilMs, type Task } from "../../model/tasks/task.ts";
 import type { Change, View } from "../../model/view.ts";
 import type { Draft } from "./draft.ts";
 import { isLive } from "./slots.ts";

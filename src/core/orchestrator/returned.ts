@@ -2,10 +2,8 @@
 import { hasFixedAddress } from "../../model/networks/endpoint_options.ts";
 import type { Node } from "../../model/nodes/node.ts";
 import { losesAddress } from "../../model/networks/renumbering.ts";
-import { isJobMode, modeOf } from "../../model/services/service.ts";
-import type { Service } from "../../model/services/service.ts";
-import { slotName } from "../../model/tasks/task.ts";
-import type { Task } from "../../model/tasks/task.ts";
+import { isJobMode, modeOf, type Service } from "../../model/services/service.ts";
+import { slotName, type Task } from "../../model/tasks/task.ts";
 import { assertTransition } from "../../model/tasks/task_transitions.ts";
 import type { Change, View } from "../../model/view.ts";
 import { placeOfSlot, placeOn } from "../data/location/places.ts";

@@ -1,8 +1,12 @@
 import { timeText } from "../../model/meta.ts";
-import type { ScheduledRun, Service } from "../../model/services/service.ts";
 import type { Task } from "../../model/tasks/task.ts";
 import type { Draft } from "./draft.ts";
-import { isJobMode, modeOf } from "../../model/services/service.ts";
+import {
+  isJobMode,
+  modeOf,
+  type ScheduledRun,
+  type Service,
+} from "../../model/services/service.ts";
 
 /**
  * Limits the entries for skipped or missed runs in a job's history. A history that keeps up to

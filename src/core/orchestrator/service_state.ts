@@ -3,8 +3,13 @@ import { orchestrate } from "./orchestrate.ts";
 import { isDirty } from "./dirty.ts";
 import { waitsForPerson } from "../../model/data/data_waits.ts";
 import { timeMs } from "../../model/meta.ts";
-import { isJobMode, isRollingOut, modeOf, replicasOf } from "../../model/services/service.ts";
-import type { Service } from "../../model/services/service.ts";
+import {
+  isJobMode,
+  isRollingOut,
+  modeOf,
+  replicasOf,
+  type Service,
+} from "../../model/services/service.ts";
 import type { Task } from "../../model/tasks/task.ts";
 import { failedForGood, finishedTasks, lastTasks } from "../../model/tasks/task_endings.ts";
 import { healthFailure, poorHealth } from "../../model/tasks/task_health.ts";

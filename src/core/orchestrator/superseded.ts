@@ -1,5 +1,4 @@
-import { fileIds, isSuperseded } from "../../model/files/file_versions.ts";
-import type { FileKind } from "../../model/files/file_versions.ts";
+import { fileIds, type FileKind, isSuperseded } from "../../model/files/file_versions.ts";
 import { isTerminal } from "../../model/tasks/task_state.ts";
 import type { Change, View } from "../../model/view.ts";
 import type { OrchestratorFeature } from "./orchestrate.ts";

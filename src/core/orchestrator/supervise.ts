@@ -1,17 +1,13 @@
-import { isJobMode, isRollingOut, modeOf } from "../../model/services/service.ts";
-import type { Service } from "../../model/services/service.ts";
+import { isJobMode, isRollingOut, modeOf, type Service } from "../../model/services/service.ts";
 import { timeMs } from "../../model/meta.ts";
-import { isTerminal } from "../../model/tasks/task_state.ts";
-import type { TaskState } from "../../model/tasks/task_state.ts";
-import { isEvicted } from "../../model/tasks/task.ts";
-import type { Task } from "../../model/tasks/task.ts";
+import { isTerminal, type TaskState } from "../../model/tasks/task_state.ts";
+import { isEvicted, type Task } from "../../model/tasks/task.ts";
 import { isOnNode } from "../../model/tasks/task_transitions.ts";
 import { isStranded } from "./stranded.ts";
 import { projectOf } from "../../model/stacks/project_home.ts";
 import { hasOldSpec, isOutdated } from "./dirty.ts";
 import type { Draft } from "./draft.ts";
-import { newTask, placeOf } from "./new_task.ts";
-import type { Place } from "./new_task.ts";
+import { newTask, type Place, placeOf } from "./new_task.ts";
 import {
   isOfVersion,
   mayMove,
@@ -21,8 +17,7 @@ import {
   stopDeadlineMs,
   withRestartRules,
 } from "./restart.ts";
-import { isGone, isStopping, isWanted, occupantsOf } from "./slots.ts";
-import type { Slot } from "./slots.ts";
+import { isGone, isStopping, isWanted, occupantsOf, type Slot } from "./slots.ts";
 import { losesAddress } from "../../model/networks/renumbering.ts";
 import { stopOf } from "../../model/containers/engine_stop.ts";
 

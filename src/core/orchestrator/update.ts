@@ -2,22 +2,27 @@ import { followsCompose } from "../../model/stacks/compose_labels.ts";
 import { clusterOf } from "../../model/view.ts";
 import { domainsIfValid, freeDomains, isOnHost } from "../../model/domains/service_domains.ts";
 import { NS_PER_MS } from "../../base/duration.ts";
-import { updateConfigOf } from "../../model/services/defaults.ts";
-import { restartPolicyOf } from "../../model/services/defaults.ts";
+import { restartPolicyOf, updateConfigOf } from "../../model/services/defaults.ts";
 import { timeMs, timeText } from "../../model/meta.ts";
 import { withFreePorts } from "../../model/ports/free_ports.ts";
 import { sharedPorts } from "../../model/ports/port_clashes.ts";
-import { isRollingOut } from "../../model/services/service.ts";
-import type { Service, UpdateStatus } from "../../model/services/service.ts";
+import { isRollingOut, type Service, type UpdateStatus } from "../../model/services/service.ts";
 import type { UpdateConfig } from "../../model/services/service_spec.ts";
 import { takenMeanwhile } from "../../model/access/rollback_conflicts.ts";
-import { isEvicted } from "../../model/tasks/task.ts";
-import type { Task } from "../../model/tasks/task.ts";
+import { isEvicted, type Task } from "../../model/tasks/task.ts";
 import type { Draft } from "./draft.ts";
 import type { Place } from "./new_task.ts";
 import { isOfVersion, stateSinceMs } from "./restart.ts";
-import { advance, attemptedAtMs, isAhead, isUnderWay, stageOf } from "./rollout.ts";
-import type { Pace, Stage, StageRules } from "./rollout.ts";
+import {
+  advance,
+  attemptedAtMs,
+  isAhead,
+  isUnderWay,
+  type Pace,
+  type Stage,
+  stageOf,
+  type StageRules,
+} from "./rollout.ts";
 import type { SlotState } from "./supervise.ts";
 import { isScheduledRestart } from "./runs.ts";
 import { rolledBack } from "../../model/services/stopped.ts";

@@ -2,8 +2,7 @@ import { FleetError } from "../../base/errors.ts";
 import type { ClusterSpec, RootCA } from "../../model/cluster/cluster.ts";
 import { timeText } from "../../model/meta.ts";
 import { normalizePem } from "./pem_text.ts";
-import { externalCasFor, issuerOf, signingRoot } from "./roots.ts";
-import type { RootTools } from "./roots.ts";
+import { externalCasFor, issuerOf, type RootTools, signingRoot } from "./roots.ts";
 
 type CAConfig = NonNullable<ClusterSpec["CAConfig"]>;
 

@@ -1,9 +1,7 @@
 import assert from "node:assert/strict";
 import type { RootCA } from "../../model/cluster/cluster.ts";
-import { changeRoot, needsExternalCrossSignature } from "./root_change.ts";
-import type { PreparedRoot } from "./root_change.ts";
-import { trustBundle } from "./roots.ts";
-import type { RootTools } from "./roots.ts";
+import { changeRoot, needsExternalCrossSignature, type PreparedRoot } from "./root_change.ts";
+import { type RootTools, trustBundle } from "./roots.ts";
 
 const pem = (name: string) =>
   `-----BEGIN CERTIFICATE-----\n${name}AAA\n-----END CERTIFICATE-----\n`;

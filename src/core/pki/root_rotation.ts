@@ -1,8 +1,7 @@
 import type { Cluster, Issuer } from "../../model/cluster/cluster.ts";
 import { timeMs } from "../../model/meta.ts";
 import type { Node } from "../../model/nodes/node.ts";
-import { clusterOf } from "../../model/view.ts";
-import type { Change, View } from "../../model/view.ts";
+import { type Change, clusterOf, type View } from "../../model/view.ts";
 import { formatJoinToken } from "./join_token.ts";
 import { signingRoot } from "./roots.ts";
 

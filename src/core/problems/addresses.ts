@@ -1,8 +1,7 @@
 import { isIPv4 } from "../../base/addresses.ts";
 import { addressBetween, dataPathOf } from "../../model/networks/data_path.ts";
 import { isEncrypted, subnetOf } from "../../model/networks/network.ts";
-import { nodeName } from "../../model/nodes/node.ts";
-import type { Node } from "../../model/nodes/node.ts";
+import { type Node, nodeName } from "../../model/nodes/node.ts";
 import type { Check } from "../../model/problem.ts";
 import type { View } from "../../model/view.ts";
 import { routeInTheWay } from "../../model/networks/hidden_routes.ts";

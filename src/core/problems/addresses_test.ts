@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { TestCluster } from "../../../tests/support/test_cluster.ts";
+import { TestCluster } from "@/tests/support/test_cluster.ts";
 import { addressChecks } from "./addresses.ts";
 import { nodeChecks } from "./nodes.ts";
 

@@ -1,8 +1,6 @@
 /** Tells a node that is silent because of its engine from a node whose agent has stopped. */
-import { ENGINE_GONE, FAULT_KINDS } from "../../base/fault_kinds.ts";
-import type { EngineGone } from "../../base/fault_kinds.ts";
-import { nodeName } from "../../model/nodes/node.ts";
-import type { Node } from "../../model/nodes/node.ts";
+import { ENGINE_GONE, type EngineGone, FAULT_KINDS } from "../../base/fault_kinds.ts";
+import { type Node, nodeName } from "../../model/nodes/node.ts";
 import type { Problem } from "../../model/problem.ts";
 
 const TITLES: Readonly<Record<EngineGone, string>> = {

@@ -1,9 +1,7 @@
 import { timeMs } from "../../model/meta.ts";
 import type { View } from "../../model/view.ts";
-import { DATA_MOVES } from "../../model/tasks/task.ts";
-import type { Task } from "../../model/tasks/task.ts";
-import type { Service } from "../../model/services/service.ts";
-import { modeOf, replicasOf } from "../../model/services/service.ts";
+import { DATA_MOVES, type Task } from "../../model/tasks/task.ts";
+import { modeOf, replicasOf, type Service } from "../../model/services/service.ts";
 import { compareStates } from "../../model/tasks/task_state.ts";
 import { isUp, withCrashes } from "../../model/tasks/task_restarts.ts";
 import { isStoppedAtEngine } from "../../model/containers/engine_stop.ts";

@@ -1,7 +1,5 @@
-import { FAULT_KINDS } from "../../base/fault_kinds.ts";
-import type { FaultRule } from "../../base/fault_kinds.ts";
-import { nodeName } from "../../model/nodes/node.ts";
-import type { Node } from "../../model/nodes/node.ts";
+import { FAULT_KINDS, type FaultRule } from "../../base/fault_kinds.ts";
+import { type Node, nodeName } from "../../model/nodes/node.ts";
 import type { Problem } from "../../model/problem.ts";
 
 /** A node gives only kinds and reasons, so it cannot put a command of its own into a way out. */

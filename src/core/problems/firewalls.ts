@@ -1,6 +1,10 @@
 /** The ports that the firewall rules of a machine's owner do not guard as they guard Docker's. */
-import { guardedPort, PROXY_PORTS } from "../../model/ports/guarded_port.ts";
-import type { GuardedPort, PortRules } from "../../model/ports/guarded_port.ts";
+import {
+  type GuardedPort,
+  guardedPort,
+  type PortRules,
+  PROXY_PORTS,
+} from "../../model/ports/guarded_port.ts";
 import { type Node, nodeName } from "../../model/nodes/node.ts";
 import { hasLocalMesh, meshCommand } from "../../model/ports/node_mesh.ts";
 import { portAddresses } from "../../model/ports/port_addresses.ts";

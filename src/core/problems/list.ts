@@ -3,11 +3,15 @@ import { nodeChecks } from "./nodes.ts";
 import { recoveries } from "./recoveries.ts";
 import { serviceChecks } from "./services.ts";
 import type { View } from "../../model/view.ts";
-import { managerCounts, quorumCheck, silentNodeIds } from "../../model/cluster/tolerance.ts";
+import {
+  managerCounts,
+  type Managers,
+  quorumCheck,
+  silentNodeIds,
+} from "../../model/cluster/tolerance.ts";
 import type { AppVerdict } from "../../model/app_verdict.ts";
 import type { Figure } from "../../model/metrics/figure.ts";
 import type { Check, Notice, Problem, ProblemList } from "../../model/problem.ts";
-import type { Managers } from "../../model/cluster/tolerance.ts";
 import { addressChecks } from "./addresses.ts";
 import { publicPortChecks } from "./public_ports.ts";
 import type { Absence } from "../../model/nodes/absence.ts";

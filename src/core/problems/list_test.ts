@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { ago, checked, node, service, task } from "../../../tests/support/problem_state.ts";
+import { ago, checked, node, service, task } from "@/tests/support/problem_state.ts";
 import { DATA_MOVES } from "../../model/tasks/task.ts";
 
 const EXIT = { Err: "exit 1", ContainerStatus: { ContainerID: "c" } };

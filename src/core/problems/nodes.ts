@@ -1,13 +1,11 @@
 import { shellWord } from "../../base/shell_words.ts";
 import { minuteText, timeMs } from "../../model/meta.ts";
-import { nodeName } from "../../model/nodes/node.ts";
-import type { Node } from "../../model/nodes/node.ts";
+import { type Node, nodeName } from "../../model/nodes/node.ts";
 import type { View } from "../../model/view.ts";
 import { hostNameNotes } from "../../model/networks/host_name_notes.ts";
 import { slotsInNeed } from "../data/location/slots_in_need.ts";
-import { action, fine } from "../../model/problem.ts";
+import { action, type Check, fine } from "../../model/problem.ts";
 import { DOCTOR } from "../../model/app_words.ts";
-import type { Check } from "../../model/problem.ts";
 import type { NextStep } from "../../model/app_verdict.ts";
 import type { Managers } from "../../model/cluster/tolerance.ts";
 import { engineProblem } from "./engines.ts";

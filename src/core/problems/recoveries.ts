@@ -1,7 +1,6 @@
 import { waitsForLostData } from "../../model/data/data_waits.ts";
 import type { Recovery } from "../../model/problem.ts";
-import { slotName } from "../../model/tasks/task.ts";
-import type { Task } from "../../model/tasks/task.ts";
+import { slotName, type Task } from "../../model/tasks/task.ts";
 import type { View } from "../../model/view.ts";
 import { serviceOfSlot, STACK_LABEL } from "../data/location/task_data.ts";
 import { awaitedNodes } from "./absent_nodes.ts";

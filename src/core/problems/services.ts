@@ -2,9 +2,7 @@ import { failures, isFailed, isWanted, logOf, newestFirst, sinceMs } from "./fai
 import { shellWord } from "../../base/shell_words.ts";
 import { humanDuration } from "../../base/duration.ts";
 import type { View } from "../../model/view.ts";
-import { waitOf } from "../../model/tasks/task.ts";
-import type { Task } from "../../model/tasks/task.ts";
-import type { Service } from "../../model/services/service.ts";
+import { type Task, waitOf } from "../../model/tasks/task.ts";
 import { isStopped } from "../../model/services/stopped.ts";
 import { restartPolicyOf } from "../../model/services/defaults.ts";
 import { dataAdvice } from "../../model/data/data_waits.ts";
@@ -13,8 +11,14 @@ import { replicaCount } from "../../model/services/service_status.ts";
 import { dataNames } from "../../model/data/task_data.ts";
 import { reservationOf } from "../data/jobs/reservation.ts";
 import { STACK_LABEL } from "../data/location/task_data.ts";
-import { action, fine, START_MS } from "../../model/problem.ts";
-import type { Action, Check, Problem } from "../../model/problem.ts";
+import {
+  type Action,
+  action,
+  type Check,
+  fine,
+  type Problem,
+  START_MS,
+} from "../../model/problem.ts";
 import { poorHealth } from "../../model/tasks/task_health.ts";
 import { awaitedNodes, idleMachines, nodesOf } from "./absent_nodes.ts";
 import { changeStep } from "./change_step.ts";
@@ -22,7 +26,7 @@ import { isEntrance } from "../../model/services/entrances.ts";
 import type { NextStep } from "../../model/app_verdict.ts";
 import { withCrashes } from "../../model/tasks/task_restarts.ts";
 import { isTerminal } from "../../model/tasks/task_state.ts";
-import { isClosed, modeOf } from "../../model/services/service.ts";
+import { isClosed, modeOf, type Service } from "../../model/services/service.ts";
 import { projectSwitches } from "../data/jobs/stop_order.ts";
 
 /** A longer wait for a node is an error. */

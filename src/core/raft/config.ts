@@ -1,7 +1,6 @@
 import type { Random } from "../../base/random.ts";
 import { assert } from "../../base/assert.ts";
-import { PAPER_RULES } from "./rules.ts";
-import type { Rules } from "./rules.ts";
+import { PAPER_RULES, type Rules } from "./rules.ts";
 import type { RaftId } from "./types.ts";
 
 /**

@@ -1,7 +1,6 @@
 import { assert, must } from "../../base/assert.ts";
 import { randomInt } from "../../base/random.ts";
-import { checked, fullConfig } from "./config.ts";
-import type { FullConfig, RaftConfig } from "./config.ts";
+import { checked, type FullConfig, fullConfig, type RaftConfig } from "./config.ts";
 import { RaftLog } from "./log.ts";
 import type { Message } from "./message.ts";
 import { Progress } from "./progress.ts";

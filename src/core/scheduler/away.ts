@@ -5,10 +5,8 @@
  */
 import type { Volume } from "../../model/data/volume.ts";
 import { timeMs, timeText } from "../../model/meta.ts";
-import { isAwaited, nodeName } from "../../model/nodes/node.ts";
-import type { Node } from "../../model/nodes/node.ts";
-import { keepsAway } from "../../model/stacks/project_home.ts";
-import type { Away, ProjectHome } from "../../model/stacks/project_home.ts";
+import { isAwaited, type Node, nodeName } from "../../model/nodes/node.ts";
+import { type Away, keepsAway, type ProjectHome } from "../../model/stacks/project_home.ts";
 import type { View } from "../../model/view.ts";
 import { placeOn } from "../data/location/places.ts";
 import { projectData } from "../data/location/project_data.ts";

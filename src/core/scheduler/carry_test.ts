@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { TestCluster } from "../../../tests/support/test_cluster.ts";
+import { TestCluster } from "@/tests/support/test_cluster.ts";
 import { roomFor } from "./carry.ts";
 
 Deno.test("there is room for as many more tasks as nodes have free GPUs, which have names", async () => {

@@ -2,8 +2,7 @@ import { timeText } from "../../model/meta.ts";
 import type { Task } from "../../model/tasks/task.ts";
 import { managerBelow } from "../../model/levels.ts";
 import type { Change, View } from "../../model/view.ts";
-import { MAX_VOLUMES } from "../../model/data/volume.ts";
-import type { Volume } from "../../model/data/volume.ts";
+import { MAX_VOLUMES, type Volume } from "../../model/data/volume.ts";
 import { dataOf } from "../data/location/task_data.ts";
 import { withUse } from "../data/location/uses.ts";
 

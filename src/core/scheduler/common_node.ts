@@ -1,7 +1,6 @@
 /** Chooses the one node for services that share namespaces or volumes. */
 import type { Service } from "../../model/services/service.ts";
 import { groupedTasks } from "../../model/services/sharing_group.ts";
-import type { Task } from "../../model/tasks/task.ts";
 import { compareStates, isTerminal } from "../../model/tasks/task_state.ts";
 import type { View } from "../../model/view.ts";
 import type { Wait } from "../../model/tasks/wait.ts";
@@ -9,14 +8,13 @@ import { nextTaskOf } from "../data/location/task_data.ts";
 import type { Whereabouts } from "../data/location/whereabouts.ts";
 import { whyRuledOut } from "../data/location/ruled_out.ts";
 import { explainVolumesApart, waitsForData } from "../data/waits/reasons.ts";
-import { explain } from "./filter.ts";
+import { explain, type Refusal } from "./filter.ts";
 import { isAvailable } from "./filters.ts";
-import type { Refusal } from "./filter.ts";
 import { firstNode, flawsOf } from "./first_node.ts";
 import { bindingData, isOn, needOf, refusalOn } from "./needs.ts";
 import type { Pass } from "./new_data.ts";
 import type { NodeInfo } from "./node_info.ts";
-import { relocatesUntilMs } from "../../model/tasks/task.ts";
+import { relocatesUntilMs, type Task } from "../../model/tasks/task.ts";
 import { projectOf } from "../../model/stacks/project_home.ts";
 
 export interface CommonNode {

@@ -19,17 +19,14 @@ import {
   waitsForWork,
 } from "../data/waits/reasons.ts";
 import { volumeOffLimits } from "../data/jobs/switching.ts";
-import { dataOf, neededNames, staysWithData } from "../data/location/task_data.ts";
-import type { TaskData } from "../data/location/task_data.ts";
+import { dataOf, neededNames, staysWithData, type TaskData } from "../data/location/task_data.ts";
 import { unheardNodes, waitsForUnheard } from "../data/waits/unheard_nodes.ts";
 import { MAX_RECORDED_SLOT } from "../data/location/uses.ts";
-import { foundData } from "../data/location/whereabouts.ts";
+import { foundData, type Whereabouts } from "../data/location/whereabouts.ts";
 import { mayJoin, siblingsOf } from "../data/location/siblings.ts";
 import { mayStartWithout } from "../data/location/start_without_data.ts";
-import type { Whereabouts } from "../data/location/whereabouts.ts";
 import type { Placed } from "./group.ts";
-import { withNewData } from "./new_data.ts";
-import type { Pass, Taken } from "./new_data.ts";
+import { type Pass, type Taken, withNewData } from "./new_data.ts";
 
 /** The task waits for a moment, and needs no reason. A change or `untilMs` ends the wait. */
 export interface Later {

@@ -1,7 +1,6 @@
 /** Tasks that a move, a restore, a backup or a failover has stopped start in the order of `depends_on`. */
 import { dependenciesOf } from "../../model/services/dependencies.ts";
-import { waitOf } from "../../model/tasks/task.ts";
-import type { Task } from "../../model/tasks/task.ts";
+import { type Task, waitOf } from "../../model/tasks/task.ts";
 import { dataNames } from "../../model/data/task_data.ts";
 import { poorHealth } from "../../model/tasks/task_health.ts";
 import { isUp } from "../../model/tasks/task_restarts.ts";

@@ -1,13 +1,10 @@
 import { followsCompose } from "../../model/stacks/compose_labels.ts";
-import { dependenciesOf, isOptional } from "../../model/services/dependencies.ts";
-import type { Condition } from "../../model/services/dependencies.ts";
-import { isJobMode, isPaused, modeOf } from "../../model/services/service.ts";
-import type { Service } from "../../model/services/service.ts";
+import { type Condition, dependenciesOf, isOptional } from "../../model/services/dependencies.ts";
+import { isJobMode, isPaused, modeOf, type Service } from "../../model/services/service.ts";
 import type { TaskSpec } from "../../model/services/service_spec.ts";
 import { significant } from "../../model/services/significant_spec.ts";
 import { compareStates, isTerminal } from "../../model/tasks/task_state.ts";
-import { waitOf } from "../../model/tasks/task.ts";
-import type { Task } from "../../model/tasks/task.ts";
+import { type Task, waitOf } from "../../model/tasks/task.ts";
 import type { View } from "../../model/view.ts";
 import { keepsUnhealthy, poorHealth } from "../../model/tasks/task_health.ts";
 import type { Wait } from "../../model/tasks/wait.ts";

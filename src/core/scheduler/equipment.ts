@@ -1,9 +1,7 @@
 import { FleetError } from "../../base/errors.ts";
 import { runsArchitecture, usualArchitecture } from "../../model/nodes/architecture.ts";
-import { settingsOf } from "../../model/containers/container_settings.ts";
-import type { DeviceRequest } from "../../model/containers/container_settings.ts";
-import { isListedDevice } from "../../model/nodes/equipment.ts";
-import type { Equipment } from "../../model/nodes/equipment.ts";
+import { type DeviceRequest, settingsOf } from "../../model/containers/container_settings.ts";
+import { type Equipment, isListedDevice } from "../../model/nodes/equipment.ts";
 import { devicesOf, isPrivileged } from "../../model/access/host_access.ts";
 import type { Node, NodeDescription } from "../../model/nodes/node.ts";
 import type { Task } from "../../model/tasks/task.ts";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { makeTask } from "../../../tests/support/make_task.ts";
+import { makeTask } from "@/tests/support/make_task.ts";
 import { settingLabels } from "../../model/containers/container_settings.ts";
 import type { Equipment } from "../../model/nodes/equipment.ts";
 import type { Node } from "../../model/nodes/node.ts";

@@ -1,7 +1,6 @@
 /** What a filter is, and how the refusals of many nodes become one sentence. */
-import type { Node } from "../../model/nodes/node.ts";
 import type { NodeInfo } from "./node_info.ts";
-import { nodeName } from "../../model/nodes/node.ts";
+import { type Node, nodeName } from "../../model/nodes/node.ts";
 import type { Wait } from "../../model/tasks/wait.ts";
 
 /** Decides whether a node can take a task, and explains a refusal. */

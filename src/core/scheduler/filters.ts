@@ -3,20 +3,21 @@ import { timeMs } from "../../model/meta.ts";
 import { cleanPath } from "../../model/data/task_data.ts";
 import { placeOn } from "../data/location/places.ts";
 import { recordsAround } from "../data/location/project_folders.ts";
-import { explainMismatch, matches, parseConstraints } from "../../model/services/constraint.ts";
-import type { Constraint } from "../../model/services/constraint.ts";
+import {
+  type Constraint,
+  explainMismatch,
+  matches,
+  parseConstraints,
+} from "../../model/services/constraint.ts";
 import { engineFeatures } from "../../model/nodes/engine_features.ts";
-import type { Node } from "../../model/nodes/node.ts";
 import type { Task } from "../../model/tasks/task.ts";
-import type { View } from "../../model/view.ts";
 import { settingsOf } from "../../model/containers/container_settings.ts";
 import { equipmentNeeds } from "./equipment.ts";
-import { bindSources, hostPortsOf } from "./node_info.ts";
-import { NodeInfo } from "./node_info.ts";
+import { bindSources, hostPortsOf, NodeInfo } from "./node_info.ts";
 import { taskLevels } from "../../model/tasks/task_levels.ts";
-import { nodeName } from "../../model/nodes/node.ts";
+import { type Node, nodeName } from "../../model/nodes/node.ts";
 import { needsProxy } from "../../model/domains/service_domains.ts";
-import { clusterOf } from "../../model/view.ts";
+import { clusterOf, type View } from "../../model/view.ts";
 import { machineOf } from "../data/location/machine_tie.ts";
 import type { Filter } from "./filter.ts";
 import {

@@ -4,8 +4,7 @@
  * order in which a stack's tasks are placed, so the plan of a deployment can name it.
  */
 import { AVOID_LABEL, getsAgentSocket } from "../../model/containers/bind_settings.ts";
-import { replicasOf } from "../../model/services/service.ts";
-import type { Service } from "../../model/services/service.ts";
+import { replicasOf, type Service } from "../../model/services/service.ts";
 import { ownerNames } from "../../model/services/sharing.ts";
 import type { Task } from "../../model/tasks/task.ts";
 import { commonMounts } from "../../model/data/task_data.ts";
@@ -14,10 +13,8 @@ import { bundleOf } from "../data/location/bundle.ts";
 import { isLeft } from "../data/location/places.ts";
 import { dataOf, nextTaskOf, STACK_LABEL } from "../data/location/task_data.ts";
 import { mustYield, yieldingNetworks } from "../../model/networks/kept_subnets.ts";
-import { needOf, refusalOn } from "./needs.ts";
-import type { Need, Trial } from "./needs.ts";
-import { MANY_FAILURES, versionKey } from "./node_info.ts";
-import type { NodeInfo } from "./node_info.ts";
+import { type Need, needOf, refusalOn, type Trial } from "./needs.ts";
+import { MANY_FAILURES, type NodeInfo, versionKey } from "./node_info.ts";
 import { perObject } from "../../base/per_object.ts";
 import { nodeForProject, projectOf } from "../../model/stacks/project_home.ts";
 import { servicesOfProject } from "../../model/relations.ts";

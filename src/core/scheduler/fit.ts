@@ -7,14 +7,12 @@
  * Callers check these two things themselves, because they have their own words for them.
  */
 import { timeMs } from "../../model/meta.ts";
-import { nodeName } from "../../model/nodes/node.ts";
-import type { Node } from "../../model/nodes/node.ts";
+import { type Node, nodeName } from "../../model/nodes/node.ts";
 import { isOneOff } from "../../model/services/one_off.ts";
 import { sharesOf } from "../../model/services/sharing.ts";
 import { projectOf } from "../../model/stacks/project_home.ts";
 import { attachmentsOf } from "../../model/tasks/attachments.ts";
-import { slotName } from "../../model/tasks/task.ts";
-import type { Task } from "../../model/tasks/task.ts";
+import { slotName, type Task } from "../../model/tasks/task.ts";
 import { compareStates } from "../../model/tasks/task_state.ts";
 import type { Wait } from "../../model/tasks/wait.ts";
 import type { View } from "../../model/view.ts";

@@ -2,11 +2,15 @@
 import { getsAgentSocket } from "../../model/containers/bind_settings.ts";
 import { isKeptForLaterStart } from "../../model/containers/kept_containers.ts";
 import { timeText } from "../../model/meta.ts";
-import { nodeName } from "../../model/nodes/node.ts";
-import type { Node } from "../../model/nodes/node.ts";
+import { type Node, nodeName } from "../../model/nodes/node.ts";
 import { servicesOfProject } from "../../model/relations.ts";
-import { isJobMode, isPaused, isRollingOut, modeOf } from "../../model/services/service.ts";
-import type { Service } from "../../model/services/service.ts";
+import {
+  isJobMode,
+  isPaused,
+  isRollingOut,
+  modeOf,
+  type Service,
+} from "../../model/services/service.ts";
 import type { Task } from "../../model/tasks/task.ts";
 import { dataTitle } from "../../model/data/task_data.ts";
 import { runsAtMostOnce } from "../../model/tasks/task_endings.ts";
@@ -18,8 +22,7 @@ import { Claims } from "./claims.ts";
 import { isLive } from "./common_node.ts";
 import { sayOfNode } from "./filter.ts";
 import { bundleNeeds } from "./first_node.ts";
-import { isOn, refusalOn } from "./needs.ts";
-import type { Need } from "./needs.ts";
+import { isOn, type Need, refusalOn } from "./needs.ts";
 import { isBooked, NodeInfo } from "./node_info.ts";
 
 /** A service that runs on another node than its project. */

@@ -1,18 +1,14 @@
 import type { Node } from "../../model/nodes/node.ts";
 import type { GenericResource } from "../../model/services/service_spec.ts";
-import { relocatesUntilMs } from "../../model/tasks/task.ts";
-import type { Join, Task } from "../../model/tasks/task.ts";
+import { type Join, relocatesUntilMs, type Task } from "../../model/tasks/task.ts";
 import type { View } from "../../model/view.ts";
 import type { Wait } from "../../model/tasks/wait.ts";
-import { explain } from "./filter.ts";
+import { explain, type Filter, type Refusal } from "./filter.ts";
 import { filtersFor } from "./filters.ts";
-import type { Filter, Refusal } from "./filter.ts";
 import type { Network } from "../../model/networks/network.ts";
 import { mustYield, yieldingNetworks } from "../../model/networks/kept_subnets.ts";
-import { isBetter } from "./node_heap.ts";
-import type { Candidate } from "./node_heap.ts";
-import { versionKey } from "./node_info.ts";
-import type { NodeInfo } from "./node_info.ts";
+import { type Candidate, isBetter } from "./node_heap.ts";
+import { type NodeInfo, versionKey } from "./node_info.ts";
 import type { NodeQueue } from "./node_queue.ts";
 import { SpreadTree } from "./spread_tree.ts";
 

@@ -4,11 +4,9 @@
  */
 import { shellWord } from "../../base/shell_words.ts";
 import { timeMs } from "../../model/meta.ts";
-import { nodeName } from "../../model/nodes/node.ts";
-import type { Node } from "../../model/nodes/node.ts";
+import { type Node, nodeName } from "../../model/nodes/node.ts";
 import { servicesOfProject } from "../../model/relations.ts";
-import { recordOfProject } from "../../model/stacks/project_home.ts";
-import type { Away, ProjectHome } from "../../model/stacks/project_home.ts";
+import { type Away, type ProjectHome, recordOfProject } from "../../model/stacks/project_home.ts";
 import { stuckMoveOf } from "../../model/stacks/stuck_move.ts";
 import type { View } from "../../model/view.ts";
 import { usedData } from "../data/location/project_data.ts";

@@ -1,10 +1,14 @@
 /** Filters for the networks that a task joins, and for the ports of the web proxy. */
-import { isEncrypted, subnetOf } from "../../model/networks/network.ts";
+import {
+  isEncrypted,
+  type Network,
+  type NetworkSpec,
+  subnetOf,
+} from "../../model/networks/network.ts";
 import type { NetworkAttachment, Task } from "../../model/tasks/task.ts";
 import type { View } from "../../model/view.ts";
 import { nodeName } from "../../model/nodes/node.ts";
 import { isExternal } from "../../model/networks/node_networks.ts";
-import type { Network, NetworkSpec } from "../../model/networks/network.ts";
 import { webPortsTaken } from "../../model/domains/web_ports.ts";
 import { renumberCommand } from "../../model/networks/renumbering.ts";
 import { shareCommand, sharingObstacle } from "../../model/networks/shared_networks.ts";

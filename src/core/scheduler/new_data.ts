@@ -1,8 +1,7 @@
 /** Chooses the node for a task that begins with empty data. */
 import type { Node } from "../../model/nodes/node.ts";
 import { getsAgentSocket } from "../../model/containers/bind_settings.ts";
-import { slotName } from "../../model/tasks/task.ts";
-import type { Task } from "../../model/tasks/task.ts";
+import { slotName, type Task } from "../../model/tasks/task.ts";
 import type { Volume, VolumePlace } from "../../model/data/volume.ts";
 import type { Wait } from "../../model/tasks/wait.ts";
 import { bundleOf } from "../data/location/bundle.ts";

@@ -1,5 +1,4 @@
-import { MANY_FAILURES } from "./node_info.ts";
-import type { NodeInfo } from "./node_info.ts";
+import { MANY_FAILURES, type NodeInfo } from "./node_info.ts";
 
 /** A node as a candidate for the tasks of one service. */
 export interface Candidate {

@@ -3,8 +3,7 @@ import { timeMs } from "../../model/meta.ts";
 import type { Node } from "../../model/nodes/node.ts";
 import type { GenericResource, PortConfig } from "../../model/services/service_spec.ts";
 import { compareStates, isTerminal } from "../../model/tasks/task_state.ts";
-import { isEvicted, wasRefused } from "../../model/tasks/task.ts";
-import type { Task } from "../../model/tasks/task.ts";
+import { isEvicted, type Task, wasRefused } from "../../model/tasks/task.ts";
 import { eachPort } from "../../model/ports/port_ranges.ts";
 
 /**

@@ -1,6 +1,5 @@
 import { isAvailable } from "./filters.ts";
-import { NodeHeap } from "./node_heap.ts";
-import type { Candidate } from "./node_heap.ts";
+import { type Candidate, NodeHeap } from "./node_heap.ts";
 import type { NodeInfo } from "./node_info.ts";
 
 /**

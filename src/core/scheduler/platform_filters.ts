@@ -1,13 +1,11 @@
 /** Filters for what a node is and has: its platform, versions, plugins and equipment. */
 import { runsArchitecture, usualArchitecture } from "../../model/nodes/architecture.ts";
-import { hasFeature } from "../../model/nodes/engine_features.ts";
-import type { EngineFeature } from "../../model/nodes/engine_features.ts";
-import type { Node } from "../../model/nodes/node.ts";
+import { type EngineFeature, hasFeature } from "../../model/nodes/engine_features.ts";
 import type { Platform } from "../../model/services/service_spec.ts";
 import type { Task } from "../../model/tasks/task.ts";
 import type { EquipmentNeed } from "./equipment.ts";
 import { nodeLevel } from "../../model/levels.ts";
-import { nodeName } from "../../model/nodes/node.ts";
+import { type Node, nodeName } from "../../model/nodes/node.ts";
 import type { Filter } from "./filter.ts";
 
 const BUILTIN_LOG_DRIVERS: ReadonlySet<string> = new Set(["", "none"]);

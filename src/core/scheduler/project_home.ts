@@ -3,8 +3,7 @@
  * DESIGN.md has the rules.
  */
 import { matches, parseConstraints } from "../../model/services/constraint.ts";
-import { isAwaited } from "../../model/nodes/node.ts";
-import type { Node } from "../../model/nodes/node.ts";
+import { isAwaited, type Node } from "../../model/nodes/node.ts";
 import type { ProjectHome } from "../../model/stacks/project_home.ts";
 import { servicesOfProject } from "../../model/relations.ts";
 import type { Service } from "../../model/services/service.ts";

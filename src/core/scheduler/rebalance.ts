@@ -1,9 +1,7 @@
-import { isPaused, isRollingOut, modeOf } from "../../model/services/service.ts";
-import type { Service } from "../../model/services/service.ts";
+import { isPaused, isRollingOut, modeOf, type Service } from "../../model/services/service.ts";
 import { nodeName } from "../../model/nodes/node.ts";
 import { compareStates, isTerminal } from "../../model/tasks/task_state.ts";
-import { relocatesUntilMs, slotName } from "../../model/tasks/task.ts";
-import type { Task } from "../../model/tasks/task.ts";
+import { relocatesUntilMs, slotName, type Task } from "../../model/tasks/task.ts";
 import { isSharing } from "./together.ts";
 import type { View } from "../../model/view.ts";
 import { PlacementGroup } from "./group.ts";

@@ -1,6 +1,5 @@
 import { timeText } from "../../model/meta.ts";
-import { isAwaited } from "../../model/nodes/node.ts";
-import type { Node } from "../../model/nodes/node.ts";
+import { isAwaited, type Node } from "../../model/nodes/node.ts";
 import type { Service } from "../../model/services/service.ts";
 import type { Task } from "../../model/tasks/task.ts";
 import { assertTransition } from "../../model/tasks/task_transitions.ts";
@@ -12,14 +11,12 @@ import { waitsFor } from "./dependencies.ts";
 import { dependenciesOf } from "../../model/services/dependencies.ts";
 import { waitsInOrder } from "./data_order.ts";
 import { placeWithData } from "./data.ts";
-import { PlacementGroup } from "./group.ts";
-import type { Placed } from "./group.ts";
+import { type Placed, PlacementGroup } from "./group.ts";
 import { isBooked, isNodeFailure, nextPathTryMs, NodeInfo, versionKey } from "./node_info.ts";
 import { NodeQueue } from "./node_queue.ts";
 import { poorHealth } from "../../model/tasks/task_health.ts";
 import { managerBelow } from "../../model/levels.ts";
-import { sentenceOf } from "../../model/tasks/wait.ts";
-import type { Wait } from "../../model/tasks/wait.ts";
+import { sentenceOf, type Wait } from "../../model/tasks/wait.ts";
 import { MACHINE_LABEL } from "../../model/containers/bind_settings.ts";
 import {
   keepsContainers,

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { makeTask } from "../../../tests/support/make_task.ts";
+import { makeTask } from "@/tests/support/make_task.ts";
 import { settingLabels } from "../../model/containers/container_settings.ts";
 import type { Mount } from "../../model/containers/container_spec.ts";
 import type { Service } from "../../model/services/service.ts";

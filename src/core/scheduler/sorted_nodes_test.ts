@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { makeTask } from "../../../tests/support/make_task.ts";
-import { TestCluster } from "../../../tests/support/test_cluster.ts";
+import { makeTask } from "@/tests/support/make_task.ts";
+import { TestCluster } from "@/tests/support/test_cluster.ts";
 
 Deno.test("a pass sees the nodes that were added and removed since the last pass", () => {
   const cluster = new TestCluster();

@@ -1,8 +1,7 @@
 import { ownValue } from "../../base/own_value.ts";
 import type { Node } from "../../model/nodes/node.ts";
 import type { Placement } from "../../model/services/service_spec.ts";
-import { NodeHeap } from "./node_heap.ts";
-import type { Candidate } from "./node_heap.ts";
+import { type Candidate, NodeHeap } from "./node_heap.ts";
 
 /**
  * A subtree of the spread tree: the nodes that share one value of a spread label. The nodes are

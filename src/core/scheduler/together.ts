@@ -1,8 +1,7 @@
 /** Places tasks that share namespaces or volumes, and binds each member to its owners' containers. */
 import { dependenciesOf } from "../../model/services/dependencies.ts";
 import { timeMs } from "../../model/meta.ts";
-import { modeOf } from "../../model/services/service.ts";
-import type { Service } from "../../model/services/service.ts";
+import { modeOf, type Service } from "../../model/services/service.ts";
 import {
   memberNames,
   ownerNames,
@@ -26,14 +25,11 @@ import type { Wait } from "../../model/tasks/wait.ts";
 import { awaitsNodeReports } from "../data/location/nodes_to_ask.ts";
 import { nameOfNode } from "../data/waits/phrases.ts";
 import { dataOf } from "../data/location/task_data.ts";
-import { commonNode, dataConflict, isLive } from "./common_node.ts";
-import type { CommonNode } from "./common_node.ts";
-import { placeWithData } from "./data.ts";
-import type { Later } from "./data.ts";
+import { type CommonNode, commonNode, dataConflict, isLive } from "./common_node.ts";
+import { type Later, placeWithData } from "./data.ts";
 import { waitsForServices } from "./dependencies.ts";
 import type { Filter } from "./filter.ts";
-import { PlacementGroup } from "./group.ts";
-import type { Placed } from "./group.ts";
+import { type Placed, PlacementGroup } from "./group.ts";
 import { bindingData, dataFilter } from "./needs.ts";
 import type { Pass } from "./new_data.ts";
 import type { NodeInfo } from "./node_info.ts";

@@ -4,8 +4,7 @@
  */
 import { NS_PER_MS, parseDuration } from "../../base/duration.ts";
 import { FleetError, messageOf } from "../../base/errors.ts";
-import { checkCopyTimes, DEFAULT_STANDBY } from "../../model/stacks/standby.ts";
-import type { FileStandby } from "../../model/stacks/standby.ts";
+import { checkCopyTimes, DEFAULT_STANDBY, type FileStandby } from "../../model/stacks/standby.ts";
 import type { StackFile } from "./stack_file.ts";
 
 const STANDBY_KEY = "x-standby";

@@ -1,10 +1,8 @@
 /** Lets tests load compose files from strings, without a disk. */
 import { FleetError } from "../../base/errors.ts";
 import { ownValue } from "../../base/own_value.ts";
-import { desiredStack } from "./convert/desired.ts";
-import type { DesiredStack } from "./convert/desired.ts";
-import { loadStack } from "./load/load.ts";
-import type { LoadedStack } from "./load/load.ts";
+import { type DesiredStack, desiredStack } from "./convert/desired.ts";
+import { type LoadedStack, loadStack } from "./load/load.ts";
 import { readProject } from "./load/pasted_project.ts";
 
 const PLACES = { folder: "/work", home: "/root" };

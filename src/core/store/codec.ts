@@ -1,7 +1,12 @@
 import { concatBytes } from "../../base/concat_bytes.ts";
 import { FleetError } from "../../base/errors.ts";
-import { schemasOf, tablesIn } from "../../model/objects.ts";
-import type { Objects, Schemas, TableName } from "../../model/objects.ts";
+import {
+  type Objects,
+  type Schemas,
+  schemasOf,
+  type TableName,
+  tablesIn,
+} from "../../model/objects.ts";
 import type { Change, View } from "../../model/view.ts";
 import { canonical } from "../../model/json.ts";
 import { checkReadable } from "../../model/levels.ts";

@@ -1,14 +1,11 @@
 import { assert } from "../../base/assert.ts";
 import type { Node } from "../../model/nodes/node.ts";
-import type { Objects, TableName } from "../../model/objects.ts";
-import { schemasOf, tablesIn } from "../../model/objects.ts";
+import { type Objects, schemasOf, type TableName, tablesIn } from "../../model/objects.ts";
 import { indexKeys } from "../../model/relations.ts";
-import { containerKey } from "../../model/tasks/task.ts";
+import { containerKey, type Task } from "../../model/tasks/task.ts";
 import { compareStates } from "../../model/tasks/task_state.ts";
-import type { Task } from "../../model/tasks/task.ts";
 import type { Applied, Change, View } from "../../model/view.ts";
-import { objectsIn, RowIndex } from "./rows.ts";
-import type { Row } from "./rows.ts";
+import { objectsIn, type Row, RowIndex } from "./rows.ts";
 import { SharedParts } from "./shared_parts.ts";
 
 type Stored = Objects[TableName];

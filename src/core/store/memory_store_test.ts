@@ -1,9 +1,8 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
-import { makeTask } from "../../../tests/support/make_task.ts";
+import { makeTask } from "@/tests/support/make_task.ts";
 import { networksOfTask } from "../../model/relations.ts";
-import { containerKey } from "../../model/tasks/task.ts";
-import type { Task } from "../../model/tasks/task.ts";
+import { containerKey, type Task } from "../../model/tasks/task.ts";
 import { isAttached, isWaiting, MemoryStore } from "./memory_store.ts";
 import { FEATURES } from "../../wiring/features.ts";
 

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { makeTask } from "../../../tests/support/make_task.ts";
+import { makeTask } from "@/tests/support/make_task.ts";
 import { SharedParts } from "./shared_parts.ts";
 
 const copy = <T>(value: T): T => JSON.parse(JSON.stringify(value)) as T;

@@ -9,7 +9,7 @@ import {
   decodeSnapshot,
   encodeChanges,
   encodeSnapshot,
-} from "../../../tests/support/codec.ts";
+} from "@/tests/support/codec.ts";
 import { FEATURES } from "../../wiring/features.ts";
 
 const NOW = Date.UTC(2026, 0, 1);

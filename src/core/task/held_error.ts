@@ -1,5 +1,4 @@
-import { sentenceOf } from "../../model/tasks/wait.ts";
-import type { Wait } from "../../model/tasks/wait.ts";
+import { sentenceOf, type Wait } from "../../model/tasks/wait.ts";
 import { TemporaryError } from "./controller.ts";
 
 /** The node holds back a start. The step is retried, and the task's status has the reason. */

@@ -8,8 +8,7 @@ import type { ServiceSpec } from "../../model/services/service_spec.ts";
 import type { Restarts, Task, TaskStatus } from "../../model/tasks/task.ts";
 import { runsAtMostOnce } from "../../model/tasks/task_endings.ts";
 import { keepsUnhealthy } from "../../model/tasks/task_health.ts";
-import { exitSentence, isSuccess } from "./controller.ts";
-import type { Exit } from "./controller.ts";
+import { type Exit, exitSentence, isSuccess } from "./controller.ts";
 
 /** Docker's back-off: the pause doubles up to a limit, and a long run resets it. */
 const FIRST_PAUSE_MS = 100;

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { makeTask } from "../../../tests/support/make_task.ts";
+import { makeTask } from "@/tests/support/make_task.ts";
 import { DEPENDS_LABEL } from "../../model/services/dependencies.ts";
 import { shutdownWaves } from "./shutdown_order.ts";
 

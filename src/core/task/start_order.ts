@@ -1,6 +1,9 @@
 /** After a reboot, a task waits for the services that it depends on while they come up. */
-import { dependenciesOf, isOptional } from "../../model/services/dependencies.ts";
-import type { ServiceDependency } from "../../model/services/dependencies.ts";
+import {
+  dependenciesOf,
+  isOptional,
+  type ServiceDependency,
+} from "../../model/services/dependencies.ts";
 import { timeMs } from "../../model/meta.ts";
 import { ownerNames } from "../../model/services/sharing.ts";
 import type { Task } from "../../model/tasks/task.ts";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { makeTask } from "../../../tests/support/make_task.ts";
+import { makeTask } from "@/tests/support/make_task.ts";
 import { DEPENDS_LABEL } from "../../model/services/dependencies.ts";
 import type { Task } from "../../model/tasks/task.ts";
 import type { View } from "../../model/view.ts";

@@ -1,14 +1,20 @@
-import { compareStates, isTerminal } from "../../model/tasks/task_state.ts";
-import type { TaskState } from "../../model/tasks/task_state.ts";
+import { compareStates, isTerminal, type TaskState } from "../../model/tasks/task_state.ts";
 import { timeText } from "../../model/meta.ts";
-import { holdOf, INTERRUPTED } from "../../model/tasks/task.ts";
-import type { Restarts, Task, TaskStatus } from "../../model/tasks/task.ts";
-import type { Controller, Exit, TaskFacts } from "./controller.ts";
 import {
+  holdOf,
+  INTERRUPTED,
+  type Restarts,
+  type Task,
+  type TaskStatus,
+} from "../../model/tasks/task.ts";
+import {
+  type Controller,
+  type Exit,
   exitSentence,
   InterruptedError,
   isSuccess,
   StartError,
+  type TaskFacts,
   TemporaryError,
 } from "./controller.ts";
 import { HEALTH_MESSAGES, poorHealth } from "../../model/tasks/task_health.ts";

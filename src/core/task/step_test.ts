@@ -1,11 +1,9 @@
 import assert from "node:assert/strict";
-import { makeTask } from "../../../tests/support/make_task.ts";
-import { TASK_STATES } from "../../model/tasks/task_state.ts";
-import type { TaskState } from "../../model/tasks/task_state.ts";
+import { makeTask } from "@/tests/support/make_task.ts";
+import { TASK_STATES, type TaskState } from "../../model/tasks/task_state.ts";
 import type { Task, TaskStatus } from "../../model/tasks/task.ts";
 import { poorHealth } from "../../model/tasks/task_health.ts";
-import { TemporaryError } from "./controller.ts";
-import type { Controller, Exit } from "./controller.ts";
+import { type Controller, type Exit, TemporaryError } from "./controller.ts";
 import { step } from "./step.ts";
 
 /** Records the calls that it gets. */

@@ -1,8 +1,8 @@
-import type { Feature } from "../feature.ts";
+import type { Feature } from "@/src/features/feature.ts";
 import { User } from "./model/user.ts";
 import { methods } from "./core/methods.ts";
 import { Accounts, registerAccountRoute } from "./node/accounts.ts";
-import { realClock } from "../../adapters/host/real_clock.ts";
+import { realClock } from "@/src/adapters/host/real_clock.ts";
 import { userRoutes } from "./routes/users.ts";
 import { accountRoutes } from "./routes/account.ts";
 import { signOnRoutes } from "./routes/sign_on.ts";

@@ -1,8 +1,8 @@
-import { machineAnswers } from "../../adapters/host/machine_answers.ts";
-import { lastCallMs } from "../../adapters/rpc/last_calls.ts";
-import { DEFAULT_PORT } from "../../roles/node/addresses.ts";
-import type { Feature } from "../feature.ts";
-import type { Host } from "../node_part.ts";
+import { machineAnswers } from "@/src/adapters/host/machine_answers.ts";
+import { lastCallMs } from "@/src/adapters/rpc/last_calls.ts";
+import { DEFAULT_PORT } from "@/src/roles/node/addresses.ts";
+import type { Feature } from "@/src/features/feature.ts";
+import type { Host } from "@/src/features/node_part.ts";
 import type { Witness } from "./calls/absences.ts";
 import { absenceOf, foundProblems, methods } from "./core/record.ts";
 import { repeatCheckups, watchAbsences } from "./leader/checkup_loops.ts";

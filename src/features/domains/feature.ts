@@ -1,4 +1,4 @@
-import type { Feature } from "../feature.ts";
+import type { Feature } from "@/src/features/feature.ts";
 import { Certificate } from "./model/certificate.ts";
 import { methods } from "./core/methods.ts";
 import { makeRoom, settleDomains } from "./core/domains.ts";

@@ -1,4 +1,4 @@
-import type { Feature } from "../feature.ts";
+import type { Feature } from "@/src/features/feature.ts";
 import { addFloating, floatingReach } from "./core/members.ts";
 import { methods } from "./core/methods.ts";
 import { problems } from "./core/problems.ts";

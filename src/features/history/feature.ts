@@ -1,4 +1,4 @@
-import type { Feature } from "../feature.ts";
+import type { Feature } from "@/src/features/feature.ts";
 import { recordHistory } from "./leader/recorder.ts";
 import { Happening } from "./model/happening.ts";
 import { historyRoute } from "./routes/history.ts";

@@ -1,4 +1,4 @@
-import type { Feature } from "../feature.ts";
+import type { Feature } from "@/src/features/feature.ts";
 import { Image } from "./model/image.ts";
 import { keepOnly } from "./core/control.ts";
 import { methods } from "./core/methods.ts";

@@ -1,4 +1,4 @@
-import type { Feature } from "../feature.ts";
+import type { Feature } from "@/src/features/feature.ts";
 import { stalledJobs } from "./core/listing.ts";
 import { methods } from "./core/methods.ts";
 import { recordStalls } from "./leader/record_stalls.ts";

@@ -1,10 +1,9 @@
-import { realClock } from "../../adapters/host/real_clock.ts";
-import type { Feature } from "../feature.ts";
-import type { Host } from "../node_part.ts";
-import type { Send } from "./leader/notifier.ts";
+import { realClock } from "@/src/adapters/host/real_clock.ts";
+import type { Feature } from "@/src/features/feature.ts";
+import type { Host } from "@/src/features/node_part.ts";
 import { methods } from "./core/methods.ts";
 import { problems } from "./core/problems.ts";
-import { Notifier } from "./leader/notifier.ts";
+import { Notifier, type Send } from "./leader/notifier.ts";
 import { Channel } from "./model/channel.ts";
 import { LeaderWatch } from "./node/leader_watch.ts";
 import { channelRoutes } from "./routes/channels.ts";

@@ -1,4 +1,4 @@
-import type { Feature } from "../feature.ts";
+import type { Feature } from "@/src/features/feature.ts";
 import { Repo } from "./model/repo.ts";
 import { methods } from "./core/methods.ts";
 import { OwnRepos } from "./wiring/tools.ts";

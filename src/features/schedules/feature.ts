@@ -1,4 +1,4 @@
-import type { Feature } from "../feature.ts";
+import type { Feature } from "@/src/features/feature.ts";
 import { keepSchedule } from "./core/schedule.ts";
 import { judgeRestart } from "./core/scheduled_restart.ts";
 import { endOldRuns } from "./core/restored_runs.ts";

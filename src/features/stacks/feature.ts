@@ -3,9 +3,9 @@
  * loops of the leader, and the hooks that the kernel calls. A stack is the services of one compose
  * file. `DESIGN.md` follows a deployment through these parts.
  */
-import { portUsers } from "../../adapters/host/port_users.ts";
-import { serveCalls } from "../../roles/exchange/node_calls.ts";
-import type { Feature } from "../feature.ts";
+import { portUsers } from "@/src/adapters/host/port_users.ts";
+import { serveCalls } from "@/src/roles/exchange/node_calls.ts";
+import type { Feature } from "@/src/features/feature.ts";
 import { carryOverRemoved, updateCarryovers } from "./protection/core/carryovers.ts";
 import { Carryover } from "./protection/model/carryover.ts";
 import { withLastLogin } from "./protection/model/protection.ts";
@@ -23,9 +23,9 @@ import { keptParts } from "./versions/model/rollback_parts.ts";
 import { Deployment, Edit, Stack, Version } from "./model/stack.ts";
 import { equipmentText, STACK_CALLS } from "./model/stack_calls.ts";
 import { stackRoutes } from "./routes/stacks.ts";
-import { PACKED_LABEL } from "../../model/project_files/packed_files.ts";
+import { PACKED_LABEL } from "@/src/model/project_files/packed_files.ts";
 import { forgetHistory } from "./versions/core/history_config.ts";
-import type { Host } from "../node_part.ts";
+import type { Host } from "@/src/features/node_part.ts";
 import { findProjects } from "./takeover/adapters/compose_projects.ts";
 import { findImage } from "./images/adapters/find_image.ts";
 import { deploymentJobs } from "./deploy/core/running_jobs.ts";
@@ -45,7 +45,7 @@ import { watchFiles } from "./project_files/leader/stale_files.ts";
 import { judgeApps } from "./status/core/verdicts.ts";
 import { riskProblems } from "./status/core/problems.ts";
 import { statusRoutes } from "./status/routes/status.ts";
-import { STACK_LABEL } from "../../core/stack/naming.ts";
+import { STACK_LABEL } from "@/src/core/stack/naming.ts";
 import { standbyProblems } from "./standby/core/standby_problems.ts";
 import { StandbyNodes } from "./standby/leader/prepare_nodes.ts";
 import { standbyRoutes } from "./standby/routes/standby_routes.ts";

@@ -3,8 +3,8 @@
  * newer images in registries, and safe updates, which deploy a stack so that a bad version undoes
  * itself.
  */
-import type { NodeCalls } from "../../roles/exchange/node_calls.ts";
-import type { Feature } from "../feature.ts";
+import type { NodeCalls } from "@/src/roles/exchange/node_calls.ts";
+import type { Feature } from "@/src/features/feature.ts";
 import { registriesOf } from "./newer_images/adapters/registries.ts";
 import { forgetJobs, stepTrialTimes } from "./safe_update/core/steps.ts";
 import { beginUpdate } from "./safe_update/core/begin_job.ts";

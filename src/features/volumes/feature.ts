@@ -2,8 +2,8 @@
  * Declares the feature `volumes` to the kernel: its tables, control methods, routes, problems,
  * calls to nodes and work on the leader. `DESIGN.md` says which folder has which subject.
  */
-import type { Feature } from "../feature.ts";
-import { Volume } from "../../model/data/volume.ts";
+import type { Feature } from "@/src/features/feature.ts";
+import { Volume } from "@/src/model/data/volume.ts";
 import { addAnchors, anchorReach } from "./standby/core/anchors.ts";
 import { addData, dataReach } from "./guard/core/data_assignment.ts";
 import { doubtNodes } from "./inventory/core/recall_after_restore.ts";
@@ -19,7 +19,7 @@ import { copyProblems } from "./guard/core/compose_copy_problems.ts";
 import { repositoryProblems } from "./backups/repository/core/repository_problems.ts";
 import { backupEvent } from "./backups/core/backup_event.ts";
 import { dataEvent } from "./inventory/core/data_event.ts";
-import { performNoted } from "../../core/control/audit.ts";
+import { performNoted } from "@/src/core/control/audit.ts";
 import { nodesData } from "./inventory/routes/node_data.ts";
 import { volumeRoutes } from "./inventory/routes/volume_routes.ts";
 import { leftoverRoutes } from "./set_aside/routes/leftover_routes.ts";
@@ -48,7 +48,7 @@ import { Checks } from "./backups/checks/model/repository_check.ts";
 import { checkProblems } from "./backups/checks/core/check_problems.ts";
 import { dropCheck } from "./backups/checks/core/check_records.ts";
 import { checkRoutes } from "./backups/checks/routes/check_routes.ts";
-import { composeReaderOf } from "../../wiring/file_reader.ts";
+import { composeReaderOf } from "@/src/wiring/file_reader.ts";
 import { sight } from "./core/sight.ts";
 import { stepCopyTimes } from "./standby/core/copy_records.ts";
 

@@ -2,12 +2,12 @@
  * Says which container settings of a compose file reach the host, such as `cgroup: host` or
  * `runtime`. The checks of a person's role and of the cluster's policy both use this list.
  */
-import { settingsOf } from "../containers/container_settings.ts";
-import type {
-  ContainerSettings,
-  DeviceRequest,
-  Hook,
-  SettingKey,
+import {
+  type ContainerSettings,
+  type DeviceRequest,
+  type Hook,
+  type SettingKey,
+  settingsOf,
 } from "../containers/container_settings.ts";
 import type { ContainerSpec } from "../containers/container_spec.ts";
 

@@ -1,6 +1,5 @@
 /** The cluster's stored settings for single sign-on, and the rules that give people their roles. */
-import { list, obj, oneOf, opt, str } from "../json.ts";
-import type { Infer } from "../json.ts";
+import { type Infer, list, obj, oneOf, opt, str } from "../json.ts";
 import { ROLES } from "./roles.ts";
 
 /** A rule that gives `Role` to everyone whose sign-on claim (such as `groups`) has `Value`. */

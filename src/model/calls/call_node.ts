@@ -5,15 +5,21 @@
  */
 import type { Clock } from "../../base/clock.ts";
 import { FleetError } from "../../base/errors.ts";
-import type { HttpAnswer } from "../../base/http/answer.ts";
-import { textOf } from "../../base/http/answer.ts";
+import { type HttpAnswer, textOf } from "../../base/http/answer.ts";
 import { resultOf } from "../../base/http/result_lines.ts";
 import { parseJson } from "../../base/parse_json.ts";
 import { upgradeRefusal } from "../cluster/floor.ts";
 import { decodeFromNode } from "./from_agent.ts";
 import { decode } from "../json.ts";
-import { CallProgress, encodeCall, knowsCall, UNLIMITED } from "./node_call.ts";
-import type { AnswerOf, ArgsOf, NodeCall } from "./node_call.ts";
+import {
+  type AnswerOf,
+  type ArgsOf,
+  CallProgress,
+  encodeCall,
+  knowsCall,
+  type NodeCall,
+  UNLIMITED,
+} from "./node_call.ts";
 import type { View } from "../view.ts";
 import { isTemporary } from "../../base/retry.ts";
 

@@ -7,17 +7,13 @@ import { parseCidr } from "../../base/cidr.ts";
 import type { GenericSchema } from "valibot";
 import { FleetError } from "../../base/errors.ts";
 import { printableLine, printableSentence, withTexts } from "../../base/printable.ts";
-import { bool, decode, int, obj, opt, str } from "../json.ts";
-import type { Infer } from "../json.ts";
+import { bool, decode, type Infer, int, obj, opt, str } from "../json.ts";
 import { boundedDescription, boundedStatus, MAX_DESCRIPTION } from "./bounded_reports.ts";
 import { NodeStop } from "../data/planned_stop.ts";
-import { NodeDescription } from "../nodes/node.ts";
-import type { NodeDescription as Description } from "../nodes/node.ts";
+import { NodeDescription, type NodeDescription as Description } from "../nodes/node.ts";
 import { NodePast } from "../nodes/node_past.ts";
-import type { FromAgent, TaskStatusUpdate } from "./session.ts";
-import { MAX_STATUS_BATCH } from "./session.ts";
-import { TaskStatus } from "../tasks/task.ts";
-import type { TaskStatus as Status } from "../tasks/task.ts";
+import { type FromAgent, MAX_STATUS_BATCH, type TaskStatusUpdate } from "./session.ts";
+import { TaskStatus, type TaskStatus as Status } from "../tasks/task.ts";
 
 /** Longest DNS name. */
 const MAX_HOSTNAME = 253;

@@ -7,8 +7,7 @@
 import * as v from "valibot";
 import { FleetError } from "../../base/errors.ts";
 import { maybeJson } from "../../base/parse_json.ts";
-import type { Infer } from "../json.ts";
-import { bool, decode, obj, opt, str, uint } from "../json.ts";
+import { bool, decode, type Infer, obj, opt, str, uint } from "../json.ts";
 import { nodeLevel } from "../levels.ts";
 import type { Node } from "../nodes/node.ts";
 

@@ -1,8 +1,7 @@
 /**
  * The audit log: a stored record of each request to change the cluster, and its form in the API.
  */
-import { int, obj, opt, str } from "../json.ts";
-import type { Infer } from "../json.ts";
+import { type Infer, int, obj, opt, str } from "../json.ts";
 import { metaFields } from "../meta.ts";
 
 /**

@@ -1,7 +1,6 @@
 /** The steps of the cluster's time; see `roles/manager/cluster_clock.ts`. */
 import { timeMs, timeText } from "../meta.ts";
-import { clusterOf } from "../view.ts";
-import type { View } from "../view.ts";
+import { clusterOf, type View } from "../view.ts";
 
 /** The level of the kernel that stores them. */
 export const CLOCK_STEPS_LEVEL = 7;

@@ -5,8 +5,20 @@
  * level N" is only written once all managers have that level.
  */
 import { FormerAddress } from "../networks/network.ts";
-import { bool, int, labels, list, longInt, map, obj, oneOf, opt, str, uint } from "../json.ts";
-import type { Infer } from "../json.ts";
+import {
+  bool,
+  type Infer,
+  int,
+  labels,
+  list,
+  longInt,
+  map,
+  obj,
+  oneOf,
+  opt,
+  str,
+  uint,
+} from "../json.ts";
 import { annotationFields, Driver, metaFields } from "../meta.ts";
 import { RegistryLogin } from "../images/registry_login.ts";
 import { BackupRepository } from "../data/volume_backup.ts";

@@ -4,8 +4,7 @@
  */
 import { formatHostPort, parseHostPort } from "../../base/addresses.ts";
 import type { Node } from "../nodes/node.ts";
-import { clusterOf } from "../view.ts";
-import type { View } from "../view.ts";
+import { clusterOf, type View } from "../view.ts";
 
 export const DASHBOARD_PORT = 2380;
 

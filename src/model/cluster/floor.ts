@@ -5,8 +5,7 @@
  */
 import { FleetError } from "../../base/errors.ts";
 import { managerBelow, mayManage, nodeLevel } from "../levels.ts";
-import { nodeName } from "../nodes/node.ts";
-import type { Node } from "../nodes/node.ts";
+import { type Node, nodeName } from "../nodes/node.ts";
 import type { View } from "../view.ts";
 
 /** The kernel's level in 0.6.0. A node that has it has all features at their levels of 0.6.0. */

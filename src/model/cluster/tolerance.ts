@@ -2,8 +2,7 @@
  * Says how many managers the cluster can lose and still have a quorum, which is a majority of the
  * voters. A manager that has just joined is no voter until it has caught up.
  */
-import { fine } from "../problem.ts";
-import type { Check } from "../problem.ts";
+import { type Check, fine } from "../problem.ts";
 import type { NextStep } from "../app_verdict.ts";
 
 /**

@@ -5,8 +5,7 @@
 import * as v from "valibot";
 import { maybeJson } from "../../base/parse_json.ts";
 import type { ContainerSpec } from "./container_spec.ts";
-import { bool, int, labels, list, oneOf, opt, str, uint } from "../json.ts";
-import type { Infer } from "../json.ts";
+import { bool, type Infer, int, labels, list, oneOf, opt, str, uint } from "../json.ts";
 import { badField } from "../field_error.ts";
 
 export const SETTING_PREFIX = "io.fleet.setting.";

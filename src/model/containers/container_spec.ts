@@ -2,8 +2,7 @@
  * The schema of Docker's ContainerSpec and its parts: mounts, health check, secrets and configs.
  * The fields are those of the Engine API.
  */
-import { bool, int, labels, list, obj, opt, str, uint } from "../json.ts";
-import type { Infer } from "../json.ts";
+import { bool, type Infer, int, labels, list, obj, opt, str, uint } from "../json.ts";
 import { Driver } from "../meta.ts";
 
 /**

@@ -5,13 +5,11 @@
  */
 import { followsCompose } from "../stacks/compose_labels.ts";
 import { managerBelow, nodeLevel } from "../levels.ts";
-import { isJobMode, modeOf } from "../services/service.ts";
-import type { Service } from "../services/service.ts";
+import { isJobMode, modeOf, type Service } from "../services/service.ts";
 import type { ServiceSpec } from "../services/service_spec.ts";
 import { isStopped } from "../services/stopped.ts";
 import type { Task, TaskStatus } from "../tasks/task.ts";
-import { compareStates } from "../tasks/task_state.ts";
-import type { TaskState } from "../tasks/task_state.ts";
+import { compareStates, type TaskState } from "../tasks/task_state.ts";
 import type { View } from "../view.ts";
 
 /** The level of fleet (0.4.0) from which nodes and managers know kept containers. */

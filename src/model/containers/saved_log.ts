@@ -2,8 +2,7 @@
  * A node saves the end of a container's log when it removes the container, so that people can still
  * read why a task failed. This file has the list entry of such a log, and its limits.
  */
-import { bool, int, obj, str } from "../json.ts";
-import type { Infer } from "../json.ts";
+import { bool, type Infer, int, obj, str } from "../json.ts";
 
 /** The end of a removed container's log, as its node lists it. */
 export const SavedLog = obj({

@@ -4,12 +4,13 @@
  */
 import {
   checkSettingLabels,
+  type ContainerSettings,
   exposedRange,
   SETTING_PREFIX,
+  type SettingKey,
   settingsOf,
   tmpfsParts,
 } from "./container_settings.ts";
-import type { ContainerSettings, SettingKey } from "./container_settings.ts";
 import type { ServiceSpec } from "../services/service_spec.ts";
 import { badField } from "../field_error.ts";
 

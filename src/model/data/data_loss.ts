@@ -3,8 +3,7 @@
  * record for each volume or folder that has been emptied, has shrunk or was replaced. A standby
  * copy is compared with the copy before it.
  */
-import { bool, list, obj, oneOf, opt, str } from "../json.ts";
-import type { Infer } from "../json.ts";
+import { bool, type Infer, list, obj, oneOf, opt, str } from "../json.ts";
 
 const LossKind = oneOf(["emptied", "shrunk", "replaced"]);
 

@@ -4,8 +4,7 @@
  * was restored from a backup. A slot is one replica of a service, such as `shop_db.1`. Its tasks
  * follow each other and use the same data.
  */
-import { bool, list, obj, opt, str } from "../json.ts";
-import type { Infer } from "../json.ts";
+import { bool, type Infer, list, obj, opt, str } from "../json.ts";
 import { DataTraits, VolumeUser } from "./volume.ts";
 
 /**

@@ -2,8 +2,7 @@
  * Questions about a task that cannot start because of its data, and the advice for each cause. The
  * cause is the `Kind` of the task's `Wait`; `tasks/wait.ts` explains the kinds.
  */
-import { waitOf } from "../tasks/task.ts";
-import type { Task } from "../tasks/task.ts";
+import { type Task, waitOf } from "../tasks/task.ts";
 import type { Wait } from "../tasks/wait.ts";
 
 /** What ends one kind of wait. */

@@ -4,8 +4,7 @@
  */
 import type { TaskSpec } from "../services/service_spec.ts";
 import { cleanPath, commonMounts } from "./task_data.ts";
-import { programOf } from "./writer.ts";
-import type { Writer } from "./writer.ts";
+import { programOf, type Writer } from "./writer.ts";
 
 /** Databases keep their files here, also those whose images have different names. */
 const STATE_PATH = /^\/(var\/lib|data\/db|bitnami)(\/|$)/;

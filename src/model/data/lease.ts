@@ -4,8 +4,7 @@
  * nodes that confirm that they have no leader either. A node that is cut off stops its tasks when
  * the lease ends, so the data never has two writers.
  */
-import { bool, int, list, obj, oneOf, opt, str } from "../json.ts";
-import type { Infer } from "../json.ts";
+import { bool, type Infer, int, list, obj, oneOf, opt, str } from "../json.ts";
 
 /**
  * A volume or folder that a lease covers. `TakeOverMs` after the last renewal, its tasks are

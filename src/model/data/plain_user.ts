@@ -3,8 +3,7 @@
  * `docker run` or Docker Compose. Nodes report them, so that fleet can see who else writes to the
  * data.
  */
-import { bool, list, obj, opt, str } from "../json.ts";
-import type { Infer } from "../json.ts";
+import { bool, type Infer, list, obj, opt, str } from "../json.ts";
 
 /** A container outside fleet that mounts some data, as the node call `data-users` lists it. */
 export const PlainUser = obj({

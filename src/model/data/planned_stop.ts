@@ -3,8 +3,7 @@
  * the newest writes. After a planned stop, only a "last copy" may do that by itself: a copy that
  * was made after the data's tasks had stopped. All of this needs level 6.
  */
-import { int, list, obj, oneOf, opt, str } from "../json.ts";
-import type { Infer } from "../json.ts";
+import { type Infer, int, list, obj, oneOf, opt, str } from "../json.ts";
 
 /** The level of the kernel and of the feature `volumes` that knows planned stops. */
 export const PLANNED_STOP_LEVEL = 6;

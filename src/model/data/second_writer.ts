@@ -7,8 +7,7 @@
  * Docker Compose on that volume is a second writer. A shell on that volume is not.
  */
 import { printableLine } from "../../base/printable.ts";
-import { programOf } from "./writer.ts";
-import type { Writer } from "./writer.ts";
+import { programOf, type Writer } from "./writer.ts";
 import {
   areDatabases,
   isDatabaseServer,

@@ -1,8 +1,7 @@
 import assert from "node:assert/strict";
 import { holdsOwnDatabase, keepsDatabase } from "./database_writers.ts";
 import { isCopy, isSecondWriter } from "./second_writer.ts";
-import { isLasting, writerAt } from "./writer.ts";
-import type { Writer } from "./writer.ts";
+import { isLasting, type Writer, writerAt } from "./writer.ts";
 
 const PG = "/var/lib/postgresql/data";
 const db = { image: "postgres:17", target: PG, command: "", otherData: [] };

@@ -4,8 +4,7 @@
  * a path in the container.
  */
 import { ownLabel } from "../labels/own_labels.ts";
-import { cleanPath, isFolder } from "./task_data.ts";
-import type { DataMount } from "./task_data.ts";
+import { cleanPath, type DataMount, isFolder } from "./task_data.ts";
 import { SHARED_DATA_LABEL } from "./volume.ts";
 
 type Labels = Readonly<Record<string, string>> | undefined;

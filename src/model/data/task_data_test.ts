@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { makeTask } from "../../../tests/support/make_task.ts";
+import { makeTask } from "@/tests/support/make_task.ts";
 import type { Mount } from "../containers/container_spec.ts";
 import { dataNames, isDataName, writtenSources } from "./task_data.ts";
 

@@ -2,8 +2,7 @@
  * The record of data that a backup, or the checkpoint before an update, leaves out. It is stored
  * with the result, so that people learn what a restore cannot bring back.
  */
-import { obj, oneOf, opt, str } from "../json.ts";
-import type { Infer } from "../json.ts";
+import { type Infer, obj, oneOf, opt, str } from "../json.ts";
 
 /**
  * The level of the features `volumes` and `updates` in 0.4.0. From it on, managers store these

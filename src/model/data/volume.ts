@@ -10,8 +10,7 @@
  */
 import * as v from "valibot";
 import { fnv32 } from "../../base/fnv.ts";
-import { bool, int, list, obj, oneOf, opt, str } from "../json.ts";
-import type { Infer } from "../json.ts";
+import { bool, type Infer, int, list, obj, oneOf, opt, str } from "../json.ts";
 import { metaFields } from "../meta.ts";
 import { CopyLoss } from "./data_loss.ts";
 import { PlannedStop } from "./planned_stop.ts";

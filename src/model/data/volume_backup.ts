@@ -5,10 +5,9 @@
  * stamp. A field that "needs level N" is only written once all managers run a release of that
  * level.
  */
-import { bool, int, labels, list, obj, oneOf, opt, str } from "../json.ts";
+import { bool, type Infer, int, labels, list, obj, oneOf, opt, str } from "../json.ts";
 import { DataLoss } from "./data_loss.ts";
 import { Uncovered } from "./uncovered.ts";
-import type { Infer } from "../json.ts";
 
 /**
  * The cluster's backup repository. The API returns the names in `Env` but not the values. The

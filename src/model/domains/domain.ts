@@ -4,8 +4,7 @@
  * that every domain must pass.
  */
 import { bad } from "../../base/errors.ts";
-import { bool, int, list, obj, oneOf, opt, str } from "../json.ts";
-import type { Infer } from "../json.ts";
+import { bool, type Infer, int, list, obj, oneOf, opt, str } from "../json.ts";
 import { checkLogins } from "./domain_logins.ts";
 import { EVERYBODY, isAddressOrSubnet, LOCAL, PRIVATE } from "../networks/address_lists.ts";
 

@@ -1,6 +1,5 @@
 /** Only the proxy asks for a login, so a published port of the same program bypasses it. */
-import { domainName } from "./domain.ts";
-import type { Domain } from "./domain.ts";
+import { type Domain, domainName } from "./domain.ts";
 import { isLoopback, portAddresses } from "../ports/port_addresses.ts";
 import type { Problem } from "../problem.ts";
 import type { ServiceSpec } from "../services/service_spec.ts";

@@ -4,13 +4,18 @@
  * Traefik, has ports 80 and 443.
  */
 import { bad, unlessRefused } from "../../base/errors.ts";
-import { checkServiceDomains, DEFAULT_PORT, domainName, parseDomain } from "./domain.ts";
-import type { Domain, Domains } from "./domain.ts";
+import {
+  checkServiceDomains,
+  DEFAULT_PORT,
+  type Domain,
+  domainName,
+  type Domains,
+  parseDomain,
+} from "./domain.ts";
 import type { Service } from "../services/service.ts";
 import type { ServiceSpec } from "../services/service_spec.ts";
 import { isTraefikLabel, routersText, traefikDomains } from "./traefik_labels.ts";
-import { clusterOf } from "../view.ts";
-import type { View } from "../view.ts";
+import { clusterOf, type View } from "../view.ts";
 import { ownLabel } from "../labels/own_labels.ts";
 import { dashboardOf } from "../cluster/dashboard.ts";
 import { traefikObstacle } from "./web_ports.ts";

@@ -4,11 +4,16 @@
  * domains. A remark is a sentence that tells the user what was not translated.
  */
 import { messageOf } from "../../base/errors.ts";
-import { checkServiceDomains, DEFAULT_PORT, domainName, MAX_DOMAINS } from "./domain.ts";
-import type { Domain, Domains } from "./domain.ts";
+import {
+  checkServiceDomains,
+  DEFAULT_PORT,
+  type Domain,
+  domainName,
+  type Domains,
+  MAX_DOMAINS,
+} from "./domain.ts";
 import { Middlewares } from "./traefik_middlewares.ts";
-import { domainsOf } from "./traefik_router.ts";
-import type { Labels, Router } from "./traefik_router.ts";
+import { domainsOf, type Labels, type Router } from "./traefik_router.ts";
 
 /** One router for HTTP and one for HTTPS for each domain. */
 const MAX_ROUTERS = 2 * MAX_DOMAINS;

@@ -3,8 +3,7 @@
  * recursively: `||` joins alternatives, `&&` joins terms, and a term is a matcher or a rule in
  * brackets. The errors complete the sentence "Traefik's router NAME is not served: …".
  */
-import { hostName, isPath, withoutLastSlashes } from "./domain.ts";
-import type { Domain } from "./domain.ts";
+import { type Domain, hostName, isPath, withoutLastSlashes } from "./domain.ts";
 
 /** A host, with an optional path prefix. */
 type Place = Pick<Domain, "Host" | "Path">;

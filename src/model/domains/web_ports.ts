@@ -4,11 +4,9 @@
  */
 import type { Service } from "../services/service.ts";
 import type { PortConfig, ServiceSpec } from "../services/service_spec.ts";
-import { clusterOf } from "../view.ts";
-import type { View } from "../view.ts";
+import { clusterOf, type View } from "../view.ts";
 import { hasPort } from "../ports/port_ranges.ts";
-import { nodeName } from "../nodes/node.ts";
-import type { Node } from "../nodes/node.ts";
+import { type Node, nodeName } from "../nodes/node.ts";
 
 /** The HTTP and HTTPS ports, on which the proxy listens. */
 export const WEB_PORTS: readonly number[] = [80, 443];

@@ -2,8 +2,7 @@
  * The part of the cluster's stored state that is about the proxy, certificates and the dashboard.
  * Fields marked "internal" are fleet's own records, which people do not set.
  */
-import { bool, int, list, map, obj, opt, str } from "../json.ts";
-import type { Infer } from "../json.ts";
+import { bool, type Infer, int, list, map, obj, opt, str } from "../json.ts";
 
 /** A manager's certificate for the dashboard, signed with `RootKey`. */
 const DashboardCertificate = obj({ Names: list(str), Chain: str, Key: str, RenewAt: str });

@@ -1,8 +1,7 @@
 /**
  * The schema of a config: a file that the cluster stores and mounts into containers, as in Swarm.
  */
-import { obj, opt, str } from "../json.ts";
-import type { Infer } from "../json.ts";
+import { type Infer, obj, opt, str } from "../json.ts";
 import { annotationFields, Driver, metaFields } from "../meta.ts";
 
 /** `Data` is standard base64. */

@@ -2,8 +2,7 @@
  * Logins for image registries: the form that the cluster stores, the header that engines take, and
  * the registry that an image's name refers to.
  */
-import { obj, opt, str } from "../json.ts";
-import type { Infer } from "../json.ts";
+import { type Infer, obj, opt, str } from "../json.ts";
 
 /**
  * The default registry. Docker's clients and engines store its login under the key

@@ -1,7 +1,6 @@
 /** The interface to a registry outside the cluster, and the parsers of that registry's answers. */
 import { FleetError } from "../../base/errors.ts";
-import { decode, labels, list, obj, opt, str } from "../json.ts";
-import type { Infer } from "../json.ts";
+import { decode, type Infer, labels, list, obj, opt, str } from "../json.ts";
 
 export interface FetchedManifest {
   readonly bytes: Uint8Array;

@@ -4,8 +4,7 @@
  * begin with `fleet.` and `io.fleet.`.
  */
 import { nearest } from "../../base/nearest.ts";
-import { KNOWN_LABELS, knownLabel } from "./label_table.ts";
-import type { LabelHolder } from "./label_table.ts";
+import { KNOWN_LABELS, knownLabel, type LabelHolder } from "./label_table.ts";
 import { isOwnLabel, otherSpelling, ownLabel } from "./own_labels.ts";
 import type { ServiceSpec } from "../services/service_spec.ts";
 import { namesMount, sharedEntries } from "../data/shared_data.ts";

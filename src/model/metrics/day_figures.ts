@@ -2,10 +2,8 @@
  * The last day's use of CPU, memory, network and disk, as nodes report it for the dashboard's
  * charts.
  */
-import { int, list, num, obj } from "../json.ts";
-import type { Infer } from "../json.ts";
-import { DAY_STEPS } from "./day_steps.ts";
-import type { DayKind } from "./day_steps.ts";
+import { type Infer, int, list, num, obj } from "../json.ts";
+import { DAY_STEPS, type DayKind } from "./day_steps.ts";
 
 /**
  * Metrics of a node or a service: one value for each 5-minute step of the last day, oldest first.

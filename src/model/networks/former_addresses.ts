@@ -2,8 +2,7 @@
  * The addresses that services had before they were removed. A service of the same name gets its
  * address again, because programs such as nginx resolve a name only once.
  */
-import { clusterOf } from "../view.ts";
-import type { View } from "../view.ts";
+import { clusterOf, type View } from "../view.ts";
 import type { FormerAddress, Network } from "./network.ts";
 
 /** Beyond this many services, a network forgets the one that has left first. */

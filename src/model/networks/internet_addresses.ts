@@ -5,8 +5,11 @@
 import { inRange } from "../../base/address_range.ts";
 import { isIPv4 } from "../../base/addresses.ts";
 import { perObject } from "../../base/per_object.ts";
-import { isMachineAddress, isPrivateAddress } from "../nodes/machine_address.ts";
-import type { MachineAddress } from "../nodes/machine_address.ts";
+import {
+  isMachineAddress,
+  isPrivateAddress,
+  type MachineAddress,
+} from "../nodes/machine_address.ts";
 import type { Node } from "../nodes/node.ts";
 
 export const MAX_INTERNET_ADDRESSES = 16;

@@ -7,10 +7,8 @@
 import { cidrText, parseCidr } from "../../base/cidr.ts";
 import { MACHINE_LABEL } from "../containers/bind_settings.ts";
 import { routeInTheWay } from "./hidden_routes.ts";
-import { obj, str } from "../json.ts";
-import type { Infer } from "../json.ts";
-import { subnetOf, withoutLength } from "./network.ts";
-import type { Network, NetworkSpec } from "./network.ts";
+import { type Infer, obj, str } from "../json.ts";
+import { type Network, type NetworkSpec, subnetOf, withoutLength } from "./network.ts";
 import type { Node } from "../nodes/node.ts";
 import type { TaskSpec } from "../services/service_spec.ts";
 import type { View } from "../view.ts";

@@ -3,8 +3,7 @@
  * and the labels and rules by which nodes build it on their engines.
  */
 import { ipv4ToInt } from "../../base/cidr.ts";
-import { bool, int, labels, list, map, obj, opt, str } from "../json.ts";
-import type { Infer } from "../json.ts";
+import { bool, type Infer, int, labels, list, map, obj, opt, str } from "../json.ts";
 import { annotationFields, Driver, metaFields } from "../meta.ts";
 
 export const IPAMConfig = obj({

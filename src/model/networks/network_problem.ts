@@ -2,8 +2,7 @@
  * Problems of a node's networks and published ports, such as a port that another program uses. The
  * node reports each as a sentence, with a scope that says which ports fail.
  */
-import { obj, oneOf, opt, str } from "../json.ts";
-import type { Infer } from "../json.ts";
+import { type Infer, obj, oneOf, opt, str } from "../json.ts";
 import { spanText } from "../ports/port_ranges.ts";
 
 /** Maximum number of network problems that a node can report. */

@@ -4,8 +4,7 @@
  */
 import { cidrText, parseCidr } from "../../base/cidr.ts";
 import { shellWord } from "../../base/shell_words.ts";
-import { subnetOf } from "./network.ts";
-import type { Network } from "./network.ts";
+import { type Network, subnetOf } from "./network.ts";
 import type { Task } from "../tasks/task.ts";
 import { isTerminal } from "../tasks/task_state.ts";
 import type { View } from "../view.ts";

@@ -7,8 +7,7 @@ import { shellWord } from "../../base/shell_words.ts";
 import type { Node } from "../nodes/node.ts";
 import type { View } from "../view.ts";
 import { routeInTheWay } from "./hidden_routes.ts";
-import { subnetOf } from "./network.ts";
-import type { Network, NetworkSpec } from "./network.ts";
+import { type Network, type NetworkSpec, subnetOf } from "./network.ts";
 import { standInName } from "./node_networks.ts";
 
 /** Network label: the name of the first node. It is a part of the spec, so that backups have it. */

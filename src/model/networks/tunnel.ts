@@ -3,8 +3,7 @@
  * "card" with its key and addresses, the managers store it as a "seat" with an address in the
  * tunnel, and all nodes get the same "plan". See `src/core/network/tunnel/DESIGN.md`.
  */
-import { bool, list, obj, opt, str, uint } from "../json.ts";
-import type { Infer } from "../json.ts";
+import { bool, type Infer, list, obj, opt, str, uint } from "../json.ts";
 
 export const TUNNEL_DEVICE = "fl-wg";
 /** The subnet is reserved for benchmarks (RFC 2544), so no LAN or cloud should use it. */

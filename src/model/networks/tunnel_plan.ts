@@ -6,8 +6,7 @@ import { inCidr } from "../../base/cidr.ts";
 import { compareText } from "../../base/compare_text.ts";
 import type { Node } from "../nodes/node.ts";
 import type { TunnelMember, TunnelPlan } from "./tunnel.ts";
-import { clusterOf } from "../view.ts";
-import type { View } from "../view.ts";
+import { clusterOf, type View } from "../view.ts";
 
 /** WireGuard's headers over IPv6. Over IPv4, 20 bytes are left for a router with PPPoE. */
 const OVERHEAD = 80;

@@ -2,8 +2,7 @@
  * The devices, runtimes and emulators that a node reports, so that a task which needs one of them
  * gets a node that has it.
  */
-import { list, obj, opt, str } from "../json.ts";
-import type { Infer } from "../json.ts";
+import { type Infer, list, obj, opt, str } from "../json.ts";
 
 /**
  * The devices and runtimes of a node. If a list is absent, fleet does not know what the node has.

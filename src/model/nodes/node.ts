@@ -3,8 +3,7 @@
  * and the state that the leader adds. Fields marked "Internal" are not part of Docker's API. "Level
  * N" means that a field is stored only once all managers know it; see `levels.ts`.
  */
-import { bool, int, labels, list, map, obj, oneOf, opt, str } from "../json.ts";
-import type { Infer } from "../json.ts";
+import { bool, type Infer, int, labels, list, map, obj, oneOf, opt, str } from "../json.ts";
 import { NodeLease } from "../data/lease.ts";
 import { NodeStop } from "../data/planned_stop.ts";
 import { annotationFields, metaFields } from "../meta.ts";

@@ -4,8 +4,7 @@
  */
 import * as v from "valibot";
 import { fnv32 } from "../../base/fnv.ts";
-import { int, list, obj, str } from "../json.ts";
-import type { Infer } from "../json.ts";
+import { type Infer, int, list, obj, str } from "../json.ts";
 import type { TaskSpec } from "../services/service_spec.ts";
 import { significant } from "../services/significant_spec.ts";
 import type { Task } from "../tasks/task.ts";

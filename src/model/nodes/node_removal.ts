@@ -3,11 +3,9 @@ import { PLANNED_STOP_LEVEL } from "../data/planned_stop.ts";
 import type { Volume, VolumePlace } from "../data/volume.ts";
 import { managerBelow } from "../levels.ts";
 import { timeText } from "../meta.ts";
-import { nodeName } from "./node.ts";
-import type { Node } from "./node.ts";
+import { type Node, nodeName } from "./node.ts";
 import { isTerminal } from "../tasks/task_state.ts";
-import { clusterOf } from "../view.ts";
-import type { Change, View } from "../view.ts";
+import { type Change, clusterOf, type View } from "../view.ts";
 
 /**
  * A removed node's certificates stay blocked for this long after they expire, in case clocks

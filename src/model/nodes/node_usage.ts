@@ -1,5 +1,4 @@
-import { bool, list, num, obj, opt, str } from "../json.ts";
-import type { Infer } from "../json.ts";
+import { bool, type Infer, list, num, obj, opt, str } from "../json.ts";
 
 /** What a node's machine and its services use now, in billionths of a CPU and in bytes. */
 export const NodeUsage = obj({

@@ -1,6 +1,5 @@
 /** Chooses the numbers of ports that a service publishes without giving a number. */
-import { endpointOf } from "../services/service.ts";
-import type { Endpoint, Service } from "../services/service.ts";
+import { type Endpoint, endpointOf, type Service } from "../services/service.ts";
 import type { PortConfig, ServiceSpec } from "../services/service_spec.ts";
 import type { View } from "../view.ts";
 import { eachPort, hasRanges, inRanges } from "./port_ranges.ts";

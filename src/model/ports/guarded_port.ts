@@ -4,8 +4,7 @@
  * Which rules apply depends on the path that the port's packets take through the Linux kernel. See
  * `src/core/network/firewall/DESIGN.md`.
  */
-import { bool, list, obj, oneOf, opt, str, uint } from "../json.ts";
-import type { Infer } from "../json.ts";
+import { bool, type Infer, list, obj, oneOf, opt, str, uint } from "../json.ts";
 import { isLoopback } from "./port_addresses.ts";
 import { WEB_PORTS } from "../domains/web_ports.ts";
 import type { Problem } from "../problem.ts";

@@ -7,8 +7,7 @@ import { type Node, nodeName } from "../nodes/node.ts";
 import { MESH_LABEL, meshCommand, meshOf } from "./node_mesh.ts";
 import type { Service } from "../services/service.ts";
 import type { View } from "../view.ts";
-import { publicOffers } from "./public_ports.ts";
-import type { Offer } from "./public_ports.ts";
+import { type Offer, publicOffers } from "./public_ports.ts";
 
 const MAX_NAMED_PORTS = 100;
 

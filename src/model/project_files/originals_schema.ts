@@ -3,8 +3,7 @@
  * On the node with the project's folder, a container can mount the project's own files instead, the
  * "originals". This is the stored list of them. `originals.ts` has the rule that reads it.
  */
-import { bool, list, obj, opt, str } from "../json.ts";
-import type { Infer } from "../json.ts";
+import { bool, type Infer, list, obj, opt, str } from "../json.ts";
 
 const Original = obj({
   /** The path on the project's node. */

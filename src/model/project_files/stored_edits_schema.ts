@@ -3,8 +3,7 @@
  * that differs from the deployed copy. The cluster stores the edits of apps with a standby.
  * `stored_edits.ts` has the rule that reads them.
  */
-import { list, obj, opt, str } from "../json.ts";
-import type { Infer } from "../json.ts";
+import { type Infer, list, obj, opt, str } from "../json.ts";
 
 const StoredEdit = obj({
   /** The path on the project's node. */

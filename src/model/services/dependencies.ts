@@ -5,8 +5,7 @@
  */
 import type { ServiceSpec } from "./service_spec.ts";
 import { ownerNames } from "./sharing.ts";
-import { waitOf } from "../tasks/task.ts";
-import type { Task } from "../tasks/task.ts";
+import { type Task, waitOf } from "../tasks/task.ts";
 
 export const CONDITIONS = [
   "service_started",

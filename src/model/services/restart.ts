@@ -2,8 +2,7 @@
 import { FleetError } from "../../base/errors.ts";
 import { hasFixedAddress } from "../networks/endpoint_options.ts";
 import { isPlain } from "../containers/plain.ts";
-import { forced, isJobMode, modeOf } from "./service.ts";
-import type { UpdateOrder } from "./service.ts";
+import { forced, isJobMode, modeOf, type UpdateOrder } from "./service.ts";
 import type { ServiceSpec } from "./service_spec.ts";
 import { resumedSpec } from "./stopped.ts";
 import { writtenSources } from "../data/task_data.ts";

@@ -4,8 +4,7 @@
  */
 import { NS_PER_MS, parseDuration } from "../../base/duration.ts";
 import { bad, unlessRefused } from "../../base/errors.ts";
-import { cronRule } from "./cron_rule.ts";
-import type { CronRule } from "./cron_rule.ts";
+import { type CronRule, cronRule } from "./cron_rule.ts";
 import { CRONJOB, isCronjob, isTrue, SCHEDULE_LABEL } from "./schedule_labels.ts";
 import { isJobMode, modeOf } from "./service.ts";
 import type { ServiceSpec } from "./service_spec.ts";

@@ -4,8 +4,7 @@
  * level N" means that a field is stored only once all managers know it; see `levels.ts`.
  */
 import { Domain, SeenPorts } from "../domains/domain.ts";
-import { bool, int, list, obj, oneOf, opt, str } from "../json.ts";
-import type { Infer } from "../json.ts";
+import { bool, type Infer, int, list, obj, oneOf, opt, str } from "../json.ts";
 import { metaFields, Version } from "../meta.ts";
 import { EndpointSpec, PortConfig, ServiceSpec } from "./service_spec.ts";
 import { OneOff } from "./one_off.ts";

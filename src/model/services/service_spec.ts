@@ -3,8 +3,7 @@
  * API, unless a comment says otherwise.
  */
 import { ContainerSpec } from "../containers/container_spec.ts";
-import { bool, int, labels, list, num, obj, opt, str, uint } from "../json.ts";
-import type { Infer } from "../json.ts";
+import { bool, type Infer, int, labels, list, num, obj, opt, str, uint } from "../json.ts";
 import { annotationFields, Driver } from "../meta.ts";
 
 /**

@@ -1,6 +1,5 @@
 /** Counts a service's running and desired tasks: as Docker's API does, and as fleet shows them. */
-import type { Service } from "./service.ts";
-import { modeOf, replicasOf } from "./service.ts";
+import { modeOf, replicasOf, type Service } from "./service.ts";
 import { compareStates } from "../tasks/task_state.ts";
 import type { Task } from "../tasks/task.ts";
 import type { View } from "../view.ts";

@@ -9,7 +9,7 @@ import { serviceWarnings } from "./service_warnings.ts";
 import {
   backupLabels,
   commandsAt,
-} from "../../features/volumes/backups/save/model/backup_labels.ts";
+} from "@/src/features/volumes/backups/save/model/backup_labels.ts";
 
 const DATA: Mount = { Type: "volume", Source: "data", Target: "/data" };
 const db = (more: ServiceSpec = {}, container = {}): ServiceSpec => ({

@@ -3,8 +3,7 @@
  * "member" joins the container of an "owner", as with Compose's `network_mode: service:vpn`
  * (`sharing.ts`). The services that are linked in this way are "mates", and form a "group".
  */
-import { modeOf } from "./service.ts";
-import type { Service } from "./service.ts";
+import { modeOf, type Service } from "./service.ts";
 import type { ServiceSpec } from "./service_spec.ts";
 import { MAX_SHARING, memberNames, ownerNames } from "./sharing.ts";
 import type { Task } from "../tasks/task.ts";

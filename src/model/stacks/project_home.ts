@@ -5,8 +5,7 @@
  */
 import { MACHINE_LABEL } from "../containers/bind_settings.ts";
 import { followsCompose } from "./compose_labels.ts";
-import { bool, int, obj, oneOf, opt, str } from "../json.ts";
-import type { Infer } from "../json.ts";
+import { bool, type Infer, int, obj, oneOf, opt, str } from "../json.ts";
 import { managerBelow } from "../levels.ts";
 import type { Node } from "../nodes/node.ts";
 import type { StoredFeature } from "../objects.ts";

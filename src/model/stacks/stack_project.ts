@@ -2,8 +2,7 @@
  * The variables and small files that belong to a compose file which was sent as text, and so has no
  * folder from which to read them.
  */
-import { bool, list, obj, opt, str } from "../json.ts";
-import type { Infer } from "../json.ts";
+import { bool, type Infer, list, obj, opt, str } from "../json.ts";
 
 /**
  * A variable or a file. Answers leave out the value of a secret entry. In a request, an entry

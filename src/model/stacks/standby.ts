@@ -3,8 +3,7 @@
  * one moment, and its images. If the app's node is lost, the app starts there.
  */
 import { FleetError } from "../../base/errors.ts";
-import { bool, int, list, obj, oneOf, opt, str, variant } from "../json.ts";
-import type { Infer } from "../json.ts";
+import { bool, type Infer, int, list, obj, oneOf, opt, str, variant } from "../json.ts";
 import type { Node } from "../nodes/node.ts";
 import type { StoredFeature } from "../objects.ts";
 import type { View } from "../view.ts";

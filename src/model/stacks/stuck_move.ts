@@ -3,8 +3,7 @@
  * the record that such a move was refused or has failed.
  */
 import { MoveCause } from "../data/volume.ts";
-import { int, obj, str } from "../json.ts";
-import type { Infer } from "../json.ts";
+import { type Infer, int, obj, str } from "../json.ts";
 import type { StoredFeature } from "../objects.ts";
 import type { View } from "../view.ts";
 

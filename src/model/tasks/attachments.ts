@@ -2,8 +2,7 @@
 import type { Network, NetworkSpec } from "../networks/network.ts";
 import { isExternal, isNodeNetwork } from "../networks/node_networks.ts";
 import { ingressNetwork } from "../relations.ts";
-import { isMeshed } from "../services/service.ts";
-import type { Service } from "../services/service.ts";
+import { isMeshed, type Service } from "../services/service.ts";
 import type { View } from "../view.ts";
 import type { NetworkAttachment } from "./task.ts";
 import { isSharedNetwork } from "../networks/shared_networks.ts";

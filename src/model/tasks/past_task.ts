@@ -3,8 +3,7 @@
  * stack is restored, these records tell the orchestrator which services have already finished,
  * failed or got past their dependencies.
  */
-import { int, obj, oneOf, opt, str } from "../json.ts";
-import type { Infer } from "../json.ts";
+import { type Infer, int, obj, oneOf, opt, str } from "../json.ts";
 
 /**
  * What a service had done at some moment. `complete` and `failed` stand for one replica (`Slot`)

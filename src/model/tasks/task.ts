@@ -4,8 +4,7 @@
  * "internal" never leave through the API. A field that "needs level N" is only written once all
  * managers have that level (see `levels.ts`).
  */
-import { bool, int, labels, list, obj, oneOf, opt, str } from "../json.ts";
-import type { Infer } from "../json.ts";
+import { bool, type Infer, int, labels, list, obj, oneOf, opt, str } from "../json.ts";
 import { Driver, metaFields, timeMs, Version } from "../meta.ts";
 import { EndpointSpec, GenericResource, PortConfig, TaskSpec } from "../services/service_spec.ts";
 import { Endpoint } from "../services/service.ts";

@@ -7,8 +7,7 @@ import { ownLabel } from "../labels/own_labels.ts";
 import type { ServiceSpec } from "../services/service_spec.ts";
 import type { Task } from "./task.ts";
 import { compareStates } from "./task_state.ts";
-import { isJobMode, modeOf } from "../services/service.ts";
-import type { Service } from "../services/service.ts";
+import { isJobMode, modeOf, type Service } from "../services/service.ts";
 
 /**
  * Service label that says which tasks start again.

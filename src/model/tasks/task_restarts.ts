@@ -3,8 +3,7 @@
  * `running` between two runs, and its status message says that the program is down.
  */
 import { timeMs, timeText } from "../meta.ts";
-import { DATA_MOVES } from "./task.ts";
-import type { Task, TaskStatus } from "./task.ts";
+import { DATA_MOVES, type Task, type TaskStatus } from "./task.ts";
 
 /** A run of this length resets the back-off, as under Docker. */
 export const LONG_RUN_MS = 10_000;

@@ -7,8 +7,7 @@ import type { TemplateFunction } from "../../base/template/functions.ts";
 import { TemplateMap, TemplateRow } from "../../base/template/row.ts";
 import { compileTemplate } from "../../base/template/template.ts";
 import type { ServiceSpec } from "../services/service_spec.ts";
-import { taskName } from "./task.ts";
-import type { Task } from "./task.ts";
+import { type Task, taskName } from "./task.ts";
 import { settingsOf } from "../containers/container_settings.ts";
 import { expansionError } from "./template_errors.ts";
 

@@ -3,8 +3,7 @@
  * these rules, so that a wrong change fails before it is stored.
  */
 import { assert } from "../../base/assert.ts";
-import { compareStates, isTerminal } from "./task_state.ts";
-import type { TaskState } from "./task_state.ts";
+import { compareStates, isTerminal, type TaskState } from "./task_state.ts";
 import type { Task } from "./task.ts";
 
 /**

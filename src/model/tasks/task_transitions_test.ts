@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { compareStates, TASK_STATES } from "./task_state.ts";
-import { assertTransition, mayMove } from "./task_transitions.ts";
-import type { TaskActor } from "./task_transitions.ts";
+import { assertTransition, mayMove, type TaskActor } from "./task_transitions.ts";
 import type { Task } from "./task.ts";
 
 const ACTORS: readonly TaskActor[] = [

@@ -2,8 +2,7 @@
  * The typed reason why a task does not start yet, with the ways out that a person has. The
  * scheduler gives one to a pending task, and a node to a task whose start it holds back.
  */
-import { bool, list, obj, oneOf, opt, str } from "../json.ts";
-import type { Infer } from "../json.ts";
+import { bool, type Infer, list, obj, oneOf, opt, str } from "../json.ts";
 
 /**
  * One thing that a person can do to end a wait. `Text` is the advice, usually with a command. If

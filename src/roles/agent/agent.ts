@@ -3,13 +3,11 @@ import { FleetError, messageOf } from "../../base/errors.ts";
 import { Group } from "../../base/group.ts";
 import type { Random } from "../../base/random.ts";
 import { isKnown } from "../../core/dispatcher/status_updates.ts";
-import { pastOf } from "../../model/nodes/node_past.ts";
-import type { NodePast, Stamp } from "../../model/nodes/node_past.ts";
+import { type NodePast, pastOf, type Stamp } from "../../model/nodes/node_past.ts";
 import type { Assignments, FromAgent, FromDispatcher } from "../../model/calls/session.ts";
 import type { TaskStatus } from "../../model/tasks/task.ts";
 import type { DialEngine } from "../exchange/engine_request.ts";
-import { NodeExchanges } from "../exchange/node.ts";
-import type { OwnAnswers } from "../exchange/node.ts";
+import { NodeExchanges, type OwnAnswers } from "../exchange/node.ts";
 import { answering } from "../exchange/node_calls.ts";
 import type {
   AgentData,
@@ -20,17 +18,13 @@ import type {
   OpenSession,
   SessionOpener,
 } from "./agent_ports.ts";
-import { DescriptionNews } from "./description_news.ts";
-import type { OwnCertificate } from "./description_news.ts";
-import { Draining } from "./draining.ts";
-import type { ConnectionCounter } from "./draining.ts";
+import { DescriptionNews, type OwnCertificate } from "./description_news.ts";
+import { type ConnectionCounter, Draining } from "./draining.ts";
 import { keepEnded } from "./ended_tasks.ts";
 import { EngineWatch } from "./engine_watch.ts";
 import type { LeasePorts } from "./lease_ports.ts";
-import { LastAssignments } from "./last_assignments.ts";
-import type { AssignmentStorage } from "./last_assignments.ts";
-import { Resumption } from "./resumption.ts";
-import type { WaitingTask } from "./resumption.ts";
+import { type AssignmentStorage, LastAssignments } from "./last_assignments.ts";
+import { Resumption, type WaitingTask } from "./resumption.ts";
 import { wrappedExecutor } from "./wrapped_executor.ts";
 import { NodeLeases } from "./node_leases.ts";
 import { afterShutdown } from "./cancelled_shutdown.ts";
@@ -40,10 +34,8 @@ import { StartOrder } from "./start_order.ts";
 import type { Awaited } from "../../core/task/start_order.ts";
 import { StatusReporter } from "./status_reporter.ts";
 import type { TaskStore } from "./task_store.ts";
-import { tellVolumes } from "./volume_news.ts";
-import type { ListVolumes } from "./volume_news.ts";
-import { Worker } from "./worker.ts";
-import type { LocalTask } from "./worker.ts";
+import { type ListVolumes, tellVolumes } from "./volume_news.ts";
+import { type LocalTask, Worker } from "./worker.ts";
 import type { Runtime } from "../runtime.ts";
 import { Restarts } from "./restarts.ts";
 import { takesTraffic } from "../../model/tasks/task_restarts.ts";

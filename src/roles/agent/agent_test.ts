@@ -1,12 +1,11 @@
 import assert from "node:assert/strict";
-import { FakeExecutor } from "../../../tests/support/fake_executor.ts";
-import { FakeDispatcher } from "../../../tests/support/fake_session.ts";
-import { makeTask } from "../../../tests/support/make_task.ts";
-import { ManualClock } from "../../../tests/support/manual_clock.ts";
+import { FakeExecutor } from "@/tests/support/fake_executor.ts";
+import { FakeDispatcher } from "@/tests/support/fake_session.ts";
+import { makeTask } from "@/tests/support/make_task.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
 import { kindOf } from "../../base/errors.ts";
 import { abortable } from "../../base/abortable.ts";
-import { silentLogger } from "../../base/log.ts";
-import type { LogLevel } from "../../base/log.ts";
+import { type LogLevel, silentLogger } from "../../base/log.ts";
 import { SeededRandom } from "../../base/random.ts";
 import { MAX_STATUS_BATCH } from "../../model/calls/session.ts";
 import { volumesFingerprint } from "../../model/data/volume.ts";

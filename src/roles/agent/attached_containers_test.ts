@@ -1,9 +1,8 @@
 import { deepStrictEqual } from "node:assert/strict";
-import { ManualClock } from "../../../tests/support/manual_clock.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
 import { silentLogger } from "../../base/log.ts";
 import type { Task } from "../../model/tasks/task.ts";
-import { AttachedContainers } from "./attached_containers.ts";
-import type { SeenContainer } from "./attached_containers.ts";
+import { AttachedContainers, type SeenContainer } from "./attached_containers.ts";
 
 /**
  * Sets up a node with one attachment. `said` records the reports sent to the managers and the

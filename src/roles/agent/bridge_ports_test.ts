@@ -1,5 +1,5 @@
 import { deepStrictEqual } from "node:assert/strict";
-import { ManualClock } from "../../../tests/support/manual_clock.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
 import { silentLogger } from "../../base/log.ts";
 import { BridgePorts } from "./bridge_ports.ts";
 import { Faults } from "../../base/faults.ts";

@@ -5,12 +5,13 @@
 import { Rest } from "../../base/clock.ts";
 import { Semaphore } from "../../base/semaphore.ts";
 import {
+  type Barrier,
   closingScript,
   localBarrier,
+  type LocalBridge,
   OPENING_SCRIPT,
   overlayBarrier,
 } from "../../core/network/closed_apps.ts";
-import type { Barrier, LocalBridge } from "../../core/network/closed_apps.ts";
 import type { Assignments, ClosedApp } from "../../model/calls/session.ts";
 import type { Runtime } from "../runtime.ts";
 

@@ -1,10 +1,13 @@
 /** Resets the TCP connections to the tasks of a dead machine, once other tasks have replaced them. */
 import { Rest, sleep } from "../../base/clock.ts";
 import { messageOf } from "../../base/errors.ts";
-import { EMPTY_PICTURE } from "../../core/network/picture.ts";
-import type { Picture } from "../../core/network/picture.ts";
-import { fatesIn, lostTasks } from "../../core/network/resets/lost_tasks.ts";
-import type { LostTask, TaskAddress } from "../../core/network/resets/lost_tasks.ts";
+import { EMPTY_PICTURE, type Picture } from "../../core/network/picture.ts";
+import {
+  fatesIn,
+  type LostTask,
+  lostTasks,
+  type TaskAddress,
+} from "../../core/network/resets/lost_tasks.ts";
 import type { Connection } from "../../core/network/resets/tickle.ts";
 import type { Runtime } from "../runtime.ts";
 import type { PeerProbes } from "./peer_watch.ts";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { ManualClock } from "../../../tests/support/manual_clock.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
 import { silentLogger } from "../../base/log.ts";
 import type { Picture } from "../../core/network/picture.ts";
 import { ConnectionResets } from "./connection_resets.ts";

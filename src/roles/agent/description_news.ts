@@ -1,5 +1,4 @@
-import { untilBeat } from "../../base/clock.ts";
-import type { Clock } from "../../base/clock.ts";
+import { type Clock, untilBeat } from "../../base/clock.ts";
 import type { Executor } from "../../core/task/controller.ts";
 import type { NodeDescription, TLSInfo } from "../../model/nodes/node.ts";
 import type { FromAgent } from "../../model/calls/session.ts";

@@ -3,8 +3,7 @@ import { NS_PER_MS, parseDuration } from "../../base/duration.ts";
 import { messageOf } from "../../base/errors.ts";
 import { followsCompose } from "../../model/stacks/compose_labels.ts";
 import { withoutLength } from "../../model/networks/network.ts";
-import { DATA_MOVES } from "../../model/tasks/task.ts";
-import type { Task, TaskStatus } from "../../model/tasks/task.ts";
+import { DATA_MOVES, type Task, type TaskStatus } from "../../model/tasks/task.ts";
 import { ownLabel } from "../../model/labels/own_labels.ts";
 import type { Runtime } from "../runtime.ts";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { makeTask } from "../../../tests/support/make_task.ts";
-import { ManualClock } from "../../../tests/support/manual_clock.ts";
+import { makeTask } from "@/tests/support/make_task.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
 import { silentLogger } from "../../base/log.ts";
 import { RULES_LABEL } from "../../model/stacks/compose_labels.ts";
 import type { Task, TaskStatus } from "../../model/tasks/task.ts";

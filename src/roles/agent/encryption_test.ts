@@ -3,7 +3,7 @@ import { silentLogger } from "../../base/log.ts";
 import { desiredState } from "../../core/network/desired.ts";
 import { planOperations } from "../../core/network/operations.ts";
 import { EMPTY_PICTURE } from "../../core/network/picture.ts";
-import { NOTHING_OBSERVED } from "../../../tests/support/observed_state.ts";
+import { NOTHING_OBSERVED } from "@/tests/support/observed_state.ts";
 import { Encryption } from "./encryption.ts";
 import type { NetworkHost } from "./network_host.ts";
 

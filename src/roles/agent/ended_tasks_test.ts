@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import { FakeExecutor } from "../../../tests/support/fake_executor.ts";
-import { makeTask } from "../../../tests/support/make_task.ts";
-import { ManualClock } from "../../../tests/support/manual_clock.ts";
+import { FakeExecutor } from "@/tests/support/fake_executor.ts";
+import { makeTask } from "@/tests/support/make_task.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
 import { silentLogger } from "../../base/log.ts";
 import { keepEnded } from "./ended_tasks.ts";
 import type { Worker } from "./worker.ts";

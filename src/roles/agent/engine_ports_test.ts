@@ -1,5 +1,5 @@
 import { deepStrictEqual, match, rejects } from "node:assert/strict";
-import { publishing, setUp } from "../../../tests/support/network_sync.ts";
+import { publishing, setUp } from "@/tests/support/network_sync.ts";
 import type { Assignments } from "../../model/calls/session.ts";
 
 /** A service whose only task is a plain one on this node. */

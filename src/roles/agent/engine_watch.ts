@@ -1,5 +1,4 @@
-import type { Clock } from "../../base/clock.ts";
-import { Sleeper, untilBeat } from "../../base/clock.ts";
+import { type Clock, Sleeper, untilBeat } from "../../base/clock.ts";
 import { FleetError, messageOf } from "../../base/errors.ts";
 
 const PING_EVERY_MS = 5_000;

@@ -1,5 +1,5 @@
 import { deepStrictEqual } from "node:assert/strict";
-import { ManualClock } from "../../../tests/support/manual_clock.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
 import { silentLogger } from "../../base/log.ts";
 import type { DesiredNetwork } from "../../core/network/desired_network.ts";
 import { HardwareAddresses } from "./hardware_addresses.ts";

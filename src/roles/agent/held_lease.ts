@@ -2,11 +2,11 @@ import { FleetError, messageOf } from "../../base/errors.ts";
 import {
   aged,
   killAfterMs,
+  type Renewal,
   renewed,
   renewEveryMs,
   witnessesToRenew,
 } from "../../core/data/failover/lease.ts";
-import type { Renewal } from "../../core/data/failover/lease.ts";
 import { decode, list, num, obj, opt, str } from "../../model/json.ts";
 import { LeaseTerms } from "../../model/data/lease.ts";
 import { overlaps } from "../../model/data/task_data.ts";

@@ -1,6 +1,5 @@
 import { messageOf } from "../../base/errors.ts";
-import { isKept } from "../../core/task/resume.ts";
-import type { AssignmentSet } from "../../core/task/resume.ts";
+import { type AssignmentSet, isKept } from "../../core/task/resume.ts";
 import type { Assignment, Assignments } from "../../model/calls/session.ts";
 import type { Runtime } from "../runtime.ts";
 

@@ -1,7 +1,13 @@
 import { sleep } from "../../base/clock.ts";
 import { messageOf } from "../../base/errors.ts";
-import { InterruptedError, TemporaryError } from "../../core/task/controller.ts";
-import type { Controller, Executor, Exit, TaskFacts } from "../../core/task/controller.ts";
+import {
+  type Controller,
+  type Executor,
+  type Exit,
+  InterruptedError,
+  type TaskFacts,
+  TemporaryError,
+} from "../../core/task/controller.ts";
 import type { StopGrace, Task } from "../../model/tasks/task.ts";
 import { dataNames } from "../../model/data/task_data.ts";
 import { wrappedExecutor } from "./wrapped_executor.ts";

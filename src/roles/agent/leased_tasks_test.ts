@@ -4,10 +4,9 @@ import { silentLogger as logger } from "../../base/log.ts";
 import type { Controller, Executor } from "../../core/task/controller.ts";
 import { step } from "../../core/task/step.ts";
 import { isEvicted } from "../../model/tasks/task.ts";
-import { AsyncTime } from "../../../tests/sim/control/async_time.ts";
-import { makeTask } from "../../../tests/support/make_task.ts";
-import { LeasedTasks } from "./leased_tasks.ts";
-import type { Ban } from "./leased_tasks.ts";
+import { AsyncTime } from "@/tests/sim/control/async_time.ts";
+import { makeTask } from "@/tests/support/make_task.ts";
+import { type Ban, LeasedTasks } from "./leased_tasks.ts";
 
 Deno.test("a ban kills a task in time although its start was under way, and is no failure", async () => {
   const clock = new AsyncTime();

@@ -1,12 +1,11 @@
 import assert from "node:assert/strict";
 import { silentLogger } from "../../base/log.ts";
 import type { DesiredState } from "../../core/network/desired.ts";
-import { MeshRules } from "./mesh_rules.ts";
-import type { RulesHost } from "./mesh_rules.ts";
+import { MeshRules, type RulesHost } from "./mesh_rules.ts";
 import type { NftHost } from "./kernel_table.ts";
-import { FakeNft } from "../../../tests/support/fake_nft.ts";
-import { stateOf } from "../../../tests/support/many_apps.ts";
-import { NOTHING_OBSERVED } from "../../../tests/support/observed_state.ts";
+import { FakeNft } from "@/tests/support/fake_nft.ts";
+import { stateOf } from "@/tests/support/many_apps.ts";
+import { NOTHING_OBSERVED } from "@/tests/support/observed_state.ts";
 
 Deno.test("an audit writes the bridge's rules only if someone has changed them", async () => {
   const kernel = new FakeNft();

@@ -1,22 +1,21 @@
 import { messageOf } from "../../base/errors.ts";
 import { MissingProgram } from "../../base/installed.ts";
-import { desiredState } from "../../core/network/desired.ts";
+import { type DesiredState, desiredState } from "../../core/network/desired.ts";
 import { isKernels } from "../../core/network/relay/relayed_ports.ts";
-import { portOwners } from "../../core/network/balancing/balancer.ts";
-import type { MeshKind } from "../../core/network/balancing/balancer.ts";
-import type { DesiredState } from "../../core/network/desired.ts";
-import { countBalancing, NOTHING_BALANCED } from "../../core/network/balancing/balancing.ts";
-import type { Balancing } from "../../core/network/balancing/balancing.ts";
+import { type MeshKind, portOwners } from "../../core/network/balancing/balancer.ts";
+import {
+  type Balancing,
+  countBalancing,
+  NOTHING_BALANCED,
+} from "../../core/network/balancing/balancing.ts";
 import { reweighed } from "../../core/network/balancing/reweighed.ts";
 import { repairsOf } from "../../core/network/drift.ts";
 import { isOwnMark } from "../../core/network/balancing/ipvs.ts";
 import type { ObservedState } from "../../core/network/observed.ts";
-import { assume, planOperations } from "../../core/network/operations.ts";
-import type { Plan } from "../../core/network/operations.ts";
+import { assume, type Plan, planOperations } from "../../core/network/operations.ts";
 import { portionOf, subjectsOf } from "../../core/network/portion.ts";
 import type { Picture } from "../../core/network/picture.ts";
-import { ENGINE_RULES } from "../../model/networks/network_problem.ts";
-import type { NetworkProblem } from "../../model/networks/network_problem.ts";
+import { ENGINE_RULES, type NetworkProblem } from "../../model/networks/network_problem.ts";
 import { Encryption } from "./encryption.ts";
 import { nodePorts } from "../../core/network/firewall/guard_plan.ts";
 import { bridgePatterns } from "../../core/network/firewall/own_rules.ts";
@@ -26,8 +25,7 @@ import type { BridgePorts } from "./bridge_ports.ts";
 import type { HardwareAddresses } from "./hardware_addresses.ts";
 import type { NameServer, NetworkHost } from "./network_host.ts";
 import type { PassState } from "./network_waiters.ts";
-import { relayAll } from "./relays.ts";
-import type { PortRelays } from "./relays.ts";
+import { type PortRelays, relayAll } from "./relays.ts";
 import { TakenPorts } from "./taken_ports.ts";
 import type { ProbedNetwork } from "./offload_probe.ts";
 import type { Runtime } from "../runtime.ts";

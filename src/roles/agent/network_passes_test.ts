@@ -1,6 +1,6 @@
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
-import { ASSIGNED, publishing, setUp } from "../../../tests/support/network_sync.ts";
-import { NOTHING_OBSERVED } from "../../../tests/support/observed_state.ts";
+import { ASSIGNED, publishing, setUp } from "@/tests/support/network_sync.ts";
+import { NOTHING_OBSERVED } from "@/tests/support/observed_state.ts";
 
 Deno.test("a local network that was removed since the last audit is in no one's way", async () => {
   const { sync, clock, host, end } = setUp();

@@ -4,29 +4,25 @@ import { MissingProgram } from "../../base/installed.ts";
 import type { MeshKind } from "../../core/network/balancing/balancer.ts";
 import type { Balancing } from "../../core/network/balancing/balancing.ts";
 import { hasProxy } from "../../core/network/declared_ports.ts";
-import { hidingNames } from "../../core/network/names/hiding_names.ts";
-import type { Hides } from "../../core/network/names/hiding_names.ts";
+import { type Hides, hidingNames } from "../../core/network/names/hiding_names.ts";
 import { nameTable } from "../../core/network/names/name_table.ts";
 import { avoiding, watchedPeers, watchedTasks } from "../../core/network/peers/avoidance.ts";
-import { NO_SILENT_PEERS } from "../../core/network/peers/detector.ts";
-import type { SilentPeers } from "../../core/network/peers/detector.ts";
-import { sharedNetworks } from "../../core/network/peers/shared_networks.ts";
-import type { SharedNetwork } from "../../core/network/peers/shared_networks.ts";
-import { applyToPicture, EMPTY_PICTURE } from "../../core/network/picture.ts";
-import type { Picture } from "../../core/network/picture.ts";
-import { MAX_PROBLEMS } from "../../model/networks/network_problem.ts";
-import type { NetworkProblem, ProblemScope } from "../../model/networks/network_problem.ts";
+import { NO_SILENT_PEERS, type SilentPeers } from "../../core/network/peers/detector.ts";
+import { type SharedNetwork, sharedNetworks } from "../../core/network/peers/shared_networks.ts";
+import { applyToPicture, EMPTY_PICTURE, type Picture } from "../../core/network/picture.ts";
+import {
+  MAX_PROBLEMS,
+  type NetworkProblem,
+  type ProblemScope,
+} from "../../model/networks/network_problem.ts";
 import type { OverlaySupport } from "../../model/nodes/node.ts";
 import type { Assignments } from "../../model/calls/session.ts";
-import { AuditNeed } from "./audit_need.ts";
-import type { ChangeWatch } from "./audit_need.ts";
+import { AuditNeed, type ChangeWatch } from "./audit_need.ts";
 import type { ConnectionResets } from "./connection_resets.ts";
-import { NetworkPasses } from "./network_passes.ts";
-import type { PassOptions } from "./network_passes.ts";
+import { NetworkPasses, type PassOptions } from "./network_passes.ts";
 import { NetworkWaiters } from "./network_waiters.ts";
 import type { PeerWatch } from "./peer_watch.ts";
-import { engineNames } from "../../core/network/names/engine_names.ts";
-import type { EngineNames } from "../../core/network/names/engine_names.ts";
+import { type EngineNames, engineNames } from "../../core/network/names/engine_names.ts";
 import type { ClosedApps } from "./closed_apps.ts";
 
 export interface NetworkSyncOptions extends PassOptions {

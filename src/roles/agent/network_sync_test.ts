@@ -6,8 +6,8 @@ import { desiredState } from "../../core/network/desired.ts";
 import { applyToPicture, EMPTY_PICTURE } from "../../core/network/picture.ts";
 import type { Assignments } from "../../model/calls/session.ts";
 import { AUDITS_AFTER_WORK } from "./audit_need.ts";
-import { NOTHING_OBSERVED } from "../../../tests/support/observed_state.ts";
-import { ASSIGNED, FACTS, publishing, setUp } from "../../../tests/support/network_sync.ts";
+import { NOTHING_OBSERVED } from "@/tests/support/observed_state.ts";
+import { ASSIGNED, FACTS, publishing, setUp } from "@/tests/support/network_sync.ts";
 
 Deno.test("network sync: a removed name disappears at once, even while the engine or the kernel is busy", async () => {
   const { sync, clock, host, names, end } = setUp();

@@ -8,12 +8,10 @@ import { LEASE_CALLS } from "../../model/calls/lease_calls.ts";
 import { saysRemoved } from "../../model/nodes/node_removal.ts";
 import type { Task } from "../../model/tasks/task.ts";
 import { dataNames, dataTitle, overlaps } from "../../model/data/task_data.ts";
-import type { NodeCalls } from "../exchange/node_calls.ts";
-import { serveCalls } from "../exchange/node_calls.ts";
+import { type NodeCalls, serveCalls } from "../exchange/node_calls.ts";
 import { HeldLease } from "./held_lease.ts";
 import type { LeasePorts } from "./lease_ports.ts";
-import { LeasedTasks } from "./leased_tasks.ts";
-import type { Ban } from "./leased_tasks.ts";
+import { type Ban, LeasedTasks } from "./leased_tasks.ts";
 import { WitnessDuties } from "./witness.ts";
 import type { Runtime } from "../runtime.ts";
 

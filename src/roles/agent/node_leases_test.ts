@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
-import { ManualClock } from "../../../tests/support/manual_clock.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
 import { Faults } from "../../base/faults.ts";
 import { silentLogger } from "../../base/log.ts";
-import { makeTask } from "../../../tests/support/make_task.ts";
+import { makeTask } from "@/tests/support/make_task.ts";
 import { NodeLeases } from "./node_leases.ts";
 
 Deno.test("with an unreadable lease, tasks with data do not resume without a manager", () => {

@@ -1,8 +1,7 @@
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { silentLogger } from "../../base/log.ts";
-import { ManualClock } from "../../../tests/support/manual_clock.ts";
-import { OffloadProbe } from "./offload_probe.ts";
-import type { ProbedNetwork } from "./offload_probe.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
+import { OffloadProbe, type ProbedNetwork } from "./offload_probe.ts";
 
 /**
  * Sets up two nodes with a network between them. The parameter `damaging` selects the nodes that

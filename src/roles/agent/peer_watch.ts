@@ -1,5 +1,8 @@
-import { NO_SILENT_PEERS, SilenceDetector } from "../../core/network/peers/detector.ts";
-import type { SilentPeers } from "../../core/network/peers/detector.ts";
+import {
+  NO_SILENT_PEERS,
+  SilenceDetector,
+  type SilentPeers,
+} from "../../core/network/peers/detector.ts";
 import type { Runtime } from "../runtime.ts";
 
 /** Probes that a peer's kernel answers; `src/adapters/network` implements them. None throws. */

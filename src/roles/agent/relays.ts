@@ -1,10 +1,10 @@
 import {
   isRelayed,
   relayedKey,
+  type RelayedPort,
   relayedPorts,
   singlePorts,
 } from "../../core/network/relay/relayed_ports.ts";
-import type { RelayedPort } from "../../core/network/relay/relayed_ports.ts";
 import { NAME_SOCKET_PORT } from "../../model/networks/network.ts";
 import { type NetworkProblem, portProblem } from "../../model/networks/network_problem.ts";
 import type { TakenLook } from "./taken_ports.ts";

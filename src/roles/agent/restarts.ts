@@ -1,12 +1,14 @@
 import { sleep } from "../../base/clock.ts";
 import { messageOf } from "../../base/errors.ts";
 import {
+  type Executor,
+  type Exit,
   exitSentence,
   InterruptedError,
   isSuccess,
+  type TaskFacts,
   TemporaryError,
 } from "../../core/task/controller.ts";
-import type { Executor, Exit, TaskFacts } from "../../core/task/controller.ts";
 import { HeldError } from "../../core/task/held_error.ts";
 import {
   afterRun,
@@ -16,19 +18,16 @@ import {
   pauseMs,
   policyRestarts,
 } from "../../core/task/restart.ts";
-import { reasonNotToStart } from "../../core/task/resume.ts";
-import type { AssignmentSet } from "../../core/task/resume.ts";
+import { type AssignmentSet, reasonNotToStart } from "../../core/task/resume.ts";
 import type { AfterExit } from "../../core/task/step.ts";
 import { timeText } from "../../model/meta.ts";
 import { sharesNamespace } from "../../model/services/sharing.ts";
-import { slotName } from "../../model/tasks/task.ts";
-import type { Task, TaskStatus } from "../../model/tasks/task.ts";
+import { slotName, type Task, type TaskStatus } from "../../model/tasks/task.ts";
 import { DOWN, isDown, isUp } from "../../model/tasks/task_restarts.ts";
 import type { Runtime } from "../runtime.ts";
 import type { NodeLeases } from "./node_leases.ts";
 import type { WaitingTask } from "./resumption.ts";
-import { untilStopEnds } from "./stopped_task.ts";
-import type { DownTask } from "./stopped_task.ts";
+import { type DownTask, untilStopEnds } from "./stopped_task.ts";
 import { barsStarts, holdsStops } from "../../model/containers/engine_stop.ts";
 
 /** How often a task that is down looks for a person's `docker start`, and for a manager. */

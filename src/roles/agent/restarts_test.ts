@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
-import { FakeExecutor } from "../../../tests/support/fake_executor.ts";
-import { FakeDispatcher } from "../../../tests/support/fake_session.ts";
-import { makeTask } from "../../../tests/support/make_task.ts";
-import { ManualClock } from "../../../tests/support/manual_clock.ts";
+import { FakeExecutor } from "@/tests/support/fake_executor.ts";
+import { FakeDispatcher } from "@/tests/support/fake_session.ts";
+import { makeTask } from "@/tests/support/make_task.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
 import { silentLogger } from "../../base/log.ts";
 import { SeededRandom } from "../../base/random.ts";
 import { HeldError } from "../../core/task/held_error.ts";

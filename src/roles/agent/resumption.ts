@@ -1,12 +1,14 @@
 import { sleep } from "../../base/clock.ts";
 import { messageOf } from "../../base/errors.ts";
-import { TemporaryError } from "../../core/task/controller.ts";
-import type { Controller, Exit, TaskFacts } from "../../core/task/controller.ts";
-import { reasonNotToResume, reasonNotToStart } from "../../core/task/resume.ts";
-import type { AssignmentSet } from "../../core/task/resume.ts";
+import {
+  type Controller,
+  type Exit,
+  type TaskFacts,
+  TemporaryError,
+} from "../../core/task/controller.ts";
+import { type AssignmentSet, reasonNotToResume, reasonNotToStart } from "../../core/task/resume.ts";
 import type { Assignment, Assignments } from "../../model/calls/session.ts";
-import { slotName } from "../../model/tasks/task.ts";
-import type { Task, TaskStatus } from "../../model/tasks/task.ts";
+import { slotName, type Task, type TaskStatus } from "../../model/tasks/task.ts";
 import type { Runtime } from "../runtime.ts";
 import type { StartOrder } from "./start_order.ts";
 import { takesTraffic } from "../../model/tasks/task_restarts.ts";

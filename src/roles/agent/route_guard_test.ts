@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { ASSIGNED, setUp } from "../../../tests/support/network_sync.ts";
+import { ASSIGNED, setUp } from "@/tests/support/network_sync.ts";
 import type { OwnRoutes } from "../../model/networks/hidden_routes.ts";
 
 const { signal } = new AbortController();

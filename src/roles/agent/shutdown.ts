@@ -6,8 +6,7 @@
 import { sleep } from "../../base/clock.ts";
 import { messageOf } from "../../base/errors.ts";
 import { shutdownWaves } from "../../core/task/shutdown_order.ts";
-import { OUTAGE_MS } from "../../model/data/planned_stop.ts";
-import type { NodeStop, StopAnswer } from "../../model/data/planned_stop.ts";
+import { type NodeStop, OUTAGE_MS, type StopAnswer } from "../../model/data/planned_stop.ts";
 import type { Task } from "../../model/tasks/task.ts";
 import type { Runtime } from "../runtime.ts";
 

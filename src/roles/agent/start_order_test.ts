@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { makeTask } from "../../../tests/support/make_task.ts";
-import { ASSIGNED, setUp } from "../../../tests/support/network_sync.ts";
+import { makeTask } from "@/tests/support/make_task.ts";
+import { ASSIGNED, setUp } from "@/tests/support/network_sync.ts";
 import { silentLogger } from "../../base/log.ts";
 import type { Controller } from "../../core/task/controller.ts";
 import { DEPENDS_LABEL } from "../../model/services/dependencies.ts";

@@ -1,7 +1,9 @@
-import type { Clock } from "../../base/clock.ts";
-import { Rest } from "../../base/clock.ts";
-import { MAX_STATUS_BATCH } from "../../model/calls/session.ts";
-import type { FromAgent, TaskStatusUpdate } from "../../model/calls/session.ts";
+import { type Clock, Rest } from "../../base/clock.ts";
+import {
+  type FromAgent,
+  MAX_STATUS_BATCH,
+  type TaskStatusUpdate,
+} from "../../model/calls/session.ts";
 import { compareStatuses } from "../../model/containers/kept_containers.ts";
 import type { TaskStatus } from "../../model/tasks/task.ts";
 import { compareStates } from "../../model/tasks/task_state.ts";

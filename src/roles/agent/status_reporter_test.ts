@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
-import { ManualClock } from "../../../tests/support/manual_clock.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
 import type { TaskStatusUpdate } from "../../model/calls/session.ts";
 import type { TaskStatus } from "../../model/tasks/task.ts";
-import { AsyncTime } from "../../../tests/sim/control/async_time.ts";
+import { AsyncTime } from "@/tests/sim/control/async_time.ts";
 import { StatusReporter } from "./status_reporter.ts";
 
 const running = (PID: number): TaskStatus => ({

@@ -5,8 +5,7 @@ import { isTerminal } from "../../model/tasks/task_state.ts";
 import type { Runtime } from "../runtime.ts";
 import { noteShutdown } from "./cancelled_shutdown.ts";
 import type { LeaseStorage } from "./lease_ports.ts";
-import { stopInOrder } from "./shutdown.ts";
-import type { Reply } from "./shutdown.ts";
+import { type Reply, stopInOrder } from "./shutdown.ts";
 import type { Worker } from "./worker.ts";
 
 /** An open session can be half-open, so the answer has a time limit. */

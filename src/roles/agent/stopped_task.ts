@@ -1,9 +1,7 @@
 /** Leaves a container alone that is stopped at the engine; see `src/model/containers/engine_stop.ts`. */
-import { Rest } from "../../base/clock.ts";
-import type { Clock } from "../../base/clock.ts";
+import { type Clock, Rest } from "../../base/clock.ts";
 import type { Controller, Executor, Exit } from "../../core/task/controller.ts";
-import { endOfStop, stoppedStatus } from "../../core/task/stopped.ts";
-import type { StopEnd } from "../../core/task/stopped.ts";
+import { endOfStop, type StopEnd, stoppedStatus } from "../../core/task/stopped.ts";
 import { barsStarts } from "../../model/containers/engine_stop.ts";
 import { timeText } from "../../model/meta.ts";
 import type { Task, TaskStatus } from "../../model/tasks/task.ts";

@@ -1,13 +1,11 @@
 import { sleep } from "../../base/clock.ts";
 import { messageOf } from "../../base/errors.ts";
-import { TemporaryError } from "../../core/task/controller.ts";
+import { type Controller, type Exit, TemporaryError } from "../../core/task/controller.ts";
 import { HeldError } from "../../core/task/held_error.ts";
-import type { Controller, Exit } from "../../core/task/controller.ts";
-import { released, step } from "../../core/task/step.ts";
+import { type AfterExit, released, step } from "../../core/task/step.ts";
 import { compareStates, isTerminal } from "../../model/tasks/task_state.ts";
 import type { Task, TaskStatus } from "../../model/tasks/task.ts";
 import type { Runtime } from "../runtime.ts";
-import type { AfterExit } from "../../core/task/step.ts";
 import type { Restarts } from "./restarts.ts";
 import type { DownTask } from "./stopped_task.ts";
 import { isLaterLife } from "../../model/containers/kept_containers.ts";

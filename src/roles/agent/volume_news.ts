@@ -1,5 +1,4 @@
-import { sleep, untilBeat } from "../../base/clock.ts";
-import type { Clock } from "../../base/clock.ts";
+import { type Clock, sleep, untilBeat } from "../../base/clock.ts";
 import type { FromAgent } from "../../model/calls/session.ts";
 import { VOLUME_FINGERPRINT_INTERVAL_MS, volumesFingerprint } from "../../model/data/volume.ts";
 

@@ -2,19 +2,15 @@ import { messageOf } from "../../base/errors.ts";
 import type { Executor } from "../../core/task/controller.ts";
 import { timeText } from "../../model/meta.ts";
 import type { Assignments } from "../../model/calls/session.ts";
-import { isTerminal } from "../../model/tasks/task_state.ts";
-import type { TaskState } from "../../model/tasks/task_state.ts";
-import type { Task, TaskStatus } from "../../model/tasks/task.ts";
-import { FileObjects } from "./file_objects.ts";
-import type { FileObject } from "./file_objects.ts";
+import { isTerminal, type TaskState } from "../../model/tasks/task_state.ts";
+import { type FileObject, FileObjects } from "./file_objects.ts";
 import { untilLastWritersEnd } from "./last_writers.ts";
 import { StatusJournal } from "./status_journal.ts";
-import { beginning, TaskManager } from "./task_manager.ts";
+import { beginning, TaskManager, type TaskManagerOptions } from "./task_manager.ts";
 import type { TaskStore } from "./task_store.ts";
 import type { Runtime } from "../runtime.ts";
-import type { TaskManagerOptions } from "./task_manager.ts";
 import { isAttached } from "../../model/services/one_off.ts";
-import { taskName } from "../../model/tasks/task.ts";
+import { type Task, taskName, type TaskStatus } from "../../model/tasks/task.ts";
 import { writtenSources } from "../../model/data/task_data.ts";
 
 export interface WorkerOptions extends Runtime {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import { fakeContainerId, FakeExecutor } from "../../../tests/support/fake_executor.ts";
-import { makeTask } from "../../../tests/support/make_task.ts";
-import { ManualClock } from "../../../tests/support/manual_clock.ts";
+import { fakeContainerId, FakeExecutor } from "@/tests/support/fake_executor.ts";
+import { makeTask } from "@/tests/support/make_task.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
 import { FleetError } from "../../base/errors.ts";
 import { silentLogger } from "../../base/log.ts";
 import type { Assignment } from "../../model/calls/session.ts";

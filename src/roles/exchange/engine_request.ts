@@ -1,10 +1,8 @@
-import { close, writeAll } from "../../base/duplex.ts";
-import type { Duplex } from "../../base/duplex.ts";
+import { close, type Duplex, writeAll } from "../../base/duplex.ts";
 import { FleetError } from "../../base/errors.ts";
 import { readAnswer, textOf } from "../../base/http/answer.ts";
 import { encodeHead } from "../../base/http/request.ts";
-import { allowedRequest } from "../../model/calls/exchange.ts";
-import type { ExchangeRequest } from "../../model/calls/exchange.ts";
+import { allowedRequest, type ExchangeRequest } from "../../model/calls/exchange.ts";
 
 /**
  * The headers that are forwarded, because they determine how the request body and the response are

@@ -1,14 +1,12 @@
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
-import { close, writeAll } from "../../base/duplex.ts";
-import type { Duplex } from "../../base/duplex.ts";
+import { close, type Duplex, writeAll } from "../../base/duplex.ts";
 import { readAnswer, textOf } from "../../base/http/answer.ts";
-import { CONTAINER, ExchangeWorld } from "../../../tests/support/exchange_world.ts";
-import type { EngineRequest } from "../../../tests/support/exchange_world.ts";
+import { CONTAINER, type EngineRequest, ExchangeWorld } from "@/tests/support/exchange_world.ts";
 import { eventually } from "../../adapters/rpc/test_support.ts";
 import { WINDOW_BYTES } from "./resumable_duplex.ts";
 import { openThroughLeader } from "./routes.ts";
-import { needing } from "../../../tests/support/needs.ts";
+import { needing } from "@/tests/support/needs.ts";
 
 const { test } = needing("openssl");
 

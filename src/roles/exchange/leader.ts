@@ -1,7 +1,6 @@
 import type { Clock } from "../../base/clock.ts";
 import { FleetError } from "../../base/errors.ts";
-import { nodeName } from "../../model/nodes/node.ts";
-import type { Node } from "../../model/nodes/node.ts";
+import { type Node, nodeName } from "../../model/nodes/node.ts";
 import type { RpcContext, RpcStream } from "../../model/calls/rpc.ts";
 import type { View } from "../../model/view.ts";
 import type { ExchangeMessage } from "../../model/calls/exchange.ts";

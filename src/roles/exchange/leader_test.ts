@@ -3,7 +3,7 @@ import { FleetError } from "../../base/errors.ts";
 import type { Node } from "../../model/nodes/node.ts";
 import type { RpcContext, RpcStream } from "../../model/calls/rpc.ts";
 import type { View } from "../../model/view.ts";
-import { ManualClock } from "../../../tests/support/manual_clock.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
 import { LeaderExchanges } from "./leader.ts";
 
 const request = { taskId: "", nodeId: "n1", path: "about" };

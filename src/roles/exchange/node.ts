@@ -1,13 +1,10 @@
-import { close, splice } from "../../base/duplex.ts";
-import type { Duplex } from "../../base/duplex.ts";
+import { close, type Duplex, splice } from "../../base/duplex.ts";
 import { FleetError, messageOf } from "../../base/errors.ts";
-import { answerConnection } from "../../base/http/answer.ts";
-import type { HttpAnswer } from "../../base/http/answer.ts";
+import { answerConnection, type HttpAnswer } from "../../base/http/answer.ts";
 import type { ExchangeMessage, ExchangeRequest } from "../../model/calls/exchange.ts";
 import type { BulkStream } from "../bulk_streams.ts";
 import type { RpcStream } from "../../model/calls/rpc.ts";
-import { requestEngine } from "./engine_request.ts";
-import type { DialEngine } from "./engine_request.ts";
+import { type DialEngine, requestEngine } from "./engine_request.ts";
 import { answerOldManager } from "./old_peers.ts";
 import { ResumableDuplex, WINDOW_BYTES } from "./resumable_duplex.ts";
 import { StreamDuplex } from "./stream_duplex.ts";

@@ -2,8 +2,12 @@ import { FleetError } from "../../base/errors.ts";
 import type { HttpAnswer } from "../../base/http/answer.ts";
 import { resultLines } from "../../base/http/result_lines.ts";
 import type { Infer } from "../../model/json.ts";
-import type { CallProgress, NodeCall, ResultOf } from "../../model/calls/node_call.ts";
-import { decodeArgs } from "../../model/calls/node_call.ts";
+import {
+  type CallProgress,
+  decodeArgs,
+  type NodeCall,
+  type ResultOf,
+} from "../../model/calls/node_call.ts";
 import type { OwnAnswers } from "./node.ts";
 import { assert } from "../../base/assert.ts";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { ExchangeWorld } from "../../../tests/support/exchange_world.ts";
-import { ManualClock } from "../../../tests/support/manual_clock.ts";
+import { ExchangeWorld } from "@/tests/support/exchange_world.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
 import { eventually } from "../../adapters/rpc/test_support.ts";
 import { abortable } from "../../base/abortable.ts";
 import { FleetError } from "../../base/errors.ts";
@@ -8,7 +8,7 @@ import { readAnswer } from "../../base/http/answer.ts";
 import { resultLines, resultOf } from "../../base/http/result_lines.ts";
 import { silentLogger } from "../../base/log.ts";
 import { NodeExchanges } from "./node.ts";
-import { needing } from "../../../tests/support/needs.ts";
+import { needing } from "@/tests/support/needs.ts";
 
 const { test } = needing("openssl");
 

@@ -5,10 +5,8 @@
  */
 import type { Duplex } from "../../base/duplex.ts";
 import { FleetError } from "../../base/errors.ts";
-import { answerConnection, readAnswer } from "../../base/http/answer.ts";
-import type { HttpAnswer } from "../../base/http/answer.ts";
-import { runInTerminal } from "../../base/http/exec.ts";
-import type { TerminalInput } from "../../base/http/exec.ts";
+import { answerConnection, type HttpAnswer, readAnswer } from "../../base/http/answer.ts";
+import { runInTerminal, type TerminalInput } from "../../base/http/exec.ts";
 import type { ExchangeMessage, ExchangeRequest } from "../../model/calls/exchange.ts";
 import type { RpcStream } from "../../model/calls/rpc.ts";
 

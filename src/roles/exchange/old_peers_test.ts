@@ -2,14 +2,13 @@
 import assert from "node:assert/strict";
 import { writeAll } from "../../base/duplex.ts";
 import { readAnswer, textOf } from "../../base/http/answer.ts";
-import { runInTerminal } from "../../base/http/exec.ts";
-import type { TerminalInput } from "../../base/http/exec.ts";
+import { runInTerminal, type TerminalInput } from "../../base/http/exec.ts";
 import type { ExchangeMessage } from "../../model/calls/exchange.ts";
 import type { BulkStream } from "../bulk_streams.ts";
 import type { RpcStream } from "../../model/calls/rpc.ts";
-import { CONTAINER, ExchangeWorld } from "../../../tests/support/exchange_world.ts";
-import { terminalEngine } from "../../../tests/support/terminal_engine.ts";
-import { needing } from "../../../tests/support/needs.ts";
+import { CONTAINER, ExchangeWorld } from "@/tests/support/exchange_world.ts";
+import { terminalEngine } from "@/tests/support/terminal_engine.ts";
+import { needing } from "@/tests/support/needs.ts";
 
 const { test } = needing("openssl");
 

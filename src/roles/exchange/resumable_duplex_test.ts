@@ -1,8 +1,7 @@
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import fc from "fast-check";
-import { writeAll } from "../../base/duplex.ts";
-import type { Duplex } from "../../base/duplex.ts";
+import { type Duplex, writeAll } from "../../base/duplex.ts";
 import { FleetError } from "../../base/errors.ts";
 import type { RpcStream } from "../../model/calls/rpc.ts";
 import { ResumableDuplex, WINDOW_BYTES } from "./resumable_duplex.ts";

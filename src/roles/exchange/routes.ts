@@ -1,7 +1,6 @@
 import { FleetError, kindOf, messageOf } from "../../base/errors.ts";
 import { rolesOf } from "../../core/pki/route_roles.ts";
-import { decodeExchange } from "../../model/calls/exchange.ts";
-import type { ExchangeMessage } from "../../model/calls/exchange.ts";
+import { decodeExchange, type ExchangeMessage } from "../../model/calls/exchange.ts";
 import type { RouteTable, RpcStream } from "../../model/calls/rpc.ts";
 import type { BulkStream, BulkStreams } from "../bulk_streams.ts";
 import type { Manager } from "../manager/manager.ts";

@@ -4,9 +4,9 @@ import {
   assignmentsOf,
   completeAssignments,
   diffAssignments,
+  type Part,
   refreshParts,
 } from "../../core/dispatcher/assignments.ts";
-import type { Part } from "../../core/dispatcher/assignments.ts";
 import { trustBundle } from "../../core/pki/roots.ts";
 import { Sessions } from "../../core/dispatcher/sessions.ts";
 import type { RefusedClaim } from "../../core/dispatcher/status_updates.ts";

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
-import { ManualClock } from "../../../tests/support/manual_clock.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
 import { Faults } from "../../base/faults.ts";
 import { silentLogger } from "../../base/log.ts";
-import { makeTask } from "../../../tests/support/make_task.ts";
+import { makeTask } from "@/tests/support/make_task.ts";
 import { AgentSession } from "./agent_session.ts";
-import { TestCluster } from "../../../tests/support/test_cluster.ts";
+import { TestCluster } from "@/tests/support/test_cluster.ts";
 import { FleetError } from "../../base/errors.ts";
 import type { FromDispatcher } from "../../model/calls/session.ts";
 import { withWholeAssignments } from "../agent/whole_assignments.ts";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { controlContext } from "../../../tests/support/control_context.ts";
+import { controlContext } from "@/tests/support/control_context.ts";
 import { performAsUser } from "./audited_calls.ts";
 
 Deno.test("the audit log names changes that a person has no right to", async () => {

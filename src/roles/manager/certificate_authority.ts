@@ -1,20 +1,21 @@
 import { FleetError } from "../../base/errors.ts";
-import { admitNode, noteRenewal, redeemToken } from "../../core/control/admission.ts";
-import type { IssuedCertificate } from "../../core/control/admission.ts";
+import {
+  admitNode,
+  type IssuedCertificate,
+  noteRenewal,
+  redeemToken,
+} from "../../core/control/admission.ts";
 import type { ControlContext } from "../../core/control/context.ts";
 import { findCluster } from "../../core/control/lookup.ts";
 import { nodeNames } from "../../core/pki/node_certificate.ts";
 import { externalCasFor, signingRoot, trustBundle } from "../../core/pki/roots.ts";
 import { Transaction } from "../../core/store/transaction.ts";
-import { CLUSTER_DEFAULTS } from "../../model/cluster/cluster.ts";
-import type { Cluster } from "../../model/cluster/cluster.ts";
+import { type Cluster, CLUSTER_DEFAULTS } from "../../model/cluster/cluster.ts";
 import type { Role } from "../../model/nodes/node.ts";
 import { NS_PER_MS } from "../../base/duration.ts";
-import { clusterOf } from "../../model/view.ts";
-import type { View } from "../../model/view.ts";
+import { clusterOf, type View } from "../../model/view.ts";
 import type { Trust } from "../node/ports.ts";
-import { trustFor } from "./external_ca.ts";
-import type { ExternalCa } from "./external_ca.ts";
+import { type ExternalCa, trustFor } from "./external_ca.ts";
 import { checkJoiningManager } from "../../core/control/manager_versions.ts";
 import type { Levels } from "../../model/levels.ts";
 import { decode, int, list, map, oneOf, str } from "../../model/json.ts";

@@ -6,15 +6,13 @@
  * People still read these times, so the leader follows a step of its own wall clock. One entry of
  * the log steps the cluster's time, and moves the stored times from which fleet counts.
  */
-import { Sleeper, untilBeat } from "../../base/clock.ts";
-import type { Clock } from "../../base/clock.ts";
+import { type Clock, Sleeper, untilBeat } from "../../base/clock.ts";
 import { kindOf } from "../../base/errors.ts";
 import { stepClock } from "../../core/control/clock_steps.ts";
 import { CLOCK_STEPS_LEVEL, clockStepsMs } from "../../model/cluster/clock_steps.ts";
 import { managerBelow } from "../../model/levels.ts";
 import { timeMs } from "../../model/meta.ts";
-import { clusterOf } from "../../model/view.ts";
-import type { View } from "../../model/view.ts";
+import { clusterOf, type View } from "../../model/view.ts";
 import type { Writer } from "./writer.ts";
 
 const COMPARE_EVERY_MS = 5_000;

@@ -1,12 +1,13 @@
 import type { Group } from "../../base/group.ts";
-import { readAnswer } from "../../base/http/answer.ts";
+import { type HttpAnswer, readAnswer } from "../../base/http/answer.ts";
 import { newId } from "../../base/ids.ts";
 import { openExchange } from "../exchange/open.ts";
-import { startControlLoops } from "./control_loops.ts";
-import type { ControlLoopsOptions } from "./control_loops.ts";
-import { DispatcherServer } from "./dispatcher_server.ts";
-import type { DispatcherOptions, HeartbeatListener } from "./dispatcher_server.ts";
-import type { HttpAnswer } from "../../base/http/answer.ts";
+import { type ControlLoopsOptions, startControlLoops } from "./control_loops.ts";
+import {
+  type DispatcherOptions,
+  DispatcherServer,
+  type HeartbeatListener,
+} from "./dispatcher_server.ts";
 import type { ControlArgs, ControlMethod, ControlResult } from "../../core/control/methods.ts";
 import { JobWatch } from "./job_watch.ts";
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import { link } from "../../../tests/sim/control/link.ts";
-import { ManualClock } from "../../../tests/support/manual_clock.ts";
-import { TestCluster } from "../../../tests/support/test_cluster.ts";
+import { link } from "@/tests/sim/control/link.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
+import { TestCluster } from "@/tests/support/test_cluster.ts";
 import { Group } from "../../base/group.ts";
 import { silentLogger } from "../../base/log.ts";
 import { SeededRandom } from "../../base/random.ts";
@@ -9,7 +9,7 @@ import type { FromDispatcher } from "../../model/calls/session.ts";
 import { volumesFingerprint } from "../../model/data/volume.ts";
 import { startClusterWork } from "./cluster_work.ts";
 import type { Writer } from "./writer.ts";
-import { leadVolumes } from "../../features/volumes/leader/leader_volumes.ts";
+import { leadVolumes } from "@/src/features/volumes/leader/leader_volumes.ts";
 
 Deno.test("a heartbeat whose fingerprint differs from the stored volumes makes the leader ask the node", async () => {
   const clock = new ManualClock();

@@ -1,14 +1,11 @@
 import type { Clock } from "../../base/clock.ts";
-import { FleetError, kindOf } from "../../base/errors.ts";
-import type { ErrorKind } from "../../base/errors.ts";
-import { traced } from "../../base/tracer.ts";
-import type { Tracer } from "../../base/tracer.ts";
+import { type ErrorKind, FleetError, kindOf } from "../../base/errors.ts";
+import { traced, type Tracer } from "../../base/tracer.ts";
 import type { Asker, ControlContext } from "../../core/control/context.ts";
 import type { ControlArgs, ControlMethod, ControlResult } from "../../core/control/methods.ts";
 import type { View } from "../../model/view.ts";
 import type { Trust } from "../node/ports.ts";
-import { prepareRootChange } from "./external_ca.ts";
-import type { ExternalCa } from "./external_ca.ts";
+import { type ExternalCa, prepareRootChange } from "./external_ca.ts";
 import { performAsUser } from "./audited_calls.ts";
 import type { RaftRunner } from "./raft_runner.ts";
 import type { ContextExtras } from "./write_context.ts";

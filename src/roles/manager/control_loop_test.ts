@@ -4,10 +4,9 @@ import { silentLogger } from "../../base/log.ts";
 import { MemoryStore } from "../../core/store/memory_store.ts";
 import { Transaction } from "../../core/store/transaction.ts";
 import type { Change, View } from "../../model/view.ts";
-import { ManualClock } from "../../../tests/support/manual_clock.ts";
-import { runControlLoop } from "./control_loop.ts";
-import type { Reconciler } from "./control_loop.ts";
-import { decodeChanges, encodeChanges } from "../../../tests/support/codec.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
+import { type Reconciler, runControlLoop } from "./control_loop.ts";
+import { decodeChanges, encodeChanges } from "@/tests/support/codec.ts";
 import { FEATURES } from "../../wiring/features.ts";
 
 /** A control loop over secrets that commits whatever `decide` returns for a key. */

@@ -2,8 +2,7 @@ import type { Group } from "../../base/group.ts";
 import type { Random } from "../../base/random.ts";
 import type { MemoryStore } from "../../core/store/memory_store.ts";
 import type { Issuer } from "../../model/cluster/cluster.ts";
-import { runControlLoop } from "./control_loop.ts";
-import type { ControlLoopOptions, Reconciler } from "./control_loop.ts";
+import { type ControlLoopOptions, type Reconciler, runControlLoop } from "./control_loop.ts";
 import {
   allocatorReconciler,
   attachmentReconciler,

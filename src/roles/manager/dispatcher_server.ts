@@ -13,11 +13,8 @@ import {
   stopsAfterOutage,
   withoutOutageStops,
 } from "../../core/data/failover/planned_stops.ts";
-import type { NodeStop } from "../../model/data/planned_stop.ts";
 import { findReach } from "../../core/dispatcher/reach.ts";
-import type { Part } from "../../core/dispatcher/assignments.ts";
-import { Sessions } from "../../core/dispatcher/sessions.ts";
-import type { Now } from "../../core/dispatcher/sessions.ts";
+import { type Now, Sessions } from "../../core/dispatcher/sessions.ts";
 import { keepTasks } from "../../core/orchestrator/returned.ts";
 import { applyStatusUpdates } from "../../core/dispatcher/status_updates.ts";
 import { decodeFromAgent } from "../../model/calls/from_agent.ts";
@@ -26,26 +23,22 @@ import type { RpcContext, RpcStream } from "../../model/calls/rpc.ts";
 import type { FromAgent } from "../../model/calls/session.ts";
 import { isAwaited } from "../../model/nodes/node.ts";
 import { compareStates } from "../../model/tasks/task_state.ts";
-import { REJECTED_BY_ENFORCER } from "../../model/tasks/task.ts";
-import type { Task } from "../../model/tasks/task.ts";
+import { REJECTED_BY_ENFORCER, type Task } from "../../model/tasks/task.ts";
 import type { Applied, Change, View } from "../../model/view.ts";
 import { networksOfTask } from "../../model/relations.ts";
 import type { BulkStream } from "../bulk_streams.ts";
 import { LeaderExchanges } from "../exchange/leader.ts";
-import { AgentSession, commonSettings } from "./agent_session.ts";
-import type { SessionOptions } from "./agent_session.ts";
+import { AgentSession, commonSettings, type SessionOptions } from "./agent_session.ts";
 import { Drains } from "./drains.ts";
-import { LostAgents } from "./lost_agents.ts";
-import type { MachineAnswers } from "./lost_agents.ts";
+import { LostAgents, type MachineAnswers } from "./lost_agents.ts";
 import type { LeaderWork } from "./leader_work.ts";
 import { isLostRace } from "./control_loop.ts";
 import { inParts } from "./in_parts.ts";
-import { NewerNodes } from "./newer_nodes.ts";
-import type { NewerNodesOptions } from "./newer_nodes.ts";
+import { NewerNodes, type NewerNodesOptions } from "./newer_nodes.ts";
 import { withDifferences } from "../../core/dispatcher/newer_state.ts";
 import type { Writer } from "./writer.ts";
-import { assignedTables } from "../../core/dispatcher/assignments.ts";
-import { SLOW_BOOT_MS } from "../../model/data/planned_stop.ts";
+import { assignedTables, type Part } from "../../core/dispatcher/assignments.ts";
+import { type NodeStop, SLOW_BOOT_MS } from "../../model/data/planned_stop.ts";
 
 /** Maximum number of changes in one transaction; the same as in SwarmKit. */
 const MAX_CHANGES = 200;

@@ -2,8 +2,7 @@ import assert from "node:assert/strict";
 import * as crypto from "../../adapters/crypto/certificates.ts";
 import type { Trust } from "../node/ports.ts";
 import type { View } from "../../model/view.ts";
-import { nodeOfExpired, renewalText } from "./expired_renewal.ts";
-import type { ExpiredRequest } from "./expired_renewal.ts";
+import { type ExpiredRequest, nodeOfExpired, renewalText } from "./expired_renewal.ts";
 
 const DAY = 24 * 3_600_000;
 const NOW = Date.UTC(2026, 5, 1);

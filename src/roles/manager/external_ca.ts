@@ -2,8 +2,11 @@ import { FleetError } from "../../base/errors.ts";
 import { findCluster } from "../../core/control/lookup.ts";
 import type { ControlArgs } from "../../core/control/methods.ts";
 import type { ExternalSignRequest } from "../../core/pki/certificates.ts";
-import { askedRootChange, needsExternalCrossSignature } from "../../core/pki/root_change.ts";
-import type { PreparedRoot } from "../../core/pki/root_change.ts";
+import {
+  askedRootChange,
+  needsExternalCrossSignature,
+  type PreparedRoot,
+} from "../../core/pki/root_change.ts";
 import { externalCasFor, trustBundle } from "../../core/pki/roots.ts";
 import type { Cluster, ClusterSpec } from "../../model/cluster/cluster.ts";
 import type { View } from "../../model/view.ts";

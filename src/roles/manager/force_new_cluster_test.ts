@@ -2,10 +2,10 @@ import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
 import { MemoryStorage } from "../../core/raft/memory_storage.ts";
 import { MemoryStore } from "../../core/store/memory_store.ts";
 import { Transaction } from "../../core/store/transaction.ts";
-import { TestCluster } from "../../../tests/support/test_cluster.ts";
+import { TestCluster } from "@/tests/support/test_cluster.ts";
 import { dropOtherManagers, forceNewCluster } from "./force_new_cluster.ts";
 import type { RaftLog } from "./raft_runner.ts";
-import { decodeSnapshot, encodeChanges, encodeSnapshot } from "../../../tests/support/codec.ts";
+import { decodeSnapshot, encodeChanges, encodeSnapshot } from "@/tests/support/codec.ts";
 import { FEATURES } from "../../wiring/features.ts";
 
 const MANAGER = {

@@ -1,8 +1,7 @@
 import assert from "node:assert/strict";
 import { FleetError } from "../../base/errors.ts";
-import { ManualClock } from "../../../tests/support/manual_clock.ts";
-import { GroupAsker } from "./group_view.ts";
-import type { GroupView } from "./group_view.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
+import { GroupAsker, type GroupView } from "./group_view.ts";
 import type { Membership } from "./membership.ts";
 
 const OWN: GroupView = { index: 5, leading: false, members: [], silentNodes: [] };

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { ManualClock } from "../../../tests/support/manual_clock.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
 import type { Message } from "../../core/raft/message.ts";
 import { HeldCommits } from "./held_commits.ts";
 

@@ -2,8 +2,7 @@
 import type { Clock } from "../../base/clock.ts";
 import { isBelowFloor } from "../../model/cluster/floor.ts";
 import type { CallWatch } from "../../model/calls/call_node.ts";
-import { STALL_MS } from "../../model/job.ts";
-import type { Job, Silence } from "../../model/job.ts";
+import { type Job, type Silence, STALL_MS } from "../../model/job.ts";
 import { timeText } from "../../model/meta.ts";
 import type { View } from "../../model/view.ts";
 

@@ -1,6 +1,5 @@
 import { abortable } from "../../base/abortable.ts";
-import { sleep } from "../../base/clock.ts";
-import type { Clock } from "../../base/clock.ts";
+import { type Clock, sleep } from "../../base/clock.ts";
 import { factsOf, FleetError, kindOf } from "../../base/errors.ts";
 import type { RpcCaller, RpcDialer } from "../../model/calls/rpc.ts";
 import { unknownOutcome } from "./unknown_outcome.ts";

@@ -1,6 +1,6 @@
 import { deepStrictEqual, match, rejects, strictEqual } from "node:assert/strict";
 import { FleetError } from "../../base/errors.ts";
-import { ManualClock } from "../../../tests/support/manual_clock.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
 import type { RpcCaller } from "../../model/calls/rpc.ts";
 import { LeaderCalls } from "./leader_calls.ts";
 

@@ -1,7 +1,9 @@
-import { sleep } from "../../base/clock.ts";
-import type { Clock } from "../../base/clock.ts";
-import { ASK_AFTER_LEADER_CHANGE_MS } from "../../core/dispatcher/sessions.ts";
-import type { Now, Sessions } from "../../core/dispatcher/sessions.ts";
+import { type Clock, sleep } from "../../base/clock.ts";
+import {
+  ASK_AFTER_LEADER_CHANGE_MS,
+  type Now,
+  type Sessions,
+} from "../../core/dispatcher/sessions.ts";
 import type { View } from "../../model/view.ts";
 import { tunnelAddressOf } from "../../model/networks/tunnel_plan.ts";
 import { machineAddressOf } from "../../model/networks/data_path.ts";

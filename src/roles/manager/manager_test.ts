@@ -2,13 +2,12 @@ import assert from "node:assert/strict";
 import { decodeError, encodeError } from "../../adapters/rpc/wire_error.ts";
 import { silentLogger } from "../../base/log.ts";
 import { SeededRandom } from "../../base/random.ts";
-import { ManualClock } from "../../../tests/support/manual_clock.ts";
-import { memoryRaftLog } from "../../../tests/support/memory_raft_log.ts";
-import { TestCluster } from "../../../tests/support/test_cluster.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
+import { memoryRaftLog } from "@/tests/support/memory_raft_log.ts";
+import { TestCluster } from "@/tests/support/test_cluster.ts";
 import type { Message } from "../../core/raft/message.ts";
 import type { RpcCaller } from "../../model/calls/rpc.ts";
-import { Manager } from "./manager.ts";
-import type { ManagerOptions, RaftInbox } from "./manager.ts";
+import { Manager, type ManagerOptions, type RaftInbox } from "./manager.ts";
 import { FEATURES } from "../../wiring/features.ts";
 
 /**

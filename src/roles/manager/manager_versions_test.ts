@@ -1,8 +1,8 @@
 /** A manager that lacks a level would halt at the cluster's data, or drop parts of it. */
 import assert from "node:assert/strict";
-import { decodeChanges } from "../../../tests/support/codec.ts";
-import { controlContext } from "../../../tests/support/control_context.ts";
-import { ManualClock } from "../../../tests/support/manual_clock.ts";
+import { decodeChanges } from "@/tests/support/codec.ts";
+import { controlContext } from "@/tests/support/control_context.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
 import * as crypto from "../../adapters/crypto/certificates.ts";
 import type { ControlContext } from "../../core/control/context.ts";
 import { updateNode } from "../../core/control/nodes.ts";

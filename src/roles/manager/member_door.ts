@@ -1,8 +1,7 @@
 import { FleetError } from "../../base/errors.ts";
 import type { RaftId } from "../../core/raft/types.ts";
 import type { RpcDialer } from "../../model/calls/rpc.ts";
-import { MEMBERS_ROUTE } from "./group_view.ts";
-import type { GroupView } from "./group_view.ts";
+import { type GroupView, MEMBERS_ROUTE } from "./group_view.ts";
 import type { Address, Membership } from "./membership.ts";
 
 /** Timeout for connecting to a member. The same timeout then applies to the member's response. */

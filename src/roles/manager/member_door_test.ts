@@ -6,11 +6,9 @@ import { eventually } from "../../adapters/rpc/test_support.ts";
 import { encodeConfChange } from "../../core/raft/conf_change.ts";
 import type { Append } from "../../core/raft/message.ts";
 import type { RpcStream } from "../../model/calls/rpc.ts";
-import { MAX_VOUCHED, MemberDoor } from "./member_door.ts";
-import type { MemberDoorOptions } from "./member_door.ts";
-import { RealManagers } from "../../../tests/support/real_managers.ts";
-import type { RealManager } from "../../../tests/support/real_managers.ts";
-import { needing } from "../../../tests/support/needs.ts";
+import { MAX_VOUCHED, MemberDoor, type MemberDoorOptions } from "./member_door.ts";
+import { type RealManager, RealManagers } from "@/tests/support/real_managers.ts";
+import { needing } from "@/tests/support/needs.ts";
 
 const withOpenssl = needing("openssl");
 

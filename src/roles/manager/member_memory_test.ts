@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
-import { MemberMemory } from "./member_memory.ts";
-import type { MemoryRecord } from "./member_memory.ts";
+import { MemberMemory, type MemoryRecord } from "./member_memory.ts";
 
 /** A fake disk. `written` is the record that would survive a restart. */
 class Disk {

@@ -3,8 +3,7 @@ import type { ConfState, RaftId } from "../../core/raft/types.ts";
 import { CLUSTER_DEFAULTS } from "../../model/cluster/cluster.ts";
 import { nodeName } from "../../model/nodes/node.ts";
 import { WITHOUT_STATE } from "../../model/cluster/tolerance.ts";
-import { clusterOf } from "../../model/view.ts";
-import type { View } from "../../model/view.ts";
+import { clusterOf, type View } from "../../model/view.ts";
 import type { RaftRunner } from "./raft_runner.ts";
 
 /**

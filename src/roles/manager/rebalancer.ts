@@ -4,11 +4,9 @@ import { DEFAULT_MOVES_PER_MINUTE, relocate } from "../../core/orchestrator/relo
 import { isBusy, planRebalance } from "../../core/scheduler/rebalance.ts";
 import type { Cluster, RebalanceRequest } from "../../model/cluster/cluster.ts";
 import { timeMs, timeText } from "../../model/meta.ts";
-import { isAwaited } from "../../model/nodes/node.ts";
-import type { Node } from "../../model/nodes/node.ts";
+import { isAwaited, type Node } from "../../model/nodes/node.ts";
 import { modeOf } from "../../model/services/service.ts";
-import { clusterOf } from "../../model/view.ts";
-import type { Applied, Change, View } from "../../model/view.ts";
+import { type Applied, type Change, clusterOf, type View } from "../../model/view.ts";
 import type { Reconciler } from "./control_loop.ts";
 
 /** How long a new node must stay ready before tasks move to it. */

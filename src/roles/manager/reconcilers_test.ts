@@ -1,7 +1,6 @@
 import { deepStrictEqual, fail, strictEqual } from "node:assert/strict";
 import { SeededRandom } from "../../base/random.ts";
-import { silentLogger } from "../../base/log.ts";
-import type { Logger } from "../../base/log.ts";
+import { type Logger, silentLogger } from "../../base/log.ts";
 import { MemoryStore } from "../../core/store/memory_store.ts";
 import { Transaction } from "../../core/store/transaction.ts";
 import type { Task } from "../../model/tasks/task.ts";
@@ -22,7 +21,7 @@ import {
 } from "./reconcilers.ts";
 import { FEATURES } from "../../wiring/features.ts";
 import { Faults } from "../../base/faults.ts";
-import { ManualClock } from "../../../tests/support/manual_clock.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
 
 Deno.test("one warning is logged when four fifths of a network's addresses are in use", () => {
   const store = new MemoryStore(FEATURES);

@@ -1,8 +1,8 @@
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
 import { silentLogger } from "../../base/log.ts";
 import type { ConfChange } from "../../core/raft/types.ts";
-import { ManualClock } from "../../../tests/support/manual_clock.ts";
-import { TestCluster } from "../../../tests/support/test_cluster.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
+import { TestCluster } from "@/tests/support/test_cluster.ts";
 import { runRoleManager } from "./role_manager.ts";
 import type { RaftRunner } from "./raft_runner.ts";
 import type { Writer } from "./writer.ts";

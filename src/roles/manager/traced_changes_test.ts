@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { FakeTracer } from "../../../tests/support/fake_tracer.ts";
-import { makeTask } from "../../../tests/support/make_task.ts";
+import { FakeTracer } from "@/tests/support/fake_tracer.ts";
+import { makeTask } from "@/tests/support/make_task.ts";
 import type { Task } from "../../model/tasks/task.ts";
 import type { Change } from "../../model/view.ts";
 import { commitTraced, traceAssignments } from "./traced_changes.ts";

@@ -1,5 +1,4 @@
-import { FleetError } from "../../base/errors.ts";
-import type { ErrorFacts } from "../../base/errors.ts";
+import { type ErrorFacts, FleetError } from "../../base/errors.ts";
 
 /**
  * The error for a change whose outcome is unknown; `why` says what interrupted the change. The

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { FleetError } from "../../base/errors.ts";
 import { MemoryStore } from "../../core/store/memory_store.ts";
 import { Writer } from "./writer.ts";
-import { decodeChanges } from "../../../tests/support/codec.ts";
+import { decodeChanges } from "@/tests/support/codec.ts";
 import { FEATURES } from "../../wiring/features.ts";
 
 /** A log that commits only when the test tells it to. */

@@ -5,8 +5,8 @@ import {
   isMachineAddress,
   isPrivateAddress,
   isSameFamily,
+  type MachineAddress,
 } from "../../model/nodes/machine_address.ts";
-import type { MachineAddress } from "../../model/nodes/machine_address.ts";
 import type { Identity, OwnAddresses } from "./identity.ts";
 
 /** Interfaces of containers and virtual machines, and those that fleet creates. */

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import type { MachineAddress } from "../../model/nodes/machine_address.ts";
-import { MANAGER_ELSEWHERE, withMachine } from "../../../tests/support/one_machine.ts";
+import { MANAGER_ELSEWHERE, withMachine } from "@/tests/support/one_machine.ts";
 import { followAddresses } from "./address_choice.ts";
 import type { Identity } from "./identity.ts";
 

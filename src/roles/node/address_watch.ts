@@ -1,8 +1,7 @@
 import { Sleeper, untilBeat } from "../../base/clock.ts";
 import { messageOf } from "../../base/errors.ts";
 import { followAddresses, haveSameAddresses } from "./address_choice.ts";
-import { saveIdentity } from "./identity.ts";
-import type { Identity } from "./identity.ts";
+import { type Identity, saveIdentity } from "./identity.ts";
 import { ensureAddressRecorded } from "./manager_address.ts";
 import { announceAddress } from "./manager_search.ts";
 import type { FleetNodeOptions } from "./node_options.ts";

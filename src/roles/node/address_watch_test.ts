@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { ManualClock } from "../../../tests/support/manual_clock.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
 import { Faults } from "../../base/faults.ts";
 import { silentLogger } from "../../base/log.ts";
 import { watchAddresses } from "./address_watch.ts";

@@ -1,12 +1,10 @@
 import { parseHostPort } from "../../base/addresses.ts";
 import { messageOf } from "../../base/errors.ts";
 import { Attachments } from "./attachments.ts";
-import { keepingVia, saveIdentity } from "./identity.ts";
-import type { Identity } from "./identity.ts";
+import { type Identity, keepingVia, saveIdentity } from "./identity.ts";
 import type { AgentHost, FleetNodeOptions } from "./node_options.ts";
 import { followToldRoot } from "./prepare_running.ts";
-import { managerAddresses } from "./running.ts";
-import type { Running } from "./running.ts";
+import { managerAddresses, type Running } from "./running.ts";
 import { cachedTlsInfo } from "./trust_root.ts";
 import { hostOf } from "./addresses.ts";
 import { internetAddresses } from "../../model/networks/internet_addresses.ts";

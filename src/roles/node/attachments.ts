@@ -1,13 +1,10 @@
-import { AttachRequest } from "../../api/backend.ts";
-import type { AttachedPlace } from "../../api/backend.ts";
+import { type AttachedPlace, AttachRequest } from "../../api/backend.ts";
 import { FleetError } from "../../base/errors.ts";
 import { findNetwork } from "../../core/control/networks.ts";
 import { rolesOf } from "../../core/pki/route_roles.ts";
 import { decodeFromNode } from "../../model/calls/from_agent.ts";
-import { bool, list, obj, opt, str } from "../../model/json.ts";
-import type { Infer } from "../../model/json.ts";
-import { withoutLength } from "../../model/networks/network.ts";
-import type { Network } from "../../model/networks/network.ts";
+import { bool, type Infer, list, obj, opt, str } from "../../model/json.ts";
+import { type Network, withoutLength } from "../../model/networks/network.ts";
 import type { RouteTable, RpcContext } from "../../model/calls/rpc.ts";
 import { isTerminal } from "../../model/tasks/task_state.ts";
 import type { Manager } from "../manager/manager.ts";

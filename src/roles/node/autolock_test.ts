@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { ManualClock } from "../../../tests/support/manual_clock.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
 import { silentLogger } from "../../base/log.ts";
 import { formatUnlockKey } from "../../core/pki/unlock_key.ts";
 import { MemoryStore } from "../../core/store/memory_store.ts";

@@ -1,10 +1,9 @@
 import assert from "node:assert/strict";
 import * as crypto from "../../adapters/crypto/certificates.ts";
 import type { RestoreRequest } from "../../api/backend.ts";
-import { CONTROL_NOW, controlContext } from "../../../tests/support/control_context.ts";
+import { CONTROL_NOW, controlContext } from "@/tests/support/control_context.ts";
 import type { Cluster } from "../../model/cluster/cluster.ts";
-import { beginRestored, restoredCredentials, restoredIdentity } from "./backup.ts";
-import type { Backup } from "./backup.ts";
+import { type Backup, beginRestored, restoredCredentials, restoredIdentity } from "./backup.ts";
 import type { Identity } from "./identity.ts";
 import type { Trust } from "./ports.ts";
 

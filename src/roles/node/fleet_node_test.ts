@@ -1,8 +1,12 @@
 import assert from "node:assert/strict";
 import { createRootCa } from "../../adapters/crypto/certificates.ts";
 import type { FleetError } from "../../base/errors.ts";
-import { FULL, MANAGER_ELSEWHERE, withMachine } from "../../../tests/support/one_machine.ts";
-import type { OneMachine } from "../../../tests/support/one_machine.ts";
+import {
+  FULL,
+  MANAGER_ELSEWHERE,
+  type OneMachine,
+  withMachine,
+} from "@/tests/support/one_machine.ts";
 import type { FleetNode } from "./fleet_node.ts";
 
 const INIT = { AdvertiseAddr: "10.0.0.1" };

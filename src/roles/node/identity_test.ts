@@ -1,6 +1,11 @@
 import assert from "node:assert/strict";
-import { forgetIdentity, loadIdentity, saveCredentials, saveIdentity } from "./identity.ts";
-import type { Identity } from "./identity.ts";
+import {
+  forgetIdentity,
+  type Identity,
+  loadIdentity,
+  saveCredentials,
+  saveIdentity,
+} from "./identity.ts";
 import type { StateFiles } from "./ports.ts";
 
 /**

@@ -5,8 +5,7 @@ import type { InitRequest } from "../../api/backend.ts";
 import { findCluster } from "../../core/control/lookup.ts";
 import { normalizePem } from "../../core/pki/pem_text.ts";
 import type { Cluster } from "../../model/cluster/cluster.ts";
-import { MANAGER_ELSEWHERE, withMachine } from "../../../tests/support/one_machine.ts";
-import type { OneMachine } from "../../../tests/support/one_machine.ts";
+import { MANAGER_ELSEWHERE, type OneMachine, withMachine } from "@/tests/support/one_machine.ts";
 import type { FleetNode } from "./fleet_node.ts";
 
 const INIT = { AdvertiseAddr: "10.0.0.1" };

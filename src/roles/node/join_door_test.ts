@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { FleetError } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
-import { ManualClock } from "../../../tests/support/manual_clock.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
 import { JoinDoor } from "./join_door.ts";
 
 function door() {

@@ -6,15 +6,13 @@ import { trustBundle } from "../../core/pki/roots.ts";
 import { rolesOf } from "../../core/pki/route_roles.ts";
 import type { Cluster } from "../../model/cluster/cluster.ts";
 import type { Peer, RouteTable } from "../../model/calls/rpc.ts";
-import type { Applied, View } from "../../model/view.ts";
-import { clusterOf } from "../../model/view.ts";
+import { type Applied, clusterOf, type View } from "../../model/view.ts";
 import type { Manager } from "../manager/manager.ts";
 import { refusal } from "./admission.ts";
 import { callLeader } from "./leader_dial.ts";
 import type { FleetNodeOptions } from "./node_options.ts";
 import type { StateFiles, Trust } from "./ports.ts";
-import { managerAddresses } from "./running.ts";
-import type { Running } from "./running.ts";
+import { managerAddresses, type Running } from "./running.ts";
 
 /**
  * File that lists the certificates whose keys still have to be retired. These keys were once on

@@ -13,11 +13,10 @@ import {
 import { Routes } from "../../adapters/rpc/routes.ts";
 import { silentLogger } from "../../base/log.ts";
 import { admitNode, noteRenewal, retireKey } from "../../core/control/admission.ts";
-import { CONTROL_NOW, controlContext } from "../../../tests/support/control_context.ts";
-import { withMachine } from "../../../tests/support/one_machine.ts";
-import { clusterOf } from "../../model/view.ts";
-import type { View } from "../../model/view.ts";
-import { ManualClock } from "../../../tests/support/manual_clock.ts";
+import { CONTROL_NOW, controlContext } from "@/tests/support/control_context.ts";
+import { withMachine } from "@/tests/support/one_machine.ts";
+import { clusterOf, type View } from "../../model/view.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
 import { FleetError } from "../../base/errors.ts";
 import { nodeOfExpired, renewalText } from "../manager/expired_renewal.ts";
 import type { Manager } from "../manager/manager.ts";
@@ -25,7 +24,7 @@ import { KeyRetirement, registerRetirement, retiredKey } from "./key_retirement.
 import type { FleetNodeOptions } from "./node_options.ts";
 import type { Trust } from "./ports.ts";
 import type { Running } from "./running.ts";
-import { needing } from "../../../tests/support/needs.ts";
+import { needing } from "@/tests/support/needs.ts";
 
 const withOpenssl = needing("openssl");
 

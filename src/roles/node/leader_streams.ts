@@ -1,7 +1,6 @@
 import type { BulkStream, BulkTarget } from "../bulk_streams.ts";
 import { findLeader } from "./leader_dial.ts";
-import { managerAddresses } from "./running.ts";
-import type { Running } from "./running.ts";
+import { managerAddresses, type Running } from "./running.ts";
 import type { RouteName } from "../../core/pki/route_roles.ts";
 
 /**

@@ -1,6 +1,5 @@
 import { FleetError, messageOf } from "../../base/errors.ts";
-import { silentLogger } from "../../base/log.ts";
-import type { Logger } from "../../base/log.ts";
+import { type Logger, silentLogger } from "../../base/log.ts";
 import type { RpcDialer } from "../../model/calls/rpc.ts";
 import type { Task } from "../../model/tasks/task.ts";
 import type { Manager } from "../manager/manager.ts";

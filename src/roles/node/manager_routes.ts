@@ -13,8 +13,8 @@ import {
   answerPreview,
   decodeIssueRequest,
   issueCertificate,
+  type IssueRequest,
 } from "../manager/certificate_authority.ts";
-import type { IssueRequest } from "../manager/certificate_authority.ts";
 import type { Caller } from "../manager/control_calls.ts";
 import { decodeExpiredRequest, nodeOfExpired } from "../manager/expired_renewal.ts";
 import { notLeader } from "../manager/leader_calls.ts";

@@ -4,14 +4,13 @@ import { ROUTE_ROLES } from "../../core/pki/route_roles.ts";
 import { RaftEndpoint } from "../../adapters/rpc/raft_transport.ts";
 import { Routes } from "../../adapters/rpc/routes.ts";
 import { SeededRandom } from "../../base/random.ts";
-import { ManualClock } from "../../../tests/support/manual_clock.ts";
-import { controlContext } from "../../../tests/support/control_context.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
+import { controlContext } from "@/tests/support/control_context.ts";
 import type { Node } from "../../model/nodes/node.ts";
 import type { RouteTable, RpcContext } from "../../model/calls/rpc.ts";
 import { clusterOf } from "../../model/view.ts";
 import type { Manager } from "../manager/manager.ts";
-import { registerManagerRoutes } from "./manager_routes.ts";
-import type { ManagerRoutesOptions } from "./manager_routes.ts";
+import { type ManagerRoutesOptions, registerManagerRoutes } from "./manager_routes.ts";
 import { FEATURES } from "../../wiring/features.ts";
 
 Deno.test("a manager registers exactly the routes in the table", () => {

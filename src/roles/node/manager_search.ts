@@ -7,8 +7,7 @@ import { sleep } from "../../base/clock.ts";
 import { FleetError, messageOf } from "../../base/errors.ts";
 import type { Manager } from "../manager/manager.ts";
 import { DEFAULT_PORT, hostOf } from "./addresses.ts";
-import { saveIdentity } from "./identity.ts";
-import type { Identity } from "./identity.ts";
+import { type Identity, saveIdentity } from "./identity.ts";
 import type { FleetNodeOptions } from "./node_options.ts";
 import type { Running } from "./running.ts";
 

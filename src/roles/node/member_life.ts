@@ -4,11 +4,11 @@ import type { Applied } from "../../model/view.ts";
 import {
   forgetIdentity,
   HeldCredentials,
+  type Identity,
   loadIdentity,
   saveCredentials,
   saveIdentity,
 } from "./identity.ts";
-import type { Identity } from "./identity.ts";
 import { agentHost } from "./agent_host.ts";
 import type { FleetNodeOptions } from "./node_options.ts";
 import { createManager } from "./create_manager.ts";
@@ -18,10 +18,8 @@ import { prepareRunning } from "./prepare_running.ts";
 import { ALREADY_IN, LOCKED } from "./sentences.ts";
 import { followUnlockKey } from "./autolock.ts";
 import { endRetiredConnections, forgetOpenKeys, KeyRetirement } from "./key_retirement.ts";
-import { changeRole } from "./role_change.ts";
-import type { StartManager } from "./role_change.ts";
-import { halt, managerAddresses } from "./running.ts";
-import type { Running } from "./running.ts";
+import { changeRole, type StartManager } from "./role_change.ts";
+import { halt, managerAddresses, type Running } from "./running.ts";
 import { followAddresses } from "./address_choice.ts";
 import { followMachine, watchAddresses } from "./address_watch.ts";
 import { watchForSecondCluster } from "./second_cluster.ts";

@@ -1,8 +1,7 @@
 import type { InitRequest, JoinRequest, RestoreRequest } from "../../api/backend.ts";
 import { FleetError, messageOf } from "../../base/errors.ts";
 import { initialClusterSpec } from "../../core/control/cluster.ts";
-import { applyForcedSettings } from "../../core/control/forced_cluster.ts";
-import type { ForcedSettings } from "../../core/control/forced_cluster.ts";
+import { applyForcedSettings, type ForcedSettings } from "../../core/control/forced_cluster.ts";
 import type { BackupFacts } from "../../model/cluster/backup.ts";
 import type { TlsCredentials } from "../../model/calls/rpc.ts";
 import { forceNewCluster } from "../manager/force_new_cluster.ts";
@@ -21,8 +20,7 @@ import {
 import { checkAvailability } from "./admission.ts";
 import * as backups from "./backup.ts";
 import { foundCluster, maybeRotateToExternalRoot, networkingOf, specOf } from "./founding.ts";
-import { HeldCredentials, saveIdentity } from "./identity.ts";
-import type { Identity } from "./identity.ts";
+import { HeldCredentials, type Identity, saveIdentity } from "./identity.ts";
 import { type Applicant, joinCluster, previewCluster } from "./joining.ts";
 import {
   checkLeave,

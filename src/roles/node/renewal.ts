@@ -5,6 +5,7 @@ import {
   expirySentence,
   expiryWarning,
   isValidAt,
+  type Life,
   renewalRetryDelay,
   renewalTime,
 } from "../../core/pki/renewal_schedule.ts";
@@ -14,7 +15,6 @@ import type { IssueReply } from "../manager/certificate_authority.ts";
 import { renewalText } from "../manager/expired_renewal.ts";
 import type { HeldCredentials } from "./identity.ts";
 import type { NodeNetwork, Trust } from "./ports.ts";
-import type { Life } from "../../core/pki/renewal_schedule.ts";
 import { skewSentence } from "../../core/pki/clock_skew.ts";
 import type { Runtime } from "../runtime.ts";
 

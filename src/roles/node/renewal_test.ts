@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import * as crypto from "../../adapters/crypto/certificates.ts";
 import { SeededRandom } from "../../base/random.ts";
 import type { LogLevel } from "../../base/log.ts";
-import { ManualClock } from "../../../tests/support/manual_clock.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
 import type { RpcCaller } from "../../model/calls/rpc.ts";
 import type { IssueReply } from "../manager/certificate_authority.ts";
 import { HeldCredentials } from "./identity.ts";

@@ -8,8 +8,7 @@ import { keepingVia, saveIdentity } from "./identity.ts";
 import { callLeader } from "./leader_dial.ts";
 import { listenForNodes } from "./node_listener.ts";
 import type { FleetNodeOptions } from "./node_options.ts";
-import { haltManager, managerAddresses } from "./running.ts";
-import type { Running } from "./running.ts";
+import { haltManager, managerAddresses, type Running } from "./running.ts";
 
 export type StartManager = (running: Running, log: RaftLog & MemoryRecordStorage) => void;
 

@@ -6,9 +6,8 @@ import type { Task } from "../../model/tasks/task.ts";
 import type { BulkStreams } from "../bulk_streams.ts";
 import type { Manager } from "../manager/manager.ts";
 import { DEFAULT_PORT } from "./addresses.ts";
-import type { HeldCredentials, Identity } from "./identity.ts";
 import type { Renewal } from "./renewal.ts";
-import { storedAddresses } from "./identity.ts";
+import { type HeldCredentials, type Identity, storedAddresses } from "./identity.ts";
 import type { NodeTunnel } from "./tunnel/node_tunnel.ts";
 
 const LOOPBACK: Readonly<Record<string, string>> = { "0.0.0.0": "127.0.0.1", "::": "::1" };

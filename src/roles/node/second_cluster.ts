@@ -5,8 +5,7 @@
  */
 import { formatHostPort, parseHostPort } from "../../base/addresses.ts";
 import { sleep, untilBeat } from "../../base/clock.ts";
-import { nodeName } from "../../model/nodes/node.ts";
-import type { Node } from "../../model/nodes/node.ts";
+import { type Node, nodeName } from "../../model/nodes/node.ts";
 import { clusterOf } from "../../model/view.ts";
 import { DEFAULT_PORT } from "./addresses.ts";
 import type { FleetNodeOptions } from "./node_options.ts";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { ManualClock } from "../../../tests/support/manual_clock.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
 import type { RpcCaller } from "../../model/calls/rpc.ts";
 import { BulkStreams } from "../bulk_streams.ts";
 import { SessionTransport } from "./session_transport.ts";

@@ -3,8 +3,8 @@
  * go through a pipe to a second disk. No network and no encryption are part of its figures, nor is
  * the processor time of the kernel's own threads.
  */
-import { realClock } from "../../../src/adapters/host/real_clock.ts";
-import { sleep } from "../../../src/base/clock.ts";
+import { realClock } from "@/src/adapters/host/real_clock.ts";
+import { sleep } from "@/src/base/clock.ts";
 import { mountDisk } from "../../lab/support/home_server/disks.ts";
 import { DATA } from "../../lab/support/home_server/folders.ts";
 import type { HomeHost } from "../../lab/support/home_server/home_host.ts";

@@ -1,6 +1,6 @@
 /** The figures of one copy, and the readings of disks and processes from which they come. */
 import { statfsSync } from "node:fs";
-import { textOrEmpty } from "../../../src/adapters/host/maybe_file.ts";
+import { textOrEmpty } from "@/src/adapters/host/maybe_file.ts";
 import type { HomeHost } from "../../lab/support/home_server/home_host.ts";
 import type { App } from "./apps.ts";
 

@@ -1,5 +1,5 @@
 /** Measures fleet's copies from h1 to h2. Each machine has one disk of the given file system. */
-import type { StandbyState } from "../../../src/model/stacks/standby_state.ts";
+import type { StandbyState } from "@/src/model/stacks/standby_state.ts";
 import type { FileSystem } from "../../lab/support/home_server/disks.ts";
 import {
   type HomeServer,

@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import type { Page } from "playwright-core";
-import { openPage } from "../support/page_world.ts";
-import type { PageWorld } from "../support/page_world.ts";
+import { openPage, type PageWorld } from "../support/page_world.ts";
 
 /** Leaves its repository in the world, so that the later checks of accessibility see it. */
 export async function approveFromGit(

@@ -1,11 +1,10 @@
 /** The steps of people with accounts, on the dashboard of an in-memory cluster. */
 import assert from "node:assert/strict";
 import type { Browser, Page } from "playwright-core";
-import { fromRoot } from "../../../scripts/run.ts";
+import { fromRoot } from "@/scripts/run.ts";
 import { violations } from "./accessibility.ts";
 import { newPage } from "./browser.ts";
-import { openPage } from "./page_world.ts";
-import type { PageWorld } from "./page_world.ts";
+import { openPage, type PageWorld } from "./page_world.ts";
 
 export const SHOTS = fromRoot("dist/screenshots");
 const STACK = "com.docker.stack.namespace";

@@ -1,5 +1,4 @@
-import { chromium } from "playwright-core";
-import type { Browser, BrowserContext, Page } from "playwright-core";
+import { type Browser, type BrowserContext, chromium, type Page } from "playwright-core";
 
 /** Debian's Chromium; scripts/setup.ts installs it. */
 const CHROMIUM = "/usr/bin/chromium";

@@ -4,31 +4,30 @@
  * nodes are reached at once.
  */
 import type { Page } from "playwright-core";
-import { realClock, realRandom } from "../../../src/adapters/host/real_clock.ts";
-import { OpenIdProvider } from "../../../src/features/accounts/adapters/open_id.ts";
-import { createUi } from "../../../src/api/ui/app.ts";
-import { UiSessions } from "../../../src/api/ui/sessions.ts";
-import type { UiRole } from "../../../src/api/ui/sessions.ts";
-import type { Backend } from "../../../src/api/backend.ts";
-import { answerConnection } from "../../../src/base/http/answer.ts";
-import { silentLogger } from "../../../src/base/log.ts";
-import { recordHistory } from "../../../src/features/history/leader/recorder.ts";
-import type { FoundProject } from "../../../src/features/stacks/takeover/model/compose_projects.ts";
-import type { NodeUsage } from "../../../src/model/nodes/node_usage.ts";
-import { Transaction } from "../../../src/core/store/transaction.ts";
-import { DAY_STEP_MS, DAY_STEPS } from "../../../src/model/metrics/day_steps.ts";
-import type { DayFigures } from "../../../src/model/metrics/day_figures.ts";
-import type { Node } from "../../../src/model/nodes/node.ts";
-import type { Service } from "../../../src/model/services/service.ts";
-import type { Task, TaskStatus } from "../../../src/model/tasks/task.ts";
-import { loadUiAssets } from "../../../src/wiring/ui_assets.ts";
+import { realClock, realRandom } from "@/src/adapters/host/real_clock.ts";
+import { OpenIdProvider } from "@/src/features/accounts/adapters/open_id.ts";
+import { createUi } from "@/src/api/ui/app.ts";
+import { type UiRole, UiSessions } from "@/src/api/ui/sessions.ts";
+import type { Backend } from "@/src/api/backend.ts";
+import { answerConnection } from "@/src/base/http/answer.ts";
+import { silentLogger } from "@/src/base/log.ts";
+import { recordHistory } from "@/src/features/history/leader/recorder.ts";
+import type { FoundProject } from "@/src/features/stacks/takeover/model/compose_projects.ts";
+import type { NodeUsage } from "@/src/model/nodes/node_usage.ts";
+import { Transaction } from "@/src/core/store/transaction.ts";
+import { DAY_STEP_MS, DAY_STEPS } from "@/src/model/metrics/day_steps.ts";
+import type { DayFigures } from "@/src/model/metrics/day_figures.ts";
+import type { Node } from "@/src/model/nodes/node.ts";
+import type { Service } from "@/src/model/services/service.ts";
+import type { Task, TaskStatus } from "@/src/model/tasks/task.ts";
+import { loadUiAssets } from "@/src/wiring/ui_assets.ts";
 import { api } from "../../scenario/cluster_api.ts";
 import { cuttablePort } from "./cuttable_port.ts";
-import { levelsOf } from "../../../src/model/levels.ts";
-import { FEATURES } from "../../../src/wiring/features.ts";
-import { logins } from "../../../src/features/accounts/routes/log_in.ts";
-import { advanceOperations } from "../../../src/features/stacks/operations/core/records.ts";
-import { isStopped } from "../../../src/model/services/stopped.ts";
+import { levelsOf } from "@/src/model/levels.ts";
+import { FEATURES } from "@/src/wiring/features.ts";
+import { logins } from "@/src/features/accounts/routes/log_in.ts";
+import { advanceOperations } from "@/src/features/stacks/operations/core/records.ts";
+import { isStopped } from "@/src/model/services/stopped.ts";
 
 export interface WorldOptions {
   readonly nodes?: readonly string[];

@@ -1,12 +1,12 @@
 /** Sample apps for an in-memory cluster, and faults that hit them. */
-import { CHECKS } from "../../../src/features/volumes/backups/checks/model/repository_check.ts";
-import { ALL_STACKS } from "../../../src/features/volumes/backups/model/stack_backup.ts";
-import { withStop } from "../../../src/model/services/stopped.ts";
-import { DATA_MOVES } from "../../../src/model/tasks/task.ts";
-import { clusterOf } from "../../../src/model/view.ts";
+import { CHECKS } from "@/src/features/volumes/backups/checks/model/repository_check.ts";
+import { ALL_STACKS } from "@/src/features/volumes/backups/model/stack_backup.ts";
+import { withStop } from "@/src/model/services/stopped.ts";
+import { DATA_MOVES } from "@/src/model/tasks/task.ts";
+import { clusterOf } from "@/src/model/view.ts";
 import type { PageWorld } from "./page_world.ts";
 import type { Page } from "playwright-core";
-import { filterValues } from "../../../src/base/records.ts";
+import { filterValues } from "@/src/base/records.ts";
 
 const site = (image: string, domain: string, replicas = 1) => ({
   image,

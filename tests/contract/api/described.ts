@@ -1,6 +1,5 @@
 import { parse } from "yaml";
-import { shapesOf } from "./shapes.ts";
-import type { Shape, Shapes } from "./shapes.ts";
+import { type Shape, type Shapes, shapesOf } from "./shapes.ts";
 
 const IN_TREE = new URL("docker.json", import.meta.url);
 /**

@@ -1,9 +1,9 @@
 /** `deno task gitea`. CI omits this file, because Debian has no Gitea. */
 import assert from "node:assert/strict";
-import { reportCommit } from "../../../src/features/repos/adapters/commit_status.ts";
-import { checkOut, newestCommit } from "../../../src/features/repos/adapters/git.ts";
-import { accessTo } from "../../../src/features/repos/core/access.ts";
-import type { RepoSpec } from "../../../src/features/repos/model/repo.ts";
+import { reportCommit } from "@/src/features/repos/adapters/commit_status.ts";
+import { checkOut, newestCommit } from "@/src/features/repos/adapters/git.ts";
+import { accessTo } from "@/src/features/repos/core/access.ts";
+import type { RepoSpec } from "@/src/features/repos/model/repo.ts";
 import { storeWith } from "../../support/problem_state.ts";
 import { withGitea } from "../../support/repos/gitea.ts";
 

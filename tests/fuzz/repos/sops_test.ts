@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
-import { withoutSops } from "../../../src/features/repos/adapters/sops.ts";
-import { fuzzTexts, refusal } from "../../support/fuzzed_text.ts";
-import type { Dice } from "../../support/fuzzed_text.ts";
+import { withoutSops } from "@/src/features/repos/adapters/sops.ts";
+import { type Dice, fuzzTexts, refusal } from "../../support/fuzzed_text.ts";
 import { AGE_KEY, SOPS_FILES, sopsText } from "../../support/repos/sops_files.ts";
 
 const WORDS = [

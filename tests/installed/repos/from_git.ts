@@ -1,7 +1,6 @@
-import { must } from "../../../src/adapters/lab_hosts/process.ts";
+import { must } from "@/src/adapters/lab_hosts/process.ts";
 import type { Machine } from "../support/machine.ts";
-import { OUTSIDE } from "../support/outside.ts";
-import type { Outside } from "../support/outside.ts";
+import { OUTSIDE, type Outside } from "../support/outside.ts";
 import { WRITE_SHOP } from "../support/stack.ts";
 
 const TOKEN = "secret-token";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { capture } from "../../../src/adapters/lab_hosts/process.ts";
+import { capture } from "@/src/adapters/lab_hosts/process.ts";
 
 const PREFIX = "fleet-machine-";
 /** A younger cgroup without processes may belong to a machine that is just starting. */

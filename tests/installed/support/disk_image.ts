@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
-import { fromRoot } from "../../../scripts/run.ts";
-import { withFileLock } from "../../../src/adapters/lab_hosts/lock.ts";
-import { must } from "../../../src/adapters/lab_hosts/process.ts";
+import { fromRoot } from "@/scripts/run.ts";
+import { withFileLock } from "@/src/adapters/lab_hosts/lock.ts";
+import { must } from "@/src/adapters/lab_hosts/process.ts";
 
 /**
  * The machines cannot reach a mirror, so they have the packages that `install.sh` would install.

@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
-import { capture, must } from "../../../src/adapters/lab_hosts/process.ts";
-import type { Output } from "../../../src/adapters/lab_hosts/process.ts";
+import { capture, must, type Output } from "@/src/adapters/lab_hosts/process.ts";
 import { DROP_WRITES } from "../../support/drop_writes.ts";
 import { until } from "../../support/until.ts";
 import { createCgroup, maybeRemoveCgroup } from "./cgroups.ts";

@@ -1,7 +1,7 @@
-import { COMMAND_FLAGS, RUN_FLAGS } from "../../../scripts/bundle.ts";
-import { fromRoot } from "../../../scripts/run.ts";
-import { packSelfExtracting } from "../../../scripts/self_extracting.ts";
-import { must } from "../../../src/adapters/lab_hosts/process.ts";
+import { COMMAND_FLAGS, RUN_FLAGS } from "@/scripts/bundle.ts";
+import { fromRoot } from "@/scripts/run.ts";
+import { packSelfExtracting } from "@/scripts/self_extracting.ts";
+import { must } from "@/src/adapters/lab_hosts/process.ts";
 
 const UNPACK_TIMEOUT_MS = 120_000;
 

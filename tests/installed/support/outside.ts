@@ -1,4 +1,4 @@
-import { capture, must } from "../../../src/adapters/lab_hosts/process.ts";
+import { capture, must } from "@/src/adapters/lab_hosts/process.ts";
 import { until } from "../../support/until.ts";
 
 /** An address for documentation (RFC 5737). The network has no way to any other. */

@@ -1,5 +1,5 @@
-import { layOutRelease } from "../../../scripts/release.ts";
-import { fromRoot } from "../../../scripts/run.ts";
+import { layOutRelease } from "@/scripts/release.ts";
+import { fromRoot } from "@/scripts/run.ts";
 import { BINARY } from "../../lab/support/fleet_lab.ts";
 import { NETWORK_IMAGE, writeNetworkImage } from "../../lab/support/network_image.ts";
 import { writeProxyImage } from "../../lab/support/proxy_image.ts";
@@ -7,8 +7,7 @@ import { NEXT_VERSION } from "../../support/versions.ts";
 import { releaseKeys } from "../../support/release_keys.ts";
 import { removeAbandonedCgroups } from "./cgroups.ts";
 import { diskImage } from "./disk_image.ts";
-import { FIREWALLD, UFW } from "./firewalls.ts";
-import type { Firewall } from "./firewalls.ts";
+import { type Firewall, FIREWALLD, UFW } from "./firewalls.ts";
 import { Machine } from "./machine.ts";
 import { repackAs } from "./next_release.ts";
 import { OUTSIDE, Outside } from "./outside.ts";

@@ -1,9 +1,9 @@
 /** Tests the client library, both directly in Deno and as an npm package installed under Node. */
 import assert from "node:assert/strict";
-import { FleetApiError, FleetClient } from "../../../client/mod.ts";
-import { FakeAgent, refusal } from "../../../cli/testing/fake_agent.ts";
-import { fromRoot } from "../../../scripts/run.ts";
-import { capture, must } from "../../../src/adapters/lab_hosts/process.ts";
+import { FleetApiError, FleetClient } from "@/client/mod.ts";
+import { FakeAgent, refusal } from "@/cli/testing/fake_agent.ts";
+import { fromRoot } from "@/scripts/run.ts";
+import { capture, must } from "@/src/adapters/lab_hosts/process.ts";
 
 const SERVICE = { ID: "s1", Version: { Index: 7 }, Spec: { Name: "web", Labels: { a: "b" } } };
 

@@ -4,8 +4,8 @@
  * their requests.
  */
 import assert from "node:assert/strict";
-import { unixHttpClient } from "../../../src/base/outgoing.ts";
-import { capture } from "../../../src/adapters/lab_hosts/process.ts";
+import { unixHttpClient } from "@/src/base/outgoing.ts";
+import { capture } from "@/src/adapters/lab_hosts/process.ts";
 import { withSharedCluster } from "../support/shared_cluster.ts";
 import type { FleetLab } from "../support/fleet_lab.ts";
 import { useDockerode } from "../support/dockerode.ts";

@@ -1,10 +1,17 @@
 import assert from "node:assert/strict";
 import { FleetLab } from "../support/fleet_lab.ts";
-import { expectationOf, parseCases, renderCases, UNEXPLAINED } from "../../comparison/case_file.ts";
-import type { CaseFile, ExpectedLine, Step } from "../../comparison/case_file.ts";
+import {
+  type CaseFile,
+  expectationOf,
+  type ExpectedLine,
+  parseCases,
+  renderCases,
+  type Step,
+  UNEXPLAINED,
+} from "../../comparison/case_file.ts";
 import { diffLines } from "../../comparison/line_diff.ts";
 import { Target } from "../../comparison/target.ts";
-import { engineFolder, fetchEngine } from "../../../scripts/fetch_engine.ts";
+import { engineFolder, fetchEngine } from "@/scripts/fetch_engine.ts";
 
 const FOLDER = new URL("../../comparison/cases/", import.meta.url);
 /** Minimum number of compared steps across all case files; the test fails below it. */

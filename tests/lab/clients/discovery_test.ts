@@ -1,9 +1,8 @@
 /** Prometheus's `docker_sd_configs` is made for one engine, and joins two lists by network id. */
 import assert from "node:assert/strict";
-import type { LabHost } from "../../../src/adapters/lab_hosts/host.ts";
+import type { LabHost } from "@/src/adapters/lab_hosts/host.ts";
 import { until } from "../../support/until.ts";
-import { withFleetLab } from "../support/fleet_lab.ts";
-import type { FleetLab } from "../support/fleet_lab.ts";
+import { type FleetLab, withFleetLab } from "../support/fleet_lab.ts";
 
 const HOSTS = ["h1", "h2"];
 const SERVE = "mkdir /www; echo 'alive 1' >/www/metrics; exec httpd -f -p 9100 -h /www";

@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
-import { unixHttpClient } from "../../../src/base/outgoing.ts";
-import { capture } from "../../../src/adapters/lab_hosts/process.ts";
-import type { Output } from "../../../src/adapters/lab_hosts/process.ts";
+import { unixHttpClient } from "@/src/base/outgoing.ts";
+import { capture, type Output } from "@/src/adapters/lab_hosts/process.ts";
 import { withSharedCluster } from "../support/shared_cluster.ts";
 
 Deno.test("the stock client works through fleet's socket as on the engine", async (t) => {

@@ -1,9 +1,9 @@
 /** Controls a fake agent and a fake `fleet` command through a real OpenSSH server on loopback. */
 import assert from "node:assert/strict";
-import { FakeAgent } from "../../../cli/testing/fake_agent.ts";
-import { testEngines } from "../../../scripts/fetch_engine.ts";
-import { fromRoot } from "../../../scripts/run.ts";
-import { capture } from "../../../src/adapters/lab_hosts/process.ts";
+import { FakeAgent } from "@/cli/testing/fake_agent.ts";
+import { testEngines } from "@/scripts/fetch_engine.ts";
+import { fromRoot } from "@/scripts/run.ts";
+import { capture } from "@/src/adapters/lab_hosts/process.ts";
 import { until } from "../../support/until.ts";
 import { freePort, withSshd } from "../support/sshd.ts";
 

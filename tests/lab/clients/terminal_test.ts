@@ -1,7 +1,7 @@
 /** Tests fleet on a pseudo-terminal: progress, Ctrl-C, the terminal's width, prompts, NO_COLOR. */
 import assert from "node:assert/strict";
-import { FakeAgent, refusal } from "../../../cli/testing/fake_agent.ts";
-import { fromRoot } from "../../../scripts/run.ts";
+import { FakeAgent, refusal } from "@/cli/testing/fake_agent.ts";
+import { fromRoot } from "@/scripts/run.ts";
 import { Terminal } from "../support/terminal.ts";
 
 // deno-lint-ignore no-control-regex

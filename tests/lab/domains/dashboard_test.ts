@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { DashboardStatus } from "../../../src/model/cluster/dashboard.ts";
+import type { DashboardStatus } from "@/src/model/cluster/dashboard.ts";
 import { until } from "../../support/until.ts";
 import { withFleetLab } from "../support/fleet_lab.ts";
 import { loadProxyImage } from "../support/proxy_image.ts";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { fromRoot } from "../../../scripts/run.ts";
+import { fromRoot } from "@/scripts/run.ts";
 import { withFleetLab } from "../support/fleet_lab.ts";
 import { until } from "../../support/until.ts";
 import { loadProxyImage } from "../support/proxy_image.ts";

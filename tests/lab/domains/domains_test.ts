@@ -3,9 +3,8 @@
  * in the lab.
  */
 import assert from "node:assert/strict";
-import type { LabHost } from "../../../src/adapters/lab_hosts/host.ts";
-import { withFleetLab } from "../support/fleet_lab.ts";
-import type { FleetLab } from "../support/fleet_lab.ts";
+import type { LabHost } from "@/src/adapters/lab_hosts/host.ts";
+import { type FleetLab, withFleetLab } from "../support/fleet_lab.ts";
 import { until } from "../../support/until.ts";
 import { httpsLoad } from "../support/https_load.ts";
 import { LabAuthority } from "../support/authority.ts";

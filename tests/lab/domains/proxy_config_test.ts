@@ -1,12 +1,12 @@
 /** Gives real HAProxy the configuration for random labels. `FLEET_FUZZ_SEED` changes them. */
 import assert from "node:assert/strict";
 import fc from "fast-check";
-import { capture } from "../../../src/adapters/lab_hosts/process.ts";
-import { FleetError } from "../../../src/base/errors.ts";
-import { proxyFiles, STRUCTURE } from "../../../src/features/domains/core/haproxy_config.ts";
-import { domainName } from "../../../src/model/domains/domain.ts";
-import { domainsIn } from "../../../src/model/domains/service_domains.ts";
-import type { WebSite } from "../../../src/model/calls/session.ts";
+import { capture } from "@/src/adapters/lab_hosts/process.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { proxyFiles, STRUCTURE } from "@/src/features/domains/core/haproxy_config.ts";
+import { domainName } from "@/src/model/domains/domain.ts";
+import { domainsIn } from "@/src/model/domains/service_domains.ts";
+import type { WebSite } from "@/src/model/calls/session.ts";
 import { realProxy } from "../support/real_proxy.ts";
 
 const SEED = Number(Deno.env.get("FLEET_FUZZ_SEED") ?? 1);

@@ -1,11 +1,11 @@
 /** Disks under a new cluster's default settings, with containerd's store and on the oldest engine. */
 import assert from "node:assert/strict";
-import { testEngines } from "../../../scripts/fetch_engine.ts";
-import { Engine } from "../../../src/adapters/docker/engine.ts";
-import { cleanBuildCache } from "../../../src/features/images/adapters/image_cleanup.ts";
-import type { BuildTime } from "../../../src/features/images/core/cleanup.ts";
-import type { LabHost } from "../../../src/adapters/lab_hosts/host.ts";
-import { readLines } from "../../../src/base/lines.ts";
+import { testEngines } from "@/scripts/fetch_engine.ts";
+import { Engine } from "@/src/adapters/docker/engine.ts";
+import { cleanBuildCache } from "@/src/features/images/adapters/image_cleanup.ts";
+import type { BuildTime } from "@/src/features/images/core/cleanup.ts";
+import type { LabHost } from "@/src/adapters/lab_hosts/host.ts";
+import { readLines } from "@/src/base/lines.ts";
 import { until } from "../../support/until.ts";
 import { BINARY, withFleetLab } from "../support/fleet_lab.ts";
 import { ownClient } from "../support/own_client.ts";

@@ -1,23 +1,22 @@
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
-import { Engine, engineCall, engineJson } from "../../../src/adapters/docker/engine.ts";
-import { DockerExecutor } from "../../../src/adapters/docker/executor.ts";
-import { containerLabels } from "../../../src/adapters/docker/labels.ts";
-import { TaskFiles } from "../../../src/adapters/docker/task_files.ts";
-import { realClock } from "../../../src/adapters/host/real_clock.ts";
-import { Lab } from "../../../src/adapters/lab_hosts/lab.ts";
-import type { LabHost } from "../../../src/adapters/lab_hosts/host.ts";
-import { silentLogger } from "../../../src/base/log.ts";
-import type { Assignments } from "../../../src/model/calls/session.ts";
-import type { Task, TaskStatus } from "../../../src/model/tasks/task.ts";
-import { MemoryTaskStore } from "../../../src/roles/agent/task_store.ts";
-import type { TaskStore } from "../../../src/roles/agent/task_store.ts";
-import { keepEnded } from "../../../src/roles/agent/ended_tasks.ts";
-import { Worker } from "../../../src/roles/agent/worker.ts";
+import { Engine, engineCall, engineJson } from "@/src/adapters/docker/engine.ts";
+import { DockerExecutor } from "@/src/adapters/docker/executor.ts";
+import { containerLabels } from "@/src/adapters/docker/labels.ts";
+import { TaskFiles } from "@/src/adapters/docker/task_files.ts";
+import { realClock } from "@/src/adapters/host/real_clock.ts";
+import { Lab } from "@/src/adapters/lab_hosts/lab.ts";
+import type { LabHost } from "@/src/adapters/lab_hosts/host.ts";
+import { silentLogger } from "@/src/base/log.ts";
+import type { Assignments } from "@/src/model/calls/session.ts";
+import type { Task, TaskStatus } from "@/src/model/tasks/task.ts";
+import { MemoryTaskStore, type TaskStore } from "@/src/roles/agent/task_store.ts";
+import { keepEnded } from "@/src/roles/agent/ended_tasks.ts";
+import { Worker } from "@/src/roles/agent/worker.ts";
 import { ExecutorContract } from "../../contract/executor_contract.ts";
 import { makeTask } from "../../support/make_task.ts";
 import { until } from "../../support/until.ts";
-import { testEngines } from "../../../scripts/fetch_engine.ts";
+import { testEngines } from "@/scripts/fetch_engine.ts";
 
 const LAB = "dockercontract";
 /** A folder on tmpfs that the lab's hosts and this process see under the same path. */

@@ -1,8 +1,7 @@
 import assert from "node:assert/strict";
-import type { LabHost } from "../../../src/adapters/lab_hosts/host.ts";
-import { imageArchive } from "../../../src/adapters/lab_hosts/image.ts";
-import type { FleetLab } from "../support/fleet_lab.ts";
-import { withFleetLab } from "../support/fleet_lab.ts";
+import type { LabHost } from "@/src/adapters/lab_hosts/host.ts";
+import { imageArchive } from "@/src/adapters/lab_hosts/image.ts";
+import { type FleetLab, withFleetLab } from "../support/fleet_lab.ts";
 import { until } from "../../support/until.ts";
 import { create, inside, insideMust } from "../support/in_services.ts";
 import { loadNetworkImage, NETWORK_IMAGE } from "../support/network_image.ts";

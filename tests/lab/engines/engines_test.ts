@@ -4,11 +4,10 @@
  * `deno task engines` tests every version and writes the results into docs/reference/engines.md.
  */
 import assert from "node:assert/strict";
-import { testEngines } from "../../../scripts/fetch_engine.ts";
-import type { LabHost } from "../../../src/adapters/lab_hosts/host.ts";
-import { withoutLength } from "../../../src/model/networks/network.ts";
-import { withFleetLab } from "../support/fleet_lab.ts";
-import type { FleetLab } from "../support/fleet_lab.ts";
+import { testEngines } from "@/scripts/fetch_engine.ts";
+import type { LabHost } from "@/src/adapters/lab_hosts/host.ts";
+import { withoutLength } from "@/src/model/networks/network.ts";
+import { type FleetLab, withFleetLab } from "../support/fleet_lab.ts";
 import { until } from "../../support/until.ts";
 import { ownClient } from "../support/own_client.ts";
 import { create, inside, insideMust, names } from "../support/in_services.ts";

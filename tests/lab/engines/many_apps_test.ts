@@ -1,13 +1,11 @@
 /** A real agent asks for short lists, and the newest and the oldest engine understand them. */
 import assert from "node:assert/strict";
-import { testEngines } from "../../../scripts/fetch_engine.ts";
-import { must } from "../../../src/adapters/lab_hosts/process.ts";
-import { pause } from "../../../src/base/abortable.ts";
+import { testEngines } from "@/scripts/fetch_engine.ts";
+import { must } from "@/src/adapters/lab_hosts/process.ts";
+import { pause } from "@/src/base/abortable.ts";
 import { until } from "../../support/until.ts";
-import { BINARY, withFleetLab } from "../support/fleet_lab.ts";
-import type { FleetLab } from "../support/fleet_lab.ts";
-import { recordListings } from "../support/listing_recorder.ts";
-import type { Listing } from "../support/listing_recorder.ts";
+import { BINARY, type FleetLab, withFleetLab } from "../support/fleet_lab.ts";
+import { type Listing, recordListings } from "../support/listing_recorder.ts";
 
 /**
  * Three lists of all containers can fall into any step: the usage figures, the first check of MAC

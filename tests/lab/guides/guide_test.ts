@@ -4,10 +4,9 @@
  * `quick_start_test.ts` and `home/guides_*` run the pages of docs/guides.
  */
 import assert from "node:assert/strict";
-import { fromRoot } from "../../../scripts/run.ts";
-import { capture } from "../../../src/adapters/lab_hosts/process.ts";
-import { withFleetLab } from "../support/fleet_lab.ts";
-import type { FleetLab } from "../support/fleet_lab.ts";
+import { fromRoot } from "@/scripts/run.ts";
+import { capture } from "@/src/adapters/lab_hosts/process.ts";
+import { type FleetLab, withFleetLab } from "../support/fleet_lab.ts";
 import { blocksOf, guidePages, GUIDES } from "../../support/guide_blocks.ts";
 import { until } from "../../support/until.ts";
 import { runBlock, type Shell } from "../support/guide_runner.ts";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { Lab } from "../../../src/adapters/lab_hosts/lab.ts";
+import { Lab } from "@/src/adapters/lab_hosts/lab.ts";
 import { BINARY } from "../support/fleet_lab.ts";
 import { tracesOf } from "../support/traces.ts";
 import { until } from "../../support/until.ts";

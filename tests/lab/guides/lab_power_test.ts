@@ -1,6 +1,6 @@
 /** Checks that a lab host loses power and starts again as a real machine does. */
 import assert from "node:assert/strict";
-import { Lab } from "../../../src/adapters/lab_hosts/lab.ts";
+import { Lab } from "@/src/adapters/lab_hosts/lab.ts";
 import { until } from "../../support/until.ts";
 
 const NAME = "labpower";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { Lab } from "../../../src/adapters/lab_hosts/lab.ts";
+import { Lab } from "@/src/adapters/lab_hosts/lab.ts";
 
 Deno.test("routers translate addresses, and machines get new ones", async () => {
   await Lab.remove("routers");

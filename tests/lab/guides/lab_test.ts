@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { fileURLToPath } from "node:url";
-import type { FleetError } from "../../../src/base/errors.ts";
-import type { LabHost } from "../../../src/adapters/lab_hosts/host.ts";
-import { Lab } from "../../../src/adapters/lab_hosts/lab.ts";
-import { labFolder } from "../../../src/adapters/lab_hosts/layout.ts";
+import type { FleetError } from "@/src/base/errors.ts";
+import type { LabHost } from "@/src/adapters/lab_hosts/host.ts";
+import { Lab } from "@/src/adapters/lab_hosts/lab.ts";
+import { labFolder } from "@/src/adapters/lab_hosts/layout.ts";
 import { tracesOf } from "../support/traces.ts";
 import { until } from "../../support/until.ts";
 

@@ -1,7 +1,7 @@
 /** Runs the guide's `fleet lab` commands, and checks the cluster with `fleet doctor`. */
 import assert from "node:assert/strict";
-import { Lab } from "../../../src/adapters/lab_hosts/lab.ts";
-import { capture } from "../../../src/adapters/lab_hosts/process.ts";
+import { Lab } from "@/src/adapters/lab_hosts/lab.ts";
+import { capture } from "@/src/adapters/lab_hosts/process.ts";
 import { BINARY } from "../support/fleet_lab.ts";
 import { writeFleetOfLab } from "../support/typed.ts";
 import { until } from "../../support/until.ts";

@@ -1,7 +1,7 @@
 /** `docker compose up` out of habit, with the real Compose and a real PostgreSQL. */
 import assert from "node:assert/strict";
-import type { HistoryEntry } from "../../../src/features/history/model/happening.ts";
-import type { ProblemList } from "../../../src/model/problem.ts";
+import type { HistoryEntry } from "@/src/features/history/model/happening.ts";
+import type { ProblemList } from "@/src/model/problem.ts";
 import { until } from "../../support/until.ts";
 import { reboot } from "../support/home_server/events.ts";
 import type { HomeHost } from "../support/home_server/home_host.ts";

@@ -1,6 +1,6 @@
 /** The rule of the check before every start, on real disks and a real engine. */
 import assert from "node:assert/strict";
-import type { ProblemList } from "../../../src/model/problem.ts";
+import type { ProblemList } from "@/src/model/problem.ts";
 import { until } from "../../support/until.ts";
 import { mountDisk } from "../support/home_server/disks.ts";
 import { copyToNewDisk, reboot, restoreFromTar } from "../support/home_server/events.ts";

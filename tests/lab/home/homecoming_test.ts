@@ -1,6 +1,6 @@
 /** Apps leave h1 for a drain and for a power cut, and come home. Each host has its own folders. */
 import assert from "node:assert/strict";
-import type { ProblemList } from "../../../src/model/problem.ts";
+import type { ProblemList } from "@/src/model/problem.ts";
 import { until } from "../../support/until.ts";
 import { powerOn } from "../support/home_server/events.ts";
 import { PROJECTS, withHomeServer } from "../support/home_server/home_server.ts";

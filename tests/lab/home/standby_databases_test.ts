@@ -1,8 +1,8 @@
 /** Real databases under writes lose their machine, and are sound on the standby. */
 import assert from "node:assert/strict";
-import { realClock } from "../../../src/adapters/host/real_clock.ts";
-import { sleep } from "../../../src/base/clock.ts";
-import type { ClusterStatus } from "../../../src/features/stacks/status/model/app_status.ts";
+import { realClock } from "@/src/adapters/host/real_clock.ts";
+import { sleep } from "@/src/base/clock.ts";
+import type { ClusterStatus } from "@/src/features/stacks/status/model/app_status.ts";
 import { until } from "../../support/until.ts";
 import {
   BANK,

@@ -1,6 +1,6 @@
 /** One switch keeps a whole app ready on another machine, which takes over after a power cut. */
 import assert from "node:assert/strict";
-import type { StandbyState } from "../../../src/model/stacks/standby_state.ts";
+import type { StandbyState } from "@/src/model/stacks/standby_state.ts";
 import { until } from "../../support/until.ts";
 import { powerOn } from "../support/home_server/events.ts";
 import { PROJECTS, withHomeServer } from "../support/home_server/home_server.ts";

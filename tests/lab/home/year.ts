@@ -3,8 +3,8 @@
  * their machines, and come home. `support/year/events.ts` has the kinds.
  */
 import { parseArgs } from "node:util";
-import { compile } from "../../../scripts/compile.ts";
-import { setup } from "../../../scripts/setup.ts";
+import { compile } from "@/scripts/compile.ts";
+import { setup } from "@/scripts/setup.ts";
 import { type EventKind, EVENTS } from "../support/year/events.ts";
 import { liveThroughYear } from "../support/year/year.ts";
 

@@ -1,7 +1,7 @@
 /** Tests image pushes and image cleanup while the disk of one of three nodes is completely full. */
 import assert from "node:assert/strict";
-import type { LabHost } from "../../../src/adapters/lab_hosts/host.ts";
-import type { ListedImage } from "../../../src/features/images/model/image.ts";
+import type { LabHost } from "@/src/adapters/lab_hosts/host.ts";
+import type { ListedImage } from "@/src/features/images/model/image.ts";
 import { withFleetLab } from "../support/fleet_lab.ts";
 import { until } from "../../support/until.ts";
 

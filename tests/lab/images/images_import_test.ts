@@ -1,6 +1,6 @@
 /** Tests that `fleet image push` reads layers directly from the files of both image stores. */
 import assert from "node:assert/strict";
-import { testEngines } from "../../../scripts/fetch_engine.ts";
+import { testEngines } from "@/scripts/fetch_engine.ts";
 import { withFleetLab } from "../support/fleet_lab.ts";
 import { until } from "../../support/until.ts";
 import { ownClient } from "../support/own_client.ts";

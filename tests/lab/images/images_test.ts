@@ -1,9 +1,8 @@
 /** Images that the cluster itself stores, on the newest and the oldest supported engine. */
 import assert from "node:assert/strict";
 import { dirname } from "node:path";
-import { testEngines } from "../../../scripts/fetch_engine.ts";
-import { BINARY, withFleetLab } from "../support/fleet_lab.ts";
-import type { FleetLab } from "../support/fleet_lab.ts";
+import { testEngines } from "@/scripts/fetch_engine.ts";
+import { BINARY, type FleetLab, withFleetLab } from "../support/fleet_lab.ts";
 import { until } from "../../support/until.ts";
 import {
   buildsWithOptions,

@@ -3,8 +3,8 @@
  * managers for M minutes (default 10). No acknowledged write may be lost.
  */
 import { parseArgs } from "node:util";
-import { compile } from "../../../scripts/compile.ts";
-import { setup } from "../../../scripts/setup.ts";
+import { compile } from "@/scripts/compile.ts";
+import { setup } from "@/scripts/setup.ts";
 import { managerChaos } from "../support/manager_chaos.ts";
 
 const { values } = parseArgs({

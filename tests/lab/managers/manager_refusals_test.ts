@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
-import { dataKeys, stateFiles } from "../../../src/adapters/host/data_directory.ts";
-import { capture } from "../../../src/adapters/lab_hosts/process.ts";
-import { RaftLogStore } from "../../../src/adapters/sqlite/raft_log_store.ts";
-import type { MemoryRecord } from "../../../src/roles/manager/member_memory.ts";
+import { dataKeys, stateFiles } from "@/src/adapters/host/data_directory.ts";
+import { capture } from "@/src/adapters/lab_hosts/process.ts";
+import { RaftLogStore } from "@/src/adapters/sqlite/raft_log_store.ts";
+import type { MemoryRecord } from "@/src/roles/manager/member_memory.ts";
 import { type FleetLab, withFleetLab } from "../support/fleet_lab.ts";
 import { until } from "../../support/until.ts";
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import { unixHttpClient } from "../../../src/base/outgoing.ts";
-import { dataKeys, stateFiles } from "../../../src/adapters/host/data_directory.ts";
-import { RaftLogStore } from "../../../src/adapters/sqlite/raft_log_store.ts";
+import { unixHttpClient } from "@/src/base/outgoing.ts";
+import { dataKeys, stateFiles } from "@/src/adapters/host/data_directory.ts";
+import { RaftLogStore } from "@/src/adapters/sqlite/raft_log_store.ts";
 import { type FleetLab, withFleetLab } from "../support/fleet_lab.ts";
 import { until } from "../../support/until.ts";
 

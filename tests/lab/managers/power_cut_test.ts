@@ -1,6 +1,6 @@
 /** The agents' data and the engines' volumes are on disks that drop every unflushed write. */
 import assert from "node:assert/strict";
-import type { LabHost } from "../../../src/adapters/lab_hosts/host.ts";
+import type { LabHost } from "@/src/adapters/lab_hosts/host.ts";
 import { FILL_WITH_MODES, LIST_WITH_MODES } from "../../support/special_modes.ts";
 import { until } from "../../support/until.ts";
 import { withFleetLab } from "../support/fleet_lab.ts";

@@ -1,7 +1,6 @@
 /** Nodes under DHCP, behind 1:1 NAT, with only IPv6, and with a wrong clock. */
 import assert from "node:assert/strict";
-import { BINARY, withFleetLab } from "../support/fleet_lab.ts";
-import type { FleetLab } from "../support/fleet_lab.ts";
+import { BINARY, type FleetLab, withFleetLab } from "../support/fleet_lab.ts";
 import { until } from "../../support/until.ts";
 
 const WAIT_MS = 90_000;

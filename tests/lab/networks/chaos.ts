@@ -3,8 +3,8 @@
  * Every few steps, compares the networks of all nodes with the expected state.
  */
 import { parseArgs } from "node:util";
-import { compile } from "../../../scripts/compile.ts";
-import { setup } from "../../../scripts/setup.ts";
+import { compile } from "@/scripts/compile.ts";
+import { setup } from "@/scripts/setup.ts";
 import { networkChaos } from "../support/network_chaos.ts";
 
 const { values } = parseArgs({

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { doctorSays, followAdvice } from "../support/doctor_advice.ts";
 import { BINARY, withFleetLab } from "../support/fleet_lab.ts";
-import type { ProblemList } from "../../../src/model/problem.ts";
+import type { ProblemList } from "@/src/model/problem.ts";
 import { until } from "../../support/until.ts";
 
 Deno.test("the doctor names the cause of a broken path, and its advice cures it", async (t) => {

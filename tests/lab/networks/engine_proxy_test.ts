@@ -3,11 +3,11 @@
  * IPv6. These tests use TCP and UDP instead, because not every kernel supports SCTP.
  */
 import assert from "node:assert/strict";
-import { close, writeAll } from "../../../src/base/duplex.ts";
-import { silentLogger } from "../../../src/base/log.ts";
-import type { RelayedPort } from "../../../src/core/network/relay/relayed_ports.ts";
-import { realClock } from "../../../src/adapters/host/real_clock.ts";
-import { EngineProxy } from "../../../src/adapters/network/engine_proxy.ts";
+import { close, writeAll } from "@/src/base/duplex.ts";
+import { silentLogger } from "@/src/base/log.ts";
+import type { RelayedPort } from "@/src/core/network/relay/relayed_ports.ts";
+import { realClock } from "@/src/adapters/host/real_clock.ts";
+import { EngineProxy } from "@/src/adapters/network/engine_proxy.ts";
 import { until } from "../../support/until.ts";
 
 const port = (protocol: RelayedPort["protocol"], published: number): RelayedPort => ({

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
-import { must } from "../../../src/adapters/lab_hosts/process.ts";
-import { desiredState } from "../../../src/core/network/desired.ts";
-import { nftScript } from "../../../src/core/network/nftables/patch.ts";
-import { nftRuleset } from "../../../src/core/network/nftables/ruleset.ts";
-import { EMPTY_PICTURE } from "../../../src/core/network/picture.ts";
+import { must } from "@/src/adapters/lab_hosts/process.ts";
+import { desiredState } from "@/src/core/network/desired.ts";
+import { nftScript } from "@/src/core/network/nftables/patch.ts";
+import { nftRuleset } from "@/src/core/network/nftables/ruleset.ts";
+import { EMPTY_PICTURE } from "@/src/core/network/picture.ts";
 
 /**
  * A hub with the nodes 1 and 2 and the stranger 3, who also claims the address of node 1. Prints

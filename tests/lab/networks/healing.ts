@@ -2,8 +2,8 @@
  * `deno task faults healing [--steps N] [--seed N]`: random faults while the only manager is off.
  */
 import { parseArgs } from "node:util";
-import { compile } from "../../../scripts/compile.ts";
-import { setup } from "../../../scripts/setup.ts";
+import { compile } from "@/scripts/compile.ts";
+import { setup } from "@/scripts/setup.ts";
 import { healing } from "../support/healing.ts";
 
 const { values } = parseArgs({

@@ -1,10 +1,9 @@
 /** Nodes that others reach only through NAT or a hub: the doctor says so, and its advice cures it. */
 import assert from "node:assert/strict";
-import { must } from "../../../src/adapters/lab_hosts/process.ts";
+import { must } from "@/src/adapters/lab_hosts/process.ts";
 import { until } from "../../support/until.ts";
 import { doctorSays, followAdvice } from "../support/doctor_advice.ts";
-import { withFleetLab } from "../support/fleet_lab.ts";
-import type { FleetLab } from "../support/fleet_lab.ts";
+import { type FleetLab, withFleetLab } from "../support/fleet_lab.ts";
 
 const WAIT_MS = 90_000;
 const VPN = "172.29.0";

@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
-import type { FleetLab } from "../support/fleet_lab.ts";
-import { withFleetLab } from "../support/fleet_lab.ts";
+import { type FleetLab, withFleetLab } from "../support/fleet_lab.ts";
 import { loadNetworkImage, NETWORK_IMAGE } from "../support/network_image.ts";
 import { until } from "../../support/until.ts";
 

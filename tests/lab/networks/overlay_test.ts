@@ -1,9 +1,7 @@
 import assert from "node:assert/strict";
-import { killTree } from "../../../src/adapters/lab_hosts/process.ts";
-import type { FleetLab } from "../support/fleet_lab.ts";
-import { withFleetLab } from "../support/fleet_lab.ts";
-import { sample } from "../support/balance_watch.ts";
-import type { Sample } from "../support/balance_watch.ts";
+import { killTree } from "@/src/adapters/lab_hosts/process.ts";
+import { type FleetLab, withFleetLab } from "../support/fleet_lab.ts";
+import { type Sample, sample } from "../support/balance_watch.ts";
 import { networkDifferences } from "../support/network_oracle.ts";
 import { create, inside, insideMust, names, patiently } from "../support/in_services.ts";
 import { crowds, stopsAndStarts } from "../support/own_containers.ts";

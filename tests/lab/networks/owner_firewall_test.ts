@@ -3,9 +3,9 @@
  * cluster begins with 0.4.0, which passed the owner's rules and hid the clients of host ports.
  */
 import assert from "node:assert/strict";
-import { testEngines } from "../../../scripts/fetch_engine.ts";
-import type { LabHost } from "../../../src/adapters/lab_hosts/host.ts";
-import { must } from "../../../src/adapters/lab_hosts/process.ts";
+import { testEngines } from "@/scripts/fetch_engine.ts";
+import type { LabHost } from "@/src/adapters/lab_hosts/host.ts";
+import { must } from "@/src/adapters/lab_hosts/process.ts";
 import { FRIEND, loading, OWNER_RULES, STRANGER, visit } from "../../support/owner_rules.ts";
 import { until } from "../../support/until.ts";
 import { BINARY, type FleetLab, withFleetLab } from "../support/fleet_lab.ts";

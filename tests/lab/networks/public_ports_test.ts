@@ -1,6 +1,6 @@
 /** h1 and h3 are rented servers, and h2 is at home. The outside of its router is the stranger. */
 import assert from "node:assert/strict";
-import { capture } from "../../../src/adapters/lab_hosts/process.ts";
+import { capture } from "@/src/adapters/lab_hosts/process.ts";
 import { until } from "../../support/until.ts";
 import { doctorSays } from "../support/doctor_advice.ts";
 import { BINARY, withFleetLab } from "../support/fleet_lab.ts";

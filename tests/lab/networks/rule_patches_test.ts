@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
-import { must } from "../../../src/adapters/lab_hosts/process.ts";
-import { nftPatch, nftScript } from "../../../src/core/network/nftables/patch.ts";
-import type { Table } from "../../../src/core/network/nftables/table.ts";
-import { silentLogger } from "../../../src/base/log.ts";
-import { KernelTable, type NftHost } from "../../../src/roles/agent/kernel_table.ts";
+import { must } from "@/src/adapters/lab_hosts/process.ts";
+import { nftPatch, nftScript } from "@/src/core/network/nftables/patch.ts";
+import type { Table } from "@/src/core/network/nftables/table.ts";
+import { silentLogger } from "@/src/base/log.ts";
+import { KernelTable, type NftHost } from "@/src/roles/agent/kernel_table.ts";
 import { type App, RARE_APPS, tablesOf } from "../../support/many_apps.ts";
 
 const ENTRY = "1.2.3.4 . 5 . 10.0.203.10 : 02:42:0a:00:00:03";

@@ -1,7 +1,7 @@
 /** The names and ports that stacks share, with the engine's own resolver and real kernels. */
 import assert from "node:assert/strict";
-import { capture } from "../../../src/adapters/lab_hosts/process.ts";
-import { issue, makeCa } from "../../../src/adapters/rpc/test_support.ts";
+import { capture } from "@/src/adapters/lab_hosts/process.ts";
+import { issue, makeCa } from "@/src/adapters/rpc/test_support.ts";
 import { until } from "../../support/until.ts";
 import { BINARY, withFleetLab } from "../support/fleet_lab.ts";
 import { loadProxyImage } from "../support/proxy_image.ts";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { capture } from "../../../src/adapters/lab_hosts/process.ts";
+import { capture } from "@/src/adapters/lab_hosts/process.ts";
 import { until } from "../../support/until.ts";
 import { withFleetLab } from "../support/fleet_lab.ts";
 import { inContainer, outages, SITE } from "../support/outage.ts";

@@ -1,7 +1,7 @@
 /** The floating address, open connections and an app's addresses, through a power cut and `down`. */
 import assert from "node:assert/strict";
-import { capture } from "../../../src/adapters/lab_hosts/process.ts";
-import type { ApiNode } from "../../../src/client/api_types.ts";
+import { capture } from "@/src/adapters/lab_hosts/process.ts";
+import type { ApiNode } from "@/src/client/api_types.ts";
 import { until } from "../../support/until.ts";
 import { withFleetLab } from "../support/fleet_lab.ts";
 import { loadProxyImage } from "../support/proxy_image.ts";

@@ -1,9 +1,8 @@
 /** One public manager, and workers behind separate NAT routers. */
 import assert from "node:assert/strict";
-import type { TunnelState } from "../../../src/model/networks/tunnel.ts";
+import type { TunnelState } from "@/src/model/networks/tunnel.ts";
 import { until } from "../../support/until.ts";
-import { BINARY, withFleetLab } from "../support/fleet_lab.ts";
-import type { FleetLab } from "../support/fleet_lab.ts";
+import { BINARY, type FleetLab, withFleetLab } from "../support/fleet_lab.ts";
 import { doctorSays, followAdvice } from "../support/doctor_advice.ts";
 import { loadProxyImage } from "../support/proxy_image.ts";
 import { ownersRulesDecide } from "../support/tunnel_firewall.ts";

@@ -1,7 +1,7 @@
 /** A cluster of two serves at its floating address while its only manager is off. */
 import assert from "node:assert/strict";
-import type { Health } from "../../../src/model/nodes/node_health.ts";
-import { capture } from "../../../src/adapters/lab_hosts/process.ts";
+import type { Health } from "@/src/model/nodes/node_health.ts";
+import { capture } from "@/src/adapters/lab_hosts/process.ts";
 import { until } from "../../support/until.ts";
 import { withFleetLab } from "../support/fleet_lab.ts";
 import { loadProxyImage } from "../support/proxy_image.ts";

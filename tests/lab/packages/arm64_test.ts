@@ -1,6 +1,6 @@
 /** Tests the release's arm64 build under emulation, in a mixed cluster with the x86-64 build. */
 import assert from "node:assert/strict";
-import { capture } from "../../../src/adapters/lab_hosts/process.ts";
+import { capture } from "@/src/adapters/lab_hosts/process.ts";
 import { withFleetLab } from "../support/fleet_lab.ts";
 import { emulatedArm64 } from "../support/emulated_arm64.ts";
 

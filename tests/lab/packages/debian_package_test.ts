@@ -1,8 +1,8 @@
 /** Tests the Debian package on a machine that has only Debian's base system installed. */
 import assert from "node:assert/strict";
-import { packForDebian } from "../../../scripts/debian/build.ts";
-import { fromRoot } from "../../../scripts/run.ts";
-import { must } from "../../../src/adapters/lab_hosts/process.ts";
+import { packForDebian } from "@/scripts/debian/build.ts";
+import { fromRoot } from "@/scripts/run.ts";
+import { must } from "@/src/adapters/lab_hosts/process.ts";
 import { DebianMachine } from "../support/debian_machine.ts";
 import { VERSION } from "../../support/versions.ts";
 import { BINARY } from "../support/fleet_lab.ts";

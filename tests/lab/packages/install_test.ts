@@ -1,10 +1,9 @@
 /** Tests install.sh on a machine that has only Debian's base system installed. */
 import assert from "node:assert/strict";
-import { capture } from "../../../src/adapters/lab_hosts/process.ts";
-import { programsOf } from "../../../src/base/programs.ts";
-import type { Output } from "../../../src/adapters/lab_hosts/process.ts";
-import { layOutRelease } from "../../../scripts/release.ts";
-import { fromRoot } from "../../../scripts/run.ts";
+import { capture, type Output } from "@/src/adapters/lab_hosts/process.ts";
+import { programsOf } from "@/src/base/programs.ts";
+import { layOutRelease } from "@/scripts/release.ts";
+import { fromRoot } from "@/scripts/run.ts";
 import { DebianMachine } from "../support/debian_machine.ts";
 import { BINARY } from "../support/fleet_lab.ts";
 import { releaseKeys } from "../../support/release_keys.ts";

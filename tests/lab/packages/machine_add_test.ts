@@ -3,7 +3,7 @@
  * Debian's base system and an SSH server.
  */
 import assert from "node:assert/strict";
-import { capture, must } from "../../../src/adapters/lab_hosts/process.ts";
+import { capture, must } from "@/src/adapters/lab_hosts/process.ts";
 import { DebianMachine } from "../support/debian_machine.ts";
 import { BINARY, withFleetLab } from "../support/fleet_lab.ts";
 import { until } from "../../support/until.ts";

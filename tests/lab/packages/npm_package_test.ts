@@ -1,9 +1,9 @@
 /** Installs fleet with npm: from a package that is built here, and from a Git repository. */
 import assert from "node:assert/strict";
-import { packForNpm } from "../../../scripts/npm/pack.ts";
-import { fromRoot } from "../../../scripts/run.ts";
-import { Lab } from "../../../src/adapters/lab_hosts/lab.ts";
-import { must } from "../../../src/adapters/lab_hosts/process.ts";
+import { packForNpm } from "@/scripts/npm/pack.ts";
+import { fromRoot } from "@/scripts/run.ts";
+import { Lab } from "@/src/adapters/lab_hosts/lab.ts";
+import { must } from "@/src/adapters/lab_hosts/process.ts";
 
 /** The lab that `fleet lab demo` creates. */
 const LAB = "demo";

@@ -4,22 +4,20 @@
  */
 import assert from "node:assert/strict";
 import { until } from "../../support/until.ts";
-import { BINARY, withFleetLab } from "../support/fleet_lab.ts";
-import type { FleetLab } from "../support/fleet_lab.ts";
+import { BINARY, type FleetLab, withFleetLab } from "../support/fleet_lab.ts";
 import {
   agentProcesses,
   beginRequests,
   contents,
+  type Extra,
   fill,
   stopUpgraded,
   useStacks,
 } from "../support/old_cluster.ts";
-import { OLDER_RELEASES, releasedBinary, RELEASES } from "../support/released.ts";
-import type { Release } from "../support/released.ts";
+import { OLDER_RELEASES, type Release, releasedBinary, RELEASES } from "../support/released.ts";
 import { upgradeOnlyManager } from "../support/single_upgrade.ts";
 import { VERSION } from "../../support/versions.ts";
 import { oldRepo } from "../repos/old_repo.ts";
-import type { Extra } from "../support/old_cluster.ts";
 
 /** It has all levels, so that it is tried whichever tasks its node has got. */
 const BROKEN = `#!/bin/sh

@@ -3,22 +3,21 @@
  * to a build that does not start and is rolled back, then to this version.
  */
 import assert from "node:assert/strict";
-import { layOutRelease } from "../../../scripts/release.ts";
+import { layOutRelease } from "@/scripts/release.ts";
 import { releaseKeys } from "../../support/release_keys.ts";
 import { until } from "../../support/until.ts";
 import { VERSION } from "../../support/versions.ts";
 import { oldRepo } from "../repos/old_repo.ts";
-import { BINARY, withFleetLab } from "../support/fleet_lab.ts";
-import type { FleetLab } from "../support/fleet_lab.ts";
+import { BINARY, type FleetLab, withFleetLab } from "../support/fleet_lab.ts";
 import {
   beginRequests,
   contents,
+  type Extra,
   fill,
   openLog,
   stopUpgraded,
   useStacks,
 } from "../support/old_cluster.ts";
-import type { Extra } from "../support/old_cluster.ts";
 import { LAST_RELEASE, releasedBinary } from "../support/released.ts";
 
 const OLD = LAST_RELEASE.version;

@@ -3,8 +3,7 @@
  * docs/reference/git.md.
  */
 import assert from "node:assert/strict";
-import { withFleetLab } from "../support/fleet_lab.ts";
-import type { FleetLab } from "../support/fleet_lab.ts";
+import { type FleetLab, withFleetLab } from "../support/fleet_lab.ts";
 import { GitServer } from "../../support/repos/git_server.ts";
 import { until } from "../../support/until.ts";
 import { callWebhook, web } from "./sample_repo.ts";

@@ -1,5 +1,5 @@
 import { createHmac } from "node:crypto";
-import type { LabHost } from "../../../src/adapters/lab_hosts/host.ts";
+import type { LabHost } from "@/src/adapters/lab_hosts/host.ts";
 import { UI } from "../support/dashboard_attacks.ts";
 
 /** A compose file whose service has the variable VERSION. */

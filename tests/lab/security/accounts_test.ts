@@ -3,12 +3,11 @@
  * sessions across several managers.
  */
 import assert from "node:assert/strict";
-import { capture } from "../../../src/adapters/lab_hosts/process.ts";
-import { issue, makeCa } from "../../../src/adapters/rpc/test_support.ts";
-import { withFleetLab } from "../support/fleet_lab.ts";
+import { capture } from "@/src/adapters/lab_hosts/process.ts";
+import { issue, makeCa } from "@/src/adapters/rpc/test_support.ts";
+import { BINARY, withFleetLab } from "../support/fleet_lab.ts";
 import { until } from "../../support/until.ts";
 import { askUi, UI } from "../support/dashboard_attacks.ts";
-import { BINARY } from "../support/fleet_lab.ts";
 
 const SHOP = `version: "3.8"
 services:

@@ -2,9 +2,9 @@
  * Tests the API over TCP: clients with a certificate have full access, and all others have none.
  */
 import assert from "node:assert/strict";
-import { issue, makeCa } from "../../../src/adapters/rpc/test_support.ts";
-import { capture } from "../../../src/adapters/lab_hosts/process.ts";
-import type { TlsCredentials } from "../../../src/model/calls/rpc.ts";
+import { issue, makeCa } from "@/src/adapters/rpc/test_support.ts";
+import { capture } from "@/src/adapters/lab_hosts/process.ts";
+import type { TlsCredentials } from "@/src/model/calls/rpc.ts";
 import { launchBrowser, newPage } from "../../browser/support/browser.ts";
 import { BINARY, withFleetLab } from "../support/fleet_lab.ts";
 import { until } from "../../support/until.ts";

@@ -3,11 +3,11 @@
  * steps. `src/adapters/rpc/attack_test.ts` attacks the RPC server alone.
  */
 import assert from "node:assert/strict";
-import { createKeyAndCsr } from "../../../src/adapters/crypto/certificate_request.ts";
-import { capture } from "../../../src/adapters/lab_hosts/process.ts";
-import { issue, makeCa } from "../../../src/adapters/rpc/test_support.ts";
-import { FleetError } from "../../../src/base/errors.ts";
-import { ROUTE_ROLES } from "../../../src/core/pki/route_roles.ts";
+import { createKeyAndCsr } from "@/src/adapters/crypto/certificate_request.ts";
+import { capture } from "@/src/adapters/lab_hosts/process.ts";
+import { issue, makeCa } from "@/src/adapters/rpc/test_support.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { ROUTE_ROLES } from "@/src/core/pki/route_roles.ts";
 import * as attack from "../support/attacker.ts";
 import { refusal } from "../support/attacker.ts";
 import { attackApi } from "../support/api_attacks.ts";

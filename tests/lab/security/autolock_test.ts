@@ -3,7 +3,7 @@
  * tell the user how to proceed.
  */
 import assert from "node:assert/strict";
-import { capture } from "../../../src/adapters/lab_hosts/process.ts";
+import { capture } from "@/src/adapters/lab_hosts/process.ts";
 import * as attack from "../support/attacker.ts";
 import { BINARY, withFleetLab } from "../support/fleet_lab.ts";
 import { until } from "../../support/until.ts";

@@ -1,10 +1,9 @@
 /** A deployment opens no app, asks before it undoes a secret's update, and takes no other's name. */
 import assert from "node:assert/strict";
-import { capture, must } from "../../../src/adapters/lab_hosts/process.ts";
-import { issue, makeCa } from "../../../src/adapters/rpc/test_support.ts";
+import { capture, must } from "@/src/adapters/lab_hosts/process.ts";
+import { issue, makeCa } from "@/src/adapters/rpc/test_support.ts";
 import { until } from "../../support/until.ts";
-import { BINARY, withFleetLab } from "../support/fleet_lab.ts";
-import type { FleetLab } from "../support/fleet_lab.ts";
+import { BINARY, type FleetLab, withFleetLab } from "../support/fleet_lab.ts";
 import { loadProxyImage } from "../support/proxy_image.ts";
 import { Terminal } from "../support/terminal.ts";
 

@@ -3,8 +3,8 @@
  * session, and that a new leader continues the rotation.
  */
 import assert from "node:assert/strict";
-import { inspect, issue } from "../../../src/adapters/crypto/certificates.ts";
-import { capture } from "../../../src/adapters/lab_hosts/process.ts";
+import { inspect, issue } from "@/src/adapters/crypto/certificates.ts";
+import { capture } from "@/src/adapters/lab_hosts/process.ts";
 import * as attack from "../support/attacker.ts";
 import { makeRoot, openssl, startCfssl } from "../support/cfssl.ts";
 import { writeWithoutPause } from "../support/steady_writes.ts";

@@ -5,8 +5,8 @@
  * kills the leader.
  */
 import assert from "node:assert/strict";
-import { compile } from "../../../scripts/compile.ts";
-import { setup } from "../../../scripts/setup.ts";
+import { compile } from "@/scripts/compile.ts";
+import { setup } from "@/scripts/setup.ts";
 import { type FleetLab, withFleetLab } from "../support/fleet_lab.ts";
 import { writeWithoutPause } from "../support/steady_writes.ts";
 import { until } from "../../support/until.ts";

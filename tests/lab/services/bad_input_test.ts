@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { unixHttpClient } from "../../../src/base/outgoing.ts";
-import { capture } from "../../../src/adapters/lab_hosts/process.ts";
+import { unixHttpClient } from "@/src/base/outgoing.ts";
+import { capture } from "@/src/adapters/lab_hosts/process.ts";
 import { BINARY, withFleetLab } from "../support/fleet_lab.ts";
 import { until } from "../../support/until.ts";
 

@@ -1,8 +1,7 @@
 import assert from "node:assert/strict";
-import { unixHttpClient } from "../../../src/base/outgoing.ts";
-import { capture } from "../../../src/adapters/lab_hosts/process.ts";
-import { BINARY } from "../support/fleet_lab.ts";
-import type { FleetLab } from "../support/fleet_lab.ts";
+import { unixHttpClient } from "@/src/base/outgoing.ts";
+import { capture } from "@/src/adapters/lab_hosts/process.ts";
+import { BINARY, type FleetLab } from "../support/fleet_lab.ts";
 import { until } from "../../support/until.ts";
 import { withSharedCluster } from "../support/shared_cluster.ts";
 

@@ -3,8 +3,7 @@ import assert from "node:assert/strict";
 import { withFleetLab } from "../support/fleet_lab.ts";
 import { addDisks, sh, volumesOf } from "../support/power_cuts.ts";
 import { REGISTRY_SETTINGS } from "../support/registry.ts";
-import { updateWithPowerCut } from "../support/update_power_cut.ts";
-import type { UpdateStep } from "../support/update_power_cut.ts";
+import { type UpdateStep, updateWithPowerCut } from "../support/update_power_cut.ts";
 import { UpdatedShop } from "../support/updated_shop.ts";
 
 const ONLY = Deno.env.get("FLEET_UPDATE_FAULTS") ?? "";

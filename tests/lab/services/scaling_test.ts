@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { ApiService } from "../../../src/client/api_types.ts";
+import type { ApiService } from "@/src/client/api_types.ts";
 import type { FleetLab } from "../support/fleet_lab.ts";
 import { startLoad } from "../support/http_load.ts";
 import { until } from "../../support/until.ts";

@@ -1,7 +1,7 @@
 /** Lost leaders and changing clocks are tested in virtual time, in `tests/scenario`. */
 import assert from "node:assert/strict";
-import type { ApiService } from "../../../src/client/api_types.ts";
-import type { ScheduledRun } from "../../../src/model/services/service.ts";
+import type { ApiService } from "@/src/client/api_types.ts";
+import type { ScheduledRun } from "@/src/model/services/service.ts";
 import { withSharedCluster } from "../support/shared_cluster.ts";
 import type { FleetLab } from "../support/fleet_lab.ts";
 import { until } from "../../support/until.ts";

@@ -1,6 +1,6 @@
 /** Power cuts of a worker and of its manager, with a database that is slow to become healthy. */
 import assert from "node:assert/strict";
-import type { LabHost } from "../../../src/adapters/lab_hosts/host.ts";
+import type { LabHost } from "@/src/adapters/lab_hosts/host.ts";
 import { until } from "../../support/until.ts";
 import { withFleetLab } from "../support/fleet_lab.ts";
 

@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { withFleetLab } from "../support/fleet_lab.ts";
-import { startCollector } from "../support/otlp_collector.ts";
-import type { SeenSpan } from "../support/otlp_collector.ts";
+import { type SeenSpan, startCollector } from "../support/otlp_collector.ts";
 import { until } from "../../support/until.ts";
 
 const TIMEOUT_MS = 120_000;

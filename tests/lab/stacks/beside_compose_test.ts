@@ -4,8 +4,8 @@
  * names a folder with other inputs.
  */
 import assert from "node:assert/strict";
-import { fetchCompose } from "../../../scripts/fetch_compose.ts";
-import { capture } from "../../../src/adapters/lab_hosts/process.ts";
+import { fetchCompose } from "@/scripts/fetch_compose.ts";
+import { capture } from "@/src/adapters/lab_hosts/process.ts";
 import { until } from "../../support/until.ts";
 import { BINARY } from "../support/fleet_lab.ts";
 import { withSharedCluster } from "../support/shared_cluster.ts";

@@ -4,12 +4,11 @@
  * the code after `#!`. Without these, it must print nothing and succeed.
  */
 import assert from "node:assert/strict";
-import { fetchCompose } from "../../../scripts/fetch_compose.ts";
-import { capture, must } from "../../../src/adapters/lab_hosts/process.ts";
-import { issue, makeCa } from "../../../src/adapters/rpc/test_support.ts";
+import { fetchCompose } from "@/scripts/fetch_compose.ts";
+import { capture, must } from "@/src/adapters/lab_hosts/process.ts";
+import { issue, makeCa } from "@/src/adapters/rpc/test_support.ts";
 import { until } from "../../support/until.ts";
-import { BINARY } from "../support/fleet_lab.ts";
-import type { FleetLab } from "../support/fleet_lab.ts";
+import { BINARY, type FleetLab } from "../support/fleet_lab.ts";
 import { loadPostgresImage } from "../support/postgres_image.ts";
 import { withSharedCluster } from "../support/shared_cluster.ts";
 

@@ -1,11 +1,10 @@
 /** Gives the real Docker Compose and fleet the same `config.json`, and compares the effects. */
 import assert from "node:assert/strict";
 import { dirname } from "node:path";
-import { fetchCompose } from "../../../scripts/fetch_compose.ts";
-import { capture } from "../../../src/adapters/lab_hosts/process.ts";
-import { shellWord } from "../../../src/base/shell_words.ts";
-import { BINARY, withFleetLab } from "../support/fleet_lab.ts";
-import type { FleetLab } from "../support/fleet_lab.ts";
+import { fetchCompose } from "@/scripts/fetch_compose.ts";
+import { capture } from "@/src/adapters/lab_hosts/process.ts";
+import { shellWord } from "@/src/base/shell_words.ts";
+import { BINARY, type FleetLab, withFleetLab } from "../support/fleet_lab.ts";
 import { LabRegistry, PASSWORD, REGISTRY_SETTINGS, USER } from "../support/registry.ts";
 import { Terminal } from "../support/terminal.ts";
 

@@ -1,14 +1,12 @@
 /** `deno task judge`: tests/lab/support/judge/README.md explains it. */
 import { parseArgs } from "node:util";
-import { compile } from "../../../scripts/compile.ts";
-import { setup } from "../../../scripts/setup.ts";
-import { Lab } from "../../../src/adapters/lab_hosts/lab.ts";
-import { requireRoot } from "../../../src/adapters/lab_hosts/requirements.ts";
-import { messageOf } from "../../../src/base/errors.ts";
-import { withJudge } from "../support/judge/judge.ts";
-import type { Judge } from "../support/judge/judge.ts";
-import { parseScript, textOf } from "../support/judge/script.ts";
-import type { Script } from "../support/judge/script.ts";
+import { compile } from "@/scripts/compile.ts";
+import { setup } from "@/scripts/setup.ts";
+import { Lab } from "@/src/adapters/lab_hosts/lab.ts";
+import { requireRoot } from "@/src/adapters/lab_hosts/requirements.ts";
+import { messageOf } from "@/src/base/errors.ts";
+import { type Judge, withJudge } from "../support/judge/judge.ts";
+import { parseScript, type Script, textOf } from "../support/judge/script.ts";
 import { reportOf, search } from "../support/judge/search.ts";
 
 const LAB = "judge";

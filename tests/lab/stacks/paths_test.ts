@@ -1,6 +1,6 @@
 /** A project's folders, files and `docker.sock` on two hosts that do not share the project. */
 import assert from "node:assert/strict";
-import type { ProblemList } from "../../../src/model/problem.ts";
+import type { ProblemList } from "@/src/model/problem.ts";
 import { GitServer } from "../../support/repos/git_server.ts";
 import { until } from "../../support/until.ts";
 import { withHomeServer } from "../support/home_server/home_server.ts";

@@ -4,8 +4,8 @@
  */
 import assert from "node:assert/strict";
 import { parse } from "yaml";
-import { fromRoot } from "../../../scripts/run.ts";
-import { capture } from "../../../src/adapters/lab_hosts/process.ts";
+import { fromRoot } from "@/scripts/run.ts";
+import { capture } from "@/src/adapters/lab_hosts/process.ts";
 import { meaning, recordDeploy } from "../../support/stack_recorder.ts";
 import { newestClient } from "../support/newest_client.ts";
 

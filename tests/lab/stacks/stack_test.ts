@@ -2,8 +2,7 @@
  * Tests stacks in a lab, by deploying the same compose files with both fleet's CLI and Docker's.
  */
 import assert from "node:assert/strict";
-import { withFleetLab } from "../support/fleet_lab.ts";
-import type { FleetLab } from "../support/fleet_lab.ts";
+import { type FleetLab, withFleetLab } from "../support/fleet_lab.ts";
 import { until } from "../../support/until.ts";
 
 const FILE = `version: "3.8"

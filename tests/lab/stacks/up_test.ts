@@ -1,7 +1,7 @@
 /** `fleet up` and `fleet down` on two hosts, beginning with a project of the real Docker Compose. */
 import assert from "node:assert/strict";
-import { fetchCompose } from "../../../scripts/fetch_compose.ts";
-import { capture } from "../../../src/adapters/lab_hosts/process.ts";
+import { fetchCompose } from "@/scripts/fetch_compose.ts";
+import { capture } from "@/src/adapters/lab_hosts/process.ts";
 import { until } from "../../support/until.ts";
 import { BINARY } from "../support/fleet_lab.ts";
 import { withSharedCluster } from "../support/shared_cluster.ts";

@@ -1,4 +1,4 @@
-import { unixHttpClient } from "../../../src/base/outgoing.ts";
+import { unixHttpClient } from "@/src/base/outgoing.ts";
 import type { HistoryEvent } from "../../sim/linearizability.ts";
 import type { Operation, Output } from "../../sim/machine.ts";
 import type { FleetLab } from "./fleet_lab.ts";

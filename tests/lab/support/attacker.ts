@@ -3,16 +3,16 @@
  */
 import * as net from "node:net";
 import * as tls from "node:tls";
-import { createKeyAndCsr } from "../../../src/adapters/crypto/certificate_request.ts";
-import { realClock } from "../../../src/adapters/host/real_clock.ts";
-import type { LabHost } from "../../../src/adapters/lab_hosts/host.ts";
-import { connectAnonymously, rpcDialer } from "../../../src/adapters/rpc/client.ts";
-import { MANAGER_SERVER_NAME, PROTOCOL } from "../../../src/adapters/rpc/limits.ts";
-import { BatchEncoder } from "../../../src/core/raft/message_codec.ts";
-import { sendSnapshot } from "../../../src/adapters/rpc/raft_snapshot_stream.ts";
-import { FleetError } from "../../../src/base/errors.ts";
-import type { Append } from "../../../src/core/raft/message.ts";
-import type { RpcCaller, TlsCredentials } from "../../../src/model/calls/rpc.ts";
+import { createKeyAndCsr } from "@/src/adapters/crypto/certificate_request.ts";
+import { realClock } from "@/src/adapters/host/real_clock.ts";
+import type { LabHost } from "@/src/adapters/lab_hosts/host.ts";
+import { connectAnonymously, rpcDialer } from "@/src/adapters/rpc/client.ts";
+import { MANAGER_SERVER_NAME, PROTOCOL } from "@/src/adapters/rpc/limits.ts";
+import { BatchEncoder } from "@/src/core/raft/message_codec.ts";
+import { sendSnapshot } from "@/src/adapters/rpc/raft_snapshot_stream.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { Append } from "@/src/core/raft/message.ts";
+import type { RpcCaller, TlsCredentials } from "@/src/model/calls/rpc.ts";
 
 /** The credentials on a node's disk. */
 export async function stolen(host: LabHost): Promise<TlsCredentials & { readonly nodeId: string }> {

@@ -1,5 +1,5 @@
-import { createWebCertificate } from "../../../src/adapters/crypto/web_certificate.ts";
-import type { LabHost } from "../../../src/adapters/lab_hosts/host.ts";
+import { createWebCertificate } from "@/src/adapters/crypto/web_certificate.ts";
+import type { LabHost } from "@/src/adapters/lab_hosts/host.ts";
 import { until } from "../../support/until.ts";
 
 /** Runs Debian's pebble, an ACME certificate authority with its own name server, on a lab host. */

@@ -1,6 +1,6 @@
 /** Runs Debian's cfssl as a signing server on a lab's host. */
-import { capture } from "../../../src/adapters/lab_hosts/process.ts";
-import type { LabHost } from "../../../src/adapters/lab_hosts/host.ts";
+import { capture } from "@/src/adapters/lab_hosts/process.ts";
+import type { LabHost } from "@/src/adapters/lab_hosts/host.ts";
 import { until } from "../../support/until.ts";
 
 const PORT = 8888;

@@ -1,6 +1,6 @@
 /** A compose project with PostgreSQL in a folder that only h1 has, and the real Compose there. */
 import assert from "node:assert/strict";
-import { fetchCompose } from "../../../scripts/fetch_compose.ts";
+import { fetchCompose } from "@/scripts/fetch_compose.ts";
 import { until } from "../../support/until.ts";
 import type { FleetLab } from "./fleet_lab.ts";
 import { loadPostgresImage, POSTGRES_IMAGE } from "./postgres_image.ts";

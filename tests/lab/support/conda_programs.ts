@@ -1,6 +1,6 @@
 /** Real programs that Debian lacks, from conda-forge. */
 import { fileURLToPath } from "node:url";
-import { must } from "../../../src/adapters/lab_hosts/process.ts";
+import { must } from "@/src/adapters/lab_hosts/process.ts";
 
 const INSTALL_MS = 600_000;
 

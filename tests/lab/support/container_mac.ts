@@ -1,6 +1,6 @@
 /** The MAC address of a container's device, as the kernel has it. */
 import assert from "node:assert/strict";
-import type { LabHost } from "../../../src/adapters/lab_hosts/host.ts";
+import type { LabHost } from "@/src/adapters/lab_hosts/host.ts";
 
 /** The device with this IP address, in the container of this process. */
 interface Device {

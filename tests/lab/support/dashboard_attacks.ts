@@ -3,7 +3,7 @@
  * machine.
  */
 import assert from "node:assert/strict";
-import type { LabHost } from "../../../src/adapters/lab_hosts/host.ts";
+import type { LabHost } from "@/src/adapters/lab_hosts/host.ts";
 import type { FleetLab } from "./fleet_lab.ts";
 
 /** The dashboard's address in the lab, and the flags with which agents serve it there. */

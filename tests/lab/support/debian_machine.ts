@@ -1,7 +1,6 @@
-import { withFileLock } from "../../../src/adapters/lab_hosts/lock.ts";
-import { capture } from "../../../src/adapters/lab_hosts/process.ts";
-import type { Output } from "../../../src/adapters/lab_hosts/process.ts";
-import { fromRoot } from "../../../scripts/run.ts";
+import { withFileLock } from "@/src/adapters/lab_hosts/lock.ts";
+import { capture, type Output } from "@/src/adapters/lab_hosts/process.ts";
+import { fromRoot } from "@/scripts/run.ts";
 
 /** The base system, kept between runs; debootstrap takes about half a minute to create it. */
 const BASE = fromRoot("dist/cache/debian-bookworm");

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { Finding } from "../../../cli/doctor/findings.ts";
+import type { Finding } from "@/cli/doctor/findings.ts";
 import { until } from "../../support/until.ts";
 import type { FleetLab } from "./fleet_lab.ts";
 

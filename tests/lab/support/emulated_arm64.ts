@@ -1,6 +1,6 @@
-import { compileFor } from "../../../scripts/compile.ts";
-import { fromRoot } from "../../../scripts/run.ts";
-import { capture, must } from "../../../src/adapters/lab_hosts/process.ts";
+import { compileFor } from "@/scripts/compile.ts";
+import { fromRoot } from "@/scripts/run.ts";
+import { capture, must } from "@/src/adapters/lab_hosts/process.ts";
 
 /** Folder with the C library for arm64, from Debian's cross packages. */
 const LIBRARIES = "/usr/aarch64-linux-gnu";

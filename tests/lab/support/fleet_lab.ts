@@ -1,11 +1,10 @@
-import { unixHttpClient } from "../../../src/base/outgoing.ts";
-import { Lab } from "../../../src/adapters/lab_hosts/lab.ts";
-import type { LabHost } from "../../../src/adapters/lab_hosts/host.ts";
-import type { Output } from "../../../src/adapters/lab_hosts/process.ts";
-import { capture } from "../../../src/adapters/lab_hosts/process.ts";
-import type { RouterSpec } from "../../../src/adapters/lab_hosts/topology.ts";
-import { testEngines } from "../../../scripts/fetch_engine.ts";
-import { fromRoot } from "../../../scripts/run.ts";
+import { unixHttpClient } from "@/src/base/outgoing.ts";
+import { Lab } from "@/src/adapters/lab_hosts/lab.ts";
+import type { LabHost } from "@/src/adapters/lab_hosts/host.ts";
+import { capture, type Output } from "@/src/adapters/lab_hosts/process.ts";
+import type { RouterSpec } from "@/src/adapters/lab_hosts/topology.ts";
+import { testEngines } from "@/scripts/fetch_engine.ts";
+import { fromRoot } from "@/scripts/run.ts";
 import { until } from "../../support/until.ts";
 
 /** The compiled executable, which all tests on real engines use. */

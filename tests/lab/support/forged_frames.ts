@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { macOf } from "../../../src/model/networks/network.ts";
+import { macOf } from "@/src/model/networks/network.ts";
 import type { FleetLab } from "./fleet_lab.ts";
 
 const mac = (address: string) => macOf(address).replaceAll(":", "");

@@ -1,6 +1,6 @@
 /** Runs the guide's blocks of commands on a lab. */
 import assert from "node:assert/strict";
-import type { Output } from "../../../src/adapters/lab_hosts/process.ts";
+import type { Output } from "@/src/adapters/lab_hosts/process.ts";
 import { type Block, linesNotIn } from "../../support/guide_blocks.ts";
 import type { FleetLab } from "./fleet_lab.ts";
 

@@ -3,16 +3,14 @@
  * clients must get answers again, by themselves or after the cure that `fleet doctor` names.
  */
 import assert from "node:assert/strict";
-import type { Finding } from "../../../cli/doctor/findings.ts";
-import type { LabHost } from "../../../src/adapters/lab_hosts/host.ts";
-import { SeededRandom } from "../../../src/base/random.ts";
+import type { Finding } from "@/cli/doctor/findings.ts";
+import type { LabHost } from "@/src/adapters/lab_hosts/host.ts";
+import { SeededRandom } from "@/src/base/random.ts";
 import { until } from "../../support/until.ts";
 import { doctorSays, followAdvice } from "./doctor_advice.ts";
-import { withFleetLab } from "./fleet_lab.ts";
-import type { FleetLab } from "./fleet_lab.ts";
+import { type FleetLab, withFleetLab } from "./fleet_lab.ts";
 import { loadNetworkImage, NETWORK_IMAGE } from "./network_image.ts";
-import { SteadyClients } from "./steady_clients.ts";
-import type { Target } from "./steady_clients.ts";
+import { SteadyClients, type Target } from "./steady_clients.ts";
 
 const WORKERS = ["h2", "h3"];
 /** Enough answers in a row to have met every task. */

@@ -2,9 +2,8 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { dirname } from "node:path";
-import type { LabHost } from "../../../src/adapters/lab_hosts/host.ts";
-import { BINARY } from "./fleet_lab.ts";
-import type { FleetLab } from "./fleet_lab.ts";
+import type { LabHost } from "@/src/adapters/lab_hosts/host.ts";
+import { BINARY, type FleetLab } from "./fleet_lab.ts";
 import { ownClient } from "./own_client.ts";
 import { withSshd } from "./sshd.ts";
 

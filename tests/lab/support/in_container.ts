@@ -1,4 +1,4 @@
-import type { Output } from "../../../src/adapters/lab_hosts/process.ts";
+import type { Output } from "@/src/adapters/lab_hosts/process.ts";
 import { until } from "../../support/until.ts";
 import type { FleetLab } from "./fleet_lab.ts";
 

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { Output } from "../../../src/adapters/lab_hosts/process.ts";
+import type { Output } from "@/src/adapters/lab_hosts/process.ts";
 import type { FleetLab } from "./fleet_lab.ts";
 import { until } from "../../support/until.ts";
 import { NETWORK_IMAGE } from "./network_image.ts";

@@ -1,5 +1,5 @@
-import type { LabHost } from "../../../src/adapters/lab_hosts/host.ts";
-import { unixHttpClient } from "../../../src/base/outgoing.ts";
+import type { LabHost } from "@/src/adapters/lab_hosts/host.ts";
+import { unixHttpClient } from "@/src/base/outgoing.ts";
 
 /** One list of containers that the engine has sent to the agent. */
 export interface Listing {

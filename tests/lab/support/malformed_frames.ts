@@ -1,6 +1,6 @@
 /** Random frames for the protocol between nodes. Most of them are malformed. */
 import fc from "fast-check";
-import { ROUTE_ROLES } from "../../../src/core/pki/route_roles.ts";
+import { ROUTE_ROLES } from "@/src/core/pki/route_roles.ts";
 
 const frame = fc.tuple(
   fc.oneof(fc.nat(200), fc.constantFrom(0, 0xffffffff, 4 << 20, (4 << 20) + 1)),

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { randomInt, SeededRandom } from "../../../src/base/random.ts";
+import { randomInt, SeededRandom } from "@/src/base/random.ts";
 import { checkHistory } from "../../sim/linearizability.ts";
 import { ApiClients } from "./api_clients.ts";
 import { BINARY, FleetLab } from "./fleet_lab.ts";

@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
-import { fromRoot } from "../../../scripts/run.ts";
-import type { LabHost } from "../../../src/adapters/lab_hosts/host.ts";
-import { must } from "../../../src/adapters/lab_hosts/process.ts";
+import { fromRoot } from "@/scripts/run.ts";
+import type { LabHost } from "@/src/adapters/lab_hosts/host.ts";
+import { must } from "@/src/adapters/lab_hosts/process.ts";
 
 export const MARIADB_IMAGE = "mariadb:debian";
 const ARCHIVE = "dist/cache/mariadb-1.tar";

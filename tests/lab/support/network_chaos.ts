@@ -1,4 +1,4 @@
-import { randomInt, SeededRandom } from "../../../src/base/random.ts";
+import { randomInt, SeededRandom } from "@/src/base/random.ts";
 import { loadNetworkImage, NETWORK_IMAGE } from "./network_image.ts";
 import { FleetLab } from "./fleet_lab.ts";
 import { networkDifferences } from "./network_oracle.ts";

@@ -1,5 +1,5 @@
-import { must } from "../../../src/adapters/lab_hosts/process.ts";
-import type { LabHost } from "../../../src/adapters/lab_hosts/host.ts";
+import { must } from "@/src/adapters/lab_hosts/process.ts";
+import type { LabHost } from "@/src/adapters/lab_hosts/host.ts";
 
 export const NETWORK_IMAGE = "nettools:1";
 /**

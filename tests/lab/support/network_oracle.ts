@@ -1,7 +1,7 @@
 import type { FleetLab } from "./fleet_lab.ts";
 import { readMac } from "./container_mac.ts";
-import { addressesIn } from "../../../src/base/cidr.ts";
-import { macOf } from "../../../src/model/networks/network.ts";
+import { addressesIn } from "@/src/base/cidr.ts";
+import { macOf } from "@/src/model/networks/network.ts";
 
 /** A container on an overlay network, as its engine reports it. */
 interface Endpoint {

@@ -1,4 +1,4 @@
-import { engineFolder, fetchEngine } from "../../../scripts/fetch_engine.ts";
+import { engineFolder, fetchEngine } from "@/scripts/fetch_engine.ts";
 
 /**
  * Returns the path of Docker's newest client, which has subcommands and flags that Debian 12's

@@ -11,10 +11,10 @@ import {
   WIKI_UPDATE,
 } from "./old_stack.ts";
 import type { Release } from "./released.ts";
-import { stateFiles } from "../../../src/adapters/host/data_directory.ts";
-import { DataKeys } from "../../../src/adapters/host/data_keys.ts";
-import { RaftLogStore } from "../../../src/adapters/sqlite/raft_log_store.ts";
-import { silentLogger } from "../../../src/base/log.ts";
+import { stateFiles } from "@/src/adapters/host/data_directory.ts";
+import { DataKeys } from "@/src/adapters/host/data_keys.ts";
+import { RaftLogStore } from "@/src/adapters/sqlite/raft_log_store.ts";
+import { silentLogger } from "@/src/base/log.ts";
 import { until } from "../../support/until.ts";
 
 // On Engine 28, other nodes of 3cc8c55 reach a container only on its first network.

@@ -1,6 +1,6 @@
 /** The stacks in a cluster of a release: scripts that deploy them, and their use after an upgrade. */
 import assert from "node:assert/strict";
-import type { StandbyState } from "../../../src/model/stacks/standby_state.ts";
+import type { StandbyState } from "@/src/model/stacks/standby_state.ts";
 import { until } from "../../support/until.ts";
 import type { FleetLab } from "./fleet_lab.ts";
 import { isBefore, type Release } from "./released.ts";

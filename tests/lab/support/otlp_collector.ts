@@ -1,4 +1,4 @@
-import type { LabHost } from "../../../src/adapters/lab_hosts/host.ts";
+import type { LabHost } from "@/src/adapters/lab_hosts/host.ts";
 import { until } from "../../support/until.ts";
 
 const PORT = 4318;
@@ -30,7 +30,7 @@ export async function startCollector(host: LabHost): Promise<Collector> {
   const child = new Deno.Command("nsenter", {
     args: [
       `--net=/run/netns/${host.layout.namespace}`,
-      ...[Deno.execPath(), "run", "-A", "--no-config", "--quiet"],
+      ...[Deno.execPath(), "run", "-A", "--quiet"],
       ...[new URL(import.meta.url).pathname, host.address, file],
     ],
     stdin: "null",

@@ -2,8 +2,8 @@
 import { createInterface } from "node:readline";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import type { LabHost } from "../../../src/adapters/lab_hosts/host.ts";
-import { isIPv4 } from "../../../src/base/addresses.ts";
+import type { LabHost } from "@/src/adapters/lab_hosts/host.ts";
+import { isIPv4 } from "@/src/base/addresses.ts";
 import { until } from "../../support/until.ts";
 
 /** The `Host` header of all requests. */

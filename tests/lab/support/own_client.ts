@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import type { LabHost } from "../../../src/adapters/lab_hosts/host.ts";
-import { capture } from "../../../src/adapters/lab_hosts/process.ts";
+import type { LabHost } from "@/src/adapters/lab_hosts/host.ts";
+import { capture } from "@/src/adapters/lab_hosts/process.ts";
 
 const CLIENT_TIMEOUT_MS = 120_000;
 

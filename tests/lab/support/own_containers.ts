@@ -1,8 +1,7 @@
 /** Tests for containers that belong to no service but use networks of the cluster. */
 import assert from "node:assert/strict";
-import { killTree } from "../../../src/adapters/lab_hosts/process.ts";
-import { sample } from "./balance_watch.ts";
-import type { Sample } from "./balance_watch.ts";
+import { killTree } from "@/src/adapters/lab_hosts/process.ts";
+import { type Sample, sample } from "./balance_watch.ts";
 import type { FleetLab, TaskRow } from "./fleet_lab.ts";
 import { until } from "../../support/until.ts";
 import { create, insideMust, patiently } from "./in_services.ts";

@@ -1,6 +1,6 @@
-import { fromRoot } from "../../../scripts/run.ts";
-import { must } from "../../../src/adapters/lab_hosts/process.ts";
-import type { LabHost } from "../../../src/adapters/lab_hosts/host.ts";
+import { fromRoot } from "@/scripts/run.ts";
+import { must } from "@/src/adapters/lab_hosts/process.ts";
+import type { LabHost } from "@/src/adapters/lab_hosts/host.ts";
 
 export const POSTGRES_IMAGE = "postgres:debian";
 const CACHE = "dist/cache";

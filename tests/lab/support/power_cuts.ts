@@ -1,6 +1,6 @@
 /** Puts the agent's data and the engine's volumes on disks that can drop every unflushed write. */
 import assert from "node:assert/strict";
-import type { LabHost } from "../../../src/adapters/lab_hosts/host.ts";
+import type { LabHost } from "@/src/adapters/lab_hosts/host.ts";
 import { DROP_WRITES } from "../../support/drop_writes.ts";
 import { until } from "../../support/until.ts";
 

@@ -1,6 +1,6 @@
-import type { LabHost } from "../../../src/adapters/lab_hosts/host.ts";
-import { must } from "../../../src/adapters/lab_hosts/process.ts";
-import { fromRoot } from "../../../scripts/run.ts";
+import type { LabHost } from "@/src/adapters/lab_hosts/host.ts";
+import { must } from "@/src/adapters/lab_hosts/process.ts";
+import { fromRoot } from "@/scripts/run.ts";
 import { until } from "../../support/until.ts";
 
 /**

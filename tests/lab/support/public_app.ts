@@ -1,5 +1,5 @@
 /** An image as Docker Hub has them, and what its pulls have cost. */
-import { must } from "../../../src/adapters/lab_hosts/process.ts";
+import { must } from "@/src/adapters/lab_hosts/process.ts";
 import type { CountedRegistry } from "../../support/counted_registry.ts";
 
 const FILLING_BYTES = 4 * 1024 * 1024;

@@ -1,13 +1,9 @@
-import { capture, must } from "../../../src/adapters/lab_hosts/process.ts";
-import type { EngineApi } from "../../../src/adapters/docker/engine.ts";
-import { Haproxy } from "../../../src/features/domains/adapters/haproxy.ts";
-import {
-  PROXY_CONFIG,
-  PROXY_FOLDER,
-  PROXY_SOCKETS,
-} from "../../../src/model/domains/proxy_folder.ts";
-import type { WebServer } from "../../../src/features/domains/core/state.ts";
-import type { WebAssignment, WebSite } from "../../../src/model/calls/session.ts";
+import { capture, must } from "@/src/adapters/lab_hosts/process.ts";
+import type { EngineApi } from "@/src/adapters/docker/engine.ts";
+import { Haproxy } from "@/src/features/domains/adapters/haproxy.ts";
+import { PROXY_CONFIG, PROXY_FOLDER, PROXY_SOCKETS } from "@/src/model/domains/proxy_folder.ts";
+import type { WebServer } from "@/src/features/domains/core/state.ts";
+import type { WebAssignment, WebSite } from "@/src/model/calls/session.ts";
 import { until } from "../../support/until.ts";
 
 const START = `mount -t tmpfs tmpfs /run; mkdir ${PROXY_FOLDER}; mount --bind "$0" ${PROXY_FOLDER}

@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
-import type { LabHost } from "../../../src/adapters/lab_hosts/host.ts";
-import { must } from "../../../src/adapters/lab_hosts/process.ts";
+import type { LabHost } from "@/src/adapters/lab_hosts/host.ts";
+import { must } from "@/src/adapters/lab_hosts/process.ts";
 import { until } from "../../support/until.ts";
 import type { TokenAccount } from "./token_server.ts";
 

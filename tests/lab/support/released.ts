@@ -1,6 +1,6 @@
-import { fromRoot } from "../../../scripts/run.ts";
-import { withFileLock } from "../../../src/adapters/lab_hosts/lock.ts";
-import { must } from "../../../src/adapters/lab_hosts/process.ts";
+import { fromRoot } from "@/scripts/run.ts";
+import { withFileLock } from "@/src/adapters/lab_hosts/lock.ts";
+import { must } from "@/src/adapters/lab_hosts/process.ts";
 
 /** The version of each release by its commit, oldest first. */
 export const RELEASES = {

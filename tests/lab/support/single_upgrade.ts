@@ -1,12 +1,10 @@
 /** The only manager of a release, with autolock: its upgrade, and its backup on both versions. */
 import assert from "node:assert/strict";
 import { until } from "../../support/until.ts";
-import { BINARY, withFleetLab } from "./fleet_lab.ts";
-import type { FleetLab } from "./fleet_lab.ts";
+import { BINARY, type FleetLab, withFleetLab } from "./fleet_lab.ts";
 import { stopUpgraded } from "./old_cluster.ts";
 import { loadProxyImage } from "./proxy_image.ts";
-import { isBefore, LAST_RELEASE, releasedBinary } from "./released.ts";
-import type { Release } from "./released.ts";
+import { isBefore, LAST_RELEASE, type Release, releasedBinary } from "./released.ts";
 
 const UI = "127.0.0.1:2380";
 const AGENT_ARGS = ["--ui-addr", UI];

@@ -1,4 +1,4 @@
-import { must } from "../../../src/adapters/lab_hosts/process.ts";
+import { must } from "@/src/adapters/lab_hosts/process.ts";
 import { until } from "../../support/until.ts";
 
 export interface Sshd {

@@ -1,5 +1,5 @@
-import { labCgroup, labFolder, labId } from "../../../src/adapters/lab_hosts/layout.ts";
-import { capture, must } from "../../../src/adapters/lab_hosts/process.ts";
+import { labCgroup, labFolder, labId } from "@/src/adapters/lab_hosts/layout.ts";
+import { capture, must } from "@/src/adapters/lab_hosts/process.ts";
 
 /**
  * Lists what a lab has left on this machine: network namespaces, devices, mounts, cgroups, files

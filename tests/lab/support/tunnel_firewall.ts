@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { TunnelState } from "../../../src/model/networks/tunnel.ts";
+import type { TunnelState } from "@/src/model/networks/tunnel.ts";
 import { until } from "../../support/until.ts";
 import { doctorSays, followAdvice } from "./doctor_advice.ts";
 import type { FleetLab } from "./fleet_lab.ts";

@@ -1,4 +1,4 @@
-import { runPool } from "../../../src/base/worker_pool.ts";
+import { runPool } from "@/src/base/worker_pool.ts";
 import assert from "node:assert/strict";
 import type { FleetLab } from "./fleet_lab.ts";
 import { until } from "../../support/until.ts";

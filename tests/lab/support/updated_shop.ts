@@ -1,14 +1,13 @@
 /** A web app with PostgreSQL, whose image gets new versions in a real registry, and its visitor. */
 import assert from "node:assert/strict";
-import { capture, must } from "../../../src/adapters/lab_hosts/process.ts";
-import type { UpdateStatus } from "../../../src/features/updates/safe_update/model/update.ts";
+import { capture, must } from "@/src/adapters/lab_hosts/process.ts";
+import type { UpdateStatus } from "@/src/features/updates/safe_update/model/update.ts";
 import { until } from "../../support/until.ts";
-import { BINARY } from "./fleet_lab.ts";
-import type { FleetLab } from "./fleet_lab.ts";
+import { BINARY, type FleetLab } from "./fleet_lab.ts";
 import { loadPostgresImage, POSTGRES_IMAGE } from "./postgres_image.ts";
 import { LabRegistry, PASSWORD, USER } from "./registry.ts";
-import { realClock } from "../../../src/adapters/host/real_clock.ts";
-import { sleep } from "../../../src/base/clock.ts";
+import { realClock } from "@/src/adapters/host/real_clock.ts";
+import { sleep } from "@/src/base/clock.ts";
 
 const PORT = 8080;
 const WRITE_EVERY_MS = 150;

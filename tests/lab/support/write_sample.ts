@@ -6,10 +6,10 @@
  *     deno run -A --unstable-http --unstable-net tests/lab/support/write_sample.ts
  */
 import assert from "node:assert/strict";
-import { fromRoot } from "../../../scripts/run.ts";
-import { realClock } from "../../../src/adapters/host/real_clock.ts";
-import { sleep } from "../../../src/base/clock.ts";
-import { DAY_STEP_MS } from "../../../src/model/metrics/day_steps.ts";
+import { fromRoot } from "@/scripts/run.ts";
+import { realClock } from "@/src/adapters/host/real_clock.ts";
+import { sleep } from "@/src/base/clock.ts";
+import { DAY_STEP_MS } from "@/src/model/metrics/day_steps.ts";
 import { until } from "../../support/until.ts";
 import { withFleetLab } from "./fleet_lab.ts";
 import { LAST_RELEASE, releasedBinary } from "./released.ts";

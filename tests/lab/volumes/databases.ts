@@ -3,8 +3,8 @@
  * keep every acknowledged row through random commands and faults.
  */
 import { parseArgs } from "node:util";
-import { compile } from "../../../scripts/compile.ts";
-import { setup } from "../../../scripts/setup.ts";
+import { compile } from "@/scripts/compile.ts";
+import { setup } from "@/scripts/setup.ts";
 import { databaseChaos } from "../support/databases/run.ts";
 
 const { values } = parseArgs({

@@ -1,8 +1,8 @@
 /** A freeze on a real engine: the engine does not notice it, and it gives way to people. */
 import assert from "node:assert/strict";
-import { testEngines } from "../../../scripts/fetch_engine.ts";
-import { fromRoot } from "../../../scripts/run.ts";
-import { Lab } from "../../../src/adapters/lab_hosts/lab.ts";
+import { testEngines } from "@/scripts/fetch_engine.ts";
+import { fromRoot } from "@/scripts/run.ts";
+import { Lab } from "@/src/adapters/lab_hosts/lab.ts";
 import { until } from "../../support/until.ts";
 
 const AGENT = [

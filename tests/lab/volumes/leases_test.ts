@@ -1,8 +1,7 @@
 /** Tests that data with copies has one writer when its node is cut off or the manager is lost. */
 import assert from "node:assert/strict";
-import type { Volume } from "../../../src/model/data/volume.ts";
-import { withFleetLab } from "../support/fleet_lab.ts";
-import type { FleetLab } from "../support/fleet_lab.ts";
+import type { Volume } from "@/src/model/data/volume.ts";
+import { type FleetLab, withFleetLab } from "../support/fleet_lab.ts";
 import { until } from "../../support/until.ts";
 
 const TAKE_OVER_S = 30;

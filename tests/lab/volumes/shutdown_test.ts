@@ -3,7 +3,7 @@
  * cluster logs each write that the database has confirmed.
  */
 import assert from "node:assert/strict";
-import type { Volume } from "../../../src/model/data/volume.ts";
+import type { Volume } from "@/src/model/data/volume.ts";
 import { until } from "../../support/until.ts";
 import { withHomeServer } from "../support/home_server/home_server.ts";
 import { loadPostgresImage, POSTGRES_IMAGE } from "../support/postgres_image.ts";

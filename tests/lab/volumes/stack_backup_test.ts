@@ -3,10 +3,10 @@
  * leader.
  */
 import assert from "node:assert/strict";
-import type { StackDataStatus } from "../../../src/features/volumes/backups/model/stack_backup.ts";
+import type { StackDataStatus } from "@/src/features/volumes/backups/model/stack_backup.ts";
 import { quickRepository } from "../../support/quick_repository.ts";
 import { until } from "../../support/until.ts";
-import type { ProblemList } from "../../../src/model/problem.ts";
+import type { ProblemList } from "@/src/model/problem.ts";
 import { withFleetLab } from "../support/fleet_lab.ts";
 import { loadPostgresImage } from "../support/postgres_image.ts";
 import { CountingStack } from "./counting_stack.ts";

@@ -3,8 +3,7 @@
  * and restoring a whole cluster on a new machine.
  */
 import assert from "node:assert/strict";
-import { withFleetLab } from "../support/fleet_lab.ts";
-import type { FleetLab } from "../support/fleet_lab.ts";
+import { type FleetLab, withFleetLab } from "../support/fleet_lab.ts";
 import { inContainer } from "../support/in_container.ts";
 import { until } from "../../support/until.ts";
 import { loadPostgresImage, POSTGRES_IMAGE } from "../support/postgres_image.ts";

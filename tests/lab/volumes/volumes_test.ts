@@ -3,11 +3,10 @@
  * waits for its node to return, and starts from a copy of its volume.
  */
 import assert from "node:assert/strict";
-import type { Volume } from "../../../src/model/data/volume.ts";
-import type { ListedVolume } from "../../../src/features/volumes/inventory/model/volume_list.ts";
-import { must } from "../../../src/adapters/lab_hosts/process.ts";
-import { withFleetLab } from "../support/fleet_lab.ts";
-import type { FleetLab } from "../support/fleet_lab.ts";
+import type { Volume } from "@/src/model/data/volume.ts";
+import type { ListedVolume } from "@/src/features/volumes/inventory/model/volume_list.ts";
+import { must } from "@/src/adapters/lab_hosts/process.ts";
+import { type FleetLab, withFleetLab } from "../support/fleet_lab.ts";
 import { inContainer } from "../support/in_container.ts";
 import { until } from "../../support/until.ts";
 import { loadPostgresImage, POSTGRES_IMAGE } from "../support/postgres_image.ts";

@@ -1,16 +1,15 @@
 /** Tests the permissions of user accounts, using the real API routes and control methods. */
 import assert from "node:assert/strict";
-import { actionOf, ACTIONS } from "../../../src/api/access/actions.ts";
-import { STACK_LABEL } from "../../../src/core/stack/naming.ts";
-import type { MemoryStore } from "../../../src/core/store/memory_store.ts";
-import type { ServiceSpec } from "../../../src/model/services/service_spec.ts";
-import { ROLES } from "../../../src/model/access/roles.ts";
-import { personOf } from "../../../src/features/accounts/model/user.ts";
+import { actionOf, ACTIONS } from "@/src/api/access/actions.ts";
+import { STACK_LABEL } from "@/src/core/stack/naming.ts";
+import type { MemoryStore } from "@/src/core/store/memory_store.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { ROLES } from "@/src/model/access/roles.ts";
+import { personOf } from "@/src/features/accounts/model/user.ts";
 import { makeTask } from "../../support/make_task.ts";
-import { specOf, withContainer, world } from "./accounts_world.ts";
-import type { Answer } from "./accounts_world.ts";
-import { fleetRoutes } from "../../../src/api/routes/fleet_routes.ts";
-import { FEATURES } from "../../../src/wiring/features.ts";
+import { type Answer, specOf, withContainer, world } from "./accounts_world.ts";
+import { fleetRoutes } from "@/src/api/routes/fleet_routes.ts";
+import { FEATURES } from "@/src/wiring/features.ts";
 
 Deno.test("every route is for the roles of the table, and all others are for administrators", async () => {
   const { routes, as } = await world();

@@ -1,9 +1,8 @@
 import assert from "node:assert/strict";
-import { STACK_LABEL } from "../../../src/core/stack/naming.ts";
-import { ROLES } from "../../../src/model/access/roles.ts";
-import type { Role } from "../../../src/model/access/roles.ts";
-import type { ServiceSpec } from "../../../src/model/services/service_spec.ts";
-import { personOf } from "../../../src/features/accounts/model/user.ts";
+import { STACK_LABEL } from "@/src/core/stack/naming.ts";
+import { type Role, ROLES } from "@/src/model/access/roles.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { personOf } from "@/src/features/accounts/model/user.ts";
 import { api } from "../cluster_api.ts";
 
 export interface Answer {

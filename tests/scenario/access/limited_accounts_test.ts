@@ -1,13 +1,13 @@
 /** Tests that an account with `HideOthers` sees its own app, and nothing of any other. */
 import assert from "node:assert/strict";
-import { accessOf } from "../../../src/api/access/actions.ts";
-import { admit } from "../../../src/api/access/admit.ts";
-import { checkRequest } from "../../../src/api/access/guard.ts";
-import { fleetRoutes } from "../../../src/api/routes/fleet_routes.ts";
-import { FleetError } from "../../../src/base/errors.ts";
-import { STACK_LABEL } from "../../../src/core/stack/naming.ts";
-import { personOf } from "../../../src/features/accounts/model/user.ts";
-import { FEATURES } from "../../../src/wiring/features.ts";
+import { accessOf } from "@/src/api/access/actions.ts";
+import { admit } from "@/src/api/access/admit.ts";
+import { checkRequest } from "@/src/api/access/guard.ts";
+import { fleetRoutes } from "@/src/api/routes/fleet_routes.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { STACK_LABEL } from "@/src/core/stack/naming.ts";
+import { personOf } from "@/src/features/accounts/model/user.ts";
+import { FEATURES } from "@/src/wiring/features.ts";
 import { specOf } from "./accounts_world.ts";
 import { BLOG, MARK, twoApps } from "./two_apps.ts";
 

@@ -3,19 +3,19 @@
  * certificate.
  */
 import assert from "node:assert/strict";
-import { realRandom } from "../../../src/adapters/host/real_clock.ts";
-import { admit } from "../../../src/api/access/admit.ts";
-import { whileStanding } from "../../../src/api/access/standing.ts";
-import { createUi } from "../../../src/api/ui/app.ts";
-import { UiSessions } from "../../../src/api/ui/sessions.ts";
-import { FleetError } from "../../../src/base/errors.ts";
+import { realRandom } from "@/src/adapters/host/real_clock.ts";
+import { admit } from "@/src/api/access/admit.ts";
+import { whileStanding } from "@/src/api/access/standing.ts";
+import { createUi } from "@/src/api/ui/app.ts";
+import { UiSessions } from "@/src/api/ui/sessions.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import { noSignOn } from "../../support/fake_access.ts";
 import { ManualClock } from "../../support/manual_clock.ts";
 import { api } from "../cluster_api.ts";
-import { FEATURES } from "../../../src/wiring/features.ts";
-import { fleetRoutes } from "../../../src/api/routes/fleet_routes.ts";
-import { logins } from "../../../src/features/accounts/routes/log_in.ts";
-import { codeAt } from "../../../src/features/accounts/routes/codes.ts";
+import { FEATURES } from "@/src/wiring/features.ts";
+import { fleetRoutes } from "@/src/api/routes/fleet_routes.ts";
+import { logins } from "@/src/features/accounts/routes/log_in.ts";
+import { codeAt } from "@/src/features/accounts/routes/codes.ts";
 
 const HOST = "fleet.test:2380";
 const SAME = { origin: `http://${HOST}`, host: HOST, "sec-fetch-site": "same-origin" };

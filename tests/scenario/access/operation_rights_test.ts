@@ -1,8 +1,8 @@
 /** What people without the rights can see or cause through operations and the backup repository. */
 import assert from "node:assert/strict";
-import { fleetRoutes } from "../../../src/api/routes/fleet_routes.ts";
-import { clusterOf } from "../../../src/model/view.ts";
-import { FEATURES } from "../../../src/wiring/features.ts";
+import { fleetRoutes } from "@/src/api/routes/fleet_routes.ts";
+import { clusterOf } from "@/src/model/view.ts";
+import { FEATURES } from "@/src/wiring/features.ts";
 import { specOf, world } from "./accounts_world.ts";
 
 const ROUTES = fleetRoutes(FEATURES);

@@ -5,9 +5,9 @@
  */
 import assert from "node:assert/strict";
 import fc from "fast-check";
-import { STACK_LABEL } from "../../../src/core/stack/naming.ts";
-import type { Service } from "../../../src/model/services/service.ts";
-import type { ServiceSpec } from "../../../src/model/services/service_spec.ts";
+import { STACK_LABEL } from "@/src/core/stack/naming.ts";
+import type { Service } from "@/src/model/services/service.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { specOf, withContainer, world } from "./accounts_world.ts";
 
 const RUNS = 30;

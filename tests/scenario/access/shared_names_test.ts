@@ -1,14 +1,14 @@
 /** No deployer changes what the names and ports of another's stack lead to. */
 import assert from "node:assert/strict";
 import fc from "fast-check";
-import { serviceOf } from "../../../src/core/dispatcher/network_assignments.ts";
-import { nameTable } from "../../../src/core/network/names/name_table.ts";
-import { NameIndex } from "../../../src/core/network/names/names.ts";
-import { STACK_LABEL } from "../../../src/core/stack/naming.ts";
-import { CONTAINER_NAME_LABEL } from "../../../src/model/stacks/compose_labels.ts";
-import { levelsOf } from "../../../src/model/levels.ts";
-import type { EndpointAssignment, ServiceAssignment } from "../../../src/model/calls/session.ts";
-import { FEATURES } from "../../../src/wiring/features.ts";
+import { serviceOf } from "@/src/core/dispatcher/network_assignments.ts";
+import { nameTable } from "@/src/core/network/names/name_table.ts";
+import { NameIndex } from "@/src/core/network/names/names.ts";
+import { STACK_LABEL } from "@/src/core/stack/naming.ts";
+import { CONTAINER_NAME_LABEL } from "@/src/model/stacks/compose_labels.ts";
+import { levelsOf } from "@/src/model/levels.ts";
+import type { EndpointAssignment, ServiceAssignment } from "@/src/model/calls/session.ts";
+import { FEATURES } from "@/src/wiring/features.ts";
 import { makeTask } from "../../support/make_task.ts";
 import { specOf, withContainer, world } from "./accounts_world.ts";
 

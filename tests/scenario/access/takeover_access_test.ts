@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { STACK_LABEL } from "../../../src/core/stack/naming.ts";
+import { STACK_LABEL } from "@/src/core/stack/naming.ts";
 import { world } from "./accounts_world.ts";
 
 Deno.test("a deployer cannot write the record of a takeover", async () => {

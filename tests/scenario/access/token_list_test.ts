@@ -1,7 +1,7 @@
 /** Tests filtering the join token list, end to end from the CLI to the real API route. */
 import assert from "node:assert/strict";
-import { FakeAgent } from "../../../cli/testing/fake_agent.ts";
-import { runFleet } from "../../../cli/testing/fake_environment.ts";
+import { FakeAgent } from "@/cli/testing/fake_agent.ts";
+import { runFleet } from "@/cli/testing/fake_environment.ts";
 import { world } from "./accounts_world.ts";
 
 Deno.test("join tokens are filtered by id, role and node label", async () => {

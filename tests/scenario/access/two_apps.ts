@@ -3,17 +3,17 @@
  * in the store, in what their node reports, and in the engine. Messages of `blog` name them too.
  */
 import assert from "node:assert/strict";
-import { realRandom } from "../../../src/adapters/host/real_clock.ts";
-import { createUi } from "../../../src/api/ui/app.ts";
-import { UiSessions } from "../../../src/api/ui/sessions.ts";
-import { answerConnection } from "../../../src/base/http/answer.ts";
-import { STACK_LABEL } from "../../../src/core/stack/naming.ts";
-import type { Transaction } from "../../../src/core/store/transaction.ts";
-import { logins } from "../../../src/features/accounts/routes/log_in.ts";
-import { DATA_LEVEL } from "../../../src/model/data/volume.ts";
-import { levelsOf } from "../../../src/model/levels.ts";
-import type { Service } from "../../../src/model/services/service.ts";
-import { FEATURES } from "../../../src/wiring/features.ts";
+import { realRandom } from "@/src/adapters/host/real_clock.ts";
+import { createUi } from "@/src/api/ui/app.ts";
+import { UiSessions } from "@/src/api/ui/sessions.ts";
+import { answerConnection } from "@/src/base/http/answer.ts";
+import { STACK_LABEL } from "@/src/core/stack/naming.ts";
+import type { Transaction } from "@/src/core/store/transaction.ts";
+import { logins } from "@/src/features/accounts/routes/log_in.ts";
+import { DATA_LEVEL } from "@/src/model/data/volume.ts";
+import { levelsOf } from "@/src/model/levels.ts";
+import type { Service } from "@/src/model/services/service.ts";
+import { FEATURES } from "@/src/wiring/features.ts";
 import { noSignOn } from "../../support/fake_access.ts";
 import { makeTask } from "../../support/make_task.ts";
 import { ManualClock } from "../../support/manual_clock.ts";

@@ -1,14 +1,13 @@
 /** Checks fleet's endpoints and request fields against Docker's API specification. */
 import assert from "node:assert/strict";
-import { ClusterSpec } from "../../../src/model/cluster/cluster.ts";
-import { ConfigSpec } from "../../../src/model/files/config.ts";
-import type { SchemaFields } from "../../../src/model/json.ts";
-import { SecretSpec } from "../../../src/model/files/secret.ts";
-import { NodeSpec } from "../../../src/model/nodes/node.ts";
-import { ServiceSpec } from "../../../src/model/services/service_spec.ts";
+import { ClusterSpec } from "@/src/model/cluster/cluster.ts";
+import { ConfigSpec } from "@/src/model/files/config.ts";
+import type { SchemaFields } from "@/src/model/json.ts";
+import { SecretSpec } from "@/src/model/files/secret.ts";
+import { NodeSpec } from "@/src/model/nodes/node.ts";
+import { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { apiShapes, describedShapes, keepShapes } from "../../contract/api/described.ts";
-import { fieldsOf } from "../../contract/api/shapes.ts";
-import type { Shape } from "../../contract/api/shapes.ts";
+import { fieldsOf, type Shape } from "../../contract/api/shapes.ts";
 import { api } from "../cluster_api.ts";
 
 const described = describedShapes();

@@ -3,10 +3,10 @@
  * characters. The routes come from the API itself, so the test also covers new routes.
  */
 import assert from "node:assert/strict";
-import { errorResponse } from "../../../src/api/error_status.ts";
-import { parseHead } from "../../../src/api/front/request_head.ts";
-import { frontRequest } from "../../../src/api/front/front_request.ts";
-import { isPlainPath } from "../../../src/base/plain_path.ts";
+import { errorResponse } from "@/src/api/error_status.ts";
+import { parseHead } from "@/src/api/front/request_head.ts";
+import { frontRequest } from "@/src/api/front/front_request.ts";
+import { isPlainPath } from "@/src/base/plain_path.ts";
 import { api } from "../cluster_api.ts";
 
 const EVIL = [

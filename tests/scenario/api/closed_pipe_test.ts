@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { fileURLToPath } from "node:url";
-import { FakeAgent, refusal } from "../../../cli/testing/fake_agent.ts";
+import { FakeAgent, refusal } from "@/cli/testing/fake_agent.ts";
 
 const MAIN = fileURLToPath(new URL("../../../main.ts", import.meta.url));
 

@@ -1,16 +1,16 @@
 /** The other spelling of a label gives nobody rights that the first spelling does not. */
 import assert from "node:assert/strict";
-import { grantedSettings } from "../../../src/adapters/docker/setting_request.ts";
-import { levelsOf } from "../../../src/model/levels.ts";
-import { settingLabels } from "../../../src/model/containers/container_settings.ts";
-import { withLabelsForNode } from "../../../src/core/dispatcher/task_labels.ts";
-import { Transaction } from "../../../src/core/store/transaction.ts";
-import { grantedAccess, isPrivileged } from "../../../src/model/access/host_access.ts";
-import type { ServiceSpec } from "../../../src/model/services/service_spec.ts";
-import { DATA_LEVEL } from "../../../src/model/data/volume.ts";
+import { grantedSettings } from "@/src/adapters/docker/setting_request.ts";
+import { levelsOf } from "@/src/model/levels.ts";
+import { settingLabels } from "@/src/model/containers/container_settings.ts";
+import { withLabelsForNode } from "@/src/core/dispatcher/task_labels.ts";
+import { Transaction } from "@/src/core/store/transaction.ts";
+import { grantedAccess, isPrivileged } from "@/src/model/access/host_access.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { DATA_LEVEL } from "@/src/model/data/volume.ts";
 import { makeTask } from "../../support/make_task.ts";
 import { specOf, withContainer, world } from "../access/accounts_world.ts";
-import { FEATURES } from "../../../src/wiring/features.ts";
+import { FEATURES } from "@/src/wiring/features.ts";
 
 const OTHER = { "io.fleet.privileged": "true" };
 const labelled = (spec: ServiceSpec, labels: object) => ({

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { Ajv } from "ajv";
-import { FleetClient } from "../../../client/mod.ts";
-import { generatedFiles } from "../../../scripts/api/generate.ts";
-import { fleetRoutes } from "../../../src/api/routes/fleet_routes.ts";
-import { FEATURES } from "../../../src/wiring/features.ts";
+import { FleetClient } from "@/client/mod.ts";
+import { generatedFiles } from "@/scripts/api/generate.ts";
+import { fleetRoutes } from "@/src/api/routes/fleet_routes.ts";
+import { FEATURES } from "@/src/wiring/features.ts";
 import { api } from "../cluster_api.ts";
 import { filledCluster } from "../filled_cluster.ts";
 

@@ -4,14 +4,14 @@
  */
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
-import { Transaction } from "../../../src/core/store/transaction.ts";
-import type { Backend } from "../../../src/api/backend.ts";
-import { MAX_TASKS } from "../../../src/api/logs/task_log.ts";
-import { answerConnection } from "../../../src/base/http/answer.ts";
-import { FleetError } from "../../../src/base/errors.ts";
-import type { SavedLog } from "../../../src/model/containers/saved_log.ts";
-import type { Applied, View } from "../../../src/model/view.ts";
-import { readLogLines } from "../../../ui/log_frames.ts";
+import { Transaction } from "@/src/core/store/transaction.ts";
+import type { Backend } from "@/src/api/backend.ts";
+import { MAX_TASKS } from "@/src/api/logs/task_log.ts";
+import { answerConnection } from "@/src/base/http/answer.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { SavedLog } from "@/src/model/containers/saved_log.ts";
+import type { Applied, View } from "@/src/model/view.ts";
+import { readLogLines } from "@/ui/log_frames.ts";
 import { api } from "../cluster_api.ts";
 
 const NOW = Date.UTC(2026, 0, 1);

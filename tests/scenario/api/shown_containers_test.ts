@@ -1,8 +1,8 @@
 /** The engine's containers and events as clients see them: the cluster's ids, and what was asked. */
 import assert from "node:assert/strict";
-import { isFleetRoute } from "../../../src/api/front/route_choice.ts";
-import { withClusterContainers } from "../../../src/api/routes/containers/cluster_containers.ts";
-import { answerConnection } from "../../../src/base/http/answer.ts";
+import { isFleetRoute } from "@/src/api/front/route_choice.ts";
+import { withClusterContainers } from "@/src/api/routes/containers/cluster_containers.ts";
+import { answerConnection } from "@/src/base/http/answer.ts";
 import { makeTask } from "../../support/make_task.ts";
 import { api } from "../cluster_api.ts";
 

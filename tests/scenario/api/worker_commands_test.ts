@@ -1,9 +1,9 @@
 /** What fleet's commands and Docker's clients are told when they ask a worker about the cluster. */
 import assert from "node:assert/strict";
-import { FakeAgent } from "../../../cli/testing/fake_agent.ts";
-import { runFleet } from "../../../cli/testing/fake_environment.ts";
-import { errorResponse } from "../../../src/api/error_status.ts";
-import { workerRefusal } from "../../../src/roles/node/sentences.ts";
+import { FakeAgent } from "@/cli/testing/fake_agent.ts";
+import { runFleet } from "@/cli/testing/fake_environment.ts";
+import { errorResponse } from "@/src/api/error_status.ts";
+import { workerRefusal } from "@/src/roles/node/sentences.ts";
 import { api } from "../cluster_api.ts";
 
 const refusalOf = (...hosts: string[]): Response =>

@@ -1,8 +1,8 @@
 /** Disks in turn, new passwords and full repositories, with the real routes and the real leader. */
 import assert from "node:assert/strict";
-import { FleetError } from "../../../src/base/errors.ts";
-import { volumes } from "../../../src/features/volumes/feature.ts";
-import { clusterOf } from "../../../src/model/view.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { volumes } from "@/src/features/volumes/feature.ts";
+import { clusterOf } from "@/src/model/view.ts";
 import { SHOP, stackDataWorld } from "../volumes/stack_data_world.ts";
 
 /** A cluster with the disk `a` at /usb. */

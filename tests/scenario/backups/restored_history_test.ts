@@ -1,10 +1,10 @@
 /** A restore is no fault of the version whose deployment was open at its time. */
 import assert from "node:assert/strict";
-import type { ControlContext } from "../../../src/core/control/context.ts";
-import { controlFeatures } from "../../../src/core/control/feature.ts";
-import { stackRestorer } from "../../../src/features/stacks/versions/core/restore_stack.ts";
-import type { Deployment } from "../../../src/features/stacks/model/stack.ts";
-import { timeText } from "../../../src/model/meta.ts";
+import type { ControlContext } from "@/src/core/control/context.ts";
+import { controlFeatures } from "@/src/core/control/feature.ts";
+import { stackRestorer } from "@/src/features/stacks/versions/core/restore_stack.ts";
+import type { Deployment } from "@/src/features/stacks/model/stack.ts";
+import { timeText } from "@/src/model/meta.ts";
 import { StackWorld } from "../../sim/control/stacks/world.ts";
 
 const FILE = JSON.stringify({

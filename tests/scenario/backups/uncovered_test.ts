@@ -1,16 +1,16 @@
 /** What checkpoints and backups cover beside other stacks, links and shares, and what people hear. */
 import assert from "node:assert/strict";
-import { FleetError } from "../../../src/base/errors.ts";
-import { companions, savedTogether } from "../../../src/core/data/failover/companions.ts";
-import { mustLeaveData } from "../../../src/core/data/jobs/switching.ts";
-import { reportVolumes } from "../../../src/features/volumes/inventory/core/volume_reports.ts";
-import { backupCover } from "../../../src/features/volumes/backups/save/core/covered_data.ts";
-import { tryStackMove } from "../../../src/features/volumes/moves/core/stack_moves.ts";
-import { checkOwnData } from "../../../src/features/volumes/backups/restore/routes/restore_rights.ts";
-import { rehearsal } from "../../../src/features/volumes/backups/restore/routes/stack_rehearsal.ts";
-import { STACKS_FOLDER } from "../../../src/model/containers/bind_settings.ts";
-import type { Person } from "../../../src/model/access/person.ts";
-import type { NodeData } from "../../../src/model/data/volume.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { companions, savedTogether } from "@/src/core/data/failover/companions.ts";
+import { mustLeaveData } from "@/src/core/data/jobs/switching.ts";
+import { reportVolumes } from "@/src/features/volumes/inventory/core/volume_reports.ts";
+import { backupCover } from "@/src/features/volumes/backups/save/core/covered_data.ts";
+import { tryStackMove } from "@/src/features/volumes/moves/core/stack_moves.ts";
+import { checkOwnData } from "@/src/features/volumes/backups/restore/routes/restore_rights.ts";
+import { rehearsal } from "@/src/features/volumes/backups/restore/routes/stack_rehearsal.ts";
+import { STACKS_FOLDER } from "@/src/model/containers/bind_settings.ts";
+import type { Person } from "@/src/model/access/person.ts";
+import type { NodeData } from "@/src/model/data/volume.ts";
 import { shopFile, withShop } from "../updates/update_world.ts";
 
 const SHOP = "/fleet/stacks/shop";

@@ -3,11 +3,11 @@
  * rejecting invalid settings.
  */
 import assert from "node:assert/strict";
-import { answerConnection } from "../../../src/base/http/answer.ts";
-import { FleetError } from "../../../src/base/errors.ts";
-import { resultLines } from "../../../src/base/http/result_lines.ts";
-import type { ExchangeRequest } from "../../../src/model/calls/exchange.ts";
-import { FLOOR_LEVEL } from "../../../src/model/cluster/floor.ts";
+import { answerConnection } from "@/src/base/http/answer.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { resultLines } from "@/src/base/http/result_lines.ts";
+import type { ExchangeRequest } from "@/src/model/calls/exchange.ts";
+import { FLOOR_LEVEL } from "@/src/model/cluster/floor.ts";
 import { levelsUpTo } from "../../support/levels.ts";
 import type { BackupRequest } from "../../support/backup_request.ts";
 import { api } from "../cluster_api.ts";

@@ -1,18 +1,17 @@
 import assert from "node:assert/strict";
-import { findingOf } from "../../../cli/doctor/findings.ts";
-import { silentLogger } from "../../../src/base/log.ts";
-import { listProblems } from "../../../src/core/problems/list.ts";
-import { Transaction } from "../../../src/core/store/transaction.ts";
-import { findAbsences } from "../../../src/features/checkups/calls/absences.ts";
-import { methods } from "../../../src/features/checkups/core/record.ts";
-import type { Results } from "../../../src/features/checkups/core/record.ts";
-import { repeatCheckups } from "../../../src/features/checkups/leader/checkup_loops.ts";
-import { checkMachines } from "../../../src/features/checkups/model/check_machines.ts";
-import type { Ask } from "../../../src/features/checkups/model/machine.ts";
-import { findCauses } from "../../../src/features/notifications/core/causes.ts";
-import { needsAttention } from "../../../ui/attention.ts";
+import { findingOf } from "@/cli/doctor/findings.ts";
+import { silentLogger } from "@/src/base/log.ts";
+import { listProblems } from "@/src/core/problems/list.ts";
+import { Transaction } from "@/src/core/store/transaction.ts";
+import { findAbsences } from "@/src/features/checkups/calls/absences.ts";
+import { methods, type Results } from "@/src/features/checkups/core/record.ts";
+import { repeatCheckups } from "@/src/features/checkups/leader/checkup_loops.ts";
+import { checkMachines } from "@/src/features/checkups/model/check_machines.ts";
+import type { Ask } from "@/src/features/checkups/model/machine.ts";
+import { findCauses } from "@/src/features/notifications/core/causes.ts";
+import { needsAttention } from "@/ui/attention.ts";
 import { ago, checked, node, NOW, service, storeWith, task } from "../../support/problem_state.ts";
-import { giveTurn } from "../../../src/base/abortable.ts";
+import { giveTurn } from "@/src/base/abortable.ts";
 import { ManualClock } from "../../support/manual_clock.ts";
 
 const WELL = {

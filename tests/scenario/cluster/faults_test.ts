@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import { Faults } from "../../../src/base/faults.ts";
-import { silentLogger } from "../../../src/base/log.ts";
-import { DescriptionNews } from "../../../src/roles/agent/description_news.ts";
+import { Faults } from "@/src/base/faults.ts";
+import { silentLogger } from "@/src/base/log.ts";
+import { DescriptionNews } from "@/src/roles/agent/description_news.ts";
 import { ManualClock } from "../../support/manual_clock.ts";
 import { checked, node } from "../../support/problem_state.ts";
 

@@ -3,21 +3,21 @@
  * The tests count the objects that it reads, so they do not depend on the machine's speed.
  */
 import { equal, ok } from "node:assert/strict";
-import { SeededRandom } from "../../../src/base/random.ts";
-import { silentLogger } from "../../../src/base/log.ts";
-import { assignmentsOf } from "../../../src/core/dispatcher/assignments.ts";
-import { findReach } from "../../../src/core/dispatcher/reach.ts";
-import { NodeInfo } from "../../../src/core/scheduler/node_info.ts";
-import { compareStates } from "../../../src/model/tasks/task_state.ts";
-import type { Applied } from "../../../src/model/view.ts";
-import { networkKeysReconciler } from "../../../src/roles/manager/network_keys.ts";
+import { SeededRandom } from "@/src/base/random.ts";
+import { silentLogger } from "@/src/base/log.ts";
+import { assignmentsOf } from "@/src/core/dispatcher/assignments.ts";
+import { findReach } from "@/src/core/dispatcher/reach.ts";
+import { NodeInfo } from "@/src/core/scheduler/node_info.ts";
+import { compareStates } from "@/src/model/tasks/task_state.ts";
+import type { Applied } from "@/src/model/view.ts";
+import { networkKeysReconciler } from "@/src/roles/manager/network_keys.ts";
 import {
   allocatorReconciler,
   enforcerReconciler,
   orchestratorReconciler,
   reaperReconciler,
   schedulerReconciler,
-} from "../../../src/roles/manager/reconcilers.ts";
+} from "@/src/roles/manager/reconcilers.ts";
 import { TestCluster } from "../../support/test_cluster.ts";
 
 const REPLICAS = 4;

@@ -1,16 +1,16 @@
 /** The history of apps, from the changes of the store to the command line. */
 import assert from "node:assert/strict";
-import { silentLogger } from "../../../src/base/log.ts";
-import { MAX_HAPPENINGS, MAX_OF_APP, record } from "../../../src/features/history/core/record.ts";
-import { searchHistory } from "../../../src/features/history/core/search.ts";
-import { recordHistory } from "../../../src/features/history/leader/recorder.ts";
-import type { News } from "../../../src/features/history/model/happening.ts";
-import { levelsOf } from "../../../src/model/levels.ts";
-import { timeText } from "../../../src/model/meta.ts";
-import { DATA_MOVES, INTERRUPTED } from "../../../src/model/tasks/task.ts";
-import type { Change } from "../../../src/model/view.ts";
-import type { Leader } from "../../../src/roles/manager/cluster_work.ts";
-import { FEATURES } from "../../../src/wiring/features.ts";
+import { silentLogger } from "@/src/base/log.ts";
+import { MAX_HAPPENINGS, MAX_OF_APP, record } from "@/src/features/history/core/record.ts";
+import { searchHistory } from "@/src/features/history/core/search.ts";
+import { recordHistory } from "@/src/features/history/leader/recorder.ts";
+import type { News } from "@/src/features/history/model/happening.ts";
+import { levelsOf } from "@/src/model/levels.ts";
+import { timeText } from "@/src/model/meta.ts";
+import { DATA_MOVES, INTERRUPTED } from "@/src/model/tasks/task.ts";
+import type { Change } from "@/src/model/view.ts";
+import type { Leader } from "@/src/roles/manager/cluster_work.ts";
+import { FEATURES } from "@/src/wiring/features.ts";
 import { ManualClock } from "../../support/manual_clock.ts";
 import { TestCluster } from "../../support/test_cluster.ts";
 import { World } from "../stacks/world.ts";

@@ -1,14 +1,14 @@
 /** What all jobs share: the reservation, cancelling, and the problem of a job without progress. */
 import assert from "node:assert/strict";
-import { FleetError } from "../../../src/base/errors.ts";
-import type { Transaction } from "../../../src/core/store/transaction.ts";
-import { stalledJobs } from "../../../src/features/jobs/core/listing.ts";
-import type { CancelOutcome } from "../../../src/features/jobs/model/listed_job.ts";
-import { findCauses } from "../../../src/features/notifications/core/causes.ts";
-import { heldDeployment } from "../../../src/features/updates/safe_update/model/held_deployment.ts";
-import { levelsOf } from "../../../src/model/levels.ts";
-import type { Person } from "../../../src/model/access/person.ts";
-import { FEATURES } from "../../../src/wiring/features.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { Transaction } from "@/src/core/store/transaction.ts";
+import { stalledJobs } from "@/src/features/jobs/core/listing.ts";
+import type { CancelOutcome } from "@/src/features/jobs/model/listed_job.ts";
+import { findCauses } from "@/src/features/notifications/core/causes.ts";
+import { heldDeployment } from "@/src/features/updates/safe_update/model/held_deployment.ts";
+import { levelsOf } from "@/src/model/levels.ts";
+import type { Person } from "@/src/model/access/person.ts";
+import { FEATURES } from "@/src/wiring/features.ts";
 import { levelsUpTo } from "../../support/levels.ts";
 import { makeTask } from "../../support/make_task.ts";
 import { SHOP, stackDataWorld } from "../volumes/stack_data_world.ts";

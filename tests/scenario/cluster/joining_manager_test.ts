@@ -1,11 +1,11 @@
 /** Tests the CLI's output while a joining manager has not yet caught up with the Raft log. */
 import assert from "node:assert/strict";
-import { findingOf } from "../../../cli/doctor/findings.ts";
-import { FakeAgent } from "../../../cli/testing/fake_agent.ts";
-import { runFleet } from "../../../cli/testing/fake_environment.ts";
-import { answerFixture } from "../../../cli/testing/fixture.ts";
+import { findingOf } from "@/cli/doctor/findings.ts";
+import { FakeAgent } from "@/cli/testing/fake_agent.ts";
+import { runFleet } from "@/cli/testing/fake_environment.ts";
+import { answerFixture } from "@/cli/testing/fixture.ts";
 import { api } from "../cluster_api.ts";
-import { quorumCheck } from "../../../src/model/cluster/tolerance.ts";
+import { quorumCheck } from "@/src/model/cluster/tolerance.ts";
 
 Deno.test("a manager that has not caught up does not count for the majority", async () => {
   const managers = [

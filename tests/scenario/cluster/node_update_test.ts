@@ -1,7 +1,7 @@
 /** Updates of a node whose spec omits `Role` or `Availability`, as release 0.1.0 allowed. */
 import assert from "node:assert/strict";
-import { Transaction } from "../../../src/core/store/transaction.ts";
-import type { Node, NodeSpec } from "../../../src/model/nodes/node.ts";
+import { Transaction } from "@/src/core/store/transaction.ts";
+import type { Node, NodeSpec } from "@/src/model/nodes/node.ts";
 import { api } from "../cluster_api.ts";
 
 /** A cluster with a second node that has `spec`. `ahead` is added to the version in a request. */

@@ -1,13 +1,12 @@
 /** The real routes, list of problems and leader's loop, in virtual time. */
 import assert from "node:assert/strict";
-import { Group } from "../../../src/base/group.ts";
-import { Transaction } from "../../../src/core/store/transaction.ts";
-import type { Message, Refusal } from "../../../src/features/notifications/core/message.ts";
-import { findCauses } from "../../../src/features/notifications/core/causes.ts";
-import { Notifier } from "../../../src/features/notifications/leader/notifier.ts";
-import type { Send } from "../../../src/features/notifications/leader/notifier.ts";
-import { LeaderWatch } from "../../../src/features/notifications/node/leader_watch.ts";
-import type { TableName } from "../../../src/model/objects.ts";
+import { Group } from "@/src/base/group.ts";
+import { Transaction } from "@/src/core/store/transaction.ts";
+import type { Message, Refusal } from "@/src/features/notifications/core/message.ts";
+import { findCauses } from "@/src/features/notifications/core/causes.ts";
+import { Notifier, type Send } from "@/src/features/notifications/leader/notifier.ts";
+import { LeaderWatch } from "@/src/features/notifications/node/leader_watch.ts";
+import type { TableName } from "@/src/model/objects.ts";
 import { ManualClock } from "../../support/manual_clock.ts";
 import { ago, node, NOW, service, storeWith, task } from "../../support/problem_state.ts";
 import { world } from "../access/accounts_world.ts";

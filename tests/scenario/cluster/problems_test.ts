@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
-import { FakeAgent } from "../../../cli/testing/fake_agent.ts";
-import { runFleet } from "../../../cli/testing/fake_environment.ts";
-import { answerMore } from "../../../cli/testing/more_fixture.ts";
-import { registerClusterFigures } from "../../../src/adapters/metrics/cluster_figures.ts";
-import { meteredRegistry } from "../../../src/adapters/metrics/registry.ts";
-import type { Person } from "../../../src/model/access/person.ts";
-import { FEATURES } from "../../../src/wiring/features.ts";
-import { needsAttention } from "../../../ui/attention.ts";
+import { FakeAgent } from "@/cli/testing/fake_agent.ts";
+import { runFleet } from "@/cli/testing/fake_environment.ts";
+import { answerMore } from "@/cli/testing/more_fixture.ts";
+import { registerClusterFigures } from "@/src/adapters/metrics/cluster_figures.ts";
+import { meteredRegistry } from "@/src/adapters/metrics/registry.ts";
+import type { Person } from "@/src/model/access/person.ts";
+import { FEATURES } from "@/src/wiring/features.ts";
+import { needsAttention } from "@/ui/attention.ts";
 import { api } from "../cluster_api.ts";
 import { ago, storeWith } from "../../support/problem_state.ts";
 

@@ -1,13 +1,13 @@
 /** The managers are put back in time, as by the snapshot of a virtual machine. */
 import assert from "node:assert/strict";
-import { SeededRandom } from "../../../src/base/random.ts";
-import { initialClusterSpec } from "../../../src/core/control/cluster.ts";
-import { faultsOf } from "../../../src/core/problems/faults.ts";
-import { levelsOf } from "../../../src/model/levels.ts";
-import type { ServiceSpec } from "../../../src/model/services/service_spec.ts";
-import type { Assignment } from "../../../src/model/calls/session.ts";
-import { dropOtherManagers } from "../../../src/roles/manager/force_new_cluster.ts";
-import { FEATURES } from "../../../src/wiring/features.ts";
+import { SeededRandom } from "@/src/base/random.ts";
+import { initialClusterSpec } from "@/src/core/control/cluster.ts";
+import { faultsOf } from "@/src/core/problems/faults.ts";
+import { levelsOf } from "@/src/model/levels.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import type { Assignment } from "@/src/model/calls/session.ts";
+import { dropOtherManagers } from "@/src/roles/manager/force_new_cluster.ts";
+import { FEATURES } from "@/src/wiring/features.ts";
 import { AsyncTime } from "../../sim/control/async_time.ts";
 import { Managers } from "../../sim/control/managers.ts";
 import { SimNode } from "../../sim/control/node.ts";

@@ -1,8 +1,8 @@
 /** A node that returns keeps each task that nothing has replaced elsewhere. */
 import assert from "node:assert/strict";
-import { orchestrate } from "../../../src/core/orchestrator/orchestrate.ts";
-import type { ServiceSpec } from "../../../src/model/services/service_spec.ts";
-import { isLive } from "../../../src/core/orchestrator/slots.ts";
+import { orchestrate } from "@/src/core/orchestrator/orchestrate.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { isLive } from "@/src/core/orchestrator/slots.ts";
 import { StackWorld } from "../../sim/control/stacks/world.ts";
 import { DataCluster } from "../../support/data_cluster.ts";
 import { OrchestrationChecker } from "../../support/orchestration_checker.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import type { Backend } from "../../../src/api/backend.ts";
-import type { Node } from "../../../src/model/nodes/node.ts";
-import type { View } from "../../../src/model/view.ts";
+import type { Backend } from "@/src/api/backend.ts";
+import type { Node } from "@/src/model/nodes/node.ts";
+import type { View } from "@/src/model/view.ts";
 import { api } from "../cluster_api.ts";
 
 Deno.test("without a majority, only nodes that a manager can reach are shown as ready", async () => {

@@ -3,16 +3,16 @@
  * notifications, `fleet status`, `fleet doctor` and the dashboard. REWRITE=1 writes them anew.
  */
 import assert from "node:assert/strict";
-import { assertGolden } from "../../../cli/testing/golden.ts";
-import { ownProblems } from "../../../src/api/sight/own_problems.ts";
-import { dueFailovers } from "../../../src/core/data/failover/failovers.ts";
-import { listProblems } from "../../../src/core/problems/list.ts";
-import { exitSentence } from "../../../src/core/task/controller.ts";
-import { recordId } from "../../../src/features/stacks/model/stack.ts";
-import type { Person } from "../../../src/model/access/person.ts";
-import { PROXY_NAME } from "../../../src/model/domains/proxy_folder.ts";
-import { timeText } from "../../../src/model/meta.ts";
-import { withStop } from "../../../src/model/services/stopped.ts";
+import { assertGolden } from "@/cli/testing/golden.ts";
+import { ownProblems } from "@/src/api/sight/own_problems.ts";
+import { dueFailovers } from "@/src/core/data/failover/failovers.ts";
+import { listProblems } from "@/src/core/problems/list.ts";
+import { exitSentence } from "@/src/core/task/controller.ts";
+import { recordId } from "@/src/features/stacks/model/stack.ts";
+import type { Person } from "@/src/model/access/person.ts";
+import { PROXY_NAME } from "@/src/model/domains/proxy_folder.ts";
+import { timeText } from "@/src/model/meta.ts";
+import { withStop } from "@/src/model/services/stopped.ts";
 import { withShop } from "../updates/update_world.ts";
 import { DOMAIN, Home } from "./home.ts";
 import { Observer, STEP_MS } from "./observer.ts";

@@ -1,11 +1,11 @@
 /** A home server with the apps `shop` and `blog` on h1, on the real control loops. */
-import { desiredStack } from "../../../src/core/stack/convert/desired.ts";
-import { load } from "../../../src/core/stack/test_support.ts";
-import { PROXY_NAME } from "../../../src/model/domains/proxy_folder.ts";
-import { timeText } from "../../../src/model/meta.ts";
-import { RULES_LABEL } from "../../../src/model/stacks/compose_labels.ts";
-import type { Task, TaskStatus } from "../../../src/model/tasks/task.ts";
-import { DOWN } from "../../../src/model/tasks/task_restarts.ts";
+import { desiredStack } from "@/src/core/stack/convert/desired.ts";
+import { load } from "@/src/core/stack/test_support.ts";
+import { PROXY_NAME } from "@/src/model/domains/proxy_folder.ts";
+import { timeText } from "@/src/model/meta.ts";
+import { RULES_LABEL } from "@/src/model/stacks/compose_labels.ts";
+import type { Task, TaskStatus } from "@/src/model/tasks/task.ts";
+import { DOWN } from "@/src/model/tasks/task_restarts.ts";
 import type { Work } from "../../support/test_cluster.ts";
 import { Cluster } from "../volumes/standby_cluster.ts";
 import { Observer, STEP_MS } from "./observer.ts";

@@ -1,27 +1,19 @@
 /** What a person sees of a cluster in virtual time: the phone, two commands and the dashboard. */
-import { FakeAgent } from "../../../cli/testing/fake_agent.ts";
-import { NOW, runFleet } from "../../../cli/testing/fake_environment.ts";
-import { Group } from "../../../src/base/group.ts";
-import { resultLines } from "../../../src/base/http/result_lines.ts";
-import { silentLogger } from "../../../src/base/log.ts";
-import type { MemoryStore } from "../../../src/core/store/memory_store.ts";
-import type { Transaction } from "../../../src/core/store/transaction.ts";
-import type { Message } from "../../../src/features/notifications/core/message.ts";
-import { Notifier } from "../../../src/features/notifications/leader/notifier.ts";
-import type { Send } from "../../../src/features/notifications/leader/notifier.ts";
-import { LeaderWatch } from "../../../src/features/notifications/node/leader_watch.ts";
-import {
-  hasOutage,
-  headlineOf,
-  isNamed,
-  stepBeyondList,
-  stepText,
-} from "../../../src/model/app_words.ts";
-import { managerCounts } from "../../../src/model/cluster/tolerance.ts";
-import type { Managers } from "../../../src/model/cluster/tolerance.ts";
-import type { ProblemList } from "../../../src/model/problem.ts";
-import { appState } from "../../../ui/apps.ts";
-import { needsAttention } from "../../../ui/attention.ts";
+import { FakeAgent } from "@/cli/testing/fake_agent.ts";
+import { NOW, runFleet } from "@/cli/testing/fake_environment.ts";
+import { Group } from "@/src/base/group.ts";
+import { resultLines } from "@/src/base/http/result_lines.ts";
+import { silentLogger } from "@/src/base/log.ts";
+import type { MemoryStore } from "@/src/core/store/memory_store.ts";
+import type { Transaction } from "@/src/core/store/transaction.ts";
+import type { Message } from "@/src/features/notifications/core/message.ts";
+import { Notifier, type Send } from "@/src/features/notifications/leader/notifier.ts";
+import { LeaderWatch } from "@/src/features/notifications/node/leader_watch.ts";
+import { hasOutage, headlineOf, isNamed, stepBeyondList, stepText } from "@/src/model/app_words.ts";
+import { managerCounts, type Managers } from "@/src/model/cluster/tolerance.ts";
+import type { ProblemList } from "@/src/model/problem.ts";
+import { appState } from "@/ui/apps.ts";
+import { needsAttention } from "@/ui/attention.ts";
 import { ManualClock } from "../../support/manual_clock.ts";
 import { api } from "../cluster_api.ts";
 

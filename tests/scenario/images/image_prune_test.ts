@@ -1,9 +1,9 @@
 /** `POST /fleet/images/prune` removes the cluster's unneeded images. */
 import assert from "node:assert/strict";
-import type { ListedImage } from "../../../src/features/images/model/image.ts";
+import type { ListedImage } from "@/src/features/images/model/image.ts";
 import { api } from "../cluster_api.ts";
-import { answerConnection } from "../../../src/base/http/answer.ts";
-import { resultLines } from "../../../src/base/http/result_lines.ts";
+import { answerConnection } from "@/src/base/http/answer.ts";
+import { resultLines } from "@/src/base/http/result_lines.ts";
 import { node, storeWith } from "../../support/problem_state.ts";
 
 Deno.test("two people can prune images at once", async () => {

@@ -2,11 +2,11 @@
  * Tests that the API stores the cluster's registry logins and uses them to look up image digests.
  */
 import assert from "node:assert/strict";
-import { FleetError } from "../../../src/base/errors.ts";
-import { answerConnection } from "../../../src/base/http/answer.ts";
-import { inOnePiece } from "../../../src/base/one_piece.ts";
-import { registryAuthHeader } from "../../../src/model/images/registry_login.ts";
-import { clusterOf } from "../../../src/model/view.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { answerConnection } from "@/src/base/http/answer.ts";
+import { inOnePiece } from "@/src/base/one_piece.ts";
+import { registryAuthHeader } from "@/src/model/images/registry_login.ts";
+import { clusterOf } from "@/src/model/view.ts";
 import { api } from "../cluster_api.ts";
 
 const IMAGE = "reg.example/web:1";

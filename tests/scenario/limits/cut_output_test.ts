@@ -1,15 +1,15 @@
 /** The output of a program that was killed halfway, as for lack of memory, is never read as data. */
 import assert from "node:assert/strict";
-import { diskUses } from "../../../src/adapters/health/disk_use.ts";
-import { ensureMeshOpen } from "../../../src/adapters/network/machine_firewall.ts";
-import { listFlows } from "../../../src/adapters/network/conntrack.ts";
-import type { RouteParts } from "../../../src/api/routes/parts.ts";
-import { pullImage } from "../../../src/features/stacks/images/routes/pull.ts";
-import { newAside } from "../../../src/features/volumes/set_aside/adapters/entries.ts";
-import { AsideTimes } from "../../../src/features/volumes/set_aside/adapters/entry_times.ts";
-import { contentOf } from "../../../src/features/volumes/backups/save/adapters/data_facts.ts";
-import { writableLinks } from "../../../src/features/volumes/freeze/adapters/writable_files.ts";
-import { equalFiles } from "../../../src/features/volumes/transfer/adapters/local_rsync.ts";
+import { diskUses } from "@/src/adapters/health/disk_use.ts";
+import { ensureMeshOpen } from "@/src/adapters/network/machine_firewall.ts";
+import { listFlows } from "@/src/adapters/network/conntrack.ts";
+import type { RouteParts } from "@/src/api/routes/parts.ts";
+import { pullImage } from "@/src/features/stacks/images/routes/pull.ts";
+import { newAside } from "@/src/features/volumes/set_aside/adapters/entries.ts";
+import { AsideTimes } from "@/src/features/volumes/set_aside/adapters/entry_times.ts";
+import { contentOf } from "@/src/features/volumes/backups/save/adapters/data_facts.ts";
+import { writableLinks } from "@/src/features/volumes/freeze/adapters/writable_files.ts";
+import { equalFiles } from "@/src/features/volumes/transfer/adapters/local_rsync.ts";
 import { FakeEngine } from "../../support/fake_engine.ts";
 import { standIn } from "../../support/stand_in_program.ts";
 import { api } from "../cluster_api.ts";

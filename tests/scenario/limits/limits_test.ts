@@ -3,8 +3,8 @@
  * eighth of its size. `limits/full_size.ts` runs the whole size.
  */
 import assert from "node:assert/strict";
-import { HIDDEN } from "../../../src/model/access/hidden_values.ts";
-import type { Service } from "../../../src/model/services/service.ts";
+import { HIDDEN } from "@/src/model/access/hidden_values.ts";
+import type { Service } from "@/src/model/services/service.ts";
 import { specOf, world } from "../access/accounts_world.ts";
 import { LIST_LIMITS } from "./lists.ts";
 import { testLimits } from "./meter.ts";

@@ -1,19 +1,18 @@
 /** The fullest tables, as viewers and deployers read them. */
 import assert from "node:assert/strict";
-import { frame } from "../../../src/base/log_frames.ts";
-import { LiveFeed } from "../../../src/api/ui/live_feed.ts";
-import { answerConnection } from "../../../src/base/http/answer.ts";
-import { encodeChanges, encodeSnapshot } from "../../../src/core/store/codec.ts";
-import { inParts } from "../../../src/roles/manager/in_parts.ts";
-import type { Change } from "../../../src/model/view.ts";
-import { FEATURES } from "../../../src/wiring/features.ts";
+import { frame } from "@/src/base/log_frames.ts";
+import { LiveFeed } from "@/src/api/ui/live_feed.ts";
+import { answerConnection } from "@/src/base/http/answer.ts";
+import { encodeChanges, encodeSnapshot } from "@/src/core/store/codec.ts";
+import { inParts } from "@/src/roles/manager/in_parts.ts";
+import type { Change } from "@/src/model/view.ts";
+import { FEATURES } from "@/src/wiring/features.ts";
 import { makeTask } from "../../support/make_task.ts";
 import { ManualClock } from "../../support/manual_clock.ts";
 import { until } from "../../support/until.ts";
 import { specOf, world } from "../access/accounts_world.ts";
 import { SHOP, shopFile, stackDataWorld } from "../volumes/stack_data_world.ts";
-import { entries, many, turn } from "./meter.ts";
-import type { Limit, Requests } from "./meter.ts";
+import { entries, type Limit, many, type Requests, turn } from "./meter.ts";
 
 type World = Awaited<ReturnType<typeof world>>;
 

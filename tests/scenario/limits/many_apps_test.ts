@@ -1,15 +1,15 @@
 /** The engine's work for one more app, and for an idle node, must not grow with the other apps. */
 import assert from "node:assert/strict";
-import { ContainerNames } from "../../../src/adapters/docker/container_names.ts";
-import { engineCall } from "../../../src/adapters/docker/engine.ts";
-import { ContainerEvents } from "../../../src/adapters/docker/events.ts";
-import { DockerExecutor } from "../../../src/adapters/docker/executor.ts";
-import { TaskFiles } from "../../../src/adapters/docker/task_files.ts";
-import { WebPorts } from "../../../src/adapters/docker/web_ports.ts";
-import { silentLogger } from "../../../src/base/log.ts";
-import { secondWriters } from "../../../src/features/volumes/guard/adapters/second_writers.ts";
-import { RULES_LABEL } from "../../../src/model/stacks/compose_labels.ts";
-import type { Task } from "../../../src/model/tasks/task.ts";
+import { ContainerNames } from "@/src/adapters/docker/container_names.ts";
+import { engineCall } from "@/src/adapters/docker/engine.ts";
+import { ContainerEvents } from "@/src/adapters/docker/events.ts";
+import { DockerExecutor } from "@/src/adapters/docker/executor.ts";
+import { TaskFiles } from "@/src/adapters/docker/task_files.ts";
+import { WebPorts } from "@/src/adapters/docker/web_ports.ts";
+import { silentLogger } from "@/src/base/log.ts";
+import { secondWriters } from "@/src/features/volumes/guard/adapters/second_writers.ts";
+import { RULES_LABEL } from "@/src/model/stacks/compose_labels.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
 import { FakeEngine } from "../../support/fake_engine.ts";
 import { makeTask } from "../../support/make_task.ts";
 import { ManualClock } from "../../support/manual_clock.ts";

@@ -1,13 +1,12 @@
 /** The largest specs of services. */
 import assert from "node:assert/strict";
-import { STACK_LABEL } from "../../../src/core/stack/naming.ts";
-import { SECRET_ENV_LABEL } from "../../../src/model/access/hidden_values.ts";
-import { CONTAINER_NAME_LABEL } from "../../../src/model/stacks/compose_labels.ts";
-import { levelsOf } from "../../../src/model/levels.ts";
-import { FEATURES } from "../../../src/wiring/features.ts";
+import { STACK_LABEL } from "@/src/core/stack/naming.ts";
+import { SECRET_ENV_LABEL } from "@/src/model/access/hidden_values.ts";
+import { CONTAINER_NAME_LABEL } from "@/src/model/stacks/compose_labels.ts";
+import { levelsOf } from "@/src/model/levels.ts";
+import { FEATURES } from "@/src/wiring/features.ts";
 import { specOf, world } from "../access/accounts_world.ts";
-import { entries, many } from "./meter.ts";
-import type { Limit } from "./meter.ts";
+import { entries, type Limit, many } from "./meter.ts";
 
 const inContainer = (container: Record<string, unknown>) => specOf("shop_web", "shop", container);
 const inTask = (task: object) => {

@@ -1,15 +1,13 @@
 /** The largest stacks, and the longest bodies of their requests. */
 import assert from "node:assert/strict";
-import { imageLines } from "../../../src/core/stack/write/image_lines.ts";
-import { withoutSecretValues } from "../../../src/core/stack/load/pasted.ts";
-import { readProject } from "../../../src/core/stack/load/pasted_project.ts";
-import { MAX_JSON_DEPTH } from "../../../src/base/parse_json.ts";
-import { MIB, pack } from "../../../src/model/project_files/packed_files.ts";
-import type { PackedEntry } from "../../../src/model/project_files/packed_files.ts";
+import { imageLines } from "@/src/core/stack/write/image_lines.ts";
+import { withoutSecretValues } from "@/src/core/stack/load/pasted.ts";
+import { readProject } from "@/src/core/stack/load/pasted_project.ts";
+import { MAX_JSON_DEPTH } from "@/src/base/parse_json.ts";
+import { MIB, pack, type PackedEntry } from "@/src/model/project_files/packed_files.ts";
 import { specOf, world } from "../access/accounts_world.ts";
 import { STACK } from "../stacks/world.ts";
-import { elsewhere, entries, many, turn } from "./meter.ts";
-import type { Limit } from "./meter.ts";
+import { elsewhere, entries, type Limit, many, turn } from "./meter.ts";
 
 /** An agent's reader is another process. */
 const reader = {

@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { AsyncTime } from "../../sim/control/async_time.ts";
 import { decodeChanges } from "../../support/codec.ts";
 import { api } from "../cluster_api.ts";
-import { FleetError } from "../../../src/base/errors.ts";
-import type { ControlContext } from "../../../src/core/control/context.ts";
-import { recordCopy } from "../../../src/features/volumes/standby/core/copy_records.ts";
-import { timeMs, timeText } from "../../../src/model/meta.ts";
-import { ClusterClock } from "../../../src/roles/manager/cluster_clock.ts";
-import { Writer } from "../../../src/roles/manager/writer.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { ControlContext } from "@/src/core/control/context.ts";
+import { recordCopy } from "@/src/features/volumes/standby/core/copy_records.ts";
+import { timeMs, timeText } from "@/src/model/meta.ts";
+import { ClusterClock } from "@/src/roles/manager/cluster_clock.ts";
+import { Writer } from "@/src/roles/manager/writer.ts";
 
 const HOUR_MS = 3_600_000;
 

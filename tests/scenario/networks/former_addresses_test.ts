@@ -1,9 +1,8 @@
 /** An app gets its addresses again, with real agents in virtual time. */
 import assert from "node:assert/strict";
-import { addressOn } from "../../../src/model/containers/plain.ts";
-import { withFormerAddress } from "../../../src/model/networks/former_addresses.ts";
-import { subnetOf } from "../../../src/model/networks/network.ts";
-import type { Network } from "../../../src/model/networks/network.ts";
+import { addressOn } from "@/src/model/containers/plain.ts";
+import { withFormerAddress } from "@/src/model/networks/former_addresses.ts";
+import { type Network, subnetOf } from "@/src/model/networks/network.ts";
 import { LiveWorld } from "../stacks/live_world.ts";
 
 const APP = { image: "app:1", restart: "always" };

@@ -3,7 +3,7 @@
  * not an engine network that backs a cluster network.
  */
 import assert from "node:assert/strict";
-import { Transaction } from "../../../src/core/store/transaction.ts";
+import { Transaction } from "@/src/core/store/transaction.ts";
 import { api } from "../cluster_api.ts";
 
 Deno.test("unused networks are pruned, on every node and in the cluster", async () => {

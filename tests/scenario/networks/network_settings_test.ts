@@ -1,16 +1,15 @@
 /** Fixed addresses, ports with an address and the nodes' own networks, from the spec to the node. */
 import assert from "node:assert/strict";
-import { addedHostAccess } from "../../../src/api/access/host_access.ts";
-import { Allocator } from "../../../src/core/allocator/allocator.ts";
-import { addNetworks, serviceOf } from "../../../src/core/dispatcher/network_assignments.ts";
-import { desiredState } from "../../../src/core/network/desired.ts";
-import type { DesiredState } from "../../../src/core/network/desired.ts";
-import { nftRuleset } from "../../../src/core/network/nftables/ruleset.ts";
-import { applyToPicture, EMPTY_PICTURE } from "../../../src/core/network/picture.ts";
-import type { NetworkSpec } from "../../../src/model/networks/network.ts";
-import type { ServiceSpec } from "../../../src/model/services/service_spec.ts";
-import type { Assignment } from "../../../src/model/calls/session.ts";
-import type { Task } from "../../../src/model/tasks/task.ts";
+import { addedHostAccess } from "@/src/api/access/host_access.ts";
+import { Allocator } from "@/src/core/allocator/allocator.ts";
+import { addNetworks, serviceOf } from "@/src/core/dispatcher/network_assignments.ts";
+import { type DesiredState, desiredState } from "@/src/core/network/desired.ts";
+import { nftRuleset } from "@/src/core/network/nftables/ruleset.ts";
+import { applyToPicture, EMPTY_PICTURE } from "@/src/core/network/picture.ts";
+import type { NetworkSpec } from "@/src/model/networks/network.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import type { Assignment } from "@/src/model/calls/session.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
 import { TestCluster } from "../../support/test_cluster.ts";
 
 class World extends TestCluster {

@@ -1,15 +1,11 @@
 /** Which ports of a plain container the engine publishes, with real agents in virtual time. */
 import assert from "node:assert/strict";
-import { taskEndpoint } from "../../../src/core/dispatcher/network_assignments.ts";
-import { portByNode, reachablePorts } from "../../../src/core/problems/firewalls.ts";
-import type { NodeDescription } from "../../../src/model/nodes/node.ts";
-import {
-  canPublish,
-  publishingOn,
-  seesClientsElsewhere,
-} from "../../../src/model/ports/publishing.ts";
-import { joinedNetworks } from "../../../src/model/ports/mesh_attachment.ts";
-import type { Task } from "../../../src/model/tasks/task.ts";
+import { taskEndpoint } from "@/src/core/dispatcher/network_assignments.ts";
+import { portByNode, reachablePorts } from "@/src/core/problems/firewalls.ts";
+import type { NodeDescription } from "@/src/model/nodes/node.ts";
+import { canPublish, publishingOn, seesClientsElsewhere } from "@/src/model/ports/publishing.ts";
+import { joinedNetworks } from "@/src/model/ports/mesh_attachment.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
 import { StackWorld } from "../../sim/control/stacks/world.ts";
 
 async function up(world: StackWorld, web: object, more: object = {}): Promise<Task> {

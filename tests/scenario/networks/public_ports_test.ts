@@ -1,22 +1,22 @@
 /** The ports that public nodes offer for tasks elsewhere, and the label that closes them. */
 import assert from "node:assert/strict";
-import { previewJoin, settleJoin } from "../../../src/core/control/node_mesh.ts";
-import { assignmentsOf, completeAssignments } from "../../../src/core/dispatcher/assignments.ts";
-import { findReach } from "../../../src/core/dispatcher/reach.ts";
-import { desiredState } from "../../../src/core/network/desired.ts";
-import { applyToPicture, EMPTY_PICTURE } from "../../../src/core/network/picture.ts";
-import { publicPortChecks } from "../../../src/core/problems/public_ports.ts";
-import { FLOOR_LEVEL } from "../../../src/model/cluster/floor.ts";
+import { previewJoin, settleJoin } from "@/src/core/control/node_mesh.ts";
+import { assignmentsOf, completeAssignments } from "@/src/core/dispatcher/assignments.ts";
+import { findReach } from "@/src/core/dispatcher/reach.ts";
+import { desiredState } from "@/src/core/network/desired.ts";
+import { applyToPicture, EMPTY_PICTURE } from "@/src/core/network/picture.ts";
+import { publicPortChecks } from "@/src/core/problems/public_ports.ts";
+import { FLOOR_LEVEL } from "@/src/model/cluster/floor.ts";
 import {
   internetAddresses,
   internetAddressesOf,
   lanAddressOf,
-} from "../../../src/model/networks/internet_addresses.ts";
-import type { Node } from "../../../src/model/nodes/node.ts";
-import { meshOf, type PublicPorts } from "../../../src/model/ports/node_mesh.ts";
-import { publicOffers } from "../../../src/model/ports/public_ports.ts";
-import { publicPortWarnings } from "../../../src/model/ports/public_port_warnings.ts";
-import type { PortConfig } from "../../../src/model/services/service_spec.ts";
+} from "@/src/model/networks/internet_addresses.ts";
+import type { Node } from "@/src/model/nodes/node.ts";
+import { meshOf, type PublicPorts } from "@/src/model/ports/node_mesh.ts";
+import { publicOffers } from "@/src/model/ports/public_ports.ts";
+import { publicPortWarnings } from "@/src/model/ports/public_port_warnings.ts";
+import type { PortConfig } from "@/src/model/services/service_spec.ts";
 import { TestCluster } from "../../support/test_cluster.ts";
 
 const PUBLIC = "203.0.113.1";

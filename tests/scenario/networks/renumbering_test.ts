@@ -1,19 +1,22 @@
 /** The sizes of networks, and another subnet for a network in use. */
 import assert from "node:assert/strict";
-import { inCidr } from "../../../src/base/cidr.ts";
-import { Allocator } from "../../../src/core/allocator/allocator.ts";
-import { bootstrap } from "../../../src/core/control/bootstrap.ts";
-import type { Foundation } from "../../../src/core/control/bootstrap.ts";
-import { switchSubnet } from "../../../src/core/orchestrator/next_subnet.ts";
-import { addressChecks } from "../../../src/core/problems/addresses.ts";
-import { subnetOf, withoutLength } from "../../../src/model/networks/network.ts";
-import { yieldSubnets } from "../../../src/core/control/yield_subnet.ts";
-import { overlaySubnets } from "../../../src/core/control/networks.ts";
-import { withKeptSubnet } from "../../../src/model/networks/kept_subnets.ts";
-import type { Network, NetworkSpec } from "../../../src/model/networks/network.ts";
-import type { OverlaySupport } from "../../../src/model/nodes/node.ts";
-import type { ServiceSpec, TaskSpec } from "../../../src/model/services/service_spec.ts";
-import type { Task } from "../../../src/model/tasks/task.ts";
+import { inCidr } from "@/src/base/cidr.ts";
+import { Allocator } from "@/src/core/allocator/allocator.ts";
+import { bootstrap, type Foundation } from "@/src/core/control/bootstrap.ts";
+import { switchSubnet } from "@/src/core/orchestrator/next_subnet.ts";
+import { addressChecks } from "@/src/core/problems/addresses.ts";
+import {
+  type Network,
+  type NetworkSpec,
+  subnetOf,
+  withoutLength,
+} from "@/src/model/networks/network.ts";
+import { yieldSubnets } from "@/src/core/control/yield_subnet.ts";
+import { overlaySubnets } from "@/src/core/control/networks.ts";
+import { withKeptSubnet } from "@/src/model/networks/kept_subnets.ts";
+import type { OverlaySupport } from "@/src/model/nodes/node.ts";
+import type { ServiceSpec, TaskSpec } from "@/src/model/services/service_spec.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
 import { TestCluster } from "../../support/test_cluster.ts";
 import { World as StackWorld } from "../stacks/world.ts";
 

@@ -1,36 +1,36 @@
 /** `fleet network share` in the store. `tests/lab/networks/own_proxy_test.ts` has real engines. */
 import assert from "node:assert/strict";
-import { checkChange } from "../../../src/api/access/changes.ts";
-import { hostAccessOf } from "../../../src/api/access/host_access.ts";
-import { openEntrances } from "../../../src/features/updates/safe_update/core/open_entrances.ts";
-import type { Person } from "../../../src/model/access/person.ts";
-import { Allocator } from "../../../src/core/allocator/allocator.ts";
-import { lackOf } from "../../../src/core/scheduler/dependencies.ts";
-import { fitOfTasks, misfitText } from "../../../src/core/scheduler/fit.ts";
-import { noteRemoval } from "../../../src/features/stacks/networks/core/share_progress.ts";
+import { checkChange } from "@/src/api/access/changes.ts";
+import { hostAccessOf } from "@/src/api/access/host_access.ts";
+import { openEntrances } from "@/src/features/updates/safe_update/core/open_entrances.ts";
+import type { Person } from "@/src/model/access/person.ts";
+import { Allocator } from "@/src/core/allocator/allocator.ts";
+import { lackOf } from "@/src/core/scheduler/dependencies.ts";
+import { fitOfTasks, misfitText } from "@/src/core/scheduler/fit.ts";
+import { noteRemoval } from "@/src/features/stacks/networks/core/share_progress.ts";
 import type {
   FoundNetwork,
   OwnContainer,
-} from "../../../src/features/stacks/networks/model/local_network.ts";
-import { moveStandIns } from "../../../src/features/volumes/backups/restore/core/saved_networks.ts";
-import { stateOf } from "../../../src/features/volumes/backups/restore/core/stack_state.ts";
+} from "@/src/features/stacks/networks/model/local_network.ts";
+import { moveStandIns } from "@/src/features/volumes/backups/restore/core/saved_networks.ts";
+import { stateOf } from "@/src/features/volumes/backups/restore/core/stack_state.ts";
 import {
   fileWrites,
   specsToCreate,
-} from "../../../src/features/volumes/backups/restore/core/state_writes.ts";
-import type { StackState } from "../../../src/features/volumes/backups/model/stack_backup.ts";
-import { subnetOf, withoutLength } from "../../../src/model/networks/network.ts";
-import type { OverlaySupport } from "../../../src/model/nodes/node.ts";
-import { clusterStatus } from "../../../src/features/stacks/status/core/cluster_status.ts";
-import type { Stack } from "../../../src/features/stacks/model/stack.ts";
-import { outsideText } from "../../../src/model/networks/outside_words.ts";
-import { forced } from "../../../src/model/services/service.ts";
-import { moveLines } from "../../../src/features/volumes/moves/core/stack_move_lines.ts";
+} from "@/src/features/volumes/backups/restore/core/state_writes.ts";
+import type { StackState } from "@/src/features/volumes/backups/model/stack_backup.ts";
+import { subnetOf, withoutLength } from "@/src/model/networks/network.ts";
+import type { OverlaySupport } from "@/src/model/nodes/node.ts";
+import { clusterStatus } from "@/src/features/stacks/status/core/cluster_status.ts";
+import type { Stack } from "@/src/features/stacks/model/stack.ts";
+import { outsideText } from "@/src/model/networks/outside_words.ts";
+import { forced } from "@/src/model/services/service.ts";
+import { moveLines } from "@/src/features/volumes/moves/core/stack_move_lines.ts";
 import { DataCluster } from "../../support/data_cluster.ts";
-import { assignmentsOf } from "../../../src/core/dispatcher/assignments.ts";
-import { Transaction } from "../../../src/core/store/transaction.ts";
-import type { StackUpdates } from "../../../src/features/updates/safe_update/model/update.ts";
-import type { ClosedApp } from "../../../src/model/calls/session.ts";
+import { assignmentsOf } from "@/src/core/dispatcher/assignments.ts";
+import { Transaction } from "@/src/core/store/transaction.ts";
+import type { StackUpdates } from "@/src/features/updates/safe_update/model/update.ts";
+import type { ClosedApp } from "@/src/model/calls/session.ts";
 
 const Labels = { "com.docker.stack.namespace": "news" };
 const Subnets = [{ Subnet: "172.18.0.0/16", Gateway: "172.18.0.1" }];

@@ -1,11 +1,11 @@
 /** Checks the orchestrator's invariants, using random services and events. */
 import assert from "node:assert/strict";
 import fc from "fast-check";
-import { DEFAULT_MOVES_PER_MINUTE, relocate } from "../../../src/core/orchestrator/relocate.ts";
-import { planRebalance } from "../../../src/core/scheduler/rebalance.ts";
-import { Scheduler } from "../../../src/core/scheduler/scheduler.ts";
-import type { ServiceSpec } from "../../../src/model/services/service_spec.ts";
-import { isTerminal } from "../../../src/model/tasks/task_state.ts";
+import { DEFAULT_MOVES_PER_MINUTE, relocate } from "@/src/core/orchestrator/relocate.ts";
+import { planRebalance } from "@/src/core/scheduler/rebalance.ts";
+import { Scheduler } from "@/src/core/scheduler/scheduler.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { isTerminal } from "@/src/model/tasks/task_state.ts";
 import { deviations, OrchestrationChecker } from "../../support/orchestration_checker.ts";
 import {
   clusterWith,

@@ -1,8 +1,8 @@
-import { changeOf } from "../../../src/core/raft/conf_change.ts";
-import type { Message } from "../../../src/core/raft/message.ts";
-import type { Ready } from "../../../src/core/raft/ready.ts";
-import type { ConfState, Entry } from "../../../src/core/raft/types.ts";
-import type { RaftStatus } from "../../../src/core/raft/status.ts";
+import { changeOf } from "@/src/core/raft/conf_change.ts";
+import type { Message } from "@/src/core/raft/message.ts";
+import type { Ready } from "@/src/core/raft/ready.ts";
+import type { ConfState, Entry } from "@/src/core/raft/types.ts";
+import type { RaftStatus } from "@/src/core/raft/status.ts";
 
 const decoder = new TextDecoder();
 

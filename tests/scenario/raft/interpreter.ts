@@ -1,8 +1,8 @@
-import { must } from "../../../src/base/assert.ts";
-import { FleetError } from "../../../src/base/errors.ts";
-import type { Message } from "../../../src/core/raft/message.ts";
-import { TestCluster } from "../../../src/core/raft/test_cluster.ts";
-import type { ConfChange, Entry } from "../../../src/core/raft/types.ts";
+import { must } from "@/src/base/assert.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { Message } from "@/src/core/raft/message.ts";
+import { TestCluster } from "@/src/core/raft/test_cluster.ts";
+import type { ConfChange, Entry } from "@/src/core/raft/types.ts";
 import { formatConf, formatEntry, formatMessage, formatReady, formatStatus } from "./format.ts";
 
 interface Arguments {

@@ -1,32 +1,27 @@
 import assert from "node:assert/strict";
-import { sleep } from "../../../src/base/clock.ts";
-import { textOf } from "../../../src/base/http/answer.ts";
-import { resultOf } from "../../../src/base/http/result_lines.ts";
-import { PROXY_CALLS } from "../../../src/features/domains/model/proxy_calls.ts";
-import { FLOATING_CALLS } from "../../../src/features/floating/model/floating_calls.ts";
-import { IMAGE_CALLS } from "../../../src/features/images/model/image_calls.ts";
-import { STACK_CALLS } from "../../../src/features/stacks/model/stack_calls.ts";
-import { UPDATE_CALLS } from "../../../src/features/updates/safe_update/model/update_calls.ts";
+import { sleep } from "@/src/base/clock.ts";
+import { textOf } from "@/src/base/http/answer.ts";
+import { resultOf } from "@/src/base/http/result_lines.ts";
+import { PROXY_CALLS } from "@/src/features/domains/model/proxy_calls.ts";
+import { FLOATING_CALLS } from "@/src/features/floating/model/floating_calls.ts";
+import { IMAGE_CALLS } from "@/src/features/images/model/image_calls.ts";
+import { STACK_CALLS } from "@/src/features/stacks/model/stack_calls.ts";
+import { UPDATE_CALLS } from "@/src/features/updates/safe_update/model/update_calls.ts";
+import { BACKUP_CALLS, STATE_CALLS } from "@/src/features/volumes/backups/model/backup_calls.ts";
+import { CHECK_CALLS } from "@/src/features/volumes/backups/checks/model/check_calls.ts";
+import { FILE_CALLS } from "@/src/features/volumes/backups/files/model/file_calls.ts";
+import { DATA_CALLS } from "@/src/features/volumes/model/data_calls.ts";
+import { callNode, type NodeLink } from "@/src/model/calls/call_node.ts";
+import { DASHBOARD_CALLS, KERNEL_CALLS, MACHINE_CALLS } from "@/src/model/calls/kernel_calls.ts";
+import { LEASE_CALLS } from "@/src/model/calls/lease_calls.ts";
 import {
-  BACKUP_CALLS,
-  STATE_CALLS,
-} from "../../../src/features/volumes/backups/model/backup_calls.ts";
-import { CHECK_CALLS } from "../../../src/features/volumes/backups/checks/model/check_calls.ts";
-import { FILE_CALLS } from "../../../src/features/volumes/backups/files/model/file_calls.ts";
-import { DATA_CALLS } from "../../../src/features/volumes/model/data_calls.ts";
-import type { NodeLink } from "../../../src/model/calls/call_node.ts";
-import { callNode } from "../../../src/model/calls/call_node.ts";
-import {
-  DASHBOARD_CALLS,
-  KERNEL_CALLS,
-  MACHINE_CALLS,
-} from "../../../src/model/calls/kernel_calls.ts";
-import { LEASE_CALLS } from "../../../src/model/calls/lease_calls.ts";
-import type { CallProgress, NodeCall } from "../../../src/model/calls/node_call.ts";
-import { encodeCall, UNLIMITED } from "../../../src/model/calls/node_call.ts";
-import type { OwnAnswers } from "../../../src/roles/exchange/node.ts";
-import type { CallContext } from "../../../src/roles/exchange/node_calls.ts";
-import { answering, serveCalls } from "../../../src/roles/exchange/node_calls.ts";
+  type CallProgress,
+  encodeCall,
+  type NodeCall,
+  UNLIMITED,
+} from "@/src/model/calls/node_call.ts";
+import type { OwnAnswers } from "@/src/roles/exchange/node.ts";
+import { answering, type CallContext, serveCalls } from "@/src/roles/exchange/node_calls.ts";
 import { ManualClock } from "../../support/manual_clock.ts";
 
 const CALLS: Readonly<Record<string, NodeCall>> = {

@@ -1,10 +1,10 @@
 /** Tests that backups in all earlier formats can still be read in full. */
 import assert from "node:assert/strict";
-import { openBackup } from "../../../src/adapters/crypto/backup_file.ts";
-import { FleetError } from "../../../src/base/errors.ts";
-import { backupFacts, readBackup } from "../../../src/roles/node/backup.ts";
+import { openBackup } from "@/src/adapters/crypto/backup_file.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { backupFacts, readBackup } from "@/src/roles/node/backup.ts";
 import { api } from "../cluster_api.ts";
-import { FEATURES } from "../../../src/wiring/features.ts";
+import { FEATURES } from "@/src/wiring/features.ts";
 
 /**
  * The passphrase of each backup, by format version. In format 1, the minimum length of a passphrase

@@ -1,8 +1,8 @@
 /** Data that is lost twice, lost in part, or split: no task gets other data by surprise. */
 import assert from "node:assert/strict";
-import { timeText } from "../../../src/model/meta.ts";
+import { timeText } from "@/src/model/meta.ts";
 import { DataCluster } from "../../support/data_cluster.ts";
-import { leftTimes } from "../../../src/features/volumes/inventory/leader/left_times.ts";
+import { leftTimes } from "@/src/features/volumes/inventory/leader/left_times.ts";
 
 const replicas = (Replicas: number) => ({ Mode: { Replicated: { Replicas } } });
 

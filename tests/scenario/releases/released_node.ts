@@ -1,8 +1,8 @@
 /** The sample of a release, which `tests/lab/support/write_sample.ts` has made, in a new folder. */
-import { fromRoot } from "../../../scripts/run.ts";
-import { must } from "../../../src/adapters/lab_hosts/process.ts";
-import { silentLogger } from "../../../src/base/log.ts";
-import { NodeVolumes } from "../../../src/features/volumes/adapters/node_volumes.ts";
+import { fromRoot } from "@/scripts/run.ts";
+import { must } from "@/src/adapters/lab_hosts/process.ts";
+import { silentLogger } from "@/src/base/log.ts";
+import { NodeVolumes } from "@/src/features/volumes/adapters/node_volumes.ts";
 import { OneContainer } from "../../support/backup_node.ts";
 
 /** The releases that have a sample. */

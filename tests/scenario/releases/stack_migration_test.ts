@@ -1,15 +1,15 @@
 /** Stacks that 0.2.0 has stored. `../testdata/stacks_0_2_0.ts.txt` has made them, and describes them. */
 import assert from "node:assert/strict";
-import { recordLevels } from "../../../src/core/control/manager_versions.ts";
-import { forgetSuperseded } from "../../../src/core/orchestrator/superseded.ts";
-import { STACK_LABEL } from "../../../src/core/stack/naming.ts";
-import { Transaction } from "../../../src/core/store/transaction.ts";
-import { usedImages } from "../../../src/features/images/core/catalogue.ts";
-import { stackReconcilers } from "../../../src/features/stacks/leader/loops.ts";
-import { MAX_STACK_VERSIONS } from "../../../src/features/stacks/model/stack.ts";
-import { FLOOR_LEVEL } from "../../../src/model/cluster/floor.ts";
-import { unpack } from "../../../src/model/project_files/packed_files.ts";
-import type { Change } from "../../../src/model/view.ts";
+import { recordLevels } from "@/src/core/control/manager_versions.ts";
+import { forgetSuperseded } from "@/src/core/orchestrator/superseded.ts";
+import { STACK_LABEL } from "@/src/core/stack/naming.ts";
+import { Transaction } from "@/src/core/store/transaction.ts";
+import { usedImages } from "@/src/features/images/core/catalogue.ts";
+import { stackReconcilers } from "@/src/features/stacks/leader/loops.ts";
+import { MAX_STACK_VERSIONS } from "@/src/features/stacks/model/stack.ts";
+import { FLOOR_LEVEL } from "@/src/model/cluster/floor.ts";
+import { unpack } from "@/src/model/project_files/packed_files.ts";
+import type { Change } from "@/src/model/view.ts";
 import { decodeChanges, encodeChanges } from "../../support/codec.ts";
 import { levelsUpTo } from "../../support/levels.ts";
 import { api } from "../cluster_api.ts";

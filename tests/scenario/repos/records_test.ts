@@ -1,8 +1,8 @@
 /** Deploys a checkout with the real reader and API routes, and reads the records. */
 import assert from "node:assert/strict";
-import type { Host } from "../../../src/features/node_part.ts";
-import { OwnRepos } from "../../../src/features/repos/wiring/tools.ts";
-import { fileReader } from "../../../src/wiring/file_reader.ts";
+import type { Host } from "@/src/features/node_part.ts";
+import { OwnRepos } from "@/src/features/repos/wiring/tools.ts";
+import { fileReader } from "@/src/wiring/file_reader.ts";
 import { world } from "../access/accounts_world.ts";
 
 const VERSIONS = "/fleet/stacks/shop/versions";

@@ -1,11 +1,11 @@
 /** Safe updates together with the other commands of a stack. */
 import assert from "node:assert/strict";
-import { perform } from "../../../src/core/control/perform.ts";
-import { newsInState } from "../../../src/features/history/core/news.ts";
-import { sentenceOf } from "../../../src/features/history/core/sentence.ts";
-import { currentVersion } from "../../../src/features/stacks/versions/core/history.ts";
-import { versionsOf } from "../../../src/features/stacks/versions/core/version_summaries.ts";
-import { resultText } from "../../../src/features/updates/safe_update/model/update_texts.ts";
+import { perform } from "@/src/core/control/perform.ts";
+import { newsInState } from "@/src/features/history/core/news.ts";
+import { sentenceOf } from "@/src/features/history/core/sentence.ts";
+import { currentVersion } from "@/src/features/stacks/versions/core/history.ts";
+import { versionsOf } from "@/src/features/stacks/versions/core/version_summaries.ts";
+import { resultText } from "@/src/features/updates/safe_update/model/update_texts.ts";
 import { shopFile, withShop } from "../updates/update_world.ts";
 
 const SHOP = "/fleet/stacks/shop";

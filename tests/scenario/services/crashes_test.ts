@@ -1,10 +1,10 @@
 /** What the managers make of containers that their nodes restart, with real agents in virtual time. */
 import assert from "node:assert/strict";
-import { taskEndpoint } from "../../../src/core/dispatcher/network_assignments.ts";
-import { serviceChecks } from "../../../src/core/problems/services.ts";
-import { replicaCount } from "../../../src/model/services/service_status.ts";
-import type { Task } from "../../../src/model/tasks/task.ts";
-import { errorWithRestarts } from "../../../src/model/tasks/task_restarts.ts";
+import { taskEndpoint } from "@/src/core/dispatcher/network_assignments.ts";
+import { serviceChecks } from "@/src/core/problems/services.ts";
+import { replicaCount } from "@/src/model/services/service_status.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
+import { errorWithRestarts } from "@/src/model/tasks/task_restarts.ts";
 import { StackWorld } from "../../sim/control/stacks/world.ts";
 
 const file = (web: object, more: object = {}) =>

@@ -1,11 +1,11 @@
 /** What the managers make of a stop at the engine, with real agents in virtual time. */
 import assert from "node:assert/strict";
-import { readinessOf } from "../../../src/core/orchestrator/readiness.ts";
-import { Transaction } from "../../../src/core/store/transaction.ts";
-import { isLive } from "../../../src/core/orchestrator/slots.ts";
-import { serviceChecks } from "../../../src/core/problems/services.ts";
-import { isStoppedAtEngine } from "../../../src/model/containers/engine_stop.ts";
-import type { Task } from "../../../src/model/tasks/task.ts";
+import { readinessOf } from "@/src/core/orchestrator/readiness.ts";
+import { Transaction } from "@/src/core/store/transaction.ts";
+import { isLive } from "@/src/core/orchestrator/slots.ts";
+import { serviceChecks } from "@/src/core/problems/services.ts";
+import { isStoppedAtEngine } from "@/src/model/containers/engine_stop.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
 import { StackWorld } from "../../sim/control/stacks/world.ts";
 
 const file = (web: object = {}): string =>

@@ -1,12 +1,11 @@
 /** Under Compose's rules a container outlives its task, with real agents in virtual time. */
 import assert from "node:assert/strict";
-import { isLive } from "../../../src/core/orchestrator/slots.ts";
-import { timeText } from "../../../src/model/meta.ts";
-import type { ServiceSpec } from "../../../src/model/services/service_spec.ts";
-import { SHARING_LABELS } from "../../../src/model/services/sharing.ts";
-import { resumedSpec, withStop } from "../../../src/model/services/stopped.ts";
-import { REJECTED_BY_ENFORCER } from "../../../src/model/tasks/task.ts";
-import type { Task } from "../../../src/model/tasks/task.ts";
+import { isLive } from "@/src/core/orchestrator/slots.ts";
+import { timeText } from "@/src/model/meta.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { SHARING_LABELS } from "@/src/model/services/sharing.ts";
+import { resumedSpec, withStop } from "@/src/model/services/stopped.ts";
+import { REJECTED_BY_ENFORCER, type Task } from "@/src/model/tasks/task.ts";
 import { StackWorld } from "../../sim/control/stacks/world.ts";
 
 const file = (web: object = {}, more: object = {}, rules = "compose"): string =>

@@ -1,18 +1,16 @@
 /** Services that end or are unhealthy, from the compose file to the verdict of a deployment. */
 import assert from "node:assert/strict";
-import { serviceChecks } from "../../../src/core/problems/services.ts";
-import { desiredStack } from "../../../src/core/stack/convert/desired.ts";
-import { load } from "../../../src/core/stack/test_support.ts";
-import { judge } from "../../../src/features/stacks/verdict/core/judge.ts";
-import { DEFAULT_TIMEOUT_MS } from "../../../src/features/stacks/model/stack.ts";
-import type { Deployment } from "../../../src/features/stacks/model/stack.ts";
-import { timeText } from "../../../src/model/meta.ts";
-import type { Task } from "../../../src/model/tasks/task.ts";
-import { HEALTH_MESSAGES } from "../../../src/model/tasks/task_health.ts";
-import { levelsOf } from "../../../src/model/levels.ts";
-import { FEATURES } from "../../../src/wiring/features.ts";
-import { TestCluster } from "../../support/test_cluster.ts";
-import type { Work } from "../../support/test_cluster.ts";
+import { serviceChecks } from "@/src/core/problems/services.ts";
+import { desiredStack } from "@/src/core/stack/convert/desired.ts";
+import { load } from "@/src/core/stack/test_support.ts";
+import { judge } from "@/src/features/stacks/verdict/core/judge.ts";
+import { DEFAULT_TIMEOUT_MS, type Deployment } from "@/src/features/stacks/model/stack.ts";
+import { timeText } from "@/src/model/meta.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
+import { HEALTH_MESSAGES } from "@/src/model/tasks/task_health.ts";
+import { levelsOf } from "@/src/model/levels.ts";
+import { FEATURES } from "@/src/wiring/features.ts";
+import { TestCluster, type Work } from "../../support/test_cluster.ts";
 
 async function deployed(services: string, rules = "swarm") {
   const cluster = new TestCluster();

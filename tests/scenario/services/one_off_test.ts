@@ -1,34 +1,34 @@
 /** The life of a one-off container: its data, its start, its client and its removal. */
 import assert from "node:assert/strict";
-import { followRun } from "../../../cli/compose/run_streams.ts";
-import { FakeEnvironment } from "../../../cli/testing/fake_environment.ts";
-import type { VerbContext } from "../../../cli/verb.ts";
-import type { Backend } from "../../../src/api/backend.ts";
-import { chunksOf, writeAll } from "../../../src/base/duplex.ts";
-import { frame } from "../../../src/base/log_frames.ts";
-import type { StackFile } from "../../../src/core/stack/stack_file.ts";
-import { oneOffPlan } from "../../../src/features/stacks/one_offs/core/one_off_spec.ts";
+import { followRun } from "@/cli/compose/run_streams.ts";
+import { FakeEnvironment } from "@/cli/testing/fake_environment.ts";
+import type { VerbContext } from "@/cli/verb.ts";
+import type { Backend } from "@/src/api/backend.ts";
+import { chunksOf, writeAll } from "@/src/base/duplex.ts";
+import { frame } from "@/src/base/log_frames.ts";
+import type { StackFile } from "@/src/core/stack/stack_file.ts";
+import { oneOffPlan } from "@/src/features/stacks/one_offs/core/one_off_spec.ts";
 import {
   clientOf,
   expire,
   KEEP_MS,
   LEASE_MS,
   oneOffState,
-} from "../../../src/features/stacks/one_offs/core/life_cycle.ts";
-import type { Step } from "../../../src/features/stacks/one_offs/core/life_cycle.ts";
-import { serveOneOff } from "../../../src/features/stacks/one_offs/routes/attach.ts";
-import { explainDatabaseInUse } from "../../../src/features/volumes/guard/core/task_writers.ts";
-import type { ServiceSpec } from "../../../src/model/services/service_spec.ts";
-import type { Task, TaskStatus } from "../../../src/model/tasks/task.ts";
+  type Step,
+} from "@/src/features/stacks/one_offs/core/life_cycle.ts";
+import { serveOneOff } from "@/src/features/stacks/one_offs/routes/attach.ts";
+import { explainDatabaseInUse } from "@/src/features/volumes/guard/core/task_writers.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import type { Task, TaskStatus } from "@/src/model/tasks/task.ts";
 import { DataCluster } from "../../support/data_cluster.ts";
 import { duplexPair } from "../../support/duplex_pair.ts";
 import { until } from "../../support/until.ts";
 import { ManualClock } from "../../support/manual_clock.ts";
-import { untilOneOffsEnd } from "../../../src/features/volumes/jobs/leader/wait_for_one_offs.ts";
+import { untilOneOffsEnd } from "@/src/features/volumes/jobs/leader/wait_for_one_offs.ts";
 import { api } from "../cluster_api.ts";
-import { serveConnection } from "../../../src/api/front/front.ts";
-import { requestUpgrade } from "../../../src/client/http_upgrade.ts";
-import { silentLogger } from "../../../src/base/log.ts";
+import { serveConnection } from "@/src/api/front/front.ts";
+import { requestUpgrade } from "@/src/client/http_upgrade.ts";
+import { silentLogger } from "@/src/base/log.ts";
 
 const db = (Args: string[] = [], more: ServiceSpec = {}): ServiceSpec => ({
   Name: "shop_db",

@@ -3,16 +3,16 @@
  * tests compare each of them with a look at everything, after every step of random histories.
  */
 import { deepStrictEqual, ok } from "node:assert/strict";
-import { FleetError } from "../../../src/base/errors.ts";
-import { SeededRandom } from "../../../src/base/random.ts";
-import { Allocator } from "../../../src/core/allocator/allocator.ts";
-import { assignmentsOf, diffAssignments } from "../../../src/core/dispatcher/assignments.ts";
-import { findReach } from "../../../src/core/dispatcher/reach.ts";
-import type { Assignment, FromDispatcher } from "../../../src/model/calls/session.ts";
-import { AgentSession } from "../../../src/roles/manager/agent_session.ts";
-import { indexKeys } from "../../../src/model/relations.ts";
-import { Transaction } from "../../../src/core/store/transaction.ts";
-import type { ServiceSpec } from "../../../src/model/services/service_spec.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { SeededRandom } from "@/src/base/random.ts";
+import { Allocator } from "@/src/core/allocator/allocator.ts";
+import { assignmentsOf, diffAssignments } from "@/src/core/dispatcher/assignments.ts";
+import { findReach } from "@/src/core/dispatcher/reach.ts";
+import type { Assignment, FromDispatcher } from "@/src/model/calls/session.ts";
+import { AgentSession } from "@/src/roles/manager/agent_session.ts";
+import { indexKeys } from "@/src/model/relations.ts";
+import { Transaction } from "@/src/core/store/transaction.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { TestCluster } from "../../support/test_cluster.ts";
 
 const SEEDS = Number(Deno.env.get("FLEET_SEEDS") ?? 40);

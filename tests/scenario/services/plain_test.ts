@@ -1,9 +1,9 @@
 /** The form of a container, its address and its names, with real agents in virtual time. */
 import assert from "node:assert/strict";
-import { assignmentsOf, completeAssignments } from "../../../src/core/dispatcher/assignments.ts";
-import { engineNames } from "../../../src/core/network/names/engine_names.ts";
-import { applyToPicture, EMPTY_PICTURE } from "../../../src/core/network/picture.ts";
-import { addressOn } from "../../../src/model/containers/plain.ts";
+import { assignmentsOf, completeAssignments } from "@/src/core/dispatcher/assignments.ts";
+import { engineNames } from "@/src/core/network/names/engine_names.ts";
+import { applyToPicture, EMPTY_PICTURE } from "@/src/core/network/picture.ts";
+import { addressOn } from "@/src/model/containers/plain.ts";
 import { StackWorld } from "../../sim/control/stacks/world.ts";
 import { levelsUpTo } from "../../support/levels.ts";
 

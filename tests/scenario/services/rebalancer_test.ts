@@ -1,8 +1,8 @@
 /** Tests the rebalancing of tasks, with a real store and simulated agents. */
 import assert from "node:assert/strict";
-import { rebalanceReconciler, SETTLE_MS } from "../../../src/roles/manager/rebalancer.ts";
-import { clusterOf } from "../../../src/model/view.ts";
-import type { Policy } from "../../../src/model/cluster/cluster.ts";
+import { rebalanceReconciler, SETTLE_MS } from "@/src/roles/manager/rebalancer.ts";
+import { clusterOf } from "@/src/model/view.ts";
+import type { Policy } from "@/src/model/cluster/cluster.ts";
 import { TestCluster } from "../../support/test_cluster.ts";
 
 /** A cluster whose leader also runs the rebalancer. */

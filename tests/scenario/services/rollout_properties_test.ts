@@ -4,9 +4,9 @@
  */
 import assert from "node:assert/strict";
 import fc from "fast-check";
-import { isDirty } from "../../../src/core/orchestrator/dirty.ts";
-import type { ServiceSpec, TaskSpec } from "../../../src/model/services/service_spec.ts";
-import { compareStates, isTerminal } from "../../../src/model/tasks/task_state.ts";
+import { isDirty } from "@/src/core/orchestrator/dirty.ts";
+import type { ServiceSpec, TaskSpec } from "@/src/model/services/service_spec.ts";
+import { compareStates, isTerminal } from "@/src/model/tasks/task_state.ts";
 import {
   clusterWith,
   giveRoom,

@@ -1,10 +1,10 @@
 /** Services that share namespaces or volumes, through the orchestrator, the scheduler and rights. */
 import assert from "node:assert/strict";
-import { companions } from "../../../src/core/data/failover/companions.ts";
-import { moveTargets } from "../../../src/core/data/jobs/move_targets.ts";
-import { desiredStack } from "../../../src/core/stack/convert/desired.ts";
-import { load } from "../../../src/core/stack/test_support.ts";
-import type { Task } from "../../../src/model/tasks/task.ts";
+import { companions } from "@/src/core/data/failover/companions.ts";
+import { moveTargets } from "@/src/core/data/jobs/move_targets.ts";
+import { desiredStack } from "@/src/core/stack/convert/desired.ts";
+import { load } from "@/src/core/stack/test_support.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
 import { DataCluster } from "../../support/data_cluster.ts";
 import { specOf, withContainer, world } from "../access/accounts_world.ts";
 

@@ -3,7 +3,7 @@
  * managers keep using the override until the update ends, even if the client disconnects.
  */
 import assert from "node:assert/strict";
-import type { ServiceSpec } from "../../../src/model/services/service_spec.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { TestCluster } from "../../support/test_cluster.ts";
 
 const SPEC: ServiceSpec = {

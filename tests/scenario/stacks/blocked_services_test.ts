@@ -1,8 +1,8 @@
 /** Deployments that cannot heal by themselves fail within seconds, in virtual time. */
 import assert from "node:assert/strict";
-import { StartError } from "../../../src/core/task/controller.ts";
-import type { Node } from "../../../src/model/nodes/node.ts";
-import type { Fault } from "../../../src/model/tasks/task.ts";
+import { StartError } from "@/src/core/task/controller.ts";
+import type { Node } from "@/src/model/nodes/node.ts";
+import type { Fault } from "@/src/model/tasks/task.ts";
 import { StackWorld } from "../../sim/control/stacks/world.ts";
 
 const file = (services: Record<string, object>, rules = "compose") =>

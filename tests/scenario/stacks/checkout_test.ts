@@ -1,7 +1,7 @@
 /** `fleet stack checkout`, and `fleet up` from a folder that a newer deployment has left behind. */
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
-import { matchingOriginals } from "../../../src/model/project_files/originals.ts";
+import { matchingOriginals } from "@/src/model/project_files/originals.ts";
 import { needing } from "../../support/needs.ts";
 import { type Files, World } from "./world.ts";
 

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { engineCall } from "../../../src/adapters/docker/engine.ts";
+import { engineCall } from "@/src/adapters/docker/engine.ts";
 import { World } from "./world.ts";
 
 const PATH = "/fleet/compose-projects";

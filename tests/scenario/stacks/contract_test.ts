@@ -1,11 +1,10 @@
 /** One history leaves the same objects in the store, whichever way it was deployed. */
 import assert from "node:assert/strict";
-import { FOLDERS_LABEL, STACKS_FOLDER } from "../../../src/model/containers/bind_settings.ts";
-import { PACKED_LABEL, unpack } from "../../../src/model/project_files/packed_files.ts";
-import { REPO_LABEL } from "../../../src/model/stacks/repo_names.ts";
-import { fileReader } from "../../../src/wiring/file_reader.ts";
-import { STACK, World } from "./world.ts";
-import type { Files } from "./world.ts";
+import { FOLDERS_LABEL, STACKS_FOLDER } from "@/src/model/containers/bind_settings.ts";
+import { PACKED_LABEL, unpack } from "@/src/model/project_files/packed_files.ts";
+import { REPO_LABEL } from "@/src/model/stacks/repo_names.ts";
+import { fileReader } from "@/src/wiring/file_reader.ts";
+import { type Files, STACK, World } from "./world.ts";
 
 const COMPOSE = `# The shop.
 x-fleet-rules: compose

@@ -1,7 +1,7 @@
 /** A service finds its data again, whatever has happened to its stack. */
 import assert from "node:assert/strict";
-import { labelMark } from "../../../src/model/data/volume.ts";
-import { STACKS_FOLDER } from "../../../src/model/containers/bind_settings.ts";
+import { labelMark } from "@/src/model/data/volume.ts";
+import { STACKS_FOLDER } from "@/src/model/containers/bind_settings.ts";
 import { World } from "./world.ts";
 
 const PG = "/var/lib/pg";

@@ -1,7 +1,7 @@
 /** A plan names each change that was made elsewhere and that it would undo. */
 import assert from "node:assert/strict";
-import { DOMAIN_LABEL } from "../../../src/model/domains/service_domains.ts";
-import type { ServiceSpec } from "../../../src/model/services/service_spec.ts";
+import { DOMAIN_LABEL } from "@/src/model/domains/service_domains.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { STACK, World } from "./world.ts";
 
 const FILE = `services:

@@ -1,11 +1,11 @@
 /** A command that restricts a domain returns only when the proxies enforce that. */
 import assert from "node:assert/strict";
-import { FleetError } from "../../../src/base/errors.ts";
-import { accessMarks } from "../../../src/features/domains/core/access_marks.ts";
-import { untilEnforced } from "../../../src/features/domains/routes/enforced_access.ts";
-import { wantedWeb } from "../../../src/features/domains/core/web_assignments.ts";
-import type { Task } from "../../../src/model/tasks/task.ts";
-import { clusterOf } from "../../../src/model/view.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { accessMarks } from "@/src/features/domains/core/access_marks.ts";
+import { untilEnforced } from "@/src/features/domains/routes/enforced_access.ts";
+import { wantedWeb } from "@/src/features/domains/core/web_assignments.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
+import { clusterOf } from "@/src/model/view.ts";
 import { World } from "./world.ts";
 
 const LOGIN = `ann:$2y$05$${"a".repeat(53)}`;

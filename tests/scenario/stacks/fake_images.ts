@@ -1,4 +1,4 @@
-import { taggedImage } from "../../../src/model/images/tagged_image.ts";
+import { taggedImage } from "@/src/model/images/tagged_image.ts";
 
 interface Image {
   readonly Id: string;

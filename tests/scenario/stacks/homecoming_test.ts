@@ -1,23 +1,22 @@
 /** An app keeps its home through drains and losses, and returns to it. Its home is n2. */
 import assert from "node:assert/strict";
-import { homeStateOf } from "../../../src/core/scheduler/homecoming.ts";
-import { sentenceOf } from "../../../src/features/history/core/sentence.ts";
-import { homeNews } from "../../../src/features/stacks/placement/core/home_news.ts";
-import { startProjectOn } from "../../../src/features/stacks/placement/core/home.ts";
-import { listVolumes } from "../../../src/features/volumes/inventory/core/volume_list.ts";
+import { homeStateOf } from "@/src/core/scheduler/homecoming.ts";
+import { sentenceOf } from "@/src/features/history/core/sentence.ts";
+import { homeNews } from "@/src/features/stacks/placement/core/home_news.ts";
+import { startProjectOn } from "@/src/features/stacks/placement/core/home.ts";
+import { listVolumes } from "@/src/features/volumes/inventory/core/volume_list.ts";
 import {
   describeDataLeftBehind,
   drainMovesOf,
   drainMoveText,
-} from "../../../src/features/volumes/inventory/model/left_behind.ts";
-import { withDrainMoves } from "../../../src/features/volumes/moves/core/drain_prospects.ts";
-import { ownMoveProblems } from "../../../src/features/volumes/moves/core/own_move_problems.ts";
-import { withRestoreResult } from "../../../src/features/volumes/jobs/core/restore_results.ts";
-import { problems as volumeProblems } from "../../../src/features/volumes/core/problems.ts";
-import { isProblem } from "../../../src/model/problem.ts";
-import { timeText } from "../../../src/model/meta.ts";
-import { FREE, on, Project, SHOP } from "./project_cluster.ts";
-import type { Services } from "./project_cluster.ts";
+} from "@/src/features/volumes/inventory/model/left_behind.ts";
+import { withDrainMoves } from "@/src/features/volumes/moves/core/drain_prospects.ts";
+import { ownMoveProblems } from "@/src/features/volumes/moves/core/own_move_problems.ts";
+import { withRestoreResult } from "@/src/features/volumes/jobs/core/restore_results.ts";
+import { problems as volumeProblems } from "@/src/features/volumes/core/problems.ts";
+import { isProblem } from "@/src/model/problem.ts";
+import { timeText } from "@/src/model/meta.ts";
+import { FREE, on, Project, type Services, SHOP } from "./project_cluster.ts";
 
 const MINUTE_MS = 60_000;
 const WEB: Services = { web: "" };

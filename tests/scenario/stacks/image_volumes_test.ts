@@ -1,7 +1,7 @@
 /** A path that the image declares as `VOLUME` gets a volume only if nothing else is mounted there. */
 import assert from "node:assert/strict";
-import { mountsOf } from "../../../src/core/stack/convert/unnamed_volumes.ts";
-import { copyIds } from "../../../src/model/project_files/originals.ts";
+import { mountsOf } from "@/src/core/stack/convert/unnamed_volumes.ts";
+import { copyIds } from "@/src/model/project_files/originals.ts";
 import { World } from "./world.ts";
 
 const PATH = "/var/lib/pg";

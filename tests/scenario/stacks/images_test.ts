@@ -1,8 +1,8 @@
 /** Like Docker Compose, `fleet up` runs the image that the engine has under the file's tag. */
 import assert from "node:assert/strict";
-import { usedImages } from "../../../src/features/images/core/catalogue.ts";
-import { watchedTags } from "../../../src/features/updates/newer_images/core/watched_services.ts";
-import { settingsOf } from "../../../src/model/containers/container_settings.ts";
+import { usedImages } from "@/src/features/images/core/catalogue.ts";
+import { watchedTags } from "@/src/features/updates/newer_images/core/watched_services.ts";
+import { settingsOf } from "@/src/model/containers/container_settings.ts";
 import { World } from "./world.ts";
 import { makeTask } from "../../support/make_task.ts";
 

@@ -1,9 +1,9 @@
 /** Runs `fleet import swarm` against the real API routes. */
 import assert from "node:assert/strict";
-import { FakeAgent } from "../../../cli/testing/fake_agent.ts";
-import { runFleet } from "../../../cli/testing/fake_environment.ts";
-import { STACK_LABEL } from "../../../src/core/stack/naming.ts";
-import { Transaction } from "../../../src/core/store/transaction.ts";
+import { FakeAgent } from "@/cli/testing/fake_agent.ts";
+import { runFleet } from "@/cli/testing/fake_environment.ts";
+import { STACK_LABEL } from "@/src/core/stack/naming.ts";
+import { Transaction } from "@/src/core/store/transaction.ts";
 import { specOf, world } from "../access/accounts_world.ts";
 
 const MANAGER = { Swarm: { ControlAvailable: true } };

@@ -1,11 +1,11 @@
 /** The leader's verdict on deployments, and how long clients wait for it, in virtual time. */
 import assert from "node:assert/strict";
-import { advance } from "../../../src/features/stacks/deploy/core/deployment_step.ts";
-import { Transaction } from "../../../src/core/store/transaction.ts";
-import type { DeployRequest } from "../../../src/features/stacks/deploy/model/request.ts";
-import type { Deployment } from "../../../src/features/stacks/model/stack.ts";
+import { advance } from "@/src/features/stacks/deploy/core/deployment_step.ts";
+import { Transaction } from "@/src/core/store/transaction.ts";
+import type { DeployRequest } from "@/src/features/stacks/deploy/model/request.ts";
+import type { Deployment } from "@/src/features/stacks/model/stack.ts";
 import { StackWorld } from "../../sim/control/stacks/world.ts";
-import { StartError } from "../../../src/core/task/controller.ts";
+import { StartError } from "@/src/core/task/controller.ts";
 
 const file = (services: Record<string, object>, rules = "compose") =>
   JSON.stringify({ "x-fleet-rules": rules, services });

@@ -1,9 +1,8 @@
 /** An edit in the cluster leaves the files on disk behind, and `fleet up` and `eject` settle that. */
 import assert from "node:assert/strict";
-import { stackRestorer } from "../../../src/features/stacks/versions/core/restore_stack.ts";
-import type { ServiceSpec } from "../../../src/model/services/service_spec.ts";
-import { STACK, World } from "./world.ts";
-import type { Files } from "./world.ts";
+import { stackRestorer } from "@/src/features/stacks/versions/core/restore_stack.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { type Files, STACK, World } from "./world.ts";
 
 const FILE = `# The shop
 services:

@@ -1,11 +1,11 @@
 /** The command line and the dashboard's code on a simulated cluster, whose time passes while they wait. */
 import { setImmediate } from "node:timers/promises";
-import { FakeAgent, refusal } from "../../../cli/testing/fake_agent.ts";
-import { runFleet } from "../../../cli/testing/fake_environment.ts";
-import type { Backend } from "../../../src/api/backend.ts";
-import type { Person } from "../../../src/model/access/person.ts";
-import type { Service } from "../../../src/model/services/service.ts";
-import type { Task } from "../../../src/model/tasks/task.ts";
+import { FakeAgent, refusal } from "@/cli/testing/fake_agent.ts";
+import { runFleet } from "@/cli/testing/fake_environment.ts";
+import type { Backend } from "@/src/api/backend.ts";
+import type { Person } from "@/src/model/access/person.ts";
+import type { Service } from "@/src/model/services/service.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
 import { StackWorld } from "../../sim/control/stacks/world.ts";
 import { api } from "../cluster_api.ts";
 

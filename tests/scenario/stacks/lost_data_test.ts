@@ -1,14 +1,14 @@
 /** No deployment starts without its data or beside another writer, and `down` says what it keeps. */
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
-import { listVolumes } from "../../../src/features/volumes/inventory/core/volume_list.ts";
-import { historyEntriesOfData } from "../../../src/features/volumes/core/events.ts";
-import { sentenceOf } from "../../../src/features/history/core/sentence.ts";
-import type { LostData } from "../../../src/features/stacks/data/model/lost_data.ts";
-import { generationOf } from "../../../src/model/data/data_records.ts";
-import { timeText } from "../../../src/model/meta.ts";
-import type { PlainUser } from "../../../src/model/data/plain_user.ts";
-import { clusterOf } from "../../../src/model/view.ts";
+import { listVolumes } from "@/src/features/volumes/inventory/core/volume_list.ts";
+import { historyEntriesOfData } from "@/src/features/volumes/core/events.ts";
+import { sentenceOf } from "@/src/features/history/core/sentence.ts";
+import type { LostData } from "@/src/features/stacks/data/model/lost_data.ts";
+import { generationOf } from "@/src/model/data/data_records.ts";
+import { timeText } from "@/src/model/meta.ts";
+import type { PlainUser } from "@/src/model/data/plain_user.ts";
+import { clusterOf } from "@/src/model/view.ts";
 import { STACK, World } from "./world.ts";
 
 const IMAGES_VOLUME = "shop_db.var.lib.pg";

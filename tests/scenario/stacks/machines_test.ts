@@ -1,8 +1,8 @@
 /** Services that reach into their machine stay on the project's node. */
 import assert from "node:assert/strict";
-import { schedule } from "../../../src/core/scheduler/scheduler.ts";
-import { nodeName } from "../../../src/model/nodes/node.ts";
-import type { Task } from "../../../src/model/tasks/task.ts";
+import { schedule } from "@/src/core/scheduler/scheduler.ts";
+import { nodeName } from "@/src/model/nodes/node.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
 import { World } from "./world.ts";
 
 const GATEWAY = `extra_hosts: ["host.docker.internal:host-gateway"]`;

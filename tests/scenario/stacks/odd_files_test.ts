@@ -1,6 +1,6 @@
 /** Files that Docker Compose runs, although Swarm's rules would refuse them or read them otherwise. */
 import assert from "node:assert/strict";
-import { restartsWith } from "../../../src/model/services/dependencies.ts";
+import { restartsWith } from "@/src/model/services/dependencies.ts";
 import { World } from "./world.ts";
 
 const image = "app:1";

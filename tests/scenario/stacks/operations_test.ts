@@ -1,12 +1,12 @@
 /** Stop, start, restart and down, with real control loops and agents in virtual time. */
 import assert from "node:assert/strict";
-import { StartError } from "../../../src/core/task/controller.ts";
-import type { Operation } from "../../../src/features/stacks/operations/model/operation.ts";
-import { operate } from "../../../ui/operate.ts";
+import { StartError } from "@/src/core/task/controller.ts";
+import type { Operation } from "@/src/features/stacks/operations/model/operation.ts";
+import { operate } from "@/ui/operate.ts";
 import { LiveWorld } from "./live_world.ts";
-import { newsOf } from "../../../src/features/history/core/news.ts";
-import type { ControlContext } from "../../../src/core/control/context.ts";
-import { stackRestorer } from "../../../src/features/stacks/versions/core/restore_stack.ts";
+import { newsOf } from "@/src/features/history/core/news.ts";
+import type { ControlContext } from "@/src/core/control/context.ts";
+import { stackRestorer } from "@/src/features/stacks/versions/core/restore_stack.ts";
 import { levelsUpTo } from "../../support/levels.ts";
 
 const APP = { image: "app:1", restart: "unless-stopped" };

@@ -1,9 +1,9 @@
 /** Which files of a project the next container of a service mounts in place. */
 import assert from "node:assert/strict";
-import { newTask } from "../../../src/core/orchestrator/new_task.ts";
-import { originalsOn } from "../../../src/model/project_files/originals.ts";
-import type { ServiceSpec } from "../../../src/model/services/service_spec.ts";
-import type { Task } from "../../../src/model/tasks/task.ts";
+import { newTask } from "@/src/core/orchestrator/new_task.ts";
+import { originalsOn } from "@/src/model/project_files/originals.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
 import { World } from "./world.ts";
 
 const FILE = `services:

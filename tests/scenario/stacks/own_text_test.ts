@@ -1,7 +1,6 @@
 /** The cluster keeps a person's own text, with the variables and the other files apart. */
 import assert from "node:assert/strict";
-import { World } from "./world.ts";
-import type { Files } from "./world.ts";
+import { type Files, World } from "./world.ts";
 
 const text = (keys: string, rest = "") =>
   `# Keep this comment.\nservices:\n  web: {image: "app:1", ${keys}}\n${rest}`;

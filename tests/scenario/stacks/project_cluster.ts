@@ -1,10 +1,10 @@
 /** Three nodes with disks, and the Compose project `s`. The test ends the moves of data. */
-import { desiredStack } from "../../../src/core/stack/convert/desired.ts";
-import { load } from "../../../src/core/stack/test_support.ts";
-import { MACHINE_LABEL } from "../../../src/model/containers/bind_settings.ts";
-import { RULES_LABEL } from "../../../src/model/stacks/compose_labels.ts";
-import { levelsOf } from "../../../src/model/levels.ts";
-import { FEATURES } from "../../../src/wiring/features.ts";
+import { desiredStack } from "@/src/core/stack/convert/desired.ts";
+import { load } from "@/src/core/stack/test_support.ts";
+import { MACHINE_LABEL } from "@/src/model/containers/bind_settings.ts";
+import { RULES_LABEL } from "@/src/model/stacks/compose_labels.ts";
+import { levelsOf } from "@/src/model/levels.ts";
+import { FEATURES } from "@/src/wiring/features.ts";
 import { DataCluster } from "../../support/data_cluster.ts";
 
 export type Services = Readonly<Record<string, string>>;

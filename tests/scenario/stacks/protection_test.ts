@@ -1,11 +1,11 @@
 /** No deployment opens a protected app, unless its file or the person says so. */
 import assert from "node:assert/strict";
-import { filterValues } from "../../../src/base/records.ts";
-import { problems } from "../../../src/features/domains/core/problems.ts";
-import { isProblem } from "../../../src/model/problem.ts";
-import { levelsOf } from "../../../src/model/levels.ts";
-import type { ServiceSpec } from "../../../src/model/services/service_spec.ts";
-import { FEATURES } from "../../../src/wiring/features.ts";
+import { filterValues } from "@/src/base/records.ts";
+import { problems } from "@/src/features/domains/core/problems.ts";
+import { isProblem } from "@/src/model/problem.ts";
+import { levelsOf } from "@/src/model/levels.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { FEATURES } from "@/src/wiring/features.ts";
 import { STACK, World } from "./world.ts";
 
 const ANN = "ann:$6$salt$0123456789abcdef";

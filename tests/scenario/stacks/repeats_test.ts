@@ -1,11 +1,11 @@
 /** `up` repeats a finished service, and `restart` brings edited files and restarts dependents. */
 import assert from "node:assert/strict";
-import { newTask } from "../../../src/core/orchestrator/new_task.ts";
-import { waitsFor } from "../../../src/core/scheduler/dependencies.ts";
-import { PACKED_LABEL } from "../../../src/model/project_files/packed_files.ts";
-import { timeText } from "../../../src/model/meta.ts";
-import type { ServiceSpec } from "../../../src/model/services/service_spec.ts";
-import type { Task } from "../../../src/model/tasks/task.ts";
+import { newTask } from "@/src/core/orchestrator/new_task.ts";
+import { waitsFor } from "@/src/core/scheduler/dependencies.ts";
+import { PACKED_LABEL } from "@/src/model/project_files/packed_files.ts";
+import { timeText } from "@/src/model/meta.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
 import { shopFile, withShop } from "../updates/update_world.ts";
 import { World } from "./world.ts";
 

@@ -1,6 +1,6 @@
 /** An administrator's edit or rollback runs nothing that a deployer has put in its way. */
 import assert from "node:assert/strict";
-import { pack } from "../../../src/model/project_files/packed_files.ts";
+import { pack } from "@/src/model/project_files/packed_files.ts";
 import { STACK, World } from "./world.ts";
 
 const FILE = `services:

@@ -1,9 +1,9 @@
 /** Tests the variables and files of pasted stacks, through the real API routes. */
 import assert from "node:assert/strict";
-import { Transaction } from "../../../src/core/store/transaction.ts";
-import { unpack } from "../../../src/model/project_files/packed_files.ts";
-import type { ProjectEntry } from "../../../src/model/stacks/stack_project.ts";
-import { MAX_STACK_VERSIONS } from "../../../src/features/stacks/model/stack.ts";
+import { Transaction } from "@/src/core/store/transaction.ts";
+import { unpack } from "@/src/model/project_files/packed_files.ts";
+import type { ProjectEntry } from "@/src/model/stacks/stack_project.ts";
+import { MAX_STACK_VERSIONS } from "@/src/features/stacks/model/stack.ts";
 import { withContainer, world } from "../access/accounts_world.ts";
 
 const SHOP = "/fleet/stacks/shop";

@@ -1,14 +1,14 @@
 /** The problems of containers that do not see their project's files as they are. */
 import assert from "node:assert/strict";
-import { FleetError } from "../../../src/base/errors.ts";
-import { resultLines } from "../../../src/base/http/result_lines.ts";
-import { silentLogger } from "../../../src/base/log.ts";
-import { newTask } from "../../../src/core/orchestrator/new_task.ts";
-import { listProblems } from "../../../src/core/problems/list.ts";
-import { FileCheck } from "../../../src/features/stacks/project_files/leader/stale_files.ts";
-import { isEdited } from "../../../src/features/volumes/backups/restore/adapters/edited_file.ts";
-import { BACKUP_CALLS } from "../../../src/features/volumes/backups/model/backup_calls.ts";
-import { decodeArgs } from "../../../src/model/calls/node_call.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { resultLines } from "@/src/base/http/result_lines.ts";
+import { silentLogger } from "@/src/base/log.ts";
+import { newTask } from "@/src/core/orchestrator/new_task.ts";
+import { listProblems } from "@/src/core/problems/list.ts";
+import { FileCheck } from "@/src/features/stacks/project_files/leader/stale_files.ts";
+import { isEdited } from "@/src/features/volumes/backups/restore/adapters/edited_file.ts";
+import { BACKUP_CALLS } from "@/src/features/volumes/backups/model/backup_calls.ts";
+import { decodeArgs } from "@/src/model/calls/node_call.ts";
 import { ManualClock } from "../../support/manual_clock.ts";
 import { World } from "./world.ts";
 

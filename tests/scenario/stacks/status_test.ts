@@ -1,19 +1,19 @@
 /** What the status says about an app's machine comes true when that machine dies. */
 import assert from "node:assert/strict";
-import { STACK_LABEL } from "../../../src/core/data/location/task_data.ts";
-import { clusterStatus } from "../../../src/features/stacks/status/core/cluster_status.ts";
-import { riskProblems } from "../../../src/features/stacks/status/core/problems.ts";
+import { STACK_LABEL } from "@/src/core/data/location/task_data.ts";
+import { clusterStatus } from "@/src/features/stacks/status/core/cluster_status.ts";
+import { riskProblems } from "@/src/features/stacks/status/core/problems.ts";
 import {
   backupWords,
   outlookWords,
   stretchWords,
   survivorsText,
-} from "../../../src/features/stacks/status/model/words.ts";
-import { problems } from "../../../src/features/volumes/core/problems.ts";
-import type { CopyCost, Volume, VolumePolicy } from "../../../src/model/data/volume.ts";
-import { IMAGE_REGISTRY } from "../../../src/model/images/cluster_image.ts";
-import { timeText } from "../../../src/model/meta.ts";
-import type { ServiceSpec } from "../../../src/model/services/service_spec.ts";
+} from "@/src/features/stacks/status/model/words.ts";
+import { problems } from "@/src/features/volumes/core/problems.ts";
+import type { CopyCost, Volume, VolumePolicy } from "@/src/model/data/volume.ts";
+import { IMAGE_REGISTRY } from "@/src/model/images/cluster_image.ts";
+import { timeText } from "@/src/model/meta.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { DataCluster } from "../../support/data_cluster.ts";
 
 const MINUTE_MS = 60_000;

@@ -1,21 +1,21 @@
 /** An app with a standby finds the edits of its project's files on another node. */
 import assert from "node:assert/strict";
-import { FleetError } from "../../../src/base/errors.ts";
-import { resultLines } from "../../../src/base/http/result_lines.ts";
-import { silentLogger } from "../../../src/base/log.ts";
-import { SeededRandom } from "../../../src/base/random.ts";
-import { assignmentsOf } from "../../../src/core/dispatcher/assignments.ts";
-import { newTask } from "../../../src/core/orchestrator/new_task.ts";
-import { listProblems } from "../../../src/core/problems/list.ts";
-import { STACK_CALLS } from "../../../src/features/stacks/model/stack_calls.ts";
-import { readContent } from "../../../src/features/stacks/project_files/adapters/read_content.ts";
-import { EditCheck } from "../../../src/features/stacks/project_files/leader/store_edits.ts";
-import { storeStandby } from "../../../src/features/stacks/standby/core/standby_records.ts";
-import { decodeArgs } from "../../../src/model/calls/node_call.ts";
-import { copyIds } from "../../../src/model/project_files/originals.ts";
-import { entriesOfCopy, packedMounts } from "../../../src/model/project_files/packed_files.ts";
-import { DEFAULT_STANDBY } from "../../../src/model/stacks/standby.ts";
-import type { TaskState } from "../../../src/model/tasks/task_state.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { resultLines } from "@/src/base/http/result_lines.ts";
+import { silentLogger } from "@/src/base/log.ts";
+import { SeededRandom } from "@/src/base/random.ts";
+import { assignmentsOf } from "@/src/core/dispatcher/assignments.ts";
+import { newTask } from "@/src/core/orchestrator/new_task.ts";
+import { listProblems } from "@/src/core/problems/list.ts";
+import { STACK_CALLS } from "@/src/features/stacks/model/stack_calls.ts";
+import { readContent } from "@/src/features/stacks/project_files/adapters/read_content.ts";
+import { EditCheck } from "@/src/features/stacks/project_files/leader/store_edits.ts";
+import { storeStandby } from "@/src/features/stacks/standby/core/standby_records.ts";
+import { decodeArgs } from "@/src/model/calls/node_call.ts";
+import { copyIds } from "@/src/model/project_files/originals.ts";
+import { entriesOfCopy, packedMounts } from "@/src/model/project_files/packed_files.ts";
+import { DEFAULT_STANDBY } from "@/src/model/stacks/standby.ts";
+import type { TaskState } from "@/src/model/tasks/task_state.ts";
 import { ManualClock } from "../../support/manual_clock.ts";
 import { World } from "./world.ts";
 

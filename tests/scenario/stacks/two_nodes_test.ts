@@ -1,9 +1,9 @@
 /** What a deployment says about data on two nodes, and what people hear of Compose's copies. */
 import assert from "node:assert/strict";
-import { newTask } from "../../../src/core/orchestrator/new_task.ts";
-import { newsOf } from "../../../src/features/history/core/news.ts";
-import { sentenceOf } from "../../../src/features/history/core/sentence.ts";
-import { copyProblems } from "../../../src/features/volumes/guard/core/compose_copy_problems.ts";
+import { newTask } from "@/src/core/orchestrator/new_task.ts";
+import { newsOf } from "@/src/features/history/core/news.ts";
+import { sentenceOf } from "@/src/features/history/core/sentence.ts";
+import { copyProblems } from "@/src/features/volumes/guard/core/compose_copy_problems.ts";
 import { World } from "./world.ts";
 
 const file = (web: string) => ({

@@ -1,6 +1,6 @@
 /** A deployment happens as a whole or not at all, and its plan knows which. */
 import assert from "node:assert/strict";
-import { FleetError } from "../../../src/base/errors.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import { World } from "./world.ts";
 
 const many = (value: string, rest = "") => ({

@@ -1,45 +1,41 @@
 /** A cluster of one node in memory, with the command line, the dashboard's requests and Git. */
 import assert from "node:assert/strict";
 import { dirname } from "node:path";
-import { runCli } from "../../../cli/main.ts";
-import { FakeEnvironment } from "../../../cli/testing/fake_environment.ts";
-import { accessOf, examinePath } from "../../../src/adapters/host/project_files.ts";
-import type { Backend } from "../../../src/api/backend.ts";
-import { FleetError } from "../../../src/base/errors.ts";
-import { answerConnection } from "../../../src/base/http/answer.ts";
-import { performAudited } from "../../../src/core/control/audit.ts";
-import type { ControlContext } from "../../../src/core/control/context.ts";
-import { mountsOf } from "../../../src/core/stack/convert/unnamed_volumes.ts";
-import { STACK_LABEL } from "../../../src/core/stack/naming.ts";
-import { Transaction } from "../../../src/core/store/transaction.ts";
-import type { Host } from "../../../src/features/node_part.ts";
-import { OwnRepos } from "../../../src/features/repos/wiring/tools.ts";
-import { advance } from "../../../src/features/stacks/deploy/core/deployment_step.ts";
-import { historyOf } from "../../../src/features/stacks/versions/core/history.ts";
-import type {
-  DeployAnswer,
-  DeployRequest,
-} from "../../../src/features/stacks/deploy/model/request.ts";
-import type { DetachedMount } from "../../../src/features/stacks/project_files/model/stale_files.ts";
-import type { PlainUser } from "../../../src/model/data/plain_user.ts";
-import { DATA_LEVEL } from "../../../src/model/data/volume.ts";
-import type { NodeData } from "../../../src/model/data/volume.ts";
-import { followsCompose } from "../../../src/model/stacks/compose_labels.ts";
-import { levelsOf } from "../../../src/model/levels.ts";
-import { timeText } from "../../../src/model/meta.ts";
-import type { Person } from "../../../src/model/access/person.ts";
-import type { ServiceSpec } from "../../../src/model/services/service_spec.ts";
-import type { StackProject } from "../../../src/model/stacks/stack_project.ts";
-import { FEATURES } from "../../../src/wiring/features.ts";
+import { runCli } from "@/cli/main.ts";
+import { FakeEnvironment } from "@/cli/testing/fake_environment.ts";
+import { accessOf, examinePath } from "@/src/adapters/host/project_files.ts";
+import type { Backend } from "@/src/api/backend.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { answerConnection } from "@/src/base/http/answer.ts";
+import { performAudited } from "@/src/core/control/audit.ts";
+import type { ControlContext } from "@/src/core/control/context.ts";
+import { mountsOf } from "@/src/core/stack/convert/unnamed_volumes.ts";
+import { STACK_LABEL } from "@/src/core/stack/naming.ts";
+import { Transaction } from "@/src/core/store/transaction.ts";
+import type { Host } from "@/src/features/node_part.ts";
+import { OwnRepos } from "@/src/features/repos/wiring/tools.ts";
+import { advance } from "@/src/features/stacks/deploy/core/deployment_step.ts";
+import { historyOf } from "@/src/features/stacks/versions/core/history.ts";
+import type { DeployAnswer, DeployRequest } from "@/src/features/stacks/deploy/model/request.ts";
+import type { DetachedMount } from "@/src/features/stacks/project_files/model/stale_files.ts";
+import type { PlainUser } from "@/src/model/data/plain_user.ts";
+import { DATA_LEVEL, type NodeData } from "@/src/model/data/volume.ts";
+import { followsCompose } from "@/src/model/stacks/compose_labels.ts";
+import { levelsOf } from "@/src/model/levels.ts";
+import { timeText } from "@/src/model/meta.ts";
+import type { Person } from "@/src/model/access/person.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import type { StackProject } from "@/src/model/stacks/stack_project.ts";
+import { FEATURES } from "@/src/wiring/features.ts";
 import { decodeChanges, encodeChanges } from "../../support/codec.ts";
 import { api } from "../cluster_api.ts";
 import { FakeImages } from "./fake_images.ts";
-import { findProjects } from "../../../src/features/stacks/takeover/adapters/compose_projects.ts";
+import { findProjects } from "@/src/features/stacks/takeover/adapters/compose_projects.ts";
 import { FakeEngine } from "../../support/fake_engine.ts";
 import {
   advanceOperations,
   openOperations,
-} from "../../../src/features/stacks/operations/core/records.ts";
+} from "@/src/features/stacks/operations/core/records.ts";
 
 export type Files = Readonly<Record<string, string>>;
 
@@ -77,7 +73,7 @@ class InFolder extends FakeEnvironment {
   override exists = (path: string) => Deno.stat(path).then(() => true, () => false);
   examinePath = (path: string, packs: boolean) =>
     examinePath(path, packs ? Deno.readFile : undefined);
-  override newEntries = () => import("../../../src/adapters/host/new_entries.ts");
+  override newEntries = () => import("@/src/adapters/host/new_entries.ts");
   accessOf = accessOf;
   createFolder = (path: string) => Deno.mkdir(path, { recursive: true });
 }

@@ -1,8 +1,8 @@
 /** What the way back of a safe update does with files that were edited before the update. */
 import assert from "node:assert/strict";
-import { currentDeployment } from "../../../src/features/stacks/versions/model/stack_lookups.ts";
-import { copyIds, originalsOn } from "../../../src/model/project_files/originals.ts";
-import type { Task } from "../../../src/model/tasks/task.ts";
+import { currentDeployment } from "@/src/features/stacks/versions/model/stack_lookups.ts";
+import { copyIds, originalsOn } from "@/src/model/project_files/originals.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
 import { shopFile, withShop } from "./update_world.ts";
 
 type World = Awaited<ReturnType<typeof withShop>>;

@@ -1,12 +1,12 @@
 /** What a safe update must have seen before it says that a version works, or has failed. */
 import assert from "node:assert/strict";
-import { FleetError } from "../../../src/base/errors.ts";
-import { stateOf } from "../../../src/core/orchestrator/service_state.ts";
-import { findingsOf } from "../../../src/features/stacks/verdict/model/deployment_findings.ts";
-import { lastResult } from "../../../src/features/updates/safe_update/core/update_status.ts";
-import { resultText } from "../../../src/features/updates/safe_update/model/update_texts.ts";
-import { timeText } from "../../../src/model/meta.ts";
-import type { Task } from "../../../src/model/tasks/task.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { stateOf } from "@/src/core/orchestrator/service_state.ts";
+import { findingsOf } from "@/src/features/stacks/verdict/model/deployment_findings.ts";
+import { lastResult } from "@/src/features/updates/safe_update/core/update_status.ts";
+import { resultText } from "@/src/features/updates/safe_update/model/update_texts.ts";
+import { timeText } from "@/src/model/meta.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
 import { shopFile, withShop } from "./update_world.ts";
 
 type World = Awaited<ReturnType<typeof withShop>>;

@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
-import { FleetError } from "../../../src/base/errors.ts";
-import { clusterOf } from "../../../src/model/view.ts";
-import { currentDeployment } from "../../../src/features/stacks/versions/model/stack_lookups.ts";
-import { resultText } from "../../../src/features/updates/safe_update/model/update_texts.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { clusterOf } from "@/src/model/view.ts";
+import { currentDeployment } from "@/src/features/stacks/versions/model/stack_lookups.ts";
+import { resultText } from "@/src/features/updates/safe_update/model/update_texts.ts";
 import { shopFile, withShop } from "./update_world.ts";
-import { VIEWER_HEADER } from "../../../src/api/sight/hide.ts";
-import { historyEntriesOfUpdate } from "../../../src/features/updates/core/events.ts";
-import { originalsOn } from "../../../src/model/project_files/originals.ts";
-import type { Person } from "../../../src/model/access/person.ts";
+import { VIEWER_HEADER } from "@/src/api/sight/hide.ts";
+import { historyEntriesOfUpdate } from "@/src/features/updates/core/events.ts";
+import { originalsOn } from "@/src/model/project_files/originals.ts";
+import type { Person } from "@/src/model/access/person.ts";
 
 const UNDO = "/fleet/stacks/shop/update/undo";
 

@@ -1,9 +1,9 @@
 /** An app with a standby is copied from one moment to one node, and fails over as a whole. */
 import assert from "node:assert/strict";
-import { copiedSets } from "../../../src/core/data/failover/copied_sets.ts";
-import { standbyProblems } from "../../../src/features/stacks/standby/core/standby_problems.ts";
-import { unwantedCopies } from "../../../src/features/volumes/standby/core/unwanted_copies.ts";
-import { timeText } from "../../../src/model/meta.ts";
+import { copiedSets } from "@/src/core/data/failover/copied_sets.ts";
+import { standbyProblems } from "@/src/features/stacks/standby/core/standby_problems.ts";
+import { unwantedCopies } from "@/src/features/volumes/standby/core/unwanted_copies.ts";
+import { timeText } from "@/src/model/meta.ts";
 import { Cluster, SHOP, STATELESS } from "./standby_cluster.ts";
 
 const prevented = (...Reasons: string[]) => ({ State: "prevented", Reasons });

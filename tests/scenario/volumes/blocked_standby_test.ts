@@ -1,7 +1,7 @@
 /** A standby leaves a node on which its app could not start. The first choice is n2. */
 import assert from "node:assert/strict";
-import { clusterStatus } from "../../../src/features/stacks/status/core/cluster_status.ts";
-import { unwantedCopies } from "../../../src/features/volumes/standby/core/unwanted_copies.ts";
+import { clusterStatus } from "@/src/features/stacks/status/core/cluster_status.ts";
+import { unwantedCopies } from "@/src/features/volumes/standby/core/unwanted_copies.ts";
 import { Cluster, SHOP } from "./standby_cluster.ts";
 
 const APP = { ...SHOP, web: "ports: [{target: 80, published: 80, mode: host}]" };

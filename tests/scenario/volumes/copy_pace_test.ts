@@ -1,8 +1,8 @@
 /** Copies every 10 s keep their promise: real agents and managers, in virtual time. */
 import assert from "node:assert/strict";
-import { copiedSets } from "../../../src/core/data/failover/copied_sets.ts";
-import { copyOutlook } from "../../../src/features/stacks/status/core/copy_outlook.ts";
-import type { ServiceSpec } from "../../../src/model/services/service_spec.ts";
+import { copiedSets } from "@/src/core/data/failover/copied_sets.ts";
+import { copyOutlook } from "@/src/features/stacks/status/core/copy_outlook.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { mountOf } from "../../sim/control/data/specs.ts";
 import { setRepository } from "../../sim/control/data/volume_commands.ts";
 import { Machines } from "./machines.ts";

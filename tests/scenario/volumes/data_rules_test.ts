@@ -1,9 +1,9 @@
 /** The rules on data, through the control methods, the orchestrator and the scheduler. */
 import assert from "node:assert/strict";
-import { dueCopies } from "../../../src/features/volumes/standby/core/due_copies.ts";
-import { dueFailovers } from "../../../src/core/data/failover/failovers.ts";
-import { timeText } from "../../../src/model/meta.ts";
-import type { ServiceSpec } from "../../../src/model/services/service_spec.ts";
+import { dueCopies } from "@/src/features/volumes/standby/core/due_copies.ts";
+import { dueFailovers } from "@/src/core/data/failover/failovers.ts";
+import { timeText } from "@/src/model/meta.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { DataCluster } from "../../support/data_cluster.ts";
 
 const THREE = ["n1", "n2", "n3"];

@@ -1,16 +1,16 @@
 /** What people are told, and what a failover does, after a copy has found that data was emptied. */
 import assert from "node:assert/strict";
-import { resultLines } from "../../../src/base/http/result_lines.ts";
-import { silentLogger } from "../../../src/base/log.ts";
-import { SeededRandom } from "../../../src/base/random.ts";
-import { clusterStatus } from "../../../src/features/stacks/status/core/cluster_status.ts";
-import { outlookWords } from "../../../src/features/stacks/status/model/words.ts";
-import { problems } from "../../../src/features/volumes/core/problems.ts";
-import { VolumeWork } from "../../../src/features/volumes/jobs/leader/volume_work.ts";
-import { failoverPlan } from "../../../src/features/volumes/standby/core/failover_plans.ts";
-import { Failovers } from "../../../src/features/volumes/standby/leader/failovers.ts";
-import type { CopyLosses } from "../../../src/model/data/data_loss.ts";
-import { isProblem } from "../../../src/model/problem.ts";
+import { resultLines } from "@/src/base/http/result_lines.ts";
+import { silentLogger } from "@/src/base/log.ts";
+import { SeededRandom } from "@/src/base/random.ts";
+import { clusterStatus } from "@/src/features/stacks/status/core/cluster_status.ts";
+import { outlookWords } from "@/src/features/stacks/status/model/words.ts";
+import { problems } from "@/src/features/volumes/core/problems.ts";
+import { VolumeWork } from "@/src/features/volumes/jobs/leader/volume_work.ts";
+import { failoverPlan } from "@/src/features/volumes/standby/core/failover_plans.ts";
+import { Failovers } from "@/src/features/volumes/standby/leader/failovers.ts";
+import type { CopyLosses } from "@/src/model/data/data_loss.ts";
+import { isProblem } from "@/src/model/problem.ts";
 import { Cluster, SHOP } from "./standby_cluster.ts";
 
 const GOOD_AT = "2026-05-01T04:00:00.000Z";

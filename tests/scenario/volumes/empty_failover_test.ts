@@ -1,6 +1,6 @@
 /** A volume that has no files yet fails over like any other. */
 import assert from "node:assert/strict";
-import { timeText } from "../../../src/model/meta.ts";
+import { timeText } from "@/src/model/meta.ts";
 import { DataCluster } from "../../support/data_cluster.ts";
 
 Deno.test("a task starts on the copy of its empty volume, and does not wait for the lost one", async () => {

@@ -1,10 +1,10 @@
 /** Plans ask the scheduler's filters before any data moves. */
 import assert from "node:assert/strict";
-import { moveTargets } from "../../../src/core/data/jobs/move_targets.ts";
-import { STACK_LABEL } from "../../../src/core/data/location/task_data.ts";
-import { fitOfApp, misfitText } from "../../../src/core/scheduler/fit.ts";
-import { dataAdvice } from "../../../src/model/data/data_waits.ts";
-import type { ServiceSpec } from "../../../src/model/services/service_spec.ts";
+import { moveTargets } from "@/src/core/data/jobs/move_targets.ts";
+import { STACK_LABEL } from "@/src/core/data/location/task_data.ts";
+import { fitOfApp, misfitText } from "@/src/core/scheduler/fit.ts";
+import { dataAdvice } from "@/src/model/data/data_waits.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { DataCluster } from "../../support/data_cluster.ts";
 
 const ON_PROXY = { Networks: [{ Target: "standin" }] };

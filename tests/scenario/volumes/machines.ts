@@ -1,7 +1,7 @@
 /** Three machines with real agents and managers, and simulated engines, in virtual time. */
 import assert from "node:assert/strict";
-import { initialClusterSpec } from "../../../src/core/control/cluster.ts";
-import type { Node } from "../../../src/model/nodes/node.ts";
+import { initialClusterSpec } from "@/src/core/control/cluster.ts";
+import type { Node } from "@/src/model/nodes/node.ts";
 import type { Machine } from "../../sim/control/data/machine.ts";
 import { drawDataOptions } from "../../sim/control/data/options.ts";
 import { World } from "../../sim/control/data/world.ts";

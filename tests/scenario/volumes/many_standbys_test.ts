@@ -1,10 +1,10 @@
 /** Apps with standbys on one machine, when that machine or most managers are lost. */
 import assert from "node:assert/strict";
-import { appFailover } from "../../../src/core/data/failover/app_failover.ts";
-import { STACK_LABEL } from "../../../src/core/data/location/task_data.ts";
-import { listProblems } from "../../../src/core/problems/list.ts";
-import type { ServiceSpec } from "../../../src/model/services/service_spec.ts";
-import { dropOtherManagers } from "../../../src/roles/manager/force_new_cluster.ts";
+import { appFailover } from "@/src/core/data/failover/app_failover.ts";
+import { STACK_LABEL } from "@/src/core/data/location/task_data.ts";
+import { listProblems } from "@/src/core/problems/list.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { dropOtherManagers } from "@/src/roles/manager/force_new_cluster.ts";
 import { contains } from "../../sim/control/data/history.ts";
 import type { Machine } from "../../sim/control/data/machine.ts";
 import { mountOf } from "../../sim/control/data/specs.ts";

@@ -1,11 +1,11 @@
 /** Planned stops lose no write: real agents and managers with simulated engines, in virtual time. */
 import assert from "node:assert/strict";
-import { copiedSets } from "../../../src/core/data/failover/copied_sets.ts";
-import { copyOutlook } from "../../../src/features/stacks/status/core/copy_outlook.ts";
-import { dataNote } from "../../../src/core/data/waits/data_flaws.ts";
-import type { NodeStop } from "../../../src/model/data/planned_stop.ts";
-import type { ServiceSpec } from "../../../src/model/services/service_spec.ts";
-import { stoppedSpec } from "../../../src/model/services/stopped.ts";
+import { copiedSets } from "@/src/core/data/failover/copied_sets.ts";
+import { copyOutlook } from "@/src/features/stacks/status/core/copy_outlook.ts";
+import { dataNote } from "@/src/core/data/waits/data_flaws.ts";
+import type { NodeStop } from "@/src/model/data/planned_stop.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { stoppedSpec } from "@/src/model/services/stopped.ts";
 import { contains } from "../../sim/control/data/history.ts";
 import type { Machine } from "../../sim/control/data/machine.ts";
 import { update } from "../../sim/control/data/service_commands.ts";

@@ -3,8 +3,8 @@
  * share.
  */
 import assert from "node:assert/strict";
-import { STACK_LABEL } from "../../../src/core/stack/naming.ts";
-import type { ServiceSpec } from "../../../src/model/services/service_spec.ts";
+import { STACK_LABEL } from "@/src/core/stack/naming.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { specOf, withContainer, world } from "../access/accounts_world.ts";
 
 Deno.test("only administrators touch the secrets of Git repositories", async () => {

@@ -1,19 +1,19 @@
 /** A cluster in virtual time for the tests of an app's standby. */
-import { FleetError } from "../../../src/base/errors.ts";
-import { resultLines } from "../../../src/base/http/result_lines.ts";
-import { silentLogger } from "../../../src/base/log.ts";
-import { copiedSets } from "../../../src/core/data/failover/copied_sets.ts";
-import { dueFailovers } from "../../../src/core/data/failover/failovers.ts";
-import { leaseChanges } from "../../../src/core/data/failover/lease_terms.ts";
-import { standbyState } from "../../../src/core/data/standby/standby_state.ts";
-import { desiredStack } from "../../../src/core/stack/convert/desired.ts";
-import { load } from "../../../src/core/stack/test_support.ts";
-import { StandbyNodes } from "../../../src/features/stacks/standby/leader/prepare_nodes.ts";
-import { dueCopies } from "../../../src/features/volumes/standby/core/due_copies.ts";
-import { MACHINE_LABEL } from "../../../src/model/containers/bind_settings.ts";
-import { timeText } from "../../../src/model/meta.ts";
-import type { Node } from "../../../src/model/nodes/node.ts";
-import { RULES_LABEL } from "../../../src/model/stacks/compose_labels.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { resultLines } from "@/src/base/http/result_lines.ts";
+import { silentLogger } from "@/src/base/log.ts";
+import { copiedSets } from "@/src/core/data/failover/copied_sets.ts";
+import { dueFailovers } from "@/src/core/data/failover/failovers.ts";
+import { leaseChanges } from "@/src/core/data/failover/lease_terms.ts";
+import { standbyState } from "@/src/core/data/standby/standby_state.ts";
+import { desiredStack } from "@/src/core/stack/convert/desired.ts";
+import { load } from "@/src/core/stack/test_support.ts";
+import { StandbyNodes } from "@/src/features/stacks/standby/leader/prepare_nodes.ts";
+import { dueCopies } from "@/src/features/volumes/standby/core/due_copies.ts";
+import { MACHINE_LABEL } from "@/src/model/containers/bind_settings.ts";
+import { timeText } from "@/src/model/meta.ts";
+import type { Node } from "@/src/model/nodes/node.ts";
+import { RULES_LABEL } from "@/src/model/stacks/compose_labels.ts";
 import { DataCluster } from "../../support/data_cluster.ts";
 import { ManualClock } from "../../support/manual_clock.ts";
 

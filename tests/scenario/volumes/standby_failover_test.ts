@@ -1,16 +1,16 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
-import { FleetError } from "../../../src/base/errors.ts";
-import { copiedSetOf } from "../../../src/core/data/failover/copied_sets.ts";
-import { failoverNote, mayStillRun } from "../../../src/core/data/failover/lease_notes.ts";
-import { hasCurrentLease } from "../../../src/core/data/failover/lease_terms.ts";
-import { waitsForData } from "../../../src/core/data/waits/reasons.ts";
-import { removedSentence } from "../../../src/model/nodes/node_removal.ts";
-import { isEvicted } from "../../../src/model/tasks/task.ts";
-import { sentenceOf } from "../../../src/model/tasks/wait.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { copiedSetOf } from "@/src/core/data/failover/copied_sets.ts";
+import { failoverNote, mayStillRun } from "@/src/core/data/failover/lease_notes.ts";
+import { hasCurrentLease } from "@/src/core/data/failover/lease_terms.ts";
+import { waitsForData } from "@/src/core/data/waits/reasons.ts";
+import { removedSentence } from "@/src/model/nodes/node_removal.ts";
+import { isEvicted } from "@/src/model/tasks/task.ts";
+import { sentenceOf } from "@/src/model/tasks/wait.ts";
 import { LeaseWorld } from "../../support/lease_world.ts";
-import { Transaction } from "../../../src/core/store/transaction.ts";
-import { volumes } from "../../../src/features/volumes/feature.ts";
+import { Transaction } from "@/src/core/store/transaction.ts";
+import { volumes } from "@/src/features/volumes/feature.ts";
 
 const MINUTE = 60_000;
 

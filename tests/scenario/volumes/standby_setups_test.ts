@@ -1,15 +1,15 @@
 /** An app's standby beside other apps' data, and after changes of the app's own data. */
 import assert from "node:assert/strict";
-import { clusterStatus } from "../../../src/features/stacks/status/core/cluster_status.ts";
-import { failoverPlan } from "../../../src/features/volumes/standby/core/failover_plans.ts";
-import { dueCopies } from "../../../src/features/volumes/standby/core/due_copies.ts";
-import { splitByApp } from "../../../src/features/volumes/standby/leader/adopt_copies.ts";
-import type { ControlContext } from "../../../src/core/control/context.ts";
-import { checkpoints } from "../../../src/features/volumes/checkpoints/core/checkpoint_records.ts";
-import { dataAdvice } from "../../../src/model/data/data_waits.ts";
-import { RULES_LABEL } from "../../../src/model/stacks/compose_labels.ts";
-import { standbyState } from "../../../src/core/data/standby/standby_state.ts";
-import { failoverText } from "../../../src/model/stacks/standby_words.ts";
+import { clusterStatus } from "@/src/features/stacks/status/core/cluster_status.ts";
+import { failoverPlan } from "@/src/features/volumes/standby/core/failover_plans.ts";
+import { dueCopies } from "@/src/features/volumes/standby/core/due_copies.ts";
+import { splitByApp } from "@/src/features/volumes/standby/leader/adopt_copies.ts";
+import type { ControlContext } from "@/src/core/control/context.ts";
+import { checkpoints } from "@/src/features/volumes/checkpoints/core/checkpoint_records.ts";
+import { dataAdvice } from "@/src/model/data/data_waits.ts";
+import { RULES_LABEL } from "@/src/model/stacks/compose_labels.ts";
+import { standbyState } from "@/src/core/data/standby/standby_state.ts";
+import { failoverText } from "@/src/model/stacks/standby_words.ts";
 import { Cluster, SHOP } from "./standby_cluster.ts";
 
 const ON_N2 = "deploy: {placement: {constraints: [node.hostname==n2]}}";

@@ -1,17 +1,16 @@
 /** `fleet volume prune` and `fleet volume ls`, with the real routes. */
 import assert from "node:assert/strict";
-import { runCli } from "../../../cli/main.ts";
-import { FakeAgent } from "../../../cli/testing/fake_agent.ts";
-import { FakeEnvironment } from "../../../cli/testing/fake_environment.ts";
-import { answerConnection } from "../../../src/base/http/answer.ts";
-import { resultLines } from "../../../src/base/http/result_lines.ts";
-import { Transaction } from "../../../src/core/store/transaction.ts";
-import { levelsOf } from "../../../src/model/levels.ts";
-import type { ExchangeRequest } from "../../../src/model/calls/exchange.ts";
-import { DATA_LEVEL } from "../../../src/model/data/volume.ts";
-import type { VolumePlace } from "../../../src/model/data/volume.ts";
+import { runCli } from "@/cli/main.ts";
+import { FakeAgent } from "@/cli/testing/fake_agent.ts";
+import { FakeEnvironment } from "@/cli/testing/fake_environment.ts";
+import { answerConnection } from "@/src/base/http/answer.ts";
+import { resultLines } from "@/src/base/http/result_lines.ts";
+import { Transaction } from "@/src/core/store/transaction.ts";
+import { levelsOf } from "@/src/model/levels.ts";
+import type { ExchangeRequest } from "@/src/model/calls/exchange.ts";
+import { DATA_LEVEL, type VolumePlace } from "@/src/model/data/volume.ts";
 import { api } from "../cluster_api.ts";
-import { FEATURES } from "../../../src/wiring/features.ts";
+import { FEATURES } from "@/src/wiring/features.ts";
 import { levelsUpTo } from "../../support/levels.ts";
 
 const AT = "2026-11-19T08:00:00.000Z";

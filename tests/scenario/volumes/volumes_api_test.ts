@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
-import { answerConnection } from "../../../src/base/http/answer.ts";
-import { resultLines } from "../../../src/base/http/result_lines.ts";
-import { Transaction } from "../../../src/core/store/transaction.ts";
-import type { ExchangeRequest } from "../../../src/model/calls/exchange.ts";
-import { FLOOR_LEVEL } from "../../../src/model/cluster/floor.ts";
+import { answerConnection } from "@/src/base/http/answer.ts";
+import { resultLines } from "@/src/base/http/result_lines.ts";
+import { Transaction } from "@/src/core/store/transaction.ts";
+import type { ExchangeRequest } from "@/src/model/calls/exchange.ts";
+import { FLOOR_LEVEL } from "@/src/model/cluster/floor.ts";
 import { api } from "../cluster_api.ts";
 import { levelsUpTo } from "../../support/levels.ts";
 

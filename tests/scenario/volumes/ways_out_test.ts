@@ -1,11 +1,11 @@
 /** After a loss, the advice ranks all sources by how little they lose, and its commands work. */
 import assert from "node:assert/strict";
-import { recoveries } from "../../../src/core/problems/recoveries.ts";
-import { STACK_LABEL } from "../../../src/core/data/location/task_data.ts";
-import { planAsideRestore } from "../../../src/features/volumes/backups/restore/core/aside_plan.ts";
-import { timeText } from "../../../src/model/meta.ts";
-import type { ServiceSpec } from "../../../src/model/services/service_spec.ts";
-import type { AsideData } from "../../../src/model/data/volume.ts";
+import { recoveries } from "@/src/core/problems/recoveries.ts";
+import { STACK_LABEL } from "@/src/core/data/location/task_data.ts";
+import { planAsideRestore } from "@/src/features/volumes/backups/restore/core/aside_plan.ts";
+import { timeText } from "@/src/model/meta.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import type { AsideData } from "@/src/model/data/volume.ts";
 import { DataCluster } from "../../support/data_cluster.ts";
 
 const BOTH = ["data", "wal"];

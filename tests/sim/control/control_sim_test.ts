@@ -3,9 +3,9 @@
  * `main.ts`.
  */
 import assert from "node:assert/strict";
-import { SeededRandom } from "../../../src/base/random.ts";
-import { initialClusterSpec } from "../../../src/core/control/cluster.ts";
-import { CLOSED_GRACE_MS } from "../../../src/core/dispatcher/sessions.ts";
+import { SeededRandom } from "@/src/base/random.ts";
+import { initialClusterSpec } from "@/src/core/control/cluster.ts";
+import { CLOSED_GRACE_MS } from "@/src/core/dispatcher/sessions.ts";
 import { AsyncTime } from "./async_time.ts";
 import { Managers } from "./managers.ts";
 import { SimNode } from "./node.ts";

@@ -1,13 +1,13 @@
 import { ok } from "node:assert/strict";
-import { SeededRandom } from "../../../src/base/random.ts";
-import { initialClusterSpec } from "../../../src/core/control/cluster.ts";
-import { MemoryStore } from "../../../src/core/store/memory_store.ts";
-import type { Objects, TableName } from "../../../src/model/objects.ts";
-import type { Task } from "../../../src/model/tasks/task.ts";
+import { SeededRandom } from "@/src/base/random.ts";
+import { initialClusterSpec } from "@/src/core/control/cluster.ts";
+import { MemoryStore } from "@/src/core/store/memory_store.ts";
+import type { Objects, TableName } from "@/src/model/objects.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
 import { AsyncTime } from "./async_time.ts";
 import { Managers } from "./managers.ts";
 import { SimNode } from "./node.ts";
-import { FEATURES } from "../../../src/wiring/features.ts";
+import { FEATURES } from "@/src/wiring/features.ts";
 
 const TASKS_PER_NODE = 5;
 const SMALL = 25;

@@ -1,7 +1,7 @@
-import type { Clock } from "../../../src/base/clock.ts";
-import { FleetError } from "../../../src/base/errors.ts";
-import type { Random } from "../../../src/base/random.ts";
-import type { Peer, RpcStream } from "../../../src/model/calls/rpc.ts";
+import type { Clock } from "@/src/base/clock.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { Random } from "@/src/base/random.ts";
+import type { Peer, RpcStream } from "@/src/model/calls/rpc.ts";
 
 /** Both ends close the connection if a message remains undelivered for this long. */
 const SILENCE_MS = 10_000;

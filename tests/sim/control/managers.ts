@@ -1,32 +1,26 @@
-import type { Clock } from "../../../src/base/clock.ts";
-import { FleetError, kindOf, messageOf } from "../../../src/base/errors.ts";
-import { fnv32 } from "../../../src/base/fnv.ts";
-import { Group } from "../../../src/base/group.ts";
-import { newId } from "../../../src/base/ids.ts";
-import { silentLogger } from "../../../src/base/log.ts";
-import { SeededRandom } from "../../../src/base/random.ts";
-import type { ControlContext } from "../../../src/core/control/context.ts";
-import type {
-  ControlArgs,
-  ControlMethod,
-  ControlResult,
-} from "../../../src/core/control/methods.ts";
-import { perform } from "../../../src/core/control/perform.ts";
-import { MemoryStore } from "../../../src/core/store/memory_store.ts";
-import { Transaction } from "../../../src/core/store/transaction.ts";
-import type { Change } from "../../../src/model/view.ts";
-import { startClusterWork } from "../../../src/roles/manager/cluster_work.ts";
-import type { DispatcherServer } from "../../../src/roles/manager/dispatcher_server.ts";
-import { Outages } from "../../../src/roles/manager/outages.ts";
-import { Writer } from "../../../src/roles/manager/writer.ts";
-import type { Proposer } from "../../../src/roles/manager/writer.ts";
+import type { Clock } from "@/src/base/clock.ts";
+import { FleetError, kindOf, messageOf } from "@/src/base/errors.ts";
+import { fnv32 } from "@/src/base/fnv.ts";
+import { Group } from "@/src/base/group.ts";
+import { newId } from "@/src/base/ids.ts";
+import { silentLogger } from "@/src/base/log.ts";
+import { SeededRandom } from "@/src/base/random.ts";
+import type { ControlContext } from "@/src/core/control/context.ts";
+import type { ControlArgs, ControlMethod, ControlResult } from "@/src/core/control/methods.ts";
+import { perform } from "@/src/core/control/perform.ts";
+import { MemoryStore } from "@/src/core/store/memory_store.ts";
+import { Transaction } from "@/src/core/store/transaction.ts";
+import type { Change } from "@/src/model/view.ts";
+import { type Leader, startClusterWork } from "@/src/roles/manager/cluster_work.ts";
+import type { DispatcherServer } from "@/src/roles/manager/dispatcher_server.ts";
+import { Outages } from "@/src/roles/manager/outages.ts";
+import { type Proposer, Writer } from "@/src/roles/manager/writer.ts";
 import { decodeChanges } from "../../support/codec.ts";
-import { FEATURES } from "../../../src/wiring/features.ts";
-import { leadVolumes } from "../../../src/features/volumes/leader/leader_volumes.ts";
-import { leadScaling } from "../../../src/features/schedules/leader/load_scaler.ts";
-import type { Leader } from "../../../src/roles/manager/cluster_work.ts";
-import type { MachineAnswers } from "../../../src/roles/manager/lost_agents.ts";
-import { ClusterClock } from "../../../src/roles/manager/cluster_clock.ts";
+import { FEATURES } from "@/src/wiring/features.ts";
+import { leadVolumes } from "@/src/features/volumes/leader/leader_volumes.ts";
+import { leadScaling } from "@/src/features/schedules/leader/load_scaler.ts";
+import type { MachineAnswers } from "@/src/roles/manager/lost_agents.ts";
+import { ClusterClock } from "@/src/roles/manager/cluster_clock.ts";
 
 /** This simulation needs no certificates. */
 const NO_ROOTS = {} as ControlContext["roots"];

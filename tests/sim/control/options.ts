@@ -1,4 +1,4 @@
-import { randomInt, SeededRandom } from "../../../src/base/random.ts";
+import { randomInt, SeededRandom } from "@/src/base/random.ts";
 
 /** The faults that can occur during the first phase of a run. */
 const CONTROL_FAULTS = [

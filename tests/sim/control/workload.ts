@@ -1,10 +1,8 @@
-import { randomInt } from "../../../src/base/random.ts";
-import type { SeededRandom } from "../../../src/base/random.ts";
-import { STACK_LABEL } from "../../../src/core/stack/naming.ts";
-import type { Service } from "../../../src/model/services/service.ts";
-import { modeOf } from "../../../src/model/services/service.ts";
-import type { ServiceSpec, UpdateConfig } from "../../../src/model/services/service_spec.ts";
-import type { View } from "../../../src/model/view.ts";
+import { randomInt, type SeededRandom } from "@/src/base/random.ts";
+import { STACK_LABEL } from "@/src/core/stack/naming.ts";
+import { modeOf, type Service } from "@/src/model/services/service.ts";
+import type { ServiceSpec, UpdateConfig } from "@/src/model/services/service_spec.ts";
+import type { View } from "@/src/model/view.ts";
 import type { Managers } from "./managers.ts";
 
 const SECOND_NS = 1e9;

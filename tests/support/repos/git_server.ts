@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import { must } from "../../../src/adapters/lab_hosts/process.ts";
+import { must } from "@/src/adapters/lab_hosts/process.ts";
 
 /** Runs a command on the server's host, which is either this machine or a lab host. */
 type Run = (command: readonly string[]) => Promise<unknown>;

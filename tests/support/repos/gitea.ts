@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import { createWebRoot, signHost } from "../../../src/adapters/crypto/domain_certificate.ts";
-import { must } from "../../../src/adapters/lab_hosts/process.ts";
-import { unixHttpClient } from "../../../src/base/outgoing.ts";
+import { createWebRoot, signHost } from "@/src/adapters/crypto/domain_certificate.ts";
+import { must } from "@/src/adapters/lab_hosts/process.ts";
+import { unixHttpClient } from "@/src/base/outgoing.ts";
 import { until } from "../until.ts";
 
 /** Gitea refuses to run as root. */

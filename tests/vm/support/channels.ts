@@ -1,4 +1,4 @@
-import type { Output } from "../../../src/adapters/lab_hosts/process.ts";
+import type { Output } from "@/src/adapters/lab_hosts/process.ts";
 
 /**
  * The connections to the shells of a virtual machine. Each shell runs one script at a time. If a

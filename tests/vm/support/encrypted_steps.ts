@@ -8,9 +8,9 @@ import {
   IMAGE,
   PATIENCE_MS,
   startAgent,
+  type Step,
   stopAgent,
 } from "./vm_cluster.ts";
-import type { Step } from "./vm_cluster.ts";
 import type { VmLab } from "./vm_lab.ts";
 import { waiting } from "./waiting.ts";
 

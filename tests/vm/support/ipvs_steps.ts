@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { parseIpvs, portMark } from "../../../src/core/network/balancing/ipvs.ts";
+import { parseIpvs, portMark } from "@/src/core/network/balancing/ipvs.ts";
 import type { VirtualMachine } from "./virtual_machine.ts";
 import {
   addressesOf,
@@ -10,9 +10,9 @@ import {
   INFO,
   PATIENCE_MS,
   startAgent,
+  type Step,
   stopAgent,
 } from "./vm_cluster.ts";
-import type { Step } from "./vm_cluster.ts";
 import type { VmLab } from "./vm_lab.ts";
 import { waiting } from "./waiting.ts";
 

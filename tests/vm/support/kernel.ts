@@ -1,4 +1,4 @@
-import { capture, must } from "../../../src/adapters/lab_hosts/process.ts";
+import { capture, must } from "@/src/adapters/lab_hosts/process.ts";
 
 /**
  * Kernel modules that are needed to mount the root file system. All other modules are loaded from

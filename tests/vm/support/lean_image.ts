@@ -1,7 +1,6 @@
-import { fromRoot } from "../../../scripts/run.ts";
+import { fromRoot } from "@/scripts/run.ts";
 import { newestKernelPackage, packInitrd, releaseOf, unpackKernel } from "./kernel.ts";
-import { CHANNEL, channelName, CHANNELS, exists } from "./system_image.ts";
-import type { SystemImage } from "./system_image.ts";
+import { CHANNEL, channelName, CHANNELS, exists, type SystemImage } from "./system_image.ts";
 
 /**
  * The folder in which the image is cached between runs. An existing image is never rebuilt, so

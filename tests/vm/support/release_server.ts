@@ -1,5 +1,5 @@
-import { layOutRelease } from "../../../scripts/release.ts";
-import { must } from "../../../src/adapters/lab_hosts/process.ts";
+import { layOutRelease } from "@/scripts/release.ts";
+import { must } from "@/src/adapters/lab_hosts/process.ts";
 import { BINARY } from "../../lab/support/fleet_lab.ts";
 import { releaseKeys } from "../../support/release_keys.ts";
 import type { VirtualMachine } from "./virtual_machine.ts";

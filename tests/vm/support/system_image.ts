@@ -1,5 +1,5 @@
-import { capture } from "../../../src/adapters/lab_hosts/process.ts";
-import { fromRoot } from "../../../scripts/run.ts";
+import { capture } from "@/src/adapters/lab_hosts/process.ts";
+import { fromRoot } from "@/scripts/run.ts";
 import { newestKernelPackage, packInitrd, releaseOf, unpackKernel } from "./kernel.ts";
 
 /** The operating system for the virtual machines: folders and files that they share read-only. */

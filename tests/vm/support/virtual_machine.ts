@@ -1,10 +1,7 @@
-import { killTree, must, until } from "../../../src/adapters/lab_hosts/process.ts";
-import type { Output } from "../../../src/adapters/lab_hosts/process.ts";
+import { killTree, must, type Output, until } from "@/src/adapters/lab_hosts/process.ts";
 import { Channels } from "./channels.ts";
-import { channelName, CHANNELS } from "./system_image.ts";
-import type { SystemImage } from "./system_image.ts";
-import { VM_PREFIX } from "./vm_network.ts";
-import type { VmNetwork } from "./vm_network.ts";
+import { channelName, CHANNELS, type SystemImage } from "./system_image.ts";
+import { VM_PREFIX, type VmNetwork } from "./vm_network.ts";
 
 export interface VirtualMachineOptions {
   readonly name: string;

@@ -1,9 +1,8 @@
-import { must } from "../../../src/adapters/lab_hosts/process.ts";
+import { must } from "@/src/adapters/lab_hosts/process.ts";
 import { BINARY } from "../../lab/support/fleet_lab.ts";
 import { leanImage } from "./lean_image.ts";
 import type { VirtualMachine } from "./virtual_machine.ts";
-import { withVms } from "./vm_lab.ts";
-import type { VmLab } from "./vm_lab.ts";
+import { type VmLab, withVms } from "./vm_lab.ts";
 import { VM_PREFIX } from "./vm_network.ts";
 import { waiting } from "./waiting.ts";
 

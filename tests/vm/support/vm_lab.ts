@@ -1,5 +1,4 @@
-import { systemImage } from "./system_image.ts";
-import type { SystemImage } from "./system_image.ts";
+import { type SystemImage, systemImage } from "./system_image.ts";
 import { VirtualMachine } from "./virtual_machine.ts";
 import { VmNetwork } from "./vm_network.ts";
 

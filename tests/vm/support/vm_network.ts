@@ -1,5 +1,10 @@
-import { capture, isAlive, must } from "../../../src/adapters/lab_hosts/process.ts";
-import type { CaptureOptions, Output } from "../../../src/adapters/lab_hosts/process.ts";
+import {
+  capture,
+  type CaptureOptions,
+  isAlive,
+  must,
+  type Output,
+} from "@/src/adapters/lab_hosts/process.ts";
 
 /** Name prefix for namespaces and temporary folders. The creator's process id is appended. */
 export const VM_PREFIX = "fleet-vm-";

@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import type { VirtualMachine } from "./virtual_machine.ts";
-import { api, CLIENT, IMAGE, PATIENCE_MS } from "./vm_cluster.ts";
-import type { Step } from "./vm_cluster.ts";
+import { api, CLIENT, IMAGE, PATIENCE_MS, type Step } from "./vm_cluster.ts";
 import type { VmLab } from "./vm_lab.ts";
 
 const patient = { timeoutMs: PATIENCE_MS };

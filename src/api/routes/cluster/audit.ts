@@ -1,11 +1,9 @@
 import type { Context } from "hono";
-import type { Audit } from "../../../model/cluster/audit.ts";
-import { MAX_AUDIT_ENTRIES } from "../../../model/cluster/audit.ts";
+import { type Audit, MAX_AUDIT_ENTRIES } from "../../../model/cluster/audit.ts";
 import type { View } from "../../../model/view.ts";
 import { filtersOf, passes, plainNumber } from "../query.ts";
 import { read } from "../read.ts";
-import { route } from "../route.ts";
-import type { Route } from "../route.ts";
+import { type Route, route } from "../route.ts";
 import { nameOfNode } from "../../../core/data/waits/phrases.ts";
 
 /**

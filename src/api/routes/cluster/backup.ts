@@ -1,8 +1,7 @@
 import type { Context } from "hono";
 import { FleetError } from "../../../base/errors.ts";
 import { checkPassphrase } from "../../../model/cluster/passphrase.ts";
-import { route } from "../route.ts";
-import type { Route } from "../route.ts";
+import { type Route, route } from "../route.ts";
 import { plainText } from "../query.ts";
 
 /** The request header that carries the passphrase, encoded as UTF-8 and then as base64. */

@@ -2,13 +2,11 @@ import { DEFAULT_MOVES_PER_MINUTE } from "../../../core/orchestrator/relocate.ts
 import { planRebalance } from "../../../core/scheduler/rebalance.ts";
 import { Policy } from "../../../model/cluster/cluster.ts";
 import { obj, opt, str } from "../../../model/json.ts";
-import { clusterOf } from "../../../model/view.ts";
-import type { View } from "../../../model/view.ts";
+import { clusterOf, type View } from "../../../model/view.ts";
 import { lookUp } from "../lookup.ts";
 import { plainText } from "../query.ts";
 import { read } from "../read.ts";
-import { route } from "../route.ts";
-import type { Route } from "../route.ts";
+import { type Route, route } from "../route.ts";
 import { nameOfNode } from "../../../core/data/waits/phrases.ts";
 
 const StartBody = obj({ Service: opt(str), Node: opt(str) });

@@ -1,8 +1,7 @@
 import type { Hono } from "hono";
 import { ClusterSpec } from "../../../model/cluster/cluster.ts";
 import { obj, opt, str } from "../../../model/json.ts";
-import type { Backend } from "../../backend.ts";
-import { InitRequest, JoinRequest } from "../../backend.ts";
+import { type Backend, InitRequest, JoinRequest } from "../../backend.ts";
 import { swarmJson } from "../../projection/cluster.ts";
 import { bodyOf, looseBoolean, specBodyOf, strictBoolean, versionOf } from "../query.ts";
 import { read } from "../read.ts";

@@ -5,13 +5,11 @@ import { clusterOf } from "../../../model/view.ts";
 import type { Backend } from "../../backend.ts";
 import type { LocalNetworks } from "../../local_networks.ts";
 import type { EngineFetch } from "../../engine_fetch.ts";
-import { clusterWarnings } from "../../projection/warnings.ts";
-import type { Warnings } from "../../projection/warnings.ts";
+import { clusterWarnings, type Warnings } from "../../projection/warnings.ts";
 import type { EngineWords } from "../../engine_words.ts";
 import { clusterInfoJson } from "../../projection/cluster.ts";
 import { managerCounts } from "../../../model/cluster/tolerance.ts";
-import { route } from "../route.ts";
-import type { Route } from "../route.ts";
+import { type Route, route } from "../route.ts";
 import type { Person } from "../../../model/access/person.ts";
 
 /** The `Swarm` header of `/_ping`; clients use it to show or hide the cluster's commands. */

@@ -4,8 +4,7 @@ import { int, labels, obj, opt, str } from "../../../model/json.ts";
 import { clusterOf } from "../../../model/view.ts";
 import { filtersOf, labelMatches, passes } from "../query.ts";
 import { read } from "../read.ts";
-import { route } from "../route.ts";
-import type { Route } from "../route.ts";
+import { type Route, route } from "../route.ts";
 import { checkMeshLabel } from "../../../core/control/node_mesh.ts";
 import { JoinRequest } from "../../backend.ts";
 

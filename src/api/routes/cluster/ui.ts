@@ -1,8 +1,7 @@
 import { FleetError } from "../../../base/errors.ts";
 import { obj, opt, str } from "../../../model/json.ts";
 import { LINK_LIFE_MS } from "../../ui/sessions.ts";
-import { route } from "../route.ts";
-import type { Route } from "../route.ts";
+import { type Route, route } from "../route.ts";
 import { ownLogin } from "../../../model/access/person.ts";
 import { dashboardOf } from "../../../model/cluster/dashboard.ts";
 import type { Backend } from "../../backend.ts";

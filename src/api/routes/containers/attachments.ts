@@ -4,8 +4,7 @@ import { parseExactJson } from "../../../base/parse_json.ts";
 import { containerServers } from "../../../model/containers/container_servers.ts";
 import { ATTACHMENT_LABEL, attachmentIds, NETWORK_LABEL } from "../../../model/networks/network.ts";
 import type { AttachedPlace, Backend } from "../../backend.ts";
-import { askEngine, passOn } from "../../engine_fetch.ts";
-import type { EngineFetch } from "../../engine_fetch.ts";
+import { askEngine, type EngineFetch, passOn } from "../../engine_fetch.ts";
 import { askedLabel } from "./asked_settings.ts";
 
 /** Maximum number of cluster networks that a container can be attached to at creation. */

@@ -3,13 +3,11 @@
  * them, a tool that was written for one engine sees the whole cluster.
  */
 import { timeMs } from "../../../model/meta.ts";
-import { taskName } from "../../../model/tasks/task.ts";
-import type { Task } from "../../../model/tasks/task.ts";
+import { type Task, taskName } from "../../../model/tasks/task.ts";
 import type { View } from "../../../model/view.ts";
 import type { Backend } from "../../backend.ts";
 import type { ClusterEvent } from "../../events/cluster_event.ts";
-import { isWanted, readEventQuery } from "../../events/event_query.ts";
-import type { EventQuery } from "../../events/event_query.ts";
+import { type EventQuery, isWanted, readEventQuery } from "../../events/event_query.ts";
 import { mergeEvents } from "../../events/merge_events.ts";
 import { apiPath } from "../../front/route_choice.ts";
 import { isUp } from "../../../model/tasks/task_restarts.ts";

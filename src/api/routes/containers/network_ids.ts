@@ -1,6 +1,5 @@
 import { FleetError } from "../../../base/errors.ts";
-import { NETWORK_LABEL } from "../../../model/networks/network.ts";
-import type { ShownNetwork } from "../../../model/networks/network.ts";
+import { NETWORK_LABEL, type ShownNetwork } from "../../../model/networks/network.ts";
 import { LAN_DRIVERS } from "../../../model/networks/node_networks.ts";
 import type { EngineFetch } from "../../engine_fetch.ts";
 

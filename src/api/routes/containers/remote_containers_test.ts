@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { FakeCluster } from "../../../../tests/support/fake_cluster.ts";
+import { FakeCluster } from "@/tests/support/fake_cluster.ts";
 import { answerConnection } from "../../../base/http/answer.ts";
 import { CONTAINER_NAME_LABEL } from "../../../model/stacks/compose_labels.ts";
 import type { Backend } from "../../backend.ts";

@@ -1,7 +1,6 @@
 /** Shows the engine's containers with the cluster's ids of their networks, and as they were asked for. */
 import { parseExactJson } from "../../../base/parse_json.ts";
-import { askedSettings, withoutAddedLabels } from "./asked_settings.ts";
-import type { ChangedSettings } from "./asked_settings.ts";
+import { askedSettings, type ChangedSettings, withoutAddedLabels } from "./asked_settings.ts";
 import type { NetworkIds } from "./network_ids.ts";
 
 type Labels = Readonly<Record<string, string>>;

@@ -2,8 +2,7 @@ import type { Context, Hono } from "hono";
 import { messageOf } from "../../../base/errors.ts";
 import { isTemporary } from "../../../base/retry.ts";
 import type { AttachedPlace, Backend } from "../../backend.ts";
-import { askEngine, passOn, versionPrefix } from "../../engine_fetch.ts";
-import type { EngineFetch } from "../../engine_fetch.ts";
+import { askEngine, type EngineFetch, passOn, versionPrefix } from "../../engine_fetch.ts";
 import { whoseNetwork } from "./attachments.ts";
 import { attachmentIds } from "../../../model/networks/network.ts";
 

@@ -1,10 +1,8 @@
 import type { Context, Hono } from "hono";
 import { maybeJson, parseExactJson } from "../../../base/parse_json.ts";
-import { passOn, targetOf } from "../../engine_fetch.ts";
-import type { EngineFetch } from "../../engine_fetch.ts";
+import { type EngineFetch, passOn, targetOf } from "../../engine_fetch.ts";
 import type { NetworkIds } from "./network_ids.ts";
-import { showContainers, withShownContainers } from "./shown_containers.ts";
-import type { EngineContainer } from "./shown_containers.ts";
+import { type EngineContainer, showContainers, withShownContainers } from "./shown_containers.ts";
 
 /** The label on containers of tasks, as in Docker Swarm. */
 const TASK_LABEL = "com.docker.swarm.task.id";

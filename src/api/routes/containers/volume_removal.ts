@@ -2,8 +2,7 @@ import type { Hono } from "hono";
 import { placeOn } from "../../../core/data/location/places.ts";
 import type { Backend } from "../../backend.ts";
 import { nodesData } from "../../data_feature.ts";
-import { passOn } from "../../engine_fetch.ts";
-import type { EngineFetch } from "../../engine_fetch.ts";
+import { type EngineFetch, passOn } from "../../engine_fetch.ts";
 
 const FORGET_TIMEOUT_MS = 5_000;
 

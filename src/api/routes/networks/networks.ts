@@ -6,21 +6,22 @@ import {
   networkUsers,
   predefinedNetwork,
 } from "../../../core/control/networks.ts";
-import { bool, labels, list, obj, opt, str } from "../../../model/json.ts";
-import type { Infer } from "../../../model/json.ts";
-import type { Network, NetworkSpec } from "../../../model/networks/network.ts";
-import { IPAMConfig, NETWORK_LABEL } from "../../../model/networks/network.ts";
+import { bool, type Infer, labels, list, obj, opt, str } from "../../../model/json.ts";
+import {
+  IPAMConfig,
+  type Network,
+  NETWORK_LABEL,
+  type NetworkSpec,
+  type ShownNetwork,
+} from "../../../model/networks/network.ts";
 import type { Backend } from "../../backend.ts";
-import { askEngine, passOn } from "../../engine_fetch.ts";
-import type { EngineFetch } from "../../engine_fetch.ts";
+import { askEngine, type EngineFetch, passOn } from "../../engine_fetch.ts";
 import { networkDetails, networkResource } from "../../projection/network.ts";
 import { NETWORK_FILTERS, passesFilters } from "./filters.ts";
 import { WorkerNetworks } from "./worker_networks.ts";
 import { bodyOf, filtersOf, strictBoolean } from "../query.ts";
-import { route } from "../route.ts";
-import type { Route } from "../route.ts";
+import { type Route, route } from "../route.ts";
 import { EXTERNAL_DRIVER } from "../../../model/networks/node_networks.ts";
-import type { ShownNetwork } from "../../../model/networks/network.ts";
 import type { FindNetwork } from "../../sight/common_networks.ts";
 
 /** The body of `POST /networks/create`. */

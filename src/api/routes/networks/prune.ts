@@ -2,13 +2,10 @@ import type { Context, Hono } from "hono";
 import { NS_PER_MS, parseDuration } from "../../../base/duration.ts";
 import { FleetError } from "../../../base/errors.ts";
 import { clusterNetworks, networkUsers } from "../../../core/control/networks.ts";
-import { NETWORK_LABEL } from "../../../model/networks/network.ts";
-import type { Network } from "../../../model/networks/network.ts";
+import { type Network, NETWORK_LABEL, type ShownNetwork } from "../../../model/networks/network.ts";
 import type { Backend } from "../../backend.ts";
-import { passOn, targetOf } from "../../engine_fetch.ts";
-import type { EngineFetch } from "../../engine_fetch.ts";
+import { type EngineFetch, passOn, targetOf } from "../../engine_fetch.ts";
 import { filtersOf, labelMatches } from "../query.ts";
-import type { ShownNetwork } from "../../../model/networks/network.ts";
 
 const FILTERS = ["label", "label!", "until"];
 const UNUSED = "label!";

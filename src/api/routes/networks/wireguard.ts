@@ -1,7 +1,6 @@
 import { bool, obj, opt, str, uint } from "../../../model/json.ts";
 import { clusterOf } from "../../../model/view.ts";
-import { route } from "../route.ts";
-import type { Route } from "../route.ts";
+import { type Route, route } from "../route.ts";
 
 export const wireguardRoutes: readonly Route[] = [
   route("GET /fleet/wireguard", "Show the settings of WireGuard between nodes", {

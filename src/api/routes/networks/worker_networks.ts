@@ -1,12 +1,9 @@
 import type { Context } from "hono";
-import { OPTION } from "../../../model/networks/network.ts";
-import type { Network } from "../../../model/networks/network.ts";
-import { askEngine } from "../../engine_fetch.ts";
-import type { EngineFetch } from "../../engine_fetch.ts";
+import { type Network, OPTION, type ShownNetwork } from "../../../model/networks/network.ts";
+import { askEngine, type EngineFetch } from "../../engine_fetch.ts";
 import { networkResource } from "../../projection/network.ts";
 import { passesFilters } from "./filters.ts";
 import { LAN_DRIVERS } from "../../../model/networks/node_networks.ts";
-import type { ShownNetwork } from "../../../model/networks/network.ts";
 
 const BRIDGE_NAME = "com.docker.network.bridge.name";
 /**

@@ -7,8 +7,7 @@ import type { Backend } from "../../backend.ts";
 import { targetOf } from "../../engine_fetch.ts";
 import { answerOfNode } from "../../node_answer.ts";
 import { lookUp } from "../lookup.ts";
-import { route } from "../route.ts";
-import type { Route } from "../route.ts";
+import { type Route, route } from "../route.ts";
 import { plainText } from "../query.ts";
 
 const MAX_ANSWER_BYTES = 1024 * 1024;

@@ -1,10 +1,8 @@
 import type { Context, Hono } from "hono";
 import { FleetError } from "../../../base/errors.ts";
-import { obj, opt, str } from "../../../model/json.ts";
-import type { Infer } from "../../../model/json.ts";
+import { type Infer, obj, opt, str } from "../../../model/json.ts";
 import { annotationFields } from "../../../model/meta.ts";
-import { AVAILABILITIES, ROLES } from "../../../model/nodes/node.ts";
-import type { Node, NodeSpec } from "../../../model/nodes/node.ts";
+import { AVAILABILITIES, type Node, type NodeSpec, ROLES } from "../../../model/nodes/node.ts";
 import type { View } from "../../../model/view.ts";
 import type { Backend, ManagerState } from "../../backend.ts";
 import { nodeJson } from "../../projection/node.ts";

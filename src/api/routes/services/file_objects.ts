@@ -12,8 +12,7 @@ import type { Backend } from "../../backend.ts";
 import { lookUp, objectOf } from "../lookup.ts";
 import { bodyOf, filtersOf, labelMatches, passes, versionOf } from "../query.ts";
 import { read } from "../read.ts";
-import { route } from "../route.ts";
-import type { Route } from "../route.ts";
+import { type Route, route } from "../route.ts";
 import { metaOf } from "../../../model/meta.ts";
 
 type Kind = "secret" | "config";

@@ -1,15 +1,13 @@
 import type { Context } from "hono";
 import { FleetError } from "../../../base/errors.ts";
 import { isImageReference } from "../../../model/images/image_reference.ts";
-import { LOOKUP_MS, pinnedSpec } from "../../../model/images/pinned_image.ts";
-import type { Distribution } from "../../../model/images/pinned_image.ts";
+import { type Distribution, LOOKUP_MS, pinnedSpec } from "../../../model/images/pinned_image.ts";
 import type { ServiceSpec } from "../../../model/services/service_spec.ts";
 import { isPullLimit, withRunningImage } from "../../../model/images/pull_limit.ts";
 import { apiPath } from "../../front/route_choice.ts";
 import type { FeatureParts } from "../parts.ts";
 import type { EngineFetch } from "../../engine_fetch.ts";
-import { askWithLogins } from "./lookup_logins.ts";
-import type { LookupLogins } from "./lookup_logins.ts";
+import { askWithLogins, type LookupLogins } from "./lookup_logins.ts";
 import { looseBoolean } from "../query.ts";
 
 /** Starting with this minor API version, clients pin images to a digest themselves. */

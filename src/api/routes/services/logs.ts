@@ -13,8 +13,7 @@ import { findSaved } from "../../logs/saved.ts";
 import type { FoundLog, LogQuery, LogSelection } from "../../logs/task_log.ts";
 import { lookUp } from "../lookup.ts";
 import { isAtLeast, looseBoolean, plainText } from "../query.ts";
-import { route } from "../route.ts";
-import type { Route } from "../route.ts";
+import { type Route, route } from "../route.ts";
 import { seesStack } from "../../../model/access/person.ts";
 
 /** `/services/{id}/logs` and `/tasks/{id}/logs`: logs from all nodes in one stream. */

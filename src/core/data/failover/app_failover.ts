@@ -6,17 +6,14 @@
  * Example: `shop` has the volumes `db` and `uploads` on a node that is down. The failover is
  * possible if a ready node has a copy of both, and may run their tasks.
  */
-import type { Service } from "../../../model/services/service.ts";
-import { replicasOf } from "../../../model/services/service.ts";
+import { replicasOf, type Service } from "../../../model/services/service.ts";
 import { slotName } from "../../../model/tasks/task.ts";
 import type { View } from "../../../model/view.ts";
 import { placeOfSlot, placeOn } from "../location/places.ts";
 import { firstTaskOf } from "../location/project_data.ts";
 import { neededNames, nextTaskOf, STACK_LABEL } from "../location/task_data.ts";
-import { copiedSetOf } from "./copied_sets.ts";
-import type { CopiedSet } from "./copied_sets.ts";
-import { usableCopy } from "./failovers.ts";
-import type { UsableCopy } from "./failovers.ts";
+import { type CopiedSet, copiedSetOf } from "./copied_sets.ts";
+import { type UsableCopy, usableCopy } from "./failovers.ts";
 
 /** A volume or folder on a node. */
 interface DataOnNode {

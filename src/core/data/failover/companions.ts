@@ -5,8 +5,7 @@
 import { servicesMounting } from "../../../model/relations.ts";
 import type { Task } from "../../../model/tasks/task.ts";
 import { isFolder } from "../../../model/data/task_data.ts";
-import { clusterOf } from "../../../model/view.ts";
-import type { View } from "../../../model/view.ts";
+import { clusterOf, type View } from "../../../model/view.ts";
 import { isLeft, placeOn } from "../location/places.ts";
 import { isOutsideReader } from "../location/readers.ts";
 import { linkedOut } from "../location/real_paths.ts";

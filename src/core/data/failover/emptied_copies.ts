@@ -6,8 +6,7 @@
  * dies now, the app would start without its uploads and go on writing, as if nothing were wrong.
  */
 import { shellWord } from "../../../base/shell_words.ts";
-import { LOSS_TEXTS } from "../../../model/data/data_loss.ts";
-import type { CopyLoss } from "../../../model/data/data_loss.ts";
+import { type CopyLoss, LOSS_TEXTS } from "../../../model/data/data_loss.ts";
 import { dataTitle } from "../../../model/data/task_data.ts";
 import { minuteText } from "../../../model/meta.ts";
 import type { View } from "../../../model/view.ts";

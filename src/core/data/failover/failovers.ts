@@ -13,8 +13,14 @@ import type { Node } from "../../../model/nodes/node.ts";
 import { dataNames, overlaps } from "../../../model/data/task_data.ts";
 import { isOnNode } from "../../../model/tasks/task_transitions.ts";
 import type { View } from "../../../model/view.ts";
-import { copiedSets, copiesOn, hasOtherData, momentOf, sourcesOf } from "./copied_sets.ts";
-import type { CopiedSet } from "./copied_sets.ts";
+import {
+  type CopiedSet,
+  copiedSets,
+  copiesOn,
+  hasOtherData,
+  momentOf,
+  sourcesOf,
+} from "./copied_sets.ts";
 import { emptiedData } from "./emptied_copies.ts";
 import { placeOn } from "../location/places.ts";
 import { hasEveryWrite, stopAfterCopy } from "./last_copies.ts";

@@ -7,8 +7,7 @@
  * Example: "a failover needs fleet stack failover shop, because web1 has no lease that would stop
  * its tasks".
  */
-import type { Node } from "../../../model/nodes/node.ts";
-import { nodeName } from "../../../model/nodes/node.ts";
+import { type Node, nodeName } from "../../../model/nodes/node.ts";
 import type { View } from "../../../model/view.ts";
 import type { CopiedSet } from "./copied_sets.ts";
 import { MIN_FAILOVER_MS, MIN_WITNESSES, witnessesToFailOver } from "./lease.ts";

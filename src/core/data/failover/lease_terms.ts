@@ -6,8 +6,7 @@
 import type { LeasedData, NodeLease } from "../../../model/data/lease.ts";
 import type { Node } from "../../../model/nodes/node.ts";
 import type { View } from "../../../model/view.ts";
-import { copiedSets } from "./copied_sets.ts";
-import type { CopiedSet } from "./copied_sets.ts";
+import { type CopiedSet, copiedSets } from "./copied_sets.ts";
 import { MIN_FAILOVER_MS, MIN_WITNESSES } from "./lease.ts";
 import { hasDataLevel } from "../location/nodes_to_ask.ts";
 import { chooseWitnesses, readyNodes } from "./witnesses.ts";

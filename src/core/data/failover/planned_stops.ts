@@ -9,15 +9,17 @@
  * it may replace the data without a person (`last_copies.ts`). The stop ends when the database
  * starts again on the node.
  */
-import { PLANNED_STOP_LEVEL } from "../../../model/data/planned_stop.ts";
-import type { PlannedStop, StopCause } from "../../../model/data/planned_stop.ts";
+import {
+  PLANNED_STOP_LEVEL,
+  type PlannedStop,
+  type StopCause,
+} from "../../../model/data/planned_stop.ts";
 import { dataMounts } from "../../../model/data/task_data.ts";
 import type { Volume, VolumePlace } from "../../../model/data/volume.ts";
 import { managerBelow } from "../../../model/levels.ts";
 import { timeText } from "../../../model/meta.ts";
 import type { Node } from "../../../model/nodes/node.ts";
-import { slotName } from "../../../model/tasks/task.ts";
-import type { Task } from "../../../model/tasks/task.ts";
+import { slotName, type Task } from "../../../model/tasks/task.ts";
 import { compareStates } from "../../../model/tasks/task_state.ts";
 import { isOnNode } from "../../../model/tasks/task_transitions.ts";
 import type { Change, View } from "../../../model/view.ts";

@@ -5,13 +5,10 @@
  */
 import { cronRule } from "../../../model/services/cron_rule.ts";
 import { minuteText, timeMs, timeText } from "../../../model/meta.ts";
-import { slotName } from "../../../model/tasks/task.ts";
-import type { Task } from "../../../model/tasks/task.ts";
-import { clusterOf } from "../../../model/view.ts";
-import type { View } from "../../../model/view.ts";
+import { slotName, type Task } from "../../../model/tasks/task.ts";
+import { clusterOf, type View } from "../../../model/view.ts";
 import type { Volume, VolumePlace } from "../../../model/data/volume.ts";
-import { kinship } from "../../../model/data/volume_backup.ts";
-import type { JobResult } from "../../../model/data/volume_backup.ts";
+import { type JobResult, kinship } from "../../../model/data/volume_backup.ts";
 import { placeOfSlot, slotsWithDataOn } from "../location/places.ts";
 import { isBeingRestored, reservationOf } from "./reservation.ts";
 

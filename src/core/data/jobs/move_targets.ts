@@ -2,8 +2,7 @@
  * Chooses the nodes to which a volume or folder can move. Tasks follow their data, so a node only
  * qualifies if all tasks that use the data could run there.
  */
-import { nodeName } from "../../../model/nodes/node.ts";
-import type { Node } from "../../../model/nodes/node.ts";
+import { type Node, nodeName } from "../../../model/nodes/node.ts";
 import type { View } from "../../../model/view.ts";
 import { fitOfTasks } from "../../scheduler/fit.ts";
 import { companions } from "../failover/companions.ts";

@@ -4,8 +4,7 @@
  * a volume stores it as `Reserved` (a job of a whole stack), as `Job` or as `Move`. This file gives
  * all three one form.
  */
-import { busyWith } from "../../../model/job.ts";
-import type { JobName } from "../../../model/job.ts";
+import { busyWith, type JobName } from "../../../model/job.ts";
 import type { Volume, VolumeMove } from "../../../model/data/volume.ts";
 import type { StackReservation, VolumeJob } from "../../../model/data/volume_backup.ts";
 import { placeOfSlot } from "../location/places.ts";

@@ -2,8 +2,7 @@
  * Decides whether a task must keep off its data, because a job is moving, saving or replacing the
  * data. The orchestrator stops such a task, and the scheduler lets its successor wait.
  */
-import { slotName } from "../../../model/tasks/task.ts";
-import type { Task } from "../../../model/tasks/task.ts";
+import { slotName, type Task } from "../../../model/tasks/task.ts";
 import { dataNames, isFolder } from "../../../model/data/task_data.ts";
 import type { View } from "../../../model/view.ts";
 import type { Volume } from "../../../model/data/volume.ts";

@@ -2,8 +2,7 @@
  * Lists the tasks that use a node's data now, or will use it when they start. A slot is one replica
  * of a service, such as `db.1`.
  */
-import type { Task } from "../../../model/tasks/task.ts";
-import { slotName } from "../../../model/tasks/task.ts";
+import { slotName, type Task } from "../../../model/tasks/task.ts";
 import { dataNames } from "../../../model/data/task_data.ts";
 import { isTerminal } from "../../../model/tasks/task_state.ts";
 import { firstSlot, groupOf } from "../../../model/services/sharing_group.ts";

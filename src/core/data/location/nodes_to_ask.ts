@@ -5,10 +5,8 @@
  * Example: `db.1` has used its volume on `web1`, so only `web1` is asked. Before its very first
  * start all nodes are asked, because any of them may have the volume from `docker compose up`.
  */
-import { isAwaited } from "../../../model/nodes/node.ts";
-import type { Node } from "../../../model/nodes/node.ts";
-import { slotName } from "../../../model/tasks/task.ts";
-import type { Task } from "../../../model/tasks/task.ts";
+import { isAwaited, type Node } from "../../../model/nodes/node.ts";
+import { slotName, type Task } from "../../../model/tasks/task.ts";
 import type { View } from "../../../model/view.ts";
 import { DATA_LEVEL } from "../../../model/data/volume.ts";
 import { placeOfSlot } from "./places.ts";

@@ -2,8 +2,7 @@
  * Recognizes a task whose data a move, a restore or a failover has put on another node. Such a task
  * must stop, or it would write to data that is no longer in use.
  */
-import { slotName } from "../../../model/tasks/task.ts";
-import type { Task } from "../../../model/tasks/task.ts";
+import { slotName, type Task } from "../../../model/tasks/task.ts";
 import type { View } from "../../../model/view.ts";
 import type { Volume } from "../../../model/data/volume.ts";
 import { placeOfSlot } from "./places.ts";

@@ -1,6 +1,5 @@
 /** Finds the containers outside fleet that `fleet network share` has connected to an app's networks. */
-import { outsideText } from "../../../model/networks/outside_words.ts";
-import type { OutsideContainers } from "../../../model/networks/outside_words.ts";
+import { type OutsideContainers, outsideText } from "../../../model/networks/outside_words.ts";
 import { nodeName } from "../../../model/nodes/node.ts";
 import { tasksOnNetwork } from "../../../model/relations.ts";
 import type { Service } from "../../../model/services/service.ts";

@@ -7,8 +7,7 @@ import { isFolder } from "../../../model/data/task_data.ts";
 import type { View } from "../../../model/view.ts";
 import type { Volume, VolumePlace } from "../../../model/data/volume.ts";
 import { slotsWithDataOn, twinsOf } from "./places.ts";
-import { serviceOfSlot } from "./task_data.ts";
-import type { TaskData } from "./task_data.ts";
+import { serviceOfSlot, type TaskData } from "./task_data.ts";
 import { serviceOfTask, siblingsOf } from "./siblings.ts";
 
 /**

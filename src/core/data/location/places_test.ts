@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
-import { makeTask } from "../../../../tests/support/make_task.ts";
-import { META, NOW, VolumeWorld } from "../../../../tests/support/volume_world.ts";
+import { makeTask } from "@/tests/support/make_task.ts";
+import { META, NOW, VolumeWorld } from "@/tests/support/volume_world.ts";
 import { schedule } from "../../scheduler/scheduler.ts";
 import type { MemoryStore } from "../../store/memory_store.ts";
 import { timeText } from "../../../model/meta.ts";
 import type { Task } from "../../../model/tasks/task.ts";
 import type { Change } from "../../../model/view.ts";
 import { sentenceOf } from "../../../model/tasks/wait.ts";
-import { dueCopies } from "../../../features/volumes/standby/core/due_copies.ts";
-import { unwantedCopies } from "../../../features/volumes/standby/core/unwanted_copies.ts";
+import { dueCopies } from "@/src/features/volumes/standby/core/due_copies.ts";
+import { unwantedCopies } from "@/src/features/volumes/standby/core/unwanted_copies.ts";
 import { dueFailovers as dueSets } from "../failover/failovers.ts";
 import { placeOfSlot } from "./places.ts";
 import { dataNote } from "../waits/data_flaws.ts";

@@ -5,8 +5,7 @@
 import { projectOf } from "../../../model/stacks/project_home.ts";
 import { servicesOfProject } from "../../../model/relations.ts";
 import type { Service } from "../../../model/services/service.ts";
-import { slotName } from "../../../model/tasks/task.ts";
-import type { Task } from "../../../model/tasks/task.ts";
+import { slotName, type Task } from "../../../model/tasks/task.ts";
 import type { View } from "../../../model/view.ts";
 import { placeOfSlot, slotsWithDataOn } from "./places.ts";
 import { dataOf, isLabelledAnywhere, nextTaskOf, serviceOfSlot } from "./task_data.ts";

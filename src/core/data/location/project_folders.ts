@@ -7,8 +7,7 @@
 import { FOLDERS_LABEL, labelEntries } from "../../../model/containers/bind_settings.ts";
 import { matches, parseConstraints } from "../../../model/services/constraint.ts";
 import type { Mount } from "../../../model/containers/container_spec.ts";
-import { slotName } from "../../../model/tasks/task.ts";
-import type { Task } from "../../../model/tasks/task.ts";
+import { slotName, type Task } from "../../../model/tasks/task.ts";
 import { dataNames } from "../../../model/data/task_data.ts";
 import type { View } from "../../../model/view.ts";
 import type { Volume } from "../../../model/data/volume.ts";

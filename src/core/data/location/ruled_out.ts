@@ -7,10 +7,8 @@
  * To learn whether a task could run on a node, ask `scheduler/fit.ts`.
  */
 import { matches, parseConstraints } from "../../../model/services/constraint.ts";
-import { nodeName } from "../../../model/nodes/node.ts";
-import type { Node } from "../../../model/nodes/node.ts";
-import { slotName } from "../../../model/tasks/task.ts";
-import type { Task } from "../../../model/tasks/task.ts";
+import { type Node, nodeName } from "../../../model/nodes/node.ts";
+import { slotName, type Task } from "../../../model/tasks/task.ts";
 import { dataNames } from "../../../model/data/task_data.ts";
 import type { View } from "../../../model/view.ts";
 import { leavesWithProject, machineOf } from "./machine_tie.ts";

@@ -4,8 +4,7 @@
  * have used it.
  */
 import { workingScaling } from "../../../model/services/scaling.ts";
-import { slotName } from "../../../model/tasks/task.ts";
-import type { Task } from "../../../model/tasks/task.ts";
+import { slotName, type Task } from "../../../model/tasks/task.ts";
 import type { View } from "../../../model/view.ts";
 import type { Volume, VolumePlace, VolumeUser } from "../../../model/data/volume.ts";
 import { serviceOfSlot, staysWithData } from "./task_data.ts";

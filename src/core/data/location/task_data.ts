@@ -6,10 +6,14 @@
 import { ownLabel } from "../../../model/labels/own_labels.ts";
 import { servicesMounting } from "../../../model/relations.ts";
 import type { Task } from "../../../model/tasks/task.ts";
-import { commonMounts, dataMounts, isFolder, isScratch } from "../../../model/data/task_data.ts";
-import type { DataMount } from "../../../model/data/task_data.ts";
-import { clusterOf } from "../../../model/view.ts";
-import type { View } from "../../../model/view.ts";
+import {
+  commonMounts,
+  type DataMount,
+  dataMounts,
+  isFolder,
+  isScratch,
+} from "../../../model/data/task_data.ts";
+import { clusterOf, type View } from "../../../model/view.ts";
 import { VOLUMES_LABEL } from "../../../model/data/volume.ts";
 import { isListedAsShared } from "../../../model/data/shared_data.ts";
 import { isCopied } from "../standby/covered_data.ts";

@@ -9,16 +9,13 @@
 import { followsCompose } from "../../../model/stacks/compose_labels.ts";
 import { managerBelow } from "../../../model/levels.ts";
 import { isOfOtherProject, plainVolumes } from "../../../model/data/plain_volumes.ts";
-import { replicasOf } from "../../../model/services/service.ts";
-import type { Service } from "../../../model/services/service.ts";
-import { slotName } from "../../../model/tasks/task.ts";
-import type { Task } from "../../../model/tasks/task.ts";
+import { replicasOf, type Service } from "../../../model/services/service.ts";
+import { slotName, type Task } from "../../../model/tasks/task.ts";
 import type { View } from "../../../model/view.ts";
 import type { Volume, VolumePlace, VolumeUser } from "../../../model/data/volume.ts";
 import { isLeft, placeOfSlot, placeOn, timeOfUse } from "./places.ts";
 import { whyRuledOut } from "./ruled_out.ts";
-import { STACK_LABEL } from "./task_data.ts";
-import type { TaskData } from "./task_data.ts";
+import { STACK_LABEL, type TaskData } from "./task_data.ts";
 import { isOneOff } from "../../../model/services/one_off.ts";
 
 /** Slots with a higher number are not recorded, so that a volume's record stays small. */

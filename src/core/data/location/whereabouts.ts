@@ -7,16 +7,14 @@
  * nodes that mount it.
  */
 import { servicesMounting } from "../../../model/relations.ts";
-import { slotName } from "../../../model/tasks/task.ts";
-import type { Task } from "../../../model/tasks/task.ts";
+import { slotName, type Task } from "../../../model/tasks/task.ts";
 import { commonMounts, dataNames, isFolder, overlaps } from "../../../model/data/task_data.ts";
 import type { View } from "../../../model/view.ts";
 import type { Volume, VolumePlace } from "../../../model/data/volume.ts";
 import { placeOfSlot, placeOn } from "./places.ts";
 import { whyRuledOut } from "./ruled_out.ts";
 import { folderTies } from "./project_folders.ts";
-import { dataOf, serviceOfSlot } from "./task_data.ts";
-import type { TaskData } from "./task_data.ts";
+import { dataOf, serviceOfSlot, type TaskData } from "./task_data.ts";
 import { placesForNewSlot } from "./places_for_new_slot.ts";
 
 /** The nodes on which a task finds one of its volumes or folders. */

@@ -1,7 +1,6 @@
 /** Lists the services of an app that must start on its standby's node, and their images. */
 import { matches, parseConstraints } from "../../../model/services/constraint.ts";
-import { modeOf } from "../../../model/services/service.ts";
-import type { Service } from "../../../model/services/service.ts";
+import { modeOf, type Service } from "../../../model/services/service.ts";
 import { nodeOfProject } from "../../../model/stacks/project_home.ts";
 import type { Task } from "../../../model/tasks/task.ts";
 import type { View } from "../../../model/view.ts";

@@ -3,8 +3,12 @@
  * (replicas, such as `shop_db.1`) has used last. Nothing about this is stored on the volumes, so new
  * data is covered from its first use, and the end of a standby leaves nothing to clean up.
  */
-import type { CopyPlan, Volume, VolumePlace } from "../../../model/data/volume.ts";
-import { VOLUMES_LABEL } from "../../../model/data/volume.ts";
+import {
+  type CopyPlan,
+  type Volume,
+  type VolumePlace,
+  VOLUMES_LABEL,
+} from "../../../model/data/volume.ts";
 import { ownLabel } from "../../../model/labels/own_labels.ts";
 import { servicesMounting } from "../../../model/relations.ts";
 import { standbyOf } from "../../../model/stacks/standby.ts";

@@ -6,8 +6,7 @@
  * Example: with two machines, an app with data never fails over by itself, because the survivor
  * cannot tell a dead machine from a broken cable.
  */
-import { nodeName } from "../../../model/nodes/node.ts";
-import type { Node } from "../../../model/nodes/node.ts";
+import { type Node, nodeName } from "../../../model/nodes/node.ts";
 import type { StandbyFailover } from "../../../model/stacks/standby_state.ts";
 import type { View } from "../../../model/view.ts";
 import type { CopiedSet } from "../failover/copied_sets.ts";

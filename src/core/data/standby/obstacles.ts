@@ -8,11 +8,9 @@
 import { devicesOf } from "../../../model/access/host_access.ts";
 import { SAME_EVERYWHERE } from "../../../model/containers/bind_settings.ts";
 import { isListedAsShared } from "../../../model/data/shared_data.ts";
-import { dataMounts, isFolder, isInside } from "../../../model/data/task_data.ts";
-import type { DataMount } from "../../../model/data/task_data.ts";
+import { type DataMount, dataMounts, isFolder, isInside } from "../../../model/data/task_data.ts";
 import { nodeLevel } from "../../../model/levels.ts";
-import { isAwaited, nodeName } from "../../../model/nodes/node.ts";
-import type { Node } from "../../../model/nodes/node.ts";
+import { isAwaited, type Node, nodeName } from "../../../model/nodes/node.ts";
 import { STANDBY_LEVEL } from "../../../model/stacks/standby.ts";
 import type { StandbyObstacle } from "../../../model/stacks/standby_state.ts";
 import type { Task } from "../../../model/tasks/task.ts";

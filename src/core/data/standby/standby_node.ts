@@ -2,15 +2,18 @@
  * Chooses the node on which an app is kept ready. A "set" is the volumes and folders on one node
  * that are copied at one moment.
  */
-import { nodeName } from "../../../model/nodes/node.ts";
-import type { Node } from "../../../model/nodes/node.ts";
+import { type Node, nodeName } from "../../../model/nodes/node.ts";
 import { isPassedOver, standbyNodeOf } from "../../../model/stacks/standby.ts";
 import type { View } from "../../../model/view.ts";
-import { copiesOn, hasOtherData, momentOf, setsOfApp } from "../failover/copied_sets.ts";
-import type { CopiedSet } from "../failover/copied_sets.ts";
+import {
+  type CopiedSet,
+  copiesOn,
+  hasOtherData,
+  momentOf,
+  setsOfApp,
+} from "../failover/copied_sets.ts";
 import { nodeWithTasks, tasksToTakeOver } from "./app_tasks.ts";
-import { standbyObstacles } from "./obstacles.ts";
-import type { Load } from "./obstacles.ts";
+import { type Load, standbyObstacles } from "./obstacles.ts";
 import { standbyApps } from "./shared_room.ts";
 
 /** What a standby must provide for. */

@@ -9,12 +9,10 @@
  */
 import { dataNames } from "../../../model/data/task_data.ts";
 import type { Volume } from "../../../model/data/volume.ts";
-import { nodeName } from "../../../model/nodes/node.ts";
-import type { Node } from "../../../model/nodes/node.ts";
+import { type Node, nodeName } from "../../../model/nodes/node.ts";
 import { servicesMounting } from "../../../model/relations.ts";
 import { projectOf } from "../../../model/stacks/project_home.ts";
-import { standbyOf } from "../../../model/stacks/standby.ts";
-import type { AppStandby } from "../../../model/stacks/standby.ts";
+import { type AppStandby, standbyOf } from "../../../model/stacks/standby.ts";
 import type {
   PreparingStandby,
   StandbyFailover,
@@ -24,8 +22,7 @@ import type {
 import type { Task } from "../../../model/tasks/task.ts";
 import type { View } from "../../../model/view.ts";
 import { fitOfTasks } from "../../scheduler/fit.ts";
-import { copiedSets, setsOfApp, strangerOn } from "../failover/copied_sets.ts";
-import type { CopiedSet } from "../failover/copied_sets.ts";
+import { type CopiedSet, copiedSets, setsOfApp, strangerOn } from "../failover/copied_sets.ts";
 import { leasedMs } from "../failover/stopped_writers.ts";
 import { placeOn, slotsWithDataOn } from "../location/places.ts";
 import { serviceOfSlot, STACK_LABEL } from "../location/task_data.ts";
@@ -34,8 +31,13 @@ import { imageOfTask } from "./app_tasks.ts";
 import { paceOfSet } from "./copy_pace.ts";
 import { failoverMode, waitingMs } from "./failover_mode.ts";
 import { equipmentObstacles, standbyObstacles } from "./obstacles.ts";
-import { appLoad, chooseStandbyNode, copyTimeOn, otherNodes } from "./standby_node.ts";
-import type { AppLoad } from "./standby_node.ts";
+import {
+  type AppLoad,
+  appLoad,
+  chooseStandbyNode,
+  copyTimeOn,
+  otherNodes,
+} from "./standby_node.ts";
 
 /** A large cluster has a reason for each node, and the first ones are enough to act on. */
 const MAX_REASONS = 8;

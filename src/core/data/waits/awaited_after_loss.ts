@@ -6,13 +6,11 @@
  */
 import { shellWord } from "../../../base/shell_words.ts";
 import { nodeName } from "../../../model/nodes/node.ts";
-import { slotName } from "../../../model/tasks/task.ts";
-import type { Task } from "../../../model/tasks/task.ts";
+import { slotName, type Task } from "../../../model/tasks/task.ts";
 import { dataTitle } from "../../../model/data/task_data.ts";
 import type { View } from "../../../model/view.ts";
 import type { Volume } from "../../../model/data/volume.ts";
-import { isReplica, kinship } from "../../../model/data/volume_backup.ts";
-import type { AwaitedData } from "../../../model/data/volume_backup.ts";
+import { type AwaitedData, isReplica, kinship } from "../../../model/data/volume_backup.ts";
 import type { Wait } from "../../../model/tasks/wait.ts";
 import { placeOfSlot } from "../location/places.ts";
 

@@ -8,8 +8,7 @@ import type { AsideData, Volume } from "../../../model/data/volume.ts";
 import { kinship } from "../../../model/data/volume_backup.ts";
 import { companions } from "../failover/companions.ts";
 import { placeOn, slotsWithDataOn } from "../location/places.ts";
-import { isReady, mayRun, newestFirst, withFirst } from "./loss.ts";
-import type { Loss, MaybeWay } from "./loss.ts";
+import { isReady, type Loss, type MaybeWay, mayRun, newestFirst, withFirst } from "./loss.ts";
 
 /** The newest set-aside data that has all of the lost data, from one moment. */
 export function fromAside(loss: Loss): MaybeWay<"aside"> {

@@ -5,16 +5,14 @@
  * Example: `db.1` ran on `web1`, and failed over to `web2`. Now `web2` is lost and `web1` is back.
  * The data that `db.1` left on `web1` is old, but better than an empty start.
  */
-import { slotName } from "../../../model/tasks/task.ts";
-import type { Task } from "../../../model/tasks/task.ts";
+import { slotName, type Task } from "../../../model/tasks/task.ts";
 import type { Volume, VolumePlace } from "../../../model/data/volume.ts";
 import type { View } from "../../../model/view.ts";
 import { companions } from "../failover/companions.ts";
 import { isLeft } from "../location/places.ts";
 import { moveTarget } from "../jobs/move_targets.ts";
 import { leftAt } from "../location/left_data.ts";
-import { isReady, withFirst } from "./loss.ts";
-import type { Loss, MaybeWay, WayOut } from "./loss.ts";
+import { isReady, type Loss, type MaybeWay, type WayOut, withFirst } from "./loss.ts";
 
 /**
  * Offers the newest data that the slot has left behind on a ready node.

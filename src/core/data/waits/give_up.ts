@@ -6,8 +6,7 @@
 import { copiedSetOf, copiesOn } from "../failover/copied_sets.ts";
 import { isLeft, placeOn } from "../location/places.ts";
 import { usableCopy } from "../failover/failovers.ts";
-import { isReady, mayRun } from "./loss.ts";
-import type { Loss, WayOut } from "./loss.ts";
+import { isReady, type Loss, mayRun, type WayOut } from "./loss.ts";
 
 /** The reset that gives up as little data as possible. */
 export function giveUp(loss: Loss): WayOut {

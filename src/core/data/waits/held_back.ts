@@ -2,8 +2,7 @@
  * A node checks a task's data before each start, and holds the task back if the data is wrong. This
  * file recognizes the cases in which waiting on that node cannot help.
  */
-import { holdOf, slotName } from "../../../model/tasks/task.ts";
-import type { Task } from "../../../model/tasks/task.ts";
+import { holdOf, slotName, type Task } from "../../../model/tasks/task.ts";
 import type { View } from "../../../model/view.ts";
 import { placeOfSlot, placeOn } from "../location/places.ts";
 import { neededNames } from "../location/task_data.ts";

@@ -3,8 +3,7 @@
  * `ways_out.ts` finds the ways. A slot is the task's replica, such as `db.1`.
  */
 import type { Node } from "../../../model/nodes/node.ts";
-import { slotName } from "../../../model/tasks/task.ts";
-import type { Task } from "../../../model/tasks/task.ts";
+import { slotName, type Task } from "../../../model/tasks/task.ts";
 import type { View } from "../../../model/view.ts";
 import type { AsideData, Volume } from "../../../model/data/volume.ts";
 import { placeOfSlot, placeOn } from "../location/places.ts";

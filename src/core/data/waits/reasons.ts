@@ -8,15 +8,12 @@
 import { FAULT_KINDS } from "../../../base/fault_kinds.ts";
 import { shellWord } from "../../../base/shell_words.ts";
 import { folderTies } from "../location/project_folders.ts";
-import { isAwaited, nodeName } from "../../../model/nodes/node.ts";
-import type { Node } from "../../../model/nodes/node.ts";
+import { isAwaited, type Node, nodeName } from "../../../model/nodes/node.ts";
 import { sharedEntries } from "../../../model/data/shared_data.ts";
-import { slotName } from "../../../model/tasks/task.ts";
-import type { Task } from "../../../model/tasks/task.ts";
+import { slotName, type Task } from "../../../model/tasks/task.ts";
 import { dataTitle, isFolder } from "../../../model/data/task_data.ts";
 import type { View } from "../../../model/view.ts";
-import { SHARED_DATA_LABEL } from "../../../model/data/volume.ts";
-import type { Volume, VolumePlace } from "../../../model/data/volume.ts";
+import { SHARED_DATA_LABEL, type Volume, type VolumePlace } from "../../../model/data/volume.ts";
 import type { Wait } from "../../../model/tasks/wait.ts";
 import { placeOn } from "../location/places.ts";
 import { moveTarget, moveTargets } from "../jobs/move_targets.ts";

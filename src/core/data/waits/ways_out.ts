@@ -3,10 +3,8 @@
  * has set aside, a backup, older data on another node, or an empty start. `way_texts.ts` puts them
  * into words.
  */
-import { slotName } from "../../../model/tasks/task.ts";
-import type { Task } from "../../../model/tasks/task.ts";
-import { clusterOf } from "../../../model/view.ts";
-import type { View } from "../../../model/view.ts";
+import { slotName, type Task } from "../../../model/tasks/task.ts";
+import { clusterOf, type View } from "../../../model/view.ts";
 import { goodBackupOf } from "../jobs/backup_state.ts";
 import { STACK_LABEL } from "../location/task_data.ts";
 import { appFailover } from "../failover/app_failover.ts";
@@ -16,8 +14,15 @@ import { usableCopy } from "../failover/failovers.ts";
 import { fromAside } from "./from_aside.ts";
 import { fromOlder } from "./from_older.ts";
 import { giveUp } from "./give_up.ts";
-import { lostVolumes, mayRun, newestFirst, withFirst } from "./loss.ts";
-import type { Loss, MaybeWay, WayOut } from "./loss.ts";
+import {
+  type Loss,
+  lostVolumes,
+  type MaybeWay,
+  mayRun,
+  newestFirst,
+  type WayOut,
+  withFirst,
+} from "./loss.ts";
 
 /** The way that loses least comes first. Giving up data comes last. */
 export function waysOut(

@@ -11,6 +11,8 @@ import type { PublishedServer, VirtualServer } from "./balancer.ts";
 import type { DesiredState } from "../desired.ts";
 import {
   ipvsLine,
+  type IpvsOperation,
+  type IpvsService,
   ipvsServices,
   isOwnMark,
   parseIpvs,
@@ -18,7 +20,6 @@ import {
   portMark,
   vipMarks,
 } from "./ipvs.ts";
-import type { IpvsOperation, IpvsService } from "./ipvs.ts";
 import { nftScript } from "../nftables/patch.ts";
 import { nftRuleset } from "../nftables/ruleset.ts";
 

@@ -1,11 +1,23 @@
 /** Decides how the owner's rules for Docker's ports reach a port of fleet. See DESIGN.md. */
 import type { GuardedPort, PortRules } from "../../../model/ports/guarded_port.ts";
 import type { MeshKind } from "../balancing/balancer.ts";
-import { blocking, decisionsOf, difference, lacking } from "./decisions.ts";
-import type { Decision, Sight } from "./decisions.ts";
+import {
+  blocking,
+  type Decision,
+  decisionsOf,
+  difference,
+  lacking,
+  type Sight,
+} from "./decisions.ts";
 import { engineJump, isOwnRule } from "./own_rules.ts";
-import { IPTABLES_TABLE, parseIptables, parseNftTable, USER_CHAIN } from "./rules.ts";
-import type { Chains, Hooked } from "./rules.ts";
+import {
+  type Chains,
+  type Hooked,
+  IPTABLES_TABLE,
+  parseIptables,
+  parseNftTable,
+  USER_CHAIN,
+} from "./rules.ts";
 
 /** The owner's rules for one family of addresses. */
 export interface OwnerRules {

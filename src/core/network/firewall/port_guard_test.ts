@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { OWNER_RULES } from "../../../../tests/support/owner_rules.ts";
+import { OWNER_RULES } from "@/tests/support/owner_rules.ts";
 import type { GuardedPort } from "../../../model/ports/guarded_port.ts";
 import { guardOf, ownerRules, ownersTables, rulesOfPort } from "./port_guard.ts";
 

@@ -5,8 +5,7 @@
  * Swarm, a name goes first to the asker's own stack, and then to the stack whose name it bears.
  */
 
-import { parseRange, within } from "../../../base/address_range.ts";
-import type { Range } from "../../../base/address_range.ts";
+import { parseRange, type Range, within } from "../../../base/address_range.ts";
 import { addressOfReverseName } from "./reverse_names.ts";
 import { isLoopback } from "../../../model/ports/port_addresses.ts";
 import { isShortName, stacksInName } from "../../../model/access/stack_names.ts";

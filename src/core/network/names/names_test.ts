@@ -1,7 +1,13 @@
 import assert from "node:assert/strict";
 import { nameTable } from "./name_table.ts";
-import { NameIndex, TASK_TTL, VIP_TTL } from "./names.ts";
-import type { EndpointNames, NameTable, NetworkNames } from "./names.ts";
+import {
+  type EndpointNames,
+  NameIndex,
+  type NameTable,
+  type NetworkNames,
+  TASK_TTL,
+  VIP_TTL,
+} from "./names.ts";
 import type { Picture } from "../picture.ts";
 
 function task(

@@ -13,8 +13,18 @@ import { intToIPv4, parseCidr } from "../../../base/cidr.ts";
 import { spanText } from "../../../model/ports/port_ranges.ts";
 import { serverKey } from "../port_spans.ts";
 import { bridgeSet, chainsByBridge, chainsBySpan, subnetSet } from "./network_sets.ts";
-import { baseChain, chain, lookUp, namedMap, namedSet, rule, setOf, verdictMap } from "./table.ts";
-import type { Chain, Rule } from "./table.ts";
+import {
+  baseChain,
+  type Chain,
+  chain,
+  lookUp,
+  namedMap,
+  namedSet,
+  type Rule,
+  rule,
+  setOf,
+  verdictMap,
+} from "./table.ts";
 
 type Protocol = PublishedServer["protocol"];
 

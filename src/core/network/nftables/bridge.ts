@@ -1,9 +1,15 @@
 import type { DesiredState } from "../desired.ts";
-import { forgedSenders } from "./senders.ts";
-import type { MeshPorts } from "./senders.ts";
+import { forgedSenders, type MeshPorts } from "./senders.ts";
 import { betweenTasks } from "./separation.ts";
-import { baseChain, namedSet, rule, tableOf } from "./table.ts";
-import type { Chain, NamedSet, Table } from "./table.ts";
+import {
+  baseChain,
+  type Chain,
+  type NamedSet,
+  namedSet,
+  rule,
+  type Table,
+  tableOf,
+} from "./table.ts";
 import { targetElements } from "../port_spans.ts";
 import { standInChains } from "./engine_ports.ts";
 

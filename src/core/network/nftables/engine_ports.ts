@@ -7,8 +7,19 @@ import { closedPorts, standIns } from "../engine_ports.ts";
 import { atNode } from "./balancing.ts";
 import { NAME_PORT } from "./name_port.ts";
 import { bridgeSet, subnetSet } from "./network_sets.ts";
-import { baseChain, chain, lookUp, namedMap, namedSet, rule, setOf, verdictMap } from "./table.ts";
-import type { Chain, NamedSet, Rule } from "./table.ts";
+import {
+  baseChain,
+  type Chain,
+  chain,
+  lookUp,
+  namedMap,
+  type NamedSet,
+  namedSet,
+  type Rule,
+  rule,
+  setOf,
+  verdictMap,
+} from "./table.ts";
 
 const PROTOCOLS = ["tcp", "udp"] as const;
 const PAIR = "ipv4_addr . inet_service";

@@ -1,8 +1,7 @@
 import type { DesiredState } from "../desired.ts";
 import { isIPv4 } from "../../../base/addresses.ts";
 import { bridgeSet, chainsByBridge } from "./network_sets.ts";
-import { baseChain, lookUp, rule, tableOf } from "./table.ts";
-import type { Chain, Rule, Table } from "./table.ts";
+import { baseChain, type Chain, lookUp, type Rule, rule, type Table, tableOf } from "./table.ts";
 import { closingChains } from "./engine_ports.ts";
 
 /** Isolates networks with IPv6 as `ruleset.ts` does for IPv4. */

@@ -1,5 +1,5 @@
 import { deepStrictEqual, doesNotMatch, match, strictEqual } from "node:assert/strict";
-import { type App, RARE_APPS, tablesOf } from "../../../../tests/support/many_apps.ts";
+import { type App, RARE_APPS, tablesOf } from "@/tests/support/many_apps.ts";
 import { nftListings, nftPatch, nftRepeat, nftScript } from "./patch.ts";
 import { baseChain, chain, lookUp, tableOf, verdictMap } from "./table.ts";
 

@@ -6,8 +6,17 @@ import { balancingChains } from "./balancing.ts";
 import { namePortChains } from "./name_port.ts";
 import { bridgeSet, chainsByBridge, subnetSet } from "./network_sets.ts";
 import { declaredChain } from "./separation.ts";
-import { baseChain, lookUp, namedSet, rule, setOf, tableOf } from "./table.ts";
-import type { Chain, Rule, Table } from "./table.ts";
+import {
+  baseChain,
+  type Chain,
+  lookUp,
+  namedSet,
+  type Rule,
+  rule,
+  setOf,
+  type Table,
+  tableOf,
+} from "./table.ts";
 import { closingChains, enginePortChains, standInAnswers } from "./engine_ports.ts";
 
 /**

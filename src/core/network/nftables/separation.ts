@@ -3,8 +3,18 @@ import { intToIPv4, parseCidr } from "../../../base/cidr.ts";
 import { macOf } from "../../../model/networks/network.ts";
 import { OWN_MARKS } from "../balancing/ipvs.ts";
 import type { DesiredState } from "../desired.ts";
-import { baseChain, chain, lookUp, namedSet, rule, setOf, verdictMap } from "./table.ts";
-import type { Chain, NamedSet, Rule } from "./table.ts";
+import {
+  baseChain,
+  type Chain,
+  chain,
+  lookUp,
+  type NamedSet,
+  namedSet,
+  type Rule,
+  rule,
+  setOf,
+  verdictMap,
+} from "./table.ts";
 
 /** The end of a match that compares a MAC address with those of a subnet. */
 export function macInSubnet(subnet: string, operator: "==" | "!=" = "=="): string {

@@ -1,6 +1,5 @@
 import { canonicalAddress } from "../../../base/address_range.ts";
-import { decode, list, map, obj, opt, str } from "../../../model/json.ts";
-import type { Infer } from "../../../model/json.ts";
+import { decode, type Infer, list, map, obj, opt, str } from "../../../model/json.ts";
 
 /** The agents' UDP port inside the tunnel. */
 export const PROBE_PORT = 23_770;

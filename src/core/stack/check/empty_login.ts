@@ -3,8 +3,7 @@
  * in. This check refuses a list that is empty only because a variable was forgotten.
  */
 import { LOGINS_LABEL } from "../../../model/domains/service_domains.ts";
-import { substitute } from "../variables/interpolate.ts";
-import type { Lookup } from "../variables/interpolate.ts";
+import { type Lookup, substitute } from "../variables/interpolate.ts";
 import type { Path } from "../yaml/yaml_source.ts";
 
 /**

@@ -6,8 +6,7 @@
 import { ENDPOINT_OPTIONS } from "../../../model/networks/endpoint_options.ts";
 import { isLink, LINKS_LABEL } from "../../../model/services/links.ts";
 import { isWildcard, portEntry, PORTS_LABEL } from "../../../model/ports/port_addresses.ts";
-import { rulesOf } from "../rules.ts";
-import type { Rules } from "../rules.ts";
+import { type Rules, rulesOf } from "../rules.ts";
 import type { Dependency, NetworkUse, Port, ServiceEntry, StackFile } from "../stack_file.ts";
 import { mapValues } from "../../../base/records.ts";
 import { inLongRanges } from "../../../model/ports/port_ranges.ts";

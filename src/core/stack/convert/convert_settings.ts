@@ -6,13 +6,11 @@
 import { FleetError } from "../../../base/errors.ts";
 import { clusterImage } from "../../../model/images/cluster_image.ts";
 import {
+  type ContainerSettings,
+  type DeviceRequest,
   isSettingLabel,
   settingLabels,
   settingsOf,
-} from "../../../model/containers/container_settings.ts";
-import type {
-  ContainerSettings,
-  DeviceRequest,
 } from "../../../model/containers/container_settings.ts";
 import type { ContainerSpec } from "../../../model/containers/container_spec.ts";
 import { isCdiName } from "../../../model/nodes/equipment.ts";

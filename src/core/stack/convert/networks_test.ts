@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { configText } from "../write/config_text.ts";
-import { desiredStack } from "./desired.ts";
-import type { DesiredStack } from "./desired.ts";
+import { type DesiredStack, desiredStack } from "./desired.ts";
 import { load, web } from "../test_support.ts";
 
 async function desired(...texts: string[]): Promise<DesiredStack> {

@@ -11,12 +11,13 @@ import type { ServiceSpec } from "../../../model/services/service_spec.ts";
 import {
   JOINED_BY_LABEL,
   parseShare,
+  type Share,
   sharesOf,
   shareText,
   SHARING_KEYS,
   SHARING_LABELS,
+  type SharingKey,
 } from "../../../model/services/sharing.ts";
-import type { Share, SharingKey } from "../../../model/services/sharing.ts";
 import type { ServiceEntry, StackFile, VolumeUse } from "../stack_file.ts";
 import { stackService } from "../../../model/stacks/compose_labels.ts";
 

@@ -10,11 +10,15 @@ import type { ServiceEntry, StackFile } from "../stack_file.ts";
 import { Cursor } from "../yaml/cursor.ts";
 import { checkedEntries, FILE_KEYS } from "../yaml/keys.ts";
 import type { Path, Source, Values } from "../yaml/yaml_source.ts";
-import { MAX_INCLUDED_FILES, MAX_INCLUDES, readIncludes, withIncluded } from "./include.ts";
-import type { Include } from "./include.ts";
+import {
+  type Include,
+  MAX_INCLUDED_FILES,
+  MAX_INCLUDES,
+  readIncludes,
+  withIncluded,
+} from "./include.ts";
 import { includedLookup, keepDataVariables } from "./included_variables.ts";
-import { parseSource, readNamedFile } from "./load_context.ts";
-import type { ComposeText, LoadContext } from "./load_context.ts";
+import { type ComposeText, type LoadContext, parseSource, readNamedFile } from "./load_context.ts";
 import { mergeFiles } from "./merge.ts";
 import { mergeComposeFiles } from "./merge_compose.ts";
 import { withoutPaths } from "./reset_paths.ts";

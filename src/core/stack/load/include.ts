@@ -4,8 +4,7 @@
  */
 import type { Cursor } from "../yaml/cursor.ts";
 import { readFields } from "../yaml/keys.ts";
-import { absolutePath, folderOf } from "../paths.ts";
-import type { BaseFolders } from "../paths.ts";
+import { absolutePath, type BaseFolders, folderOf } from "../paths.ts";
 import type { StackFile } from "../stack_file.ts";
 
 /** Maximum nesting depth of `include`. */

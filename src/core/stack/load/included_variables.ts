@@ -9,8 +9,7 @@ import { parseDotEnv } from "../variables/env_file.ts";
 import type { Lookup } from "../variables/interpolate.ts";
 import type { Cursor } from "../yaml/cursor.ts";
 import type { Include } from "./include.ts";
-import { isAbsent, readNamedFile } from "./load_context.ts";
-import type { LoadContext } from "./load_context.ts";
+import { isAbsent, type LoadContext, readNamedFile } from "./load_context.ts";
 
 /**
  * Reads the included project's files of variables, and returns the function that looks its

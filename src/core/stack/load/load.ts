@@ -6,8 +6,7 @@
 import { FleetError } from "../../../base/errors.ts";
 import { filterValues } from "../../../base/records.ts";
 import { basesOf, checkContexts } from "../build/build_order.ts";
-import { checkNetworks } from "../check/check_networks.ts";
-import type { Fail, Note } from "../check/check_networks.ts";
+import { checkNetworks, type Fail, type Note } from "../check/check_networks.ts";
 import { checkReferences, checkSpecs } from "../check/check_stack.ts";
 import { withLinkOrder } from "../convert/convert_networks.ts";
 import { normalName } from "../naming.ts";
@@ -17,8 +16,14 @@ import type { Remarks } from "../yaml/cursor.ts";
 import { withOddSpace } from "../yaml/odd_spaces.ts";
 import type { Source } from "../yaml/yaml_source.ts";
 import { ComposeReader } from "./compose_reader.ts";
-import { hasPath, newLoadState } from "./load_context.ts";
-import type { ComposeText, LoadContext, LoadOptions, LoadState } from "./load_context.ts";
+import {
+  type ComposeText,
+  hasPath,
+  type LoadContext,
+  type LoadOptions,
+  type LoadState,
+  newLoadState,
+} from "./load_context.ts";
 import { withoutUnusedFiles } from "./merge_compose.ts";
 import { neededServices } from "./unread_files.ts";
 

@@ -6,13 +6,10 @@
 import { FleetError, messageOf } from "../../../base/errors.ts";
 import type { BaseFolders } from "../paths.ts";
 import type { Rules } from "../rules.ts";
-import { interpolateFile } from "../variables/interpolate.ts";
-import type { Lookup } from "../variables/interpolate.ts";
-import { Cursor, noRemarks } from "../yaml/cursor.ts";
-import type { Remarks } from "../yaml/cursor.ts";
+import { interpolateFile, type Lookup } from "../variables/interpolate.ts";
+import { Cursor, noRemarks, type Remarks } from "../yaml/cursor.ts";
 import { Expansion } from "../yaml/expansion.ts";
-import { parseYaml } from "../yaml/yaml_source.ts";
-import type { Path, Source, Value, Values } from "../yaml/yaml_source.ts";
+import { parseYaml, type Path, type Source, type Value, type Values } from "../yaml/yaml_source.ts";
 import type { Needs, UnreadFile } from "./unread_files.ts";
 
 /** The text of a compose file. `name` is the file's path, used as a prefix in error messages. */

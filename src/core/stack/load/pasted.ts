@@ -7,8 +7,7 @@
 import { FleetError } from "../../../base/errors.ts";
 import { configText } from "../write/config_text.ts";
 import type { DesiredStack } from "../convert/desired.ts";
-import { loadStack } from "./load.ts";
-import type { ComposeText, LoadedStack, LoadOptions } from "./load.ts";
+import { type ComposeText, type LoadedStack, type LoadOptions, loadStack } from "./load.ts";
 import { builtImage, nameOf, runsBuiltImage } from "../naming.ts";
 import { rulesEntry, rulesOf } from "../rules.ts";
 import type { ServiceEntry, StackFile } from "../stack_file.ts";

@@ -4,13 +4,11 @@
  * loader has resolved relative paths under a placeholder folder, and `asWritten` turns them back.
  */
 import { FleetError } from "../../../base/errors.ts";
-import { pack } from "../../../model/project_files/packed_files.ts";
-import type { PackedEntry } from "../../../model/project_files/packed_files.ts";
+import { pack, type PackedEntry } from "../../../model/project_files/packed_files.ts";
 import type { ProjectEntry, StackProject } from "../../../model/stacks/stack_project.ts";
 import type { Remarks } from "../yaml/cursor.ts";
 import { asWritten } from "./pasted.ts";
-import { isSpecialPath } from "../project_files/project_paths.ts";
-import type { FoundPath, ProjectPath } from "../project_files/project_paths.ts";
+import { type FoundPath, isSpecialPath, type ProjectPath } from "../project_files/project_paths.ts";
 import { rulesOf } from "../rules.ts";
 import type { StackFile } from "../stack_file.ts";
 

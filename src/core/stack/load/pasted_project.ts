@@ -4,8 +4,7 @@
  * or note may quote their values.
  */
 import { FleetError } from "../../../base/errors.ts";
-import { hasEntries } from "../../../model/stacks/stack_project.ts";
-import type { StackProject } from "../../../model/stacks/stack_project.ts";
+import { hasEntries, type StackProject } from "../../../model/stacks/stack_project.ts";
 import { emptyLoginFault } from "../check/empty_login.ts";
 import { absolutePath } from "../paths.ts";
 import { maskedProject, withContents, withSecretMarks } from "./secret_values.ts";
@@ -13,12 +12,11 @@ import { variableFault } from "./variable_faults.ts";
 import type { LoadedStack } from "./load.ts";
 import { asWritten, loadPasted, notesOf, withoutSecretValues } from "./pasted.ts";
 import { fileAt, pastedPaths } from "./pasted_files.ts";
-import type { ProjectPath } from "../project_files/project_paths.ts";
 import type { StackFile, VolumeUse } from "../stack_file.ts";
 import type { Needs } from "./unread_files.ts";
 import { withoutValues } from "../yaml/without_values.ts";
 import type { Path } from "../yaml/yaml_source.ts";
-import { isSpecialPath } from "../project_files/project_paths.ts";
+import { isSpecialPath, type ProjectPath } from "../project_files/project_paths.ts";
 import { mapValues } from "../../../base/records.ts";
 
 /** A compose file with what lies beside it. */

@@ -4,8 +4,7 @@
  */
 import { FleetError } from "../../../base/errors.ts";
 import { Expansion } from "../yaml/expansion.ts";
-import { counted, substituteSensitive } from "../variables/interpolate.ts";
-import type { Lookup } from "../variables/interpolate.ts";
+import { counted, type Lookup, substituteSensitive } from "../variables/interpolate.ts";
 import type { ComposeText } from "./load.ts";
 import { normalName } from "../naming.ts";
 import { withOddSpace } from "../yaml/odd_spaces.ts";

@@ -4,8 +4,7 @@
  */
 
 import { messageOf } from "../../../base/errors.ts";
-import { folderOf } from "../paths.ts";
-import type { BaseFolders } from "../paths.ts";
+import { type BaseFolders, folderOf } from "../paths.ts";
 import { readService } from "../read/read_service.ts";
 import type { EnvFile, ServiceEntry } from "../stack_file.ts";
 import { parseDotEnv, parseEnvFile, readDifferently } from "../variables/env_file.ts";
@@ -14,13 +13,11 @@ import { Cursor } from "../yaml/cursor.ts";
 import { readFields } from "../yaml/keys.ts";
 import type { Path, Source } from "../yaml/yaml_source.ts";
 import { localPath } from "./include.ts";
-import { hasPath, isAbsent, parseSource, readNamedFile } from "./load_context.ts";
-import type { LoadContext } from "./load_context.ts";
+import { hasPath, isAbsent, type LoadContext, parseSource, readNamedFile } from "./load_context.ts";
 import { mergeServices } from "./merge.ts";
 import { mergeComposeServices } from "./merge_compose.ts";
 import { pathsWithin, withoutPaths } from "./reset_paths.ts";
-import { withSettingFiles } from "./setting_files.ts";
-import type { ReadOwnFile } from "./setting_files.ts";
+import { type ReadOwnFile, withSettingFiles } from "./setting_files.ts";
 
 /** Maximum length of an `extends` chain. */
 const MAX_EXTENDS = 16;

@@ -13,16 +13,12 @@ import { pathsWithin, withoutPaths } from "./reset_paths.ts";
 import { Cursor, noRemarks } from "../yaml/cursor.ts";
 import { parseDotEnv } from "../variables/env_file.ts";
 import { Expansion } from "../yaml/expansion.ts";
-import { localPath, MAX_INCLUDED_FILES, readIncludes } from "./include.ts";
-import type { Include } from "./include.ts";
-import { interpolateFile } from "../variables/interpolate.ts";
-import type { Lookup } from "../variables/interpolate.ts";
+import { type Include, localPath, MAX_INCLUDED_FILES, readIncludes } from "./include.ts";
+import { interpolateFile, type Lookup } from "../variables/interpolate.ts";
 import type { ComposeText, LoadOptions } from "./load.ts";
-import { absolutePath, folderOf } from "../paths.ts";
-import type { BaseFolders } from "../paths.ts";
+import { absolutePath, type BaseFolders, folderOf } from "../paths.ts";
 import { isMapping, mappingOf, mergeWritten } from "./written_merge.ts";
-import { parseYaml } from "../yaml/yaml_source.ts";
-import type { Source, Value, Values } from "../yaml/yaml_source.ts";
+import { parseYaml, type Source, type Value, type Values } from "../yaml/yaml_source.ts";
 
 export interface WrittenOptions extends Pick<LoadOptions, "places" | "lookup" | "readText"> {
   readonly interpolate: boolean;

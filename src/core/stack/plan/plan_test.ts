@@ -3,8 +3,7 @@ import type { ServiceSpec } from "../../../model/services/service_spec.ts";
 import { desiredStack } from "../convert/desired.ts";
 import { loadStack } from "../load/load.ts";
 import { specDifferences } from "./differences.ts";
-import { planStack } from "./plan.ts";
-import type { FileStep, ObservedStack, ResolveImage } from "./plan.ts";
+import { type FileStep, type ObservedStack, planStack, type ResolveImage } from "./plan.ts";
 import { planLines } from "./plan_text.ts";
 import { resumedSpec, withStop } from "../../../model/services/stopped.ts";
 

@@ -2,8 +2,7 @@
  * Finds the parts of a plan that need the permission of the cluster's policy, called "applicants":
  * containers with access to the host, and new networks with addresses in the LAN.
  */
-import { lanApplicant, policyNeeds } from "../../../model/access/host_access.ts";
-import type { Applicant } from "../../../model/access/host_access.ts";
+import { type Applicant, lanApplicant, policyNeeds } from "../../../model/access/host_access.ts";
 import type { StackPlan } from "./plan.ts";
 import { LAN_DRIVERS } from "../../../model/networks/node_networks.ts";
 

@@ -9,8 +9,7 @@ import { outgrowsPlain } from "../../../model/containers/plain.ts";
 import { partOf } from "../../../model/project_files/packed_files.ts";
 import { isCronjob } from "../../../model/services/schedule_labels.ts";
 import type { ServiceSpec } from "../../../model/services/service_spec.ts";
-import { specDifferences } from "./differences.ts";
-import type { FieldChange } from "./differences.ts";
+import { type FieldChange, specDifferences } from "./differences.ts";
 import type { ObservedService, ObservedStack } from "./observed_stack.ts";
 
 export function serviceChanges(

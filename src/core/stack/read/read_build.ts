@@ -3,10 +3,16 @@
  * each key to the function that reads its value.
  */
 import type { Cursor } from "../yaml/cursor.ts";
-import { bytes, flag, readFields, stringOrList, strings, text } from "../yaml/keys.ts";
-import type { Readers } from "../yaml/keys.ts";
-import { absolutePath } from "../paths.ts";
-import type { BaseFolders } from "../paths.ts";
+import {
+  bytes,
+  flag,
+  type Readers,
+  readFields,
+  stringOrList,
+  strings,
+  text,
+} from "../yaml/keys.ts";
+import { absolutePath, type BaseFolders } from "../paths.ts";
 import { readHosts, readPairs, readTexts } from "./read_texts.ts";
 import type { Build } from "../stack_file.ts";
 import { readUlimits } from "./read_ulimits.ts";

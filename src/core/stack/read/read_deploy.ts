@@ -3,8 +3,7 @@
  * restarts and updates. Each table maps a key to the function that reads its value.
  */
 import type { Cursor } from "../yaml/cursor.ts";
-import { bytes, count, duration, readFields, strings, text } from "../yaml/keys.ts";
-import type { Readers } from "../yaml/keys.ts";
+import { bytes, count, duration, type Readers, readFields, strings, text } from "../yaml/keys.ts";
 import { readTexts } from "./read_texts.ts";
 import type { Deploy, Rollout } from "../stack_file.ts";
 import { readReservedDevices } from "./read_device_requests.ts";

@@ -3,8 +3,11 @@
  * `links`.
  */
 import { canonicalAddress } from "../../../base/address_range.ts";
-import { ENDPOINT_OPTIONS, optionProblem } from "../../../model/networks/endpoint_options.ts";
-import type { EndpointOption } from "../../../model/networks/endpoint_options.ts";
+import {
+  ENDPOINT_OPTIONS,
+  type EndpointOption,
+  optionProblem,
+} from "../../../model/networks/endpoint_options.ts";
 import { isLink } from "../../../model/services/links.ts";
 import type { Cursor } from "../yaml/cursor.ts";
 import { checkedEntries } from "../yaml/keys.ts";

@@ -15,19 +15,17 @@ import {
   duration,
   flag,
   NO_MODELS,
+  type Readers,
   readFields,
   stringOrList,
   strings,
   text,
 } from "../yaml/keys.ts";
-import type { Readers } from "../yaml/keys.ts";
-import { absolutePath } from "../paths.ts";
-import type { BaseFolders } from "../paths.ts";
+import { absolutePath, type BaseFolders } from "../paths.ts";
 import { readBuild } from "./read_build.ts";
 import { readDeploy } from "./read_deploy.ts";
 import { readPorts } from "./read_ports.ts";
-import { settingReaders } from "./read_settings.ts";
-import type { WrittenSettings } from "./read_settings.ts";
+import { settingReaders, type WrittenSettings } from "./read_settings.ts";
 import { readUlimits } from "./read_ulimits.ts";
 import { readCommand, readHosts, readPairs, readTexts } from "./read_texts.ts";
 import { readVolumes } from "./read_volumes.ts";

@@ -11,10 +11,17 @@ import type {
   PreStart,
 } from "../../../model/containers/container_settings.ts";
 import type { Cursor } from "../yaml/cursor.ts";
-import { bytes, checkedEntries, count, flag, readFields, strings, text } from "../yaml/keys.ts";
-import type { Readers } from "../yaml/keys.ts";
-import { absolutePath } from "../paths.ts";
-import type { BaseFolders } from "../paths.ts";
+import {
+  bytes,
+  checkedEntries,
+  count,
+  flag,
+  type Readers,
+  readFields,
+  strings,
+  text,
+} from "../yaml/keys.ts";
+import { absolutePath, type BaseFolders } from "../paths.ts";
 import { readGpus } from "./read_device_requests.ts";
 import { readCommand, readPairs, readTexts } from "./read_texts.ts";
 import type { SettingKeys } from "../stack_file.ts";

@@ -4,10 +4,8 @@
  * exists.
  */
 import type { Cursor } from "../yaml/cursor.ts";
-import { flag, readFields, text } from "../yaml/keys.ts";
-import type { Keys, Readers } from "../yaml/keys.ts";
-import { absolutePath } from "../paths.ts";
-import type { BaseFolders } from "../paths.ts";
+import { flag, type Keys, type Readers, readFields, text } from "../yaml/keys.ts";
+import { absolutePath, type BaseFolders } from "../paths.ts";
 import { readTexts } from "./read_texts.ts";
 import type { FileEntry, NetworkEntry, VolumeEntry } from "../stack_file.ts";
 

@@ -4,10 +4,8 @@
  */
 import type { Cursor } from "../yaml/cursor.ts";
 import { readTexts } from "./read_texts.ts";
-import { bytes, flag, readFields, text } from "../yaml/keys.ts";
-import type { Readers } from "../yaml/keys.ts";
-import { absolutePath, DRIVE } from "../paths.ts";
-import type { BaseFolders } from "../paths.ts";
+import { bytes, flag, type Readers, readFields, text } from "../yaml/keys.ts";
+import { absolutePath, type BaseFolders, DRIVE } from "../paths.ts";
 import type { VolumeUse } from "../stack_file.ts";
 
 /**

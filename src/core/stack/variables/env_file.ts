@@ -6,8 +6,7 @@
 import { FleetError } from "../../../base/errors.ts";
 import { ownValue } from "../../../base/own_value.ts";
 import { Expansion } from "../yaml/expansion.ts";
-import type { Lookup } from "./interpolate.ts";
-import { counted, substituteSensitive } from "./interpolate.ts";
+import { counted, type Lookup, substituteSensitive } from "./interpolate.ts";
 import type { Rules } from "../rules.ts";
 
 // Errors never quote a line: a mistyped one often contains a password.

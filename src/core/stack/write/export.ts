@@ -9,8 +9,7 @@ import { soleEngineNetwork } from "../convert/sharing.ts";
 import { STACK_LABEL } from "../naming.ts";
 import { rulesEntry, rulesOfServices } from "../rules.ts";
 import type { FileEntry, NetworkEntry, StackFile, VolumeEntry } from "../stack_file.ts";
-import { exportService, shortName, withoutLabels } from "./export_service.ts";
-import type { Keys } from "./export_service.ts";
+import { exportService, type Keys, shortName, withoutLabels } from "./export_service.ts";
 
 /** The objects of a running stack. Networks are referred to by name, not by id. */
 export interface RunningStack {

@@ -1,6 +1,5 @@
 /** Finds the lines of compose files that give services their images. */
-import { isAlias, isScalar, LineCounter, visit } from "yaml";
-import type { Pair, Scalar } from "yaml";
+import { isAlias, isScalar, LineCounter, type Pair, type Scalar, visit } from "yaml";
 import { mergedPairs } from "../yaml/merged_pairs.ts";
 import { aliasTargets, parseText, RESET } from "../yaml/yaml_source.ts";
 

@@ -4,8 +4,7 @@
  * comments and layout stay. The top level can be a block, or a "flow" mapping in braces, as in
  * JSON.
  */
-import { isAlias, isMap, isNode, isScalar } from "yaml";
-import type { Pair } from "yaml";
+import { isAlias, isMap, isNode, isScalar, type Pair } from "yaml";
 import { RULES_KEY } from "../rules.ts";
 import { parseText, withoutLoneReturns } from "../yaml/yaml_source.ts";
 

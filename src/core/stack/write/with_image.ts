@@ -2,8 +2,7 @@
  * Gives a service another image in the person's own compose files. Only that value is replaced, so
  * comments and layout stay. If the image comes from a variable, the variable is changed instead.
  */
-import { isAlias, isScalar, parseDocument } from "yaml";
-import type { Scalar } from "yaml";
+import { isAlias, isScalar, parseDocument, type Scalar } from "yaml";
 import { imageVariable } from "../../../model/images/image_variable.ts";
 import { mergedPairs } from "../yaml/merged_pairs.ts";
 

@@ -3,8 +3,7 @@
  * Code that edits or points at a file's text needs this, because parsed values have lost their
  * nodes.
  */
-import { isMap, isScalar, isSeq } from "yaml";
-import type { Pair, Scalar } from "yaml";
+import { isMap, isScalar, isSeq, type Pair, type Scalar } from "yaml";
 
 /** The most mappings that are merged into one. */
 const MAX_MAPS = 100;

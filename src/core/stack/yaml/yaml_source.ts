@@ -3,8 +3,21 @@
  * for error messages. It expands anchors and merge keys within limits, and records the tags
  * `!reset` and `!override`.
  */
-import { isAlias, isMap, isScalar, isSeq, LineCounter, parseDocument, Scalar, visit } from "yaml";
-import type { Alias, Document, Node, Pair, YAMLError } from "yaml";
+import {
+  type Alias,
+  type Document,
+  isAlias,
+  isMap,
+  isScalar,
+  isSeq,
+  LineCounter,
+  type Node,
+  type Pair,
+  parseDocument,
+  Scalar,
+  visit,
+  type YAMLError,
+} from "yaml";
 import { FleetError } from "../../../base/errors.ts";
 import { Expansion } from "./expansion.ts";
 import { syntaxSentence } from "./yaml_error.ts";

@@ -1,8 +1,7 @@
 import * as oauth from "oauth4webapi";
-import { fetchOutside } from "../../../adapters/outgoing/fetch_outside.ts";
-import type { OutsideRequest } from "../../../adapters/outgoing/fetch_outside.ts";
-import { FleetError, messageOf } from "../../../base/errors.ts";
-import type { SignOn } from "../../../model/access/sign_on.ts";
+import { fetchOutside, type OutsideRequest } from "@/src/adapters/outgoing/fetch_outside.ts";
+import { FleetError, messageOf } from "@/src/base/errors.ts";
+import type { SignOn } from "@/src/model/access/sign_on.ts";
 
 /** Secrets that {@link OpenIdProvider.begin} creates for {@link OpenIdProvider.finish}. */
 export interface BegunLogin {

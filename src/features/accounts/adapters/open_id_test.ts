@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
-import { OPEN_ID_CLIENT, openIdServer } from "../../../../tests/support/open_id_server.ts";
-import type { OpenIdServer } from "../../../../tests/support/open_id_server.ts";
+import { OPEN_ID_CLIENT, type OpenIdServer, openIdServer } from "@/tests/support/open_id_server.ts";
 import { OpenIdProvider } from "./open_id.ts";
 
 const BACK = "http://127.0.0.1:2380/";

@@ -1,7 +1,7 @@
 import { Buffer } from "node:buffer";
 import { randomBytes, scrypt, timingSafeEqual } from "node:crypto";
-import { FleetError } from "../../../base/errors.ts";
-import { Semaphore } from "../../../base/semaphore.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { Semaphore } from "@/src/base/semaphore.ts";
 
 /** The cost of scrypt (RFC 7914): N is `2 ** logN`. */
 interface Cost {

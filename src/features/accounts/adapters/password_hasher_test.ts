@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { FleetError } from "../../../base/errors.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import { ScryptHasher } from "./password_hasher.ts";
 
 const CHEAP = { logN: 10, r: 8, p: 1 };

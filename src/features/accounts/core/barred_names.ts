@@ -2,11 +2,10 @@
  * A client certificate without an account has all rights. So the cluster remembers the name of a
  * removed limited account, and treats it as a disabled account until somebody adds it again.
  */
-import { FleetError } from "../../../base/errors.ts";
-import type { Transaction } from "../../../core/store/transaction.ts";
-import type { FoundPerson } from "../../../model/access/person.ts";
-import { clusterOf } from "../../../model/view.ts";
-import type { View } from "../../../model/view.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { Transaction } from "@/src/core/store/transaction.ts";
+import type { FoundPerson } from "@/src/model/access/person.ts";
+import { clusterOf, type View } from "@/src/model/view.ts";
 
 /** The cluster must fit into an entry of the log. */
 const MAX_BARRED = 1_000;

@@ -1,6 +1,6 @@
-import type { Handlers } from "../../../core/control/feature.ts";
+import type { Handlers } from "@/src/core/control/feature.ts";
 import type { Factor, UserChange, UserSpec } from "../model/user.ts";
-import type { SignOn } from "../../../model/access/sign_on.ts";
+import type { SignOn } from "@/src/model/access/sign_on.ts";
 import { addFactor, removeFactor, spendCode } from "./second_factor.ts";
 import { setSignOn } from "./sign_on.ts";
 import {
@@ -67,7 +67,7 @@ interface Methods {
   "sign-on.set": { args: { signOn?: SignOn }; result: null };
 }
 
-declare module "../../../core/control/methods.ts" {
+declare module "@/src/core/control/methods.ts" {
   interface ControlMethods extends Methods {}
 }
 

@@ -1,13 +1,13 @@
 /** The leader spends codes and counts wrong ones, so both hold on all managers and over restarts. */
-import { humanDuration } from "../../../base/duration.ts";
-import { FleetError } from "../../../base/errors.ts";
-import type { ControlContext } from "../../../core/control/context.ts";
-import { find } from "../../../core/control/lookup.ts";
-import type { ControlArgs } from "../../../core/control/methods.ts";
-import { checkFloor } from "../../../model/cluster/floor.ts";
-import { timeMs, timeText } from "../../../model/meta.ts";
-import type { View } from "../../../model/view.ts";
-import { auditRefusal } from "../../../core/control/audit.ts";
+import { humanDuration } from "@/src/base/duration.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { ControlContext } from "@/src/core/control/context.ts";
+import { find } from "@/src/core/control/lookup.ts";
+import type { ControlArgs } from "@/src/core/control/methods.ts";
+import { checkFloor } from "@/src/model/cluster/floor.ts";
+import { timeMs, timeText } from "@/src/model/meta.ts";
+import type { View } from "@/src/model/view.ts";
+import { auditRefusal } from "@/src/core/control/audit.ts";
 
 /** After this many wrong codes in a row, each attempt waits twice as long as the last. */
 const MAX_WRONG = 5;

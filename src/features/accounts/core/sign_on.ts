@@ -1,9 +1,9 @@
-import { FleetError } from "../../../base/errors.ts";
-import type { ControlContext } from "../../../core/control/context.ts";
-import { findCluster } from "../../../core/control/lookup.ts";
-import type { ControlArgs } from "../../../core/control/methods.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { ControlContext } from "@/src/core/control/context.ts";
+import { findCluster } from "@/src/core/control/lookup.ts";
+import type { ControlArgs } from "@/src/core/control/methods.ts";
 import { checkRights } from "./users.ts";
-import { checkFloor } from "../../../model/cluster/floor.ts";
+import { checkFloor } from "@/src/model/cluster/floor.ts";
 
 const MAX_RULES = 50;
 const MAX_NAME = 40;

@@ -1,9 +1,9 @@
 import { equal, throws } from "node:assert/strict";
-import { controlContext } from "../../../../tests/support/control_context.ts";
-import type { Cluster } from "../../../model/cluster/cluster.ts";
-import { clusterOf } from "../../../model/view.ts";
+import { controlContext } from "@/tests/support/control_context.ts";
+import type { Cluster } from "@/src/model/cluster/cluster.ts";
+import { clusterOf } from "@/src/model/view.ts";
 import { setSignOn } from "./sign_on.ts";
-import type { SignOn } from "../../../model/access/sign_on.ts";
+import type { SignOn } from "@/src/model/access/sign_on.ts";
 
 const PROVIDER: SignOn = {
   Name: "Example",

@@ -1,22 +1,23 @@
-import { FleetError } from "../../../base/errors.ts";
-import { globMatcher } from "../../../base/glob.ts";
-import { checkFloor } from "../../../model/cluster/floor.ts";
-import { timeText } from "../../../model/meta.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { globMatcher } from "@/src/base/glob.ts";
+import { checkFloor } from "@/src/model/cluster/floor.ts";
+import { timeText } from "@/src/model/meta.ts";
 import {
   changedUserSpec,
   isCurrent,
   LIMITED_ACCOUNTS,
   LIMITED_LEVEL,
   personOf,
+  type User,
+  type UserChange,
+  type UserSpec,
 } from "../model/user.ts";
-import type { User, UserChange, UserSpec } from "../model/user.ts";
-import { clusterOf } from "../../../model/view.ts";
-import type { View } from "../../../model/view.ts";
-import type { ControlContext } from "../../../core/control/context.ts";
-import { find } from "../../../core/control/lookup.ts";
-import type { ControlArgs } from "../../../core/control/methods.ts";
-import type { FoundPerson, Proof } from "../../../model/access/person.ts";
-import { checkManagersKnow } from "../../../core/control/manager_versions.ts";
+import { clusterOf, type View } from "@/src/model/view.ts";
+import type { ControlContext } from "@/src/core/control/context.ts";
+import { find } from "@/src/core/control/lookup.ts";
+import type { ControlArgs } from "@/src/core/control/methods.ts";
+import type { FoundPerson, Proof } from "@/src/model/access/person.ts";
+import { checkManagersKnow } from "@/src/core/control/manager_versions.ts";
 import { barredPerson, setBarred } from "./barred_names.ts";
 
 const MAX_USERS = 500;

@@ -1,7 +1,7 @@
 import { deepEqual, equal, match, ok, throws } from "node:assert/strict";
-import { CONTROL_NOW, controlContext } from "../../../../tests/support/control_context.ts";
+import { CONTROL_NOW, controlContext } from "@/tests/support/control_context.ts";
 import type { UserSpec } from "../model/user.ts";
-import type { ControlContext } from "../../../core/control/context.ts";
+import type { ControlContext } from "@/src/core/control/context.ts";
 import { hasAccounts } from "./barred_names.ts";
 import {
   createUser,

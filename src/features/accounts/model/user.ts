@@ -1,11 +1,8 @@
-import { bool, int, list, obj, oneOf, opt, str } from "../../../model/json.ts";
-import type { Infer } from "../../../model/json.ts";
-import { metaFields, timeMs } from "../../../model/meta.ts";
-import { ROLES } from "../../../model/access/roles.ts";
-import type { Role } from "../../../model/access/roles.ts";
-import type { Person } from "../../../model/access/person.ts";
-import { coversStack } from "../../../model/access/person.ts";
-import type { View } from "../../../model/view.ts";
+import { bool, type Infer, int, list, obj, oneOf, opt, str } from "@/src/model/json.ts";
+import { metaFields, timeMs } from "@/src/model/meta.ts";
+import { type Role, ROLES } from "@/src/model/access/roles.ts";
+import { coversStack, type Person } from "@/src/model/access/person.ts";
+import type { View } from "@/src/model/view.ts";
 
 /** The level of `accounts` that limited accounts need. An older node would show them all apps. */
 export const LIMITED_LEVEL = 7;
@@ -114,7 +111,7 @@ export const User = obj({
 });
 export type User = Infer<typeof User>;
 
-declare module "../../../model/objects.ts" {
+declare module "@/src/model/objects.ts" {
   interface Objects {
     user: User;
   }

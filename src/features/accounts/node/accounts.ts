@@ -1,18 +1,18 @@
-import type { Clock } from "../../../base/clock.ts";
-import { FleetError, kindOf, messageOf } from "../../../base/errors.ts";
+import type { Clock } from "@/src/base/clock.ts";
+import { FleetError, kindOf, messageOf } from "@/src/base/errors.ts";
 import { hasAccounts } from "../core/barred_names.ts";
 import { findPerson } from "../core/users.ts";
-import { rolesOf } from "../../../core/pki/route_roles.ts";
-import { decodeFromNode } from "../../../model/calls/from_agent.ts";
-import { int, obj, opt, str } from "../../../model/json.ts";
-import type { RouteTable } from "../../../model/calls/rpc.ts";
-import type { View } from "../../../model/view.ts";
-import type { Manager } from "../../../roles/manager/manager.ts";
-import { NO_ACCOUNTS, storedAddresses } from "../../../roles/node/identity.ts";
-import { callLeader } from "../../../roles/node/leader_dial.ts";
-import type { StateFiles } from "../../../roles/node/ports.ts";
-import type { Running } from "../../../roles/node/running.ts";
-import type { FoundPerson, Proof } from "../../../model/access/person.ts";
+import { rolesOf } from "@/src/core/pki/route_roles.ts";
+import { decodeFromNode } from "@/src/model/calls/from_agent.ts";
+import { int, obj, opt, str } from "@/src/model/json.ts";
+import type { RouteTable } from "@/src/model/calls/rpc.ts";
+import type { View } from "@/src/model/view.ts";
+import type { Manager } from "@/src/roles/manager/manager.ts";
+import { NO_ACCOUNTS, storedAddresses } from "@/src/roles/node/identity.ts";
+import { callLeader } from "@/src/roles/node/leader_dial.ts";
+import type { StateFiles } from "@/src/roles/node/ports.ts";
+import type { Running } from "@/src/roles/node/running.ts";
+import type { FoundPerson, Proof } from "@/src/model/access/person.ts";
 import { LIMITED_LEVEL } from "../model/user.ts";
 
 /** The parts of a running node that are needed to find an account. */

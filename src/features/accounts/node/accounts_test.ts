@@ -1,13 +1,12 @@
 import assert from "node:assert/strict";
-import { FleetError } from "../../../base/errors.ts";
-import type { RpcCaller, RpcDialer } from "../../../model/calls/rpc.ts";
-import { ManualClock } from "../../../../tests/support/manual_clock.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { RouteTable, RpcCaller, RpcDialer } from "@/src/model/calls/rpc.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
 import { Accounts, registerAccountRoute } from "./accounts.ts";
-import type { Running } from "../../../roles/node/running.ts";
-import { world } from "../../../../tests/scenario/access/accounts_world.ts";
-import type { RouteTable } from "../../../model/calls/rpc.ts";
-import type { FoundPerson } from "../../../model/access/person.ts";
-import type { Manager } from "../../../roles/manager/manager.ts";
+import type { Running } from "@/src/roles/node/running.ts";
+import { world } from "@/tests/scenario/access/accounts_world.ts";
+import type { FoundPerson } from "@/src/model/access/person.ts";
+import type { Manager } from "@/src/roles/manager/manager.ts";
 
 function worker() {
   const clock = new ManualClock();

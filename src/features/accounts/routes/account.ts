@@ -1,12 +1,10 @@
-import { FleetError } from "../../../base/errors.ts";
-import { obj, opt, str } from "../../../model/json.ts";
-import { read } from "../../../api/routes/read.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { obj, opt, str } from "@/src/model/json.ts";
+import { read } from "@/src/api/routes/read.ts";
 import { createToken, findUser, shownUser, TokenBody } from "./users.ts";
-import type { Person } from "../../../model/access/person.ts";
-import { route } from "../../../api/routes/route.ts";
-import type { Route } from "../../../api/routes/route.ts";
-import { ownLogin } from "../../../model/access/person.ts";
-import type { RouteParts } from "../../../api/routes/parts.ts";
+import { type Route, route } from "@/src/api/routes/route.ts";
+import { ownLogin, type Person } from "@/src/model/access/person.ts";
+import type { RouteParts } from "@/src/api/routes/parts.ts";
 import { checkManagersAskCodes } from "../core/second_factor.ts";
 import { BASE32, SECRET_DIGITS } from "../model/totp.ts";
 import { checkCode, newRecoveryCodes, recoveryHash, stepOf } from "./codes.ts";

@@ -1,7 +1,7 @@
 /** One-time codes: those of RFC 6238 with the defaults that all apps know, and recovery codes. */
-import type { Backend } from "../../../api/backend.ts";
-import { digestOf } from "../../../base/digest.ts";
-import { FleetError } from "../../../base/errors.ts";
+import type { Backend } from "@/src/api/backend.ts";
+import { digestOf } from "@/src/base/digest.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import { BASE32, CODE_NEEDED, randomDigits } from "../model/totp.ts";
 import type { User } from "../model/user.ts";
 

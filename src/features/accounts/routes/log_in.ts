@@ -1,14 +1,11 @@
-import { FleetError } from "../../../base/errors.ts";
-import { isCurrent, personOf } from "../model/user.ts";
-import type { User } from "../model/user.ts";
-import type { View } from "../../../model/view.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { isCurrent, personOf, type User } from "../model/user.ts";
+import type { View } from "@/src/model/view.ts";
 import type { Passwords } from "./passwords.ts";
-import { SESSION_LIFE_MS } from "../../../api/ui/sessions.ts";
-import type { Link, UiRole, UiSession } from "../../../api/ui/sessions.ts";
-import type { LoginParts, Logins, OpenLogins, Origin } from "../../../api/ui/logins.ts";
+import { type Link, SESSION_LIFE_MS, type UiRole, type UiSession } from "@/src/api/ui/sessions.ts";
+import type { LoginParts, Logins, OpenLogins, Origin } from "@/src/api/ui/logins.ts";
 import { checkCode } from "./codes.ts";
-import { SignOns } from "./sign_on_page.ts";
-import type { SignOnProvider } from "./sign_on_page.ts";
+import { type SignOnProvider, SignOns } from "./sign_on_page.ts";
 
 export const logins = (passwords: Passwords, provider: SignOnProvider): OpenLogins => (parts) =>
   new LogIn({ ...parts, passwords }, provider);

@@ -1,6 +1,6 @@
-import type { Clock } from "../../../base/clock.ts";
-import { FleetError } from "../../../base/errors.ts";
-import { humanDuration } from "../../../base/duration.ts";
+import type { Clock } from "@/src/base/clock.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { humanDuration } from "@/src/base/duration.ts";
 
 /** Hashes passwords with a deliberately slow function, only a few at a time. */
 export interface PasswordHasher {
@@ -170,7 +170,7 @@ function networkOf(address: string): string {
   return [...before, ...zeros, ...after].slice(0, 4).join(":");
 }
 
-declare module "../../../api/routes/parts.ts" {
+declare module "@/src/api/routes/parts.ts" {
   interface FeatureParts {
     readonly passwords: Passwords;
   }

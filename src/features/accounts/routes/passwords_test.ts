@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { fakePasswords } from "../../../../tests/support/fake_access.ts";
+import { fakePasswords } from "@/tests/support/fake_access.ts";
 import {
   FIRST_WAIT_MS,
   MAX_WRONG_PER_ADDRESS,

@@ -1,8 +1,7 @@
-import { clusterOf } from "../../../model/view.ts";
-import { read } from "../../../api/routes/read.ts";
-import { SignOn } from "../../../model/access/sign_on.ts";
-import { route } from "../../../api/routes/route.ts";
-import type { Route } from "../../../api/routes/route.ts";
+import { clusterOf } from "@/src/model/view.ts";
+import { read } from "@/src/api/routes/read.ts";
+import { SignOn } from "@/src/model/access/sign_on.ts";
+import { type Route, route } from "@/src/api/routes/route.ts";
 
 /** Routes under /fleet/sign-on that configure the single sign-on provider. Administrators only. */
 export const signOnRoutes: readonly Route[] = [

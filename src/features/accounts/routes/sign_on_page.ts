@@ -1,12 +1,11 @@
-import type { Clock } from "../../../base/clock.ts";
-import { FleetError } from "../../../base/errors.ts";
-import { shellWord } from "../../../base/shell_words.ts";
+import type { Clock } from "@/src/base/clock.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { shellWord } from "@/src/base/shell_words.ts";
 import { isUserName, updateArgs } from "../core/users.ts";
 import type { User, UserSpec } from "../model/user.ts";
-import { clusterOf } from "../../../model/view.ts";
-import type { View } from "../../../model/view.ts";
-import type { Backend } from "../../../api/backend.ts";
-import type { SignOn, SignOnRule } from "../../../model/access/sign_on.ts";
+import { clusterOf, type View } from "@/src/model/view.ts";
+import type { Backend } from "@/src/api/backend.ts";
+import type { SignOn, SignOnRule } from "@/src/model/access/sign_on.ts";
 
 type Claims = Readonly<Record<string, unknown>>;
 

@@ -1,19 +1,22 @@
 import type { Context } from "hono";
-import { NS_PER_MS } from "../../../base/duration.ts";
-import { FleetError } from "../../../base/errors.ts";
+import { NS_PER_MS } from "@/src/base/duration.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import { checkMayLimit, updateArgs } from "../core/users.ts";
-import { bool, int, list, obj, oneOf, opt, str } from "../../../model/json.ts";
-import { ROLES } from "../../../model/access/roles.ts";
-import { changedUserSpec, isCurrent, UserChange } from "../model/user.ts";
-import type { ShownUser, User } from "../model/user.ts";
-import type { View } from "../../../model/view.ts";
-import { base36 } from "../../../base/ids.ts";
-import { hashOfToken, TOKEN_PREFIX } from "../../../api/access/identify.ts";
-import type { Backend } from "../../../api/backend.ts";
-import { read } from "../../../api/routes/read.ts";
-import type { Infer } from "../../../model/json.ts";
-import { route } from "../../../api/routes/route.ts";
-import type { Route } from "../../../api/routes/route.ts";
+import { bool, type Infer, int, list, obj, oneOf, opt, str } from "@/src/model/json.ts";
+import { ROLES } from "@/src/model/access/roles.ts";
+import {
+  changedUserSpec,
+  isCurrent,
+  type ShownUser,
+  type User,
+  UserChange,
+} from "../model/user.ts";
+import type { View } from "@/src/model/view.ts";
+import { base36 } from "@/src/base/ids.ts";
+import { hashOfToken, TOKEN_PREFIX } from "@/src/api/access/identify.ts";
+import type { Backend } from "@/src/api/backend.ts";
+import { read } from "@/src/api/routes/read.ts";
+import { type Route, route } from "@/src/api/routes/route.ts";
 
 const CreateBody = obj({
   Name: str,

@@ -1,5 +1,5 @@
-import { realClock } from "../../../adapters/host/real_clock.ts";
-import type { Ports } from "../../node_part.ts";
+import { realClock } from "@/src/adapters/host/real_clock.ts";
+import type { Ports } from "@/src/features/node_part.ts";
 import type { BegunLogin } from "../adapters/open_id.ts";
 import { ScryptHasher } from "../adapters/password_hasher.ts";
 import type { Accounts } from "../node/accounts.ts";

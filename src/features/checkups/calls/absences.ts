@@ -1,9 +1,9 @@
 /** Finds out why nodes are down. */
-import { runPool } from "../../../base/worker_pool.ts";
-import { timeMs } from "../../../model/meta.ts";
-import { tunnelAddressOf } from "../../../model/networks/tunnel_plan.ts";
-import type { Absence } from "../../../model/nodes/absence.ts";
-import type { Node } from "../../../model/nodes/node.ts";
+import { runPool } from "@/src/base/worker_pool.ts";
+import { timeMs } from "@/src/model/meta.ts";
+import { tunnelAddressOf } from "@/src/model/networks/tunnel_plan.ts";
+import type { Absence } from "@/src/model/nodes/absence.ts";
+import type { Node } from "@/src/model/nodes/node.ts";
 import type { AbsentNode } from "../model/checkup.ts";
 
 const MAX_NODES = 64;

@@ -1,14 +1,18 @@
 /** Reads and writes the stored results of probes. */
-import { compareText } from "../../../base/compare_text.ts";
-import type { Handlers } from "../../../core/control/feature.ts";
-import { managerBelow } from "../../../model/levels.ts";
-import type { Absence } from "../../../model/nodes/absence.ts";
-import type { Node } from "../../../model/nodes/node.ts";
-import { isProblem } from "../../../model/problem.ts";
-import type { Check, Problem } from "../../../model/problem.ts";
-import type { View } from "../../../model/view.ts";
-import { CHECKUP, CHECKUP_LEVEL, keyOf } from "../model/checkup.ts";
-import type { Checkup, FoundProblem } from "../model/checkup.ts";
+import { compareText } from "@/src/base/compare_text.ts";
+import type { Handlers } from "@/src/core/control/feature.ts";
+import { managerBelow } from "@/src/model/levels.ts";
+import type { Absence } from "@/src/model/nodes/absence.ts";
+import type { Node } from "@/src/model/nodes/node.ts";
+import { type Check, isProblem, type Problem } from "@/src/model/problem.ts";
+import type { View } from "@/src/model/view.ts";
+import {
+  CHECKUP,
+  type Checkup,
+  CHECKUP_LEVEL,
+  type FoundProblem,
+  keyOf,
+} from "../model/checkup.ts";
 import { isReportedByNode } from "../model/kinds.ts";
 
 const MAX_PROBLEMS = 200;
@@ -22,7 +26,7 @@ interface Methods {
   "checkup.store": { args: Results; result: null };
 }
 
-declare module "../../../core/control/methods.ts" {
+declare module "@/src/core/control/methods.ts" {
   interface ControlMethods extends Methods {}
 }
 

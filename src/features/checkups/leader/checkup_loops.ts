@@ -1,12 +1,17 @@
 /** The leader's two loops of probes. Both write only if their results have changed. */
-import { sleep, untilBeat } from "../../../base/clock.ts";
-import { messageOf } from "../../../base/errors.ts";
-import type { Check } from "../../../model/problem.ts";
-import type { Leader } from "../../../roles/manager/cluster_work.ts";
-import { findAbsences } from "../calls/absences.ts";
-import type { Witness } from "../calls/absences.ts";
-import { canStore, confirmed, needsWrite, storedResults, toStore } from "../core/record.ts";
-import type { Results } from "../core/record.ts";
+import { sleep, untilBeat } from "@/src/base/clock.ts";
+import { messageOf } from "@/src/base/errors.ts";
+import type { Check } from "@/src/model/problem.ts";
+import type { Leader } from "@/src/roles/manager/cluster_work.ts";
+import { findAbsences, type Witness } from "../calls/absences.ts";
+import {
+  canStore,
+  confirmed,
+  needsWrite,
+  type Results,
+  storedResults,
+  toStore,
+} from "../core/record.ts";
 
 const MINUTE_MS = 60_000;
 /** Nodes reconnect and tasks start after an election, and would spoil the first round. */

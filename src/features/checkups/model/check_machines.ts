@@ -2,17 +2,15 @@
  * One round of probes: asks each node for its report, and tests the paths between the nodes.
  * Managers run it. The command line runs it only where no manager can.
  */
-import { messageOf } from "../../../base/errors.ts";
-import { runPool } from "../../../base/worker_pool.ts";
-import { MACHINE_CALLS } from "../../../model/calls/kernel_calls.ts";
-import type { Health } from "../../../model/nodes/node_health.ts";
-import { fine } from "../../../model/problem.ts";
-import type { Check } from "../../../model/problem.ts";
+import { messageOf } from "@/src/base/errors.ts";
+import { runPool } from "@/src/base/worker_pool.ts";
+import { MACHINE_CALLS } from "@/src/model/calls/kernel_calls.ts";
+import type { Health } from "@/src/model/nodes/node_health.ts";
+import { type Check, fine } from "@/src/model/problem.ts";
 import { aheadMsOf, checkClocks } from "./clocks.ts";
 import { isFilling } from "./disk_checks.ts";
 import { notice, trouble } from "./kinds.ts";
-import { about } from "./machine.ts";
-import type { Ask, Machine } from "./machine.ts";
+import { about, type Ask, type Machine } from "./machine.ts";
 import { examine } from "./node_checks.ts";
 import { checkPaths } from "./path_probes.ts";
 

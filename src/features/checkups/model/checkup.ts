@@ -1,10 +1,8 @@
 /** What the probes have found, as the cluster stores it, and how it joins the list of problems. */
-import { list, obj, oneOf, opt, str } from "../../../model/json.ts";
-import type { Infer } from "../../../model/json.ts";
-import { metaFields } from "../../../model/meta.ts";
-import { ABSENCES } from "../../../model/nodes/absence.ts";
-import { isProblem } from "../../../model/problem.ts";
-import type { Check, Problem, ProblemList } from "../../../model/problem.ts";
+import { type Infer, list, obj, oneOf, opt, str } from "@/src/model/json.ts";
+import { metaFields } from "@/src/model/meta.ts";
+import { ABSENCES } from "@/src/model/nodes/absence.ts";
+import { type Check, isProblem, type Problem, type ProblemList } from "@/src/model/problem.ts";
 
 export const CHECKUP_LEVEL = 6;
 /** The id of the table's only record. */
@@ -34,7 +32,7 @@ export const Checkup = obj({
 });
 export type Checkup = Infer<typeof Checkup>;
 
-declare module "../../../model/objects.ts" {
+declare module "@/src/model/objects.ts" {
   interface Objects {
     checkup: Checkup;
   }

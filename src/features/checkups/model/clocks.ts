@@ -1,10 +1,8 @@
 /** Compares the nodes' clocks. */
-import { humanDuration } from "../../../base/duration.ts";
-import { fine } from "../../../model/problem.ts";
-import type { Check } from "../../../model/problem.ts";
+import { humanDuration } from "@/src/base/duration.ts";
+import { type Check, fine } from "@/src/model/problem.ts";
 import { notice, trouble, warning } from "./kinds.ts";
-import { about } from "./machine.ts";
-import type { Machine } from "./machine.ts";
+import { about, type Machine } from "./machine.ts";
 
 /**
  * Certificates and tokens tolerate a difference of minutes, but a few seconds are enough to put log

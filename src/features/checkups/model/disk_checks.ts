@@ -1,10 +1,9 @@
 /** Judges the free space of a node's disks, and says what fills them. */
-import { gigabytes } from "../../../base/quantities.ts";
-import { FULL_DISK, LOW_DISK } from "../../../model/nodes/disk_limits.ts";
-import type { DiskUse, UsedDisk, UseKind } from "../../../model/nodes/disk_use.ts";
-import type { Disk, DiskReport } from "../../../model/nodes/node_health.ts";
-import { fine } from "../../../model/problem.ts";
-import type { Check } from "../../../model/problem.ts";
+import { gigabytes } from "@/src/base/quantities.ts";
+import { FULL_DISK, LOW_DISK } from "@/src/model/nodes/disk_limits.ts";
+import type { DiskUse, UsedDisk, UseKind } from "@/src/model/nodes/disk_use.ts";
+import type { Disk, DiskReport } from "@/src/model/nodes/node_health.ts";
+import { type Check, fine } from "@/src/model/problem.ts";
 import { trouble, warning } from "./kinds.ts";
 
 /** No advice may remove a volume, or an image that a person has tagged. */

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import type { DiskUse } from "../../../model/nodes/disk_use.ts";
+import type { DiskUse } from "@/src/model/nodes/disk_use.ts";
 import { diskChecks } from "./disk_checks.ts";
-import type { Problem } from "../../../model/problem.ts";
+import type { Problem } from "@/src/model/problem.ts";
 
 const disk = (path: string, free: number) => ({ path, free: free * 1e9, total: 100e9 });
 

@@ -1,5 +1,5 @@
 /** The kinds of problems that a checkup finds, and the functions that make such a problem. */
-import type { Problem } from "../../../model/problem.ts";
+import type { Problem } from "@/src/model/problem.ts";
 
 /** Nodes report these themselves, and sooner. A checkup only describes them in more detail. */
 const REPORTED_TITLES = {

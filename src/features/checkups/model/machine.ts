@@ -1,8 +1,7 @@
 /** What a checkup needs to know of a node, and how it asks the node. */
-import type { MACHINE_CALLS } from "../../../model/calls/kernel_calls.ts";
-import type { AnswerOf, ArgsOf } from "../../../model/calls/node_call.ts";
-import { isProblem } from "../../../model/problem.ts";
-import type { Check } from "../../../model/problem.ts";
+import type { MACHINE_CALLS } from "@/src/model/calls/kernel_calls.ts";
+import type { AnswerOf, ArgsOf } from "@/src/model/calls/node_call.ts";
+import { type Check, isProblem } from "@/src/model/problem.ts";
 
 export interface Machine {
   readonly id: string;

@@ -1,16 +1,15 @@
 /** Judges the report that a node gives on its engine, programs, kernel, networks and certificate. */
-import { humanDuration } from "../../../base/duration.ts";
-import { isInstallCommand } from "../../../base/programs.ts";
-import type { UsedDisk } from "../../../model/nodes/disk_use.ts";
-import { ENGINE_RULES } from "../../../model/networks/network_problem.ts";
-import type { Freeze, Health, Lacking } from "../../../model/nodes/node_health.ts";
-import { UNFIT_ENGINES } from "../../../model/nodes/unfit_engines.ts";
-import { ownValue } from "../../../base/own_value.ts";
+import { humanDuration } from "@/src/base/duration.ts";
+import { isInstallCommand } from "@/src/base/programs.ts";
+import type { UsedDisk } from "@/src/model/nodes/disk_use.ts";
+import { ENGINE_RULES } from "@/src/model/networks/network_problem.ts";
+import type { Freeze, Health, Lacking } from "@/src/model/nodes/node_health.ts";
+import { UNFIT_ENGINES } from "@/src/model/nodes/unfit_engines.ts";
+import { ownValue } from "@/src/base/own_value.ts";
 import { diskChecks } from "./disk_checks.ts";
-import { renumberCommand } from "../../../model/networks/renumbering.ts";
-import { fine } from "../../../model/problem.ts";
-import type { Check, Problem } from "../../../model/problem.ts";
-import { FAULT_KINDS } from "../../../base/fault_kinds.ts";
+import { renumberCommand } from "@/src/model/networks/renumbering.ts";
+import { type Check, fine, type Problem } from "@/src/model/problem.ts";
+import { FAULT_KINDS } from "@/src/base/fault_kinds.ts";
 import { notice, trouble, warning } from "./kinds.ts";
 
 /** If a certificate's renewal time is unknown, start warning this long before it expires. */

@@ -1,10 +1,9 @@
 /** Turns the test of the path between two nodes into its state, its cause and the cure. */
-import { isIP, isIPv4, parseHostPort } from "../../../base/addresses.ts";
-import { shellWord } from "../../../base/shell_words.ts";
-import type { Health } from "../../../model/nodes/node_health.ts";
-import type { NetworkPath, OverlayPath } from "../../../model/networks/overlay_path.ts";
-import { fine, isProblem } from "../../../model/problem.ts";
-import type { Check } from "../../../model/problem.ts";
+import { isIP, isIPv4, parseHostPort } from "@/src/base/addresses.ts";
+import { shellWord } from "@/src/base/shell_words.ts";
+import type { Health } from "@/src/model/nodes/node_health.ts";
+import type { NetworkPath, OverlayPath } from "@/src/model/networks/overlay_path.ts";
+import { type Check, fine, isProblem } from "@/src/model/problem.ts";
 import { notice, trouble } from "./kinds.ts";
 
 export interface End extends Partial<Pick<Health, "Mtu" | "DataPath" | "Tunnel" | "Networks">> {

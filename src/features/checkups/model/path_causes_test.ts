@@ -1,15 +1,15 @@
 import assert from "node:assert/strict";
-import type { NetworkPath } from "../../../model/networks/overlay_path.ts";
+import type { NetworkPath } from "@/src/model/networks/overlay_path.ts";
 import {
   datagramVerdict,
+  type End,
   hubVerdict,
   managerVerdict,
   overlayVerdict,
+  type Pair,
   tunnelVerdict,
 } from "./path_causes.ts";
-import type { End, Pair } from "./path_causes.ts";
-import { isProblem } from "../../../model/problem.ts";
-import type { Check, Problem } from "../../../model/problem.ts";
+import { type Check, isProblem, type Problem } from "@/src/model/problem.ts";
 
 const end = (name: string, Addr: string): End => (
   { id: name, name, seenAt: Addr, Mtu: 1500, DataPath: { Addr, Own: [Addr], IsChosen: false } }

@@ -1,23 +1,23 @@
 /** Sends test traffic between the nodes. `path_causes.ts` judges the results. */
-import { formatHostPort } from "../../../base/addresses.ts";
-import { messageOf } from "../../../base/errors.ts";
-import { MACHINE_CALLS } from "../../../model/calls/kernel_calls.ts";
-import type { Health } from "../../../model/nodes/node_health.ts";
-import { compareText } from "../../../base/compare_text.ts";
-import { runPool } from "../../../base/worker_pool.ts";
+import { formatHostPort } from "@/src/base/addresses.ts";
+import { messageOf } from "@/src/base/errors.ts";
+import { MACHINE_CALLS } from "@/src/model/calls/kernel_calls.ts";
+import type { Health } from "@/src/model/nodes/node_health.ts";
+import { compareText } from "@/src/base/compare_text.ts";
+import { runPool } from "@/src/base/worker_pool.ts";
 import {
   datagramVerdict,
+  type End,
   hubVerdict,
   managerVerdict,
   overlayVerdict,
+  type Pair,
+  type Tested,
   tunnelVerdict,
 } from "./path_causes.ts";
-import type { End, Pair, Tested } from "./path_causes.ts";
-import { fine, isProblem } from "../../../model/problem.ts";
-import type { Check } from "../../../model/problem.ts";
+import { type Check, fine, isProblem } from "@/src/model/problem.ts";
 import { notice } from "./kinds.ts";
-import { about } from "./machine.ts";
-import type { Ask, Machine } from "./machine.ts";
+import { about, type Ask, type Machine } from "./machine.ts";
 
 /**
  * In a cluster of up to this many nodes, UDP is tested between every pair of nodes. In a larger

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { isProblem } from "../../../model/problem.ts";
+import { isProblem } from "@/src/model/problem.ts";
 import type { Ask } from "./machine.ts";
 import { checkPaths } from "./path_probes.ts";
 

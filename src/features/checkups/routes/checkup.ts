@@ -1,12 +1,10 @@
 /** The request of `fleet doctor`: probe now, store the results, and answer with the whole list. */
-import { nodeLink, SELF } from "../../../api/node_answer.ts";
-import { route } from "../../../api/routes/route.ts";
-import type { Route } from "../../../api/routes/route.ts";
-import { listProblems } from "../../../core/problems/list.ts";
-import type { NodeLink } from "../../../model/calls/call_node.ts";
-import type { ProblemList } from "../../../model/problem.ts";
-import { findAbsences } from "../calls/absences.ts";
-import type { Witness } from "../calls/absences.ts";
+import { nodeLink, SELF } from "@/src/api/node_answer.ts";
+import { type Route, route } from "@/src/api/routes/route.ts";
+import { listProblems } from "@/src/core/problems/list.ts";
+import type { NodeLink } from "@/src/model/calls/call_node.ts";
+import type { ProblemList } from "@/src/model/problem.ts";
+import { findAbsences, type Witness } from "../calls/absences.ts";
 import { needsWrite, toStore } from "../core/record.ts";
 import { withFreshChecks } from "../model/checkup.ts";
 

@@ -1,16 +1,17 @@
 /** Runs one round of probes from this manager, for a request or for the leader's loop. */
-import { askForRules, firewallQuestions } from "../../../api/node_firewalls.ts";
-import type { FirewallQuestions } from "../../../api/node_firewalls.ts";
-import { firewallProblems, reachablePorts } from "../../../core/problems/firewalls.ts";
-import { callNode } from "../../../model/calls/call_node.ts";
-import type { NodeLink } from "../../../model/calls/call_node.ts";
-import { CLUSTER_DEFAULTS } from "../../../model/cluster/cluster.ts";
-import type { Managers } from "../../../model/cluster/tolerance.ts";
-import { compareText } from "../../../base/compare_text.ts";
-import { nodeName } from "../../../model/nodes/node.ts";
-import type { Check } from "../../../model/problem.ts";
-import { clusterOf } from "../../../model/view.ts";
-import type { View } from "../../../model/view.ts";
+import {
+  askForRules,
+  type FirewallQuestions,
+  firewallQuestions,
+} from "@/src/api/node_firewalls.ts";
+import { firewallProblems, reachablePorts } from "@/src/core/problems/firewalls.ts";
+import { callNode, type NodeLink } from "@/src/model/calls/call_node.ts";
+import { CLUSTER_DEFAULTS } from "@/src/model/cluster/cluster.ts";
+import type { Managers } from "@/src/model/cluster/tolerance.ts";
+import { compareText } from "@/src/base/compare_text.ts";
+import { nodeName } from "@/src/model/nodes/node.ts";
+import type { Check } from "@/src/model/problem.ts";
+import { clusterOf, type View } from "@/src/model/view.ts";
 import { checkMachines } from "../model/check_machines.ts";
 import { uncheckedFirewall } from "../model/kinds.ts";
 import type { Ask, Machine } from "../model/machine.ts";

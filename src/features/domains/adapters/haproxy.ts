@@ -1,17 +1,16 @@
 import { createHash } from "node:crypto";
-import { pause } from "../../../base/abortable.ts";
-import { FleetError, messageOf } from "../../../base/errors.ts";
-import { proxyFiles, STRUCTURE } from "../core/haproxy_config.ts";
-import type { ProxyFiles } from "../core/haproxy_config.ts";
+import { pause } from "@/src/base/abortable.ts";
+import { FleetError, messageOf } from "@/src/base/errors.ts";
+import { type ProxyFiles, proxyFiles, STRUCTURE } from "../core/haproxy_config.ts";
 import { requestsByService, structureIn } from "../core/running.ts";
 import { SiteFilter } from "../core/site_filter.ts";
 import { Starts } from "../core/starts.ts";
-import type { WebAssignment } from "../../../model/calls/session.ts";
-import { PROXY_FOLDER, PROXY_SOCKETS } from "../../../model/domains/proxy_folder.ts";
+import type { WebAssignment } from "@/src/model/calls/session.ts";
+import { PROXY_FOLDER, PROXY_SOCKETS } from "@/src/model/domains/proxy_folder.ts";
 import type { ProxyTask, WebState } from "../core/state.ts";
-import type { EngineApi } from "../../../adapters/docker/engine.ts";
-import { runInContainer } from "../../../adapters/docker/run_in_container.ts";
-import { replaceFile } from "../../../adapters/host/replace_file.ts";
+import type { EngineApi } from "@/src/adapters/docker/engine.ts";
+import { runInContainer } from "@/src/adapters/docker/run_in_container.ts";
+import { replaceFile } from "@/src/adapters/host/replace_file.ts";
 import { RunningServers } from "./running_servers.ts";
 import { ask } from "./runtime_socket.ts";
 

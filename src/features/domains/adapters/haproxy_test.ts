@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { EngineApi } from "../../../adapters/docker/engine.ts";
+import type { EngineApi } from "@/src/adapters/docker/engine.ts";
 import { Haproxy } from "./haproxy.ts";
 
 /** Fakes the socket of an HAProxy process that runs an older configuration. */

@@ -1,6 +1,6 @@
 import { lookup } from "node:dns/promises";
-import { abortable } from "../../../base/abortable.ts";
-import { encodeHead } from "../../../base/http/request.ts";
+import { abortable } from "@/src/base/abortable.ts";
+import { encodeHead } from "@/src/base/http/request.ts";
 import type { NameLook } from "../model/certificate_order.ts";
 
 const HTTP_PORT = 80;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { parseDomain } from "../../../model/domains/domain.ts";
-import type { EngineApi } from "../../../adapters/docker/engine.ts";
+import { parseDomain } from "@/src/model/domains/domain.ts";
+import type { EngineApi } from "@/src/adapters/docker/engine.ts";
 import { Haproxy } from "./haproxy.ts";
 
 /** Proxy tasks whose fake HAProxy refuses each configuration with the word "wrong". */

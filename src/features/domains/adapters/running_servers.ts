@@ -1,5 +1,5 @@
-import { FleetError } from "../../../base/errors.ts";
-import { Semaphore } from "../../../base/semaphore.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { Semaphore } from "@/src/base/semaphore.ts";
 import type { Backend } from "../core/haproxy_config.ts";
 import { serverCommands, structureIn } from "../core/running.ts";
 import { ask } from "./runtime_socket.ts";

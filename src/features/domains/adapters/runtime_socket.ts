@@ -1,7 +1,7 @@
 import { closeSync, openSync } from "node:fs";
-import { close, writeAll } from "../../../base/duplex.ts";
-import { FleetError } from "../../../base/errors.ts";
-import { PROXY_SOCKETS } from "../../../model/domains/proxy_folder.ts";
+import { close, writeAll } from "@/src/base/duplex.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { PROXY_SOCKETS } from "@/src/model/domains/proxy_folder.ts";
 
 const TIMEOUT_MS = 5_000;
 const MAX_ANSWER_BYTES = 16 * 1024 * 1024;

@@ -1,9 +1,7 @@
-import { engineGet } from "../../../adapters/docker/engine.ts";
-import type { EngineApi } from "../../../adapters/docker/engine.ts";
-import { LISTEN, parseSockets } from "../../../adapters/host/connections.ts";
-import { FleetError } from "../../../base/errors.ts";
-import { MAX_TASK_PORTS } from "../model/task_ports.ts";
-import type { TaskPorts } from "../model/task_ports.ts";
+import { type EngineApi, engineGet } from "@/src/adapters/docker/engine.ts";
+import { LISTEN, parseSockets } from "@/src/adapters/host/connections.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { MAX_TASK_PORTS, type TaskPorts } from "../model/task_ports.ts";
 
 /** The engine's name server listens here in every container. */
 const ENGINE_DNS = "127.0.0.11";

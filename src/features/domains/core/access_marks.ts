@@ -2,15 +2,14 @@
  * Compares who may open a service's domains in the store and in a node's proxy. A "mark" is a hash
  * of those rules, so a node's answer stays small and has no login's hash.
  */
-import { fnv32 } from "../../../base/fnv.ts";
-import type { WebAssignment } from "../../../model/calls/session.ts";
-import { compareStates, isTerminal } from "../../../model/tasks/task_state.ts";
-import type { Node } from "../../../model/nodes/node.ts";
-import { proxyOf } from "../../../model/domains/web_ports.ts";
-import { clusterOf } from "../../../model/view.ts";
-import type { View } from "../../../model/view.ts";
+import { fnv32 } from "@/src/base/fnv.ts";
+import type { WebAssignment } from "@/src/model/calls/session.ts";
+import { compareStates, isTerminal } from "@/src/model/tasks/task_state.ts";
+import type { Node } from "@/src/model/nodes/node.ts";
+import { proxyOf } from "@/src/model/domains/web_ports.ts";
+import { clusterOf, type View } from "@/src/model/view.ts";
 import { DASHBOARD_SERVICE, wantedWeb } from "./web_assignments.ts";
-import { dashboardOf } from "../../../model/cluster/dashboard.ts";
+import { dashboardOf } from "@/src/model/cluster/dashboard.ts";
 import { accessOf } from "../model/local_names.ts";
 import type { AccessMark } from "../model/proxy_calls.ts";
 

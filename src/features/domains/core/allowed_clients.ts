@@ -1,8 +1,7 @@
 /** HAProxy's rules for domains that only some addresses may open. */
-import { ALWAYS_LOCAL, LOCAL, PRIVATE, subnetsOf } from "../../../model/networks/address_lists.ts";
-import { domainName } from "../../../model/domains/domain.ts";
-import type { Domain } from "../../../model/domains/domain.ts";
-import type { WebAssignment, WebSite } from "../../../model/calls/session.ts";
+import { ALWAYS_LOCAL, LOCAL, PRIVATE, subnetsOf } from "@/src/model/networks/address_lists.ts";
+import { type Domain, domainName } from "@/src/model/domains/domain.ts";
+import type { WebAssignment, WebSite } from "@/src/model/calls/session.ts";
 import { PARENT, quoted } from "./haproxy_words.ts";
 import type { Access } from "../model/local_names.ts";
 

@@ -1,7 +1,7 @@
 import type { Certificate } from "../model/certificate.ts";
 import { isSignedHere, secureHosts, wildcardFor } from "../model/listed_domain.ts";
-import { timeMs } from "../../../model/meta.ts";
-import type { View } from "../../../model/view.ts";
+import { timeMs } from "@/src/model/meta.ts";
+import type { View } from "@/src/model/view.ts";
 
 export interface CertificatePlan {
   /**

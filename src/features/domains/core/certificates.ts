@@ -1,15 +1,14 @@
-import { FleetError } from "../../../base/errors.ts";
-import { printableSentence } from "../../../base/printable.ts";
-import { authorityOf, NO_AUTHORITY } from "../model/certificate.ts";
-import type { Certificate } from "../model/certificate.ts";
-import { checkFloor } from "../../../model/cluster/floor.ts";
-import { hostName } from "../../../model/domains/domain.ts";
-import { timeText } from "../../../model/meta.ts";
-import type { ControlContext } from "../../../core/control/context.ts";
-import { findCluster } from "../../../core/control/lookup.ts";
-import type { ControlArgs } from "../../../core/control/methods.ts";
-import { checkManagersKnow } from "../../../core/control/manager_versions.ts";
-import type { WebSettings } from "../../../model/domains/web_settings.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { printableSentence } from "@/src/base/printable.ts";
+import { authorityOf, type Certificate, NO_AUTHORITY } from "../model/certificate.ts";
+import { checkFloor } from "@/src/model/cluster/floor.ts";
+import { hostName } from "@/src/model/domains/domain.ts";
+import { timeText } from "@/src/model/meta.ts";
+import type { ControlContext } from "@/src/core/control/context.ts";
+import { findCluster } from "@/src/core/control/lookup.ts";
+import type { ControlArgs } from "@/src/core/control/methods.ts";
+import { checkManagersKnow } from "@/src/core/control/manager_versions.ts";
+import type { WebSettings } from "@/src/model/domains/web_settings.ts";
 import { checkedProxies } from "./trusted_proxies.ts";
 
 const MAX_SENTENCE = 500;

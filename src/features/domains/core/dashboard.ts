@@ -1,17 +1,17 @@
-import { FleetError } from "../../../base/errors.ts";
-import { parseHostPort } from "../../../base/addresses.ts";
-import { isSameJson } from "../../../base/same_json.ts";
-import type { ControlContext } from "../../../core/control/context.ts";
-import { findCluster } from "../../../core/control/lookup.ts";
-import type { ControlArgs } from "../../../core/control/methods.ts";
-import { checkFloor } from "../../../model/cluster/floor.ts";
-import { hasPort } from "../../../model/ports/port_ranges.ts";
-import { DASHBOARD_PORT, dashboardOf, managerHost } from "../../../model/cluster/dashboard.ts";
-import { parseDomain } from "../../../model/domains/domain.ts";
-import { FREE_PORTS } from "../../../model/ports/free_ports.ts";
-import { timeMs } from "../../../model/meta.ts";
-import { WEB_PORTS } from "../../../model/domains/web_ports.ts";
-import type { View } from "../../../model/view.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { parseHostPort } from "@/src/base/addresses.ts";
+import { isSameJson } from "@/src/base/same_json.ts";
+import type { ControlContext } from "@/src/core/control/context.ts";
+import { findCluster } from "@/src/core/control/lookup.ts";
+import type { ControlArgs } from "@/src/core/control/methods.ts";
+import { checkFloor } from "@/src/model/cluster/floor.ts";
+import { hasPort } from "@/src/model/ports/port_ranges.ts";
+import { DASHBOARD_PORT, dashboardOf, managerHost } from "@/src/model/cluster/dashboard.ts";
+import { parseDomain } from "@/src/model/domains/domain.ts";
+import { FREE_PORTS } from "@/src/model/ports/free_ports.ts";
+import { timeMs } from "@/src/model/meta.ts";
+import { WEB_PORTS } from "@/src/model/domains/web_ports.ts";
+import type { View } from "@/src/model/view.ts";
 import { checkManagersAllow, ensureProxy } from "./domains.ts";
 
 /**

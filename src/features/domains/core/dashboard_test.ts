@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
-import { levelsUpTo } from "../../../../tests/support/levels.ts";
-import { TestCluster } from "../../../../tests/support/test_cluster.ts";
-import { dashboardOf } from "../../../model/cluster/dashboard.ts";
-import { FLOOR_LEVEL } from "../../../model/cluster/floor.ts";
-import type { ServiceSpec } from "../../../model/services/service_spec.ts";
-import type { Assignment } from "../../../model/calls/session.ts";
-import type { Task } from "../../../model/tasks/task.ts";
-import { clusterOf } from "../../../model/view.ts";
+import { levelsUpTo } from "@/tests/support/levels.ts";
+import { TestCluster } from "@/tests/support/test_cluster.ts";
+import { dashboardOf } from "@/src/model/cluster/dashboard.ts";
+import { FLOOR_LEVEL } from "@/src/model/cluster/floor.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import type { Assignment } from "@/src/model/calls/session.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
+import { clusterOf } from "@/src/model/view.ts";
 import { dashboardDomain } from "../model/listed_domain.ts";
 import { addWeb } from "./web_assignments.ts";
 

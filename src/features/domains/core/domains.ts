@@ -1,30 +1,28 @@
-import { FleetError } from "../../../base/errors.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import {
   DOMAIN_LABEL,
   freeDomains,
   isOnHost,
   needsProxy,
-} from "../../../model/domains/service_domains.ts";
-import { OPENS_WEB, proxyOf, publishesWeb } from "../../../model/domains/web_ports.ts";
-import type { ServiceSpec } from "../../../model/services/service_spec.ts";
-import { clusterOf } from "../../../model/view.ts";
-import type { ControlContext } from "../../../core/control/context.ts";
-import { ensureIngress } from "../../../core/control/networks.ts";
-import { checkPublishedPorts } from "../../../core/control/published_ports.ts";
+} from "@/src/model/domains/service_domains.ts";
+import { OPENS_WEB, proxyOf, publishesWeb } from "@/src/model/domains/web_ports.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { clusterOf, type View } from "@/src/model/view.ts";
+import type { ControlContext } from "@/src/core/control/context.ts";
+import { ensureIngress } from "@/src/core/control/networks.ts";
+import { checkPublishedPorts } from "@/src/core/control/published_ports.ts";
 import { waysAround } from "./allowed_clients.ts";
 import { proxySpec } from "./proxy_service.ts";
-import { checkManagersKnow } from "../../../core/control/manager_versions.ts";
-import { managerBelow } from "../../../model/levels.ts";
-import { ownLabel } from "../../../model/labels/own_labels.ts";
-import type { Settled } from "../../../core/control/feature.ts";
-import { PROXY_NAME } from "../../../model/domains/proxy_folder.ts";
-import { ALLOW_LEVEL, domainName, LOCAL_LEVEL } from "../../../model/domains/domain.ts";
-import type { Domain } from "../../../model/domains/domain.ts";
-import { EVERYBODY, LOCAL } from "../../../model/networks/address_lists.ts";
-import type { View } from "../../../model/view.ts";
+import { checkManagersKnow } from "@/src/core/control/manager_versions.ts";
+import { managerBelow } from "@/src/model/levels.ts";
+import { ownLabel } from "@/src/model/labels/own_labels.ts";
+import type { Settled } from "@/src/core/control/feature.ts";
+import { PROXY_NAME } from "@/src/model/domains/proxy_folder.ts";
+import { ALLOW_LEVEL, type Domain, domainName, LOCAL_LEVEL } from "@/src/model/domains/domain.ts";
+import { EVERYBODY, LOCAL } from "@/src/model/networks/address_lists.ts";
 import { isLocalName, withAccess } from "../model/local_names.ts";
 import { openedByOlderManager } from "./left_open.ts";
-import { openPortWarnings } from "../../../model/domains/open_ports.ts";
+import { openPortWarnings } from "@/src/model/domains/open_ports.ts";
 
 type Context = Pick<ControlContext, "tx" | "newId">;
 

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
-import { TestCluster } from "../../../../tests/support/test_cluster.ts";
+import { TestCluster } from "@/tests/support/test_cluster.ts";
 import { listDomains } from "../model/listed_domain.ts";
 import { planCertificates } from "./certificate_plan.ts";
-import type { Assignment } from "../../../model/calls/session.ts";
-import type { Task } from "../../../model/tasks/task.ts";
+import type { Assignment } from "@/src/model/calls/session.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
 import { addWeb } from "./web_assignments.ts";
 import { openTo } from "../model/open_to.ts";
 

@@ -1,8 +1,8 @@
-import { compareText } from "../../../base/compare_text.ts";
-import { fnv32 } from "../../../base/fnv.ts";
-import { domainName } from "../../../model/domains/domain.ts";
-import { PROXY_SOCKETS } from "../../../model/domains/proxy_folder.ts";
-import type { WebAssignment, WebSite } from "../../../model/calls/session.ts";
+import { compareText } from "@/src/base/compare_text.ts";
+import { fnv32 } from "@/src/base/fnv.ts";
+import { domainName } from "@/src/model/domains/domain.ts";
+import { PROXY_SOCKETS } from "@/src/model/domains/proxy_folder.ts";
+import type { WebAssignment, WebSite } from "@/src/model/calls/session.ts";
 import { withAdditions } from "./additions.ts";
 import type { WebServer } from "./state.ts";
 import { backendNames, loginListNames } from "./section_names.ts";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { parseDomain } from "../../../model/domains/domain.ts";
+import { parseDomain } from "@/src/model/domains/domain.ts";
 import { proxyFiles } from "./haproxy_config.ts";
 import { requestsByService, serverCommands } from "./running.ts";
 

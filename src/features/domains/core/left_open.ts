@@ -1,23 +1,20 @@
 /** The local names that a cluster had before 0.5.0. They stay open to everybody. */
-import type { Transaction } from "../../../core/store/transaction.ts";
-import { domainName, LOCAL_LEVEL } from "../../../model/domains/domain.ts";
-import type { Levels } from "../../../model/levels.ts";
-import { ownLabel } from "../../../model/labels/own_labels.ts";
-import { managerBelow } from "../../../model/levels.ts";
-import type { Problem } from "../../../model/problem.ts";
-import { DOMAIN_LABEL } from "../../../model/domains/service_domains.ts";
-import { clusterOf } from "../../../model/view.ts";
-import type { View } from "../../../model/view.ts";
+import type { Transaction } from "@/src/core/store/transaction.ts";
+import { type Domain, domainName, LOCAL_LEVEL } from "@/src/model/domains/domain.ts";
+import { ownLabel } from "@/src/model/labels/own_labels.ts";
+import { type Levels, managerBelow } from "@/src/model/levels.ts";
+import type { Problem } from "@/src/model/problem.ts";
+import { DOMAIN_LABEL } from "@/src/model/domains/service_domains.ts";
+import { clusterOf, type View } from "@/src/model/view.ts";
 import {
   allDomains,
   closesLocalNames,
   isLeftOpen,
   isLocalName,
   leftOpenKey,
+  type OwnedDomain,
 } from "../model/local_names.ts";
-import type { OwnedDomain } from "../model/local_names.ts";
-import type { Domain } from "../../../model/domains/domain.ts";
-import { nodeName } from "../../../model/nodes/node.ts";
+import { nodeName } from "@/src/model/nodes/node.ts";
 
 /** The cluster must fit into an entry of the log. This is room for about 5,000 domains. */
 const MAX_CHARS = 128 * 1024;

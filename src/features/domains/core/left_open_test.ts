@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
-import { TestCluster } from "../../../../tests/support/test_cluster.ts";
-import { controlFeatures } from "../../../core/control/feature.ts";
-import { recordLevels } from "../../../core/control/manager_versions.ts";
-import { FLOOR_LEVEL } from "../../../model/cluster/floor.ts";
-import type { ServiceSpec } from "../../../model/services/service_spec.ts";
-import type { Assignment, WebAssignment } from "../../../model/calls/session.ts";
+import { TestCluster } from "@/tests/support/test_cluster.ts";
+import { controlFeatures } from "@/src/core/control/feature.ts";
+import { recordLevels } from "@/src/core/control/manager_versions.ts";
+import { FLOOR_LEVEL } from "@/src/model/cluster/floor.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import type { Assignment, WebAssignment } from "@/src/model/calls/session.ts";
 import { listDomains } from "../model/listed_domain.ts";
 import { isLocalName } from "../model/local_names.ts";
 import { leftOpenProblems } from "./left_open.ts";

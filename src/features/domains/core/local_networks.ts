@@ -1,10 +1,10 @@
 /** The subnets that `allow=local` adds to the private ones. */
-import { parseRange } from "../../../base/address_range.ts";
-import { isAddressOrSubnet } from "../../../model/networks/address_lists.ts";
-import { internetAddressesOf } from "../../../model/networks/internet_addresses.ts";
-import { isPrivateAddress } from "../../../model/nodes/machine_address.ts";
-import type { Node } from "../../../model/nodes/node.ts";
-import { isIPv4 } from "../../../base/addresses.ts";
+import { parseRange } from "@/src/base/address_range.ts";
+import { isAddressOrSubnet } from "@/src/model/networks/address_lists.ts";
+import { internetAddressesOf } from "@/src/model/networks/internet_addresses.ts";
+import { isPrivateAddress } from "@/src/model/nodes/machine_address.ts";
+import type { Node } from "@/src/model/nodes/node.ts";
+import { isIPv4 } from "@/src/base/addresses.ts";
 
 const MAX_OF_NODE = 16;
 const MAX_PREFIXES = 2_000;

@@ -1,6 +1,6 @@
-import type { Handlers } from "../../../core/control/feature.ts";
+import type { Handlers } from "@/src/core/control/feature.ts";
 import type { SIGNERS } from "../model/certificate.ts";
-import type { DashboardCertificate, WebSettings } from "../../../model/domains/web_settings.ts";
+import type { DashboardCertificate, WebSettings } from "@/src/model/domains/web_settings.ts";
 import {
   bringCertificate,
   keepWebKeys,
@@ -11,8 +11,7 @@ import {
   retryCertificate,
   updateWeb,
 } from "./certificates.ts";
-import { recordPorts } from "./seen_ports.ts";
-import type { SeenTask } from "./seen_ports.ts";
+import { recordPorts, type SeenTask } from "./seen_ports.ts";
 import { certifyDashboard, disableDashboard, enableDashboard } from "./dashboard.ts";
 
 interface Methods {
@@ -76,7 +75,7 @@ interface Methods {
   "certificate.remove": { args: { name: string }; result: null };
 }
 
-declare module "../../../core/control/methods.ts" {
+declare module "@/src/core/control/methods.ts" {
   interface ControlMethods extends Methods {}
 }
 

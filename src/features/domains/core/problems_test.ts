@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { ago, checked, service, task } from "../../../../tests/support/problem_state.ts";
-import { TestCluster } from "../../../../tests/support/test_cluster.ts";
+import { ago, checked, service, task } from "@/tests/support/problem_state.ts";
+import { TestCluster } from "@/tests/support/test_cluster.ts";
 import { problems } from "./problems.ts";
 
 Deno.test("the command for a wildcard domain can be pasted into a shell", () => {

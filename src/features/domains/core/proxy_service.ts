@@ -1,12 +1,12 @@
-import { NS_PER_MS } from "../../../base/duration.ts";
+import { NS_PER_MS } from "@/src/base/duration.ts";
 import {
   PROXY_CONFIG,
   PROXY_FOLDER,
   PROXY_NAME,
   PROXY_SOCKETS,
-} from "../../../model/domains/proxy_folder.ts";
-import { WEB_PORTS } from "../../../model/domains/web_ports.ts";
-import type { ServiceSpec } from "../../../model/services/service_spec.ts";
+} from "@/src/model/domains/proxy_folder.ts";
+import { WEB_PORTS } from "@/src/model/domains/web_ports.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 
 /** Long-term release of May 2025, maintained until 2030. */
 const IMAGE = "haproxy:3.2-alpine";

@@ -1,6 +1,6 @@
-import { fnv32 } from "../../../base/fnv.ts";
-import { domainName } from "../../../model/domains/domain.ts";
-import type { WebSite } from "../../../model/calls/session.ts";
+import { fnv32 } from "@/src/base/fnv.ts";
+import { domainName } from "@/src/model/domains/domain.ts";
+import type { WebSite } from "@/src/model/calls/session.ts";
 import { sectionsOf } from "./additions.ts";
 
 const OWN_SECTIONS = ["http", "https", "nothing"];

@@ -1,10 +1,14 @@
-import type { ControlContext } from "../../../core/control/context.ts";
-import { checkManagersKnow } from "../../../core/control/manager_versions.ts";
-import { withCheckedDomains } from "../../../model/access/checked_labels.ts";
-import { DEFAULT_PORT, domainName } from "../../../model/domains/domain.ts";
-import type { Domain, SeenPorts } from "../../../model/domains/domain.ts";
-import type { Service } from "../../../model/services/service.ts";
-import { domainsIfValid, domainsIn } from "../../../model/domains/service_domains.ts";
+import type { ControlContext } from "@/src/core/control/context.ts";
+import { checkManagersKnow } from "@/src/core/control/manager_versions.ts";
+import { withCheckedDomains } from "@/src/model/access/checked_labels.ts";
+import {
+  DEFAULT_PORT,
+  type Domain,
+  domainName,
+  type SeenPorts,
+} from "@/src/model/domains/domain.ts";
+import type { Service } from "@/src/model/services/service.ts";
+import { domainsIfValid, domainsIn } from "@/src/model/domains/service_domains.ts";
 import type { TaskPorts } from "../model/task_ports.ts";
 
 /** A task has this long to open its ports. */

@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
-import { TestCluster } from "../../../../tests/support/test_cluster.ts";
-import { withSeenPorts } from "./seen_ports.ts";
-import type { SeenTask } from "./seen_ports.ts";
+import { TestCluster } from "@/tests/support/test_cluster.ts";
+import { type SeenTask, withSeenPorts } from "./seen_ports.ts";
 
 const task = (Exposed: number[], ports: number[], Address = "", ageMs = 60_000): SeenTask => ({
   Exposed,

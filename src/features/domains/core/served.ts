@@ -1,15 +1,14 @@
 /** Decides from the nodes' answers which addresses of a service are served. */
-import { nodeName } from "../../../model/nodes/node.ts";
-import { servedPorts } from "../../../model/ports/served_ports.ts";
-import type { Service } from "../../../model/services/service.ts";
-import { proxyOf } from "../../../model/domains/web_ports.ts";
-import type { Task } from "../../../model/tasks/task.ts";
-import { isUp, withCrashes } from "../../../model/tasks/task_restarts.ts";
-import { isLoopback } from "../../../model/ports/port_addresses.ts";
-import { timeMs } from "../../../model/meta.ts";
-import type { View } from "../../../model/view.ts";
-import { listDomains } from "../model/listed_domain.ts";
-import type { ListedDomain } from "../model/listed_domain.ts";
+import { nodeName } from "@/src/model/nodes/node.ts";
+import { servedPorts } from "@/src/model/ports/served_ports.ts";
+import type { Service } from "@/src/model/services/service.ts";
+import { proxyOf } from "@/src/model/domains/web_ports.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
+import { isUp, withCrashes } from "@/src/model/tasks/task_restarts.ts";
+import { isLoopback } from "@/src/model/ports/port_addresses.ts";
+import { timeMs } from "@/src/model/meta.ts";
+import type { View } from "@/src/model/view.ts";
+import { listDomains, type ListedDomain } from "../model/listed_domain.ts";
 import type { Served, Sighting } from "../model/served.ts";
 import type { TaskPorts } from "../model/task_ports.ts";
 

@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
-import { node, NOW, service, storeWith, task } from "../../../../tests/support/problem_state.ts";
-import { servedOf } from "./served.ts";
-import type { Answers } from "./served.ts";
+import { node, NOW, service, storeWith, task } from "@/tests/support/problem_state.ts";
+import { type Answers, servedOf } from "./served.ts";
 
 const OPEN = [{ Address: "", Port: 80 }];
 const TAKEN = "nginx (pid 7) has port 80 on node h1";

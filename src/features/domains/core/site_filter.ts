@@ -1,5 +1,5 @@
 import { hostProblems, servable } from "../model/servable_domains.ts";
-import type { WebSite } from "../../../model/calls/session.ts";
+import type { WebSite } from "@/src/model/calls/session.ts";
 
 /** A search ends after this many finds, so that changes of tasks do not wait long for it. */
 const MAX_FINDS = 4;

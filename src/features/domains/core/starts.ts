@@ -1,4 +1,4 @@
-import type { WebAssignment } from "../../../model/calls/session.ts";
+import type { WebAssignment } from "@/src/model/calls/session.ts";
 
 /**
  * Chooses what a new proxy task starts with. Only a running proxy can check a configuration, so

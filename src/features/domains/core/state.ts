@@ -1,4 +1,4 @@
-import type { WebAssignment } from "../../../model/calls/session.ts";
+import type { WebAssignment } from "@/src/model/calls/session.ts";
 
 /** A task that answers the requests for a site. */
 export interface WebServer {

@@ -1,5 +1,5 @@
-import { FleetError } from "../../../base/errors.ts";
-import { isAddressOrSubnet } from "../../../model/networks/address_lists.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { isAddressOrSubnet } from "@/src/model/networks/address_lists.ts";
 
 const MAX_PROXIES = 100;
 /** The most trusted proxies in a row through which a client's address is followed. */

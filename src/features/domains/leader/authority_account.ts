@@ -1,11 +1,10 @@
-import { FleetError, messageOf } from "../../../base/errors.ts";
-import { printableSentence } from "../../../base/printable.ts";
-import { managerBelowFloor } from "../../../model/cluster/floor.ts";
-import { minuteText, timeMs, timeText } from "../../../model/meta.ts";
-import { clusterOf } from "../../../model/view.ts";
+import { FleetError, messageOf } from "@/src/base/errors.ts";
+import { printableSentence } from "@/src/base/printable.ts";
+import { managerBelowFloor } from "@/src/model/cluster/floor.ts";
+import { minuteText, timeMs, timeText } from "@/src/model/meta.ts";
+import { clusterOf } from "@/src/model/view.ts";
 import { retryDelayMs } from "../core/certificate_plan.ts";
-import { authorityOf } from "../model/certificate.ts";
-import type { Certificate } from "../model/certificate.ts";
+import { authorityOf, type Certificate } from "../model/certificate.ts";
 import type { Account, Authority } from "../model/certificate_order.ts";
 import type { LeaderDomainsOptions } from "./tools.ts";
 

@@ -1,17 +1,17 @@
 import assert from "node:assert/strict";
-import { ManualClock } from "../../../../tests/support/manual_clock.ts";
-import { TestCluster } from "../../../../tests/support/test_cluster.ts";
-import { Group } from "../../../base/group.ts";
-import { silentLogger } from "../../../base/log.ts";
-import { SeededRandom } from "../../../base/random.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
+import { TestCluster } from "@/tests/support/test_cluster.ts";
+import { Group } from "@/src/base/group.ts";
+import { silentLogger } from "@/src/base/log.ts";
+import { SeededRandom } from "@/src/base/random.ts";
 import { authorityOf } from "../model/certificate.ts";
 import type { Ordered } from "../model/certificate_order.ts";
-import { FleetError } from "../../../base/errors.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import { problems } from "../core/problems.ts";
 import { startDomains } from "./leader_domains.ts";
 import type { DomainTools } from "./tools.ts";
-import { dashboardOf } from "../../../model/cluster/dashboard.ts";
-import { Faults } from "../../../base/faults.ts";
+import { dashboardOf } from "@/src/model/cluster/dashboard.ts";
+import { Faults } from "@/src/base/faults.ts";
 
 const DAY_MS = 86_400_000;
 

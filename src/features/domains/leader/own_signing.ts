@@ -1,9 +1,9 @@
-import { timeText } from "../../../model/meta.ts";
-import { clusterOf } from "../../../model/view.ts";
+import { timeText } from "@/src/model/meta.ts";
+import { clusterOf } from "@/src/model/view.ts";
 import { renewalMs } from "../core/certificate_plan.ts";
 import { uncertifiedManagers } from "../core/dashboard.ts";
 import type { LeaderDomainsOptions } from "./tools.ts";
-import { assert } from "../../../base/assert.ts";
+import { assert } from "@/src/base/assert.ts";
 
 /** Signs a certificate for these names with the cluster's root, which the first call creates. */
 async function sign(

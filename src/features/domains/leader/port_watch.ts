@@ -1,14 +1,13 @@
-import { sleep } from "../../../base/clock.ts";
-import { messageOf } from "../../../base/errors.ts";
-import { callNode } from "../../../model/calls/call_node.ts";
-import { managerBelow, nodeLevel } from "../../../model/levels.ts";
-import { timeMs } from "../../../model/meta.ts";
-import type { Task } from "../../../model/tasks/task.ts";
-import { clusterOf } from "../../../model/view.ts";
-import type { Leader } from "../../../roles/manager/cluster_work.ts";
-import { withSeenPorts } from "../core/seen_ports.ts";
-import type { SeenTask } from "../core/seen_ports.ts";
-import { isUp } from "../../../model/tasks/task_restarts.ts";
+import { sleep } from "@/src/base/clock.ts";
+import { messageOf } from "@/src/base/errors.ts";
+import { callNode } from "@/src/model/calls/call_node.ts";
+import { managerBelow, nodeLevel } from "@/src/model/levels.ts";
+import { timeMs } from "@/src/model/meta.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
+import { clusterOf } from "@/src/model/view.ts";
+import type { Leader } from "@/src/roles/manager/cluster_work.ts";
+import { type SeenTask, withSeenPorts } from "../core/seen_ports.ts";
+import { isUp } from "@/src/model/tasks/task_restarts.ts";
 import { PROXY_CALLS } from "../model/proxy_calls.ts";
 
 /** The pause between looks at a service grows with its newest task's age, within these bounds. */

@@ -1,5 +1,5 @@
 import type { Account, Authority, NameLook, Order, Ordered } from "../model/certificate_order.ts";
-import type { Leader } from "../../../roles/manager/cluster_work.ts";
+import type { Leader } from "@/src/roles/manager/cluster_work.ts";
 
 /** The external operations needed to obtain certificates; `src/wiring` provides them. */
 export interface DomainTools {

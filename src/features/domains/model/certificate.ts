@@ -1,7 +1,6 @@
-import { int, obj, oneOf, opt, str } from "../../../model/json.ts";
-import type { Infer } from "../../../model/json.ts";
-import { metaFields } from "../../../model/meta.ts";
-import type { WebSettings } from "../../../model/domains/web_settings.ts";
+import { type Infer, int, obj, oneOf, opt, str } from "@/src/model/json.ts";
+import { metaFields } from "@/src/model/meta.ts";
+import type { WebSettings } from "@/src/model/domains/web_settings.ts";
 
 /**
  * Who signed a certificate:
@@ -34,7 +33,7 @@ export const Certificate = obj({
 });
 export type Certificate = Infer<typeof Certificate>;
 
-declare module "../../../model/objects.ts" {
+declare module "@/src/model/objects.ts" {
   interface Objects {
     certificate: Certificate;
   }

@@ -1,4 +1,4 @@
-import type { WebSettings } from "../../../model/domains/web_settings.ts";
+import type { WebSettings } from "@/src/model/domains/web_settings.ts";
 
 /** An authority that signs certificates over ACME. */
 export interface Authority {

@@ -1,12 +1,16 @@
-import { authorityOf, isPublicHost, NO_AUTHORITY } from "./certificate.ts";
-import type { Certificate, SIGNERS } from "./certificate.ts";
-import { domainName } from "../../../model/domains/domain.ts";
-import { timeMs } from "../../../model/meta.ts";
-import type { Service } from "../../../model/services/service.ts";
-import { clusterOf } from "../../../model/view.ts";
-import type { View } from "../../../model/view.ts";
+import {
+  authorityOf,
+  type Certificate,
+  isPublicHost,
+  NO_AUTHORITY,
+  type SIGNERS,
+} from "./certificate.ts";
+import { domainName } from "@/src/model/domains/domain.ts";
+import { timeMs } from "@/src/model/meta.ts";
+import type { Service } from "@/src/model/services/service.ts";
+import { clusterOf, type View } from "@/src/model/view.ts";
 import { hostProblems } from "./servable_domains.ts";
-import { dashboardOf } from "../../../model/cluster/dashboard.ts";
+import { dashboardOf } from "@/src/model/cluster/dashboard.ts";
 import { accessOf } from "./local_names.ts";
 
 /** A domain as the API shows it. */

@@ -1,13 +1,11 @@
 /** Who may open a domain. A local name without `allow=` is for the local networks. */
 import TOP_LEVEL_DOMAINS from "tlds" with { type: "json" };
-import { EVERYBODY, LOCAL } from "../../../model/networks/address_lists.ts";
-import { dashboardOf } from "../../../model/cluster/dashboard.ts";
-import { domainName, LOCAL_LEVEL } from "../../../model/domains/domain.ts";
-import type { Domain } from "../../../model/domains/domain.ts";
-import type { ServiceSpec } from "../../../model/services/service_spec.ts";
-import type { WebSite } from "../../../model/calls/session.ts";
-import { clusterOf } from "../../../model/view.ts";
-import type { View } from "../../../model/view.ts";
+import { EVERYBODY, LOCAL } from "@/src/model/networks/address_lists.ts";
+import { dashboardOf } from "@/src/model/cluster/dashboard.ts";
+import { type Domain, domainName, LOCAL_LEVEL } from "@/src/model/domains/domain.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import type { WebSite } from "@/src/model/calls/session.ts";
+import { clusterOf, type View } from "@/src/model/view.ts";
 import { isPublicHost } from "./certificate.ts";
 
 /** A FRITZ!Box answers for these names itself. */

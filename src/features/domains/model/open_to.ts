@@ -1,4 +1,4 @@
-import { EVERYBODY, LOCAL, PRIVATE } from "../../../model/networks/address_lists.ts";
+import { EVERYBODY, LOCAL, PRIVATE } from "@/src/model/networks/address_lists.ts";
 import type { ListedDomain } from "./listed_domain.ts";
 
 const WORDS: Readonly<Record<string, string>> = {

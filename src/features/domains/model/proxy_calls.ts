@@ -1,6 +1,5 @@
-import { list, map, num, obj, opt, str } from "../../../model/json.ts";
-import type { Infer } from "../../../model/json.ts";
-import { callTable, noArgs } from "../../../model/calls/node_call.ts";
+import { type Infer, list, map, num, obj, opt, str } from "@/src/model/json.ts";
+import { callTable, noArgs } from "@/src/model/calls/node_call.ts";
 import { TaskPorts } from "./task_ports.ts";
 
 /** A hash of the rules on who may open a service's domains; see `../core/access_marks.ts`. */

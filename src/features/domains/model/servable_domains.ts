@@ -1,6 +1,5 @@
-import { placeProblem } from "../../../model/domains/domain.ts";
-import type { Domain } from "../../../model/domains/domain.ts";
-import { isLogin } from "../../../model/domains/domain_logins.ts";
+import { type Domain, placeProblem } from "@/src/model/domains/domain.ts";
+import { isLogin } from "@/src/model/domains/domain_logins.ts";
 
 /**
  * Finds the hosts of one service that the proxy cannot serve, with the reasons. Older managers

@@ -1,5 +1,4 @@
-import { int, list, obj, str } from "../../../model/json.ts";
-import type { Infer } from "../../../model/json.ts";
+import { type Infer, int, list, obj, str } from "@/src/model/json.ts";
 
 /** The most entries in each list of {@link TaskPorts}. */
 export const MAX_TASK_PORTS = 1_000;

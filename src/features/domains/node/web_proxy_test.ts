@@ -1,10 +1,9 @@
 import assert from "node:assert/strict";
-import { ManualClock } from "../../../../tests/support/manual_clock.ts";
-import { silentLogger } from "../../../base/log.ts";
-import type { Assignments, WebAssignment } from "../../../model/calls/session.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
+import { silentLogger } from "@/src/base/log.ts";
+import type { Assignments, WebAssignment } from "@/src/model/calls/session.ts";
 import { accessMarks } from "../core/access_marks.ts";
-import { WebProxy } from "./web_proxy.ts";
-import type { ProxyHost } from "./web_proxy.ts";
+import { type ProxyHost, WebProxy } from "./web_proxy.ts";
 
 const web = { kind: "web", id: "p", web: { proxy: "p", sites: [] } } as const;
 const changes = (more: Partial<Assignments>): Assignments => ({

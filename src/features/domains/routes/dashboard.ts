@@ -1,14 +1,17 @@
-import type { Backend } from "../../../api/backend.ts";
-import { nodeLink, SELF } from "../../../api/node_answer.ts";
-import { route } from "../../../api/routes/route.ts";
-import type { Route } from "../../../api/routes/route.ts";
-import { compareText } from "../../../base/compare_text.ts";
-import { callNode } from "../../../model/calls/call_node.ts";
-import { dashboardOf, dashboardUrl, managerHost } from "../../../model/cluster/dashboard.ts";
-import type { DashboardStatus } from "../../../model/cluster/dashboard.ts";
-import { int, obj, opt, str } from "../../../model/json.ts";
-import { DASHBOARD_CALLS } from "../../../model/calls/kernel_calls.ts";
-import { nodeName } from "../../../model/nodes/node.ts";
+import type { Backend } from "@/src/api/backend.ts";
+import { nodeLink, SELF } from "@/src/api/node_answer.ts";
+import { type Route, route } from "@/src/api/routes/route.ts";
+import { compareText } from "@/src/base/compare_text.ts";
+import { callNode } from "@/src/model/calls/call_node.ts";
+import {
+  dashboardOf,
+  type DashboardStatus,
+  dashboardUrl,
+  managerHost,
+} from "@/src/model/cluster/dashboard.ts";
+import { int, obj, opt, str } from "@/src/model/json.ts";
+import { DASHBOARD_CALLS } from "@/src/model/calls/kernel_calls.ts";
+import { nodeName } from "@/src/model/nodes/node.ts";
 import { dashboardDomain } from "../model/listed_domain.ts";
 import { DASHBOARD_SERVICE } from "../core/web_assignments.ts";
 import { checkConfirmed, watchAccess } from "./enforced_access.ts";

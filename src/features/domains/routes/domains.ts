@@ -1,24 +1,21 @@
 import type { Context } from "hono";
-import { nodeLink } from "../../../api/node_answer.ts";
-import { FleetError } from "../../../base/errors.ts";
-import { callNode } from "../../../model/calls/call_node.ts";
+import { nodeLink } from "@/src/api/node_answer.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { callNode } from "@/src/model/calls/call_node.ts";
 import { authorityOf } from "../model/certificate.ts";
-import { hostName } from "../../../model/domains/domain.ts";
-import { list, obj, opt, str } from "../../../model/json.ts";
-import { listDomains } from "../model/listed_domain.ts";
-import { clusterOf } from "../../../model/view.ts";
-import type { View } from "../../../model/view.ts";
-import type { Backend } from "../../../api/backend.ts";
-import { read } from "../../../api/routes/read.ts";
-import { route } from "../../../api/routes/route.ts";
-import type { Route } from "../../../api/routes/route.ts";
+import { hostName } from "@/src/model/domains/domain.ts";
+import { list, obj, opt, str } from "@/src/model/json.ts";
+import { listDomains, type ListedDomain } from "../model/listed_domain.ts";
+import { clusterOf, type View } from "@/src/model/view.ts";
+import type { Backend } from "@/src/api/backend.ts";
+import { read } from "@/src/api/routes/read.ts";
+import { type Route, route } from "@/src/api/routes/route.ts";
 import { PROXY_CALLS } from "../model/proxy_calls.ts";
 import { DASHBOARD_SERVICE } from "../core/web_assignments.ts";
 import { checkConfirmed, watchAccess } from "./enforced_access.ts";
 import { servedRoute } from "./served.ts";
-import { seenBy, withoutHiddenNames } from "../../../api/sight/narrowed_view.ts";
-import type { Person } from "../../../model/access/person.ts";
-import type { ListedDomain } from "../model/listed_domain.ts";
+import { seenBy, withoutHiddenNames } from "@/src/api/sight/narrowed_view.ts";
+import type { Person } from "@/src/model/access/person.ts";
 
 const SettingsBody = obj({
   Email: opt(str),

@@ -2,17 +2,16 @@
  * Holds back the answer to a request that restricts domains, until the proxies enforce that. Every
  * client then gets the wait: the command line, the dashboard, Git and Docker's own client.
  */
-import type { Backend } from "../../../api/backend.ts";
-import { nodeLink } from "../../../api/node_answer.ts";
-import type { AccessWatch, Unconfirmed } from "../../../api/proxy_feature.ts";
-import { pause } from "../../../base/abortable.ts";
-import { FleetError } from "../../../base/errors.ts";
-import { defined } from "../../../base/records.ts";
-import { runPool } from "../../../base/worker_pool.ts";
-import { callNode } from "../../../model/calls/call_node.ts";
-import { knowsCall } from "../../../model/calls/node_call.ts";
-import { nodeName } from "../../../model/nodes/node.ts";
-import type { Node } from "../../../model/nodes/node.ts";
+import type { Backend } from "@/src/api/backend.ts";
+import { nodeLink } from "@/src/api/node_answer.ts";
+import type { AccessWatch, Unconfirmed } from "@/src/api/proxy_feature.ts";
+import { pause } from "@/src/base/abortable.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { defined } from "@/src/base/records.ts";
+import { runPool } from "@/src/base/worker_pool.ts";
+import { callNode } from "@/src/model/calls/call_node.ts";
+import { knowsCall } from "@/src/model/calls/node_call.ts";
+import { type Node, nodeName } from "@/src/model/nodes/node.ts";
 import { outdatedServices, proxyNodes, restrictions } from "../core/access_marks.ts";
 import { PROXY_CALLS } from "../model/proxy_calls.ts";
 

@@ -1,15 +1,14 @@
-import { FleetError } from "../../../base/errors.ts";
-import { domainName } from "../../../model/domains/domain.ts";
-import { isSwarmCronjob } from "../../../model/services/schedule.ts";
-import { DOMAIN_LABEL, domainsIfValid, domainsIn } from "../../../model/domains/service_domains.ts";
-import { replacesProxy } from "../../../model/domains/web_ports.ts";
-import type { ServiceSpec } from "../../../model/services/service_spec.ts";
-import type { View } from "../../../model/view.ts";
-import { stackOf } from "../../../api/access/uses.ts";
-import { ownLabel } from "../../../model/labels/own_labels.ts";
-import { withCheckedDomains } from "../../../model/access/checked_labels.ts";
-import { coversStack } from "../../../model/access/person.ts";
-import type { Person } from "../../../model/access/person.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { domainName } from "@/src/model/domains/domain.ts";
+import { isSwarmCronjob } from "@/src/model/services/schedule.ts";
+import { DOMAIN_LABEL, domainsIfValid, domainsIn } from "@/src/model/domains/service_domains.ts";
+import { replacesProxy } from "@/src/model/domains/web_ports.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import type { View } from "@/src/model/view.ts";
+import { stackOf } from "@/src/api/access/uses.ts";
+import { ownLabel } from "@/src/model/labels/own_labels.ts";
+import { withCheckedDomains } from "@/src/model/access/checked_labels.ts";
+import { coversStack, type Person } from "@/src/model/access/person.ts";
 
 /**
  * Refuses a new domain in `spec` whose host name already routes to a service outside the person's

@@ -1,14 +1,13 @@
-import { nodeLink } from "../../../api/node_answer.ts";
-import { route } from "../../../api/routes/route.ts";
-import type { Route } from "../../../api/routes/route.ts";
-import { FleetError } from "../../../base/errors.ts";
-import { callNode } from "../../../model/calls/call_node.ts";
-import type { Service } from "../../../model/services/service.ts";
-import type { View } from "../../../model/view.ts";
+import { nodeLink } from "@/src/api/node_answer.ts";
+import { type Route, route } from "@/src/api/routes/route.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { callNode } from "@/src/model/calls/call_node.ts";
+import type { Service } from "@/src/model/services/service.ts";
+import type { View } from "@/src/model/view.ts";
 import { servedOf, whomToAsk } from "../core/served.ts";
 import { PROXY_CALLS } from "../model/proxy_calls.ts";
 import type { Served } from "../model/served.ts";
-import { seenBy } from "../../../api/sight/narrowed_view.ts";
+import { seenBy } from "@/src/api/sight/narrowed_view.ts";
 
 function serviceOf(view: View, id: string): Service {
   const service = view.get("service", id) ?? view.byName("service", id);

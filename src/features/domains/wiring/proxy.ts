@@ -1,19 +1,18 @@
-import type { Engine } from "../../../adapters/docker/engine.ts";
-import type { TaskFolders } from "../../../adapters/docker/task_files.ts";
-import { serveCalls } from "../../../roles/exchange/node_calls.ts";
+import type { Engine } from "@/src/adapters/docker/engine.ts";
+import type { TaskFolders } from "@/src/adapters/docker/task_files.ts";
+import { type NodeCalls, serveCalls } from "@/src/roles/exchange/node_calls.ts";
 import { Haproxy } from "../adapters/haproxy.ts";
 import { readTaskPorts } from "../adapters/task_ports.ts";
-import { PROXY_FOLDER, readsProxyFolder } from "../../../model/domains/proxy_folder.ts";
+import { PROXY_FOLDER, readsProxyFolder } from "@/src/model/domains/proxy_folder.ts";
 import { PROXY_CALLS } from "../model/proxy_calls.ts";
 import { WebProxy } from "../node/web_proxy.ts";
-import type { Host } from "../../node_part.ts";
-import type { NodeCalls } from "../../../roles/exchange/node_calls.ts";
-import { realClock } from "../../../adapters/host/real_clock.ts";
-import { FleetError } from "../../../base/errors.ts";
-import { portUsers } from "../../../adapters/host/port_users.ts";
-import { WEB_PORTS } from "../../../model/domains/web_ports.ts";
-import { textOrEmpty } from "../../../adapters/host/maybe_file.ts";
-import { ipv6Subnets } from "../../../adapters/network/ipv6_subnets.ts";
+import type { Host } from "@/src/features/node_part.ts";
+import { realClock } from "@/src/adapters/host/real_clock.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { portUsers } from "@/src/adapters/host/port_users.ts";
+import { WEB_PORTS } from "@/src/model/domains/web_ports.ts";
+import { textOrEmpty } from "@/src/adapters/host/maybe_file.ts";
+import { ipv6Subnets } from "@/src/adapters/network/ipv6_subnets.ts";
 
 /** How long an answer about a task's ports waits for the node's rules. The call ends after 5 s. */
 const RULES_MS = 3_000;

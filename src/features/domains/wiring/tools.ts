@@ -1,7 +1,7 @@
-import { createWebRoot, signHost } from "../../../adapters/crypto/domain_certificate.ts";
+import { createWebRoot, signHost } from "@/src/adapters/crypto/domain_certificate.ts";
 import type { DomainTools } from "../leader/tools.ts";
 import type { Authority } from "../model/certificate_order.ts";
-import { buildInfo } from "../../../wiring/build_info.ts";
+import { buildInfo } from "@/src/wiring/build_info.ts";
 
 const acme = () => import("../adapters/acme/client.ts");
 const asFleet = (authority: Authority): Authority => ({

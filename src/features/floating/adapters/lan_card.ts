@@ -1,18 +1,18 @@
 /** Speaks packet(7) and rtnetlink(7) itself: `arping` and `ip` would start several times a second. */
-import { exists, textOrEmpty } from "../../../adapters/host/maybe_file.ts";
-import { FleetError } from "../../../base/errors.ts";
-import { FLOATING_LABEL } from "../../../base/floating_label.ts";
+import { exists, textOrEmpty } from "@/src/adapters/host/maybe_file.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { FLOATING_LABEL } from "@/src/base/floating_label.ts";
 import {
   addressBytes,
   claimPacket,
+  type Heard,
   heardIn,
   hearsayPacket,
+  type Holder,
   macBytes,
   probePacket,
 } from "../core/arp.ts";
-import type { Heard, Holder } from "../core/arp.ts";
-import { cloudIn, LIFETIME_S } from "../core/lan.ts";
-import type { Lan } from "../core/lan.ts";
+import { cloudIn, type Lan, LIFETIME_S } from "../core/lan.ts";
 import { isHostIn } from "../core/members.ts";
 import { RawSocket } from "./raw_socket.ts";
 

@@ -1,4 +1,4 @@
-import { FleetError } from "../../../base/errors.ts";
+import { FleetError } from "@/src/base/errors.ts";
 
 /** SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC */
 const SOCKET_TYPE = 0x2 | 0x800 | 0x80000;

@@ -1,17 +1,15 @@
 /** Which nodes watch an address, and what they are told. */
-import { ipv4ToInt, parseCidr } from "../../../base/cidr.ts";
-import { compareText } from "../../../base/compare_text.ts";
-import type { Node } from "../../../model/nodes/node.ts";
-import type { Assignment } from "../../../model/calls/session.ts";
-import { clusterOf } from "../../../model/view.ts";
-import type { Applied, View } from "../../../model/view.ts";
-import { MAX_MEMBERS } from "../model/floating.ts";
-import type { Floating } from "../model/floating.ts";
+import { ipv4ToInt, parseCidr } from "@/src/base/cidr.ts";
+import { compareText } from "@/src/base/compare_text.ts";
+import type { Node } from "@/src/model/nodes/node.ts";
+import type { Assignment } from "@/src/model/calls/session.ts";
+import { type Applied, clusterOf, type View } from "@/src/model/view.ts";
+import { type Floating, MAX_MEMBERS } from "../model/floating.ts";
 import { followedBy, localPorts, MAX_FOLLOWED } from "../model/followed.ts";
 import { isDrained } from "../model/held.ts";
 import { plainPorts, preferredService } from "../model/preferred.ts";
-import { hasLocalMesh } from "../../../model/ports/node_mesh.ts";
-import { servedPorts } from "../../../model/ports/served_ports.ts";
+import { hasLocalMesh } from "@/src/model/ports/node_mesh.ts";
+import { servedPorts } from "@/src/model/ports/served_ports.ts";
 
 /** Whether a machine in the subnet can have the address. */
 export function isHostIn(address: string, subnet: string): boolean {

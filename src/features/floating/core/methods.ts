@@ -1,12 +1,10 @@
-import { isMachineIPv4 } from "../../../base/cidr.ts";
-import { FleetError } from "../../../base/errors.ts";
-import type { Handlers } from "../../../core/control/feature.ts";
-import { checkManagersKnow } from "../../../core/control/manager_versions.ts";
-import { nodeName } from "../../../model/nodes/node.ts";
-import type { Node } from "../../../model/nodes/node.ts";
-import type { View } from "../../../model/view.ts";
-import { MAX_ADDRESSES } from "../model/floating.ts";
-import type { Member, Sight } from "../model/floating.ts";
+import { isMachineIPv4 } from "@/src/base/cidr.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { Handlers } from "@/src/core/control/feature.ts";
+import { checkManagersKnow } from "@/src/core/control/manager_versions.ts";
+import { type Node, nodeName } from "@/src/model/nodes/node.ts";
+import type { View } from "@/src/model/view.ts";
+import { MAX_ADDRESSES, type Member, type Sight } from "../model/floating.ts";
 import { chooseMembers, isOnLan } from "./members.ts";
 
 interface Wanted {
@@ -24,7 +22,7 @@ interface Methods {
   "floating.seen": { args: { name: string; members: readonly Member[] }; result: null };
 }
 
-declare module "../../../core/control/methods.ts" {
+declare module "@/src/core/control/methods.ts" {
   interface ControlMethods extends Methods {}
 }
 

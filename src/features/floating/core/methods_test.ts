@@ -1,9 +1,8 @@
 import assert from "node:assert/strict";
-import { CONTROL_NOW, controlContext } from "../../../../tests/support/control_context.ts";
-import { MAX_MEMBERS } from "../model/floating.ts";
-import type { Member } from "../model/floating.ts";
-import type { ServiceSpec } from "../../../model/services/service_spec.ts";
-import { stoppedSpec } from "../../../model/services/stopped.ts";
+import { CONTROL_NOW, controlContext } from "@/tests/support/control_context.ts";
+import { MAX_MEMBERS, type Member } from "../model/floating.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { stoppedSpec } from "@/src/model/services/stopped.ts";
 import { appAddress, visitorsAdvice } from "../model/app_address.ts";
 import { followedBy } from "../model/followed.ts";
 import { cloudIn } from "./lan.ts";

@@ -1,8 +1,8 @@
-import { sleep } from "../../../base/clock.ts";
-import { messageOf } from "../../../base/errors.ts";
-import { isSameJson } from "../../../base/same_json.ts";
-import { callNode } from "../../../model/calls/call_node.ts";
-import type { Leader } from "../../../roles/manager/cluster_work.ts";
+import { sleep } from "@/src/base/clock.ts";
+import { messageOf } from "@/src/base/errors.ts";
+import { isSameJson } from "@/src/base/same_json.ts";
+import { callNode } from "@/src/model/calls/call_node.ts";
+import type { Leader } from "@/src/roles/manager/cluster_work.ts";
 import { chooseMembers } from "../core/members.ts";
 import type { Floating, Member } from "../model/floating.ts";
 import { FLOATING_CALLS } from "../model/floating_calls.ts";

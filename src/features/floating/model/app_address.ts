@@ -1,16 +1,15 @@
 /** The address at which people reach an app, for messages. */
-import { lanAddressOf } from "../../../model/networks/internet_addresses.ts";
-import { nodeName } from "../../../model/nodes/node.ts";
-import type { Node } from "../../../model/nodes/node.ts";
-import { hasLocalMesh } from "../../../model/ports/node_mesh.ts";
-import { portAddresses } from "../../../model/ports/port_addresses.ts";
-import { isLocalPort } from "../../../model/ports/port_source.ts";
-import { portUrl } from "../../../model/ports/port_url.ts";
-import { seesClientsElsewhere } from "../../../model/ports/publishing.ts";
-import { servedPorts } from "../../../model/ports/served_ports.ts";
-import type { Service } from "../../../model/services/service.ts";
-import type { PortConfig } from "../../../model/services/service_spec.ts";
-import type { View } from "../../../model/view.ts";
+import { lanAddressOf } from "@/src/model/networks/internet_addresses.ts";
+import { type Node, nodeName } from "@/src/model/nodes/node.ts";
+import { hasLocalMesh } from "@/src/model/ports/node_mesh.ts";
+import { portAddresses } from "@/src/model/ports/port_addresses.ts";
+import { isLocalPort } from "@/src/model/ports/port_source.ts";
+import { portUrl } from "@/src/model/ports/port_url.ts";
+import { seesClientsElsewhere } from "@/src/model/ports/publishing.ts";
+import { servedPorts } from "@/src/model/ports/served_ports.ts";
+import type { Service } from "@/src/model/services/service.ts";
+import type { PortConfig } from "@/src/model/services/service_spec.ts";
+import type { View } from "@/src/model/view.ts";
 import { followedBy } from "./followed.ts";
 import { floatingAddressFor, heldAddresses } from "./held.ts";
 import { portRank, preferredService } from "./preferred.ts";

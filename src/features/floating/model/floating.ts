@@ -1,6 +1,5 @@
-import { bool, list, obj, opt, str } from "../../../model/json.ts";
-import type { Infer } from "../../../model/json.ts";
-import { metaFields } from "../../../model/meta.ts";
+import { bool, type Infer, list, obj, opt, str } from "@/src/model/json.ts";
+import { metaFields } from "@/src/model/meta.ts";
 
 export const MAX_ADDRESSES = 8;
 /** At most this many nodes watch an address, whatever the size of the cluster. */
@@ -31,7 +30,7 @@ export const Floating = obj({
 });
 export type Floating = Infer<typeof Floating>;
 
-declare module "../../../model/objects.ts" {
+declare module "@/src/model/objects.ts" {
   interface Objects {
     floating: Floating;
   }

@@ -1,5 +1,5 @@
-import { obj, str } from "../../../model/json.ts";
-import { callTable } from "../../../model/calls/node_call.ts";
+import { obj, str } from "@/src/model/json.ts";
+import { callTable } from "@/src/model/calls/node_call.ts";
 import { Sight } from "./floating.ts";
 
 const sight = { level: 2, jsonBytes: 1_024, args: obj({ address: str }), answer: Sight };

@@ -1,14 +1,13 @@
 /** The services that an address follows, because their ports answer only where their tasks run. */
-import { compareText } from "../../../base/compare_text.ts";
-import { portAddresses } from "../../../model/ports/port_addresses.ts";
-import { isLocalPort } from "../../../model/ports/port_source.ts";
-import { servedPorts } from "../../../model/ports/served_ports.ts";
-import type { Service } from "../../../model/services/service.ts";
-import type { PortConfig } from "../../../model/services/service_spec.ts";
-import { clusterOf } from "../../../model/view.ts";
-import type { View } from "../../../model/view.ts";
-import type { Node } from "../../../model/nodes/node.ts";
-import { hasLocalMesh } from "../../../model/ports/node_mesh.ts";
+import { compareText } from "@/src/base/compare_text.ts";
+import { portAddresses } from "@/src/model/ports/port_addresses.ts";
+import { isLocalPort } from "@/src/model/ports/port_source.ts";
+import { servedPorts } from "@/src/model/ports/served_ports.ts";
+import type { Service } from "@/src/model/services/service.ts";
+import type { PortConfig } from "@/src/model/services/service_spec.ts";
+import { clusterOf, type View } from "@/src/model/view.ts";
+import type { Node } from "@/src/model/nodes/node.ts";
+import { hasLocalMesh } from "@/src/model/ports/node_mesh.ts";
 
 /** A fitness is one byte. */
 export const MAX_FOLLOWED = 100;

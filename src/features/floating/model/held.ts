@@ -1,8 +1,7 @@
 /** Which nodes hold a floating address, and which address leads to a port. */
-import { compareText } from "../../../base/compare_text.ts";
-import { nodeName } from "../../../model/nodes/node.ts";
-import type { Node } from "../../../model/nodes/node.ts";
-import type { View } from "../../../model/view.ts";
+import { compareText } from "@/src/base/compare_text.ts";
+import { type Node, nodeName } from "@/src/model/nodes/node.ts";
+import type { View } from "@/src/model/view.ts";
 import type { Floating, ListedFloating, ListedNode, Member } from "./floating.ts";
 
 export const isDrained = (node: Node | undefined): boolean => node?.Spec.Availability === "drain";

@@ -2,16 +2,16 @@
  * The plain container that floating addresses prefer. Its ports answer on every node, but it sees
  * its visitors' addresses only if they connect to its own node.
  */
-import { compareText } from "../../../base/compare_text.ts";
-import { isPlain } from "../../../model/containers/plain.ts";
-import { portAddresses } from "../../../model/ports/port_addresses.ts";
-import { isLocalPort } from "../../../model/ports/port_source.ts";
-import { servedPorts } from "../../../model/ports/served_ports.ts";
-import { isOneOff } from "../../../model/services/one_off.ts";
-import type { Service } from "../../../model/services/service.ts";
-import type { PortConfig } from "../../../model/services/service_spec.ts";
-import { isStopped } from "../../../model/services/stopped.ts";
-import type { View } from "../../../model/view.ts";
+import { compareText } from "@/src/base/compare_text.ts";
+import { isPlain } from "@/src/model/containers/plain.ts";
+import { portAddresses } from "@/src/model/ports/port_addresses.ts";
+import { isLocalPort } from "@/src/model/ports/port_source.ts";
+import { servedPorts } from "@/src/model/ports/served_ports.ts";
+import { isOneOff } from "@/src/model/services/one_off.ts";
+import type { Service } from "@/src/model/services/service.ts";
+import type { PortConfig } from "@/src/model/services/service_spec.ts";
+import { isStopped } from "@/src/model/services/stopped.ts";
+import type { View } from "@/src/model/view.ts";
 
 /** The ports of a proxy, the more important one first. */
 const WEB_PORTS: readonly number[] = [443, 80];

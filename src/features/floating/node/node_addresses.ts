@@ -1,11 +1,11 @@
-import { sleep, untilBeat } from "../../../base/clock.ts";
-import type { Assignment, Assignments } from "../../../model/calls/session.ts";
-import type { Agent } from "../../../roles/agent/agent.ts";
+import { sleep, untilBeat } from "@/src/base/clock.ts";
+import type { Assignment, Assignments } from "@/src/model/calls/session.ts";
+import type { Agent } from "@/src/roles/agent/agent.ts";
 import { FITNESS, fitnessOf, TICK_MS } from "../core/election.ts";
 import type { Lan } from "../core/lan.ts";
 import type { Sight } from "../model/floating.ts";
 import { WatchedAddress } from "./watched_address.ts";
-import type { Runtime } from "../../../roles/runtime.ts";
+import type { Runtime } from "@/src/roles/runtime.ts";
 
 const ENGINE_TICKS = 10;
 /** A stopping agent waits this many short pauses for a successor. */

@@ -1,9 +1,8 @@
 import assert from "node:assert/strict";
-import { ManualClock } from "../../../../tests/support/manual_clock.ts";
-import { silentLogger } from "../../../base/log.ts";
-import { SeededRandom } from "../../../base/random.ts";
-import { claimPacket, heardIn, hearsayPacket, probePacket } from "../core/arp.ts";
-import type { Heard } from "../core/arp.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
+import { silentLogger } from "@/src/base/log.ts";
+import { SeededRandom } from "@/src/base/random.ts";
+import { claimPacket, type Heard, heardIn, hearsayPacket, probePacket } from "../core/arp.ts";
 import { NodeAddresses } from "./node_addresses.ts";
 
 const ADDRESS = "192.168.1.250";

@@ -1,5 +1,5 @@
-import { messageOf } from "../../../base/errors.ts";
-import type { Logger } from "../../../base/log.ts";
+import { messageOf } from "@/src/base/errors.ts";
+import type { Logger } from "@/src/base/log.ts";
 import { Election } from "../core/election.ts";
 import type { Lan } from "../core/lan.ts";
 import type { Sight } from "../model/floating.ts";

@@ -1,15 +1,14 @@
-import { engineCall } from "../../../adapters/docker/engine.ts";
-import { realClock } from "../../../adapters/host/real_clock.ts";
-import { sleep } from "../../../base/clock.ts";
-import { messageOf } from "../../../base/errors.ts";
-import type { NodeCalls } from "../../../roles/exchange/node_calls.ts";
-import { serveCalls } from "../../../roles/exchange/node_calls.ts";
-import type { Host } from "../../node_part.ts";
+import { engineCall } from "@/src/adapters/docker/engine.ts";
+import { realClock } from "@/src/adapters/host/real_clock.ts";
+import { sleep } from "@/src/base/clock.ts";
+import { messageOf } from "@/src/base/errors.ts";
+import { type NodeCalls, serveCalls } from "@/src/roles/exchange/node_calls.ts";
+import type { Host } from "@/src/features/node_part.ts";
 import { LanCard } from "../adapters/lan_card.ts";
 import type { Sight } from "../model/floating.ts";
 import { FLOATING_CALLS } from "../model/floating_calls.ts";
 import { NodeAddresses } from "../node/node_addresses.ts";
-import { takesTraffic } from "../../../model/tasks/task_restarts.ts";
+import { takesTraffic } from "@/src/model/tasks/task_restarts.ts";
 
 const ENGINE_TIMEOUT_MS = 5_000;
 const CHECK_PROBES = 4;

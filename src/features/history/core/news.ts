@@ -1,17 +1,15 @@
 /** Finds what people want to know in the changes of the store. */
-import { nameOfNode } from "../../../core/data/waits/phrases.ts";
-import { timeText } from "../../../model/meta.ts";
-import { nodeName } from "../../../model/nodes/node.ts";
-import type { TableName } from "../../../model/objects.ts";
-import { replicasOf } from "../../../model/services/service.ts";
-import type { Service } from "../../../model/services/service.ts";
-import { isStopped } from "../../../model/services/stopped.ts";
-import { copyFate, stoppedCopies } from "../../../model/data/stopped_copies.ts";
-import { DATA_MOVES, INTERRUPTED } from "../../../model/tasks/task.ts";
-import type { Task } from "../../../model/tasks/task.ts";
-import { poorHealth } from "../../../model/tasks/task_health.ts";
-import { isDown } from "../../../model/tasks/task_restarts.ts";
-import type { Applied, View } from "../../../model/view.ts";
+import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
+import { timeText } from "@/src/model/meta.ts";
+import { nodeName } from "@/src/model/nodes/node.ts";
+import type { TableName } from "@/src/model/objects.ts";
+import { replicasOf, type Service } from "@/src/model/services/service.ts";
+import { isStopped } from "@/src/model/services/stopped.ts";
+import { copyFate, stoppedCopies } from "@/src/model/data/stopped_copies.ts";
+import { DATA_MOVES, INTERRUPTED, type Task } from "@/src/model/tasks/task.ts";
+import { poorHealth } from "@/src/model/tasks/task_health.ts";
+import { isDown } from "@/src/model/tasks/task_restarts.ts";
+import type { Applied, View } from "@/src/model/view.ts";
 import { appOf, appsOf } from "../model/apps.ts";
 import type { News, NewsFeature } from "../model/happening.ts";
 

@@ -1,9 +1,8 @@
 /** Adds news to the stored history, and keeps it within its limits. */
-import { compareText } from "../../../base/compare_text.ts";
-import { timeMs } from "../../../model/meta.ts";
-import type { Change, View } from "../../../model/view.ts";
-import { TASK_KINDS } from "../model/happening.ts";
-import type { Happening, News } from "../model/happening.ts";
+import { compareText } from "@/src/base/compare_text.ts";
+import { timeMs } from "@/src/model/meta.ts";
+import type { Change, View } from "@/src/model/view.ts";
+import { type Happening, type News, TASK_KINDS } from "../model/happening.ts";
 
 /** The limit of each app, once for its tasks' failures and once for all else. */
 export const MAX_OF_APP = 100;

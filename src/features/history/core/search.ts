@@ -1,6 +1,6 @@
-import { STACK_LABEL } from "../../../core/stack/naming.ts";
-import { timeMs } from "../../../model/meta.ts";
-import type { View } from "../../../model/view.ts";
+import { STACK_LABEL } from "@/src/core/stack/naming.ts";
+import { timeMs } from "@/src/model/meta.ts";
+import type { View } from "@/src/model/view.ts";
 import type { Happening, HistoryEntry } from "../model/happening.ts";
 import { oldestFirst } from "./record.ts";
 import { hasFailed, sentenceOf } from "./sentence.ts";

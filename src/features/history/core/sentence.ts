@@ -1,7 +1,7 @@
-import { dataTitle } from "../../../model/data/task_data.ts";
-import type { DeploymentResult, VersionCause } from "../../stacks/model/stack.ts";
+import { dataTitle } from "@/src/model/data/task_data.ts";
+import type { DeploymentResult, VersionCause } from "@/src/features/stacks/model/stack.ts";
 import type { News } from "../model/happening.ts";
-import { withShortDigest } from "../../../model/images/image_digest.ts";
+import { withShortDigest } from "@/src/model/images/image_digest.ts";
 
 export function sentenceOf(news: News): string {
   const { Kind, Service, Node, Author, From, To, Count = 1 } = news;

@@ -1,5 +1,5 @@
 /** A limited account sees what has happened to its own stacks. */
-import type { SightRules } from "../../../model/access/sight.ts";
+import type { SightRules } from "@/src/model/access/sight.ts";
 
 export const sight: SightRules = {
   happening: {

@@ -1,8 +1,8 @@
-import { Rest, sleep } from "../../../base/clock.ts";
-import { messageOf } from "../../../base/errors.ts";
-import { managerBelow } from "../../../model/levels.ts";
-import type { Change } from "../../../model/view.ts";
-import type { Leader } from "../../../roles/manager/cluster_work.ts";
+import { Rest, sleep } from "@/src/base/clock.ts";
+import { messageOf } from "@/src/base/errors.ts";
+import { managerBelow } from "@/src/model/levels.ts";
+import type { Change } from "@/src/model/view.ts";
+import type { Leader } from "@/src/roles/manager/cluster_work.ts";
 import { newsInState, newsOf, watchedTables } from "../core/news.ts";
 import { record } from "../core/record.ts";
 import type { News } from "../model/happening.ts";

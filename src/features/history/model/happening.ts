@@ -1,10 +1,9 @@
 /** The entries of the apps' history. `core/sentence.ts` turns them into words. */
-import { int, list, obj, oneOf, opt, str } from "../../../model/json.ts";
-import type { Infer } from "../../../model/json.ts";
-import { metaFields } from "../../../model/meta.ts";
-import type { StoredFeature, TableName } from "../../../model/objects.ts";
-import type { Applied, View } from "../../../model/view.ts";
-import { RESULTS, VersionCause } from "../../stacks/model/stack.ts";
+import { type Infer, int, list, obj, oneOf, opt, str } from "@/src/model/json.ts";
+import { metaFields } from "@/src/model/meta.ts";
+import type { StoredFeature, TableName } from "@/src/model/objects.ts";
+import type { Applied, View } from "@/src/model/view.ts";
+import { RESULTS, VersionCause } from "@/src/features/stacks/model/stack.ts";
 
 /** These can repeat every few seconds, so they are counted and have a limit of their own. */
 export const TASK_KINDS = ["crashed", "unstarted", "unhealthy", "interrupted"] as const;
@@ -61,7 +60,7 @@ export interface NewsFeature extends StoredFeature {
 export const Happening = obj({ ...metaFields, ...newsFields });
 export type Happening = Infer<typeof Happening>;
 
-declare module "../../../model/objects.ts" {
+declare module "@/src/model/objects.ts" {
   interface Objects {
     happening: Happening;
   }

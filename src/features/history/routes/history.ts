@@ -1,8 +1,7 @@
-import { plainNumber, plainText } from "../../../api/routes/query.ts";
-import { read } from "../../../api/routes/read.ts";
-import { route } from "../../../api/routes/route.ts";
-import type { Route } from "../../../api/routes/route.ts";
-import { checkFloor } from "../../../model/cluster/floor.ts";
+import { plainNumber, plainText } from "@/src/api/routes/query.ts";
+import { read } from "@/src/api/routes/read.ts";
+import { type Route, route } from "@/src/api/routes/route.ts";
+import { checkFloor } from "@/src/model/cluster/floor.ts";
 import { searchHistory } from "../core/search.ts";
 
 /** `since` and `until` are seconds since 1970. `app` is the name of a stack or a service. */

@@ -1,16 +1,14 @@
-import type { Backend } from "../../../api/backend.ts";
-import { nodeLink } from "../../../api/node_answer.ts";
-import { looseBoolean } from "../../../api/routes/query.ts";
-import { route } from "../../../api/routes/route.ts";
-import type { Route } from "../../../api/routes/route.ts";
-import { compareText } from "../../../base/compare_text.ts";
-import { messageOf } from "../../../base/errors.ts";
-import { isBelowFloor, upgradeRefusal } from "../../../model/cluster/floor.ts";
-import { callNode } from "../../../model/calls/call_node.ts";
-import { KERNEL_CALLS } from "../../../model/calls/kernel_calls.ts";
-import { nodeName } from "../../../model/nodes/node.ts";
-import type { Node } from "../../../model/nodes/node.ts";
-import type { NodeUsage } from "../../../model/nodes/node_usage.ts";
+import type { Backend } from "@/src/api/backend.ts";
+import { nodeLink } from "@/src/api/node_answer.ts";
+import { looseBoolean } from "@/src/api/routes/query.ts";
+import { type Route, route } from "@/src/api/routes/route.ts";
+import { compareText } from "@/src/base/compare_text.ts";
+import { messageOf } from "@/src/base/errors.ts";
+import { isBelowFloor, upgradeRefusal } from "@/src/model/cluster/floor.ts";
+import { callNode } from "@/src/model/calls/call_node.ts";
+import { KERNEL_CALLS } from "@/src/model/calls/kernel_calls.ts";
+import { type Node, nodeName } from "@/src/model/nodes/node.ts";
+import type { NodeUsage } from "@/src/model/nodes/node_usage.ts";
 import { appOf } from "../model/apps.ts";
 import type { NodeStats, Stats } from "../model/stats.ts";
 

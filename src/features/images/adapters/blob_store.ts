@@ -1,8 +1,8 @@
 import { createHash } from "node:crypto";
-import { FleetError, messageOf } from "../../../base/errors.ts";
+import { FleetError, messageOf } from "@/src/base/errors.ts";
 import { readPieces } from "./read_pieces.ts";
 import { Upload } from "./upload.ts";
-import { isDigest } from "../../../model/images/cluster_image.ts";
+import { isDigest } from "@/src/model/images/cluster_image.ts";
 
 /** Maximum number of open uploads, including interrupted ones. */
 const MAX_UPLOADS = 64;

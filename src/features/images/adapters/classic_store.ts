@@ -4,13 +4,12 @@
  * `docker push` compresses each layer slowly. The store's layout has not changed since Docker 1.12.
  * Nothing is written to the store, and all bytes are checked against their digests.
  */
-import { digestOf } from "../../../base/digest.ts";
-import { messageOf } from "../../../base/errors.ts";
-import { unreadableImage } from "../model/local_image.ts";
-import type { LocalImage, LocalLayer } from "../model/local_image.ts";
+import { digestOf } from "@/src/base/digest.ts";
+import { messageOf } from "@/src/base/errors.ts";
+import { type LocalImage, type LocalLayer, unreadableImage } from "../model/local_image.ts";
 import type { StoredLayer } from "./layer_archive.ts";
 import { SavedMap } from "./saved_map.ts";
-import { IMAGE_REGISTRY, isDigest } from "../../../model/images/cluster_image.ts";
+import { IMAGE_REGISTRY, isDigest } from "@/src/model/images/cluster_image.ts";
 
 export const CLASSIC_DRIVER = "overlay2";
 

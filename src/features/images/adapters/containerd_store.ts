@@ -5,7 +5,7 @@
  */
 import type { PackedImage } from "../model/local_image.ts";
 import { readPieces } from "./read_pieces.ts";
-import { isDigest } from "../../../model/images/cluster_image.ts";
+import { isDigest } from "@/src/model/images/cluster_image.ts";
 
 /** The path that a file has, or would have, in the folder `store`. */
 function blobPath(store: string, digest: string): string {

@@ -1,13 +1,9 @@
-import { messageOf } from "../../../base/errors.ts";
-import { usesContainerd } from "../../../model/images/image_store.ts";
-import { imageFolder } from "../../../adapters/docker/image_folder.ts";
-import type { EngineFolders } from "../../../adapters/docker/image_folder.ts";
-import { unreadableImage } from "../model/local_image.ts";
-import type { LocalImage, PackedImage } from "../model/local_image.ts";
-import { engineGet } from "../../../adapters/docker/engine.ts";
-import type { EngineApi } from "../../../adapters/docker/engine.ts";
-import { CLASSIC_DRIVER } from "./classic_store.ts";
-import type { ClassicStore } from "./classic_store.ts";
+import { messageOf } from "@/src/base/errors.ts";
+import { usesContainerd } from "@/src/model/images/image_store.ts";
+import { type EngineFolders, imageFolder } from "@/src/adapters/docker/image_folder.ts";
+import { type LocalImage, type PackedImage, unreadableImage } from "../model/local_image.ts";
+import { type EngineApi, engineGet } from "@/src/adapters/docker/engine.ts";
+import { CLASSIC_DRIVER, type ClassicStore } from "./classic_store.ts";
 import { openPackedImage } from "./containerd_store.ts";
 
 interface EngineInfo extends EngineFolders {

@@ -1,6 +1,10 @@
-import { engineCall, EngineError, jsonLines } from "../../../adapters/docker/engine.ts";
-import type { EngineApi } from "../../../adapters/docker/engine.ts";
-import { IMAGE_REGISTRY } from "../../../model/images/cluster_image.ts";
+import {
+  type EngineApi,
+  engineCall,
+  EngineError,
+  jsonLines,
+} from "@/src/adapters/docker/engine.ts";
+import { IMAGE_REGISTRY } from "@/src/model/images/cluster_image.ts";
 
 /** Lets the engine push the image `id` to the cluster. @throws EngineError */
 export async function pushByEngine(

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { randomBytes } from "node:crypto";
-import { inOnePiece } from "../../../base/one_piece.ts";
+import { inOnePiece } from "@/src/base/one_piece.ts";
 import { fastGzip } from "./fast_gzip.ts";
 
 const MIB = 1024 * 1024;

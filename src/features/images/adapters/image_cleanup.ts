@@ -1,17 +1,21 @@
-import { dispensable, dispensableCache } from "../core/cleanup.ts";
-import type { BuildTime, CacheRecord, CleanupFacts, EngineImage } from "../core/cleanup.ts";
 import {
+  type BuildTime,
+  type CacheRecord,
+  type CleanupFacts,
+  dispensable,
+  dispensableCache,
+  type EngineImage,
+} from "../core/cleanup.ts";
+import {
+  type EngineApi,
   engineCall,
   EngineError,
   engineGet,
   filtersQuery,
   isDiskFull,
-} from "../../../adapters/docker/engine.ts";
-import type { EngineApi } from "../../../adapters/docker/engine.ts";
-import { imageFolder } from "../../../adapters/docker/image_folder.ts";
-import type { EngineFolders } from "../../../adapters/docker/image_folder.ts";
-import { followEvents } from "../../../adapters/docker/event_stream.ts";
-import type { EngineEvent } from "../../../adapters/docker/event_stream.ts";
+} from "@/src/adapters/docker/engine.ts";
+import { type EngineFolders, imageFolder } from "@/src/adapters/docker/image_folder.ts";
+import { type EngineEvent, followEvents } from "@/src/adapters/docker/event_stream.ts";
 
 /**
  * A cleanup continues until disk use is this far below the limit, so that the next image does not

@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
-import type { EngineApi } from "../../../adapters/docker/engine.ts";
-import { EngineError } from "../../../adapters/docker/engine.ts";
+import { type EngineApi, EngineError } from "@/src/adapters/docker/engine.ts";
 import { cleanImages } from "./image_cleanup.ts";
 
 const GB = 1e9;

@@ -4,8 +4,8 @@
  * part of the archive: either raw bytes, such as a tar header, or the name of a file in the folder.
  */
 import { createHash } from "node:crypto";
-import { FleetError } from "../../../base/errors.ts";
-import { LineSplitter } from "../../../base/lines.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { LineSplitter } from "@/src/base/lines.ts";
 
 /** A layer in the engine's data folder. */
 export interface StoredLayer {

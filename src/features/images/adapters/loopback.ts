@@ -1,11 +1,10 @@
-import { parseHostPort } from "../../../base/addresses.ts";
-import type { Duplex } from "../../../base/duplex.ts";
-import { connectedUser } from "../../../base/connected_user.ts";
-import { FleetError, messageOf } from "../../../base/errors.ts";
-import type { Logger } from "../../../base/log.ts";
-import { serveStreaming } from "./streaming_server.ts";
-import type { StreamingServer } from "./streaming_server.ts";
-import { IMAGE_REGISTRY } from "../../../model/images/cluster_image.ts";
+import { parseHostPort } from "@/src/base/addresses.ts";
+import type { Duplex } from "@/src/base/duplex.ts";
+import { connectedUser } from "@/src/base/connected_user.ts";
+import { FleetError, messageOf } from "@/src/base/errors.ts";
+import type { Logger } from "@/src/base/log.ts";
+import { serveStreaming, type StreamingServer } from "./streaming_server.ts";
+import { IMAGE_REGISTRY } from "@/src/model/images/cluster_image.ts";
 
 /**
  * This node's image registry. `problem` says why the registry cannot be reached, and is undefined

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import { writeAll } from "../../../base/duplex.ts";
-import { silentLogger } from "../../../base/log.ts";
+import { writeAll } from "@/src/base/duplex.ts";
+import { silentLogger } from "@/src/base/log.ts";
 import { serveLoopback } from "./loopback.ts";
-import { needing } from "../../../../tests/support/needs.ts";
+import { needing } from "@/tests/support/needs.ts";
 
 const encoder = new TextEncoder();
 const MIB = 1024 * 1024;

@@ -1,14 +1,11 @@
 /** Moves the engine's tag to a task's image, so that the task's container has the file's name for it. */
-import { engineCall, engineFind, engineGet } from "../../../adapters/docker/engine.ts";
-import type { EngineApi } from "../../../adapters/docker/engine.ts";
-import { splitTag } from "../../../adapters/docker/images.ts";
-import type { TagRequest } from "../../../adapters/docker/images.ts";
-import { LABEL } from "../../../adapters/docker/labels.ts";
-import { PROJECT_LABEL } from "../../../model/stacks/compose_labels.ts";
-import { settingsOf } from "../../../model/containers/container_settings.ts";
-import type { RemoteRepository } from "../../../model/images/remote_image.ts";
-import { fullName } from "../core/cleanup.ts";
-import type { EngineImage } from "../core/cleanup.ts";
+import { type EngineApi, engineCall, engineFind, engineGet } from "@/src/adapters/docker/engine.ts";
+import { splitTag, type TagRequest } from "@/src/adapters/docker/images.ts";
+import { LABEL } from "@/src/adapters/docker/labels.ts";
+import { PROJECT_LABEL } from "@/src/model/stacks/compose_labels.ts";
+import { settingsOf } from "@/src/model/containers/container_settings.ts";
+import type { RemoteRepository } from "@/src/model/images/remote_image.ts";
+import { type EngineImage, fullName } from "../core/cleanup.ts";
 import { SavedMap } from "./saved_map.ts";
 
 /** Of the digests of a tag's present image, the registry is asked for this many. */

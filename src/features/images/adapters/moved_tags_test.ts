@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
-import type { EngineApi } from "../../../adapters/docker/engine.ts";
-import { LABEL } from "../../../adapters/docker/labels.ts";
-import { PROJECT_LABEL } from "../../../model/stacks/compose_labels.ts";
-import { settingLabels } from "../../../model/containers/container_settings.ts";
+import type { EngineApi } from "@/src/adapters/docker/engine.ts";
+import { LABEL } from "@/src/adapters/docker/labels.ts";
+import { PROJECT_LABEL } from "@/src/model/stacks/compose_labels.ts";
+import { settingLabels } from "@/src/model/containers/container_settings.ts";
 import { MovedTags } from "./moved_tags.ts";
 
 const REQUEST = {

@@ -1,4 +1,4 @@
-import { replaceFile } from "../../../adapters/host/replace_file.ts";
+import { replaceFile } from "@/src/adapters/host/replace_file.ts";
 
 const MAX_ENTRIES = 2_000;
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { silentLogger } from "../../../base/log.ts";
-import { until } from "../../../../tests/support/until.ts";
+import { silentLogger } from "@/src/base/log.ts";
+import { until } from "@/tests/support/until.ts";
 import { serveLoopback } from "./loopback.ts";
 
 Deno.test("other users cannot hold connections to the registry, and root can", async () => {

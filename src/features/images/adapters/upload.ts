@@ -1,7 +1,6 @@
-import { createHash } from "node:crypto";
-import type { Hash } from "node:crypto";
-import { writeAll } from "../../../base/duplex.ts";
-import { FleetError } from "../../../base/errors.ts";
+import { createHash, type Hash } from "node:crypto";
+import { writeAll } from "@/src/base/duplex.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import { largePieces } from "./large_pieces.ts";
 import { READ_BYTES } from "./read_pieces.ts";
 

@@ -2,10 +2,9 @@
  * Stores an image in the cluster from the engine of a node that runs it. A single machine keeps a
  * local image only in its engine, and other nodes need it once the cluster has grown.
  */
-import { callNode } from "../../../model/calls/call_node.ts";
-import type { NodeLink } from "../../../model/calls/call_node.ts";
-import { knowsCall } from "../../../model/calls/node_call.ts";
-import type { View } from "../../../model/view.ts";
+import { callNode, type NodeLink } from "@/src/model/calls/call_node.ts";
+import { knowsCall } from "@/src/model/calls/node_call.ts";
+import type { View } from "@/src/model/view.ts";
 import { IMAGE_CALLS } from "../model/image_calls.ts";
 
 /** The most nodes that are asked for one image. */

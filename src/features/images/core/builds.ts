@@ -1,9 +1,9 @@
 /** All projects with the same `image:` store their builds under one tag. This keeps them apart. */
-import type { ControlContext } from "../../../core/control/context.ts";
-import { clusterImage } from "../../../model/images/cluster_image.ts";
-import { managerBelow } from "../../../model/levels.ts";
-import type { View } from "../../../model/view.ts";
-import { keptParts } from "../../stacks/versions/model/rollback_parts.ts";
+import type { ControlContext } from "@/src/core/control/context.ts";
+import { clusterImage } from "@/src/model/images/cluster_image.ts";
+import { managerBelow } from "@/src/model/levels.ts";
+import type { View } from "@/src/model/view.ts";
+import { keptParts } from "@/src/features/stacks/versions/model/rollback_parts.ts";
 
 /** Of the projects of one image, and of the tags of each. The oldest make room. */
 const MAX_BUILDS = 100;

@@ -1,18 +1,18 @@
-import { ownAndComingTasks } from "../../../core/data/location/coming_tasks.ts";
-import { fnv32 } from "../../../base/fnv.ts";
-import type { OwnImage } from "../../../core/control/feature.ts";
+import { ownAndComingTasks } from "@/src/core/data/location/coming_tasks.ts";
+import { fnv32 } from "@/src/base/fnv.ts";
+import type { OwnImage } from "@/src/core/control/feature.ts";
 import { mayStandIn, pushedAs } from "./stand_in.ts";
 import type { EarlyUpload, Image } from "../model/image.ts";
-import { timeMs } from "../../../model/meta.ts";
-import type { Node } from "../../../model/nodes/node.ts";
-import type { ServiceSpec } from "../../../model/services/service_spec.ts";
-import type { View } from "../../../model/view.ts";
+import { timeMs } from "@/src/model/meta.ts";
+import type { Node } from "@/src/model/nodes/node.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import type { View } from "@/src/model/view.ts";
 import { isEngineTag, isFromEngine } from "../model/engine_copy.ts";
-import { clusterImage, storedAs } from "../../../model/images/cluster_image.ts";
-import { keptParts } from "../../stacks/versions/model/rollback_parts.ts";
-import { imagesToPull } from "../../updates/safe_update/model/image_pull.ts";
-import { standbyTasksOf } from "../../../core/data/standby/app_tasks.ts";
-import type { Task } from "../../../model/tasks/task.ts";
+import { clusterImage, storedAs } from "@/src/model/images/cluster_image.ts";
+import { keptParts } from "@/src/features/stacks/versions/model/rollback_parts.ts";
+import { imagesToPull } from "@/src/features/updates/safe_update/model/image_pull.ts";
+import { standbyTasksOf } from "@/src/core/data/standby/app_tasks.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
 
 /** The image with this tag or digest. */
 export function findImage(view: View, name: string, reference: string): Image | undefined {

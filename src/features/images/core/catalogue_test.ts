@@ -1,16 +1,16 @@
 import { deepStrictEqual, strictEqual, throws } from "node:assert/strict";
-import { FLOOR_LEVEL } from "../../../model/cluster/floor.ts";
+import { FLOOR_LEVEL } from "@/src/model/cluster/floor.ts";
 import { mayStandIn } from "./stand_in.ts";
-import { CONTROL_NOW, controlContext } from "../../../../tests/support/control_context.ts";
+import { CONTROL_NOW, controlContext } from "@/tests/support/control_context.ts";
 import type { PushedImage } from "../model/image.ts";
-import { timeText } from "../../../model/meta.ts";
-import type { Node } from "../../../model/nodes/node.ts";
-import type { Task } from "../../../model/tasks/task.ts";
+import { timeText } from "@/src/model/meta.ts";
+import type { Node } from "@/src/model/nodes/node.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
 import { placeImage, putImage, removeImage } from "./control.ts";
-import { createService } from "../../../core/control/services.ts";
+import { createService } from "@/src/core/control/services.ts";
 import { earlyPlaces, mayHave, nextCopy } from "./catalogue.ts";
 import { listImages, lookUpImage, supersededImages, unneededImages } from "./listing.ts";
-import { clusterReference, IMAGE_REGISTRY } from "../../../model/images/cluster_image.ts";
+import { clusterReference, IMAGE_REGISTRY } from "@/src/model/images/cluster_image.ts";
 
 const digest = (letter: string) => `sha256:${letter.repeat(64)}`;
 

@@ -1,6 +1,6 @@
-import { timeMs } from "../../../model/meta.ts";
-import { repositoryOf } from "../../../model/images/registry_login.ts";
-import { taggedImage } from "../../../model/images/tagged_image.ts";
+import { timeMs } from "@/src/model/meta.ts";
+import { repositoryOf } from "@/src/model/images/registry_login.ts";
+import { taggedImage } from "@/src/model/images/tagged_image.ts";
 
 /** An image, as the engine's API lists it. */
 export interface EngineImage {

@@ -1,6 +1,5 @@
 import { deepStrictEqual } from "node:assert/strict";
-import { dispensable, dispensableCache } from "./cleanup.ts";
-import type { EngineImage } from "./cleanup.ts";
+import { dispensable, dispensableCache, type EngineImage } from "./cleanup.ts";
 
 const HOUR = 3_600_000;
 const NOW = 1_000 * HOUR;

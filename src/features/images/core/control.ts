@@ -1,14 +1,13 @@
-import { FleetError } from "../../../base/errors.ts";
-import { checkFloor } from "../../../model/cluster/floor.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { checkFloor } from "@/src/model/cluster/floor.ts";
 import type { Image, PushedImage } from "../model/image.ts";
-import { nodeName } from "../../../model/nodes/node.ts";
-import type { Node } from "../../../model/nodes/node.ts";
-import type { View } from "../../../model/view.ts";
+import { type Node, nodeName } from "@/src/model/nodes/node.ts";
+import type { View } from "@/src/model/view.ts";
 import { findImage, partsOf, usedImages, usersOfTags } from "./catalogue.ts";
-import type { ControlContext } from "../../../core/control/context.ts";
-import { find } from "../../../core/control/lookup.ts";
-import type { ControlArgs } from "../../../core/control/methods.ts";
-import { isDigest } from "../../../model/images/cluster_image.ts";
+import type { ControlContext } from "@/src/core/control/context.ts";
+import { find } from "@/src/core/control/lookup.ts";
+import type { ControlArgs } from "@/src/core/control/methods.ts";
+import { isDigest } from "@/src/model/images/cluster_image.ts";
 
 /** The maximum number of images in the cluster. Each takes a few kilobytes on every manager. */
 const MAX_IMAGES = 5_000;

@@ -1,12 +1,12 @@
-import { compareText } from "../../../base/compare_text.ts";
-import { FleetError } from "../../../base/errors.ts";
+import { compareText } from "@/src/base/compare_text.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import { isEngineTag } from "../model/engine_copy.ts";
 import type { Image, ListedImage } from "../model/image.ts";
-import { timeMs } from "../../../model/meta.ts";
-import { nodeName } from "../../../model/nodes/node.ts";
-import type { View } from "../../../model/view.ts";
+import { timeMs } from "@/src/model/meta.ts";
+import { nodeName } from "@/src/model/nodes/node.ts";
+import type { View } from "@/src/model/view.ts";
 import { findImage, usedImages } from "./catalogue.ts";
-import { IMAGE_REGISTRY } from "../../../model/images/cluster_image.ts";
+import { IMAGE_REGISTRY } from "@/src/model/images/cluster_image.ts";
 
 /**
  * Lists all images, sorted by name and then newest first. An image that is part of a multi-platform

@@ -1,6 +1,6 @@
-import { FleetError } from "../../../base/errors.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import type { Blob } from "../model/image.ts";
-import { isDigest } from "../../../model/images/cluster_image.ts";
+import { isDigest } from "@/src/model/images/cluster_image.ts";
 
 /**
  * The manifest size limit, which other registries enforce too. A typical manifest is a few

@@ -1,6 +1,6 @@
-import type { Handlers } from "../../../core/control/feature.ts";
+import type { Handlers } from "@/src/core/control/feature.ts";
 import type { PushedImage } from "../model/image.ts";
-import type { RegistryLogin } from "../../../model/images/registry_login.ts";
+import type { RegistryLogin } from "@/src/model/images/registry_login.ts";
 import { placeImage, putImage, removeImage } from "./control.ts";
 import { logIn, logOut } from "./registries.ts";
 import { type BuildNote, recordBuild } from "./builds.ts";
@@ -21,7 +21,7 @@ interface Methods {
   "registry.logout": { args: { server: string }; result: null };
 }
 
-declare module "../../../core/control/methods.ts" {
+declare module "@/src/core/control/methods.ts" {
   interface ControlMethods extends Methods {}
 }
 

@@ -1,6 +1,6 @@
-import type { View } from "../../../model/view.ts";
+import type { View } from "@/src/model/view.ts";
 import { isReachable } from "./catalogue.ts";
-import { clusterImage, storedAs } from "../../../model/images/cluster_image.ts";
+import { clusterImage, storedAs } from "@/src/model/images/cluster_image.ts";
 
 /**
  * Finds the images from external registries that services run or can roll back to, but that no

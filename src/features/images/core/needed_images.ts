@@ -1,7 +1,6 @@
-import { nodeLevel } from "../../../model/levels.ts";
-import { clusterOf } from "../../../model/view.ts";
-import type { View } from "../../../model/view.ts";
-import { recentImages } from "../../stacks/versions/model/rollback_parts.ts";
+import { nodeLevel } from "@/src/model/levels.ts";
+import { clusterOf, type View } from "@/src/model/view.ts";
+import { recentImages } from "@/src/features/stacks/versions/model/rollback_parts.ts";
 import type { NeededImages } from "../model/calls.ts";
 import { imagesOfServices } from "./catalogue.ts";
 

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
-import { controlContext } from "../../../../tests/support/control_context.ts";
-import { updatePolicy } from "../../../core/control/policy.ts";
-import type { Cluster } from "../../../model/cluster/cluster.ts";
-import type { Node } from "../../../model/nodes/node.ts";
-import type { Deployment, Version } from "../../stacks/model/stack.ts";
+import { controlContext } from "@/tests/support/control_context.ts";
+import { updatePolicy } from "@/src/core/control/policy.ts";
+import type { Cluster } from "@/src/model/cluster/cluster.ts";
+import type { Node } from "@/src/model/nodes/node.ts";
+import type { Deployment, Version } from "@/src/features/stacks/model/stack.ts";
 import { neededImages } from "./needed_images.ts";
 
 Deno.test("a new cluster cleans up, and keeps what up and a rollback need", () => {

@@ -1,5 +1,5 @@
-import { usualArchitecture } from "../../../model/nodes/architecture.ts";
-import type { View } from "../../../model/view.ts";
+import { usualArchitecture } from "@/src/model/nodes/architecture.ts";
+import type { View } from "@/src/model/view.ts";
 
 /** The annotations with which an entry of an index names the manifest that it describes. */
 const SUBJECTS = ["vnd.docker.reference.digest", "io.containerd.manifest.subject"];

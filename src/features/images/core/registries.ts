@@ -1,10 +1,10 @@
-import { FleetError } from "../../../base/errors.ts";
-import { checkFloor } from "../../../model/cluster/floor.ts";
-import { timeText } from "../../../model/meta.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { checkFloor } from "@/src/model/cluster/floor.ts";
+import { timeText } from "@/src/model/meta.ts";
 import { isHelperName, registryNamed } from "../model/logins.ts";
-import type { ControlContext } from "../../../core/control/context.ts";
-import { findCluster } from "../../../core/control/lookup.ts";
-import type { ControlArgs } from "../../../core/control/methods.ts";
+import type { ControlContext } from "@/src/core/control/context.ts";
+import { findCluster } from "@/src/core/control/lookup.ts";
+import type { ControlArgs } from "@/src/core/control/methods.ts";
 
 const MAX_LOGINS = 100;
 const HOST = /^[a-z0-9.-]+(:\d{1,5})?$/;

@@ -1,6 +1,6 @@
 /** What a limited account sees of the cluster's images. */
-import { perObject } from "../../../base/per_object.ts";
-import type { Sight, SightRules } from "../../../model/access/sight.ts";
+import { perObject } from "@/src/base/per_object.ts";
+import type { Sight, SightRules } from "@/src/model/access/sight.ts";
 import type { Image } from "../model/image.ts";
 import { usedImages } from "./catalogue.ts";
 

@@ -1,6 +1,6 @@
-import { clusterImage, clusterReference } from "../../../model/images/cluster_image.ts";
-import type { ServiceSpec } from "../../../model/services/service_spec.ts";
-import type { View } from "../../../model/view.ts";
+import { clusterImage, clusterReference } from "@/src/model/images/cluster_image.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import type { View } from "@/src/model/view.ts";
 import { builtFor } from "./builds.ts";
 
 type Labels = Readonly<Record<string, string>> | undefined;

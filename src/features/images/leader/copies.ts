@@ -1,9 +1,8 @@
-import { FleetError, messageOf } from "../../../base/errors.ts";
-import type { Group } from "../../../base/group.ts";
-import { awaitsNode, nextCopy } from "../core/catalogue.ts";
-import type { Copy, CopyState } from "../core/catalogue.ts";
-import { nodeName } from "../../../model/nodes/node.ts";
-import type { Leader } from "../../../roles/manager/cluster_work.ts";
+import { FleetError, messageOf } from "@/src/base/errors.ts";
+import type { Group } from "@/src/base/group.ts";
+import { awaitsNode, type Copy, type CopyState, nextCopy } from "../core/catalogue.ts";
+import { nodeName } from "@/src/model/nodes/node.ts";
+import type { Leader } from "@/src/roles/manager/cluster_work.ts";
 
 /** Maximum number of concurrent copy operations. */
 const MAX_COPYING = 2;

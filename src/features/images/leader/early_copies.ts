@@ -1,8 +1,8 @@
-import { FleetError, messageOf } from "../../../base/errors.ts";
-import { callNode } from "../../../model/calls/call_node.ts";
+import { FleetError, messageOf } from "@/src/base/errors.ts";
+import { callNode } from "@/src/model/calls/call_node.ts";
 import type { EarlyUpload } from "../model/image.ts";
 import type { StoredFiles } from "../model/calls.ts";
-import type { Leader } from "../../../roles/manager/cluster_work.ts";
+import type { Leader } from "@/src/roles/manager/cluster_work.ts";
 import { IMAGE_CALLS } from "../model/image_calls.ts";
 
 /**

@@ -1,7 +1,7 @@
 import { deepStrictEqual, rejects } from "node:assert/strict";
-import { ManualClock } from "../../../../tests/support/manual_clock.ts";
-import { silentLogger } from "../../../base/log.ts";
-import { inOnePiece } from "../../../base/one_piece.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
+import { silentLogger } from "@/src/base/log.ts";
+import { inOnePiece } from "@/src/base/one_piece.ts";
 import type { StoredFiles } from "../model/calls.ts";
 import { EarlyCopies } from "./early_copies.ts";
 

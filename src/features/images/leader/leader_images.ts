@@ -1,7 +1,8 @@
-import { factsOf, FleetError, kindOf, messageOf } from "../../../base/errors.ts";
-import type { Group } from "../../../base/group.ts";
-import { callNode } from "../../../model/calls/call_node.ts";
+import { factsOf, FleetError, kindOf, messageOf } from "@/src/base/errors.ts";
+import type { Group } from "@/src/base/group.ts";
+import { callNode } from "@/src/model/calls/call_node.ts";
 import {
+  type Copy,
   earlyPlaces,
   filesOf,
   findImage,
@@ -10,36 +11,34 @@ import {
   mayHave,
   offersPushed,
 } from "../core/catalogue.ts";
-import type { Copy } from "../core/catalogue.ts";
-import { decodeFromNode } from "../../../model/calls/from_agent.ts";
+import { decodeFromNode } from "@/src/model/calls/from_agent.ts";
 import type { FoundImage, Image, PushedImage } from "../model/image.ts";
-import { nodeName } from "../../../model/nodes/node.ts";
-import type { Node } from "../../../model/nodes/node.ts";
-import { clusterOf } from "../../../model/view.ts";
+import { type Node, nodeName } from "@/src/model/nodes/node.ts";
+import { clusterOf } from "@/src/model/view.ts";
 import { IMAGE_CALLS } from "../model/image_calls.ts";
 import { helperProgram, helpersLogin } from "../model/logins.ts";
 import {
   loginInHeader,
   loginKey,
+  type PullLogin,
   registryAuthHeader,
+  type RegistryLogin,
   registryOf,
   repositoryOf,
-} from "../../../model/images/registry_login.ts";
-import type { PullLogin, RegistryLogin } from "../../../model/images/registry_login.ts";
-import type { RpcContext, RpcStream } from "../../../model/calls/rpc.ts";
-import { ImageCall } from "../model/calls.ts";
-import type { LookedUp, StoredFiles } from "../model/calls.ts";
+} from "@/src/model/images/registry_login.ts";
+import type { RpcContext, RpcStream } from "@/src/model/calls/rpc.ts";
+import { ImageCall, type LookedUp, type StoredFiles } from "../model/calls.ts";
 import { MissingImages } from "./missing_images.ts";
 import { neededImages } from "../core/needed_images.ts";
 import { OldImages } from "./old_images.ts";
 import { PublicImages } from "./public_images.ts";
 import { Lookups } from "./lookups.ts";
-import type { RemoteRepository } from "../../../model/images/remote_image.ts";
-import { taggedImage } from "../../../model/images/tagged_image.ts";
+import type { RemoteRepository } from "@/src/model/images/remote_image.ts";
+import { taggedImage } from "@/src/model/images/tagged_image.ts";
 import { ImageCopies } from "./copies.ts";
 import { EarlyCopies } from "./early_copies.ts";
-import { isDigest, storedAs } from "../../../model/images/cluster_image.ts";
-import type { Leader } from "../../../roles/manager/cluster_work.ts";
+import { isDigest, storedAs } from "@/src/model/images/cluster_image.ts";
+import type { Leader } from "@/src/roles/manager/cluster_work.ts";
 import { maybeStoreFromEngine } from "../calls/store_from_engine.ts";
 
 /**

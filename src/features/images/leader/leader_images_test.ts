@@ -1,17 +1,17 @@
 import assert from "node:assert/strict";
-import { ManualClock } from "../../../../tests/support/manual_clock.ts";
-import { FleetError } from "../../../base/errors.ts";
-import { Group } from "../../../base/group.ts";
-import { silentLogger } from "../../../base/log.ts";
-import { MemoryStore } from "../../../core/store/memory_store.ts";
-import { Transaction } from "../../../core/store/transaction.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { Group } from "@/src/base/group.ts";
+import { silentLogger } from "@/src/base/log.ts";
+import { MemoryStore } from "@/src/core/store/memory_store.ts";
+import { Transaction } from "@/src/core/store/transaction.ts";
 import type { Image } from "../model/image.ts";
-import type { Node } from "../../../model/nodes/node.ts";
-import type { Service } from "../../../model/services/service.ts";
+import type { Node } from "@/src/model/nodes/node.ts";
+import type { Service } from "@/src/model/services/service.ts";
 import type { ImageCall } from "../model/calls.ts";
 import { LeaderImages } from "./leader_images.ts";
-import { FEATURES } from "../../../wiring/features.ts";
-import { Faults } from "../../../base/faults.ts";
+import { FEATURES } from "@/src/wiring/features.ts";
+import { Faults } from "@/src/base/faults.ts";
 
 const digest = (letter: string) => `sha256:${letter.repeat(64)}`;
 const IMAGE = {

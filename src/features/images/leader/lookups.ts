@@ -1,8 +1,12 @@
 /** Finds the digest of a tag so that the copy of its image repeats no request that counts as a pull. */
-import { inOnePiece } from "../../../base/one_piece.ts";
-import type { Distribution } from "../../../model/images/pinned_image.ts";
-import { configIn, manifestIn } from "../../../model/images/remote_image.ts";
-import type { FetchedManifest, RemoteRepository } from "../../../model/images/remote_image.ts";
+import { inOnePiece } from "@/src/base/one_piece.ts";
+import type { Distribution } from "@/src/model/images/pinned_image.ts";
+import {
+  configIn,
+  type FetchedManifest,
+  manifestIn,
+  type RemoteRepository,
+} from "@/src/model/images/remote_image.ts";
 
 const MAX_FILES = 200;
 const MAX_FILE_BYTES = 32 * 1024;

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
-import { CountedRegistry } from "../../../../tests/support/counted_registry.ts";
-import { needing } from "../../../../tests/support/needs.ts";
-import type { EngineApi } from "../../../adapters/docker/engine.ts";
-import { openPublic } from "../../../adapters/registry/public_registry.ts";
+import { CountedRegistry } from "@/tests/support/counted_registry.ts";
+import { needing } from "@/tests/support/needs.ts";
+import type { EngineApi } from "@/src/adapters/docker/engine.ts";
+import { openPublic } from "@/src/adapters/registry/public_registry.ts";
 import { Lookups } from "./lookups.ts";
 
 const ENGINE = {

@@ -1,6 +1,6 @@
-import type { Clock } from "../../../base/clock.ts";
+import type { Clock } from "@/src/base/clock.ts";
 import { missingImages } from "../core/missing.ts";
-import type { View } from "../../../model/view.ts";
+import type { View } from "@/src/model/view.ts";
 
 /**
  * How long the leader waits before it tries again to fetch an image. The wait is as long as the

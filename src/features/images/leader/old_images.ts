@@ -1,8 +1,8 @@
-import { messageOf } from "../../../base/errors.ts";
+import { messageOf } from "@/src/base/errors.ts";
 import { supersededImages, unneededImages } from "../core/listing.ts";
 import type { ListedImage } from "../model/image.ts";
-import type { View } from "../../../model/view.ts";
-import type { Runtime } from "../../../roles/runtime.ts";
+import type { View } from "@/src/model/view.ts";
+import type { Runtime } from "@/src/roles/runtime.ts";
 
 const KEEP_MS = 24 * 3_600_000;
 /** Maximum number of old images that one call of `giveUp` removes when a node's disk is full. */

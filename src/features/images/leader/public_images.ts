@@ -1,15 +1,15 @@
-import { FleetError, kindOf, messageOf } from "../../../base/errors.ts";
-import { inOnePiece } from "../../../base/one_piece.ts";
-import { runPool } from "../../../base/worker_pool.ts";
+import { FleetError, kindOf, messageOf } from "@/src/base/errors.ts";
+import { inOnePiece } from "@/src/base/one_piece.ts";
+import { runPool } from "@/src/base/worker_pool.ts";
 import { findImage, isReachable } from "../core/catalogue.ts";
 import { MAX_MANIFEST_BYTES, readManifest } from "../core/manifest.ts";
 import { neededParts } from "../core/needed_parts.ts";
 import { isEngineTag } from "../model/engine_copy.ts";
 import type { Image, PushedImage } from "../model/image.ts";
-import type { View } from "../../../model/view.ts";
+import type { View } from "@/src/model/view.ts";
 import type { StoredFiles } from "../model/calls.ts";
-import { storedAs } from "../../../model/images/cluster_image.ts";
-import type { Runtime } from "../../../roles/runtime.ts";
+import { storedAs } from "@/src/model/images/cluster_image.ts";
+import type { Runtime } from "@/src/roles/runtime.ts";
 
 /** Maximum number of concurrent layer downloads per image, as in Docker's engine. */
 const MAX_PARALLEL = 3;

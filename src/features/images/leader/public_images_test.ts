@@ -1,11 +1,11 @@
 import { deepStrictEqual, rejects, strictEqual } from "node:assert/strict";
-import { ManualClock } from "../../../../tests/support/manual_clock.ts";
-import { controlContext } from "../../../../tests/support/control_context.ts";
-import { FleetError } from "../../../base/errors.ts";
-import { inOnePiece } from "../../../base/one_piece.ts";
-import { silentLogger } from "../../../base/log.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
+import { controlContext } from "@/tests/support/control_context.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { inOnePiece } from "@/src/base/one_piece.ts";
+import { silentLogger } from "@/src/base/log.ts";
 import type { PushedImage } from "../model/image.ts";
-import type { Node } from "../../../model/nodes/node.ts";
+import type { Node } from "@/src/model/nodes/node.ts";
 import { PublicImages } from "./public_images.ts";
 
 const digest = (letter: string) => `sha256:${letter.repeat(64)}`;

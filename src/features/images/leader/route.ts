@@ -1,6 +1,6 @@
-import { FleetError } from "../../../base/errors.ts";
-import { rolesOf } from "../../../core/pki/route_roles.ts";
-import type { RouteTable } from "../../../model/calls/rpc.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { rolesOf } from "@/src/core/pki/route_roles.ts";
+import type { RouteTable } from "@/src/model/calls/rpc.ts";
 import type { LeaderImages } from "./leader_images.ts";
 
 /** Registers the route on which the leader answers the nodes' requests about images. */

@@ -1,6 +1,5 @@
 import { PushedImage } from "./image.ts";
-import { int, list, obj, oneOf, opt, str } from "../../../model/json.ts";
-import type { Infer } from "../../../model/json.ts";
+import { type Infer, int, list, obj, oneOf, opt, str } from "@/src/model/json.ts";
 
 /**
  * A node's request to the leader about images. Each request opens a stream on a bulk-data

@@ -2,8 +2,8 @@
  * An image that an engine has and no registry serves, such as one of `docker build`. The cluster
  * stores it where it would store a copy from that registry, and marks it with a tag.
  */
-import { clusterImage, IMAGE_REGISTRY, storedAs } from "../../../model/images/cluster_image.ts";
-import type { View } from "../../../model/view.ts";
+import { clusterImage, IMAGE_REGISTRY, storedAs } from "@/src/model/images/cluster_image.ts";
+import type { View } from "@/src/model/view.ts";
 
 const MARK = /^engine-[0-9a-f]{32}$/;
 

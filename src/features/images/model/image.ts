@@ -1,6 +1,5 @@
-import { int, list, obj, opt, str } from "../../../model/json.ts";
-import type { Infer } from "../../../model/json.ts";
-import { metaFields } from "../../../model/meta.ts";
+import { type Infer, int, list, obj, opt, str } from "@/src/model/json.ts";
+import { metaFields } from "@/src/model/meta.ts";
 
 /** The folder in a node's data directory that has each file under the hex digits of its digest. */
 export const IMAGE_FILES = "images/sha256";
@@ -42,7 +41,7 @@ export const Image = obj({
 });
 export type Image = Infer<typeof Image>;
 
-declare module "../../../model/objects.ts" {
+declare module "@/src/model/objects.ts" {
   interface Objects {
     image: Image;
   }

@@ -1,5 +1,5 @@
-import { bool, num, obj, str, uint } from "../../../model/json.ts";
-import { callTable, maybe, noAnswer, noArgs, UNLIMITED } from "../../../model/calls/node_call.ts";
+import { bool, num, obj, str, uint } from "@/src/model/json.ts";
+import { callTable, maybe, noAnswer, noArgs, UNLIMITED } from "@/src/model/calls/node_call.ts";
 
 const long = { level: 1, timeoutMs: UNLIMITED };
 

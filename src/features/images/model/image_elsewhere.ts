@@ -1,8 +1,8 @@
 /** Tells whether other nodes could get a service's image without the node that runs it. */
-import { settingsOf } from "../../../model/containers/container_settings.ts";
-import { clusterImage, clusterReference, storedAs } from "../../../model/images/cluster_image.ts";
-import type { Service } from "../../../model/services/service.ts";
-import type { View } from "../../../model/view.ts";
+import { settingsOf } from "@/src/model/containers/container_settings.ts";
+import { clusterImage, clusterReference, storedAs } from "@/src/model/images/cluster_image.ts";
+import type { Service } from "@/src/model/services/service.ts";
+import type { View } from "@/src/model/view.ts";
 import { isEngineTag } from "./engine_copy.ts";
 import type { Image } from "./image.ts";
 

@@ -2,7 +2,7 @@
  * Images in this node's Docker Engine. fleet can copy them into the cluster's image store without a
  * `docker push`.
  */
-import { FleetError } from "../../../base/errors.ts";
+import { FleetError } from "@/src/base/errors.ts";
 
 /** An image in the classic image store, which keeps layers unpacked. */
 export interface LocalImage {

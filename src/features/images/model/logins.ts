@@ -1,5 +1,4 @@
-import { HUB } from "../../../model/images/registry_login.ts";
-import type { PullLogin } from "../../../model/images/registry_login.ts";
+import { HUB, type PullLogin } from "@/src/model/images/registry_login.ts";
 
 /**
  * Normalises a registry address entered by a user by removing the protocol and path. All addresses

@@ -1,9 +1,8 @@
-import type { Clock } from "../../../base/clock.ts";
-import { FleetError } from "../../../base/errors.ts";
-import { isTemporaryOrCanceled, Retries, retry } from "../../../base/retry.ts";
-import type { RetryPolicy } from "../../../base/retry.ts";
+import type { Clock } from "@/src/base/clock.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { isTemporaryOrCanceled, Retries, retry, type RetryPolicy } from "@/src/base/retry.ts";
 import type { EarlyUpload, FoundImage, PushedImage } from "../model/image.ts";
-import type { BulkStream } from "../../../roles/bulk_streams.ts";
+import type { BulkStream } from "@/src/roles/bulk_streams.ts";
 import type { ImageCall, LookedUp, NeededImages } from "../model/calls.ts";
 import type { LeaderImages } from "../leader/leader_images.ts";
 

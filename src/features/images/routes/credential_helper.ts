@@ -1,10 +1,10 @@
-import { nodeLink } from "../../../api/node_answer.ts";
-import { FleetError } from "../../../base/errors.ts";
-import { callNode } from "../../../model/calls/call_node.ts";
-import { nodeName } from "../../../model/nodes/node.ts";
+import { nodeLink } from "@/src/api/node_answer.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { callNode } from "@/src/model/calls/call_node.ts";
+import { nodeName } from "@/src/model/nodes/node.ts";
 import { IMAGE_CALLS } from "../model/image_calls.ts";
 import { helperProgram, isHelperName } from "../model/logins.ts";
-import type { Backend } from "../../../api/backend.ts";
+import type { Backend } from "@/src/api/backend.ts";
 
 /**
  * Checks that the credential helper is installed on every manager, because any manager can become

@@ -1,19 +1,17 @@
-import { nodeLink } from "../../../api/node_answer.ts";
-import { kindOf, messageOf } from "../../../base/errors.ts";
-import { callNode } from "../../../model/calls/call_node.ts";
+import { nodeLink } from "@/src/api/node_answer.ts";
+import { kindOf, messageOf } from "@/src/base/errors.ts";
+import { callNode } from "@/src/model/calls/call_node.ts";
 import { listImages, lookUpImage, unneededImages } from "../core/listing.ts";
 import type { ListedImage } from "../model/image.ts";
-import { nodeName } from "../../../model/nodes/node.ts";
-import type { Node } from "../../../model/nodes/node.ts";
-import type { Backend } from "../../../api/backend.ts";
-import { looseBoolean } from "../../../api/routes/query.ts";
-import { read } from "../../../api/routes/read.ts";
-import { route } from "../../../api/routes/route.ts";
-import type { Route } from "../../../api/routes/route.ts";
+import { type Node, nodeName } from "@/src/model/nodes/node.ts";
+import type { Backend } from "@/src/api/backend.ts";
+import { looseBoolean } from "@/src/api/routes/query.ts";
+import { read } from "@/src/api/routes/read.ts";
+import { type Route, route } from "@/src/api/routes/route.ts";
 import { IMAGE_CALLS } from "../model/image_calls.ts";
-import { checkStackName } from "../../../core/stack/naming.ts";
-import { clusterImage } from "../../../model/images/cluster_image.ts";
-import { obj, str } from "../../../model/json.ts";
+import { checkStackName } from "@/src/core/stack/naming.ts";
+import { clusterImage } from "@/src/model/images/cluster_image.ts";
+import { obj, str } from "@/src/model/json.ts";
 import { managersKnowBuilds } from "../core/builds.ts";
 
 /**

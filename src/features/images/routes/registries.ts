@@ -1,16 +1,13 @@
-import { obj, opt, str } from "../../../model/json.ts";
-import { clusterOf } from "../../../model/view.ts";
-import { targetOf } from "../../../api/engine_fetch.ts";
-import { read } from "../../../api/routes/read.ts";
+import { type Infer, obj, opt, str } from "@/src/model/json.ts";
+import { clusterOf } from "@/src/model/view.ts";
+import { type EngineFetch, targetOf } from "@/src/api/engine_fetch.ts";
+import { read } from "@/src/api/routes/read.ts";
 import { checkHelper } from "./credential_helper.ts";
-import { askWithLogins, lookupLogins } from "../../../api/routes/services/lookup_logins.ts";
-import { route } from "../../../api/routes/route.ts";
-import type { Route } from "../../../api/routes/route.ts";
-import type { EngineFetch } from "../../../api/engine_fetch.ts";
-import { looseBoolean } from "../../../api/routes/query.ts";
-import { FleetError } from "../../../base/errors.ts";
-import type { Infer } from "../../../model/json.ts";
-import { loginKey } from "../../../model/images/registry_login.ts";
+import { askWithLogins, lookupLogins } from "@/src/api/routes/services/lookup_logins.ts";
+import { type Route, route } from "@/src/api/routes/route.ts";
+import { looseBoolean } from "@/src/api/routes/query.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { loginKey } from "@/src/model/images/registry_login.ts";
 import { registryNamed } from "../model/logins.ts";
 import { checkImages } from "./rights.ts";
 

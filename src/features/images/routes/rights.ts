@@ -1,17 +1,16 @@
-import { FleetError } from "../../../base/errors.ts";
-import type { ServiceSpec } from "../../../model/services/service_spec.ts";
-import type { View } from "../../../model/view.ts";
-import { stackOf } from "../../../api/access/uses.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import type { View } from "@/src/model/view.ts";
+import { stackOf } from "@/src/api/access/uses.ts";
 import {
   clusterImage,
   clusterReference,
   IMAGE_REGISTRY,
   storedAs,
-} from "../../../model/images/cluster_image.ts";
-import { coversStack } from "../../../model/access/person.ts";
-import type { Person } from "../../../model/access/person.ts";
+} from "@/src/model/images/cluster_image.ts";
+import { coversStack, type Person } from "@/src/model/access/person.ts";
 import { isEngineTag } from "../model/engine_copy.ts";
-import { otherStacks } from "../../../api/access/other_stacks.ts";
+import { otherStacks } from "@/src/api/access/other_stacks.ts";
 import { builtFor } from "../core/builds.ts";
 
 /** Many host names lead to the loopback address, so the port identifies the cluster's registry. */

@@ -1,17 +1,15 @@
-import type { EngineApi } from "../../../adapters/docker/engine.ts";
-import { engineFind } from "../../../adapters/docker/engine.ts";
+import { type EngineApi, engineFind } from "@/src/adapters/docker/engine.ts";
 import { cleanBuildCache, cleanImages, followPulls } from "../adapters/image_cleanup.ts";
-import { pulledByPerson } from "../core/cleanup.ts";
-import type { BuildTime } from "../core/cleanup.ts";
+import { type BuildTime, pulledByPerson } from "../core/cleanup.ts";
 import { withoutBuildTag } from "../model/build_tag.ts";
-import { disk } from "../../../adapters/health/machine.ts";
-import { realClock } from "../../../adapters/host/real_clock.ts";
+import { disk } from "@/src/adapters/health/machine.ts";
+import { realClock } from "@/src/adapters/host/real_clock.ts";
 import type { BlobStore } from "../adapters/blob_store.ts";
 import { SavedMap } from "../adapters/saved_map.ts";
-import { sleep, untilBeat } from "../../../base/clock.ts";
-import { messageOf } from "../../../base/errors.ts";
-import { Group } from "../../../base/group.ts";
-import type { Logger } from "../../../base/log.ts";
+import { sleep, untilBeat } from "@/src/base/clock.ts";
+import { messageOf } from "@/src/base/errors.ts";
+import { Group } from "@/src/base/group.ts";
+import type { Logger } from "@/src/base/log.ts";
 import type { NodeImages } from "../node/node_images.ts";
 
 /** The free share of a disk below which even new files without an image are deleted. */

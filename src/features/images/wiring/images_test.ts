@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import { ManualClock } from "../../../../tests/support/manual_clock.ts";
-import { Faults } from "../../../base/faults.ts";
-import { silentLogger } from "../../../base/log.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
+import { Faults } from "@/src/base/faults.ts";
+import { silentLogger } from "@/src/base/log.ts";
 import { OwnImages } from "./images.ts";
 
 Deno.test("a pull that falls back to the registry is a fault that names only the image", () => {

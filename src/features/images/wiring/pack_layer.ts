@@ -1,6 +1,6 @@
 import { fastGzip } from "../adapters/fast_gzip.ts";
 import { layerArchive } from "../adapters/layer_archive.ts";
-import { messageOf } from "../../../base/errors.ts";
+import { messageOf } from "@/src/base/errors.ts";
 
 /**
  * Implements the hidden command `fleet __pack-layer ID OUTLINE FOLDER`, which writes one of the

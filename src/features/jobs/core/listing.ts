@@ -1,19 +1,15 @@
 /** The jobs with their stacks, and the problem of a job without progress. */
-import { humanDuration } from "../../../base/duration.ts";
-import { runningJobs } from "../../../core/control/jobs.ts";
-import type { RunningJob } from "../../../core/control/jobs.ts";
-import { nameOfNode } from "../../../core/data/waits/phrases.ts";
-import { STACK_LABEL } from "../../../core/data/location/task_data.ts";
-import { cancelCommand, jobTitle, STALL_MS } from "../../../model/job.ts";
-import type { JobName } from "../../../model/job.ts";
-import { timeMs } from "../../../model/meta.ts";
-import { action } from "../../../model/problem.ts";
-import type { Problem } from "../../../model/problem.ts";
-import { servicesMounting } from "../../../model/relations.ts";
-import { commonMounts, dataTitle } from "../../../model/data/task_data.ts";
-import type { View } from "../../../model/view.ts";
-import { needsAdministrator } from "../model/listed_job.ts";
-import type { ListedJob } from "../model/listed_job.ts";
+import { humanDuration } from "@/src/base/duration.ts";
+import { type RunningJob, runningJobs } from "@/src/core/control/jobs.ts";
+import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
+import { STACK_LABEL } from "@/src/core/data/location/task_data.ts";
+import { cancelCommand, type JobName, jobTitle, STALL_MS } from "@/src/model/job.ts";
+import { timeMs } from "@/src/model/meta.ts";
+import { action, type Problem } from "@/src/model/problem.ts";
+import { servicesMounting } from "@/src/model/relations.ts";
+import { commonMounts, dataTitle } from "@/src/model/data/task_data.ts";
+import type { View } from "@/src/model/view.ts";
+import { type ListedJob, needsAdministrator } from "../model/listed_job.ts";
 
 /** Data belongs to the stacks that write to it, or else to those that read it or used it last. */
 function ownersOf(view: View, name: string): string[] {

@@ -1,5 +1,5 @@
-import type { Handlers } from "../../../core/control/feature.ts";
-import { checkFloor } from "../../../model/cluster/floor.ts";
+import type { Handlers } from "@/src/core/control/feature.ts";
+import { checkFloor } from "@/src/model/cluster/floor.ts";
 import type { Stall } from "../model/stall.ts";
 
 interface Methods {
@@ -10,7 +10,7 @@ interface Methods {
   };
 }
 
-declare module "../../../core/control/methods.ts" {
+declare module "@/src/core/control/methods.ts" {
   interface ControlMethods extends Methods {}
 }
 

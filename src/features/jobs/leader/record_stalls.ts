@@ -1,8 +1,8 @@
-import { sleep, untilBeat } from "../../../base/clock.ts";
-import { messageOf } from "../../../base/errors.ts";
-import { runningJobs } from "../../../core/control/jobs.ts";
-import { managerBelowFloor } from "../../../model/cluster/floor.ts";
-import type { Leader } from "../../../roles/manager/cluster_work.ts";
+import { sleep, untilBeat } from "@/src/base/clock.ts";
+import { messageOf } from "@/src/base/errors.ts";
+import { runningJobs } from "@/src/core/control/jobs.ts";
+import { managerBelowFloor } from "@/src/model/cluster/floor.ts";
+import type { Leader } from "@/src/roles/manager/cluster_work.ts";
 
 const POLL_MS = 10_000;
 

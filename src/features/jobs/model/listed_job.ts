@@ -1,6 +1,6 @@
 /** What clients see of jobs. */
-import type { Job, JobName } from "../../../model/job.ts";
-import type { Problem } from "../../../model/problem.ts";
+import type { Job, JobName } from "@/src/model/job.ts";
+import type { Problem } from "@/src/model/problem.ts";
 
 export interface ListedJob extends Job {
   /** Its stack, or the stacks whose data it has reserved. */

@@ -1,17 +1,14 @@
-import { refusal } from "../../../api/access/changes.ts";
-import type { RouteParts } from "../../../api/routes/parts.ts";
-import { read } from "../../../api/routes/read.ts";
-import { route } from "../../../api/routes/route.ts";
-import type { Route } from "../../../api/routes/route.ts";
-import { FleetError, kindOf, messageOf } from "../../../base/errors.ts";
-import { runningJobs } from "../../../core/control/jobs.ts";
-import type { RunningJob } from "../../../core/control/jobs.ts";
-import { checkStackName } from "../../../core/stack/naming.ts";
-import { jobTitle } from "../../../model/job.ts";
-import { list, obj, opt, str } from "../../../model/json.ts";
+import { refusal } from "@/src/api/access/changes.ts";
+import type { RouteParts } from "@/src/api/routes/parts.ts";
+import { read } from "@/src/api/routes/read.ts";
+import { type Route, route } from "@/src/api/routes/route.ts";
+import { FleetError, kindOf, messageOf } from "@/src/base/errors.ts";
+import { type RunningJob, runningJobs } from "@/src/core/control/jobs.ts";
+import { checkStackName } from "@/src/core/stack/naming.ts";
+import { jobTitle } from "@/src/model/job.ts";
+import { list, obj, opt, str } from "@/src/model/json.ts";
 import { listJobs, stacksOf } from "../core/listing.ts";
-import { needsAdministrator } from "../model/listed_job.ts";
-import type { CancelOutcome } from "../model/listed_job.ts";
+import { type CancelOutcome, needsAdministrator } from "../model/listed_job.ts";
 
 async function cancel(
   { own, person }: RouteParts,

@@ -1,9 +1,9 @@
 import MimeNode from "nodemailer/lib/mime-node";
 import SMTPConnection from "nodemailer/lib/smtp-connection";
 import type { ConnectionOptions } from "node:tls";
-import { installedTrust } from "../../../adapters/outgoing/self_signed.ts";
-import { abortable } from "../../../base/abortable.ts";
-import { messageOf } from "../../../base/errors.ts";
+import { installedTrust } from "@/src/adapters/outgoing/self_signed.ts";
+import { abortable } from "@/src/base/abortable.ts";
+import { messageOf } from "@/src/base/errors.ts";
 import { recipientsOf } from "../core/check_spec.ts";
 import type { Message, Refusal } from "../core/message.ts";
 import type { ChannelSpec } from "../model/channel.ts";

@@ -1,8 +1,7 @@
 /** The HTTP request of each service. Text is never markup, and mentions nobody. */
 import { Buffer } from "node:buffer";
 import { createHmac } from "node:crypto";
-import { shortened } from "../core/message.ts";
-import type { Message } from "../core/message.ts";
+import { type Message, shortened } from "../core/message.ts";
 import type { ChannelSpec } from "../model/channel.ts";
 import type { ChannelKind } from "../model/kinds.ts";
 

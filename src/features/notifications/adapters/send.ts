@@ -1,7 +1,7 @@
 /** Reasons are fleet's own words, because errors and answers can quote an address or a token. */
-import { fetchOutside } from "../../../adapters/outgoing/fetch_outside.ts";
-import { messageOf } from "../../../base/errors.ts";
-import { readText } from "../../../base/read_text.ts";
+import { fetchOutside } from "@/src/adapters/outgoing/fetch_outside.ts";
+import { messageOf } from "@/src/base/errors.ts";
+import { readText } from "@/src/base/read_text.ts";
 import type { Message, Refusal } from "../core/message.ts";
 import type { ChannelSpec } from "../model/channel.ts";
 import { REQUESTS } from "./requests.ts";

@@ -6,9 +6,9 @@ import {
   isNamed,
   namesText,
   visitorsText,
-} from "../../../model/app_words.ts";
-import type { AppVerdict, NextStep } from "../../../model/app_verdict.ts";
-import type { Problem } from "../../../model/problem.ts";
+} from "@/src/model/app_words.ts";
+import type { AppVerdict, NextStep } from "@/src/model/app_verdict.ts";
+import type { Problem } from "@/src/model/problem.ts";
 
 export interface Alert {
   /** Absent if the cause concerns no app. */

@@ -1,10 +1,10 @@
 /** Reduces the list of problems to their causes. */
-import { printableSentence } from "../../../base/printable.ts";
-import { isNodeLoss, NODE_LOSSES as LOST } from "../../../core/problems/absent_nodes.ts";
-import { causeText, eventOf, hasOutage, namesText, plainCause } from "../../../model/app_words.ts";
-import type { AppVerdict } from "../../../model/app_verdict.ts";
-import type { Problem } from "../../../model/problem.ts";
-import type { View } from "../../../model/view.ts";
+import { printableSentence } from "@/src/base/printable.ts";
+import { isNodeLoss, NODE_LOSSES as LOST } from "@/src/core/problems/absent_nodes.ts";
+import { causeText, eventOf, hasOutage, namesText, plainCause } from "@/src/model/app_words.ts";
+import type { AppVerdict } from "@/src/model/app_verdict.ts";
+import type { Problem } from "@/src/model/problem.ts";
+import type { View } from "@/src/model/view.ts";
 import type { Cause, News } from "../model/channel.ts";
 import { alertOf } from "./alert.ts";
 import { shortened } from "./message.ts";

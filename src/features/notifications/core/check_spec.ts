@@ -1,4 +1,4 @@
-import { FleetError } from "../../../base/errors.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import type { ChannelSpec } from "../model/channel.ts";
 import { FORMS, SETTINGS } from "../model/kinds.ts";
 

@@ -1,7 +1,7 @@
-import { FleetError } from "../../../base/errors.ts";
-import type { Handlers } from "../../../core/control/feature.ts";
-import { checkFloor } from "../../../model/cluster/floor.ts";
-import type { View } from "../../../model/view.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { Handlers } from "@/src/core/control/feature.ts";
+import { checkFloor } from "@/src/model/cluster/floor.ts";
+import type { View } from "@/src/model/view.ts";
 import type { Channel, ChannelSpec } from "../model/channel.ts";
 import { checkSpec } from "./check_spec.ts";
 
@@ -14,7 +14,7 @@ interface Methods {
   "channel.remove": { args: { id: string }; result: null };
 }
 
-declare module "../../../core/control/methods.ts" {
+declare module "@/src/core/control/methods.ts" {
   interface ControlMethods extends Methods {}
 }
 

@@ -1,9 +1,9 @@
 /** Puts the features' notices into a channel's outbox, at most once a day. */
-import { printableSentence } from "../../../base/printable.ts";
-import type { WatchedFeature } from "../../../core/problems/list.ts";
-import { managerBelowFloor } from "../../../model/cluster/floor.ts";
-import { timeMs, timeText } from "../../../model/meta.ts";
-import type { View } from "../../../model/view.ts";
+import { printableSentence } from "@/src/base/printable.ts";
+import type { WatchedFeature } from "@/src/core/problems/list.ts";
+import { managerBelowFloor } from "@/src/model/cluster/floor.ts";
+import { timeMs, timeText } from "@/src/model/meta.ts";
+import type { View } from "@/src/model/view.ts";
 import type { Channel, News } from "../model/channel.ts";
 import { shortened } from "./message.ts";
 

@@ -1,11 +1,10 @@
 /** What each channel still has to send, and when it may. */
-import { timeMs, timeText } from "../../../model/meta.ts";
-import type { AppVerdict } from "../../../model/app_verdict.ts";
+import { timeMs, timeText } from "@/src/model/meta.ts";
+import type { AppVerdict } from "@/src/model/app_verdict.ts";
 import { allClearOf } from "./alert.ts";
 import type { Cause, Channel, News } from "../model/channel.ts";
 import type { Described } from "./causes.ts";
-import { isAlarm } from "./message.ts";
-import type { Refusal } from "./message.ts";
+import { isAlarm, type Refusal } from "./message.ts";
 import { subjectOf } from "./problems.ts";
 import type { Judgement } from "./sightings.ts";
 

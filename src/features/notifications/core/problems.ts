@@ -1,6 +1,5 @@
-import { action, fine } from "../../../model/problem.ts";
-import type { Check } from "../../../model/problem.ts";
-import type { View } from "../../../model/view.ts";
+import { action, type Check, fine } from "@/src/model/problem.ts";
+import type { View } from "@/src/model/view.ts";
 import type { Channel } from "../model/channel.ts";
 
 export const subjectOf = ({ Spec }: Channel): string => `channel ${Spec.Name}`;

@@ -1,6 +1,5 @@
 import type { Cause } from "../model/channel.ts";
-import { isCrash } from "./causes.ts";
-import type { Described, Findings } from "./causes.ts";
+import { type Described, type Findings, isCrash } from "./causes.ts";
 
 /** A cause is reported once it is this old, so a single restart of a task or agent is no news. */
 const HOLD_MS = 30_000;

@@ -1,11 +1,9 @@
 /** Reads the last line that a failed task has logged, for the message about its failure. */
-import type { Clock } from "../../../base/clock.ts";
-import { callNode } from "../../../model/calls/call_node.ts";
-import type { NodeLink } from "../../../model/calls/call_node.ts";
-import type { View } from "../../../model/view.ts";
-import { UPDATE_CALLS } from "../../updates/safe_update/model/update_calls.ts";
-import { withLogLine } from "../core/causes.ts";
-import type { Described } from "../core/causes.ts";
+import type { Clock } from "@/src/base/clock.ts";
+import { callNode, type NodeLink } from "@/src/model/calls/call_node.ts";
+import type { View } from "@/src/model/view.ts";
+import { UPDATE_CALLS } from "@/src/features/updates/safe_update/model/update_calls.ts";
+import { type Described, withLogLine } from "../core/causes.ts";
 
 /** An alert waits no longer than this for a log. */
 const WAIT_MS = 3_000;

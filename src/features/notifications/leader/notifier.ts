@@ -1,13 +1,11 @@
-import { sleep, untilBeat } from "../../../base/clock.ts";
-import { messageOf } from "../../../base/errors.ts";
-import { listProblems } from "../../../core/problems/list.ts";
-import type { Managers } from "../../../model/cluster/tolerance.ts";
-import { managerBelow } from "../../../model/levels.ts";
-import type { Leader } from "../../../roles/manager/cluster_work.ts";
-import { findCauses } from "../core/causes.ts";
-import type { Described } from "../core/causes.ts";
-import { messageFor, senderName } from "../core/message.ts";
-import type { Message, Refusal } from "../core/message.ts";
+import { sleep, untilBeat } from "@/src/base/clock.ts";
+import { messageOf } from "@/src/base/errors.ts";
+import { listProblems } from "@/src/core/problems/list.ts";
+import type { Managers } from "@/src/model/cluster/tolerance.ts";
+import { managerBelow } from "@/src/model/levels.ts";
+import type { Leader } from "@/src/roles/manager/cluster_work.ts";
+import { type Described, findCauses } from "../core/causes.ts";
+import { type Message, messageFor, type Refusal, senderName } from "../core/message.ts";
 import { withNotices } from "../core/notices.ts";
 import {
   afterAttempt,
@@ -19,9 +17,8 @@ import {
   withNews,
 } from "../core/outbox.ts";
 import { Sightings } from "../core/sightings.ts";
-import { ALERT_LEVEL } from "../model/channel.ts";
+import { ALERT_LEVEL, type Channel, type ChannelSpec, type News } from "../model/channel.ts";
 import { withLastLines } from "./last_lines.ts";
-import type { Channel, ChannelSpec, News } from "../model/channel.ts";
 
 const LOOK_MS = 5_000;
 /** The pause after each message. Telegram allows a group 20 messages a minute. */

@@ -1,8 +1,6 @@
-import { int, list, obj, oneOf, opt, str } from "../../../model/json.ts";
-import type { Infer } from "../../../model/json.ts";
-import { metaFields } from "../../../model/meta.ts";
-import { CHANNEL_KINDS } from "./kinds.ts";
-import type { ChannelKind } from "./kinds.ts";
+import { type Infer, int, list, obj, oneOf, opt, str } from "@/src/model/json.ts";
+import { metaFields } from "@/src/model/meta.ts";
+import { CHANNEL_KINDS, type ChannelKind } from "./kinds.ts";
 
 /** No answer of the API has more of this than `Name` and `Kind`. */
 export const ChannelSpec = obj({
@@ -62,7 +60,7 @@ export const Channel = obj({
 });
 export type Channel = Infer<typeof Channel>;
 
-declare module "../../../model/objects.ts" {
+declare module "@/src/model/objects.ts" {
   interface Objects {
     channel: Channel;
   }

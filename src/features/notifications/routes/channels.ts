@@ -1,7 +1,6 @@
-import type { Backend } from "../../../api/backend.ts";
-import { read } from "../../../api/routes/read.ts";
-import { route } from "../../../api/routes/route.ts";
-import type { Route } from "../../../api/routes/route.ts";
+import type { Backend } from "@/src/api/backend.ts";
+import { read } from "@/src/api/routes/read.ts";
+import { type Route, route } from "@/src/api/routes/route.ts";
 import { checkManagersNotify, findChannel } from "../core/methods.ts";
 import { ChannelSpec, listedChannel } from "../model/channel.ts";
 

@@ -1,7 +1,7 @@
 import { isAbsolute } from "node:path";
-import { FleetError } from "../../../base/errors.ts";
-import { BuildLog } from "../../../core/stack/build/build_log.ts";
-import { BuildError } from "../../../core/stack/build/build_error.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { BuildLog } from "@/src/core/stack/build/build_log.ts";
+import { BuildError } from "@/src/core/stack/build/build_error.ts";
 
 const MAX_BUILD_MS = 60 * 60_000;
 const MAX_OUTPUT = 4_000;

@@ -1,9 +1,7 @@
-import { fetchOutside } from "../../../adapters/outgoing/fetch_outside.ts";
-import type { OutsideRequest } from "../../../adapters/outgoing/fetch_outside.ts";
-import { FleetError, messageOf } from "../../../base/errors.ts";
+import { fetchOutside, type OutsideRequest } from "@/src/adapters/outgoing/fetch_outside.ts";
+import { FleetError, messageOf } from "@/src/base/errors.ts";
 import { webAddressOf } from "../core/addresses.ts";
-import { isOverSsh } from "../model/repo.ts";
-import type { RepoSpec } from "../model/repo.ts";
+import { isOverSsh, type RepoSpec } from "../model/repo.ts";
 
 const TIMEOUT_MS = 30_000;
 const MAX_TEXT = 140;

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { reportCommit } from "./commit_status.ts";
-import { createWebCertificate } from "../../../adapters/crypto/web_certificate.ts";
+import { createWebCertificate } from "@/src/adapters/crypto/web_certificate.ts";
 import type { RepoSpec } from "../model/repo.ts";
 import { newestCommit } from "./git.ts";
-import { needing } from "../../../../tests/support/needs.ts";
+import { needing } from "@/tests/support/needs.ts";
 
 Deno.test("a new leader may report to GitLab again that a commit waits", async () => {
   const states: string[] = [];

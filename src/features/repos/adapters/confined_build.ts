@@ -1,6 +1,6 @@
 import { isAbsolute, resolve } from "node:path";
-import { FleetError } from "../../../base/errors.ts";
-import type { Build } from "../../../core/stack/stack_file.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { Build } from "@/src/core/stack/stack_file.ts";
 import type { RepoFiles } from "./repo_files.ts";
 
 /** Addresses that need no login of the manager. docker takes any unknown form for a path. */

@@ -1,9 +1,8 @@
-import { FleetError } from "../../../base/errors.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import { highestTag } from "../core/tags.ts";
 import type { RepoAccess, RepoHead } from "../model/repo.ts";
 import { withKeys } from "./git_login.ts";
-import { git } from "./run_git.ts";
-import type { Variables } from "./run_git.ts";
+import { git, type Variables } from "./run_git.ts";
 import { fillSubmodules } from "./submodules.ts";
 import { fillTree, gitIn, listFiles } from "./work_tree.ts";
 

@@ -1,8 +1,7 @@
-import { machineBundles } from "../../../adapters/outgoing/self_signed.ts";
-import { quoted } from "../../../base/shell_words.ts";
+import { machineBundles } from "@/src/adapters/outgoing/self_signed.ts";
+import { quoted } from "@/src/base/shell_words.ts";
 import { webAddressOf } from "../core/addresses.ts";
-import { isOverSsh } from "../model/repo.ts";
-import type { RepoAccess } from "../model/repo.ts";
+import { isOverSsh, type RepoAccess } from "../model/repo.ts";
 import type { Variables } from "./run_git.ts";
 
 const CONNECT_S = 15;

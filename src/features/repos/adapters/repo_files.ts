@@ -1,5 +1,5 @@
 import { resolve } from "node:path";
-import { FleetError } from "../../../base/errors.ts";
+import { FleetError } from "@/src/base/errors.ts";
 
 const MAX_FILE_MIB = 16;
 

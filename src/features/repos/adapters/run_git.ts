@@ -1,7 +1,7 @@
-import { FleetError } from "../../../base/errors.ts";
-import { missingSentence } from "../../../base/programs.ts";
-import { machineFamily } from "../../../base/installed.ts";
-import { readText } from "../../../base/read_text.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { missingSentence } from "@/src/base/programs.ts";
+import { machineFamily } from "@/src/base/installed.ts";
+import { readText } from "@/src/base/read_text.ts";
 
 const TIMEOUT_MS = 10 * 60_000;
 /** The most that git may print. A small repository can list millions of files. */

@@ -1,10 +1,15 @@
 import { createHash } from "node:crypto";
-import { FleetError } from "../../../base/errors.ts";
-import { dataKey, decrypted } from "./sops/cipher.ts";
-import type { Plain } from "./sops/cipher.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { dataKey, decrypted, type Plain } from "./sops/cipher.ts";
 import { sealedIni, sealedVariables } from "./sops/flat_files.ts";
-import { damagedAt, edited, ENCRYPTED, RESTORE } from "./sops/sealed_file.ts";
-import type { Leaf, SealedFile } from "./sops/sealed_file.ts";
+import {
+  damagedAt,
+  edited,
+  ENCRYPTED,
+  type Leaf,
+  RESTORE,
+  type SealedFile,
+} from "./sops/sealed_file.ts";
 import { sealedTree } from "./sops/tree_files.ts";
 
 /**

@@ -1,12 +1,7 @@
 import assert from "node:assert/strict";
 import { generateX25519Identity } from "age-encryption";
 import { parseAllDocuments } from "yaml";
-import {
-  AGE_KEY,
-  SOPS_FILES,
-  sopsBytes,
-  sopsText,
-} from "../../../../tests/support/repos/sops_files.ts";
+import { AGE_KEY, SOPS_FILES, sopsBytes, sopsText } from "@/tests/support/repos/sops_files.ts";
 import { withoutSops } from "./sops.ts";
 
 const read = async (name: string, text = sopsText(name), key = AGE_KEY) =>

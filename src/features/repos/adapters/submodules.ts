@@ -1,8 +1,7 @@
 import { createHash } from "node:crypto";
-import { FleetError, kindOf, messageOf } from "../../../base/errors.ts";
+import { FleetError, kindOf, messageOf } from "@/src/base/errors.ts";
 import { submoduleUrl, webAddressOf } from "../core/addresses.ts";
-import { fillTree, gitIn, listFiles } from "./work_tree.ts";
-import type { WorkTree } from "./work_tree.ts";
+import { fillTree, gitIn, listFiles, type WorkTree } from "./work_tree.ts";
 
 /** Nested submodules count too. */
 const MAX_SUBMODULES = 100;

@@ -1,7 +1,6 @@
-import { FleetError, kindOf, messageOf } from "../../../base/errors.ts";
-import { requireProgram } from "../../../base/installed.ts";
-import { git } from "./run_git.ts";
-import type { Variables } from "./run_git.ts";
+import { FleetError, kindOf, messageOf } from "@/src/base/errors.ts";
+import { requireProgram } from "@/src/base/installed.ts";
+import { git, type Variables } from "./run_git.ts";
 
 /** These settings override a repository's `.lfsconfig`, which could leave pointers in place. */
 const WITH_LFS = [

@@ -1,4 +1,4 @@
-import { FleetError } from "../../../base/errors.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import { checkRepoUrl, isOverSsh } from "../model/repo.ts";
 
 /** Splits an address after `https://host/`, `ssh://git@host:22/` or `git@host:`. */

@@ -1,18 +1,26 @@
-import { FleetError } from "../../../base/errors.ts";
-import { printableSentence } from "../../../base/printable.ts";
-import { checkFloor } from "../../../model/cluster/floor.ts";
-import { timeText } from "../../../model/meta.ts";
-import { checkName } from "../../../model/names.ts";
-import { checkRepoUrl, isOverSsh, MAX_STACKS, repoSecretName } from "../model/repo.ts";
-import type { Repo, RepoSecret, RepoSpec, RepoStack } from "../model/repo.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { printableSentence } from "@/src/base/printable.ts";
+import { checkFloor } from "@/src/model/cluster/floor.ts";
+import { timeText } from "@/src/model/meta.ts";
+import { checkName } from "@/src/model/names.ts";
+import {
+  checkRepoUrl,
+  isOverSsh,
+  MAX_STACKS,
+  type Repo,
+  type RepoSecret,
+  repoSecretName,
+  type RepoSpec,
+  type RepoStack,
+} from "../model/repo.ts";
 import { shortCommit } from "../model/repo_state.ts";
-import { checkData } from "../../../core/control/file_objects.ts";
-import type { ControlContext } from "../../../core/control/context.ts";
-import { find } from "../../../core/control/lookup.ts";
-import type { ControlArgs } from "../../../core/control/methods.ts";
-import { REPO_SECRETS } from "../../../model/stacks/repo_names.ts";
-import { rotateFileObject } from "../../../core/control/file_versions.ts";
-import type { View } from "../../../model/view.ts";
+import { checkData } from "@/src/core/control/file_objects.ts";
+import type { ControlContext } from "@/src/core/control/context.ts";
+import { find } from "@/src/core/control/lookup.ts";
+import type { ControlArgs } from "@/src/core/control/methods.ts";
+import { REPO_SECRETS } from "@/src/model/stacks/repo_names.ts";
+import { rotateFileObject } from "@/src/core/control/file_versions.ts";
+import type { View } from "@/src/model/view.ts";
 
 const MAX_REPOS = 100;
 const MIN_EVERY_MS = 10_000;

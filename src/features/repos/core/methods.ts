@@ -1,4 +1,4 @@
-import type { Handlers } from "../../../core/control/feature.ts";
+import type { Handlers } from "@/src/core/control/feature.ts";
 import type { Repo, RepoSecret, RepoSpec, RepoStack } from "../model/repo.ts";
 import { createRepo, lookAtRepo, recordLook, removeRepo, updateRepo } from "./control.ts";
 
@@ -47,7 +47,7 @@ interface Methods {
   };
 }
 
-declare module "../../../core/control/methods.ts" {
+declare module "@/src/core/control/methods.ts" {
   interface ControlMethods extends Methods {}
 }
 

@@ -1,12 +1,10 @@
-import { repoTroubles } from "../model/repo.ts";
-import type { Repo, RepoTrouble } from "../model/repo.ts";
-import { shellWord } from "../../../base/shell_words.ts";
-import { timeMs } from "../../../model/meta.ts";
-import type { View } from "../../../model/view.ts";
-import type { Figure } from "../../../model/metrics/figure.ts";
-import { action, fine } from "../../../model/problem.ts";
-import type { Check, Problem } from "../../../model/problem.ts";
-import { failedServices } from "../../stacks/versions/model/rollback_parts.ts";
+import { type Repo, type RepoTrouble, repoTroubles } from "../model/repo.ts";
+import { shellWord } from "@/src/base/shell_words.ts";
+import { timeMs } from "@/src/model/meta.ts";
+import type { View } from "@/src/model/view.ts";
+import type { Figure } from "@/src/model/metrics/figure.ts";
+import { action, type Check, fine, type Problem } from "@/src/model/problem.ts";
+import { failedServices } from "@/src/features/stacks/versions/model/rollback_parts.ts";
 
 export function problems(view: View, nowMs: number): Check[] {
   const all = [...view.all("repo")];

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { checked } from "../../../../tests/support/problem_state.ts";
+import { checked } from "@/tests/support/problem_state.ts";
 
 Deno.test("a stack that failed or waits for approval is named, with its command and page", () => {
   const Stacks = [{ Name: "bad", Problem: "unknown key" }, {

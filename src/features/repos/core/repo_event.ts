@@ -1,6 +1,6 @@
-import { timeMs } from "../../../model/meta.ts";
+import { timeMs } from "@/src/model/meta.ts";
 import { shortCommit } from "../model/repo_state.ts";
-import type { Applied, ChangeEvent } from "../../../model/view.ts";
+import type { Applied, ChangeEvent } from "@/src/model/view.ts";
 
 /**
  * Returns the event for a change to a Git repository. The event reports either a deployed stack or

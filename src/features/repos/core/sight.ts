@@ -1,5 +1,5 @@
 /** A limited account sees the repositories that deploy its stacks, without their other stacks. */
-import type { SightRules } from "../../../model/access/sight.ts";
+import type { SightRules } from "@/src/model/access/sight.ts";
 
 export const sight: SightRules = {
   repo: {

@@ -1,10 +1,9 @@
-import { kindOf, messageOf } from "../../../base/errors.ts";
-import type { Group } from "../../../base/group.ts";
+import { kindOf, messageOf } from "@/src/base/errors.ts";
+import type { Group } from "@/src/base/group.ts";
 import type { Repo, RepoStack } from "../model/repo.ts";
 import { accessTo } from "../core/access.ts";
 import { RepoRound } from "./round.ts";
-import { isRunning, passes } from "./tools.ts";
-import type { LeaderReposOptions, RepoTools } from "./tools.ts";
+import { isRunning, type LeaderReposOptions, passes, type RepoTools } from "./tools.ts";
 import { CommitPause, triesOf } from "./tries.ts";
 
 /** Longest pause before the next check after a temporary failure. */

@@ -1,11 +1,22 @@
-import { messageOf } from "../../../base/errors.ts";
-import { runPool } from "../../../base/worker_pool.ts";
-import { timeText } from "../../../model/meta.ts";
+import { messageOf } from "@/src/base/errors.ts";
+import { runPool } from "@/src/base/worker_pool.ts";
+import { timeText } from "@/src/model/meta.ts";
 import { accessTo } from "../core/access.ts";
-import { MAX_STACKS } from "../model/repo.ts";
-import type { FoundStack, Repo, RepoAccess, RepoStack } from "../model/repo.ts";
-import { foreignService, isRunning, passes } from "./tools.ts";
-import type { CommitResult, LeaderReposOptions, RepoJob } from "./tools.ts";
+import {
+  type FoundStack,
+  MAX_STACKS,
+  type Repo,
+  type RepoAccess,
+  type RepoStack,
+} from "../model/repo.ts";
+import {
+  type CommitResult,
+  foreignService,
+  isRunning,
+  type LeaderReposOptions,
+  passes,
+  type RepoJob,
+} from "./tools.ts";
 
 /**
  * Maximum number of stacks that are updated concurrently. A stack stops counting towards the limit

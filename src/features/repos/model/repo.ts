@@ -1,8 +1,7 @@
-import { FleetError } from "../../../base/errors.ts";
-import { bool, int, list, obj, oneOf, opt, str } from "../../../model/json.ts";
-import type { Infer } from "../../../model/json.ts";
-import { metaFields, timeMs } from "../../../model/meta.ts";
-import { REPO_SECRETS } from "../../../model/stacks/repo_names.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { bool, type Infer, int, list, obj, oneOf, opt, str } from "@/src/model/json.ts";
+import { metaFields, timeMs } from "@/src/model/meta.ts";
+import { REPO_SECRETS } from "@/src/model/stacks/repo_names.ts";
 
 export const FORGES = ["forgejo", "gitea", "github", "gitlab"] as const;
 
@@ -89,7 +88,7 @@ export const Repo = obj({
 });
 export type Repo = Infer<typeof Repo>;
 
-declare module "../../../model/objects.ts" {
+declare module "@/src/model/objects.ts" {
   interface Objects {
     repo: Repo;
   }

@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
-import { checkRepoUrl, repoTroubles } from "./repo.ts";
-import type { Repo } from "./repo.ts";
+import { checkRepoUrl, type Repo, repoTroubles } from "./repo.ts";
 
 Deno.test("only addresses that git reads over HTTP and SSH are repositories", () => {
   for (

@@ -1,8 +1,8 @@
-import { FleetError } from "../../../base/errors.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import { repoSecretName } from "../model/repo.ts";
-import { asActor } from "../../../api/actor.ts";
-import type { Backend } from "../../../api/backend.ts";
-import { bodyText } from "../../../api/ui/body.ts";
+import { asActor } from "@/src/api/actor.ts";
+import type { Backend } from "@/src/api/backend.ts";
+import { bodyText } from "@/src/api/ui/body.ts";
 
 /** The body of a push webhook lists all changed files, so it can be long. */
 const MAX_BODY_BYTES = 5 * 1024 * 1024;

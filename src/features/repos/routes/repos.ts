@@ -1,17 +1,15 @@
-import { bool, int, list, obj, oneOf, opt, str } from "../../../model/json.ts";
-import { FORGES, repoTroubles } from "../model/repo.ts";
-import type { Repo } from "../model/repo.ts";
-import type { View } from "../../../model/view.ts";
-import type { Backend } from "../../../api/backend.ts";
-import { lookUp } from "../../../api/routes/lookup.ts";
-import { read } from "../../../api/routes/read.ts";
-import { route } from "../../../api/routes/route.ts";
-import type { Route } from "../../../api/routes/route.ts";
+import { bool, int, list, obj, oneOf, opt, str } from "@/src/model/json.ts";
+import { FORGES, type Repo, repoTroubles } from "../model/repo.ts";
+import type { View } from "@/src/model/view.ts";
+import type { Backend } from "@/src/api/backend.ts";
+import { lookUp } from "@/src/api/routes/lookup.ts";
+import { read } from "@/src/api/routes/read.ts";
+import { type Route, route } from "@/src/api/routes/route.ts";
 import { checkManagersKeepRepos } from "../core/control.ts";
-import { isStopped } from "../../../model/services/stopped.ts";
-import { REPO_LABEL } from "../../../model/stacks/repo_names.ts";
-import { STACK_LABEL } from "../../../core/stack/naming.ts";
-import { newestVersion } from "../../stacks/versions/model/rollback_parts.ts";
+import { isStopped } from "@/src/model/services/stopped.ts";
+import { REPO_LABEL } from "@/src/model/stacks/repo_names.ts";
+import { STACK_LABEL } from "@/src/core/stack/naming.ts";
+import { newestVersion } from "@/src/features/stacks/versions/model/rollback_parts.ts";
 
 const DEFAULT_EVERY_MS = 2 * 60_000;
 const HOOK_BYTES = 24;

@@ -1,16 +1,17 @@
-import { buildArguments } from "../../stacks/build/client/build_arguments.ts";
-import { buildImages } from "../../stacks/build/client/build.ts";
-import type { BuildJob } from "../../stacks/build/client/build_arguments.ts";
-import { buildPaths } from "../adapters/builds.ts";
-import type { BuildOutput } from "../adapters/builds.ts";
+import {
+  buildArguments,
+  type BuildJob,
+} from "@/src/features/stacks/build/client/build_arguments.ts";
+import { buildImages } from "@/src/features/stacks/build/client/build.ts";
+import { type BuildOutput, buildPaths } from "../adapters/builds.ts";
 import { sshKeys } from "../adapters/confined_build.ts";
 import type { RepoFiles } from "../adapters/repo_files.ts";
-import type { FileEntry } from "../../../core/stack/stack_file.ts";
-import { FleetError } from "../../../base/errors.ts";
-import type { BuildLog } from "../../../core/stack/build/build_log.ts";
-import type { BuiltImages } from "../../stacks/deploy/model/request.ts";
-import type { Host } from "../../node_part.ts";
-import type { BuildContext } from "../../stacks/build/client/build_context.ts";
+import type { FileEntry } from "@/src/core/stack/stack_file.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { BuildLog } from "@/src/core/stack/build/build_log.ts";
+import type { BuiltImages } from "@/src/features/stacks/deploy/model/request.ts";
+import type { Host } from "@/src/features/node_part.ts";
+import type { BuildContext } from "@/src/features/stacks/build/client/build_context.ts";
 import type { ReadRepoStack } from "./repo_stack.ts";
 
 interface RepoBuildOptions {

@@ -1,19 +1,22 @@
 import { isAbsolute } from "node:path";
-import { examinePath } from "../../../adapters/host/project_files.ts";
-import type { FileEnvironment } from "../../stacks/read/client/file_context.ts";
-import { abortedText, readStackInput } from "../../stacks/read/client/stack_input.ts";
+import { examinePath } from "@/src/adapters/host/project_files.ts";
+import type { FileEnvironment } from "@/src/features/stacks/read/client/file_context.ts";
+import {
+  abortedText,
+  type FilesRequest,
+  readStackInput,
+} from "@/src/features/stacks/read/client/stack_input.ts";
 import { confinedBuild, sshKeys } from "../adapters/confined_build.ts";
 import { RepoFiles } from "../adapters/repo_files.ts";
 import { withoutSops } from "../adapters/sops.ts";
-import { MAX_ANSWER_CHARS, tooLarge } from "../../../adapters/reader/protocol.ts";
-import { FleetError, messageOf } from "../../../base/errors.ts";
-import type { Lookup } from "../../../core/stack/variables/interpolate.ts";
-import type { Rules } from "../../../core/stack/rules.ts";
-import { withContexts } from "../../../core/stack/build/build_order.ts";
-import type { ServiceEntry, StackFile } from "../../../core/stack/stack_file.ts";
-import { withoutValues } from "../../../core/stack/yaml/without_values.ts";
+import { MAX_ANSWER_CHARS, tooLarge } from "@/src/adapters/reader/protocol.ts";
+import { FleetError, messageOf } from "@/src/base/errors.ts";
+import type { Lookup } from "@/src/core/stack/variables/interpolate.ts";
+import type { Rules } from "@/src/core/stack/rules.ts";
+import { withContexts } from "@/src/core/stack/build/build_order.ts";
+import type { ServiceEntry, StackFile } from "@/src/core/stack/stack_file.ts";
+import { withoutValues } from "@/src/core/stack/yaml/without_values.ts";
 import type { FoundStack } from "../model/repo.ts";
-import type { FilesRequest } from "../../stacks/read/client/stack_input.ts";
 
 export interface RepoStackPlace {
   /** The real path of the checkout. */

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
-import { AGE_KEY, sopsText } from "../../../../tests/support/repos/sops_files.ts";
+import { AGE_KEY, sopsText } from "@/tests/support/repos/sops_files.ts";
 import { BuildOutput } from "../adapters/builds.ts";
 import { RepoFiles } from "../adapters/repo_files.ts";
-import { messageOf } from "../../../base/errors.ts";
-import { desiredStack } from "../../../core/stack/convert/desired.ts";
-import { composeReaderOf, fileReader } from "../../../wiring/file_reader.ts";
+import { messageOf } from "@/src/base/errors.ts";
+import { desiredStack } from "@/src/core/stack/convert/desired.ts";
+import { composeReaderOf, fileReader } from "@/src/wiring/file_reader.ts";
 import { runRepoBuild } from "./repo_build.ts";
-import { BuildError } from "../../../core/stack/build/build_error.ts";
+import { BuildError } from "@/src/core/stack/build/build_error.ts";
 
 /** A checkout with one stack, beside the folder `outside`. fleet's real reader reads it. */
 async function checkout() {

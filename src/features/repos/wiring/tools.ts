@@ -1,33 +1,32 @@
 import { resolve } from "node:path";
-import type { ApiClient } from "../../../client/client.ts";
-import { isFleetRoute } from "../../../api/front/route_choice.ts";
+import type { ApiClient } from "@/src/client/client.ts";
+import { isFleetRoute } from "@/src/api/front/route_choice.ts";
 import { BuildOutput } from "../adapters/builds.ts";
 import { RepoFiles } from "../adapters/repo_files.ts";
-import { FleetError, kindOf, messageOf } from "../../../base/errors.ts";
-import { withoutValues } from "../../../core/stack/yaml/without_values.ts";
+import { FleetError, kindOf, messageOf } from "@/src/base/errors.ts";
+import { withoutValues } from "@/src/core/stack/yaml/without_values.ts";
 import type { FoundStacks, Repo, RepoAccess } from "../model/repo.ts";
 import { rulesFor } from "../core/rules.ts";
 import { shortCommit } from "../model/repo_state.ts";
-import { passes } from "../leader/tools.ts";
-import type { RepoJob, RepoTools } from "../leader/tools.ts";
-import { fileReader } from "../../../wiring/file_reader.ts";
-import type { Host } from "../../node_part.ts";
+import { passes, type RepoJob, type RepoTools } from "../leader/tools.ts";
+import { fileReader } from "@/src/wiring/file_reader.ts";
+import type { Host } from "@/src/features/node_part.ts";
 import type { readRepoStack } from "./repo_stack.ts";
-import { filterValues } from "../../../base/records.ts";
-import { BuildLog } from "../../../core/stack/build/build_log.ts";
+import { filterValues } from "@/src/base/records.ts";
+import { BuildLog } from "@/src/core/stack/build/build_log.ts";
 import {
   deploymentSource,
   recordAborted,
   stackDetails,
   submit,
   updateSource,
-} from "../../stacks/deploy/client/deployments.ts";
-import type { DeployAnswer } from "../../stacks/deploy/model/request.ts";
-import { stackService } from "../../../model/stacks/compose_labels.ts";
-import { resultText } from "../../updates/safe_update/model/update_texts.ts";
-import { untilEnded } from "../../../client/until_ended.ts";
+} from "@/src/features/stacks/deploy/client/deployments.ts";
+import type { DeployAnswer } from "@/src/features/stacks/deploy/model/request.ts";
+import { stackService } from "@/src/model/stacks/compose_labels.ts";
+import { resultText } from "@/src/features/updates/safe_update/model/update_texts.ts";
+import { untilEnded } from "@/src/client/until_ended.ts";
 
-declare module "../../../wiring/file_reader.ts" {
+declare module "@/src/wiring/file_reader.ts" {
   interface ReaderJobs {
     readRepoStack: typeof readRepoStack;
   }
@@ -197,7 +196,7 @@ export class OwnRepos implements RepoTools {
   async #client(
     { repo, commit, leading }: Pick<RepoJob, "repo" | "commit" | "leading">,
   ): Promise<ApiClient> {
-    const { connect } = await import("../../../client/client.ts");
+    const { connect } = await import("@/src/client/client.ts");
     const api = this.#api(`repo ${repo} at ${shortCommit(commit)}`);
     if (!api) throw new FleetError("unavailable", "the agent is still starting");
     return connect(this.#host, undefined, undefined, (url, { client, ...init }) => {

@@ -1,11 +1,11 @@
-import type { ControlContext } from "../../../core/control/context.ts";
-import type { Settled } from "../../../core/control/feature.ts";
-import { checkManagersKnow } from "../../../core/control/manager_versions.ts";
-import { ownLabel } from "../../../model/labels/own_labels.ts";
-import { COOLDOWN_LABEL } from "../../../model/services/scaling.ts";
-import { LATE_LABEL } from "../../../model/services/schedule.ts";
-import { CRONJOB, SCHEDULE_LABEL } from "../../../model/services/schedule_labels.ts";
-import type { ServiceSpec } from "../../../model/services/service_spec.ts";
+import type { ControlContext } from "@/src/core/control/context.ts";
+import type { Settled } from "@/src/core/control/feature.ts";
+import { checkManagersKnow } from "@/src/core/control/manager_versions.ts";
+import { ownLabel } from "@/src/model/labels/own_labels.ts";
+import { COOLDOWN_LABEL } from "@/src/model/services/scaling.ts";
+import { LATE_LABEL } from "@/src/model/services/schedule.ts";
+import { CRONJOB, SCHEDULE_LABEL } from "@/src/model/services/schedule_labels.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 
 const WITH_DURATIONS = [SCHEDULE_LABEL, `${CRONJOB}.schedule`, LATE_LABEL, COOLDOWN_LABEL];
 

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { TestCluster } from "../../../../tests/support/test_cluster.ts";
+import { TestCluster } from "@/tests/support/test_cluster.ts";
 
 Deno.test("days in a schedule are refused while a manager is older", () => {
   const cluster = new TestCluster();

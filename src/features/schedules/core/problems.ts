@@ -1,14 +1,13 @@
-import { isFailed, logOf, newestFirst } from "../../../core/problems/failures.ts";
-import { shellWord } from "../../../base/shell_words.ts";
-import { humanDuration } from "../../../base/duration.ts";
-import { timeMs } from "../../../model/meta.ts";
-import type { View } from "../../../model/view.ts";
-import { isStopped } from "../../../model/services/stopped.ts";
-import { fine } from "../../../model/problem.ts";
-import type { Check } from "../../../model/problem.ts";
-import { workingScaling } from "../../../model/services/scaling.ts";
-import { awaitedNodes } from "../../../core/problems/absent_nodes.ts";
-import { isUp } from "../../../model/tasks/task_restarts.ts";
+import { isFailed, logOf, newestFirst } from "@/src/core/problems/failures.ts";
+import { shellWord } from "@/src/base/shell_words.ts";
+import { humanDuration } from "@/src/base/duration.ts";
+import { timeMs } from "@/src/model/meta.ts";
+import type { View } from "@/src/model/view.ts";
+import { isStopped } from "@/src/model/services/stopped.ts";
+import { type Check, fine } from "@/src/model/problem.ts";
+import { workingScaling } from "@/src/model/services/scaling.ts";
+import { awaitedNodes } from "@/src/core/problems/absent_nodes.ts";
+import { isUp } from "@/src/model/tasks/task_restarts.ts";
 
 /** `running` is not listed: if a run hangs, the next run is skipped. */
 const BAD_RUNS: Readonly<Record<string, string>> = {

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { ago, checked, node, service, task } from "../../../../tests/support/problem_state.ts";
+import { ago, checked, node, service, task } from "@/tests/support/problem_state.ts";
 
 const JOB = { Mode: { ReplicatedJob: {} } };
 const after = (spec: object, ...states: string[]) => {

@@ -1,6 +1,6 @@
-import { timeMs, timeText } from "../../../model/meta.ts";
-import { workingSchedule } from "../../../model/services/schedule.ts";
-import type { Transaction } from "../../../core/store/transaction.ts";
+import { timeMs, timeText } from "@/src/model/meta.ts";
+import { workingSchedule } from "@/src/model/services/schedule.ts";
+import type { Transaction } from "@/src/core/store/transaction.ts";
 
 /**
  * Called after the cluster is restored from a backup. Marks a scheduled run as failed if the backup

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
-import { MemoryStore } from "../../../core/store/memory_store.ts";
-import { Transaction } from "../../../core/store/transaction.ts";
-import { timeText } from "../../../model/meta.ts";
+import { MemoryStore } from "@/src/core/store/memory_store.ts";
+import { Transaction } from "@/src/core/store/transaction.ts";
+import { timeText } from "@/src/model/meta.ts";
 import { endOldRuns } from "./restored_runs.ts";
-import { FEATURES } from "../../../wiring/features.ts";
+import { FEATURES } from "@/src/wiring/features.ts";
 
 Deno.test("runs that were in progress when the state was saved do not start again much later", () => {
   const now = Date.UTC(2026, 0, 15);

@@ -1,8 +1,11 @@
-import { timeMs, timeText } from "../../../model/meta.ts";
-import { isRollingOut, replicasOf } from "../../../model/services/service.ts";
-import type { ScalingStatus, Service } from "../../../model/services/service.ts";
-import { amountText } from "../../../model/services/scaling.ts";
-import type { Scaling, Target } from "../../../model/services/scaling.ts";
+import { timeMs, timeText } from "@/src/model/meta.ts";
+import {
+  isRollingOut,
+  replicasOf,
+  type ScalingStatus,
+  type Service,
+} from "@/src/model/services/service.ts";
+import { amountText, type Scaling, type Target } from "@/src/model/services/scaling.ts";
 
 /** No scaling happens while usage is within this fraction of the target, as in Kubernetes. */
 const TOLERANCE = 0.1;

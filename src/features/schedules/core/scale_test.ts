@@ -1,10 +1,9 @@
 import assert from "node:assert/strict";
-import { SeededRandom } from "../../../base/random.ts";
-import { timeText } from "../../../model/meta.ts";
-import { scalingOf } from "../../../model/services/scaling.ts";
-import type { Service } from "../../../model/services/service.ts";
-import { decideScale } from "./scale.ts";
-import type { Load, Wish } from "./scale.ts";
+import { SeededRandom } from "@/src/base/random.ts";
+import { timeText } from "@/src/model/meta.ts";
+import { scalingOf } from "@/src/model/services/scaling.ts";
+import type { Service } from "@/src/model/services/service.ts";
+import { decideScale, type Load, type Wish } from "./scale.ts";
 
 const NOW = Date.UTC(2026, 0, 1);
 const MINUTE = 60_000;

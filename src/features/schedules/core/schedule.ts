@@ -1,22 +1,33 @@
-import { timeMs, timeText } from "../../../model/meta.ts";
-import { DEFAULT_KEEP, isSwarmCronjob, workingSchedule } from "../../../model/services/schedule.ts";
-import type { Schedule } from "../../../model/services/schedule.ts";
-import { isCronjob } from "../../../model/services/schedule_labels.ts";
-import { isJobMode, isRollingOut, modeOf, replicasOf } from "../../../model/services/service.ts";
-import type { ScheduledRun, ScheduleStatus, Service } from "../../../model/services/service.ts";
-import { isStopped } from "../../../model/services/stopped.ts";
-import type { View } from "../../../model/view.ts";
-import type { Draft } from "../../../core/orchestrator/draft.ts";
+import { timeMs, timeText } from "@/src/model/meta.ts";
+import {
+  DEFAULT_KEEP,
+  isSwarmCronjob,
+  type Schedule,
+  workingSchedule,
+} from "@/src/model/services/schedule.ts";
+import { isCronjob } from "@/src/model/services/schedule_labels.ts";
+import {
+  isJobMode,
+  isRollingOut,
+  modeOf,
+  replicasOf,
+  type ScheduledRun,
+  type ScheduleStatus,
+  type Service,
+} from "@/src/model/services/service.ts";
+import { isStopped } from "@/src/model/services/stopped.ts";
+import type { View } from "@/src/model/view.ts";
+import type { Draft } from "@/src/core/orchestrator/draft.ts";
 import {
   iterationOf,
   noted,
   openRestart,
   replaceOpenRuns,
   trimmedRuns,
-} from "../../../core/orchestrator/runs.ts";
+} from "@/src/core/orchestrator/runs.ts";
 import { restartedOnSchedule } from "./scheduled_restart.ts";
-import { restartPolicyOf } from "../../../model/services/defaults.ts";
-import { awaitedThrough } from "../../../model/services/dependencies.ts";
+import { restartPolicyOf } from "@/src/model/services/defaults.ts";
+import { awaitedThrough } from "@/src/model/services/dependencies.ts";
 
 /** Missed runs are counted up to this number. */
 const MAX_MISSED = 1_000;

@@ -1,28 +1,22 @@
-import { restartPolicyOf } from "../../../model/services/defaults.ts";
-import { workingSchedule } from "../../../model/services/schedule.ts";
+import { restartPolicyOf } from "@/src/model/services/defaults.ts";
+import { workingSchedule } from "@/src/model/services/schedule.ts";
 import {
   forced,
   isPaused,
   isRollingOut,
   modeOf,
   replicasOf,
-} from "../../../model/services/service.ts";
-import type { Service } from "../../../model/services/service.ts";
-import type { ServiceMode } from "../../../model/services/service_spec.ts";
-import { isTerminal } from "../../../model/tasks/task_state.ts";
-import type { Draft } from "../../../core/orchestrator/draft.ts";
-import {
-  endRun,
-  errorOf,
-  lastBeforeRestart,
-  openRestart,
-} from "../../../core/orchestrator/runs.ts";
-import { isLive, nodeKey, slotKey, slotsOf } from "../../../core/orchestrator/slots.ts";
-import type { Slot } from "../../../core/orchestrator/slots.ts";
-import { isUp } from "../../../model/tasks/task_restarts.ts";
-import { restartsInPlace } from "../../../model/containers/kept_containers.ts";
-import { restartsField } from "../../../core/control/new_spec.ts";
-import type { View } from "../../../model/view.ts";
+  type Service,
+} from "@/src/model/services/service.ts";
+import type { ServiceMode } from "@/src/model/services/service_spec.ts";
+import { isTerminal } from "@/src/model/tasks/task_state.ts";
+import type { Draft } from "@/src/core/orchestrator/draft.ts";
+import { endRun, errorOf, lastBeforeRestart, openRestart } from "@/src/core/orchestrator/runs.ts";
+import { isLive, nodeKey, type Slot, slotKey, slotsOf } from "@/src/core/orchestrator/slots.ts";
+import { isUp } from "@/src/model/tasks/task_restarts.ts";
+import { restartsInPlace } from "@/src/model/containers/kept_containers.ts";
+import { restartsField } from "@/src/core/control/new_spec.ts";
+import type { View } from "@/src/model/view.ts";
 
 /**
  * Starts a scheduled run of a service that is not a job. A server keeps its containers as in any

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import { TestCluster } from "../../../../tests/support/test_cluster.ts";
-import type { ServiceSpec } from "../../../model/services/service_spec.ts";
-import { resumedSpec, stoppedSpec } from "../../../model/services/stopped.ts";
+import { TestCluster } from "@/tests/support/test_cluster.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { resumedSpec, stoppedSpec } from "@/src/model/services/stopped.ts";
 
 const TASK = { ContainerSpec: { Image: "app:1" } };
 const RANGE = { "fleet.replicas.max": "10", "fleet.target.cpu": "60%" };

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
-import { FleetError } from "../../../base/errors.ts";
-import { silentLogger } from "../../../base/log.ts";
-import type { Service } from "../../../model/services/service.ts";
-import { ManualClock } from "../../../../tests/support/manual_clock.ts";
-import { TestCluster } from "../../../../tests/support/test_cluster.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { silentLogger } from "@/src/base/log.ts";
+import type { Service } from "@/src/model/services/service.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
+import { TestCluster } from "@/tests/support/test_cluster.ts";
 import { LoadScaler } from "./load_scaler.ts";
-import type { Writer } from "../../../roles/manager/writer.ts";
+import type { Writer } from "@/src/roles/manager/writer.ts";
 
 const { signal } = new AbortController();
 

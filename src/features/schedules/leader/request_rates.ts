@@ -1,7 +1,7 @@
-import { callNode } from "../../../model/calls/call_node.ts";
-import { clusterOf } from "../../../model/view.ts";
-import type { Leader } from "../../../roles/manager/cluster_work.ts";
-import { PROXY_CALLS } from "../../domains/model/proxy_calls.ts";
+import { callNode } from "@/src/model/calls/call_node.ts";
+import { clusterOf } from "@/src/model/view.ts";
+import type { Leader } from "@/src/roles/manager/cluster_work.ts";
+import { PROXY_CALLS } from "@/src/features/domains/model/proxy_calls.ts";
 
 /**
  * Maximum number of proxies whose counters are fetched. Any further proxies are left out of the

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
-import { FleetError } from "../../../base/errors.ts";
-import { ManualClock } from "../../../../tests/support/manual_clock.ts";
-import { TestCluster } from "../../../../tests/support/test_cluster.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
+import { TestCluster } from "@/tests/support/test_cluster.ts";
 import { RequestRates } from "./request_rates.ts";
-import { levelsOf } from "../../../model/levels.ts";
-import { FEATURES } from "../../../wiring/features.ts";
+import { levelsOf } from "@/src/model/levels.ts";
+import { FEATURES } from "@/src/wiring/features.ts";
 
 async function world() {
   const cluster = new TestCluster();

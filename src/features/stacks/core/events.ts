@@ -1,8 +1,8 @@
 /**
  * Turns the changes of deployments and removals into entries of the cluster's history of events.
  */
-import type { Applied, View } from "../../../model/view.ts";
-import type { News } from "../../history/model/happening.ts";
+import type { Applied, View } from "@/src/model/view.ts";
+import type { News } from "@/src/features/history/model/happening.ts";
 import { recordId } from "../model/stack.ts";
 
 /**

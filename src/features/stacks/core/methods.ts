@@ -3,42 +3,49 @@
  * long ones are in `deploy/core`. "Writes" are a deployment's changes to services, networks,
  * secrets and configs. A "one-off" is the container of `fleet compose run`.
  */
-import { FleetError } from "../../../base/errors.ts";
-import { giveUpData } from "../../../core/control/feature.ts";
-import type { DataOnNode, Handlers } from "../../../core/control/feature.ts";
-import { checkManagersKnow } from "../../../core/control/manager_versions.ts";
-import { checkFloor } from "../../../model/cluster/floor.ts";
-import { timeText } from "../../../model/meta.ts";
-import type { View } from "../../../model/view.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { type DataOnNode, giveUpData, type Handlers } from "@/src/core/control/feature.ts";
+import { checkManagersKnow } from "@/src/core/control/manager_versions.ts";
+import { checkFloor } from "@/src/model/cluster/floor.ts";
+import { timeText } from "@/src/model/meta.ts";
+import type { View } from "@/src/model/view.ts";
 import type { Deployment } from "../model/stack.ts";
 import { noteOneOffVolumes } from "../data/core/data_list.ts";
 import { OPERATIONS_LEVEL } from "../operations/core/step.ts";
 import { findVersion } from "../versions/core/history.ts";
 import { MAX_SENTENCE_CHARS } from "../versions/core/version_limits.ts";
-import { handBack } from "../takeover/core/handed_back.ts";
-import type { HandedBack } from "../takeover/core/handed_back.ts";
-import { claim, LEASE_MS, takeStep } from "../one_offs/core/life_cycle.ts";
-import type { OneOffService, Step } from "../one_offs/core/life_cycle.ts";
-import type { Service } from "../../../model/services/service.ts";
+import { handBack, type HandedBack } from "../takeover/core/handed_back.ts";
+import {
+  claim,
+  LEASE_MS,
+  type OneOffService,
+  type Step,
+  takeStep,
+} from "../one_offs/core/life_cycle.ts";
+import type { Service } from "@/src/model/services/service.ts";
 import { safeUpdatesOf } from "../deploy/core/safe_updates.ts";
-import { cancelling } from "../../../core/control/jobs.ts";
-import type { CancelMethod } from "../../../core/control/jobs.ts";
+import { cancelling, type CancelMethod } from "@/src/core/control/jobs.ts";
 import type { DeploymentOrder } from "../deploy/model/deploy_arguments.ts";
 import { beginOperation } from "../operations/core/records.ts";
 import type { NewOperation, Operation } from "../operations/model/operation.ts";
-import { applyWrites } from "../deploy/core/apply_writes.ts";
+import {
+  applyWrites,
+  checkManagersStore,
+  type DeployCall,
+  type WritesCall,
+} from "../deploy/core/apply_writes.ts";
 import { storeDeployment } from "../deploy/core/store_deployment.ts";
-import { storeRemoval } from "../deploy/core/store_removal.ts";
-import { checkManagersStore } from "../deploy/core/apply_writes.ts";
-import type { DeployCall, WritesCall } from "../deploy/core/apply_writes.ts";
-import type { RemovalCall } from "../deploy/core/store_removal.ts";
-import { recordStandbyNode, storeStandby, switchStandby } from "../standby/core/standby_records.ts";
-import type { StandbyCall } from "../standby/core/standby_records.ts";
-import type { StandbyNode } from "../../../model/stacks/standby.ts";
-import { find } from "../../../core/control/lookup.ts";
+import { type RemovalCall, storeRemoval } from "../deploy/core/store_removal.ts";
+import {
+  recordStandbyNode,
+  type StandbyCall,
+  storeStandby,
+  switchStandby,
+} from "../standby/core/standby_records.ts";
+import type { StandbyNode } from "@/src/model/stacks/standby.ts";
+import { find } from "@/src/core/control/lookup.ts";
 import { adoptContainers } from "../networks/core/adopt_containers.ts";
-import { shareNetwork } from "../networks/core/share.ts";
-import type { ShareRequest } from "../networks/core/share.ts";
+import { shareNetwork, type ShareRequest } from "../networks/core/share.ts";
 import type { FoundNetwork, ShareAnswer } from "../networks/model/local_network.ts";
 
 /** A subnet that a node still reports, although it no longer has it. */
@@ -96,7 +103,7 @@ interface Methods {
   };
 }
 
-declare module "../../../core/control/methods.ts" {
+declare module "@/src/core/control/methods.ts" {
   interface ControlMethods extends Methods {}
 }
 

@@ -1,7 +1,6 @@
 /** What a limited account sees of the tables of stacks. */
-import { ofStack } from "../../../model/access/sight.ts";
-import type { Sight, SightRules } from "../../../model/access/sight.ts";
-import { stacksInName } from "../../../model/access/stack_names.ts";
+import { ofStack, type Sight, type SightRules } from "@/src/model/access/sight.ts";
+import { stacksInName } from "@/src/model/access/stack_names.ts";
 import type { Operation } from "../operations/model/operation.ts";
 
 export const sight: SightRules = {

@@ -3,20 +3,20 @@
  * `allKeys` lists all of them, and `keysOf` those that one change in the store concerns. The leader
  * then calls `reconcile` for each key, and stores the changes that it returns.
  */
-import { Transaction } from "../../../core/store/transaction.ts";
-import type { Applied, View } from "../../../model/view.ts";
-import type { Reconciler } from "../../../roles/manager/control_loop.ts";
-import { STACK_LABEL } from "../../../core/stack/naming.ts";
+import { Transaction } from "@/src/core/store/transaction.ts";
+import type { Applied, View } from "@/src/model/view.ts";
+import type { Reconciler } from "@/src/roles/manager/control_loop.ts";
+import { STACK_LABEL } from "@/src/core/stack/naming.ts";
 import { advance } from "../deploy/core/deployment_step.ts";
 import { migrate } from "../versions/core/migration.ts";
 import { isOldVersion, stackOf } from "../versions/core/old_versions.ts";
-import { isKeptConfig } from "../../../model/stacks/stack_version.ts";
-import { isOneOff } from "../../../model/services/one_off.ts";
+import { isKeptConfig } from "@/src/model/stacks/stack_version.ts";
+import { isOneOff } from "@/src/model/services/one_off.ts";
 import { expire } from "../one_offs/core/life_cycle.ts";
 import { homeReconciler } from "../placement/leader/homes.ts";
 import { advanceOperations } from "../operations/core/records.ts";
-import { newId } from "../../../base/ids.ts";
-import type { Random } from "../../../base/random.ts";
+import { newId } from "@/src/base/ids.ts";
+import type { Random } from "@/src/base/random.ts";
 
 /**
  * Makes a `reconcile` function that runs `step` in a transaction. `step` returns the time at which

@@ -3,8 +3,7 @@
  * the app's data, so a file in it marks it as a checkout. With that mark, `./data` keeps meaning the
  * data that the app has, and not a new folder in the checkout.
  */
-import { map, obj, opt, str, uint } from "../../../model/json.ts";
-import type { Infer } from "../../../model/json.ts";
+import { type Infer, map, obj, opt, str, uint } from "@/src/model/json.ts";
 import type { PathAccess } from "./stack.ts";
 
 /** The content of the file that marks a checkout. */

@@ -7,17 +7,16 @@
  * saves the stack's data as a "checkpoint" before it deploys, and goes back if the new version
  * fails.
  */
-import { bool, int, list, map, obj, oneOf, opt, str, uint } from "../../../model/json.ts";
-import type { Infer } from "../../../model/json.ts";
-import { metaFields } from "../../../model/meta.ts";
-import { ServiceSpec } from "../../../model/services/service_spec.ts";
-import { KeptSubnet } from "../../../model/networks/kept_subnets.ts";
-import { StackProject } from "../../../model/stacks/stack_project.ts";
+import { bool, type Infer, int, list, map, obj, oneOf, opt, str, uint } from "@/src/model/json.ts";
+import { metaFields } from "@/src/model/meta.ts";
+import { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { KeptSubnet } from "@/src/model/networks/kept_subnets.ts";
+import { StackProject } from "@/src/model/stacks/stack_project.ts";
 import { Finding } from "../verdict/model/finding.ts";
 import { StaleFile } from "../project_files/model/stale_files.ts";
-import { ProjectHome } from "../../../model/stacks/project_home.ts";
-import { StuckMove } from "../../../model/stacks/stuck_move.ts";
-import { AppStandby, FileStandby } from "../../../model/stacks/standby.ts";
+import { ProjectHome } from "@/src/model/stacks/project_home.ts";
+import { StuckMove } from "@/src/model/stacks/stuck_move.ts";
+import { AppStandby, FileStandby } from "@/src/model/stacks/standby.ts";
 
 /** The volume or folder behind a mount whose source the compose file does not spell out. */
 const StackData = obj({
@@ -281,7 +280,7 @@ export const Edit = obj({
 });
 export type Edit = Infer<typeof Edit>;
 
-declare module "../../../model/objects.ts" {
+declare module "@/src/model/objects.ts" {
   interface Objects {
     stack: Stack;
     version: Version;

@@ -2,10 +2,9 @@
  * The questions that a manager asks nodes about stacks, mostly while it plans a deployment. `level`
  * is the version of this feature from which a node answers the call.
  */
-import { bool, list, map, obj, oneOf, opt, str, uint } from "../../../model/json.ts";
-import type { Infer } from "../../../model/json.ts";
-import type { NodeDescription } from "../../../model/nodes/node.ts";
-import { callTable, maybe, noArgs } from "../../../model/calls/node_call.ts";
+import { bool, type Infer, list, map, obj, oneOf, opt, str, uint } from "@/src/model/json.ts";
+import type { NodeDescription } from "@/src/model/nodes/node.ts";
+import { callTable, maybe, noArgs } from "@/src/model/calls/node_call.ts";
 import { FoundProject } from "../takeover/model/compose_projects.ts";
 import { FileContent, STORED_EDITS_LEVEL } from "../project_files/model/file_content.ts";
 import { DetachedMount, STALE_FILES_LEVEL } from "../project_files/model/stale_files.ts";

@@ -1,7 +1,7 @@
 /** How routes read the cluster when a person's rights depend on the result. */
-import type { RouteParts } from "../../../api/routes/parts.ts";
-import { FleetError } from "../../../base/errors.ts";
-import type { View } from "../../../model/view.ts";
+import type { RouteParts } from "@/src/api/routes/parts.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { View } from "@/src/model/view.ts";
 
 /**
  * Returns what `read` finds in the store. A manager that cannot reach a majority of the managers

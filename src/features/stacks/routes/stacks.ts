@@ -5,23 +5,22 @@
  * YAML loads with the first request that needs it, to save memory.
  */
 import type { Context } from "hono";
-import { checkStack } from "../../../api/access/changes.ts";
-import { CreateRequest } from "../../../api/routes/networks/networks.ts";
-import type { RouteParts } from "../../../api/routes/parts.ts";
-import { looseBoolean } from "../../../api/routes/query.ts";
-import { read, readAnswer } from "../../../api/routes/read.ts";
-import { route } from "../../../api/routes/route.ts";
-import type { Route } from "../../../api/routes/route.ts";
-import { FleetError } from "../../../base/errors.ts";
-import { defined } from "../../../base/records.ts";
-import { checkStackName } from "../../../core/stack/naming.ts";
-import { mountsOf } from "../../../core/stack/convert/unnamed_volumes.ts";
-import { managerBelowFloor } from "../../../model/cluster/floor.ts";
-import { ConfigSpec } from "../../../model/files/config.ts";
-import { bool, int, list, obj, oneOf, opt, str } from "../../../model/json.ts";
-import { SecretSpec } from "../../../model/files/secret.ts";
-import { ServiceSpec } from "../../../model/services/service_spec.ts";
-import type { View } from "../../../model/view.ts";
+import { checkStack } from "@/src/api/access/changes.ts";
+import { CreateRequest } from "@/src/api/routes/networks/networks.ts";
+import type { RouteParts } from "@/src/api/routes/parts.ts";
+import { looseBoolean } from "@/src/api/routes/query.ts";
+import { read, readAnswer } from "@/src/api/routes/read.ts";
+import { type Route, route } from "@/src/api/routes/route.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { defined } from "@/src/base/records.ts";
+import { checkStackName } from "@/src/core/stack/naming.ts";
+import { mountsOf } from "@/src/core/stack/convert/unnamed_volumes.ts";
+import { managerBelowFloor } from "@/src/model/cluster/floor.ts";
+import { ConfigSpec } from "@/src/model/files/config.ts";
+import { bool, int, list, obj, oneOf, opt, str } from "@/src/model/json.ts";
+import { SecretSpec } from "@/src/model/files/secret.ts";
+import { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import type { View } from "@/src/model/view.ts";
 import { rulesOfStack, servicesOf } from "../data/core/data_list.ts";
 import { deployedBy, differencesOf } from "../versions/core/changed_services.ts";
 import { originOf } from "../versions/core/files_origin.ts";
@@ -32,16 +31,23 @@ import { checkManagersDeploy } from "../core/methods.ts";
 import { checkManagersStore } from "../deploy/core/apply_writes.ts";
 import { EjectRequest } from "../takeover/model/eject.ts";
 import { shownProject } from "../versions/model/version_files.ts";
-import { DeployRequest, DownRequest, logFields, PullRequest } from "../deploy/model/request.ts";
-import type { KeptData, ListedStack, StackDetails } from "../deploy/model/request.ts";
+import {
+  DeployRequest,
+  DownRequest,
+  type KeptData,
+  type ListedStack,
+  logFields,
+  PullRequest,
+  type StackDetails,
+} from "../deploy/model/request.ts";
 import { joinRefusals } from "../plan/core/joined_refusals.ts";
 import type { Planned } from "../plan/routes/planner.ts";
 import { recordId } from "../model/stack.ts";
 import { composeProjects } from "../takeover/routes/compose_projects.ts";
 import { nextMark, nextRecord } from "../deploy/routes/follow.ts";
-import { upgraded } from "../../../api/front/upgrade.ts";
+import { upgraded } from "@/src/api/front/upgrade.ts";
 import { clientOf } from "../one_offs/core/life_cycle.ts";
-import { STREAM_HEADER } from "../../../api/front/front.ts";
+import { STREAM_HEADER } from "@/src/api/front/front.ts";
 import { findingsField } from "../verdict/model/deployment_findings.ts";
 import { dataOfStack } from "../data/core/own_data.ts";
 import { otherProjectFolders } from "../data/core/renamed_project.ts";

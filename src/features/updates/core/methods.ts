@@ -3,17 +3,15 @@
  * tags as `Wanted`; the leader's loop in `newer_images/leader/check_loop.ts` then asks the
  * registries.
  */
-import type { Handlers } from "../../../core/control/feature.ts";
-import { STACK_LABEL } from "../../../core/stack/naming.ts";
-import { checkFloor } from "../../../model/cluster/floor.ts";
-import { timeMs, timeText } from "../../../model/meta.ts";
-import { coversStack } from "../../../model/access/person.ts";
-import type { Person } from "../../../model/access/person.ts";
+import type { Handlers } from "@/src/core/control/feature.ts";
+import { STACK_LABEL } from "@/src/core/stack/naming.ts";
+import { checkFloor } from "@/src/model/cluster/floor.ts";
+import { timeMs, timeText } from "@/src/model/meta.ts";
+import { coversStack, type Person } from "@/src/model/access/person.ts";
 import { ensureTag } from "../newer_images/core/check_results.ts";
 import { hasRoom, isPending } from "../newer_images/core/tag_checks.ts";
-import { watchedTags } from "../newer_images/core/watched_services.ts";
-import type { Transaction } from "../../../core/store/transaction.ts";
-import type { Watched } from "../newer_images/core/watched_services.ts";
+import { type Watched, watchedTags } from "../newer_images/core/watched_services.ts";
+import type { Transaction } from "@/src/core/store/transaction.ts";
 
 /** People other than administrators ("deployers") get one check of a tag in this time. */
 const DEPLOYER_GAP_MS = 10_000;
@@ -37,7 +35,7 @@ interface Methods {
   "outdated.check": { args: CheckRequest; result: null };
 }
 
-declare module "../../../core/control/methods.ts" {
+declare module "@/src/core/control/methods.ts" {
   interface ControlMethods extends Methods {}
 }
 

@@ -1,7 +1,6 @@
 /** What a limited account sees of safe updates and newer images. */
-import { perObject } from "../../../base/per_object.ts";
-import { ofStack } from "../../../model/access/sight.ts";
-import type { Sight, SightRules } from "../../../model/access/sight.ts";
+import { perObject } from "@/src/base/per_object.ts";
+import { ofStack, type Sight, type SightRules } from "@/src/model/access/sight.ts";
 import { outsideImages } from "../newer_images/core/watched_services.ts";
 
 const ownTags = perObject(({ visible }: Sight) =>

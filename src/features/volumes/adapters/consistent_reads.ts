@@ -6,10 +6,10 @@
  * A `name` is a volume's name or a folder's path. A "writer" is a container that can write to the
  * data.
  */
-import { FleetError } from "../../../base/errors.ts";
-import { dataTitle } from "../../../model/data/task_data.ts";
-import type { EngineApi } from "../../../adapters/docker/engine.ts";
-import { inPlace, watchFolders } from "../../../adapters/docker/relabel.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { dataTitle } from "@/src/model/data/task_data.ts";
+import type { EngineApi } from "@/src/adapters/docker/engine.ts";
+import { inPlace, watchFolders } from "@/src/adapters/docker/relabel.ts";
 import type { LocalVolume } from "../inventory/adapters/engine_volumes.ts";
 import { withFreezeLimit } from "../freeze/adapters/freeze_limit.ts";
 import type { FrozenContainers } from "../freeze/adapters/frozen_containers.ts";

@@ -4,34 +4,34 @@
  * A `name` is a volume's name or a folder's path. A "stranger" is a container that belongs to no
  * service. `ownFolder` is the folder on the node in which fleet keeps its notes about data.
  */
-import { FleetError } from "../../../base/errors.ts";
-import type { Logger } from "../../../base/log.ts";
-import { dataTitle, isFolder, overlaps } from "../../../model/data/task_data.ts";
-import type { NodeData } from "../../../model/data/volume.ts";
-import type { EngineApi } from "../../../adapters/docker/engine.ts";
-import { inPlace, relabel } from "../../../adapters/docker/relabel.ts";
-import { isAnonymous } from "../../../model/data/volume.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { Logger } from "@/src/base/log.ts";
+import { dataTitle, isFolder, overlaps } from "@/src/model/data/task_data.ts";
+import type { EngineApi } from "@/src/adapters/docker/engine.ts";
+import { inPlace, relabel } from "@/src/adapters/docker/relabel.ts";
+import { isAnonymous, type NodeData } from "@/src/model/data/volume.ts";
 import { expireAside } from "../set_aside/adapters/entries.ts";
-import { TransferListener } from "../transfer/adapters/transfer_listener.ts";
-import type { Ticket } from "../transfer/adapters/transfer_listener.ts";
-import { EngineVolumes } from "../inventory/adapters/engine_volumes.ts";
-import type { LocalVolume } from "../inventory/adapters/engine_volumes.ts";
+import { type Ticket, TransferListener } from "../transfer/adapters/transfer_listener.ts";
+import { EngineVolumes, type LocalVolume } from "../inventory/adapters/engine_volumes.ts";
 import { emptyFolder, flush, mayHaveData, sizeOf } from "../disks/adapters/folders.ts";
 import { FrozenContainers } from "../freeze/adapters/frozen_containers.ts";
-import { hostWrites } from "../guard/adapters/host_writers.ts";
-import type { HostWrite } from "../guard/adapters/host_writers.ts";
+import { type HostWrite, hostWrites } from "../guard/adapters/host_writers.ts";
 import { Listings } from "../freeze/adapters/unchanged_files.ts";
 import { LocalData } from "../inventory/adapters/local_data.ts";
-import { forgetSent, lastSent, noteSent, setMovedAside } from "../moves/adapters/moved_away.ts";
-import type { Sent } from "../moves/adapters/moved_away.ts";
+import {
+  forgetSent,
+  lastSent,
+  noteSent,
+  type Sent,
+  setMovedAside,
+} from "../moves/adapters/moved_away.ts";
 import { ReceivedData } from "../transfer/adapters/received_data.ts";
 import { SIZE_TIMEOUT_MS } from "../transfer/adapters/leftover_data.ts";
 import { sendData } from "../transfer/adapters/send_data.ts";
 import { maybeLeave, staysInProject } from "../moves/adapters/left_files.ts";
 import type { Quietly } from "../patch/adapters/agent/hold.ts";
 import type { PatchSender } from "../patch/adapters/agent/patch_sender.ts";
-import { ConsistentReads, stillUsed } from "./consistent_reads.ts";
-import type { Quiet } from "./consistent_reads.ts";
+import { ConsistentReads, type Quiet, stillUsed } from "./consistent_reads.ts";
 
 const RECOVER_TIMEOUT_MS = 2_000;
 

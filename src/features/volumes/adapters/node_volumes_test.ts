@@ -1,15 +1,13 @@
 import assert from "node:assert/strict";
-import type { EngineApi } from "../../../adapters/docker/engine.ts";
-import { EngineError } from "../../../adapters/docker/engine.ts";
-import type { Logger } from "../../../base/log.ts";
+import { type EngineApi, EngineError } from "@/src/adapters/docker/engine.ts";
+import type { Logger } from "@/src/base/log.ts";
 import { NodeVolumes } from "./node_volumes.ts";
-import { needing } from "../../../../tests/support/needs.ts";
-import { must } from "../../../adapters/lab_hosts/process.ts";
+import { needing } from "@/tests/support/needs.ts";
+import { must } from "@/src/adapters/lab_hosts/process.ts";
 import { keepCopies } from "../standby/adapters/rotate_copies.ts";
 import { readMounts } from "../disks/adapters/mounts.ts";
 import { writeNote } from "../inventory/adapters/own_folder.ts";
-import { beginMove } from "../transfer/adapters/receive_requests.ts";
-import type { FetchAll } from "../transfer/adapters/receive_requests.ts";
+import { beginMove, type FetchAll } from "../transfer/adapters/receive_requests.ts";
 import { checkSpace } from "../disks/adapters/space.ts";
 import { treeSource } from "../replace/adapters/tree_source.ts";
 

@@ -2,14 +2,14 @@
  * Turns changes of the tables `volume` and `backup` into entries in the history of apps: finished
  * backups, restores and moves, and data that other files have replaced.
  */
-import { placeOn } from "../../../core/data/location/places.ts";
-import { nameOfNode } from "../../../core/data/waits/phrases.ts";
-import { servicesMounting } from "../../../model/relations.ts";
-import type { Applied, View } from "../../../model/view.ts";
-import type { JobResult } from "../../../model/data/volume_backup.ts";
+import { placeOn } from "@/src/core/data/location/places.ts";
+import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
+import { servicesMounting } from "@/src/model/relations.ts";
+import type { Applied, View } from "@/src/model/view.ts";
+import type { JobResult } from "@/src/model/data/volume_backup.ts";
 import { failureOf } from "../backups/save/model/missing_parts.ts";
-import { appsOf } from "../../history/model/apps.ts";
-import type { News } from "../../history/model/happening.ts";
+import { appsOf } from "@/src/features/history/model/apps.ts";
+import type { News } from "@/src/features/history/model/happening.ts";
 
 type DataChange = Applied<"backup" | "volume">;
 

@@ -6,13 +6,13 @@
  * A `name` is that of a volume or stack, or the path of a bind-mounted folder. A "part" is one
  * volume or folder in a job. In a "failover", a standby copy on another node replaces lost data.
  */
-import type { CopyLosses } from "../../../model/data/data_loss.ts";
-import type { PastTask } from "../../../model/tasks/past_task.ts";
+import type { CopyLosses } from "@/src/model/data/data_loss.ts";
+import type { PastTask } from "@/src/model/tasks/past_task.ts";
 import { resetVolume } from "../inventory/core/start_without_data.ts";
-import type { Handlers } from "../../../core/control/feature.ts";
-import type { DataRecord } from "../../../model/data/data_records.ts";
-import type { ServicesToRestore } from "../../stacks/versions/model/stack_lookups.ts";
-import type { Lapse, NodeLease } from "../../../model/data/lease.ts";
+import type { Handlers } from "@/src/core/control/feature.ts";
+import type { DataRecord } from "@/src/model/data/data_records.ts";
+import type { ServicesToRestore } from "@/src/features/stacks/versions/model/stack_lookups.ts";
+import type { Lapse, NodeLease } from "@/src/model/data/lease.ts";
 import type {
   AsideData,
   CopyPlan,
@@ -20,13 +20,8 @@ import type {
   NodeData,
   VolumeCopy,
   VolumeMove,
-} from "../../../model/data/volume.ts";
-import type {
-  BackupPlan,
-  JobKind,
-  JobResult,
-  VolumeJob,
-} from "../../../model/data/volume_backup.ts";
+} from "@/src/model/data/volume.ts";
+import type { BackupPlan, JobKind, JobResult, VolumeJob } from "@/src/model/data/volume_backup.ts";
 import type { NodesKey } from "../backups/recovery/model/recovery.ts";
 import type { RestorePart } from "../backups/model/snapshot.ts";
 import type {
@@ -41,16 +36,16 @@ import { progressStackJob } from "../jobs/core/stack_job_progress.ts";
 import { startStackBackup, startStackRestore } from "../jobs/core/stack_jobs.ts";
 import { moveStack } from "../moves/core/stack_moves.ts";
 import { planBackups } from "../backups/schedules/core/backup_plans.ts";
-import { recordPrune } from "../backups/repository/core/repositories.ts";
-import { recordAside } from "../set_aside/core/records.ts";
 import {
   recordKey,
   recordKeysRemoved,
   recordPassword,
+  recordPrune,
   recordSwap,
   removeRepository,
   setRepository,
 } from "../backups/repository/core/repositories.ts";
+import { recordAside } from "../set_aside/core/records.ts";
 import { endJob, progressJob } from "../jobs/core/volume_job_ends.ts";
 import { startJob } from "../jobs/core/volume_jobs.ts";
 import { beginFailover, endFailover } from "../standby/core/failover_records.ts";
@@ -67,12 +62,11 @@ import { endMove, progressMove } from "../moves/core/move_ends.ts";
 import { recallData } from "../inventory/core/recall_after_restore.ts";
 import { recordNodesAsked, reportVolumes } from "../inventory/core/volume_reports.ts";
 import { findVolume, forgetVolume } from "../inventory/core/volume_records.ts";
-import { cancelling } from "../../../core/control/jobs.ts";
-import type { CancelMethod } from "../../../core/control/jobs.ts";
-import { FleetError } from "../../../base/errors.ts";
-import { dataTitle } from "../../../model/data/task_data.ts";
-import { reservationOf } from "../../../core/data/jobs/reservation.ts";
-import { busyWith } from "../../../model/job.ts";
+import { cancelling, type CancelMethod } from "@/src/core/control/jobs.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { dataTitle } from "@/src/model/data/task_data.ts";
+import { reservationOf } from "@/src/core/data/jobs/reservation.ts";
+import { busyWith } from "@/src/model/job.ts";
 import {
   cancelCheck,
   endCheck,
@@ -352,7 +346,7 @@ interface Methods {
   "stack.cancel-move": CancelMethod;
 }
 
-declare module "../../../core/control/methods.ts" {
+declare module "@/src/core/control/methods.ts" {
   interface ControlMethods extends Methods {}
 }
 

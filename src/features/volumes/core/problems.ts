@@ -4,34 +4,32 @@
  * Two notices are about the whole cluster: its state is in no backup, or its policy lets tasks
  * start without their data.
  */
-import type { Volume } from "../../../model/data/volume.ts";
+import type { Volume } from "@/src/model/data/volume.ts";
 import type { ListedVolume } from "../inventory/model/volume_list.ts";
 import { failoverProblems } from "../standby/core/failover_problems.ts";
 import { copyLossProblems } from "../standby/core/loss_problems.ts";
 import { reasonOf } from "../jobs/core/job_reasons.ts";
 import { listVolumes, tasksWith } from "../inventory/core/volume_list.ts";
-import { dataFlaw } from "../../../core/data/waits/data_flaws.ts";
-import { shellWord } from "../../../base/shell_words.ts";
-import { humanDuration } from "../../../base/duration.ts";
-import { absentNodes, nodesOf } from "../../../core/problems/absent_nodes.ts";
-import { managerBelow } from "../../../model/levels.ts";
-import { nodeName } from "../../../model/nodes/node.ts";
-import { timeMs } from "../../../model/meta.ts";
-import type { View } from "../../../model/view.ts";
-import { clusterOf } from "../../../model/view.ts";
-import { dataTitle } from "../../../model/data/task_data.ts";
+import { dataFlaw } from "@/src/core/data/waits/data_flaws.ts";
+import { shellWord } from "@/src/base/shell_words.ts";
+import { humanDuration } from "@/src/base/duration.ts";
+import { absentNodes, nodesOf } from "@/src/core/problems/absent_nodes.ts";
+import { managerBelow } from "@/src/model/levels.ts";
+import { nodeName } from "@/src/model/nodes/node.ts";
+import { timeMs } from "@/src/model/meta.ts";
+import { clusterOf, type View } from "@/src/model/view.ts";
+import { dataTitle } from "@/src/model/data/task_data.ts";
 import {
   backupTrouble,
   failedBackup,
   goodBackup,
   oldRepositoryWarning,
-} from "../../../core/data/jobs/backup_state.ts";
-import type { Figure } from "../../../model/metrics/figure.ts";
-import { action, fine } from "../../../model/problem.ts";
-import type { Check, Problem } from "../../../model/problem.ts";
+} from "@/src/core/data/jobs/backup_state.ts";
+import type { Figure } from "@/src/model/metrics/figure.ts";
+import { action, type Check, fine, type Problem } from "@/src/model/problem.ts";
 import { areBackupsInDoubt } from "../backups/checks/model/repository_check.ts";
-import { paceOfVolume } from "../../../core/data/standby/copy_pace.ts";
-import { appsCovering } from "../../../core/data/standby/covered_data.ts";
+import { paceOfVolume } from "@/src/core/data/standby/copy_pace.ts";
+import { appsCovering } from "@/src/core/data/standby/covered_data.ts";
 import { paceProblems } from "../standby/core/pace_problems.ts";
 
 /** A copy is overdue at this many times the age at which the next one should have arrived. */

@@ -1,13 +1,6 @@
 import assert from "node:assert/strict";
 import { figures, problems } from "./problems.ts";
-import {
-  ago,
-  checked,
-  node,
-  NOW,
-  storeWith,
-  task,
-} from "../../../../tests/support/problem_state.ts";
+import { ago, checked, node, NOW, storeWith, task } from "@/tests/support/problem_state.ts";
 
 Deno.test("problems and metrics tell which volumes lack their backup", () => {
   const good = { ID: "j", NodeID: "n", At: "2026-01-01T03:00:00Z" };

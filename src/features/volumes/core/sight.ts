@@ -1,10 +1,9 @@
 /** What a limited account sees of volumes, folders and their backups. */
-import { serviceOfSlot } from "../../../core/data/location/task_data.ts";
-import type { Sight, SightRules } from "../../../model/access/sight.ts";
-import type { Volume, VolumeUser } from "../../../model/data/volume.ts";
-import { servicesMounting } from "../../../model/relations.ts";
-import { ALL_STACKS } from "../backups/model/stack_backup.ts";
-import type { StackBackups } from "../backups/model/stack_backup.ts";
+import { serviceOfSlot } from "@/src/core/data/location/task_data.ts";
+import type { Sight, SightRules } from "@/src/model/access/sight.ts";
+import type { Volume, VolumeUser } from "@/src/model/data/volume.ts";
+import { servicesMounting } from "@/src/model/relations.ts";
+import { ALL_STACKS, type StackBackups } from "../backups/model/stack_backup.ts";
 
 export const sight: SightRules = {
   volume: { show: showVolume, names: ({ ID }) => [ID] },

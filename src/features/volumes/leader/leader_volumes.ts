@@ -10,11 +10,10 @@ import { VolumeReports } from "../inventory/leader/volume_reports.ts";
 import { StateBackups } from "../backups/recovery/leader/state_backups.ts";
 import type { StateSource } from "../backups/recovery/leader/save_state.ts";
 import { Failovers } from "../standby/leader/failovers.ts";
-import { VolumeWork } from "../jobs/leader/volume_work.ts";
-import type { Leader } from "../../../roles/manager/cluster_work.ts";
+import { type LeaderVolumesOptions, VolumeWork } from "../jobs/leader/volume_work.ts";
+import type { Leader } from "@/src/roles/manager/cluster_work.ts";
 import type { RecordSeal } from "../backups/model/stack_backup.ts";
 import { RepositoryChecks } from "../backups/checks/leader/run_checks.ts";
-import type { LeaderVolumesOptions } from "../jobs/leader/volume_work.ts";
 import { expireMovedData } from "../set_aside/leader/expire_moved.ts";
 
 /**

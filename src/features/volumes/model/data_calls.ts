@@ -4,10 +4,9 @@
  * in `wiring/volumes.ts`. A `name` is a volume's name or a folder's path. To "set data aside" is to
  * take it from its path and keep it on the disk, so that a person can bring it back.
  */
-import { CopyLosses } from "../../../model/data/data_loss.ts";
-import { DataRecord } from "../../../model/data/data_records.ts";
-import { bool, int, labels, list, obj, oneOf, opt, str } from "../../../model/json.ts";
-import type { Infer } from "../../../model/json.ts";
+import { CopyLosses } from "@/src/model/data/data_loss.ts";
+import { DataRecord } from "@/src/model/data/data_records.ts";
+import { bool, type Infer, int, labels, list, obj, oneOf, opt, str } from "@/src/model/json.ts";
 import {
   callTable,
   maybe,
@@ -15,10 +14,10 @@ import {
   noArgs,
   textThat,
   UNLIMITED,
-} from "../../../model/calls/node_call.ts";
-import { PlainUser } from "../../../model/data/plain_user.ts";
-import { isDataName } from "../../../model/data/task_data.ts";
-import { NodeData } from "../../../model/data/volume.ts";
+} from "@/src/model/calls/node_call.ts";
+import { PlainUser } from "@/src/model/data/plain_user.ts";
+import { isDataName } from "@/src/model/data/task_data.ts";
+import { NodeData } from "@/src/model/data/volume.ts";
 import { CHECKPOINT_STEPS, CheckpointRequest } from "../checkpoints/model/checkpoint.ts";
 
 /** From this level on, nodes send each other patches, and no longer run rsync. */

@@ -2,14 +2,19 @@
  * The node's side of the feature `volumes`. It creates the adapters, starts their background work,
  * and connects each call from the leader to the adapter that answers it.
  */
-import { ownCommand } from "../../../wiring/own_command.ts";
+import { ownCommand } from "@/src/wiring/own_command.ts";
 import { helperStarter } from "../patch/adapters/agent/helper_process.ts";
 import { PatchSender } from "../patch/adapters/agent/patch_sender.ts";
 import type { FetchAll } from "../transfer/adapters/receive_requests.ts";
 import { fingerprintOf } from "../freeze/adapters/fingerprint.ts";
-import { machineFamily, missingOf } from "../../../base/installed.ts";
-import { installCommand, programsOf } from "../../../base/programs.ts";
-import { countingBytes, serveCalls } from "../../../roles/exchange/node_calls.ts";
+import { machineFamily, missingOf } from "@/src/base/installed.ts";
+import { installCommand, programsOf } from "@/src/base/programs.ts";
+import {
+  type CallContext,
+  countingBytes,
+  type NodeCalls,
+  serveCalls,
+} from "@/src/roles/exchange/node_calls.ts";
 import { AsideTimes, partialAsideIds } from "../set_aside/adapters/entry_times.ts";
 import { NodeVolumes } from "../adapters/node_volumes.ts";
 import { silentMounts } from "../disks/adapters/silent_mounts.ts";
@@ -17,17 +22,16 @@ import { plainUsers } from "../inventory/adapters/plain_users.ts";
 import { ServedPaths } from "../inventory/adapters/served_paths.ts";
 import { checkRoom, isRenamed, renameFolder } from "../inventory/adapters/renamed_folders.ts";
 import { TcpWitnessListener } from "../standby/adapters/witness_listener.ts";
-import type { VolumeSupport } from "../../../model/nodes/node.ts";
-import { DATA_LEVEL } from "../../../model/data/volume.ts";
-import type { Infer } from "../../../model/json.ts";
+import type { VolumeSupport } from "@/src/model/nodes/node.ts";
+import { DATA_LEVEL } from "@/src/model/data/volume.ts";
+import type { Infer } from "@/src/model/json.ts";
 import { DATA_CALLS } from "../model/data_calls.ts";
 import { backupSupport, OwnBackups } from "../backups/wiring/own_backups.ts";
 import { OwnState } from "../backups/recovery/wiring/state_backups.ts";
-import type { CallContext, NodeCalls } from "../../../roles/exchange/node_calls.ts";
-import type { Host } from "../../node_part.ts";
+import type { Host } from "@/src/features/node_part.ts";
 import type { DataGuard } from "../guard/node/data_guard.ts";
 import type { CopyGuard } from "../guard/node/compose_copy_guard.ts";
-import type { AgentData } from "../../../roles/agent/agent_ports.ts";
+import type { AgentData } from "@/src/roles/agent/agent_ports.ts";
 import { openCopyGuard, openDataGuard } from "../guard/wiring/open_guards.ts";
 import { Checkpoints } from "../checkpoints/adapters/checkpoints.ts";
 import { applyEdit, noteCommon, readEdit } from "../moves/adapters/left_files.ts";

@@ -1,6 +1,5 @@
 import { formatHostPort, parseHostPort } from "../../../base/addresses.ts";
-import { sleep } from "../../../base/clock.ts";
-import type { Clock } from "../../../base/clock.ts";
+import { type Clock, sleep } from "../../../base/clock.ts";
 import type { RpcDialer } from "../../../model/calls/rpc.ts";
 import type { TunnelMember } from "../../../model/networks/tunnel.ts";
 

@@ -5,8 +5,7 @@ import type {
   ProbeSocket,
   TunnelDevice,
 } from "../../../model/networks/tunnel_device.ts";
-import { TunnelPaths } from "../../../core/network/tunnel/paths.ts";
-import type { Surroundings } from "../../../core/network/tunnel/paths.ts";
+import { type Surroundings, TunnelPaths } from "../../../core/network/tunnel/paths.ts";
 import { diffPeers, linkAddress } from "../../../core/network/tunnel/peers.ts";
 import { parseProbe } from "../../../core/network/tunnel/probe.ts";
 import type { TunnelPlan, TunnelRoute, TunnelState } from "../../../model/networks/tunnel.ts";

@@ -1,9 +1,8 @@
 /** A person who runs `fleet doctor`, and types the commands on its `->` lines. */
-import { COMMANDS } from "../../../../cli/commands.ts";
+import { COMMANDS } from "@/cli/commands.ts";
 import { isServedAfter } from "./settle.ts";
 import { hostOf } from "./site.ts";
-import { pick } from "./step.ts";
-import type { Turn } from "./step.ts";
+import { pick, type Turn } from "./step.ts";
 import { lossOfAdvice } from "./announced.ts";
 
 const COMMAND = /(?<=^|[ (])fleet (?!doctor)[^,;()]+/g;

@@ -1,10 +1,8 @@
 /** Steps with the stack `blog`, which a person runs with `fleet up` and `fleet down`. */
 import assert from "node:assert/strict";
-import { mountDisk } from "./site.ts";
-import type { Site } from "./site.ts";
+import { mountDisk, type Site } from "./site.ts";
 import { BLOG, BLOG_FOLDER, blogFile, DISK } from "./stack.ts";
-import { chance, pick } from "./step.ts";
-import type { Step, Turn } from "./step.ts";
+import { chance, pick, type Step, type Turn } from "./step.ts";
 import { backUp, otherHost } from "./volume_commands.ts";
 
 /** A refusal needs no task and no timer. */

@@ -1,8 +1,7 @@
 /** Steps in which a person changes services and nodes. */
 import assert from "node:assert/strict";
 import { followDoctor, followDoctorUntilServed, waitsLong } from "./advice.ts";
-import { chance, pick, shuffled } from "./step.ts";
-import type { Step, Turn } from "./step.ts";
+import { chance, pick, shuffled, type Step, type Turn } from "./step.ts";
 import { otherHost, replicaHosts } from "./volume_commands.ts";
 
 /** After five failures on a node, the scheduler prefers other nodes. */

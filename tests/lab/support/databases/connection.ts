@@ -1,4 +1,4 @@
-import { readLines } from "../../../../src/base/lines.ts";
+import { readLines } from "@/src/base/lines.ts";
 import type { Container } from "./containers.ts";
 import type { Database } from "./stack.ts";
 

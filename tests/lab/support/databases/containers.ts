@@ -1,5 +1,5 @@
 /** Finds containers through the kernel, so that it works without their agent and their engine. */
-import type { LabHost } from "../../../../src/adapters/lab_hosts/host.ts";
+import type { LabHost } from "@/src/adapters/lab_hosts/host.ts";
 
 export interface Container {
   readonly host: string;

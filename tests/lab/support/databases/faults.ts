@@ -4,11 +4,9 @@ import { setTimeout as pause } from "node:timers/promises";
 import { followDoctor, followDoctorUntilServed, waitsLong } from "./advice.ts";
 import { ensureWorker } from "./commands.ts";
 import { isDataAtRest, isServedAfter, mendNodes } from "./settle.ts";
-import { hostOf } from "./site.ts";
-import type { Fault } from "./site.ts";
+import { type Fault, hostOf } from "./site.ts";
 import { FOLDER } from "./stack.ts";
-import { chance, pick } from "./step.ts";
-import type { Step, Turn } from "./step.ts";
+import { chance, pick, type Step, type Turn } from "./step.ts";
 import { ensureCopy, TAKE_OVER } from "./volume_commands.ts";
 
 const MAX_BRIEF_MS = 3_000;

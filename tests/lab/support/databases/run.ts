@@ -3,9 +3,9 @@
  * have every acknowledged row. The seed decides the steps, but not their timing.
  */
 import { setTimeout as pause } from "node:timers/promises";
-import { engineFolder, fetchEngine } from "../../../../scripts/fetch_engine.ts";
-import { messageOf } from "../../../../src/base/errors.ts";
-import { SeededRandom } from "../../../../src/base/random.ts";
+import { engineFolder, fetchEngine } from "@/scripts/fetch_engine.ts";
+import { messageOf } from "@/src/base/errors.ts";
+import { SeededRandom } from "@/src/base/random.ts";
 import { withFleetLab } from "../fleet_lab.ts";
 import { followDoctor } from "./advice.ts";
 import { APP_STEPS } from "./app_steps.ts";
@@ -13,10 +13,8 @@ import { COMMANDS } from "./commands.ts";
 import { FAULTS } from "./faults.ts";
 import { checkRows, mendNodes } from "./settle.ts";
 import { Site } from "./site.ts";
-import { DATABASES } from "./stack.ts";
-import type { Database } from "./stack.ts";
-import { chance, pick, shuffled } from "./step.ts";
-import type { Step, Turn } from "./step.ts";
+import { type Database, DATABASES } from "./stack.ts";
+import { chance, pick, shuffled, type Step, type Turn } from "./step.ts";
 import { VOLUME_COMMANDS } from "./volume_commands.ts";
 
 const STEPS: Readonly<Record<string, Step>> = {

@@ -1,8 +1,7 @@
 /** What follows each step: the faults end, the cluster comes to rest, and the rows are checked. */
-import { hostOf } from "./site.ts";
-import type { Site } from "./site.ts";
+import { hostOf, type Site } from "./site.ts";
 import type { Writers } from "./writers.ts";
-import { isUp } from "../../../../src/model/tasks/task_restarts.ts";
+import { isUp } from "@/src/model/tasks/task_restarts.ts";
 
 /** Whether a host without a fault has acknowledged a row that was sent after `sinceMs`. */
 export const isServedAfter = (site: Site, { last }: Writers, sinceMs: number): boolean =>

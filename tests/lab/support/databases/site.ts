@@ -1,12 +1,10 @@
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
-import type { LabHost } from "../../../../src/adapters/lab_hosts/host.ts";
-import { capture } from "../../../../src/adapters/lab_hosts/process.ts";
-import type { Output } from "../../../../src/adapters/lab_hosts/process.ts";
-import { shellWords } from "../../../../src/base/shell_words.ts";
-import type { Volume } from "../../../../src/model/data/volume.ts";
-import { BINARY } from "../fleet_lab.ts";
-import type { FleetLab } from "../fleet_lab.ts";
+import type { LabHost } from "@/src/adapters/lab_hosts/host.ts";
+import { capture, type Output } from "@/src/adapters/lab_hosts/process.ts";
+import { shellWords } from "@/src/base/shell_words.ts";
+import type { Volume } from "@/src/model/data/volume.ts";
+import { BINARY, type FleetLab } from "../fleet_lab.ts";
 import { quickRepository } from "../../../support/quick_repository.ts";
 import { until } from "../../../support/until.ts";
 import { loadNetworkImage, NETWORK_IMAGE } from "../network_image.ts";
@@ -17,11 +15,11 @@ import {
   BLOG_FOLDER,
   blogFile,
   COMPOSE_FILE,
+  type Database,
   DATABASES,
   DISK,
   FOLDER,
 } from "./stack.ts";
-import type { Database } from "./stack.ts";
 import { Writers } from "./writers.ts";
 
 /** Long enough for a take-over on a machine that is busy with other tests. */

@@ -1,5 +1,4 @@
-import { randomInt } from "../../../../src/base/random.ts";
-import type { Random } from "../../../../src/base/random.ts";
+import { type Random, randomInt } from "@/src/base/random.ts";
 import type { Site } from "./site.ts";
 import type { Writers } from "./writers.ts";
 

@@ -1,11 +1,10 @@
 /** Steps in which a person moves, copies, backs up and restores data. */
 import { setTimeout as pause } from "node:timers/promises";
-import { momentOf } from "../../../../src/core/data/failover/copied_sets.ts";
-import { slotsWithDataOn } from "../../../../src/core/data/location/places.ts";
+import { momentOf } from "@/src/core/data/failover/copied_sets.ts";
+import { slotsWithDataOn } from "@/src/core/data/location/places.ts";
 import { parseTime } from "./announced.ts";
 import { hostOf } from "./site.ts";
-import { chance, pick } from "./step.ts";
-import type { Step, Turn } from "./step.ts";
+import { chance, pick, type Step, type Turn } from "./step.ts";
 
 /** The take-over time of the steps that wait for a take-over. */
 export const TAKE_OVER = "30s";

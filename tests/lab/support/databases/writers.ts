@@ -1,14 +1,11 @@
 import assert from "node:assert/strict";
 import { setTimeout as pause } from "node:timers/promises";
-import type { LabHost } from "../../../../src/adapters/lab_hosts/host.ts";
-import { messageOf } from "../../../../src/base/errors.ts";
+import type { LabHost } from "@/src/adapters/lab_hosts/host.ts";
+import { messageOf } from "@/src/base/errors.ts";
 import { Connection } from "./connection.ts";
-import { liveContainers } from "./containers.ts";
-import type { Container } from "./containers.ts";
-import { Ledger } from "./ledger.ts";
-import type { Loss } from "./ledger.ts";
-import { insertion, NO_TABLES } from "./stack.ts";
-import type { Database } from "./stack.ts";
+import { type Container, liveContainers } from "./containers.ts";
+import { Ledger, type Loss } from "./ledger.ts";
+import { type Database, insertion, NO_TABLES } from "./stack.ts";
 
 const LOOK_MS = 100;
 const ROW_MS = 40;

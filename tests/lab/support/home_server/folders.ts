@@ -1,5 +1,5 @@
 /** The folders that differ from host to host, and the script that mounts them at boot. */
-import { STACKS_FOLDER } from "../../../../src/model/containers/bind_settings.ts";
+import { STACKS_FOLDER } from "@/src/model/containers/bind_settings.ts";
 
 /** The home folder, and the value of `HOME`. */
 export const HOME = "/home/homelab";

@@ -1,6 +1,6 @@
 /** Types the pages of docs/guides on a home server. */
 import assert from "node:assert/strict";
-import { fromRoot } from "../../../../scripts/run.ts";
+import { fromRoot } from "@/scripts/run.ts";
 import { type Block, blocksOf, GUIDES } from "../../../support/guide_blocks.ts";
 import { runBlock, type Shell } from "../guide_runner.ts";
 import { LabRegistry, PASSWORD, USER } from "../registry.ts";

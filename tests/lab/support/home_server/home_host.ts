@@ -1,8 +1,8 @@
 import { dirname } from "node:path";
 import { stringify } from "yaml";
-import type { LabHost } from "../../../../src/adapters/lab_hosts/host.ts";
-import { findInner } from "../../../../src/adapters/lab_hosts/leftovers.ts";
-import type { Output } from "../../../../src/adapters/lab_hosts/process.ts";
+import type { LabHost } from "@/src/adapters/lab_hosts/host.ts";
+import { findInner } from "@/src/adapters/lab_hosts/leftovers.ts";
+import type { Output } from "@/src/adapters/lab_hosts/process.ts";
 import { HOME } from "./folders.ts";
 
 /** No command takes this long, even on a machine that is busy with other tests. */

@@ -1,10 +1,17 @@
 /** A lab whose hosts are like the machines that people have. README.md describes the parts. */
-import { engineFolder } from "../../../../scripts/fetch_engine.ts";
-import { fetchCompose } from "../../../../scripts/fetch_compose.ts";
-import { BOOT_HOOK } from "../../../../src/adapters/lab_hosts/boot.ts";
+import { engineFolder } from "@/scripts/fetch_engine.ts";
+import { fetchCompose } from "@/scripts/fetch_compose.ts";
+import { BOOT_HOOK } from "@/src/adapters/lab_hosts/boot.ts";
 import { FleetLab, keepLogs, showLogs } from "../fleet_lab.ts";
-import { addDataDisk, DATA_DISK_MIB, DISKS, mountSystemDisk, SYSTEM_DISK_MIB } from "./disks.ts";
-import type { Disk, FileSystem } from "./disks.ts";
+import {
+  addDataDisk,
+  DATA_DISK_MIB,
+  type Disk,
+  DISKS,
+  type FileSystem,
+  mountSystemDisk,
+  SYSTEM_DISK_MIB,
+} from "./disks.ts";
 import { DOCKER_SETTINGS, MOUNT_FOLDERS, PROJECTS } from "./folders.ts";
 import { HomeHost } from "./home_host.ts";
 import { addLayout, type Layout, LAYOUTS } from "./layouts.ts";

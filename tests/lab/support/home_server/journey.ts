@@ -1,7 +1,7 @@
 /** The quick start, typed on a home server with a second machine. */
 import assert from "node:assert/strict";
-import { fromRoot } from "../../../../scripts/run.ts";
-import { messageOf } from "../../../../src/base/errors.ts";
+import { fromRoot } from "@/scripts/run.ts";
+import { messageOf } from "@/src/base/errors.ts";
 import { blocksOf, QUICK_START } from "../../../support/guide_blocks.ts";
 import { until } from "../../../support/until.ts";
 import { runBlock, type Shell } from "../guide_runner.ts";

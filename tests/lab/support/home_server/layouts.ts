@@ -1,6 +1,5 @@
 /** The ways in which people lay out their data. Each is a project that a test can start. */
-import { mountDisk } from "./disks.ts";
-import type { FileSystem } from "./disks.ts";
+import { type FileSystem, mountDisk } from "./disks.ts";
 import { DATA, HOME, PROJECTS, SHARE } from "./folders.ts";
 import type { HomeHost } from "./home_host.ts";
 import { idleService, loadToolsImage, TOOLS_IMAGE } from "./images.ts";

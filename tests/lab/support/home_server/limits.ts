@@ -3,8 +3,8 @@
  * It ends with a reboot.
  */
 import { existsSync } from "node:fs";
-import { processesInCgroup } from "../../../../src/adapters/lab_hosts/leftovers.ts";
-import { isAlive } from "../../../../src/adapters/lab_hosts/process.ts";
+import { processesInCgroup } from "@/src/adapters/lab_hosts/leftovers.ts";
+import { isAlive } from "@/src/adapters/lab_hosts/process.ts";
 import type { End } from "./events.ts";
 import type { HomeHost } from "./home_host.ts";
 

@@ -1,5 +1,5 @@
 /** A real systemd inside a lab's host runs the engine and the agent, with Docker's socket unit. */
-import { fromRoot } from "../../../../scripts/run.ts";
+import { fromRoot } from "@/scripts/run.ts";
 import { until } from "../../../support/until.ts";
 import type { HomeHost } from "./home_host.ts";
 

@@ -1,7 +1,7 @@
 /** A project's containers, asked from the engines. A start of `docker` for each would be too slow. */
-import { readLogFrames } from "../../../../src/base/log_frames.ts";
-import { unixHttpClient } from "../../../../src/base/outgoing.ts";
-import { PROJECT_LABEL, SERVICE_LABEL } from "../../../../src/model/stacks/compose_labels.ts";
+import { readLogFrames } from "@/src/base/log_frames.ts";
+import { unixHttpClient } from "@/src/base/outgoing.ts";
+import { PROJECT_LABEL, SERVICE_LABEL } from "@/src/model/stacks/compose_labels.ts";
 import type { HomeHost } from "../home_server/home_host.ts";
 import type { Inspection } from "./fields.ts";
 import type { Service } from "./project.ts";

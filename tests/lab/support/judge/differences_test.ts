@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
-import { describe, diffFacts } from "./differences.ts";
-import type { Fact } from "./differences.ts";
+import { describe, diffFacts, type Fact } from "./differences.ts";
 import { factsIn } from "./probes.ts";
 import { parseScript } from "./script.ts";
 

@@ -2,7 +2,7 @@
  * The fields of `docker inspect` in which a plain container differs from Compose's. Each needs a
  * reason from people's data, a released promise or a second machine. Mend any other in the product.
  */
-import { NO_UPDATES } from "../../../../src/adapters/docker/labels.ts";
+import { NO_UPDATES } from "@/src/adapters/docker/labels.ts";
 import type { Difference } from "./differences.ts";
 
 type Field = Pick<Difference, "detail" | "compose" | "fleet">;

@@ -1,7 +1,7 @@
 /** Compares the flags of each verb with the help of the real Docker Compose. */
-import { define } from "../../../../cli/compose/group.ts";
-import { COMPOSE } from "../../../../cli/compose/verbs.ts";
-import { FleetCommand } from "../../../../cli/fleet_command.ts";
+import { define } from "@/cli/compose/group.ts";
+import { COMPOSE } from "@/cli/compose/verbs.ts";
+import { FleetCommand } from "@/cli/fleet_command.ts";
 import type { HomeHost } from "../home_server/home_host.ts";
 
 /** Returns the flags that fleet neither takes in the same form, nor refuses with a way out. */

@@ -1,10 +1,15 @@
 /** Makes a script from a seed. The weights favour what people do every day. */
-import { randomInt, SeededRandom } from "../../../../src/base/random.ts";
-import type { Random } from "../../../../src/base/random.ts";
-import { activeTraits, GENERATED_TRAITS, SERVICES, servicesOf } from "./project.ts";
-import type { Project, Service, Trait } from "./project.ts";
-import { parseScript, projectAfter, textOf, verbOf } from "./script.ts";
-import type { Script, Step } from "./script.ts";
+import { type Random, randomInt, SeededRandom } from "@/src/base/random.ts";
+import {
+  activeTraits,
+  GENERATED_TRAITS,
+  type Project,
+  type Service,
+  SERVICES,
+  servicesOf,
+  type Trait,
+} from "./project.ts";
+import { parseScript, projectAfter, type Script, type Step, textOf, verbOf } from "./script.ts";
 
 /** A script has about this many steps after its first `up`. */
 const STEPS = 9;

@@ -11,10 +11,10 @@ import {
   isKept,
   isReplaced,
   isRestarted,
+  type Known,
   succeeds,
   wasRunning,
 } from "./known.ts";
-import type { Known } from "./known.ts";
 import type { Service } from "./project.ts";
 import { verbOf } from "./script.ts";
 

@@ -1,5 +1,5 @@
 /** A lab in which Docker Compose and `fleet compose` run the same scripts. README.md explains it. */
-import { Semaphore } from "../../../../src/base/semaphore.ts";
+import { Semaphore } from "@/src/base/semaphore.ts";
 import type { HomeHost } from "../home_server/home_host.ts";
 import { withHomeServer } from "../home_server/home_server.ts";
 import { FAULTS } from "./faults.ts";
@@ -8,12 +8,10 @@ import { INTENDED } from "./intended.ts";
 import type { Known } from "./known.ts";
 import { startRegistry } from "./outsider.ts";
 import { SERVICES } from "./project.ts";
-import { affectsMachine } from "./script.ts";
-import type { Script } from "./script.ts";
+import { affectsMachine, type Script } from "./script.ts";
 import { Side } from "./side.ts";
 import { Site } from "./site.ts";
-import { allSettled, runTrial } from "./trial.ts";
-import type { Outcome } from "./trial.ts";
+import { allSettled, type Outcome, runTrial } from "./trial.ts";
 
 /** Scripts wait for much of their time, so this many run at once. */
 export const SCRIPTS_AT_ONCE = 3;

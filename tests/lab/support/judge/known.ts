@@ -1,9 +1,14 @@
 /** The form of a difference that a list explains, and the questions that its entries ask. */
 import type { Difference } from "./differences.ts";
-import { activeTraits, SERVICES, servicesOf } from "./project.ts";
-import type { Editable, Service, Trait } from "./project.ts";
-import { mentions, projectAfter, verbOf } from "./script.ts";
-import type { Script, Step } from "./script.ts";
+import {
+  activeTraits,
+  type Editable,
+  type Service,
+  SERVICES,
+  servicesOf,
+  type Trait,
+} from "./project.ts";
+import { mentions, projectAfter, type Script, type Step, verbOf } from "./script.ts";
 
 export interface Known {
   readonly name: string;

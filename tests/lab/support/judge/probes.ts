@@ -1,7 +1,6 @@
 /** Shell scripts that look around in a container or on a host, and print one fact in each line. */
 import type { Aspect, Fact } from "./differences.ts";
-import { innerPort, outerPort } from "./project.ts";
-import type { Service, Trait } from "./project.ts";
+import { innerPort, outerPort, type Service, type Trait } from "./project.ts";
 
 /** The folders in which a server leaves marks. `/tmp` is in no volume. */
 const PLACES = ["/tmp", "/volume", "/anonymous", "/shared", "/folder", "/media", "/memory"];

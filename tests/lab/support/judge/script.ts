@@ -1,6 +1,14 @@
 /** A script is what a person and the machine do to a project. Its text has one step in each line. */
-import { EDITABLE, NO_PROJECT, SERVICES, TRAITS } from "./project.ts";
-import type { Editable, Project, Service, Trait } from "./project.ts";
+import {
+  EDITABLE,
+  type Editable,
+  NO_PROJECT,
+  type Project,
+  type Service,
+  SERVICES,
+  type Trait,
+  TRAITS,
+} from "./project.ts";
 
 export const SERVICE_EVENTS = [
   "crash",

@@ -1,13 +1,10 @@
 /** Runs scripts until they show differences that no list explains, and shortens those scripts. */
-import { messageOf } from "../../../../src/base/errors.ts";
-import { describe, hostsIn, subjectOf } from "./differences.ts";
-import type { Difference } from "./differences.ts";
+import { messageOf } from "@/src/base/errors.ts";
+import { describe, type Difference, hostsIn, subjectOf } from "./differences.ts";
 import { generate } from "./generate.ts";
-import { SCRIPTS_AT_ONCE } from "./judge.ts";
-import type { Judge, RunOptions } from "./judge.ts";
+import { type Judge, type RunOptions, SCRIPTS_AT_ONCE } from "./judge.ts";
 import { composeFile } from "./project.ts";
-import { projectAfter, textOf, verbOf } from "./script.ts";
-import type { Script } from "./script.ts";
+import { projectAfter, type Script, textOf, verbOf } from "./script.ts";
 import { shrink } from "./shrink.ts";
 import type { Finding } from "./trial.ts";
 

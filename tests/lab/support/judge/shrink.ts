@@ -3,8 +3,7 @@
  * large parts first. fast-check's shrinking needs hundreds of tries.
  */
 import { SERVICES } from "./project.ts";
-import { mentions, textOf } from "./script.ts";
-import type { Script } from "./script.ts";
+import { mentions, type Script, textOf } from "./script.ts";
 
 const MAX_TRIES = 40;
 

@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { activeTraits } from "./project.ts";
-import { parseScript, projectAfter, textOf, verbOf } from "./script.ts";
-import type { Script } from "./script.ts";
+import { parseScript, projectAfter, type Script, textOf, verbOf } from "./script.ts";
 import { shrink } from "./shrink.ts";
 
 const LONG = parseScript(`add db healthy volume; add job; add web port tmpfs volume alias needs-db

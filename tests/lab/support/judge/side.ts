@@ -2,16 +2,13 @@
 import { until } from "../../../support/until.ts";
 import type { HomeHost } from "../home_server/home_host.ts";
 import { PROJECTS } from "../home_server/home_server.ts";
-import { containersOf, execIn } from "./containers.ts";
-import type { Container } from "./containers.ts";
+import { type Container, containersOf, execIn } from "./containers.ts";
 import type { Fact } from "./differences.ts";
 import { fieldFacts } from "./fields.ts";
 import { registryOf } from "./outsider.ts";
 import { factsIn, insideProbe, portProbe } from "./probes.ts";
-import { filesOf, SERVICES } from "./project.ts";
-import type { Project, Service, Trait } from "./project.ts";
-import { verbOf } from "./script.ts";
-import type { ServiceEvent, Step } from "./script.ts";
+import { filesOf, type Project, type Service, SERVICES, type Trait } from "./project.ts";
+import { type ServiceEvent, type Step, verbOf } from "./script.ts";
 import type { Site } from "./site.ts";
 
 /** What all sides of one script have in common. */

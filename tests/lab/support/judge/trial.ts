@@ -1,14 +1,11 @@
 /** Takes a script's steps on Compose's side and on fleet's, and compares them after each step. */
 import { until } from "../../../support/until.ts";
 import type { Container } from "./containers.ts";
-import { diffFacts } from "./differences.ts";
-import type { Context, Difference, Fact } from "./differences.ts";
-import { exceptionFor } from "./exceptions.ts";
-import type { Exception } from "./exceptions.ts";
+import { type Context, type Difference, diffFacts, type Fact } from "./differences.ts";
+import { type Exception, exceptionFor } from "./exceptions.ts";
 import type { Known } from "./known.ts";
 import { moveTag } from "./outsider.ts";
-import { projectAfter, verbOf } from "./script.ts";
-import type { Script } from "./script.ts";
+import { projectAfter, type Script, verbOf } from "./script.ts";
 import type { Setting, Side } from "./side.ts";
 
 /**

@@ -1,9 +1,8 @@
 /** A client outside the cluster that orders without a pause, and logs each confirmed order. */
 import assert from "node:assert/strict";
 import { setTimeout as pause } from "node:timers/promises";
-import { capture } from "../../../../src/adapters/lab_hosts/process.ts";
-import { Ledger } from "../databases/ledger.ts";
-import type { Loss } from "../databases/ledger.ts";
+import { capture } from "@/src/adapters/lab_hosts/process.ts";
+import { Ledger, type Loss } from "../databases/ledger.ts";
 
 const BETWEEN_ORDERS_MS = 250;
 const ANSWER_S = 5;

@@ -3,7 +3,7 @@
  * and returns the times whose orders `fleet status` has allowed to be lost.
  */
 import assert from "node:assert/strict";
-import { must } from "../../../../src/adapters/lab_hosts/process.ts";
+import { must } from "@/src/adapters/lab_hosts/process.ts";
 import type { Loss } from "../databases/ledger.ts";
 import { powerOn } from "../home_server/events.ts";
 import type { HomeHost } from "../home_server/home_host.ts";

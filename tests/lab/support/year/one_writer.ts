@@ -1,5 +1,5 @@
 /** Watches that an app's containers with data never run on two machines at once. */
-import type { LabHost } from "../../../../src/adapters/lab_hosts/host.ts";
+import type { LabHost } from "@/src/adapters/lab_hosts/host.ts";
 import { liveContainers } from "../databases/containers.ts";
 
 const EVERY_MS = 200;

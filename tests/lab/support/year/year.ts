@@ -3,8 +3,7 @@
  * the owner brings an app home, but not the timing.
  */
 import assert from "node:assert/strict";
-import { SeededRandom } from "../../../../src/base/random.ts";
-import type { Random } from "../../../../src/base/random.ts";
+import { type Random, SeededRandom } from "@/src/base/random.ts";
 import { chance, pick, shuffled } from "../databases/step.ts";
 import { APPS, folderOf, HOMES } from "./apps.ts";
 import { type EventKind, EVENTS } from "./events.ts";

@@ -1,7 +1,6 @@
 /** After the storm, the person repairs the machines and follows the advice of waiting tasks. */
-import { appFailover } from "../../../../src/core/data/failover/app_failover.ts";
-import { slotName } from "../../../../src/model/tasks/task.ts";
-import type { Task } from "../../../../src/model/tasks/task.ts";
+import { appFailover } from "@/src/core/data/failover/app_failover.ts";
+import { slotName, type Task } from "@/src/model/tasks/task.ts";
 import { changeNode, join, leave, removeNode } from "./cluster_commands.ts";
 import { endTrouble } from "./faults.ts";
 import type { LatestData } from "./latest_data.ts";

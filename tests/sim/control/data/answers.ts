@@ -1,21 +1,19 @@
 /** A simulated machine's answers to the leader's requests, as in `src/features/volumes/wiring/volumes.ts`. */
-import { sleep } from "../../../../src/base/clock.ts";
-import type { Clock } from "../../../../src/base/clock.ts";
-import { FleetError } from "../../../../src/base/errors.ts";
-import type { HttpAnswer } from "../../../../src/base/http/answer.ts";
-import { resultLines } from "../../../../src/base/http/result_lines.ts";
-import type { SeededRandom } from "../../../../src/base/random.ts";
-import { BACKUP_CALLS } from "../../../../src/features/volumes/backups/model/backup_calls.ts";
-import type { PartResult } from "../../../../src/features/volumes/replace/model/replacement.ts";
-import { decodeArgs } from "../../../../src/model/calls/node_call.ts";
-import type { NodeData } from "../../../../src/model/data/volume.ts";
-import type { Snapshot } from "../../../../src/features/volumes/backups/model/snapshot.ts";
+import { type Clock, sleep } from "@/src/base/clock.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { HttpAnswer } from "@/src/base/http/answer.ts";
+import { resultLines } from "@/src/base/http/result_lines.ts";
+import type { SeededRandom } from "@/src/base/random.ts";
+import { BACKUP_CALLS } from "@/src/features/volumes/backups/model/backup_calls.ts";
+import type { PartResult } from "@/src/features/volumes/replace/model/replacement.ts";
+import { decodeArgs } from "@/src/model/calls/node_call.ts";
+import type { NodeData } from "@/src/model/data/volume.ts";
+import type { Snapshot } from "@/src/features/volumes/backups/model/snapshot.ts";
 import type { BackupRequest } from "../../../support/backup_request.ts";
 import type { FakeExecutor } from "../../../support/fake_executor.ts";
 import type { Disk } from "./disk.ts";
-import { isEmpty, isPath } from "./history.ts";
-import type { Dir, History } from "./history.ts";
-import type { DataGuard } from "../../../../src/features/volumes/guard/node/data_guard.ts";
+import { type Dir, type History, isEmpty, isPath } from "./history.ts";
+import type { DataGuard } from "@/src/features/volumes/guard/node/data_guard.ts";
 
 /** The longest time that a transfer, a backup or a download takes. */
 const MAX_TRANSFER_MS = 2_500;

@@ -2,11 +2,18 @@
  * Checks the rules on data whenever a program starts, because only a start can break them. The
  * checker sees the disks, the programs and what the person has said.
  */
-import { entriesOf, isPath, mountsOf, originOf, titleOf } from "./history.ts";
-import type { Dir, Entry, Program } from "./history.ts";
+import {
+  type Dir,
+  entriesOf,
+  type Entry,
+  isPath,
+  mountsOf,
+  originOf,
+  type Program,
+  titleOf,
+} from "./history.ts";
 import { LatestData } from "./latest_data.ts";
-import { fits, isListedAsShared, isLost, isNoData, mayStartEmpty } from "./said.ts";
-import type { Situation } from "./said.ts";
+import { fits, isListedAsShared, isLost, isNoData, mayStartEmpty, type Situation } from "./said.ts";
 import type { World } from "./world.ts";
 
 export class DataChecker {

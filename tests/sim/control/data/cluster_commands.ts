@@ -1,5 +1,5 @@
 /** What the simulated person does to nodes, networks and the cluster's settings. */
-import type { Node, NodeSpec } from "../../../../src/model/nodes/node.ts";
+import type { Node, NodeSpec } from "@/src/model/nodes/node.ts";
 import type { Machine } from "./machine.ts";
 import { update } from "./service_commands.ts";
 import type { Step, World } from "./world.ts";

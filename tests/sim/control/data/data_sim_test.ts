@@ -4,7 +4,7 @@ import { LEADER_METHODS, REASONS } from "./methods.ts";
 import { OLD_FAULTS, patchedText, patchesOf } from "./old_faults.ts";
 import { drawDataOptions, STEPS } from "./options.ts";
 import { simulateData } from "./run.ts";
-import { FEATURES } from "../../../../src/wiring/features.ts";
+import { FEATURES } from "@/src/wiring/features.ts";
 
 const SEEDS = 30;
 

@@ -1,6 +1,6 @@
-import type { Clock } from "../../../../src/base/clock.ts";
+import type { Clock } from "@/src/base/clock.ts";
 import type { Arrival, Dir, History, Program } from "./history.ts";
-import type { Entries } from "../../../../src/features/volumes/guard/node/ledger.ts";
+import type { Entries } from "@/src/features/volumes/guard/node/ledger.ts";
 
 /** A machine's volumes and folders, the data that it has received, and the programs that write. */
 export class Disk {

@@ -1,5 +1,4 @@
-import { isPath } from "./history.ts";
-import type { Program } from "./history.ts";
+import { isPath, type Program } from "./history.ts";
 import type { Machine } from "./machine.ts";
 import type { Step, World } from "./world.ts";
 

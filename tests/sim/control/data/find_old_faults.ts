@@ -3,8 +3,7 @@
  *
  *     deno run -A tests/sim/control/data/find_old_faults.ts [NAME]
  */
-import { OLD_FAULTS, patchedText, patchesOf, sourceOf } from "./old_faults.ts";
-import type { OldFault } from "./old_faults.ts";
+import { OLD_FAULTS, type OldFault, patchedText, patchesOf, sourceOf } from "./old_faults.ts";
 import { drawDataOptions } from "./options.ts";
 import { simulateData } from "./run.ts";
 
@@ -31,8 +30,10 @@ async function searchPatched(name: string, fault: OldFault): Promise<string> {
     for (const [name, target] of Object.entries<string>(imports)) {
       if (!name.endsWith("/")) imports[`${name}/`] = `${target.replace(":", ":/")}/`;
     }
+    const root = imports["@/"] = import.meta.resolve("@/");
     for (const [i, patch] of patchesOf(fault).entries()) {
-      imports[sourceOf(patch).href] = `file://${folder}/patched${i}.ts`;
+      const { href } = sourceOf(patch);
+      imports[href] = imports[href.replace(root, "@/")] = `file://${folder}/patched${i}.ts`;
       await Deno.writeTextFile(`${folder}/patched${i}.ts`, patchedText(patch));
     }
     await Deno.writeTextFile(`${folder}/imports.json`, JSON.stringify({ imports }));

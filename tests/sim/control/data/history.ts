@@ -1,5 +1,5 @@
 /** Simulated data is the history of the writes that made it. Copies share their past. */
-import type { Task } from "../../../../src/model/tasks/task.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
 
 /** A program on a machine, or a person who fills a volume by hand. */
 export interface Program {

@@ -1,6 +1,14 @@
 /** Rule 2: a program starts with the latest data of its slot, unless a person has said otherwise. */
-import { contains, entriesOf, isPath, originOf, titleOf } from "./history.ts";
-import type { Dir, Entry, Program } from "./history.ts";
+import {
+  contains,
+  type Dir,
+  entriesOf,
+  type Entry,
+  isPath,
+  originOf,
+  type Program,
+  titleOf,
+} from "./history.ts";
 import {
   fits,
   isLabelledAnywhere,
@@ -8,10 +16,10 @@ import {
   isNoData,
   mayStartEmpty,
   mounts,
+  type Situation,
   stateOf,
 } from "./said.ts";
 import type { World } from "./world.ts";
-import type { Situation } from "./said.ts";
 import { STACK } from "./stack_commands.ts";
 
 /** How long a machine's answer may take to reach the store. */

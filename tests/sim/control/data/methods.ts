@@ -1,5 +1,5 @@
 /** The control methods that the simulated person does not call, and why. */
-import type { ControlMethod } from "../../../../src/core/control/methods.ts";
+import type { ControlMethod } from "@/src/core/control/methods.ts";
 
 /** Only the leader's own loops call these methods, and the simulator runs these loops. */
 export const LEADER_METHODS: readonly ControlMethod[] = [

@@ -1,4 +1,4 @@
-import { randomInt, SeededRandom } from "../../../../src/base/random.ts";
+import { randomInt, SeededRandom } from "@/src/base/random.ts";
 import { CLUSTER_COMMANDS } from "./cluster_commands.ts";
 import { FAULTS } from "./faults.ts";
 import { SERVICE_COMMANDS } from "./service_commands.ts";

@@ -1,8 +1,8 @@
-import { FleetError, messageOf } from "../../../../src/base/errors.ts";
-import { initialClusterSpec } from "../../../../src/core/control/cluster.ts";
-import type { ControlMethod } from "../../../../src/core/control/methods.ts";
-import { CLUSTER_DEFAULTS } from "../../../../src/model/cluster/cluster.ts";
-import { slotName } from "../../../../src/model/tasks/task.ts";
+import { FleetError, messageOf } from "@/src/base/errors.ts";
+import { initialClusterSpec } from "@/src/core/control/cluster.ts";
+import type { ControlMethod } from "@/src/core/control/methods.ts";
+import { CLUSTER_DEFAULTS } from "@/src/model/cluster/cluster.ts";
+import { slotName } from "@/src/model/tasks/task.ts";
 import { deviations } from "../../../support/orchestration_checker.ts";
 import { followAdvice, repairMachines, repairServices } from "./advice.ts";
 import { DataChecker } from "./checker.ts";
@@ -11,8 +11,7 @@ import { STEPS } from "./options.ts";
 import { createService } from "./service_commands.ts";
 import { traceStore } from "./trace.ts";
 import { planCopies, setRepository } from "./volume_commands.ts";
-import { NothingToDo, World } from "./world.ts";
-import type { DataOptions } from "./world.ts";
+import { type DataOptions, NothingToDo, World } from "./world.ts";
 
 /** After the storm, all services must run within this time. Back-offs last up to 5 minutes. */
 const HEAL_WITHIN_MS = 15 * 60_000;

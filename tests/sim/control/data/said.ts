@@ -2,9 +2,9 @@
  * What the simulated person has said, and which machines were away. The checker takes its
  * exceptions from here. Only settings are read from the store, never the records of data or tasks.
  */
-import type { Clock } from "../../../../src/base/clock.ts";
-import type { NodeSpec } from "../../../../src/model/nodes/node.ts";
-import type { ServiceSpec } from "../../../../src/model/services/service_spec.ts";
+import type { Clock } from "@/src/base/clock.ts";
+import type { NodeSpec } from "@/src/model/nodes/node.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { Managers } from "../managers.ts";
 import { isPath, mountsOf } from "./history.ts";
 import type { Machine } from "./machine.ts";

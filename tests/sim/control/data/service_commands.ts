@@ -1,11 +1,10 @@
 /** What the simulated person does to services, and to the objects that services use. */
-import { restartedSpec, restartOrder } from "../../../../src/model/services/restart.ts";
-import type { ControlArgs } from "../../../../src/core/control/methods.ts";
-import type { Service } from "../../../../src/model/services/service.ts";
-import type { ServiceSpec } from "../../../../src/model/services/service_spec.ts";
-import { resumedSpec, stoppedSpec } from "../../../../src/model/services/stopped.ts";
-import { mountsOf } from "./history.ts";
-import type { Program } from "./history.ts";
+import { restartedSpec, restartOrder } from "@/src/model/services/restart.ts";
+import type { ControlArgs } from "@/src/core/control/methods.ts";
+import type { Service } from "@/src/model/services/service.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { resumedSpec, stoppedSpec } from "@/src/model/services/stopped.ts";
+import { mountsOf, type Program } from "./history.ts";
 import * as specs from "./specs.ts";
 import type { Step, World } from "./world.ts";
 

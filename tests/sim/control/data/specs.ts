@@ -1,6 +1,6 @@
 /** Random services with data. Few names exist, so that services often meet. */
-import type { Mount } from "../../../../src/model/containers/container_spec.ts";
-import type { ServiceSpec, UpdateConfig } from "../../../../src/model/services/service_spec.ts";
+import type { Mount } from "@/src/model/containers/container_spec.ts";
+import type { ServiceSpec, UpdateConfig } from "@/src/model/services/service_spec.ts";
 import type { World } from "./world.ts";
 
 const SECOND_NS = 1e9;

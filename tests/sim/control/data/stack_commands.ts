@@ -1,9 +1,8 @@
 /** What the simulated person does to a stack under Compose's rules, through the real routes. */
-import { FleetError } from "../../../../src/base/errors.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import { StackClient } from "../stacks/client.ts";
 import { IMAGES } from "./specs.ts";
-import { NothingToDo } from "./world.ts";
-import type { Step, World } from "./world.ts";
+import { NothingToDo, type Step, type World } from "./world.ts";
 
 export const STACK = "site";
 

@@ -1,5 +1,5 @@
-import { slotName } from "../../../../src/model/tasks/task.ts";
-import type { Applied } from "../../../../src/model/view.ts";
+import { slotName } from "@/src/model/tasks/task.ts";
+import type { Applied } from "@/src/model/view.ts";
 import type { World } from "./world.ts";
 
 /** Adds the store's changes of tasks, nodes and volumes to the events of a run. */

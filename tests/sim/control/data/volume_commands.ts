@@ -1,13 +1,14 @@
 /** What the simulated person does to volumes and folders, with the calls that the API makes. */
-import { FleetError } from "../../../../src/base/errors.ts";
-import { copiedSetOf, sourcesOf } from "../../../../src/core/data/failover/copied_sets.ts";
-import { planRestores } from "../../../../src/features/volumes/backups/restore/core/restore_plan.ts";
-import type { VolumeRestoreRequest } from "../../../../src/features/volumes/backups/restore/core/restore_plan.ts";
-import { usableCopy } from "../../../../src/core/data/failover/failovers.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { copiedSetOf, sourcesOf } from "@/src/core/data/failover/copied_sets.ts";
+import {
+  planRestores,
+  type VolumeRestoreRequest,
+} from "@/src/features/volumes/backups/restore/core/restore_plan.ts";
+import { usableCopy } from "@/src/core/data/failover/failovers.ts";
 import { removeVolume } from "./answers.ts";
 import { isPath } from "./history.ts";
-import { NothingToDo } from "./world.ts";
-import type { Step, World } from "./world.ts";
+import { NothingToDo, type Step, type World } from "./world.ts";
 
 const anyVolume = (world: World) => world.pick(world.all("volume"));
 const anyNodeId = (world: World) => world.pick(world.all("node")).ID;

@@ -1,10 +1,6 @@
-import { randomInt, SeededRandom } from "../../../../src/base/random.ts";
-import type {
-  ControlArgs,
-  ControlMethod,
-  ControlResult,
-} from "../../../../src/core/control/methods.ts";
-import type { Objects, TableName } from "../../../../src/model/objects.ts";
+import { randomInt, SeededRandom } from "@/src/base/random.ts";
+import type { ControlArgs, ControlMethod, ControlResult } from "@/src/core/control/methods.ts";
+import type { Objects, TableName } from "@/src/model/objects.ts";
 import { MemoryWitnessDoors } from "../../../support/memory_witness_doors.ts";
 import { AsyncTime } from "../async_time.ts";
 import { Managers } from "../managers.ts";
@@ -13,7 +9,7 @@ import type { Saved } from "./answers.ts";
 import type { Program } from "./history.ts";
 import { Machine } from "./machine.ts";
 import { Said } from "./said.ts";
-import type { Change } from "../../../../src/model/view.ts";
+import type { Change } from "@/src/model/view.ts";
 
 /** A command that takes longer counts as stuck. */
 const LONGEST_COMMAND_MS = 120_000;

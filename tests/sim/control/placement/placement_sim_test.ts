@@ -1,7 +1,6 @@
 /** A few seeds, and the words of the plan. `deno task sim-control --placement` runs more seeds. */
 import assert from "node:assert/strict";
-import { PROJECT } from "./draw.ts";
-import type { Case, Host } from "./draw.ts";
+import { type Case, type Host, PROJECT } from "./draw.ts";
 import { deployOn, simulatePlacement } from "./run.ts";
 
 const SEEDS = 12;

@@ -1,18 +1,17 @@
 /** A project that one node can run also starts on any cluster with that node, where its plan says. */
-import { answerConnection } from "../../../../src/base/http/answer.ts";
-import { resultLines } from "../../../../src/base/http/result_lines.ts";
-import { initialClusterSpec } from "../../../../src/core/control/cluster.ts";
-import { PREDEFINED_LABEL } from "../../../../src/core/control/networks.ts";
-import { StartError } from "../../../../src/core/task/controller.ts";
-import { CLUSTER_DEFAULTS } from "../../../../src/model/cluster/cluster.ts";
-import { slotName } from "../../../../src/model/tasks/task.ts";
+import { answerConnection } from "@/src/base/http/answer.ts";
+import { resultLines } from "@/src/base/http/result_lines.ts";
+import { initialClusterSpec } from "@/src/core/control/cluster.ts";
+import { PREDEFINED_LABEL } from "@/src/core/control/networks.ts";
+import { StartError } from "@/src/core/task/controller.ts";
+import { CLUSTER_DEFAULTS } from "@/src/model/cluster/cluster.ts";
+import { slotName } from "@/src/model/tasks/task.ts";
 import { deviations } from "../../../support/orchestration_checker.ts";
 import { answer } from "../data/answers.ts";
 import type { Machine } from "../data/machine.ts";
 import { World } from "../data/world.ts";
 import { StackClient } from "../stacks/client.ts";
-import { drawCase, fileOf, PROJECT } from "./draw.ts";
-import type { Case, Host } from "./draw.ts";
+import { type Case, drawCase, fileOf, type Host, PROJECT } from "./draw.ts";
 
 const START_WITHIN_MS = 120_000;
 /** A node reports a changed description within this time. */

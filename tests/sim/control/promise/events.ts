@@ -8,9 +8,9 @@ import {
   checkCommands,
   isRunning,
   machinesOf,
+  type Promised,
   promisesAbout,
 } from "./promises.ts";
-import type { Promised } from "./promises.ts";
 import { replaceMachine } from "./repair.ts";
 import type { World } from "./world.ts";
 

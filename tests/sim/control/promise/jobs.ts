@@ -1,5 +1,5 @@
 /** The work that can be under way when an event begins. Each job returns once it has started. */
-import type { ControlMethod } from "../../../../src/core/control/methods.ts";
+import type { ControlMethod } from "@/src/core/control/methods.ts";
 import type { AppOptions } from "./options.ts";
 import type { Person } from "./person.ts";
 

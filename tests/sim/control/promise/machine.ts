@@ -1,29 +1,33 @@
 /** A machine with its own power, clocks, disks and engine. It runs the real agent. */
-import { sleep } from "../../../../src/base/clock.ts";
-import type { Clock } from "../../../../src/base/clock.ts";
-import { FleetError } from "../../../../src/base/errors.ts";
-import { silentLogger } from "../../../../src/base/log.ts";
-import { SeededRandom } from "../../../../src/base/random.ts";
-import { DataGuard } from "../../../../src/features/volumes/guard/node/data_guard.ts";
-import type { Assignment } from "../../../../src/model/calls/session.ts";
-import { DATA_LEVEL } from "../../../../src/model/data/volume.ts";
-import { levelsOf } from "../../../../src/model/levels.ts";
-import type { Task } from "../../../../src/model/tasks/task.ts";
-import type { AgentOptions } from "../../../../src/roles/agent/agent.ts";
-import { MemoryLeaseStorage } from "../../../../src/roles/agent/lease_ports.ts";
-import { Outages } from "../../../../src/roles/manager/outages.ts";
-import { FEATURES } from "../../../../src/wiring/features.ts";
+import { type Clock, sleep } from "@/src/base/clock.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { silentLogger } from "@/src/base/log.ts";
+import { SeededRandom } from "@/src/base/random.ts";
+import { DataGuard } from "@/src/features/volumes/guard/node/data_guard.ts";
+import type { Assignment } from "@/src/model/calls/session.ts";
+import { DATA_LEVEL } from "@/src/model/data/volume.ts";
+import { levelsOf } from "@/src/model/levels.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
+import type { AgentOptions } from "@/src/roles/agent/agent.ts";
+import { MemoryLeaseStorage } from "@/src/roles/agent/lease_ports.ts";
+import { Outages } from "@/src/roles/manager/outages.ts";
+import { FEATURES } from "@/src/wiring/features.ts";
 import { FakeExecutor } from "../../../support/fake_executor.ts";
-import { lookAt, volumeNames } from "../data/answers.ts";
+import { type HostWorld, lookAt, volumeNames } from "../data/answers.ts";
 import { Disk } from "../data/disk.ts";
-import { isPath, mountsOf, titleOf } from "../data/history.ts";
-import type { Dir, History, Program } from "../data/history.ts";
+import {
+  type Dir,
+  type History,
+  isPath,
+  mountsOf,
+  type Program,
+  titleOf,
+} from "../data/history.ts";
 import { SimNode } from "../node.ts";
-import type { HttpAnswer } from "../../../../src/base/http/answer.ts";
-import type { LeaderWork } from "../../../../src/roles/manager/leader_work.ts";
+import type { HttpAnswer } from "@/src/base/http/answer.ts";
+import type { LeaderWork } from "@/src/roles/manager/leader_work.ts";
 import type { MemoryWitnessDoors } from "../../../support/memory_witness_doors.ts";
 import type { AsyncTime } from "../async_time.ts";
-import type { HostWorld } from "../data/answers.ts";
 import type { Managers, Member } from "../managers.ts";
 
 const MAX_STOP_MS = 2_000;

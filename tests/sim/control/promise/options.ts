@@ -1,5 +1,5 @@
 /** Draws the machines, the apps and the events of a run from its seed. */
-import { randomInt, SeededRandom } from "../../../../src/base/random.ts";
+import { randomInt, SeededRandom } from "@/src/base/random.ts";
 
 export interface AppOptions {
   readonly name: string;

@@ -1,13 +1,13 @@
 /** The commands of the simulated person. Each takes the routes that the command line takes. */
-import type { ClusterStatus } from "../../../../src/features/stacks/status/model/app_status.ts";
-import type { FailoverPlans } from "../../../../src/features/volumes/standby/model/failover_plan.ts";
-import type { NodeSpec } from "../../../../src/model/nodes/node.ts";
-import type { Problem, ProblemList } from "../../../../src/model/problem.ts";
+import type { ClusterStatus } from "@/src/features/stacks/status/model/app_status.ts";
+import type { FailoverPlans } from "@/src/features/volumes/standby/model/failover_plan.ts";
+import type { NodeSpec } from "@/src/model/nodes/node.ts";
+import type { Problem, ProblemList } from "@/src/model/problem.ts";
 import type { Machine } from "./machine.ts";
 import type { AppOptions } from "./options.ts";
 import { Refusal, Terminal } from "./terminal.ts";
 import type { World } from "./world.ts";
-import { dropOtherManagers } from "../../../../src/roles/manager/force_new_cluster.ts";
+import { dropOtherManagers } from "@/src/roles/manager/force_new_cluster.ts";
 
 /** `fleet stack failover` waits this long until the other of two managers counts as down. */
 const DOWN_WITHIN_MS = 180_000;

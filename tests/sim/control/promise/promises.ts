@@ -1,18 +1,17 @@
 /** Reads what `fleet status` promises before a fault, and checks afterwards that it has happened. */
-import type {
-  AppStatus,
-  ClusterStatus,
-  Outlook,
-} from "../../../../src/features/stacks/status/model/app_status.ts";
-import { MAX_NAMED_MACHINES } from "../../../../src/features/stacks/status/model/app_status.ts";
-import { outlookWords } from "../../../../src/features/stacks/status/model/words.ts";
+import {
+  type AppStatus,
+  type ClusterStatus,
+  MAX_NAMED_MACHINES,
+  type Outlook,
+} from "@/src/features/stacks/status/model/app_status.ts";
+import { outlookWords } from "@/src/features/stacks/status/model/words.ts";
 import type { Machine } from "./machine.ts";
 import type { AppOptions } from "./options.ts";
-import { servicesOf } from "./person.ts";
-import type { Person } from "./person.ts";
+import { type Person, servicesOf } from "./person.ts";
 import { Refusal } from "./terminal.ts";
 import type { World } from "./world.ts";
-import { placeOn } from "../../../../src/core/data/location/places.ts";
+import { placeOn } from "@/src/core/data/location/places.ts";
 
 /** A person needs this long to notice a loss. It is longer than any failover of the runs. */
 const NOTICED_AFTER_MS = 170_000;

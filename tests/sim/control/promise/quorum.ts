@@ -1,14 +1,13 @@
 /** Puts the managers on machines, and elects a leader as Raft would on the present network. */
-import { randomInt } from "../../../../src/base/random.ts";
-import { recordStalls } from "../../../../src/features/jobs/leader/record_stalls.ts";
-import { StandbyNodes } from "../../../../src/features/stacks/standby/leader/prepare_nodes.ts";
-import { runUpdates } from "../../../../src/features/updates/safe_update/leader/updater.ts";
-import { leadVolumes } from "../../../../src/features/volumes/leader/leader_volumes.ts";
-import type { Leader } from "../../../../src/roles/manager/cluster_work.ts";
-import type { LeaderWork } from "../../../../src/roles/manager/leader_work.ts";
+import { randomInt } from "@/src/base/random.ts";
+import { recordStalls } from "@/src/features/jobs/leader/record_stalls.ts";
+import { StandbyNodes } from "@/src/features/stacks/standby/leader/prepare_nodes.ts";
+import { runUpdates } from "@/src/features/updates/safe_update/leader/updater.ts";
+import { leadVolumes } from "@/src/features/volumes/leader/leader_volumes.ts";
+import type { Leader } from "@/src/roles/manager/cluster_work.ts";
+import type { LeaderWork } from "@/src/roles/manager/leader_work.ts";
 import { fakeSeal } from "../../../support/fake_seal.ts";
-import { Member } from "../managers.ts";
-import type { Seat } from "../managers.ts";
+import { Member, type Seat } from "../managers.ts";
 import type { Machine, Surroundings } from "./machine.ts";
 
 /** Raft notices a lost leader or a lost majority within these times. */

@@ -1,15 +1,15 @@
 /** Founds the cluster, and makes all well again after an event, as a person would. */
-import { initialClusterSpec } from "../../../../src/core/control/cluster.ts";
-import type { AppStatus } from "../../../../src/features/stacks/status/model/app_status.ts";
-import { CLUSTER_DEFAULTS } from "../../../../src/model/cluster/cluster.ts";
-import { levelsOf } from "../../../../src/model/levels.ts";
-import { FEATURES } from "../../../../src/wiring/features.ts";
+import { initialClusterSpec } from "@/src/core/control/cluster.ts";
+import type { AppStatus } from "@/src/features/stacks/status/model/app_status.ts";
+import { CLUSTER_DEFAULTS } from "@/src/model/cluster/cluster.ts";
+import { levelsOf } from "@/src/model/levels.ts";
+import { FEATURES } from "@/src/wiring/features.ts";
 import type { Machine } from "./machine.ts";
 import type { Person } from "./person.ts";
 import { machinesOf } from "./promises.ts";
 import { Refusal } from "./terminal.ts";
 import type { World } from "./world.ts";
-import { slotsWithDataOn } from "../../../../src/core/data/location/places.ts";
+import { slotsWithDataOn } from "@/src/core/data/location/places.ts";
 
 /** It covers the longest wait of a return after three losses of a home, and a failing update. */
 const WELL_WITHIN_MS = 25 * 60_000;

@@ -1,5 +1,5 @@
 /** Runs one seed: founds the cluster, and then takes turns between an event and its repair. */
-import type { ControlMethod } from "../../../../src/core/control/methods.ts";
+import type { ControlMethod } from "@/src/core/control/methods.ts";
 import { traceStore } from "../data/trace.ts";
 import { EVENTS } from "./events.ts";
 import { JOBS } from "./jobs.ts";

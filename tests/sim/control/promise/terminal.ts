@@ -1,11 +1,10 @@
 /** Sends a person's requests to the real routes on one machine, in virtual time. */
 import { setImmediate } from "node:timers";
-import type { Backend, ManagerState } from "../../../../src/api/backend.ts";
-import { sleep } from "../../../../src/base/clock.ts";
-import { FleetError } from "../../../../src/base/errors.ts";
-import { answerConnection } from "../../../../src/base/http/answer.ts";
-import type { HttpAnswer } from "../../../../src/base/http/answer.ts";
-import type { ExchangeRequest } from "../../../../src/model/calls/exchange.ts";
+import type { Backend, ManagerState } from "@/src/api/backend.ts";
+import { sleep } from "@/src/base/clock.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { answerConnection, type HttpAnswer } from "@/src/base/http/answer.ts";
+import type { ExchangeRequest } from "@/src/model/calls/exchange.ts";
 import { api } from "../../../scenario/cluster_api.ts";
 import { answerOf } from "./answers.ts";
 import type { Machine } from "./machine.ts";

@@ -1,17 +1,16 @@
 /** Everything that exists in one run: the machines, their network, and the record of writes. */
-import { sleep } from "../../../../src/base/clock.ts";
-import { randomInt, SeededRandom } from "../../../../src/base/random.ts";
+import { sleep } from "@/src/base/clock.ts";
+import { randomInt, SeededRandom } from "@/src/base/random.ts";
 import { MemoryWitnessDoors } from "../../../support/memory_witness_doors.ts";
 import { AsyncTime } from "../async_time.ts";
 import type { Saved } from "../data/answers.ts";
 import type { Program } from "../data/history.ts";
 import { Managers } from "../managers.ts";
-import { Machine } from "./machine.ts";
+import { Machine, type Surroundings } from "./machine.ts";
 import type { PromiseOptions } from "./options.ts";
 import { Quorum } from "./quorum.ts";
 import { Writes } from "./writes.ts";
 import { answerOf } from "./answers.ts";
-import type { Surroundings } from "./machine.ts";
 
 /** Work that takes longer counts as stuck. */
 const LONGEST_WORK_MS = 15 * 60_000;

@@ -2,8 +2,7 @@
  * Watches what programs write, without the code under test. Data has one writer, no program gets
  * the data of a newer version, and no more writes are lost than the event allows.
  */
-import { entriesOf, titleOf } from "../data/history.ts";
-import type { Entry, History, Program } from "../data/history.ts";
+import { entriesOf, type Entry, type History, type Program, titleOf } from "../data/history.ts";
 import type { Machine, Surroundings } from "./machine.ts";
 
 const appOfService = (service: string): string => service.split("_")[0]!;

@@ -1,7 +1,6 @@
-import { randomInt } from "../../../../src/base/random.ts";
-import type { SeededRandom } from "../../../../src/base/random.ts";
-import type { DeployRequest } from "../../../../src/features/stacks/deploy/model/request.ts";
-import type { View } from "../../../../src/model/view.ts";
+import { randomInt, type SeededRandom } from "@/src/base/random.ts";
+import type { DeployRequest } from "@/src/features/stacks/deploy/model/request.ts";
+import type { View } from "@/src/model/view.ts";
 import { pick } from "../workload.ts";
 import type { StackClient } from "./client.ts";
 

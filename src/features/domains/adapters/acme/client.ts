@@ -1,23 +1,20 @@
 import { createHash } from "node:crypto";
-import { pause } from "../../../../base/abortable.ts";
-import { FleetError } from "../../../../base/errors.ts";
-import { newKey } from "../../../../adapters/crypto/x509.ts";
-import {
-  checkChain,
-  renewalId,
-  requestHost,
-} from "../../../../adapters/crypto/domain_certificate.ts";
+import { pause } from "@/src/base/abortable.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { newKey } from "@/src/adapters/crypto/x509.ts";
+import { checkChain, renewalId, requestHost } from "@/src/adapters/crypto/domain_certificate.ts";
 import type { Account, Authority, Order, Ordered } from "../../model/certificate_order.ts";
 import {
   AcmeError,
+  type Answer,
   detailOf,
+  type Directory,
   json,
   retryMs,
   SignedRequests,
   text64,
   thumbprintOf,
 } from "./signed_requests.ts";
-import type { Answer, Directory } from "./signed_requests.ts";
 
 const LOOK_MS = 1_000;
 const MAX_LOOK_MS = 15_000;

@@ -1,4 +1,4 @@
-import { FleetError, messageOf } from "../../../../base/errors.ts";
+import { FleetError, messageOf } from "@/src/base/errors.ts";
 
 const MAX_OUTPUT_CHARS = 300;
 

@@ -1,11 +1,9 @@
 import { Buffer } from "node:buffer";
-import { createHash, createPrivateKey, sign } from "node:crypto";
-import type { JsonWebKey, KeyObject } from "node:crypto";
-import { fetchOutside } from "../../../../adapters/outgoing/fetch_outside.ts";
-import type { OutsideRequest } from "../../../../adapters/outgoing/fetch_outside.ts";
-import { FleetError, messageOf } from "../../../../base/errors.ts";
+import { createHash, createPrivateKey, type JsonWebKey, type KeyObject, sign } from "node:crypto";
+import { fetchOutside, type OutsideRequest } from "@/src/adapters/outgoing/fetch_outside.ts";
+import { FleetError, messageOf } from "@/src/base/errors.ts";
 import type { Authority } from "../../model/certificate_order.ts";
-import { maybeJson } from "../../../../base/parse_json.ts";
+import { maybeJson } from "@/src/base/parse_json.ts";
 
 const TIMEOUT_MS = 30_000;
 /**

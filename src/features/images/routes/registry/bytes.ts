@@ -1,6 +1,6 @@
-import { concatBytes } from "../../../../base/concat_bytes.ts";
-import { inOnePiece } from "../../../../base/one_piece.ts";
-import { FleetError } from "../../../../base/errors.ts";
+import { concatBytes } from "@/src/base/concat_bytes.ts";
+import { inOnePiece } from "@/src/base/one_piece.ts";
+import { FleetError } from "@/src/base/errors.ts";
 
 /** Chunk size for a reader that does not supply its own buffer. */
 const DEFAULT_READ_BYTES = 64 * 1024;

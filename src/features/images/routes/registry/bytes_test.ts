@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { inOnePiece } from "../../../../base/one_piece.ts";
+import { inOnePiece } from "@/src/base/one_piece.ts";
 import { byteStream, upTo, whole } from "./bytes.ts";
 
 /** Yields 1, 1, 1, then 2, 2, 2, then 3, 3, 3, all in the same buffer. */

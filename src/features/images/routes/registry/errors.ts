@@ -1,5 +1,4 @@
-import { kindOf, messageOf } from "../../../../base/errors.ts";
-import type { ErrorKind } from "../../../../base/errors.ts";
+import { type ErrorKind, kindOf, messageOf } from "@/src/base/errors.ts";
 
 /** Error codes of the registry's protocol. Engines show the message that comes with the code. */
 export type RegistryCode =

@@ -1,9 +1,9 @@
-import { FleetError } from "../../../../base/errors.ts";
-import { resultLines } from "../../../../base/http/result_lines.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { resultLines } from "@/src/base/http/result_lines.ts";
 import { importClassic } from "./import_classic.ts";
 import { importPacked } from "./import_packed.ts";
 import type { ImportTarget, RegistryParts } from "./ports.ts";
-import { IMAGE_REGISTRY } from "../../../../model/images/cluster_image.ts";
+import { IMAGE_REGISTRY } from "@/src/model/images/cluster_image.ts";
 import type { ImportedLayers } from "../../model/local_image.ts";
 import { withoutBuildTag } from "../../model/build_tag.ts";
 

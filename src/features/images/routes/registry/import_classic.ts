@@ -1,6 +1,6 @@
 /** Imports an image from the classic image store, whose layers must be compressed first. */
-import { inOnePiece } from "../../../../base/one_piece.ts";
-import { runPool } from "../../../../base/worker_pool.ts";
+import { inOnePiece } from "@/src/base/one_piece.ts";
+import { runPool } from "@/src/base/worker_pool.ts";
 import { MAX_MANIFEST_BYTES, readManifest } from "../../core/manifest.ts";
 import type { Blob } from "../../model/image.ts";
 import type { ImportedLayers, LocalImage } from "../../model/local_image.ts";

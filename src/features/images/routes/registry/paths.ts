@@ -1,4 +1,4 @@
-import { isDigest } from "../../../../model/images/cluster_image.ts";
+import { isDigest } from "@/src/model/images/cluster_image.ts";
 
 /** The resource that a registry request refers to. */
 export type RegistryPath =

@@ -3,8 +3,7 @@ import { getBlob } from "./blobs.ts";
 import { failure, refusal } from "./errors.ts";
 import { importImage, noteBuild } from "./import.ts";
 import { getManifest, putManifest } from "./manifests.ts";
-import { registryPath } from "./paths.ts";
-import type { RegistryPath } from "./paths.ts";
+import { type RegistryPath, registryPath } from "./paths.ts";
 import type { RegistryParts } from "./ports.ts";
 import { beginUpload, continueUpload } from "./uploads.ts";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
-import { FleetError } from "../../../../base/errors.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import type { PushedImage } from "../../model/image.ts";
 import type { LocalImage, LocalLayer, PackedImage } from "../../model/local_image.ts";
 import { whole } from "./bytes.ts";

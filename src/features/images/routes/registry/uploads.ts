@@ -2,7 +2,7 @@ import type { Blob } from "../../model/image.ts";
 import { bodyOf } from "./bytes.ts";
 import { refusal } from "./errors.ts";
 import type { RegistryParts } from "./ports.ts";
-import { isDigest } from "../../../../model/images/cluster_image.ts";
+import { isDigest } from "@/src/model/images/cluster_image.ts";
 
 /**
  * Uploads above this size are copied to another node while they are still arriving. Smaller files

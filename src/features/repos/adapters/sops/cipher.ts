@@ -1,7 +1,7 @@
 import { Buffer } from "node:buffer";
 import { createDecipheriv } from "node:crypto";
 import { armor, Decrypter } from "age-encryption";
-import { FleetError } from "../../../../base/errors.ts";
+import { FleetError } from "@/src/base/errors.ts";
 
 const VALUE = /^ENC\[AES256_GCM,data:([^,]*),iv:([^,]+),tag:([^,]+),type:(\w+)\]$/;
 const TAG_BYTES = 16;

@@ -1,6 +1,5 @@
 /** The formats of sops with one value for each name: env files and INI files. */
-import { damagedAt, ENCRYPTED } from "./sealed_file.ts";
-import type { Edit, Leaf, SealedFile } from "./sealed_file.ts";
+import { damagedAt, type Edit, ENCRYPTED, type Leaf, type SealedFile } from "./sealed_file.ts";
 
 const METADATA = "sops_";
 

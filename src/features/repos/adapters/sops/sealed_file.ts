@@ -1,4 +1,4 @@
-import { FleetError } from "../../../../base/errors.ts";
+import { FleetError } from "@/src/base/errors.ts";
 
 /** Replaces the characters of the file from `from` up to `to` with `text`. */
 export interface Edit {

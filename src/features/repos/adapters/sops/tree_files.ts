@@ -1,8 +1,15 @@
 /** The formats of sops with nested values: YAML and JSON. */
-import { isMap, isScalar, isSeq, parseAllDocuments, Scalar } from "yaml";
-import type { Node, YAMLMap, YAMLSeq } from "yaml";
-import { damagedAt, ENCRYPTED } from "./sealed_file.ts";
-import type { Edit, Leaf, SealedFile } from "./sealed_file.ts";
+import {
+  isMap,
+  isScalar,
+  isSeq,
+  type Node,
+  parseAllDocuments,
+  Scalar,
+  type YAMLMap,
+  type YAMLSeq,
+} from "yaml";
+import { damagedAt, type Edit, ENCRYPTED, type Leaf, type SealedFile } from "./sealed_file.ts";
 
 /** Floats without digits: their notation in the MAC and in YAML. */
 const SPECIAL_FLOATS = [["+Inf", ".inf"], ["-Inf", "-.inf"], ["NaN", ".nan"]] as const;

@@ -3,23 +3,21 @@
  * existing image if the flags allow that, and otherwise runs `docker build`. It runs before a
  * deployment, on the machine that has the project's files.
  */
-import type { ApiService } from "../../../../client/api_types.ts";
-import { filtersText } from "../../../../client/query.ts";
-import { BuildLog } from "../../../../core/stack/build/build_log.ts";
-import { rulesOf } from "../../../../core/stack/rules.ts";
-import type { StackFile } from "../../../../core/stack/stack_file.ts";
-import type { Lookup } from "../../../../core/stack/variables/interpolate.ts";
-import { stackService } from "../../../../model/stacks/compose_labels.ts";
+import type { ApiService } from "@/src/client/api_types.ts";
+import { filtersText } from "@/src/client/query.ts";
+import { BuildLog } from "@/src/core/stack/build/build_log.ts";
+import { rulesOf } from "@/src/core/stack/rules.ts";
+import type { StackFile } from "@/src/core/stack/stack_file.ts";
+import type { Lookup } from "@/src/core/stack/variables/interpolate.ts";
+import { stackService } from "@/src/model/stacks/compose_labels.ts";
 import { stackFilter } from "../../client/stack_filter.ts";
 import type { BuiltImages } from "../../deploy/model/request.ts";
 import type { BuildContext, BuildFlags } from "./build_context.ts";
 import { chooseBuilder } from "./choose_builder.ts";
-import { runDocker } from "./docker_build.ts";
-import type { RunBuild } from "./docker_build.ts";
+import { type RunBuild, runDocker } from "./docker_build.ts";
 import type { StoredImage } from "./stored_image.ts";
 import { buildInOrder } from "./build_in_order.ts";
-import { imageNames } from "./build_run.ts";
-import type { Run } from "./build_run.ts";
+import { imageNames, type Run } from "./build_run.ts";
 import { reuseImages } from "./reuse_images.ts";
 
 interface BuildOptions {

@@ -1,8 +1,8 @@
 /** Translates the `build:` section of a service into the command line of `docker build`. */
-import { FleetError } from "../../../../base/errors.ts";
-import type { BuildLog } from "../../../../core/stack/build/build_log.ts";
-import type { Build, StackFile } from "../../../../core/stack/stack_file.ts";
-import type { Lookup } from "../../../../core/stack/variables/interpolate.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { BuildLog } from "@/src/core/stack/build/build_log.ts";
+import type { Build, StackFile } from "@/src/core/stack/stack_file.ts";
+import type { Lookup } from "@/src/core/stack/variables/interpolate.ts";
 import type { BuildFlags } from "./build_context.ts";
 
 /** One run of `docker build`. */

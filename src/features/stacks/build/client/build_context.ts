@@ -2,7 +2,7 @@
  * The types of what a build needs from its caller: programs, output and flags. The command line and
  * deployments from Git each provide them.
  */
-import type { ApiClient } from "../../../../client/client.ts";
+import type { ApiClient } from "@/src/client/client.ts";
 import type { FileEnvironment } from "../../read/client/file_context.ts";
 
 /** The part of a machine that builds images. */

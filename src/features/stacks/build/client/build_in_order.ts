@@ -2,23 +2,17 @@
  * Builds the images of a project's services, and stores them in the cluster's registry. A service's
  * key is its name in the compose file, and the builder is the Docker Engine that builds.
  */
-import { mapValues } from "../../../../base/records.ts";
-import {
-  buildOrder,
-  contextService,
-  withContexts,
-} from "../../../../core/stack/build/build_order.ts";
-import type { Build } from "../../../../core/stack/stack_file.ts";
-import { clusterImage } from "../../../../model/images/cluster_image.ts";
-import { isImageReference } from "../../../../model/images/image_reference.ts";
+import { mapValues } from "@/src/base/records.ts";
+import { buildOrder, contextService, withContexts } from "@/src/core/stack/build/build_order.ts";
+import type { Build } from "@/src/core/stack/stack_file.ts";
+import { clusterImage } from "@/src/model/images/cluster_image.ts";
+import { isImageReference } from "@/src/model/images/image_reference.ts";
 import { platformsToBuild } from "./build_platforms.ts";
-import { buildOnEngine, findTools, hideValues } from "./docker_build.ts";
-import type { BuildTools } from "./docker_build.ts";
+import { buildOnEngine, type BuildTools, findTools, hideValues } from "./docker_build.ts";
 import { cacheArguments } from "./earlier_build.ts";
 import { noteBuild, privateTag, storeBuild } from "./store_build.ts";
 import type { StoredImage } from "./stored_image.ts";
-import { imageNames, recordBuild } from "./build_run.ts";
-import type { ImagesByKey, Run } from "./build_run.ts";
+import { imageNames, type ImagesByKey, recordBuild, type Run } from "./build_run.ts";
 
 /** Builds the images of these services, each after the images that it is based on. */
 export async function buildInOrder(run: Run, keys: readonly string[]): Promise<ImagesByKey> {

@@ -1,11 +1,11 @@
 /**
  * Decides for which platforms, such as `linux/arm64`, a service's image is built.
  */
-import { FleetError } from "../../../../base/errors.ts";
-import { usualArchitecture } from "../../../../model/nodes/architecture.ts";
-import { usesContainerd } from "../../../../model/images/image_store.ts";
-import type { ApiNode } from "../../../../client/api_types.ts";
-import type { ApiClient } from "../../../../client/client.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { usualArchitecture } from "@/src/model/nodes/architecture.ts";
+import { usesContainerd } from "@/src/model/images/image_store.ts";
+import type { ApiNode } from "@/src/client/api_types.ts";
+import type { ApiClient } from "@/src/client/client.ts";
 import type { BuildContext } from "./build_context.ts";
 
 /** The Docker Engine that runs the build, and whether the docker client has buildx. */

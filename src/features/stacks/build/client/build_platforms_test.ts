@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { connect } from "../../../../client/client.ts";
+import { connect } from "@/src/client/client.ts";
 import { platformsToBuild } from "./build_platforms.ts";
 
 const CLASSIC = [["Backing Filesystem", "extfs"]];

@@ -2,21 +2,20 @@
  * The state of one run that gets a project's images into the cluster, and the steps that new and
  * reused images share.
  */
-import type { ApiService } from "../../../../client/api_types.ts";
-import { ignoreMissing } from "../../../../client/client.ts";
-import type { BuildLog } from "../../../../core/stack/build/build_log.ts";
-import { builtImage, localImage } from "../../../../core/stack/naming.ts";
-import type { ServiceEntry, StackFile } from "../../../../core/stack/stack_file.ts";
-import type { Lookup } from "../../../../core/stack/variables/interpolate.ts";
-import { taggedImage } from "../../../../model/images/tagged_image.ts";
-import { stackService } from "../../../../model/stacks/compose_labels.ts";
+import type { ApiService } from "@/src/client/api_types.ts";
+import { ignoreMissing } from "@/src/client/client.ts";
+import type { BuildLog } from "@/src/core/stack/build/build_log.ts";
+import { builtImage, localImage } from "@/src/core/stack/naming.ts";
+import type { ServiceEntry, StackFile } from "@/src/core/stack/stack_file.ts";
+import type { Lookup } from "@/src/core/stack/variables/interpolate.ts";
+import { taggedImage } from "@/src/model/images/tagged_image.ts";
+import { stackService } from "@/src/model/stacks/compose_labels.ts";
 import type { BuildContext, BuildFlags } from "./build_context.ts";
 import type { Builder } from "./choose_builder.ts";
 import type { RunBuild } from "./docker_build.ts";
 import { sharesName } from "./own_build.ts";
 import type { ImageNames } from "./existing_image.ts";
-import { describeImage } from "./stored_image.ts";
-import type { StoredImage } from "./stored_image.ts";
+import { describeImage, type StoredImage } from "./stored_image.ts";
 
 /**
  * The values that all steps of one call of `buildImages` share. A service's "key" is its name

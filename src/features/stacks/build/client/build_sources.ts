@@ -2,8 +2,8 @@
  * Decides which services with `build:` are pulled instead of built. It runs when a project's files
  * are read, before any build.
  */
-import { FleetError } from "../../../../base/errors.ts";
-import type { ServiceEntry, StackFile } from "../../../../core/stack/stack_file.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { ServiceEntry, StackFile } from "@/src/core/stack/stack_file.ts";
 import type { FileContext } from "../../read/client/file_context.ts";
 
 /**

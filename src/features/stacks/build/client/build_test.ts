@@ -1,5 +1,5 @@
 import { deepStrictEqual, match, rejects, strictEqual } from "node:assert/strict";
-import { loadStack } from "../../../../core/stack/load/load.ts";
+import { loadStack } from "@/src/core/stack/load/load.ts";
 import { buildArguments } from "./build_arguments.ts";
 import { withSources } from "./build_sources.ts";
 import type { FileContext } from "../../read/client/file_context.ts";

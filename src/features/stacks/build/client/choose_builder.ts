@@ -2,18 +2,16 @@
  * Chooses the Docker Engine that builds a project's images, and connects Docker's client to it,
  * through an SSH tunnel or a local socket if necessary.
  */
-import { connectedUser } from "../../../../base/connected_user.ts";
-import { splice } from "../../../../base/duplex.ts";
-import type { Duplex } from "../../../../base/duplex.ts";
-import { parseHostPort } from "../../../../base/addresses.ts";
-import { ownNodeId } from "../../../../client/fleet_info.ts";
-import { connect } from "../../../../client/client.ts";
-import type { ApiClient } from "../../../../client/client.ts";
-import { findMachine } from "../../../../client/find_machine.ts";
-import { getNode } from "../../../../client/nodes.ts";
+import { connectedUser } from "@/src/base/connected_user.ts";
+import { type Duplex, splice } from "@/src/base/duplex.ts";
+import { parseHostPort } from "@/src/base/addresses.ts";
+import { ownNodeId } from "@/src/client/fleet_info.ts";
+import { type ApiClient, connect } from "@/src/client/client.ts";
+import { findMachine } from "@/src/client/find_machine.ts";
+import { getNode } from "@/src/client/nodes.ts";
 import type { BuildContext } from "./build_context.ts";
 import { LOCAL_ENGINE } from "../../docker_config/client/docker_config.ts";
-import { IMAGE_REGISTRY } from "../../../../model/images/cluster_image.ts";
+import { IMAGE_REGISTRY } from "@/src/model/images/cluster_image.ts";
 
 /** A Docker Engine that builds images and pushes them into the cluster. */
 export interface Builder {

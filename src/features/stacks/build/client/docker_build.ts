@@ -2,13 +2,12 @@
  * Runs the program `docker build` for one image. It finds out what the installed docker client can
  * do, points the client at the chosen engine, and keeps secrets out of the recorded output.
  */
-import { FleetError } from "../../../../base/errors.ts";
-import { requireProgram } from "../../../../base/installed.ts";
-import { BuildError } from "../../../../core/stack/build/build_error.ts";
-import type { BuildLog } from "../../../../core/stack/build/build_log.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { requireProgram } from "@/src/base/installed.ts";
+import { BuildError } from "@/src/core/stack/build/build_error.ts";
+import type { BuildLog } from "@/src/core/stack/build/build_log.ts";
 import { childConfig } from "../../docker_config/client/child_config.ts";
-import { buildArguments } from "./build_arguments.ts";
-import type { BuildJob } from "./build_arguments.ts";
+import { buildArguments, type BuildJob } from "./build_arguments.ts";
 import type { BuildContext } from "./build_context.ts";
 import type { Builder } from "./choose_builder.ts";
 import { canReuseBuilds } from "./earlier_build.ts";

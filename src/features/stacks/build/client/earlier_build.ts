@@ -4,10 +4,10 @@
  * run each step again and produce a new image from unchanged sources. The service's tasks would
  * then be replaced.
  */
-import { isOlder } from "../../../../base/versions.ts";
-import type { ApiClient } from "../../../../client/client.ts";
+import { isOlder } from "@/src/base/versions.ts";
+import type { ApiClient } from "@/src/client/client.ts";
 import type { Builder } from "./choose_builder.ts";
-import { clusterImage } from "../../../../model/images/cluster_image.ts";
+import { clusterImage } from "@/src/model/images/cluster_image.ts";
 
 /**
  * The oldest engine version that may use the cache of an earlier build. Some older engines build

@@ -3,11 +3,10 @@
  * the build in the cluster's registry, and the image in the Docker Engine that would build it (the
  * builder).
  */
-import { ApiError } from "../../../../client/client.ts";
-import type { ApiClient } from "../../../../client/client.ts";
+import { type ApiClient, ApiError } from "@/src/client/client.ts";
 import { earlierBuild, sameInCluster } from "./earlier_build.ts";
 import type { Builder } from "./choose_builder.ts";
-import { FleetError } from "../../../../base/errors.ts";
+import { FleetError } from "@/src/base/errors.ts";
 
 export interface EngineImage {
   readonly Id: string;

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { connect } from "../../../../client/client.ts";
+import { connect } from "@/src/client/client.ts";
 import { hasLaterLocal } from "./existing_image.ts";
 import { ownBuild } from "./own_build.ts";
 

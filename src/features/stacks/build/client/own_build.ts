@@ -3,13 +3,13 @@
  * and then store their builds under one tag. A project must not run the other one's build by
  * accident.
  */
-import type { ApiClient } from "../../../../client/client.ts";
-import type { ListedImage } from "../../../images/model/image.ts";
-import { builtImage } from "../../../../core/stack/naming.ts";
-import type { ServiceEntry } from "../../../../core/stack/stack_file.ts";
-import { clusterImage } from "../../../../model/images/cluster_image.ts";
-import { stackService } from "../../../../model/stacks/compose_labels.ts";
-import { taggedImage } from "../../../../model/images/tagged_image.ts";
+import type { ApiClient } from "@/src/client/client.ts";
+import type { ListedImage } from "@/src/features/images/model/image.ts";
+import { builtImage } from "@/src/core/stack/naming.ts";
+import type { ServiceEntry } from "@/src/core/stack/stack_file.ts";
+import { clusterImage } from "@/src/model/images/cluster_image.ts";
+import { stackService } from "@/src/model/stacks/compose_labels.ts";
+import { taggedImage } from "@/src/model/images/tagged_image.ts";
 
 /**
  * The name of this project's build of a service in the cluster. That is usually the service's tag.

@@ -6,10 +6,8 @@ import { canReuseBuilds } from "./earlier_build.ts";
 import { chooseSource } from "./existing_image.ts";
 import { ownBuild } from "./own_build.ts";
 import { privateTag, storeBuild, tagImage } from "./store_build.ts";
-import { storedImage } from "./stored_image.ts";
-import type { StoredImage } from "./stored_image.ts";
-import { imageNames, recordBuild } from "./build_run.ts";
-import type { ImagesByKey, Run } from "./build_run.ts";
+import { type StoredImage, storedImage } from "./stored_image.ts";
+import { imageNames, type ImagesByKey, recordBuild, type Run } from "./build_run.ts";
 
 /** The existing images that make a build needless. */
 export async function reuseImages(run: Run, keys: readonly string[]): Promise<ImagesByKey> {

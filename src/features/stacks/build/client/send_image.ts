@@ -2,16 +2,14 @@
  * Sends an image from an engine to the cluster's registry. The agent reads the engine's files if it
  * can, and otherwise the engine pushes the image.
  */
-import { FleetError, kindOf, messageOf } from "../../../../base/errors.ts";
-import { resultOf } from "../../../../base/http/result_lines.ts";
-import { readLines } from "../../../../base/lines.ts";
-import type { LineLimit } from "../../../../base/lines.ts";
-import type { ImportedLayers } from "../../../images/model/local_image.ts";
-import { ApiError } from "../../../../client/client.ts";
-import type { ApiClient } from "../../../../client/client.ts";
+import { FleetError, kindOf, messageOf } from "@/src/base/errors.ts";
+import { resultOf } from "@/src/base/http/result_lines.ts";
+import { type LineLimit, readLines } from "@/src/base/lines.ts";
+import type { ImportedLayers } from "@/src/features/images/model/local_image.ts";
+import { type ApiClient, ApiError } from "@/src/client/client.ts";
 import type { Builder } from "./choose_builder.ts";
-import { clusterImage, IMAGE_REGISTRY } from "../../../../model/images/cluster_image.ts";
-import { withoutBuildTag } from "../../../images/model/build_tag.ts";
+import { clusterImage, IMAGE_REGISTRY } from "@/src/model/images/cluster_image.ts";
+import { withoutBuildTag } from "@/src/features/images/model/build_tag.ts";
 
 const LINE_LIMIT: LineLimit = {
   maxChars: 1024 * 1024,

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { connect } from "../../../../client/client.ts";
+import { connect } from "@/src/client/client.ts";
 import { pushImage } from "./send_image.ts";
 
 const IMAGE = "127.0.0.1:2378/shop/web:1";

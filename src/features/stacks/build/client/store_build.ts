@@ -3,10 +3,9 @@
  * so that concurrent builds of one image do not mix. The "public tag" is the image's usual name,
  * without that part.
  */
-import { withBuildTag, withoutBuildTag } from "../../../images/model/build_tag.ts";
-import { ApiError } from "../../../../client/client.ts";
-import type { ApiClient } from "../../../../client/client.ts";
-import { clusterImage } from "../../../../model/images/cluster_image.ts";
+import { withBuildTag, withoutBuildTag } from "@/src/features/images/model/build_tag.ts";
+import { type ApiClient, ApiError } from "@/src/client/client.ts";
+import { clusterImage } from "@/src/model/images/cluster_image.ts";
 import type { Builder } from "./choose_builder.ts";
 import { pushImage, storedLine } from "./send_image.ts";
 import { earlierBuild, sameInCluster } from "./earlier_build.ts";

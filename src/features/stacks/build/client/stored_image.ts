@@ -2,9 +2,8 @@
  * Asks the cluster for the digest and the platforms of an image in its registry. A deployment sends
  * both to the manager, so that all nodes run exactly that image.
  */
-import { ApiError } from "../../../../client/client.ts";
-import type { ApiClient } from "../../../../client/client.ts";
-import type { Distribution } from "../../../../model/images/pinned_image.ts";
+import { type ApiClient, ApiError } from "@/src/client/client.ts";
+import type { Distribution } from "@/src/model/images/pinned_image.ts";
 import type { BuiltImages } from "../../deploy/model/request.ts";
 
 export type StoredImage = BuiltImages[string];

@@ -2,8 +2,8 @@
  * Gives anonymous volumes lasting names, so that they outlive a task as under Docker Compose. This
  * includes the volumes that an image declares.
  */
-import { mapValues } from "../../../../base/records.ts";
-import type { ObservedStack, ServicePlan } from "../../../../core/stack/plan/plan.ts";
+import { mapValues } from "@/src/base/records.ts";
+import type { ObservedStack, ServicePlan } from "@/src/core/stack/plan/plan.ts";
 import {
   hasOneReplica,
   mountsOf,
@@ -12,11 +12,11 @@ import {
   volumeName,
   withVolumeNames,
   withVolumes,
-} from "../../../../core/stack/convert/unnamed_volumes.ts";
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
-import { cleanPath } from "../../../../model/data/task_data.ts";
+} from "@/src/core/stack/convert/unnamed_volumes.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { cleanPath } from "@/src/model/data/task_data.ts";
 import type { StackData } from "../../model/stack.ts";
-import { followsCompose } from "../../../../model/stacks/compose_labels.ts";
+import { followsCompose } from "@/src/model/stacks/compose_labels.ts";
 import { listedVolumes } from "./data_entries.ts";
 
 /** A request to replace anonymous volumes with new, empty ones. */

@@ -2,10 +2,9 @@
  * Warns if the compose file gives an existing volume new labels. They have no effect, because a
  * deployment never makes a volume anew, and the engine cannot change a volume's labels.
  */
-import { mountsOf } from "../../../../core/stack/convert/unnamed_volumes.ts";
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
-import { labelMark, personsLabels } from "../../../../model/data/volume.ts";
-import type { NodeData } from "../../../../model/data/volume.ts";
+import { mountsOf } from "@/src/core/stack/convert/unnamed_volumes.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { labelMark, type NodeData, personsLabels } from "@/src/model/data/volume.ts";
 
 /**
  * One warning for each existing volume that lacks labels of the file.

@@ -1,7 +1,7 @@
 /** Warns that a deployment takes a volume away from a path of a running service. */
-import type { ServicePlan } from "../../../../core/stack/plan/plan.ts";
-import { mountedPaths, mountsOf, pathOf } from "../../../../core/stack/convert/unnamed_volumes.ts";
-import { dataTitle } from "../../../../model/data/task_data.ts";
+import type { ServicePlan } from "@/src/core/stack/plan/plan.ts";
+import { mountedPaths, mountsOf, pathOf } from "@/src/core/stack/convert/unnamed_volumes.ts";
+import { dataTitle } from "@/src/model/data/task_data.ts";
 
 /** One warning for each path at which a running service gets other data. */
 export function dataChanges({ name, spec, current }: ServicePlan): string[] {

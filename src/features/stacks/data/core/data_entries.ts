@@ -6,9 +6,8 @@
  *     { Service: "shop_db", Target: "/var/lib/db", Source: "3f9c…" }
  *     { Service: "shop_web", Target: "/uploads", Path: "./uploads", Source: "/srv/shop/uploads" }
  */
-import { mountsOf, pathOf } from "../../../../core/stack/convert/unnamed_volumes.ts";
-import type { VolumesByPath } from "../../../../core/stack/convert/unnamed_volumes.ts";
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
+import { mountsOf, pathOf, type VolumesByPath } from "@/src/core/stack/convert/unnamed_volumes.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { StackData } from "../../model/stack.ts";
 
 export const MAX_ENTRIES = 1_000;

@@ -3,13 +3,13 @@
  * mount of its services means (see `data_entries.ts`). A "one-off" is the service behind a container
  * of `fleet compose run`.
  */
-import { rulesOfServices } from "../../../../core/stack/rules.ts";
-import { unnamedVolumes } from "../../../../core/stack/convert/unnamed_volumes.ts";
-import type { Transaction } from "../../../../core/store/transaction.ts";
-import type { Service } from "../../../../model/services/service.ts";
+import { rulesOfServices } from "@/src/core/stack/rules.ts";
+import { unnamedVolumes } from "@/src/core/stack/convert/unnamed_volumes.ts";
+import type { Transaction } from "@/src/core/store/transaction.ts";
+import type { Service } from "@/src/model/services/service.ts";
 import { keptSubnets } from "../../takeover/core/kept_subnets.ts";
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
-import type { View } from "../../../../model/view.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import type { View } from "@/src/model/view.ts";
 import type { Stack } from "../../model/stack.ts";
 import { stackOf } from "../../versions/core/old_versions.ts";
 import { MAX_ENTRIES, newestForEachMount, volumeEntries } from "./data_entries.ts";

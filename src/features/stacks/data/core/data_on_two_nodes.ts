@@ -3,18 +3,17 @@
  * new `backup` service mounts the volume `db` on node1 and the volume `uploads` on node2. A task
  * runs on one node, so the service could not start. The refusal names the move that mends this.
  */
-import { matesTasks } from "../../../../core/data/location/node_tasks.ts";
-import { moveTargets } from "../../../../core/data/jobs/move_targets.ts";
-import { whyRuledOut } from "../../../../core/data/location/ruled_out.ts";
-import { explainVolumesApart } from "../../../../core/data/waits/reasons.ts";
-import { nextTaskOf } from "../../../../core/data/location/task_data.ts";
-import { Claims } from "../../../../core/scheduler/claims.ts";
-import { bindingData, isOn } from "../../../../core/scheduler/needs.ts";
-import type { Trial } from "../../../../core/scheduler/needs.ts";
-import { followsCompose } from "../../../../model/stacks/compose_labels.ts";
-import { ownerNames } from "../../../../model/services/sharing.ts";
-import type { Task } from "../../../../model/tasks/task.ts";
-import type { View } from "../../../../model/view.ts";
+import { matesTasks } from "@/src/core/data/location/node_tasks.ts";
+import { moveTargets } from "@/src/core/data/jobs/move_targets.ts";
+import { whyRuledOut } from "@/src/core/data/location/ruled_out.ts";
+import { explainVolumesApart } from "@/src/core/data/waits/reasons.ts";
+import { nextTaskOf } from "@/src/core/data/location/task_data.ts";
+import { Claims } from "@/src/core/scheduler/claims.ts";
+import { bindingData, isOn, type Trial } from "@/src/core/scheduler/needs.ts";
+import { followsCompose } from "@/src/model/stacks/compose_labels.ts";
+import { ownerNames } from "@/src/model/services/sharing.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
+import type { View } from "@/src/model/view.ts";
 
 /** A volume or folder that ties a task to the nodes that have it, which are its `places`. */
 type BindingData = ReturnType<typeof bindingData>[number];

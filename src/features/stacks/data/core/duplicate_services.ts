@@ -6,24 +6,22 @@
  * For example, a person renames `db` to `postgres` in the compose file. `db` keeps running as an
  * orphan, and `postgres` would open the same volume. The refusal advises `--remove-orphans`.
  */
-import { shellWord } from "../../../../base/shell_words.ts";
-import { slotsWithDataOn } from "../../../../core/data/location/places.ts";
-import { nameOfNode } from "../../../../core/data/waits/phrases.ts";
-import { serviceOfSlot } from "../../../../core/data/location/task_data.ts";
-import type { StackPlan } from "../../../../core/stack/plan/plan.ts";
-import { servicesMounting } from "../../../../model/relations.ts";
-import { areServers, isSecondWriter } from "../../../../model/data/second_writer.ts";
-import { nameInFile, writerOf } from "../../../../model/data/writer.ts";
-import type { Writer } from "../../../../model/data/writer.ts";
-import type { Service } from "../../../../model/services/service.ts";
-import { dataTitle } from "../../../../model/data/task_data.ts";
-import type { View } from "../../../../model/view.ts";
-import { SHARED_DATA_LABEL } from "../../../../model/data/volume.ts";
+import { shellWord } from "@/src/base/shell_words.ts";
+import { slotsWithDataOn } from "@/src/core/data/location/places.ts";
+import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
+import { serviceOfSlot } from "@/src/core/data/location/task_data.ts";
+import type { StackPlan } from "@/src/core/stack/plan/plan.ts";
+import { servicesMounting } from "@/src/model/relations.ts";
+import { areServers, isSecondWriter } from "@/src/model/data/second_writer.ts";
+import { nameInFile, type Writer, writerOf } from "@/src/model/data/writer.ts";
+import type { Service } from "@/src/model/services/service.ts";
+import { dataTitle } from "@/src/model/data/task_data.ts";
+import type { View } from "@/src/model/view.ts";
+import { SHARED_DATA_LABEL } from "@/src/model/data/volume.ts";
 import { currentVersion } from "../../versions/core/history.ts";
 import type { NeededMount } from "./needed_data.ts";
 import { stackOf } from "../../versions/core/old_versions.ts";
-import { nextWriter } from "./second_writers.ts";
-import type { NextWriter } from "./second_writers.ts";
+import { type NextWriter, nextWriter } from "./second_writers.ts";
 
 /** The stack that is deployed, and the folder of its project. */
 interface Project {

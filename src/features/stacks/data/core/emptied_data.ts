@@ -3,11 +3,10 @@
  * update. Such an update first saves the data in a checkpoint, and brings it back after a failure.
  * So the usual advice to restore or reset that data would do harm.
  */
-import { timeMs } from "../../../../model/meta.ts";
-import { isEvicted, waitOf } from "../../../../model/tasks/task.ts";
-import type { Task } from "../../../../model/tasks/task.ts";
-import { withCrashes } from "../../../../model/tasks/task_restarts.ts";
-import type { View } from "../../../../model/view.ts";
+import { timeMs } from "@/src/model/meta.ts";
+import { isEvicted, type Task, waitOf } from "@/src/model/tasks/task.ts";
+import { withCrashes } from "@/src/model/tasks/task_restarts.ts";
+import type { View } from "@/src/model/view.ts";
 import type { Deployment, Progress } from "../../model/stack.ts";
 import { reasonOf } from "../../verdict/core/judge.ts";
 import { MAX_SENTENCE_CHARS } from "../../versions/core/version_limits.ts";

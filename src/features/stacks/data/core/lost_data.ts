@@ -3,22 +3,21 @@
  * longer have. Such a deployment is refused until the person agrees to start without that data. A
  * "place" is the cluster's record that a node has a volume or folder.
  */
-import { nameOfPlace } from "../../../../core/data/waits/phrases.ts";
-import { waitsForData } from "../../../../core/data/waits/reasons.ts";
-import { isLabelledAnywhere } from "../../../../core/data/location/task_data.ts";
-import { withSpec } from "../../../../core/stack/plan/plan.ts";
-import type { ObservedStack, ServicePlan } from "../../../../core/stack/plan/plan.ts";
-import type { Mount } from "../../../../model/containers/container_spec.ts";
-import type { VolumePlace } from "../../../../model/data/volume.ts";
-import { dataTitle, isFolder, isScratch } from "../../../../model/data/task_data.ts";
-import type { View } from "../../../../model/view.ts";
-import type { Way } from "../../../../model/tasks/wait.ts";
-import { lastBackupLacks } from "../../../volumes/backups/model/stack_backup.ts";
+import { nameOfPlace } from "@/src/core/data/waits/phrases.ts";
+import { waitsForData } from "@/src/core/data/waits/reasons.ts";
+import { isLabelledAnywhere } from "@/src/core/data/location/task_data.ts";
+import { type ObservedStack, type ServicePlan, withSpec } from "@/src/core/stack/plan/plan.ts";
+import type { Mount } from "@/src/model/containers/container_spec.ts";
+import type { VolumePlace } from "@/src/model/data/volume.ts";
+import { dataTitle, isFolder, isScratch } from "@/src/model/data/task_data.ts";
+import type { View } from "@/src/model/view.ts";
+import type { Way } from "@/src/model/tasks/wait.ts";
+import { lastBackupLacks } from "@/src/features/volumes/backups/model/stack_backup.ts";
 import type { LostData } from "../model/lost_data.ts";
 import { withMounts } from "./mounts.ts";
 import type { NeededMount } from "./needed_data.ts";
-import { isBeingRestored } from "../../../../core/data/jobs/reservation.ts";
-import { forced } from "../../../../model/services/service.ts";
+import { isBeingRestored } from "@/src/core/data/jobs/reservation.ts";
+import { forced } from "@/src/model/services/service.ts";
 
 export interface Loss extends LostData {
   readonly nodeId: string;

@@ -2,21 +2,19 @@
  * Makes each service of a deployment's plan mount the data that the stack has now: its anonymous
  * volumes under their lasting names, and its folders at their present paths.
  */
-import { withOwnersVolumes } from "../../../../core/stack/convert/owners_volumes.ts";
-import { withSpec } from "../../../../core/stack/plan/plan.ts";
-import type { ServicePlan } from "../../../../core/stack/plan/plan.ts";
-import { mountsOf } from "../../../../core/stack/convert/unnamed_volumes.ts";
+import { withOwnersVolumes } from "@/src/core/stack/convert/owners_volumes.ts";
+import { type ServicePlan, withSpec } from "@/src/core/stack/plan/plan.ts";
+import { mountsOf } from "@/src/core/stack/convert/unnamed_volumes.ts";
 import {
   FOLDERS_LABEL,
   labelEntries,
   STACKS_FOLDER,
-} from "../../../../model/containers/bind_settings.ts";
-import type { Mount } from "../../../../model/containers/container_spec.ts";
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
-import type { View } from "../../../../model/view.ts";
+} from "@/src/model/containers/bind_settings.ts";
+import type { Mount } from "@/src/model/containers/container_spec.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import type { View } from "@/src/model/view.ts";
 import type { StackData } from "../../model/stack.ts";
-import { withNamedVolumes } from "./anonymous_volumes.ts";
-import type { VolumeNaming } from "./anonymous_volumes.ts";
+import { type VolumeNaming, withNamedVolumes } from "./anonymous_volumes.ts";
 import { movedFolders } from "./data_entries.ts";
 
 interface Options extends VolumeNaming {

@@ -2,13 +2,13 @@
  * Finds the named volumes that belong to a stack, which `fleet down --volumes` removes. A "one-off"
  * is the service behind a container of `fleet compose run`. Its volumes can be in no other service.
  */
-import { STACK_LABEL } from "../../../../core/stack/naming.ts";
-import { mountsOf } from "../../../../core/stack/convert/unnamed_volumes.ts";
-import type { Mount } from "../../../../model/containers/container_spec.ts";
-import { FLAG_VOLUME_LABEL } from "../../../../model/services/one_off.ts";
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
-import { commonMounts, isFolder } from "../../../../model/data/task_data.ts";
-import { isVolumeName } from "../../../../model/data/volume.ts";
+import { STACK_LABEL } from "@/src/core/stack/naming.ts";
+import { mountsOf } from "@/src/core/stack/convert/unnamed_volumes.ts";
+import type { Mount } from "@/src/model/containers/container_spec.ts";
+import { FLAG_VOLUME_LABEL } from "@/src/model/services/one_off.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { commonMounts, isFolder } from "@/src/model/data/task_data.ts";
+import { isVolumeName } from "@/src/model/data/volume.ts";
 import type { Stack } from "../../model/stack.ts";
 
 type OneOffVolume = NonNullable<Stack["OneOffVolumes"]>[number];

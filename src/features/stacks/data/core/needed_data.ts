@@ -4,24 +4,21 @@
  * replica of a service, such as `shop_db.1`, whose data stays while its tasks follow each other. A
  * "place" is the cluster's record that one node has a volume or folder.
  */
-import { placeOfSlot } from "../../../../core/data/location/places.ts";
-import { whyRuledOut } from "../../../../core/data/location/ruled_out.ts";
-import { dataOf } from "../../../../core/data/location/task_data.ts";
-import { MAX_RECORDED_SLOT } from "../../../../core/data/location/uses.ts";
-import { whereaboutsOf } from "../../../../core/data/location/whereabouts.ts";
-import type { Whereabouts } from "../../../../core/data/location/whereabouts.ts";
-import { newTask } from "../../../../core/orchestrator/new_task.ts";
-import type { Place } from "../../../../core/orchestrator/new_task.ts";
-import { mountsOf } from "../../../../core/stack/convert/unnamed_volumes.ts";
-import { timeMs } from "../../../../model/meta.ts";
-import { isCronjob } from "../../../../model/services/schedule_labels.ts";
-import type { Service } from "../../../../model/services/service.ts";
-import { resumedSpec } from "../../../../model/services/stopped.ts";
-import { slotName } from "../../../../model/tasks/task.ts";
-import type { Task } from "../../../../model/tasks/task.ts";
-import type { DataMount } from "../../../../model/data/task_data.ts";
-import type { View } from "../../../../model/view.ts";
-import type { VolumePlace } from "../../../../model/data/volume.ts";
+import { placeOfSlot } from "@/src/core/data/location/places.ts";
+import { whyRuledOut } from "@/src/core/data/location/ruled_out.ts";
+import { dataOf } from "@/src/core/data/location/task_data.ts";
+import { MAX_RECORDED_SLOT } from "@/src/core/data/location/uses.ts";
+import { type Whereabouts, whereaboutsOf } from "@/src/core/data/location/whereabouts.ts";
+import { newTask, type Place } from "@/src/core/orchestrator/new_task.ts";
+import { mountsOf } from "@/src/core/stack/convert/unnamed_volumes.ts";
+import { timeMs } from "@/src/model/meta.ts";
+import { isCronjob } from "@/src/model/services/schedule_labels.ts";
+import type { Service } from "@/src/model/services/service.ts";
+import { resumedSpec } from "@/src/model/services/stopped.ts";
+import { slotName, type Task } from "@/src/model/tasks/task.ts";
+import type { DataMount } from "@/src/model/data/task_data.ts";
+import type { View } from "@/src/model/view.ts";
+import type { VolumePlace } from "@/src/model/data/volume.ts";
 
 /** One volume or folder that one task would mount. */
 export interface NeededMount extends DataMount {

@@ -3,16 +3,16 @@
  * down`. The cluster records each node that has some data as a "place", with the slots (replicas)
  * that have used the data there as its "users".
  */
-import { defined } from "../../../../base/records.ts";
-import { slotsWithDataOn } from "../../../../core/data/location/places.ts";
-import { nameOfPlace } from "../../../../core/data/waits/phrases.ts";
-import { serviceOfSlot } from "../../../../core/data/location/task_data.ts";
-import { mountsOf } from "../../../../core/stack/convert/unnamed_volumes.ts";
-import { servicesMounting } from "../../../../model/relations.ts";
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
-import { commonMounts } from "../../../../model/data/task_data.ts";
-import type { View } from "../../../../model/view.ts";
-import type { Volume, VolumePlace, VolumeUser } from "../../../../model/data/volume.ts";
+import { defined } from "@/src/base/records.ts";
+import { slotsWithDataOn } from "@/src/core/data/location/places.ts";
+import { nameOfPlace } from "@/src/core/data/waits/phrases.ts";
+import { serviceOfSlot } from "@/src/core/data/location/task_data.ts";
+import { mountsOf } from "@/src/core/stack/convert/unnamed_volumes.ts";
+import { servicesMounting } from "@/src/model/relations.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { commonMounts } from "@/src/model/data/task_data.ts";
+import type { View } from "@/src/model/view.ts";
+import type { Volume, VolumePlace, VolumeUser } from "@/src/model/data/volume.ts";
 import type { KeptData } from "../../deploy/model/request.ts";
 import { stackOf } from "../../versions/core/old_versions.ts";
 import { isFormerFolder } from "../model/former_folders.ts";

@@ -2,9 +2,9 @@
  * Notices that a new stack is a project that was deployed under another name. As under Compose, it
  * gets new volumes, because their names begin with the stack's name.
  */
-import { mountsOf } from "../../../../core/stack/convert/unnamed_volumes.ts";
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
-import type { View } from "../../../../model/view.ts";
+import { mountsOf } from "@/src/core/stack/convert/unnamed_volumes.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import type { View } from "@/src/model/view.ts";
 import type { DeployRequest } from "../../deploy/model/request.ts";
 import type { Version } from "../../model/stack.ts";
 import { nodeOfFolder } from "../../project_files/core/project_folder.ts";

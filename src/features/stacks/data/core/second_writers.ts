@@ -3,18 +3,17 @@
  * for example one of Docker Compose. A "second writer" is a container that can damage another's
  * data: a second database, or a second copy of the same service.
  */
-import { shellWord } from "../../../../base/shell_words.ts";
-import { placeOn } from "../../../../core/data/location/places.ts";
-import { nameOfNode } from "../../../../core/data/waits/phrases.ts";
-import type { ServicePlan } from "../../../../core/stack/plan/plan.ts";
-import { holdsOwnDatabase, keepsDatabase } from "../../../../model/data/database_writers.ts";
-import { isSecondWriter } from "../../../../model/data/second_writer.ts";
-import { nameInFile, writerAt } from "../../../../model/data/writer.ts";
-import type { Writer } from "../../../../model/data/writer.ts";
-import { isListedAsShared } from "../../../../model/data/shared_data.ts";
-import { dataTitle } from "../../../../model/data/task_data.ts";
-import type { View } from "../../../../model/view.ts";
-import type { PlainUser, UsersByNode } from "../../../../model/data/plain_user.ts";
+import { shellWord } from "@/src/base/shell_words.ts";
+import { placeOn } from "@/src/core/data/location/places.ts";
+import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
+import type { ServicePlan } from "@/src/core/stack/plan/plan.ts";
+import { holdsOwnDatabase, keepsDatabase } from "@/src/model/data/database_writers.ts";
+import { isSecondWriter } from "@/src/model/data/second_writer.ts";
+import { nameInFile, type Writer, writerAt } from "@/src/model/data/writer.ts";
+import { isListedAsShared } from "@/src/model/data/shared_data.ts";
+import { dataTitle } from "@/src/model/data/task_data.ts";
+import type { View } from "@/src/model/view.ts";
+import type { PlainUser, UsersByNode } from "@/src/model/data/plain_user.ts";
 import type { NeededMount } from "./needed_data.ts";
 
 /**

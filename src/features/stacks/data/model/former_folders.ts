@@ -3,10 +3,10 @@
  * backups leave that path out. Its record stays, so a task that mounts the path again, as after
  * `fleet service rollback`, still waits for the data and does not start empty.
  */
-import { isFolder } from "../../../../model/data/task_data.ts";
-import type { Volume, VolumePlace } from "../../../../model/data/volume.ts";
-import { servicesMounting } from "../../../../model/relations.ts";
-import type { View } from "../../../../model/view.ts";
+import { isFolder } from "@/src/model/data/task_data.ts";
+import type { Volume, VolumePlace } from "@/src/model/data/volume.ts";
+import { servicesMounting } from "@/src/model/relations.ts";
+import type { View } from "@/src/model/view.ts";
 import { storedStack, versionInUse } from "../../versions/model/stack_lookups.ts";
 
 /** Whether nothing is left at this path on the place's node, and all its apps have moved on. */

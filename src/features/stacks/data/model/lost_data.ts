@@ -2,7 +2,7 @@
  * Describes data that a node has lost, and words the refusal of a deployment that would start
  * without it. The manager and the command line share these sentences.
  */
-import { shellWord } from "../../../../base/shell_words.ts";
+import { shellWord } from "@/src/base/shell_words.ts";
 
 /** A volume or folder that a service of a plan has used, and that its node no longer has. */
 export interface LostData {

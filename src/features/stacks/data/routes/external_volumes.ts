@@ -2,15 +2,14 @@
  * Checks before a deployment that some node has each volume that the compose file declares as
  * `external`. Otherwise the engine would create an empty volume of that name.
  */
-import type { Backend } from "../../../../api/backend.ts";
-import { nodeLink } from "../../../../api/node_answer.ts";
-import { shellWord } from "../../../../base/shell_words.ts";
-import { callNode } from "../../../../model/calls/call_node.ts";
-import { nodeName } from "../../../../model/nodes/node.ts";
-import type { Node } from "../../../../model/nodes/node.ts";
-import type { View } from "../../../../model/view.ts";
-import { isAnonymous } from "../../../../model/data/volume.ts";
-import { DATA_CALLS } from "../../../volumes/model/data_calls.ts";
+import type { Backend } from "@/src/api/backend.ts";
+import { nodeLink } from "@/src/api/node_answer.ts";
+import { shellWord } from "@/src/base/shell_words.ts";
+import { callNode } from "@/src/model/calls/call_node.ts";
+import { type Node, nodeName } from "@/src/model/nodes/node.ts";
+import type { View } from "@/src/model/view.ts";
+import { isAnonymous } from "@/src/model/data/volume.ts";
+import { DATA_CALLS } from "@/src/features/volumes/model/data_calls.ts";
 
 const ASK_TIMEOUT_MS = 10_000;
 const MAX_NAMED_NODES = 5;

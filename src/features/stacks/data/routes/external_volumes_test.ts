@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
-import { DataCluster } from "../../../../../tests/support/data_cluster.ts";
-import type { Backend } from "../../../../api/backend.ts";
-import type { Duplex } from "../../../../base/duplex.ts";
-import { desiredStack } from "../../../../core/stack/convert/desired.ts";
-import { load } from "../../../../core/stack/test_support.ts";
-import type { ExchangeRequest } from "../../../../model/calls/exchange.ts";
-import type { View } from "../../../../model/view.ts";
+import { DataCluster } from "@/tests/support/data_cluster.ts";
+import type { Backend } from "@/src/api/backend.ts";
+import type { Duplex } from "@/src/base/duplex.ts";
+import { desiredStack } from "@/src/core/stack/convert/desired.ts";
+import { load } from "@/src/core/stack/test_support.ts";
+import type { ExchangeRequest } from "@/src/model/calls/exchange.ts";
+import type { View } from "@/src/model/view.ts";
 import { missingVolumes } from "./external_volumes.ts";
 
 function world(faults: Record<string, "fails" | "hangs"> = {}) {

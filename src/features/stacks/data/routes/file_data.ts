@@ -2,13 +2,13 @@
  * Reads from the stored compose files which data a stack mounts. The cluster's records name only
  * the services that have started on the data, and a stack that is down has no services to ask.
  */
-import type { RouteParts } from "../../../../api/routes/parts.ts";
-import { kindOf } from "../../../../base/errors.ts";
-import { defined } from "../../../../base/records.ts";
-import { desiredStack } from "../../../../core/stack/convert/desired.ts";
-import { mountsOf } from "../../../../core/stack/convert/unnamed_volumes.ts";
-import { NO_NEEDS } from "../../../../core/stack/load/unread_files.ts";
-import type { View } from "../../../../model/view.ts";
+import type { RouteParts } from "@/src/api/routes/parts.ts";
+import { kindOf } from "@/src/base/errors.ts";
+import { defined } from "@/src/base/records.ts";
+import { desiredStack } from "@/src/core/stack/convert/desired.ts";
+import { mountsOf } from "@/src/core/stack/convert/unnamed_volumes.ts";
+import { NO_NEEDS } from "@/src/core/stack/load/unread_files.ts";
+import type { View } from "@/src/model/view.ts";
 import type { Version } from "../../model/stack.ts";
 import { IN_PROCESS } from "../../routes/compose_reader.ts";
 import { versionsInUse } from "../../versions/model/stack_lookups.ts";

@@ -3,15 +3,17 @@
  * ends a deployment with a "verdict", such as `converged` or `failed`. A client can stop following
  * earlier, once the services have met its "goal", for example that all have started.
  */
-import { FleetError, messageOf } from "../../../../base/errors.ts";
-import { ApiError } from "../../../../client/client.ts";
-import type { ApiClient } from "../../../../client/client.ts";
-import { segment } from "../../../../client/query.ts";
+import { FleetError, messageOf } from "@/src/base/errors.ts";
+import { type ApiClient, ApiError } from "@/src/client/client.ts";
+import { segment } from "@/src/client/query.ts";
 import type { DeployAnswer, DeployRequest, StackDetails } from "../model/request.ts";
 import type { Deployment } from "../../model/stack.ts";
-import { BuildError } from "../../../../core/stack/build/build_error.ts";
-import type { JobSource } from "../../../../client/until_ended.ts";
-import type { UpdateResult, UpdateStatus } from "../../../updates/safe_update/model/update.ts";
+import { BuildError } from "@/src/core/stack/build/build_error.ts";
+import type { JobSource } from "@/src/client/until_ended.ts";
+import type {
+  UpdateResult,
+  UpdateStatus,
+} from "@/src/features/updates/safe_update/model/update.ts";
 
 /** A verdict that is this late will not come, because the cluster has no leader. */
 const MAX_LATE_MS = 120_000;

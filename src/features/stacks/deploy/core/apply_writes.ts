@@ -2,13 +2,13 @@
  * Makes the planned writes of a deployment or of `fleet compose run` in the leader's transaction. A
  * "write" is one call that creates, updates or removes a service, network, secret or config.
  */
-import { FleetError } from "../../../../base/errors.ts";
-import { performNoted } from "../../../../core/control/audit.ts";
-import type { Asker, ControlContext } from "../../../../core/control/context.ts";
-import { checkManagersKnow } from "../../../../core/control/manager_versions.ts";
-import { withoutSubnets } from "../../../../core/control/networks.ts";
-import { checkNotHeld } from "../../../../model/stacks/stack_hold.ts";
-import type { View } from "../../../../model/view.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { performNoted } from "@/src/core/control/audit.ts";
+import type { Asker, ControlContext } from "@/src/core/control/context.ts";
+import { checkManagersKnow } from "@/src/core/control/manager_versions.ts";
+import { withoutSubnets } from "@/src/core/control/networks.ts";
+import { checkNotHeld } from "@/src/model/stacks/stack_hold.ts";
+import type { View } from "@/src/model/view.ts";
 import { storeStack, withOneOffs } from "../../data/core/data_list.ts";
 import { startProjectOn } from "../../placement/core/home.ts";
 import type { DeploymentOrder } from "../model/deploy_arguments.ts";

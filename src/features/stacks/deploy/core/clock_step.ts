@@ -1,7 +1,7 @@
 /** Keeps the waits and time limits of stacks as long as they were when the cluster's time steps. */
-import type { Transaction } from "../../../../core/store/transaction.ts";
-import { steppedTime } from "../../../../model/cluster/clock_steps.ts";
-import type { ProjectHome } from "../../../../model/stacks/project_home.ts";
+import type { Transaction } from "@/src/core/store/transaction.ts";
+import { steppedTime } from "@/src/model/cluster/clock_steps.ts";
+import type { ProjectHome } from "@/src/model/stacks/project_home.ts";
 
 export function stepStackTimes(tx: Transaction, stepMs: number): void {
   for (const deployment of [...tx.all("deployment")]) {

@@ -3,14 +3,14 @@
  * waits for their end. The leader calls this after each relevant change. All state is in the store,
  * so any leader can continue.
  */
-import { FleetError } from "../../../../base/errors.ts";
-import { removeNetwork } from "../../../../core/control/networks.ts";
-import type { Transaction } from "../../../../core/store/transaction.ts";
-import { canonical } from "../../../../model/json.ts";
-import { timeMs } from "../../../../model/meta.ts";
-import { nodeName } from "../../../../model/nodes/node.ts";
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
-import { isTerminal } from "../../../../model/tasks/task_state.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { removeNetwork } from "@/src/core/control/networks.ts";
+import type { Transaction } from "@/src/core/store/transaction.ts";
+import { canonical } from "@/src/model/json.ts";
+import { timeMs } from "@/src/model/meta.ts";
+import { nodeName } from "@/src/model/nodes/node.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { isTerminal } from "@/src/model/tasks/task_state.ts";
 import { Deployment } from "../../model/stack.ts";
 import { withoutDataAdvice } from "../../data/core/emptied_data.ts";
 import { maybeFallBackToCopies } from "../../project_files/core/fall_back_to_copies.ts";

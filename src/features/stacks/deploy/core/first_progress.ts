@@ -2,9 +2,9 @@
  * Makes the entries with which a new deployment tracks its services. A safe update is a deployment
  * that saves the stack's data first. If it fails, its "way back" deploys the old version again.
  */
-import type { Transaction } from "../../../../core/store/transaction.ts";
-import type { Service } from "../../../../model/services/service.ts";
-import { firstRunMs, usualRunMs } from "../../../../model/tasks/clean_exits.ts";
+import type { Transaction } from "@/src/core/store/transaction.ts";
+import type { Service } from "@/src/model/services/service.ts";
+import { firstRunMs, usualRunMs } from "@/src/model/tasks/clean_exits.ts";
 import type { DeployCall } from "./apply_writes.ts";
 import type { Progress } from "../../model/stack.ts";
 import { keepsFindings } from "../../verdict/model/deployment_findings.ts";

@@ -2,12 +2,16 @@
  * Creates the record in which the leader tracks a deployment until it has succeeded or failed. A
  * stack has at most one open deployment, so a new one ends the last.
  */
-import type { Transaction } from "../../../../core/store/transaction.ts";
-import { timeText } from "../../../../model/meta.ts";
+import type { Transaction } from "@/src/core/store/transaction.ts";
+import { timeText } from "@/src/model/meta.ts";
 import { storeStack } from "../../data/core/data_list.ts";
 import { advance } from "./deployment_step.ts";
-import { DEFAULT_TIMEOUT_MS, recordId } from "../../model/stack.ts";
-import type { Deployment, StackData } from "../../model/stack.ts";
+import {
+  DEFAULT_TIMEOUT_MS,
+  type Deployment,
+  recordId,
+  type StackData,
+} from "../../model/stack.ts";
 import { giveUp } from "../../operations/core/records.ts";
 import { currentDeployment } from "../../versions/model/stack_lookups.ts";
 

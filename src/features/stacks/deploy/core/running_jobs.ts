@@ -3,9 +3,9 @@
  * and says what cancelling it does. The step `judge` waits for new tasks, and the step `stop` waits
  * for the end of the tasks after `fleet down`.
  */
-import type { RunningJob } from "../../../../core/control/jobs.ts";
-import type { Transaction } from "../../../../core/store/transaction.ts";
-import type { View } from "../../../../model/view.ts";
+import type { RunningJob } from "@/src/core/control/jobs.ts";
+import type { Transaction } from "@/src/core/store/transaction.ts";
+import type { View } from "@/src/model/view.ts";
 import { currentDeployment } from "../../versions/model/stack_lookups.ts";
 import type { Deployment } from "../../model/stack.ts";
 import { silenceOf } from "../../verdict/core/silent_nodes.ts";

@@ -2,13 +2,13 @@
  * The hook through which the feature `updates` makes a deployment safe. A safe update first saves
  * the stack's specs and data as a "checkpoint", so that it can go back if the new version fails.
  */
-import type { ControlContext } from "../../../../core/control/context.ts";
-import { controlFeatures } from "../../../../core/control/feature.ts";
-import type { View } from "../../../../model/view.ts";
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
-import type { UpdatePlan } from "../../../updates/safe_update/model/update.ts";
-import type { CheckpointShare } from "../../../volumes/checkpoints/model/checkpoint.ts";
-import type { ControlArgs } from "../../../../core/control/methods.ts";
+import type { ControlContext } from "@/src/core/control/context.ts";
+import { controlFeatures } from "@/src/core/control/feature.ts";
+import type { View } from "@/src/model/view.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import type { UpdatePlan } from "@/src/features/updates/safe_update/model/update.ts";
+import type { CheckpointShare } from "@/src/features/volumes/checkpoints/model/checkpoint.ts";
+import type { ControlArgs } from "@/src/core/control/methods.ts";
 
 interface SafeUpdates {
   /**
@@ -32,7 +32,7 @@ interface SafeUpdates {
   begin(context: ControlContext, deployment: ControlArgs<"stack.deploy">): { id: string };
 }
 
-declare module "../../../../core/control/feature.ts" {
+declare module "@/src/core/control/feature.ts" {
   interface ControlFeature {
     readonly safeUpdates?: SafeUpdates;
   }

@@ -4,16 +4,14 @@
  * or fail. A failed safe update also comes here on its "way back": it has restored the data that it
  * saved before (the "checkpoint"), and deploys the old version again.
  */
-import type { Asker, ControlContext } from "../../../../core/control/context.ts";
-import { giveUpData } from "../../../../core/control/feature.ts";
-import type { Transaction } from "../../../../core/store/transaction.ts";
-import { managerBelowFloor } from "../../../../model/cluster/floor.ts";
-import type { Service } from "../../../../model/services/service.ts";
-import { applyWrites } from "./apply_writes.ts";
-import type { DeployCall } from "./apply_writes.ts";
+import type { Asker, ControlContext } from "@/src/core/control/context.ts";
+import { giveUpData } from "@/src/core/control/feature.ts";
+import type { Transaction } from "@/src/core/store/transaction.ts";
+import { managerBelowFloor } from "@/src/model/cluster/floor.ts";
+import type { Service } from "@/src/model/services/service.ts";
+import { applyWrites, type DeployCall } from "./apply_writes.ts";
 import { newDeployment, openDeployment } from "./open_deployment.ts";
-import { recordId } from "../../model/stack.ts";
-import type { Deployment, Version } from "../../model/stack.ts";
+import { type Deployment, recordId, type Version } from "../../model/stack.ts";
 import { isRepeated } from "../../plan/core/finished_services.ts";
 import { skippedField } from "../../protection/core/version_fields.ts";
 import { keepsFindings } from "../../verdict/model/deployment_findings.ts";

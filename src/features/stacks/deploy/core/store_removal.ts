@@ -2,14 +2,13 @@
  * The leader's side of `fleet down`. It removes services, and opens a deployment without a version,
  * which waits for the end of their tasks and then removes the networks. No data is removed here.
  */
-import type { Asker, ControlContext } from "../../../../core/control/context.ts";
-import type { Service } from "../../../../model/services/service.ts";
+import type { Asker, ControlContext } from "@/src/core/control/context.ts";
+import type { Service } from "@/src/model/services/service.ts";
 import { withOneOffs } from "../../data/core/data_list.ts";
 import { applyWrites } from "./apply_writes.ts";
 import { newDeployment, openDeployment } from "./open_deployment.ts";
 import type { Write } from "../model/deploy_arguments.ts";
-import { recordId } from "../../model/stack.ts";
-import type { Deployment, Progress } from "../../model/stack.ts";
+import { type Deployment, type Progress, recordId } from "../../model/stack.ts";
 import { stopLimitMs } from "../../operations/core/stop_progress.ts";
 import { beginOperation } from "../../operations/core/records.ts";
 import type { NewOperation } from "../../operations/model/operation.ts";

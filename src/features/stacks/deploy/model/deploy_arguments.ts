@@ -3,9 +3,10 @@
  * leader. A safe update stores them while it saves the stack's data as a "checkpoint", so later
  * releases must be able to read them.
  */
-import { ConfigSpec } from "../../../../model/files/config.ts";
+import { ConfigSpec } from "@/src/model/files/config.ts";
 import {
   bool,
+  type Infer,
   int,
   labels,
   list,
@@ -15,15 +16,14 @@ import {
   opt,
   str,
   variant,
-} from "../../../../model/json.ts";
-import type { Infer } from "../../../../model/json.ts";
-import { NetworkSpec } from "../../../../model/networks/network.ts";
-import { SecretSpec } from "../../../../model/files/secret.ts";
-import { ServiceSpec } from "../../../../model/services/service_spec.ts";
+} from "@/src/model/json.ts";
+import { NetworkSpec } from "@/src/model/networks/network.ts";
+import { SecretSpec } from "@/src/model/files/secret.ts";
+import { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { Goal, sourceFields, Stack, VersionCause } from "../../model/stack.ts";
-import { UPDATE_ORDERS } from "../../../../model/services/service.ts";
-import { Originals } from "../../../../model/project_files/originals_schema.ts";
-import { FileStandby } from "../../../../model/stacks/standby.ts";
+import { UPDATE_ORDERS } from "@/src/model/services/service.ts";
+import { Originals } from "@/src/model/project_files/originals_schema.ts";
+import { FileStandby } from "@/src/model/stacks/standby.ts";
 
 const call = <const M extends string, A extends Parameters<typeof obj>[0]>(method: M, args: A) =>
   obj({ method: oneOf([method]), args: obj(args) });

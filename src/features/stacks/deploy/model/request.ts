@@ -4,18 +4,21 @@
  * the cluster and not in the person's files. A "safe update" saves the stack's data as a
  * "checkpoint" before it deploys, and goes back if the new version fails.
  */
-import { FleetError } from "../../../../base/errors.ts";
-import { bool, int, list, map, obj, oneOf, opt, str, uint } from "../../../../model/json.ts";
-import type { Infer } from "../../../../model/json.ts";
-import { StackProject } from "../../../../model/stacks/stack_project.ts";
-import { Goal, OnDisk, PathState } from "../../model/stack.ts";
-import type { Deployment, DeploymentResult, Stack, VersionCause } from "../../model/stack.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { bool, type Infer, int, list, map, obj, oneOf, opt, str, uint } from "@/src/model/json.ts";
+import { StackProject } from "@/src/model/stacks/stack_project.ts";
+import {
+  type Deployment,
+  type DeploymentResult,
+  Goal,
+  OnDisk,
+  PathState,
+  type Stack,
+  type VersionCause,
+} from "../../model/stack.ts";
 import { RunRequest } from "../../one_offs/model/one_off.ts";
-import type {
-  ConfigReference,
-  SecretReference,
-} from "../../../../model/containers/container_spec.ts";
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
+import type { ConfigReference, SecretReference } from "@/src/model/containers/container_spec.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { Finding } from "../../verdict/model/finding.ts";
 import { stopFields } from "../../operations/model/operation.ts";
 

@@ -3,10 +3,10 @@
  * of the Raft log. Writes that do not fit "go ahead": they are sent first, in entries of their own.
  * Secrets and configs are chosen first for that, because the stack's services do not use them yet.
  */
-import type { Backend } from "../../../../api/backend.ts";
-import type { RouteParts } from "../../../../api/routes/parts.ts";
-import { kindOf, messageOf } from "../../../../base/errors.ts";
-import type { ControlArgs } from "../../../../core/control/methods.ts";
+import type { Backend } from "@/src/api/backend.ts";
+import type { RouteParts } from "@/src/api/routes/parts.ts";
+import { kindOf, messageOf } from "@/src/base/errors.ts";
+import type { ControlArgs } from "@/src/core/control/methods.ts";
 import type { Write } from "../model/deploy_arguments.ts";
 import type { DeployAnswer } from "../model/request.ts";
 import type { Deployment } from "../../model/stack.ts";

@@ -3,12 +3,12 @@
  * the request plans it, and hands the plan to the leader. If the cluster changes in between, the
  * manager plans again.
  */
-import { nodeLink } from "../../../../api/node_answer.ts";
-import { watchAccess } from "../../../../api/proxy_feature.ts";
-import type { RouteParts } from "../../../../api/routes/parts.ts";
-import { kindOf } from "../../../../base/errors.ts";
-import { checkCheckpointRoom } from "../../../volumes/checkpoints/calls/check_room.ts";
-import { replicasOf } from "../../../../model/services/service.ts";
+import { nodeLink } from "@/src/api/node_answer.ts";
+import { watchAccess } from "@/src/api/proxy_feature.ts";
+import type { RouteParts } from "@/src/api/routes/parts.ts";
+import { kindOf } from "@/src/base/errors.ts";
+import { checkCheckpointRoom } from "@/src/features/volumes/checkpoints/calls/check_room.ts";
+import { replicasOf } from "@/src/model/services/service.ts";
 import { safeUpdatesOf } from "../core/safe_updates.ts";
 import type { DeployAnswer, DeployRequest } from "../model/request.ts";
 import { beginSafeUpdate, commit, commitOneOff } from "./commit.ts";
@@ -16,10 +16,8 @@ import { refuseBehind } from "../../images/core/files_behind.ts";
 import { refusePaused } from "../../operations/routes/paused.ts";
 import { joinRefusals } from "../../plan/core/joined_refusals.ts";
 import { specsOf } from "../../plan/core/writes.ts";
-import { makePlan, MAX_PLAN_ATTEMPTS } from "../../plan/routes/planner.ts";
-import type { Planned } from "../../plan/routes/planner.ts";
-import { beginPlanning, readCluster } from "../../plan/routes/planning.ts";
-import type { Planning } from "../../plan/routes/planning.ts";
+import { makePlan, MAX_PLAN_ATTEMPTS, type Planned } from "../../plan/routes/planner.ts";
+import { beginPlanning, type Planning, readCluster } from "../../plan/routes/planning.ts";
 import { sendMovedFiles } from "../../project_files/routes/moved_files.ts";
 import { refuseOpening } from "../../protection/core/opened_domains.ts";
 import { stackOf } from "../../versions/core/old_versions.ts";

@@ -3,12 +3,12 @@
  * and gets its answer as soon as that has changed. Without a change, it gets the present value
  * after a time limit.
  */
-import type { Backend } from "../../../../api/backend.ts";
-import { next } from "../../../../api/routes/next.ts";
-import { FleetError } from "../../../../base/errors.ts";
-import { fnv32 } from "../../../../base/fnv.ts";
-import { STACK_LABEL } from "../../../../core/stack/naming.ts";
-import type { View } from "../../../../model/view.ts";
+import type { Backend } from "@/src/api/backend.ts";
+import { next } from "@/src/api/routes/next.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { fnv32 } from "@/src/base/fnv.ts";
+import { STACK_LABEL } from "@/src/core/stack/naming.ts";
+import type { View } from "@/src/model/view.ts";
 import { withOneOffs } from "../../data/core/data_list.ts";
 import type { Deployment } from "../../model/stack.ts";
 

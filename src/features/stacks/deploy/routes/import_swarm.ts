@@ -2,16 +2,16 @@
  * Imports a stack from a Docker Swarm. The request has Swarm's own specs, because a compose file
  * cannot express all of them. An import only creates objects.
  */
-import { specOf } from "../../../../api/routes/networks/networks.ts";
-import type { RouteParts } from "../../../../api/routes/parts.ts";
-import { withPlainData } from "../../../../api/routes/services/file_objects.ts";
-import { withAuth } from "../../../../api/routes/services/services.ts";
-import { checkNoneHidden } from "../../../../api/sight/restore.ts";
-import { FleetError } from "../../../../base/errors.ts";
-import { STACK_LABEL } from "../../../../core/stack/naming.ts";
-import type { ConfigSpec } from "../../../../model/files/config.ts";
-import type { SecretSpec } from "../../../../model/files/secret.ts";
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
+import { specOf } from "@/src/api/routes/networks/networks.ts";
+import type { RouteParts } from "@/src/api/routes/parts.ts";
+import { withPlainData } from "@/src/api/routes/services/file_objects.ts";
+import { withAuth } from "@/src/api/routes/services/services.ts";
+import { checkNoneHidden } from "@/src/api/sight/restore.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { STACK_LABEL } from "@/src/core/stack/naming.ts";
+import type { ConfigSpec } from "@/src/model/files/config.ts";
+import type { SecretSpec } from "@/src/model/files/secret.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { servicesOf } from "../../data/core/data_list.ts";
 import { currentVersion } from "../../versions/core/history.ts";
 import { bounded, bytesOf } from "../../versions/core/version_limits.ts";
@@ -22,8 +22,8 @@ import { commit } from "./commit.ts";
 import { checkSize, rehearse } from "../../plan/routes/rehearsal.ts";
 import { writtenFile } from "../../versions/routes/written_file.ts";
 import { readAs } from "../../routes/read_as.ts";
-import type { ControlArgs } from "../../../../core/control/methods.ts";
-import type { View } from "../../../../model/view.ts";
+import type { ControlArgs } from "@/src/core/control/methods.ts";
+import type { View } from "@/src/model/view.ts";
 
 /**
  * The stored compose file has the data of its configs inline up to this size. A larger file

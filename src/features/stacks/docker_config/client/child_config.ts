@@ -4,7 +4,7 @@
  * address, so they would choose the wrong entry. The right entry is passed in a file, because
  * arguments would show a proxy's password to all users of the machine.
  */
-import { filterValues } from "../../../../base/records.ts";
+import { filterValues } from "@/src/base/records.ts";
 import type { BuildContext } from "../../build/client/build_context.ts";
 import { configFolder, proxyEntry, readDockerConfig, sectionOf } from "./docker_config.ts";
 

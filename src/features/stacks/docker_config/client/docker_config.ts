@@ -2,9 +2,8 @@
  * Reads `config.json`, the settings of Docker's client, as Docker Compose does. The command line
  * takes the proxies and the logins for registries from this file.
  */
-import { maybeJson } from "../../../../base/parse_json.ts";
-import { PROXY_KINDS } from "../model/proxies.ts";
-import type { Proxies } from "../model/proxies.ts";
+import { maybeJson } from "@/src/base/parse_json.ts";
+import { type Proxies, PROXY_KINDS } from "../model/proxies.ts";
 import type { FileEnvironment } from "../../read/client/file_context.ts";
 
 type Environment = Pick<FileEnvironment, "variable" | "readFile">;

@@ -4,14 +4,12 @@
  * change of them replaces no container. A rollback, the dashboard and Git have no such client, and
  * keep the stack's proxies.
  */
-import { withSpec } from "../../../../core/stack/plan/plan.ts";
-import type { ObservedStack, ServicePlan } from "../../../../core/stack/plan/plan.ts";
-import { followsCompose } from "../../../../model/stacks/compose_labels.ts";
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
-import type { View } from "../../../../model/view.ts";
+import { type ObservedStack, type ServicePlan, withSpec } from "@/src/core/stack/plan/plan.ts";
+import { followsCompose } from "@/src/model/stacks/compose_labels.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import type { View } from "@/src/model/view.ts";
 import { carryoversOf } from "../../protection/model/carryover.ts";
-import { proxiesOf, withProxies } from "../model/proxies.ts";
-import type { Proxies } from "../model/proxies.ts";
+import { type Proxies, proxiesOf, withProxies } from "../model/proxies.ts";
 import type { DeployRequest } from "../../deploy/model/request.ts";
 import { servicesOf } from "../../data/core/data_list.ts";
 

@@ -3,9 +3,9 @@
  * each container, from `proxies` in Docker's `config.json`. A label lists them, which tells them
  * apart from the variables that the compose file sets.
  */
-import { filterValues } from "../../../../base/records.ts";
-import { SECRET_ENV_LABEL } from "../../../../model/access/hidden_values.ts";
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
+import { filterValues } from "@/src/base/records.ts";
+import { SECRET_ENV_LABEL } from "@/src/model/access/hidden_values.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 
 /** Values by the names of their variables. */
 export type Proxies = Readonly<Record<string, string>>;

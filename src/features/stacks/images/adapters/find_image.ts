@@ -2,13 +2,17 @@
  * Answers a manager's question whether this node has an image or can pull it. A deployment asks
  * before it refuses an image that the manager's own engine cannot get.
  */
-import { EngineError, engineFind, engineGet } from "../../../../adapters/docker/engine.ts";
-import type { EngineApi } from "../../../../adapters/docker/engine.ts";
-import { FleetError } from "../../../../base/errors.ts";
-import { copyOf } from "../../../../model/images/cluster_image.ts";
-import { isImageReference } from "../../../../model/images/image_reference.ts";
-import { LOOKUP_MS } from "../../../../model/images/pinned_image.ts";
-import { pullProblem } from "../../../../model/images/pull_problem.ts";
+import {
+  type EngineApi,
+  EngineError,
+  engineFind,
+  engineGet,
+} from "@/src/adapters/docker/engine.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { copyOf } from "@/src/model/images/cluster_image.ts";
+import { isImageReference } from "@/src/model/images/image_reference.ts";
+import { LOOKUP_MS } from "@/src/model/images/pinned_image.ts";
+import { pullProblem } from "@/src/model/images/pull_problem.ts";
 import type { ImagePlace } from "../../model/stack_calls.ts";
 
 /**

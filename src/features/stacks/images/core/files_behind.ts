@@ -3,16 +3,13 @@
  * `postgres:17` in the dashboard; such a change in the cluster is an "edit". Bob's compose file
  * still says 16, so his next `fleet up` would start the old program on the newer data.
  */
-import type { View } from "../../../../model/view.ts";
-import { FleetError } from "../../../../base/errors.ts";
-import { IMAGE_LABEL } from "../../../../core/stack/naming.ts";
-import { behindSentence } from "../model/image_behind.ts";
-import type { ImageBehind } from "../model/image_behind.ts";
+import type { View } from "@/src/model/view.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { IMAGE_LABEL } from "@/src/core/stack/naming.ts";
+import { behindSentence, type ImageBehind } from "../model/image_behind.ts";
 import { storedVersion } from "../../versions/model/stack_lookups.ts";
-import { recordId } from "../../model/stack.ts";
-import type { Version } from "../../model/stack.ts";
-import { changesTag, tagOf } from "./image_history.ts";
-import type { ImageChange } from "./image_history.ts";
+import { recordId, type Version } from "../../model/stack.ts";
+import { changesTag, type ImageChange, tagOf } from "./image_history.ts";
 
 /** The finding that one service would go back to an older image. */
 export interface OlderImage {

@@ -2,15 +2,15 @@
  * Reads which images a stack's services have run, and which of them a deployment changes. A version
  * of the stack is `Undone` if the data was restored to a state from before that version.
  */
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
-import { writtenSources } from "../../../../model/data/task_data.ts";
-import type { View } from "../../../../model/view.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { writtenSources } from "@/src/model/data/task_data.ts";
+import type { View } from "@/src/model/view.ts";
 import { servicesOf } from "../../data/core/data_list.ts";
 import { historyOf } from "../../versions/core/history.ts";
 import { imageOf } from "../../plan/core/missing_objects.ts";
-import { updatedImages } from "../../../updates/safe_update/model/update.ts";
-import { clusterImage } from "../../../../model/images/cluster_image.ts";
-import { taggedImage } from "../../../../model/images/tagged_image.ts";
+import { updatedImages } from "@/src/features/updates/safe_update/model/update.ts";
+import { clusterImage } from "@/src/model/images/cluster_image.ts";
+import { taggedImage } from "@/src/model/images/tagged_image.ts";
 
 /** The image that has last run on the stack's present data, by the name of each service. */
 export function lastImages(view: View, stack: string): Map<string, string> {

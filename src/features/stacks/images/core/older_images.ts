@@ -3,16 +3,17 @@
  * An older image can damage data that a newer one has migrated. A version is one entry of the
  * stack's history.
  */
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
-import type { View } from "../../../../model/view.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import type { View } from "@/src/model/view.ts";
 import { hasRun, historyOf } from "../../versions/core/history.ts";
-import { hasCheckpoint } from "../../../updates/safe_update/model/update.ts";
-import { compareVersions, tagVersion } from "../../../updates/newer_images/model/tag_version.ts";
+import { hasCheckpoint } from "@/src/features/updates/safe_update/model/update.ts";
+import {
+  compareVersions,
+  tagVersion,
+} from "@/src/features/updates/newer_images/model/tag_version.ts";
 import type { Version } from "../../model/stack.ts";
-import { fileBehindEdit } from "./files_behind.ts";
-import type { OlderImage } from "./files_behind.ts";
-import { changesTag, imageChanges, tagOf } from "./image_history.ts";
-import type { ImageChange } from "./image_history.ts";
+import { fileBehindEdit, type OlderImage } from "./files_behind.ts";
+import { changesTag, type ImageChange, imageChanges, tagOf } from "./image_history.ts";
 
 /** The services that get an older image, in a stack that keeps its data. */
 export function olderImages(

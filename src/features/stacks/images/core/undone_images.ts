@@ -2,15 +2,14 @@
  * Notices a deployment that repeats an undone version of the stack. A version is undone if the data
  * was restored to a state from before that version, as after a failed update.
  */
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
-import type { View } from "../../../../model/view.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import type { View } from "@/src/model/view.ts";
 import { historyOf } from "../../versions/core/history.ts";
 import { runsTheSame } from "../../versions/core/same_versions.ts";
 import { imageOf } from "../../plan/core/missing_objects.ts";
-import { FleetError } from "../../../../base/errors.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import type { Source, Version } from "../../model/stack.ts";
-import { specsOf } from "../../plan/core/writes.ts";
-import type { Write } from "../../plan/core/writes.ts";
+import { specsOf, type Write } from "../../plan/core/writes.ts";
 import { areAlike, lastImages } from "./image_history.ts";
 
 /** One warning for each service that gets an image whose last try was undone. */

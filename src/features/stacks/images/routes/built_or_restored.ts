@@ -2,12 +2,14 @@
  * Pins a service to an image whose digest the request already knows: that of a new build, or that
  * of the stack's version to which a rollback returns.
  */
-import { IMAGE_LABEL } from "../../../../core/stack/naming.ts";
-import { withResolvedImage } from "../../../../core/stack/plan/plan.ts";
-import type { ObservedStack, ServicePlan } from "../../../../core/stack/plan/plan.ts";
-import { pinnedSpec } from "../../../../model/images/pinned_image.ts";
-import type { Distribution } from "../../../../model/images/pinned_image.ts";
-import { taggedImage } from "../../../../model/images/tagged_image.ts";
+import { IMAGE_LABEL } from "@/src/core/stack/naming.ts";
+import {
+  type ObservedStack,
+  type ServicePlan,
+  withResolvedImage,
+} from "@/src/core/stack/plan/plan.ts";
+import { type Distribution, pinnedSpec } from "@/src/model/images/pinned_image.ts";
+import { taggedImage } from "@/src/model/images/tagged_image.ts";
 import type { DeployRequest } from "../../deploy/model/request.ts";
 import type { Version } from "../../model/stack.ts";
 

@@ -1,6 +1,6 @@
 /** Reads the image of a service's container on this node, and restores that image's tag. */
-import type { ServicePlan } from "../../../../core/stack/plan/plan.ts";
-import { taggedImage } from "../../../../model/images/tagged_image.ts";
+import type { ServicePlan } from "@/src/core/stack/plan/plan.ts";
+import { taggedImage } from "@/src/model/images/tagged_image.ts";
 import { imageOf } from "../../plan/core/missing_objects.ts";
 import type { ImageSources } from "./image_sources.ts";
 

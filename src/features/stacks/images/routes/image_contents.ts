@@ -1,14 +1,14 @@
 /** Reads what a service's image declares that matters for a plan: its volumes and its health check. */
-import type { ServicePlan } from "../../../../core/stack/plan/plan.ts";
-import { hasOneReplica, mountedPaths } from "../../../../core/stack/convert/unnamed_volumes.ts";
-import { clusterImage } from "../../../../model/images/cluster_image.ts";
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
-import { sharesOf } from "../../../../model/services/sharing.ts";
+import type { ServicePlan } from "@/src/core/stack/plan/plan.ts";
+import { hasOneReplica, mountedPaths } from "@/src/core/stack/convert/unnamed_volumes.ts";
+import { clusterImage } from "@/src/model/images/cluster_image.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { sharesOf } from "@/src/model/services/sharing.ts";
 import { imageOf } from "../../plan/core/missing_objects.ts";
 import type { EngineImage } from "./image_sources.ts";
 import { hasComposeRules, hasPolicyNever, pullsNow } from "./pull_rules.ts";
 import type { ImageWork } from "./image_work.ts";
-import { withoutDigest } from "../../../../model/images/image_digest.ts";
+import { withoutDigest } from "@/src/model/images/image_digest.ts";
 
 type ImageVolumes =
   | { readonly kind: "known"; readonly paths: readonly string[] }

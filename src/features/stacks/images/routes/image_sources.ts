@@ -5,18 +5,18 @@
  * has either the classic image store or containerd's, and they differ in what they know of an
  * image.
  */
-import type { RouteParts } from "../../../../api/routes/parts.ts";
-import { distribution } from "../../../../api/routes/services/image_digest.ts";
-import { askWithLogins, lookupLogins } from "../../../../api/routes/services/lookup_logins.ts";
-import { FleetError, messageOf } from "../../../../base/errors.ts";
-import { copyOf } from "../../../../model/images/cluster_image.ts";
-import { settingsOf } from "../../../../model/containers/container_settings.ts";
-import type { Distribution } from "../../../../model/images/pinned_image.ts";
-import { isPullLimit, pullLimitError } from "../../../../model/images/pull_limit.ts";
-import { loginInHeader } from "../../../../model/images/registry_login.ts";
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
-import { taggedImage } from "../../../../model/images/tagged_image.ts";
-import { storedManifests } from "../../../images/model/engine_copy.ts";
+import type { RouteParts } from "@/src/api/routes/parts.ts";
+import { distribution } from "@/src/api/routes/services/image_digest.ts";
+import { askWithLogins, lookupLogins } from "@/src/api/routes/services/lookup_logins.ts";
+import { FleetError, messageOf } from "@/src/base/errors.ts";
+import { copyOf } from "@/src/model/images/cluster_image.ts";
+import { settingsOf } from "@/src/model/containers/container_settings.ts";
+import type { Distribution } from "@/src/model/images/pinned_image.ts";
+import { isPullLimit, pullLimitError } from "@/src/model/images/pull_limit.ts";
+import { loginInHeader } from "@/src/model/images/registry_login.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { taggedImage } from "@/src/model/images/tagged_image.ts";
+import { storedManifests } from "@/src/features/images/model/engine_copy.ts";
 import type { DeployRequest } from "../../deploy/model/request.ts";
 
 const PULL_TIMEOUT_MS = 30 * 60_000;

@@ -3,12 +3,11 @@
  * the image, it is copied into the cluster's own registry. An engine has either the classic image
  * store or containerd's, and only containerd's gives every image a digest.
  */
-import { messageOf } from "../../../../base/errors.ts";
-import type { ObservedStack } from "../../../../core/stack/plan/plan.ts";
-import { pullProblem } from "../../../../model/images/pull_problem.ts";
-import { engineCopy, heldName } from "../../../images/model/engine_copy.ts";
-import { digestOf } from "./image_sources.ts";
-import type { ImageSources } from "./image_sources.ts";
+import { messageOf } from "@/src/base/errors.ts";
+import type { ObservedStack } from "@/src/core/stack/plan/plan.ts";
+import { pullProblem } from "@/src/model/images/pull_problem.ts";
+import { engineCopy, heldName } from "@/src/features/images/model/engine_copy.ts";
+import { digestOf, type ImageSources } from "./image_sources.ts";
 import type { Choice, Local } from "./image_choice.ts";
 
 /**

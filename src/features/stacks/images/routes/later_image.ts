@@ -3,8 +3,8 @@
  * service has run. Creation dates alone do not tell, because a build can have an old or fixed date.
  * A pin is an image's name in the form `TAG@DIGEST`.
  */
-import type { ServicePlan } from "../../../../core/stack/plan/plan.ts";
-import { engineCopy, heldName } from "../../../images/model/engine_copy.ts";
+import type { ServicePlan } from "@/src/core/stack/plan/plan.ts";
+import { engineCopy, heldName } from "@/src/features/images/model/engine_copy.ts";
 import type { EngineImage } from "./image_sources.ts";
 import { imageOfContainer } from "./container_image.ts";
 import type { Choice, Local } from "./image_choice.ts";

@@ -3,19 +3,18 @@
  * has under a tag, whatever the registry has. fleet does the same, but pins that image by a digest,
  * so that all nodes run it. It keeps the service's last image if the engine's is older.
  */
-import { IMAGE_LABEL } from "../../../../core/stack/naming.ts";
-import { withSpec } from "../../../../core/stack/plan/plan.ts";
-import type { ServicePlan } from "../../../../core/stack/plan/plan.ts";
-import { lastPush } from "../../../../core/stack/plan/pushed_images.ts";
-import { clusterImage, clusterReference } from "../../../../model/images/cluster_image.ts";
-import { isImageReference } from "../../../../model/images/image_reference.ts";
-import { pinnedSpec } from "../../../../model/images/pinned_image.ts";
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
-import { taggedImage } from "../../../../model/images/tagged_image.ts";
+import { IMAGE_LABEL } from "@/src/core/stack/naming.ts";
+import { type ServicePlan, withSpec } from "@/src/core/stack/plan/plan.ts";
+import { lastPush } from "@/src/core/stack/plan/pushed_images.ts";
+import { clusterImage, clusterReference } from "@/src/model/images/cluster_image.ts";
+import { isImageReference } from "@/src/model/images/image_reference.ts";
+import { pinnedSpec } from "@/src/model/images/pinned_image.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { taggedImage } from "@/src/model/images/tagged_image.ts";
 import { imageOf } from "../../plan/core/missing_objects.ts";
 import type { DeployRequest } from "../../deploy/model/request.ts";
 import type { EngineImage, ImageSources } from "./image_sources.ts";
-import { forced } from "../../../../model/services/service.ts";
+import { forced } from "@/src/model/services/service.ts";
 import type { Choice, Local } from "./image_choice.ts";
 import { knownDigest, lastingDigest } from "./lasting_digest.ts";
 import { isLaterThanContainer, isLaterThanPin, isTaggedAfter } from "./later_image.ts";

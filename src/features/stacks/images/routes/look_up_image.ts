@@ -3,11 +3,11 @@
  * service has `asItRuns` if it exists and its file still names the same image. `clusterImage`
  * recognizes a name in fleet's own registry.
  */
-import { messageOf } from "../../../../base/errors.ts";
-import type { ServicePlan } from "../../../../core/stack/plan/plan.ts";
-import { clusterImage } from "../../../../model/images/cluster_image.ts";
-import type { Distribution } from "../../../../model/images/pinned_image.ts";
-import { isPullLimit, pullLimitError } from "../../../../model/images/pull_limit.ts";
+import { messageOf } from "@/src/base/errors.ts";
+import type { ServicePlan } from "@/src/core/stack/plan/plan.ts";
+import { clusterImage } from "@/src/model/images/cluster_image.ts";
+import type { Distribution } from "@/src/model/images/pinned_image.ts";
+import { isPullLimit, pullLimitError } from "@/src/model/images/pull_limit.ts";
 import { imageOf } from "../../plan/core/missing_objects.ts";
 import { digestOf } from "./image_sources.ts";
 import { pullsNow } from "./pull_rules.ts";

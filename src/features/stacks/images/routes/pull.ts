@@ -2,13 +2,13 @@
  * Serves `fleet compose pull` by pulling an image into this node's engine. That is enough for the
  * whole cluster, because the next `fleet up` deploys the image that this engine has under the tag.
  */
-import type { RouteParts } from "../../../../api/routes/parts.ts";
-import { askWithLogins, lookupLogins } from "../../../../api/routes/services/lookup_logins.ts";
-import { FleetError } from "../../../../base/errors.ts";
-import { readLines } from "../../../../base/lines.ts";
-import { maybeJson } from "../../../../base/parse_json.ts";
-import { isImageReference } from "../../../../model/images/image_reference.ts";
-import { taggedImage } from "../../../../model/images/tagged_image.ts";
+import type { RouteParts } from "@/src/api/routes/parts.ts";
+import { askWithLogins, lookupLogins } from "@/src/api/routes/services/lookup_logins.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { readLines } from "@/src/base/lines.ts";
+import { maybeJson } from "@/src/base/parse_json.ts";
+import { isImageReference } from "@/src/model/images/image_reference.ts";
+import { taggedImage } from "@/src/model/images/tagged_image.ts";
 import type { PullAnswer, PullRequest } from "../../deploy/model/request.ts";
 
 const PULL_TIMEOUT_MS = 30 * 60_000;

@@ -3,11 +3,11 @@
  * anything. Only Compose's commands, such as `fleet up`, send a `Selection`. A service has
  * `asItRuns`, its new spec with its present image, if the file still names that image.
  */
-import type { ServicePlan } from "../../../../core/stack/plan/plan.ts";
-import { rulesOfServices } from "../../../../core/stack/rules.ts";
-import { clusterImage } from "../../../../model/images/cluster_image.ts";
-import { settingsOf } from "../../../../model/containers/container_settings.ts";
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
+import type { ServicePlan } from "@/src/core/stack/plan/plan.ts";
+import { rulesOfServices } from "@/src/core/stack/rules.ts";
+import { clusterImage } from "@/src/model/images/cluster_image.ts";
+import { settingsOf } from "@/src/model/containers/container_settings.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { imageOf } from "../../plan/core/missing_objects.ts";
 import type { DeployRequest } from "../../deploy/model/request.ts";
 

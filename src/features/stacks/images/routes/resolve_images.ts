@@ -3,21 +3,23 @@
  * or a rollback, the image in this node's engine, or the registry's. One `Images` object serves one
  * request, and gathers warnings and what the images declare, such as volumes.
  */
-import type { RouteParts } from "../../../../api/routes/parts.ts";
-import { withResolvedImage, withSpec } from "../../../../core/stack/plan/plan.ts";
-import type { ObservedStack, ServicePlan } from "../../../../core/stack/plan/plan.ts";
-import { lastPush } from "../../../../core/stack/plan/pushed_images.ts";
-import { clusterImage } from "../../../../model/images/cluster_image.ts";
-import { isImageReference } from "../../../../model/images/image_reference.ts";
-import { pinnedSpec } from "../../../../model/images/pinned_image.ts";
-import type { Distribution } from "../../../../model/images/pinned_image.ts";
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
+import type { RouteParts } from "@/src/api/routes/parts.ts";
+import {
+  type ObservedStack,
+  type ServicePlan,
+  withResolvedImage,
+  withSpec,
+} from "@/src/core/stack/plan/plan.ts";
+import { lastPush } from "@/src/core/stack/plan/pushed_images.ts";
+import { clusterImage } from "@/src/model/images/cluster_image.ts";
+import { isImageReference } from "@/src/model/images/image_reference.ts";
+import { type Distribution, pinnedSpec } from "@/src/model/images/pinned_image.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { imageOf } from "../../plan/core/missing_objects.ts";
 import type { DeployRequest } from "../../deploy/model/request.ts";
 import type { Version } from "../../model/stack.ts";
 import { lacksHealthCheck, newVolumesOf } from "./image_contents.ts";
-import { ImageSources } from "./image_sources.ts";
-import type { PullFailure } from "./image_sources.ts";
+import { ImageSources, type PullFailure } from "./image_sources.ts";
 import { restoreTag } from "./container_image.ts";
 import type { ImageWork } from "./image_work.ts";
 import { withLocalImage } from "./local_images.ts";
@@ -33,7 +35,7 @@ import {
   needsImageFirst,
   pullsNow,
 } from "./pull_rules.ts";
-import { withoutDigest } from "../../../../model/images/image_digest.ts";
+import { withoutDigest } from "@/src/model/images/image_digest.ts";
 
 export class Images {
   readonly warnings: Set<string> = new Set();

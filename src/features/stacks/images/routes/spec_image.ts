@@ -1,6 +1,6 @@
 /** Reads and sets the image and the `pull_policy` in a service's spec. */
-import { settingLabels, settingsOf } from "../../../../model/containers/container_settings.ts";
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
+import { settingLabels, settingsOf } from "@/src/model/containers/container_settings.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 
 /** Whether `image` is a "pin" of the tag, which has the form `TAG@DIGEST`. */
 export const isPinOf = (image: string, tag: string): boolean => image.startsWith(`${tag}@`);

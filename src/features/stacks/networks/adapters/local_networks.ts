@@ -1,18 +1,17 @@
 /** Reads and removes a local network of this node's engine, for `fleet network share`. */
 import {
+  type EngineApi,
   engineCall,
   engineFind,
   engineGet,
   filtersQuery,
-} from "../../../../adapters/docker/engine.ts";
-import type { EngineApi } from "../../../../adapters/docker/engine.ts";
-import type { ListedContainer } from "../../../../adapters/docker/inspection.ts";
-import { FleetError } from "../../../../base/errors.ts";
-import { NETWORK_LABEL } from "../../../../model/networks/network.ts";
-import type { ShownNetwork } from "../../../../model/networks/network.ts";
-import { PROJECT_LABEL } from "../../../../model/stacks/compose_labels.ts";
+} from "@/src/adapters/docker/engine.ts";
+import type { ListedContainer } from "@/src/adapters/docker/inspection.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { NETWORK_LABEL, type ShownNetwork } from "@/src/model/networks/network.ts";
+import { PROJECT_LABEL } from "@/src/model/stacks/compose_labels.ts";
 import type { LocalNetwork, OwnContainer } from "../model/local_network.ts";
-import { LABEL } from "../../../../adapters/docker/labels.ts";
+import { LABEL } from "@/src/adapters/docker/labels.ts";
 
 interface Endpoint {
   readonly IPAddress?: string;

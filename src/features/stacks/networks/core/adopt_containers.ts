@@ -3,16 +3,15 @@
  * `docker network connect`. The task has the container's settings, so its node can connect it
  * again, also after a power cut.
  */
-import { FleetError } from "../../../../base/errors.ts";
-import { AddressPool } from "../../../../core/allocator/address_pool.ts";
-import { holderOf } from "../../../../core/allocator/fixed_addresses.ts";
-import type { ControlContext } from "../../../../core/control/context.ts";
-import { attachContainer } from "../../../../core/control/networks.ts";
-import { subnetOf } from "../../../../model/networks/network.ts";
-import type { Network } from "../../../../model/networks/network.ts";
-import { tasksOnNetwork } from "../../../../model/relations.ts";
-import { isTerminal } from "../../../../model/tasks/task_state.ts";
-import type { View } from "../../../../model/view.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { AddressPool } from "@/src/core/allocator/address_pool.ts";
+import { holderOf } from "@/src/core/allocator/fixed_addresses.ts";
+import type { ControlContext } from "@/src/core/control/context.ts";
+import { attachContainer } from "@/src/core/control/networks.ts";
+import { type Network, subnetOf } from "@/src/model/networks/network.ts";
+import { tasksOnNetwork } from "@/src/model/relations.ts";
+import { isTerminal } from "@/src/model/tasks/task_state.ts";
+import type { View } from "@/src/model/view.ts";
 import type { FoundNetwork, OwnContainer } from "../model/local_network.ts";
 import { nameOfNode } from "./share_checks.ts";
 

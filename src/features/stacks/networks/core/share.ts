@@ -3,24 +3,22 @@
  * transaction stores the whole goal: the network, the services' new specs, and a task for each
  * container outside fleet. `leader/finish_sharing.ts` then has the local networks removed.
  */
-import { inCidr, intToIPv4, parseCidr } from "../../../../base/cidr.ts";
-import { FleetError } from "../../../../base/errors.ts";
-import type { ControlContext } from "../../../../core/control/context.ts";
-import { createNetwork } from "../../../../core/control/networks.ts";
-import { updateService } from "../../../../core/control/services.ts";
-import { checkFloor } from "../../../../model/cluster/floor.ts";
-import { withKeptSubnet } from "../../../../model/networks/kept_subnets.ts";
-import { OPTION, subnetOf } from "../../../../model/networks/network.ts";
-import type { Network, NetworkSpec } from "../../../../model/networks/network.ts";
-import { isExternal } from "../../../../model/networks/node_networks.ts";
-import { isSharedNetwork, SHARED_FROM_LABEL } from "../../../../model/networks/shared_networks.ts";
-import { servicesOnNetwork } from "../../../../model/relations.ts";
-import { isJobMode, modeOf } from "../../../../model/services/service.ts";
-import type { Service } from "../../../../model/services/service.ts";
-import { lastTasks } from "../../../../model/tasks/task_endings.ts";
-import { isTerminal } from "../../../../model/tasks/task_state.ts";
-import type { ServiceSpec, TaskSpec } from "../../../../model/services/service_spec.ts";
-import type { View } from "../../../../model/view.ts";
+import { inCidr, intToIPv4, parseCidr } from "@/src/base/cidr.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { ControlContext } from "@/src/core/control/context.ts";
+import { createNetwork } from "@/src/core/control/networks.ts";
+import { updateService } from "@/src/core/control/services.ts";
+import { checkFloor } from "@/src/model/cluster/floor.ts";
+import { withKeptSubnet } from "@/src/model/networks/kept_subnets.ts";
+import { type Network, type NetworkSpec, OPTION, subnetOf } from "@/src/model/networks/network.ts";
+import { isExternal } from "@/src/model/networks/node_networks.ts";
+import { isSharedNetwork, SHARED_FROM_LABEL } from "@/src/model/networks/shared_networks.ts";
+import { servicesOnNetwork } from "@/src/model/relations.ts";
+import { isJobMode, modeOf, type Service } from "@/src/model/services/service.ts";
+import { lastTasks } from "@/src/model/tasks/task_endings.ts";
+import { isTerminal } from "@/src/model/tasks/task_state.ts";
+import type { ServiceSpec, TaskSpec } from "@/src/model/services/service_spec.ts";
+import type { View } from "@/src/model/view.ts";
 import type { FoundNetwork, ShareAnswer } from "../model/local_network.ts";
 import { adoptContainers, checkFixedAddresses } from "./adopt_containers.ts";
 import {
@@ -30,7 +28,7 @@ import {
   nameOfNode,
   sharingWarnings,
 } from "./share_checks.ts";
-import { Transaction } from "../../../../core/store/transaction.ts";
+import { Transaction } from "@/src/core/store/transaction.ts";
 
 export interface ShareRequest {
   readonly name: string;

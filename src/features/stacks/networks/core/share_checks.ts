@@ -1,18 +1,16 @@
 /** The refusals and the warnings of `fleet network share`. */
-import { overlap, parseCidr } from "../../../../base/cidr.ts";
-import { FleetError } from "../../../../base/errors.ts";
-import { jobInTheWay } from "../../../../core/control/jobs.ts";
-import { busyWith } from "../../../../model/job.ts";
-import { isOverlay, OPTION, subnetOf } from "../../../../model/networks/network.ts";
-import type { Network } from "../../../../model/networks/network.ts";
-import { renumberCommand } from "../../../../model/networks/renumbering.ts";
-import { sharingObstacle } from "../../../../model/networks/shared_networks.ts";
-import { nodeName } from "../../../../model/nodes/node.ts";
-import type { Service } from "../../../../model/services/service.ts";
-import type { View } from "../../../../model/view.ts";
+import { overlap, parseCidr } from "@/src/base/cidr.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { jobInTheWay } from "@/src/core/control/jobs.ts";
+import { busyWith } from "@/src/model/job.ts";
+import { isOverlay, type Network, OPTION, subnetOf } from "@/src/model/networks/network.ts";
+import { renumberCommand } from "@/src/model/networks/renumbering.ts";
+import { sharingObstacle } from "@/src/model/networks/shared_networks.ts";
+import { nodeName } from "@/src/model/nodes/node.ts";
+import type { Service } from "@/src/model/services/service.ts";
+import type { View } from "@/src/model/view.ts";
 import { stackOf } from "../../versions/core/old_versions.ts";
-import { MAX_CONTAINERS } from "../model/local_network.ts";
-import type { FoundNetwork } from "../model/local_network.ts";
+import { type FoundNetwork, MAX_CONTAINERS } from "../model/local_network.ts";
 
 /** Options of a bridge with the values that a network of the cluster has too. */
 const USUAL_OPTIONS: Readonly<Record<string, string>> = {

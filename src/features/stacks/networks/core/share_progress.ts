@@ -1,13 +1,12 @@
 /** The steps of `fleet network share` after its first transaction, and what is still awaited. */
-import { withoutSubnets } from "../../../../core/control/networks.ts";
-import type { Transaction } from "../../../../core/store/transaction.ts";
-import { subnetOf } from "../../../../model/networks/network.ts";
-import type { Network } from "../../../../model/networks/network.ts";
-import { servicesOnNetwork, tasksOnNetwork } from "../../../../model/relations.ts";
-import { isExternal } from "../../../../model/networks/node_networks.ts";
-import type { Task } from "../../../../model/tasks/task.ts";
-import { compareStates, isTerminal } from "../../../../model/tasks/task_state.ts";
-import type { View } from "../../../../model/view.ts";
+import { withoutSubnets } from "@/src/core/control/networks.ts";
+import type { Transaction } from "@/src/core/store/transaction.ts";
+import { type Network, subnetOf } from "@/src/model/networks/network.ts";
+import { servicesOnNetwork, tasksOnNetwork } from "@/src/model/relations.ts";
+import { isExternal } from "@/src/model/networks/node_networks.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
+import { compareStates, isTerminal } from "@/src/model/tasks/task_state.ts";
+import type { View } from "@/src/model/view.ts";
 import type { ShareProgress } from "../model/local_network.ts";
 import { nameOfNode } from "./share_checks.ts";
 

@@ -2,11 +2,11 @@
  * The leader's loop that ends `fleet network share`: it has each local network removed that a shared
  * network replaces. The goal is in the store, so a new leader or a rebooted node just continues.
  */
-import { Rest } from "../../../../base/clock.ts";
-import { messageOf } from "../../../../base/errors.ts";
-import { callNode } from "../../../../model/calls/call_node.ts";
-import type { Network } from "../../../../model/networks/network.ts";
-import type { Leader } from "../../../../roles/manager/cluster_work.ts";
+import { Rest } from "@/src/base/clock.ts";
+import { messageOf } from "@/src/base/errors.ts";
+import { callNode } from "@/src/model/calls/call_node.ts";
+import type { Network } from "@/src/model/networks/network.ts";
+import type { Leader } from "@/src/roles/manager/cluster_work.ts";
 import { STACK_CALLS } from "../../model/stack_calls.ts";
 import { noteProblem, noteRemoval } from "../core/share_progress.ts";
 

@@ -1,7 +1,6 @@
 /** A network of one engine as its node describes it, and the answer of `fleet network share`. */
-import { bool, int, labels, list, obj, opt, str } from "../../../../model/json.ts";
-import type { Infer } from "../../../../model/json.ts";
-import { IPAMConfig } from "../../../../model/networks/network.ts";
+import { bool, type Infer, int, labels, list, obj, opt, str } from "@/src/model/json.ts";
+import { IPAMConfig } from "@/src/model/networks/network.ts";
 
 /** The version of the feature `stacks` from which nodes and managers can share networks. */
 export const SHARING_LEVEL = 6;

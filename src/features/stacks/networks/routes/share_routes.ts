@@ -1,21 +1,19 @@
 /** The routes of `fleet network share`. They are for administrators, like a local network itself. */
-import type { Backend } from "../../../../api/backend.ts";
-import { nodeLink } from "../../../../api/node_answer.ts";
-import { route } from "../../../../api/routes/route.ts";
-import type { Route } from "../../../../api/routes/route.ts";
-import { FleetError } from "../../../../base/errors.ts";
-import { runPool } from "../../../../base/worker_pool.ts";
-import { callNode } from "../../../../model/calls/call_node.ts";
-import { knowsCall } from "../../../../model/calls/node_call.ts";
-import { upgradeRefusal } from "../../../../model/cluster/floor.ts";
-import { bool, obj, opt } from "../../../../model/json.ts";
-import { nodeName } from "../../../../model/nodes/node.ts";
-import type { Node } from "../../../../model/nodes/node.ts";
+import type { Backend } from "@/src/api/backend.ts";
+import { nodeLink } from "@/src/api/node_answer.ts";
+import { type Route, route } from "@/src/api/routes/route.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { runPool } from "@/src/base/worker_pool.ts";
+import { callNode } from "@/src/model/calls/call_node.ts";
+import { knowsCall } from "@/src/model/calls/node_call.ts";
+import { upgradeRefusal } from "@/src/model/cluster/floor.ts";
+import { bool, obj, opt } from "@/src/model/json.ts";
+import { type Node, nodeName } from "@/src/model/nodes/node.ts";
 import { STACK_CALLS } from "../../model/stack_calls.ts";
 import { rehearseSharing, standInsOf } from "../core/share.ts";
 import { shareProgress } from "../core/share_progress.ts";
 import type { FoundNetwork, ShareAnswer, ShareProgress } from "../model/local_network.ts";
-import { next } from "../../../../api/routes/next.ts";
+import { next } from "@/src/api/routes/next.ts";
 import { stackOf } from "../../versions/core/old_versions.ts";
 import { endsJudging, isOnlyWatched } from "../../versions/model/stack_lookups.ts";
 

@@ -4,25 +4,24 @@
  * removes the container when the lease runs out, or some time after the end of a container without
  * a client.
  */
-import { FleetError } from "../../../../base/errors.ts";
-import type { Transaction } from "../../../../core/store/transaction.ts";
-import { stateSinceMs } from "../../../../core/orchestrator/restart.ts";
-import { waitsForPerson } from "../../../../model/data/data_waits.ts";
-import { awaitedBy } from "../../../../model/services/dependencies.ts";
-import { fileIds } from "../../../../model/files/file_versions.ts";
-import { timeMs, timeText } from "../../../../model/meta.ts";
-import type { Person } from "../../../../model/access/person.ts";
-import type { Service } from "../../../../model/services/service.ts";
-import { isStopped } from "../../../../model/services/stopped.ts";
-import { INTERRUPTED, waitOf } from "../../../../model/tasks/task.ts";
-import type { Task } from "../../../../model/tasks/task.ts";
-import { compareStates, isTerminal } from "../../../../model/tasks/task_state.ts";
-import type { View } from "../../../../model/view.ts";
-import { sentenceOf } from "../../../../model/tasks/wait.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { Transaction } from "@/src/core/store/transaction.ts";
+import { stateSinceMs } from "@/src/core/orchestrator/restart.ts";
+import { waitsForPerson } from "@/src/model/data/data_waits.ts";
+import { awaitedBy } from "@/src/model/services/dependencies.ts";
+import { fileIds } from "@/src/model/files/file_versions.ts";
+import { timeMs, timeText } from "@/src/model/meta.ts";
+import type { Person } from "@/src/model/access/person.ts";
+import type { Service } from "@/src/model/services/service.ts";
+import { isStopped } from "@/src/model/services/stopped.ts";
+import { INTERRUPTED, type Task, waitOf } from "@/src/model/tasks/task.ts";
+import { compareStates, isTerminal } from "@/src/model/tasks/task_state.ts";
+import type { View } from "@/src/model/view.ts";
+import { sentenceOf } from "@/src/model/tasks/wait.ts";
 import type { RunEnd } from "../model/one_off.ts";
 import { spareParts } from "../../versions/core/packed_secrets.ts";
 import { stackOf } from "../../versions/core/old_versions.ts";
-import { stateOf } from "../../../../core/orchestrator/service_state.ts";
+import { stateOf } from "@/src/core/orchestrator/service_state.ts";
 
 /** A one-off container outlives the manager that has its client by at most this time. */
 export const LEASE_MS = 60_000;

@@ -3,30 +3,26 @@
  * `fleet compose run`. It is a job that runs once with the service's settings, but without those
  * that would make it act as one of the service's servers.
  */
-import { filterValues } from "../../../../base/records.ts";
-import type { ServicePlan } from "../../../../core/stack/plan/plan.ts";
-import type { StackFile } from "../../../../core/stack/stack_file.ts";
-import {
-  mountsOf,
-  pathOf,
-  unnamedVolumes,
-} from "../../../../core/stack/convert/unnamed_volumes.ts";
+import { filterValues } from "@/src/base/records.ts";
+import type { ServicePlan } from "@/src/core/stack/plan/plan.ts";
+import type { StackFile } from "@/src/core/stack/stack_file.ts";
+import { mountsOf, pathOf, unnamedVolumes } from "@/src/core/stack/convert/unnamed_volumes.ts";
 import {
   CONTAINER_NAME_LABEL,
   STACK_SIZE_LABEL,
   stackService,
-} from "../../../../model/stacks/compose_labels.ts";
-import { SETTING_PREFIX } from "../../../../model/containers/container_settings.ts";
-import type { Mount } from "../../../../model/containers/container_spec.ts";
-import { DEPENDS_LABEL, RESTARTS_WITH_LABEL } from "../../../../model/services/dependencies.ts";
-import { FIXED_OPTIONS } from "../../../../model/networks/endpoint_options.ts";
-import { ATTACHED_LABEL, ONE_OFF_LABEL } from "../../../../model/services/one_off.ts";
-import { ownLabel } from "../../../../model/labels/own_labels.ts";
-import { PORTS_LABEL } from "../../../../model/ports/port_addresses.ts";
-import type { ServiceSpec, TaskSpec } from "../../../../model/services/service_spec.ts";
-import { JOINED_BY_LABEL } from "../../../../model/services/sharing.ts";
-import { cleanPath } from "../../../../model/data/task_data.ts";
-import { VOLUMES_LABEL } from "../../../../model/data/volume.ts";
+} from "@/src/model/stacks/compose_labels.ts";
+import { SETTING_PREFIX } from "@/src/model/containers/container_settings.ts";
+import type { Mount } from "@/src/model/containers/container_spec.ts";
+import { DEPENDS_LABEL, RESTARTS_WITH_LABEL } from "@/src/model/services/dependencies.ts";
+import { FIXED_OPTIONS } from "@/src/model/networks/endpoint_options.ts";
+import { ATTACHED_LABEL, ONE_OFF_LABEL } from "@/src/model/services/one_off.ts";
+import { ownLabel } from "@/src/model/labels/own_labels.ts";
+import { PORTS_LABEL } from "@/src/model/ports/port_addresses.ts";
+import type { ServiceSpec, TaskSpec } from "@/src/model/services/service_spec.ts";
+import { JOINED_BY_LABEL } from "@/src/model/services/sharing.ts";
+import { cleanPath } from "@/src/model/data/task_data.ts";
+import { VOLUMES_LABEL } from "@/src/model/data/volume.ts";
 import type { RunRequest } from "../model/one_off.ts";
 
 /** Labels that bring requests to a service, or that start, stop, count or back up its tasks. */

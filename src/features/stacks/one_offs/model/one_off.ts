@@ -3,8 +3,7 @@
  * `fleet compose run`. Both directions use Docker's multiplexed frames. A frame carries input,
  * output, or a `ClientMessage` or `ManagerMessage` as JSON.
  */
-import { bool, obj, opt, str, uint } from "../../../../model/json.ts";
-import type { Infer } from "../../../../model/json.ts";
+import { bool, type Infer, obj, opt, str, uint } from "@/src/model/json.ts";
 
 /** The type of a frame, which is its first byte. */
 export const FRAME = { input: 0, stdout: 1, stderr: 2, message: 3 } as const;

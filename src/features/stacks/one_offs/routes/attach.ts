@@ -3,21 +3,24 @@
  * to its removal. A session passes input and output between client and container, and reports the
  * container's state. It also renews a lease, without which the leader removes the container.
  */
-import type { Backend } from "../../../../api/backend.ts";
-import { answerOfNode } from "../../../../api/node_answer.ts";
-import { abortable, pause } from "../../../../base/abortable.ts";
-import { chunksOf, close, writeAll } from "../../../../base/duplex.ts";
-import type { Duplex } from "../../../../base/duplex.ts";
-import { FleetError, messageOf } from "../../../../base/errors.ts";
-import { readAnswer, textOf } from "../../../../base/http/answer.ts";
-import { frame, readLogFrames } from "../../../../base/log_frames.ts";
-import { parseJson } from "../../../../base/parse_json.ts";
-import { decode } from "../../../../model/json.ts";
-import type { Task } from "../../../../model/tasks/task.ts";
-import { LEASE_MS, oneOffState } from "../core/life_cycle.ts";
-import type { OneOffService, OneOffState, Step } from "../core/life_cycle.ts";
-import { ClientMessage, FRAME } from "../model/one_off.ts";
-import type { ManagerMessage, RunEnd } from "../model/one_off.ts";
+import type { Backend } from "@/src/api/backend.ts";
+import { answerOfNode } from "@/src/api/node_answer.ts";
+import { abortable, pause } from "@/src/base/abortable.ts";
+import { chunksOf, close, type Duplex, writeAll } from "@/src/base/duplex.ts";
+import { FleetError, messageOf } from "@/src/base/errors.ts";
+import { readAnswer, textOf } from "@/src/base/http/answer.ts";
+import { frame, readLogFrames } from "@/src/base/log_frames.ts";
+import { parseJson } from "@/src/base/parse_json.ts";
+import { decode } from "@/src/model/json.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
+import {
+  LEASE_MS,
+  type OneOffService,
+  type OneOffState,
+  oneOffState,
+  type Step,
+} from "../core/life_cycle.ts";
+import { ClientMessage, FRAME, type ManagerMessage, type RunEnd } from "../model/one_off.ts";
 
 /**
  * How often the client gets an empty message. A write detects a dead client even while reading from

@@ -1,7 +1,7 @@
 /**
  * What the checks of a stop or a start may read.
  */
-import type { View } from "../../../../model/view.ts";
+import type { View } from "@/src/model/view.ts";
 
 /** The cluster's state and the clock at the time of one judgement. */
 export interface Moment {

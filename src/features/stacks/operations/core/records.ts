@@ -4,17 +4,22 @@
  * has its "turn" when the leader changes it. The leader calls this for each request and from a
  * control loop. All state is in the store, so a new leader continues an operation.
  */
-import { FleetError } from "../../../../base/errors.ts";
-import { auditAction, performAudited, performNoted } from "../../../../core/control/audit.ts";
-import type { ControlContext } from "../../../../core/control/context.ts";
-import { presentTasks } from "../../../../core/orchestrator/readiness.ts";
-import { isWanted } from "../../../../core/orchestrator/slots.ts";
-import { Transaction } from "../../../../core/store/transaction.ts";
-import { canonical } from "../../../../model/json.ts";
-import { timeMs } from "../../../../model/meta.ts";
-import type { View } from "../../../../model/view.ts";
-import { failureOf, isStop, Operation } from "../model/operation.ts";
-import type { NewOperation, Target } from "../model/operation.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { auditAction, performAudited, performNoted } from "@/src/core/control/audit.ts";
+import type { ControlContext } from "@/src/core/control/context.ts";
+import { presentTasks } from "@/src/core/orchestrator/readiness.ts";
+import { isWanted } from "@/src/core/orchestrator/slots.ts";
+import { Transaction } from "@/src/core/store/transaction.ts";
+import { canonical } from "@/src/model/json.ts";
+import { timeMs } from "@/src/model/meta.ts";
+import type { View } from "@/src/model/view.ts";
+import {
+  failureOf,
+  isStop,
+  type NewOperation,
+  Operation,
+  type Target,
+} from "../model/operation.ts";
 import { noteRemoval } from "../../versions/core/edits.ts";
 import { step, withWarnings } from "./step.ts";
 

@@ -2,15 +2,15 @@
  * The time limits for the start of one service within an ordered start or restart: how long it must
  * run to count as stable, and how long it may be in trouble before its start fails.
  */
-import { NS_PER_MS } from "../../../../base/duration.ts";
-import { presentTasks } from "../../../../core/orchestrator/readiness.ts";
-import { stateOf } from "../../../../core/orchestrator/service_state.ts";
-import { isLive } from "../../../../core/orchestrator/slots.ts";
-import { firstRunMs } from "../../../../model/tasks/clean_exits.ts";
-import type { Readiness } from "../../../../model/services/readiness.ts";
-import type { Service } from "../../../../model/services/service.ts";
-import { waitOf } from "../../../../model/tasks/task.ts";
-import type { View } from "../../../../model/view.ts";
+import { NS_PER_MS } from "@/src/base/duration.ts";
+import { presentTasks } from "@/src/core/orchestrator/readiness.ts";
+import { stateOf } from "@/src/core/orchestrator/service_state.ts";
+import { isLive } from "@/src/core/orchestrator/slots.ts";
+import { firstRunMs } from "@/src/model/tasks/clean_exits.ts";
+import type { Readiness } from "@/src/model/services/readiness.ts";
+import type { Service } from "@/src/model/services/service.ts";
+import { waitOf } from "@/src/model/tasks/task.ts";
+import type { View } from "@/src/model/view.ts";
 import type { NewOperation, Target } from "../model/operation.ts";
 import { DEFAULT_TIMEOUT_MS } from "../../model/stack.ts";
 import { awaitedStates } from "./verdict.ts";

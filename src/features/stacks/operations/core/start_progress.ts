@@ -4,22 +4,29 @@
  * of the kind `wait` changes nothing, and only follows services that start again after work on
  * their data.
  */
-import { shellWord } from "../../../../base/shell_words.ts";
-import {
-  presentTasks,
-  readinessOf,
-  replicaReadiness,
-} from "../../../../core/orchestrator/readiness.ts";
-import { timeMs } from "../../../../model/meta.ts";
-import { hasStarted } from "../../../../model/services/readiness.ts";
-import type { Readiness } from "../../../../model/services/readiness.ts";
-import { isPaused, isRollingOut } from "../../../../model/services/service.ts";
-import { isStopped } from "../../../../model/services/stopped.ts";
+import { shellWord } from "@/src/base/shell_words.ts";
+import { presentTasks, readinessOf, replicaReadiness } from "@/src/core/orchestrator/readiness.ts";
+import { timeMs } from "@/src/model/meta.ts";
+import { hasStarted, type Readiness } from "@/src/model/services/readiness.ts";
+import { isPaused, isRollingOut } from "@/src/model/services/service.ts";
+import { isStopped } from "@/src/model/services/stopped.ts";
 import type { NewOperation, Target, Verdict } from "../model/operation.ts";
-import { followed, meetsNeeds, started, verdict, worstVerdict } from "./verdict.ts";
-import type { DependsOnEntry } from "./verdict.ts";
-import { AILING_MS, hasStalledFor, hasTimedOut, isHopeless, stableMs } from "./start_limits.ts";
-import type { Start } from "./start_limits.ts";
+import {
+  type DependsOnEntry,
+  followed,
+  meetsNeeds,
+  started,
+  verdict,
+  worstVerdict,
+} from "./verdict.ts";
+import {
+  AILING_MS,
+  hasStalledFor,
+  hasTimedOut,
+  isHopeless,
+  stableMs,
+  type Start,
+} from "./start_limits.ts";
 import type { Moment } from "./moment.ts";
 
 /**

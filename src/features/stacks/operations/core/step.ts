@@ -4,24 +4,22 @@
  * step judges the targets in progress, and then gives the next ones their "turn": it decides how
  * they change. This file writes nothing; `records.ts` applies the step.
  */
-import { replicaReadiness } from "../../../../core/orchestrator/readiness.ts";
-import { settingsOf } from "../../../../model/containers/container_settings.ts";
-import { managerBelow } from "../../../../model/levels.ts";
-import { timeMs, timeText } from "../../../../model/meta.ts";
-import { isJobMode, modeOf } from "../../../../model/services/service.ts";
-import type { Readiness } from "../../../../model/services/readiness.ts";
-import type { Service } from "../../../../model/services/service.ts";
-import { isStopped } from "../../../../model/services/stopped.ts";
-import type { View } from "../../../../model/view.ts";
-import { isStop } from "../model/operation.ts";
-import type { NewOperation, Target } from "../model/operation.ts";
+import { replicaReadiness } from "@/src/core/orchestrator/readiness.ts";
+import { settingsOf } from "@/src/model/containers/container_settings.ts";
+import { managerBelow } from "@/src/model/levels.ts";
+import { timeMs, timeText } from "@/src/model/meta.ts";
+import { isJobMode, modeOf, type Service } from "@/src/model/services/service.ts";
+import type { Readiness } from "@/src/model/services/readiness.ts";
+import { isStopped } from "@/src/model/services/stopped.ts";
+import type { View } from "@/src/model/view.ts";
+import { isStop, type NewOperation, type Target } from "../model/operation.ts";
 import { updateFor } from "../model/operation_spec.ts";
 import type { Write } from "../../deploy/model/deploy_arguments.ts";
 import { lostNodes, stopProgress } from "./stop_progress.ts";
 import { startProgress } from "./start_progress.ts";
 import { needsOf } from "./verdict.ts";
-import type { Task } from "../../../../model/tasks/task.ts";
-import { runsAtMostOnce } from "../../../../model/tasks/task_endings.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
+import { runsAtMostOnce } from "@/src/model/tasks/task_endings.ts";
 
 /** The level that knows ordered stops and starts. */
 export const OPERATIONS_LEVEL = 5;

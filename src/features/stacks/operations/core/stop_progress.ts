@@ -2,20 +2,20 @@
  * Decides whether a service has stopped, still needs time, or has failed to stop. The service is a
  * "target" of an operation, which is an ordered stop or restart of several services.
  */
-import { NS_PER_MS } from "../../../../base/duration.ts";
-import { presentTasks } from "../../../../core/orchestrator/readiness.ts";
-import { isLive } from "../../../../core/orchestrator/slots.ts";
-import { DEFAULT_STOP_GRACE_NS } from "../../../../model/services/defaults.ts";
-import { timeMs } from "../../../../model/meta.ts";
-import { nodeName } from "../../../../model/nodes/node.ts";
-import type { Service } from "../../../../model/services/service.ts";
-import type { TaskSpec } from "../../../../model/services/service_spec.ts";
-import { isStopped } from "../../../../model/services/stopped.ts";
-import { isOnNode } from "../../../../model/tasks/task_transitions.ts";
-import type { View } from "../../../../model/view.ts";
+import { NS_PER_MS } from "@/src/base/duration.ts";
+import { presentTasks } from "@/src/core/orchestrator/readiness.ts";
+import { isLive } from "@/src/core/orchestrator/slots.ts";
+import { DEFAULT_STOP_GRACE_NS } from "@/src/model/services/defaults.ts";
+import { timeMs } from "@/src/model/meta.ts";
+import { nodeName } from "@/src/model/nodes/node.ts";
+import type { Service } from "@/src/model/services/service.ts";
+import type { TaskSpec } from "@/src/model/services/service_spec.ts";
+import { isStopped } from "@/src/model/services/stopped.ts";
+import { isOnNode } from "@/src/model/tasks/task_transitions.ts";
+import type { View } from "@/src/model/view.ts";
 import type { NewOperation, Target, Verdict } from "../model/operation.ts";
 import { describeReplica, verdict } from "./verdict.ts";
-import type { Task } from "../../../../model/tasks/task.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
 import type { Moment } from "./moment.ts";
 
 /** Time for a stop beyond its grace period and its hook. */

@@ -3,25 +3,24 @@
  * the `depends_on` of other services, or has got rid of surplus containers. Each answer is a
  * `Verdict`, worded like Docker Compose's messages. The callers apply the time limits.
  */
+import { presentTasks, readinessOf, replicaReadiness } from "@/src/core/orchestrator/readiness.ts";
+import { projectLabels, SERVICE_LABEL } from "@/src/model/stacks/compose_labels.ts";
+import { composeName } from "@/src/model/containers/container_name.ts";
 import {
-  presentTasks,
-  readinessOf,
-  replicaReadiness,
-} from "../../../../core/orchestrator/readiness.ts";
-import { projectLabels, SERVICE_LABEL } from "../../../../model/stacks/compose_labels.ts";
-import { composeName } from "../../../../model/containers/container_name.ts";
-import { awaitedBy, dependenciesOf, isOptional } from "../../../../model/services/dependencies.ts";
-import type { Condition } from "../../../../model/services/dependencies.ts";
-import { timeMs } from "../../../../model/meta.ts";
-import { hasStarted } from "../../../../model/services/readiness.ts";
-import type { Readiness } from "../../../../model/services/readiness.ts";
-import type { Service } from "../../../../model/services/service.ts";
-import { memberNames } from "../../../../model/services/sharing.ts";
-import { isStopped } from "../../../../model/services/stopped.ts";
-import { isUp } from "../../../../model/tasks/task_restarts.ts";
-import type { Task } from "../../../../model/tasks/task.ts";
-import { isTerminal } from "../../../../model/tasks/task_state.ts";
-import type { View } from "../../../../model/view.ts";
+  awaitedBy,
+  type Condition,
+  dependenciesOf,
+  isOptional,
+} from "@/src/model/services/dependencies.ts";
+import { timeMs } from "@/src/model/meta.ts";
+import { hasStarted, type Readiness } from "@/src/model/services/readiness.ts";
+import type { Service } from "@/src/model/services/service.ts";
+import { memberNames } from "@/src/model/services/sharing.ts";
+import { isStopped } from "@/src/model/services/stopped.ts";
+import { isUp } from "@/src/model/tasks/task_restarts.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
+import { isTerminal } from "@/src/model/tasks/task_state.ts";
+import type { View } from "@/src/model/view.ts";
 import type { Verdict } from "../model/operation.ts";
 
 const WORST_FIRST = ["failed", "unmet", "waiting"] as const;

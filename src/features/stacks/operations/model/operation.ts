@@ -3,11 +3,10 @@
  * several services, which the leader carries out in the order of their dependencies. Each of the
  * services is a "target", and has its "turn" when the leader changes it.
  */
-import { ConfigReference, SecretReference } from "../../../../model/containers/container_spec.ts";
-import { bool, int, list, obj, oneOf, opt, str, uint } from "../../../../model/json.ts";
-import type { Infer } from "../../../../model/json.ts";
-import { metaFields } from "../../../../model/meta.ts";
-import type { Readiness } from "../../../../model/services/readiness.ts";
+import { ConfigReference, SecretReference } from "@/src/model/containers/container_spec.ts";
+import { bool, type Infer, int, list, obj, oneOf, opt, str, uint } from "@/src/model/json.ts";
+import { metaFields } from "@/src/model/meta.ts";
+import type { Readiness } from "@/src/model/services/readiness.ts";
 import { Goal } from "../../model/stack.ts";
 
 /** `wait` changes nothing. It follows services that start again after work on their data. */
@@ -98,7 +97,7 @@ export const Operation = obj({
 export type Operation = Infer<typeof Operation>;
 export type NewOperation = Omit<Operation, keyof typeof metaFields>;
 
-declare module "../../../../model/objects.ts" {
+declare module "@/src/model/objects.ts" {
   interface Objects {
     operation: Operation;
   }

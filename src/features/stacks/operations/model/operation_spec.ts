@@ -1,13 +1,12 @@
 /**
  * Computes the service update with which an operation stops, starts or restarts one service.
  */
-import { keepsContainers } from "../../../../model/containers/kept_containers.ts";
-import { restartedSpec, restartOrder } from "../../../../model/services/restart.ts";
-import type { UpdateOrder } from "../../../../model/services/service.ts";
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
-import { isStopped, stoppedSpec, withStop } from "../../../../model/services/stopped.ts";
-import { isStop } from "./operation.ts";
-import type { Operation, Target } from "./operation.ts";
+import { keepsContainers } from "@/src/model/containers/kept_containers.ts";
+import { restartedSpec, restartOrder } from "@/src/model/services/restart.ts";
+import type { UpdateOrder } from "@/src/model/services/service.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { isStopped, stoppedSpec, withStop } from "@/src/model/services/stopped.ts";
+import { isStop, type Operation, type Target } from "./operation.ts";
 import { withFiles } from "../../deploy/model/request.ts";
 
 /**

@@ -3,25 +3,23 @@
  * that lists the services (its "targets") in the order of their dependencies. The leader stores the
  * record, and changes one target after another.
  */
-import { authorised } from "../../../../api/access/changes.ts";
-import { lookUp } from "../../../../api/routes/lookup.ts";
-import type { RouteParts } from "../../../../api/routes/parts.ts";
-import { FleetError } from "../../../../base/errors.ts";
-import { checkManagersKnow } from "../../../../core/control/manager_versions.ts";
-import { dependencyGroups, needsAmong } from "../../../../model/services/dependencies.ts";
-import { isJobMode, modeOf } from "../../../../model/services/service.ts";
-import { checkNotHeld } from "../../../../model/stacks/stack_hold.ts";
-import type { View } from "../../../../model/view.ts";
+import { authorised } from "@/src/api/access/changes.ts";
+import { lookUp } from "@/src/api/routes/lookup.ts";
+import type { RouteParts } from "@/src/api/routes/parts.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { checkManagersKnow } from "@/src/core/control/manager_versions.ts";
+import { dependencyGroups, needsAmong } from "@/src/model/services/dependencies.ts";
+import { isJobMode, modeOf } from "@/src/model/services/service.ts";
+import { checkNotHeld } from "@/src/model/stacks/stack_hold.ts";
+import type { View } from "@/src/model/view.ts";
 import { managersOperate, OPERATIONS_LEVEL, writeFor } from "../core/step.ts";
-import { isStop } from "../model/operation.ts";
-import type { NewOperation, Operation, Target } from "../model/operation.ts";
+import { isStop, type NewOperation, type Operation, type Target } from "../model/operation.ts";
 import { updateFor } from "../model/operation_spec.ts";
 import { refusePaused } from "./paused.ts";
 import { readAs } from "../../routes/read_as.ts";
-import { graceFor } from "./grace_period.ts";
-import type { Request } from "./grace_period.ts";
+import { graceFor, type Request } from "./grace_period.ts";
 import { carryOut } from "./carry_out.ts";
-import { seenBy } from "../../../../api/sight/narrowed_view.ts";
+import { seenBy } from "@/src/api/sight/narrowed_view.ts";
 
 /** The record must fit in an entry of the log, beside the changes of a step. */
 const MAX_RECORD_CHARS = 500_000;

@@ -3,15 +3,14 @@
  * that has the request. The leader normally does this, but cannot while a manager is too old to
  * store operations.
  */
-import type { Backend } from "../../../../api/backend.ts";
-import { lookUp } from "../../../../api/routes/lookup.ts";
-import { next } from "../../../../api/routes/next.ts";
-import type { RouteParts } from "../../../../api/routes/parts.ts";
-import { kindOf } from "../../../../base/errors.ts";
-import { timeText } from "../../../../model/meta.ts";
+import type { Backend } from "@/src/api/backend.ts";
+import { lookUp } from "@/src/api/routes/lookup.ts";
+import { next } from "@/src/api/routes/next.ts";
+import type { RouteParts } from "@/src/api/routes/parts.ts";
+import { kindOf } from "@/src/base/errors.ts";
+import { timeText } from "@/src/model/meta.ts";
 import { step, withWarnings, writeFor } from "../core/step.ts";
-import { isStop } from "../model/operation.ts";
-import type { NewOperation, Operation, Target } from "../model/operation.ts";
+import { isStop, type NewOperation, type Operation, type Target } from "../model/operation.ts";
 
 /** The most retries of a change that fails because the leader has written to its service. */
 const MAX_CONFLICTS = 5;

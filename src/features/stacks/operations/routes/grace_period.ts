@@ -3,17 +3,16 @@
  * container is killed earlier than the person wants, and only administrators may shorten a
  * service's own grace period.
  */
-import type { RouteParts } from "../../../../api/routes/parts.ts";
-import { FleetError } from "../../../../base/errors.ts";
-import { presentTasks } from "../../../../core/orchestrator/readiness.ts";
-import { nodeLevel } from "../../../../model/levels.ts";
-import type { Service } from "../../../../model/services/service.ts";
-import type { Task } from "../../../../model/tasks/task.ts";
-import type { View } from "../../../../model/view.ts";
+import type { RouteParts } from "@/src/api/routes/parts.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { presentTasks } from "@/src/core/orchestrator/readiness.ts";
+import { nodeLevel } from "@/src/model/levels.ts";
+import type { Service } from "@/src/model/services/service.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
+import type { View } from "@/src/model/view.ts";
 import { graceMs } from "../core/stop_progress.ts";
 import { managersOperate, OPERATIONS_LEVEL } from "../core/step.ts";
-import { isStop } from "../model/operation.ts";
-import type { Operation, OperationRequest } from "../model/operation.ts";
+import { isStop, type Operation, type OperationRequest } from "../model/operation.ts";
 
 const MAX_GRACE_SECONDS = 24 * 3_600;
 

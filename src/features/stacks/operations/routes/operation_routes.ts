@@ -3,16 +3,16 @@
  * services, and the route with which a client waits until services are ready. Both GET routes are
  * long polls: with `after`, they wait for an answer that differs from the client's last one.
  */
-import { next } from "../../../../api/routes/next.ts";
-import { plainNumber, plainText } from "../../../../api/routes/query.ts";
-import { route } from "../../../../api/routes/route.ts";
-import type { Route } from "../../../../api/routes/route.ts";
-import { FleetError } from "../../../../base/errors.ts";
-import { fnv32 } from "../../../../base/fnv.ts";
-import { readinessOf } from "../../../../core/orchestrator/readiness.ts";
-import type { Service } from "../../../../model/services/service.ts";
-import type { View } from "../../../../model/view.ts";
+import { next } from "@/src/api/routes/next.ts";
+import { plainNumber, plainText } from "@/src/api/routes/query.ts";
+import { type Route, route } from "@/src/api/routes/route.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { fnv32 } from "@/src/base/fnv.ts";
+import { readinessOf } from "@/src/core/orchestrator/readiness.ts";
+import type { Service } from "@/src/model/services/service.ts";
+import type { View } from "@/src/model/view.ts";
 import {
+  type DependsOnEntry,
   followed,
   meetsNeeds,
   needsOf,
@@ -20,9 +20,13 @@ import {
   started,
   worstVerdict,
 } from "../core/verdict.ts";
-import type { DependsOnEntry } from "../core/verdict.ts";
-import { AWAITED, OperationRequest } from "../model/operation.ts";
-import type { Awaited, ReadinessAnswer, Verdict } from "../model/operation.ts";
+import {
+  AWAITED,
+  type Awaited,
+  OperationRequest,
+  type ReadinessAnswer,
+  type Verdict,
+} from "../model/operation.ts";
 import { operate } from "./begin_operation.ts";
 
 /**

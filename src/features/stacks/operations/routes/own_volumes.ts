@@ -2,14 +2,14 @@
  * Finds the volumes of a stack that `fleet down --volumes` tries to delete. A "one-off container"
  * is one of `fleet compose run`.
  */
-import type { RouteParts } from "../../../../api/routes/parts.ts";
+import type { RouteParts } from "@/src/api/routes/parts.ts";
 import { isFolderEntry } from "../../data/core/data_entries.ts";
 import { servicesOf } from "../../data/core/data_list.ts";
 import { declaredVolumes } from "../../data/core/named_volumes.ts";
 import { currentVersion } from "../../versions/core/history.ts";
 import { dataOfStack } from "../../data/core/own_data.ts";
 import { desiredByVersion } from "../../data/routes/file_data.ts";
-import { isAnonymous, isVolumeName } from "../../../../model/data/volume.ts";
+import { isAnonymous, isVolumeName } from "@/src/model/data/volume.ts";
 
 export interface OwnVolume {
   readonly name: string;

@@ -2,14 +2,14 @@
  * Refuses to start services that have a paused container. As with Docker Compose, a start does not
  * end a pause, so it must not report success.
  */
-import type { Backend } from "../../../../api/backend.ts";
-import { nodeLink } from "../../../../api/node_answer.ts";
-import { FleetError } from "../../../../base/errors.ts";
-import { runPool } from "../../../../base/worker_pool.ts";
-import { callNode } from "../../../../model/calls/call_node.ts";
-import { knowsCall } from "../../../../model/calls/node_call.ts";
-import type { View } from "../../../../model/view.ts";
-import { DATA_CALLS } from "../../../volumes/model/data_calls.ts";
+import type { Backend } from "@/src/api/backend.ts";
+import { nodeLink } from "@/src/api/node_answer.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { runPool } from "@/src/base/worker_pool.ts";
+import { callNode } from "@/src/model/calls/call_node.ts";
+import { knowsCall } from "@/src/model/calls/node_call.ts";
+import type { View } from "@/src/model/view.ts";
+import { DATA_CALLS } from "@/src/features/volumes/model/data_calls.ts";
 
 const CALL = DATA_CALLS["paused-containers"];
 const NODES_AT_ONCE = 16;

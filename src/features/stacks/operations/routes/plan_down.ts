@@ -1,9 +1,9 @@
 /**
  * Chooses what `fleet down` removes, and in which order the services stop. It changes nothing.
  */
-import type { RouteParts } from "../../../../api/routes/parts.ts";
-import { FleetError } from "../../../../base/errors.ts";
-import { stackService } from "../../../../model/stacks/compose_labels.ts";
+import type { RouteParts } from "@/src/api/routes/parts.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { stackService } from "@/src/model/stacks/compose_labels.ts";
 import { withOneOffs } from "../../data/core/data_list.ts";
 import { checkManagersStore } from "../../deploy/core/apply_writes.ts";
 import { stackOf } from "../../versions/core/old_versions.ts";
@@ -15,9 +15,9 @@ import { planOperation } from "./begin_operation.ts";
 import type { NewOperation } from "../model/operation.ts";
 import { managersOperate, stopsBeforeRemoval } from "../core/step.ts";
 import { recordId } from "../../model/stack.ts";
-import type { Service } from "../../../../model/services/service.ts";
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
-import type { View } from "../../../../model/view.ts";
+import type { Service } from "@/src/model/services/service.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import type { View } from "@/src/model/view.ts";
 
 type StopOptions = Pick<DownRequest, "GraceSeconds" | "AsCompose">;
 

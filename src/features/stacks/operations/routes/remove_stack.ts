@@ -2,10 +2,10 @@
  * The manager's side of `fleet stack rm`. Unlike `fleet down`, it also removes the stack's secrets,
  * configs and history. The data stays.
  */
-import type { RouteParts } from "../../../../api/routes/parts.ts";
-import { FleetError, kindOf, messageOf } from "../../../../base/errors.ts";
+import type { RouteParts } from "@/src/api/routes/parts.ts";
+import { FleetError, kindOf, messageOf } from "@/src/base/errors.ts";
 import { withOneOffs } from "../../data/core/data_list.ts";
-import { dependencyGroups } from "../../../../model/services/dependencies.ts";
+import { dependencyGroups } from "@/src/model/services/dependencies.ts";
 import { takeDown, untilStopped } from "./take_down.ts";
 import { idsInStack } from "./plan_down.ts";
 

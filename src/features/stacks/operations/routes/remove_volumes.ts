@@ -3,19 +3,19 @@
  * services have stopped. A volume stays wherever it may hold somebody else's data; `reasonToKeep`
  * has the rules. A "place" is fleet's record that a node has a volume's data.
  */
-import { nodesData } from "../../../../api/data_feature.ts";
-import type { RouteParts } from "../../../../api/routes/parts.ts";
-import { messageOf } from "../../../../base/errors.ts";
-import { placeOn } from "../../../../core/data/location/places.ts";
-import { nameOfNode, nameOfPlace } from "../../../../core/data/waits/phrases.ts";
-import { servicesMounting } from "../../../../model/relations.ts";
-import type { View } from "../../../../model/view.ts";
-import type { NodeData, Volume } from "../../../../model/data/volume.ts";
+import { nodesData } from "@/src/api/data_feature.ts";
+import type { RouteParts } from "@/src/api/routes/parts.ts";
+import { messageOf } from "@/src/base/errors.ts";
+import { placeOn } from "@/src/core/data/location/places.ts";
+import { nameOfNode, nameOfPlace } from "@/src/core/data/waits/phrases.ts";
+import { servicesMounting } from "@/src/model/relations.ts";
+import type { View } from "@/src/model/view.ts";
+import type { NodeData, Volume } from "@/src/model/data/volume.ts";
 import { otherApp, outsideUser, wasUsedBy } from "../../data/core/own_data.ts";
 import { dataOfDownStacks } from "../../data/routes/file_data.ts";
-import type { UsersByNode } from "../../../../model/data/plain_user.ts";
+import type { UsersByNode } from "@/src/model/data/plain_user.ts";
 import type { Removal } from "../../deploy/model/request.ts";
-import { reservationOf } from "../../../../core/data/jobs/reservation.ts";
+import { reservationOf } from "@/src/core/data/jobs/reservation.ts";
 import type { OwnVolume } from "./own_volumes.ts";
 
 /**

@@ -3,24 +3,23 @@
  * history. Data stays, unless the request asks to remove the volumes. The leader tracks a `down` in
  * a deployment record, whose step is `stop` until the tasks have ended.
  */
-import type { Backend } from "../../../../api/backend.ts";
-import { nodesData } from "../../../../api/data_feature.ts";
-import type { RouteParts } from "../../../../api/routes/parts.ts";
-import { FleetError } from "../../../../base/errors.ts";
+import type { Backend } from "@/src/api/backend.ts";
+import { nodesData } from "@/src/api/data_feature.ts";
+import type { RouteParts } from "@/src/api/routes/parts.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import { dataOfServices } from "../../data/core/own_data.ts";
 import type { DownAnswer, DownRequest, Removal } from "../../deploy/model/request.ts";
 import type { Deployment } from "../../model/stack.ts";
 import { checkProtectionLasts } from "../../protection/routes/check_removal.ts";
 import { IN_PROCESS } from "../../routes/compose_reader.ts";
 import { nextRecord } from "../../deploy/routes/follow.ts";
-import { ownVolumes } from "./own_volumes.ts";
-import type { OwnVolume } from "./own_volumes.ts";
+import { type OwnVolume, ownVolumes } from "./own_volumes.ts";
 import { removeVolumes } from "./remove_volumes.ts";
 import { currentDeployment } from "../../versions/model/stack_lookups.ts";
 import { readAs } from "../../routes/read_as.ts";
 import { carryOut } from "./carry_out.ts";
 import { failureOf } from "../model/operation.ts";
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { planDown } from "./plan_down.ts";
 
 /** If a `down` has no result this long after its timeout, no leader is working on it. */

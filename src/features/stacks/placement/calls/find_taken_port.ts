@@ -2,17 +2,20 @@
  * Asks a node whether a program there listens at a port of tasks that may come to it. The scheduler
  * learns of such a program only from a failed start, when the tasks have left their old node.
  */
-import { callNode } from "../../../../model/calls/call_node.ts";
-import type { NodeLink } from "../../../../model/calls/call_node.ts";
-import { knowsCall } from "../../../../model/calls/node_call.ts";
-import { THE_AGENT } from "../../../../model/networks/network_problem.ts";
-import { nodeName } from "../../../../model/nodes/node.ts";
-import { portAddresses } from "../../../../model/ports/port_addresses.ts";
-import { enginePorts } from "../../../../model/ports/publishing.ts";
-import type { Task } from "../../../../model/tasks/task.ts";
-import type { View } from "../../../../model/view.ts";
-import { FIRST_CLIENT_PORT, MAX_ASKED_PORTS, STACK_CALLS } from "../../model/stack_calls.ts";
-import type { AskedPort } from "../../model/stack_calls.ts";
+import { callNode, type NodeLink } from "@/src/model/calls/call_node.ts";
+import { knowsCall } from "@/src/model/calls/node_call.ts";
+import { THE_AGENT } from "@/src/model/networks/network_problem.ts";
+import { nodeName } from "@/src/model/nodes/node.ts";
+import { portAddresses } from "@/src/model/ports/port_addresses.ts";
+import { enginePorts } from "@/src/model/ports/publishing.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
+import type { View } from "@/src/model/view.ts";
+import {
+  type AskedPort,
+  FIRST_CLIENT_PORT,
+  MAX_ASKED_PORTS,
+  STACK_CALLS,
+} from "../../model/stack_calls.ts";
 
 const CALL = STACK_CALLS["port-users"];
 

@@ -3,24 +3,22 @@
  * plan uses this to choose the node of a new project, to say where new data will be, and to warn of
  * taken ports. Nothing is stored.
  */
-import { dataOf, nextTaskOf } from "../../../../core/data/location/task_data.ts";
-import { whereaboutsOf } from "../../../../core/data/location/whereabouts.ts";
-import { Claims } from "../../../../core/scheduler/claims.ts";
-import { filtersFor } from "../../../../core/scheduler/filters.ts";
-import { bundleNeeds, firstNode, fitting } from "../../../../core/scheduler/first_node.ts";
-import { needOf } from "../../../../core/scheduler/needs.ts";
-import type { Need, Trial } from "../../../../core/scheduler/needs.ts";
-import { hostPortsOf, isBooked, NodeInfo } from "../../../../core/scheduler/node_info.ts";
-import type { ServicePlan } from "../../../../core/stack/plan/plan.ts";
-import { nodeName } from "../../../../model/nodes/node.ts";
-import { replicasOf } from "../../../../model/services/service.ts";
-import type { PortConfig, ServiceSpec } from "../../../../model/services/service_spec.ts";
-import type { Task } from "../../../../model/tasks/task.ts";
-import { dataTitle } from "../../../../model/data/task_data.ts";
-import type { View } from "../../../../model/view.ts";
-import { neededPorts, portKey, refusingNodes } from "./taken_ports.ts";
-import type { TakenPorts } from "./taken_ports.ts";
-import { nodeOfProject, projectOf } from "../../../../model/stacks/project_home.ts";
+import { dataOf, nextTaskOf } from "@/src/core/data/location/task_data.ts";
+import { whereaboutsOf } from "@/src/core/data/location/whereabouts.ts";
+import { Claims } from "@/src/core/scheduler/claims.ts";
+import { filtersFor } from "@/src/core/scheduler/filters.ts";
+import { bundleNeeds, firstNode, fitting } from "@/src/core/scheduler/first_node.ts";
+import { type Need, needOf, type Trial } from "@/src/core/scheduler/needs.ts";
+import { hostPortsOf, isBooked, NodeInfo } from "@/src/core/scheduler/node_info.ts";
+import type { ServicePlan } from "@/src/core/stack/plan/plan.ts";
+import { nodeName } from "@/src/model/nodes/node.ts";
+import { replicasOf } from "@/src/model/services/service.ts";
+import type { PortConfig, ServiceSpec } from "@/src/model/services/service_spec.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
+import { dataTitle } from "@/src/model/data/task_data.ts";
+import type { View } from "@/src/model/view.ts";
+import { neededPorts, portKey, refusingNodes, type TakenPorts } from "./taken_ports.ts";
+import { nodeOfProject, projectOf } from "@/src/model/stacks/project_home.ts";
 
 const MAX_NAMED_NODES = 3;
 /** The most tasks of a project that are tried on each node. Further tasks count as fitting. */

@@ -2,11 +2,10 @@
  * Stores the node on which a project runs, after a move or a deployment. A project is a stack that
  * is deployed with the meaning that Docker Compose gives its file, rather than Swarm's.
  */
-import { managerBelow } from "../../../../model/levels.ts";
-import type { View } from "../../../../model/view.ts";
-import { arrivedOn, causeOfArrival } from "../../../../core/scheduler/away.ts";
-import type { ArrivalCause } from "../../../../core/scheduler/away.ts";
-import type { Transaction } from "../../../../core/store/transaction.ts";
+import { managerBelow } from "@/src/model/levels.ts";
+import type { View } from "@/src/model/view.ts";
+import { type ArrivalCause, arrivedOn, causeOfArrival } from "@/src/core/scheduler/away.ts";
+import type { Transaction } from "@/src/core/store/transaction.ts";
 
 /** Whether the cluster can store homes. An older manager would forget a stack's `Home`. */
 export const keepsHomes = (view: View): boolean => managerBelow(view, "stacks", 5) === undefined;
@@ -53,7 +52,7 @@ export function forgetAbsences(tx: Transaction): void {
   }
 }
 
-declare module "../../../../core/control/feature.ts" {
+declare module "@/src/core/control/feature.ts" {
   interface ControlFeature {
     readonly maybeMoveHome?: typeof maybeMoveHome;
   }

@@ -1,12 +1,12 @@
 /** The entries in an app's history that say when it has left its home, and when it is back. */
-import { keepsData } from "../../../../core/data/location/project_data.ts";
-import { nameOfNode } from "../../../../core/data/waits/phrases.ts";
-import { homeNodeOf } from "../../../../core/scheduler/away.ts";
-import { isAllowedOn } from "../../../../core/scheduler/project_home.ts";
-import { servicesOfProject } from "../../../../model/relations.ts";
-import type { Away } from "../../../../model/stacks/project_home.ts";
-import type { Applied, View } from "../../../../model/view.ts";
-import type { News } from "../../../history/model/happening.ts";
+import { keepsData } from "@/src/core/data/location/project_data.ts";
+import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
+import { homeNodeOf } from "@/src/core/scheduler/away.ts";
+import { isAllowedOn } from "@/src/core/scheduler/project_home.ts";
+import { servicesOfProject } from "@/src/model/relations.ts";
+import type { Away } from "@/src/model/stacks/project_home.ts";
+import type { Applied, View } from "@/src/model/view.ts";
+import type { News } from "@/src/features/history/model/happening.ts";
 
 export function homeNews({ object, previous }: Applied<"stack">, view: View): News[] {
   const now = object.Home;

@@ -6,29 +6,28 @@
  * For example, Home Assistant mounts `/dev/ttyUSB0`, and its project's folder is on node1. Its
  * service gets a label that names node1, because the USB stick is in no other machine.
  */
-import { isOnHostNetwork } from "../../../../model/domains/service_domains.ts";
-import { mountsOf } from "../../../../core/stack/convert/unnamed_volumes.ts";
+import { isOnHostNetwork } from "@/src/model/domains/service_domains.ts";
+import { mountsOf } from "@/src/core/stack/convert/unnamed_volumes.ts";
 import {
   isDockerSocket,
   MACHINE_LABEL,
   SAME_EVERYWHERE,
   socketView,
-} from "../../../../model/containers/bind_settings.ts";
-import { followsCompose } from "../../../../model/stacks/compose_labels.ts";
-import { matches, parseConstraints } from "../../../../model/services/constraint.ts";
-import { settingsOf } from "../../../../model/containers/container_settings.ts";
-import { devicesOf } from "../../../../model/access/host_access.ts";
-import { nodeName } from "../../../../model/nodes/node.ts";
-import type { Node } from "../../../../model/nodes/node.ts";
-import { ownLabel } from "../../../../model/labels/own_labels.ts";
-import type { Service } from "../../../../model/services/service.ts";
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
-import { hostShares, ownerNames } from "../../../../model/services/sharing.ts";
-import { cleanPath, isDataName, writtenSources } from "../../../../model/data/task_data.ts";
-import type { View } from "../../../../model/view.ts";
-import { VOLUMES_LABEL } from "../../../../model/data/volume.ts";
+} from "@/src/model/containers/bind_settings.ts";
+import { followsCompose } from "@/src/model/stacks/compose_labels.ts";
+import { matches, parseConstraints } from "@/src/model/services/constraint.ts";
+import { settingsOf } from "@/src/model/containers/container_settings.ts";
+import { devicesOf } from "@/src/model/access/host_access.ts";
+import { type Node, nodeName } from "@/src/model/nodes/node.ts";
+import { ownLabel } from "@/src/model/labels/own_labels.ts";
+import type { Service } from "@/src/model/services/service.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { hostShares, ownerNames } from "@/src/model/services/sharing.ts";
+import { cleanPath, isDataName, writtenSources } from "@/src/model/data/task_data.ts";
+import type { View } from "@/src/model/view.ts";
+import { VOLUMES_LABEL } from "@/src/model/data/volume.ts";
 import { servicesOf } from "../../data/core/data_list.ts";
-import { isSpread, nodeOfProject } from "../../../../model/stacks/project_home.ts";
+import { isSpread, nodeOfProject } from "@/src/model/stacks/project_home.ts";
 
 /** The machine's address on the engine's default bridge. */
 const GATEWAY = /\bhost-gateway |(?<![\d.])172\.17\.0\.1(?!\d)/;

@@ -1,7 +1,7 @@
 /** Stores a stack's `StuckMove` for the feature `volumes`, which runs the leader's own moves. */
-import type { Transaction } from "../../../../core/store/transaction.ts";
-import type { StuckMove } from "../../../../model/stacks/stuck_move.ts";
-import type { View } from "../../../../model/view.ts";
+import type { Transaction } from "@/src/core/store/transaction.ts";
+import type { StuckMove } from "@/src/model/stacks/stuck_move.ts";
+import type { View } from "@/src/model/view.ts";
 
 /** Without `stuck`, removes the record. Does nothing for a stack that does not exist. */
 export function storeStuckMove(tx: Transaction, name: string, stuck?: StuckMove): void {
@@ -18,7 +18,7 @@ export function stacksThatMayMove(view: View): string[] {
     .sort();
 }
 
-declare module "../../../../core/control/feature.ts" {
+declare module "@/src/core/control/feature.ts" {
   interface ControlFeature {
     readonly storeStuckMove?: typeof storeStuckMove;
   }

@@ -3,13 +3,12 @@
  * chooses the ports to ask the nodes about, and keeps the new service off the nodes at which one is
  * taken.
  */
-import { AVOID_LABEL } from "../../../../model/containers/bind_settings.ts";
-import { portAddresses } from "../../../../model/ports/port_addresses.ts";
-import { eachPort } from "../../../../model/ports/port_ranges.ts";
-import type { PortConfig, ServiceSpec } from "../../../../model/services/service_spec.ts";
-import type { View } from "../../../../model/view.ts";
-import { FIRST_CLIENT_PORT, MAX_ASKED_PORTS } from "../../model/stack_calls.ts";
-import type { AskedPort } from "../../model/stack_calls.ts";
+import { AVOID_LABEL } from "@/src/model/containers/bind_settings.ts";
+import { portAddresses } from "@/src/model/ports/port_addresses.ts";
+import { eachPort } from "@/src/model/ports/port_ranges.ts";
+import type { PortConfig, ServiceSpec } from "@/src/model/services/service_spec.ts";
+import type { View } from "@/src/model/view.ts";
+import { type AskedPort, FIRST_CLIENT_PORT, MAX_ASKED_PORTS } from "../../model/stack_calls.ts";
 
 /** For each node's id, the names of the programs at its taken ports, by {@link portKey}. */
 export type TakenPorts = ReadonlyMap<string, Readonly<Record<string, string>>>;

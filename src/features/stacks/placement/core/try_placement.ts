@@ -4,29 +4,25 @@
  * that they assume for nodes that are down or drained. A `Wait` is the scheduler's reason why a
  * task has no node. A "slot" is the number of one replica.
  */
-import { nameOfNode } from "../../../../core/data/waits/phrases.ts";
-import { isOutdated } from "../../../../core/orchestrator/dirty.ts";
-import { belongsOn, constraintsOf } from "../../../../core/orchestrator/global.ts";
-import { newTask } from "../../../../core/orchestrator/new_task.ts";
-import type { Place } from "../../../../core/orchestrator/new_task.ts";
-import { isLive, isVacated, nodeKey, slotKey } from "../../../../core/orchestrator/slots.ts";
-import { Claims } from "../../../../core/scheduler/claims.ts";
-import { chosenPlace } from "../../../../core/scheduler/data.ts";
-import { isAvailable } from "../../../../core/scheduler/filters.ts";
-import { PlacementGroup } from "../../../../core/scheduler/group.ts";
-import { isBooked, NodeInfo } from "../../../../core/scheduler/node_info.ts";
-import { dependenciesOf } from "../../../../model/services/dependencies.ts";
-import { timeMs } from "../../../../model/meta.ts";
-import { isAwaited } from "../../../../model/nodes/node.ts";
-import type { Node } from "../../../../model/nodes/node.ts";
-import { isJobMode, modeOf, replicasOf } from "../../../../model/services/service.ts";
-import type { Service } from "../../../../model/services/service.ts";
-import type { Task } from "../../../../model/tasks/task.ts";
-import { dataNames } from "../../../../model/data/task_data.ts";
-import type { View } from "../../../../model/view.ts";
-import { sentenceOf } from "../../../../model/tasks/wait.ts";
-import type { Wait } from "../../../../model/tasks/wait.ts";
-import { reservationOf } from "../../../../core/data/jobs/reservation.ts";
+import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
+import { isOutdated } from "@/src/core/orchestrator/dirty.ts";
+import { belongsOn, constraintsOf } from "@/src/core/orchestrator/global.ts";
+import { newTask, type Place } from "@/src/core/orchestrator/new_task.ts";
+import { isLive, isVacated, nodeKey, slotKey } from "@/src/core/orchestrator/slots.ts";
+import { Claims } from "@/src/core/scheduler/claims.ts";
+import { chosenPlace } from "@/src/core/scheduler/data.ts";
+import { isAvailable } from "@/src/core/scheduler/filters.ts";
+import { PlacementGroup } from "@/src/core/scheduler/group.ts";
+import { isBooked, NodeInfo } from "@/src/core/scheduler/node_info.ts";
+import { dependenciesOf } from "@/src/model/services/dependencies.ts";
+import { timeMs } from "@/src/model/meta.ts";
+import { isAwaited, type Node } from "@/src/model/nodes/node.ts";
+import { isJobMode, modeOf, replicasOf, type Service } from "@/src/model/services/service.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
+import { dataNames } from "@/src/model/data/task_data.ts";
+import type { View } from "@/src/model/view.ts";
+import { sentenceOf, type Wait } from "@/src/model/tasks/wait.ts";
+import { reservationOf } from "@/src/core/data/jobs/reservation.ts";
 
 /** The number of tasks that are tried. Further replicas count as placed. */
 const MAX_TRIED = 1_000;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import { DataCluster } from "../../../../../tests/support/data_cluster.ts";
-import { TestCluster } from "../../../../../tests/support/test_cluster.ts";
-import type { ServiceSpec, TaskSpec } from "../../../../model/services/service_spec.ts";
+import { DataCluster } from "@/tests/support/data_cluster.ts";
+import { TestCluster } from "@/tests/support/test_cluster.ts";
+import type { ServiceSpec, TaskSpec } from "@/src/model/services/service_spec.ts";
 import { placementProblem } from "./try_placement.ts";
 
 const spec = (Name: string, Replicas: number, task: TaskSpec = {}, port?: number): ServiceSpec => ({

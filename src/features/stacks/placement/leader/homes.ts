@@ -4,14 +4,13 @@
  * the project's home if it is away. If the record has the mark `Gathers`, the loop also brings the
  * project's tasks to the node. `own_moves.ts` starts the returns.
  */
-import { isAvailable } from "../../../../core/scheduler/filters.ts";
-import { gather } from "../../../../core/scheduler/gathering.ts";
-import { nextRecord } from "../../../../core/scheduler/project_home.ts";
-import { STACK_LABEL } from "../../../../core/stack/naming.ts";
-import { projectOf } from "../../../../model/stacks/project_home.ts";
-import type { ProjectHome } from "../../../../model/stacks/project_home.ts";
-import type { Applied, Change, View } from "../../../../model/view.ts";
-import type { Reconciler } from "../../../../roles/manager/control_loop.ts";
+import { isAvailable } from "@/src/core/scheduler/filters.ts";
+import { gather } from "@/src/core/scheduler/gathering.ts";
+import { nextRecord } from "@/src/core/scheduler/project_home.ts";
+import { STACK_LABEL } from "@/src/core/stack/naming.ts";
+import { type ProjectHome, projectOf } from "@/src/model/stacks/project_home.ts";
+import type { Applied, Change, View } from "@/src/model/view.ts";
+import type { Reconciler } from "@/src/roles/manager/control_loop.ts";
 import type { Stack } from "../../model/stack.ts";
 import { keepsHomes } from "../core/home.ts";
 

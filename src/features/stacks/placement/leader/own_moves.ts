@@ -2,11 +2,11 @@
  * The leader's loop that moves apps off drained nodes, and back to their homes. The feature
  * `volumes` decides each step, and then runs the move like one that a person has asked for.
  */
-import { newId } from "../../../../base/ids.ts";
-import type { Random } from "../../../../base/random.ts";
-import { controlFeatures } from "../../../../core/control/feature.ts";
-import type { Applied, View } from "../../../../model/view.ts";
-import type { Reconciler } from "../../../../roles/manager/control_loop.ts";
+import { newId } from "@/src/base/ids.ts";
+import type { Random } from "@/src/base/random.ts";
+import { controlFeatures } from "@/src/core/control/feature.ts";
+import type { Applied, View } from "@/src/model/view.ts";
+import type { Reconciler } from "@/src/roles/manager/control_loop.ts";
 import { stacksThatMayMove } from "../core/stuck_move.ts";
 
 function affectedStacks({ table, object, previous }: Applied, view: View): string[] {

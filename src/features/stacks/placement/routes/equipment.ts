@@ -2,10 +2,10 @@
  * Brings the nodes' reports of their equipment, such as devices, up to date. A deployment does this
  * before it concludes that no node can run a service.
  */
-import type { Backend } from "../../../../api/backend.ts";
-import { nodeLink } from "../../../../api/node_answer.ts";
-import { isBelowFloor } from "../../../../model/cluster/floor.ts";
-import { callNode } from "../../../../model/calls/call_node.ts";
+import type { Backend } from "@/src/api/backend.ts";
+import { nodeLink } from "@/src/api/node_answer.ts";
+import { isBelowFloor } from "@/src/model/cluster/floor.ts";
+import { callNode } from "@/src/model/calls/call_node.ts";
 import { equipmentText, STACK_CALLS } from "../../model/stack_calls.ts";
 
 const MAX_ASKED_NODES = 32;

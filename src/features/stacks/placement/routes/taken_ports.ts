@@ -2,13 +2,12 @@
  * Asks the nodes whether programs outside fleet listen at the ports that a deployment wants to
  * publish.
  */
-import type { Backend } from "../../../../api/backend.ts";
-import { nodeLink } from "../../../../api/node_answer.ts";
-import { isBelowFloor } from "../../../../model/cluster/floor.ts";
-import { callNode } from "../../../../model/calls/call_node.ts";
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
-import { portsToAsk } from "../core/taken_ports.ts";
-import type { TakenPorts } from "../core/taken_ports.ts";
+import type { Backend } from "@/src/api/backend.ts";
+import { nodeLink } from "@/src/api/node_answer.ts";
+import { isBelowFloor } from "@/src/model/cluster/floor.ts";
+import { callNode } from "@/src/model/calls/call_node.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { portsToAsk, type TakenPorts } from "../core/taken_ports.ts";
 import { STACK_CALLS } from "../../model/stack_calls.ts";
 
 const MAX_ASKED_NODES = 32;

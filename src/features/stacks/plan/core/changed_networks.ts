@@ -1,12 +1,11 @@
 /** Warns about networks that exist with other settings than the compose file asks for. */
-import type { DesiredStack, NetworkRequest } from "../../../../core/stack/convert/desired.ts";
-import type { Network } from "../../../../model/networks/network.ts";
-import type { View } from "../../../../model/view.ts";
-import { parseCidr } from "../../../../base/cidr.ts";
-import { isOverlay, subnetOf } from "../../../../model/networks/network.ts";
-import { renumberCommand } from "../../../../model/networks/renumbering.ts";
-import { isExternal } from "../../../../model/networks/node_networks.ts";
-import { isSharedNetwork } from "../../../../model/networks/shared_networks.ts";
+import type { DesiredStack, NetworkRequest } from "@/src/core/stack/convert/desired.ts";
+import type { View } from "@/src/model/view.ts";
+import { parseCidr } from "@/src/base/cidr.ts";
+import { isOverlay, type Network, subnetOf } from "@/src/model/networks/network.ts";
+import { renumberCommand } from "@/src/model/networks/renumbering.ts";
+import { isExternal } from "@/src/model/networks/node_networks.ts";
+import { isSharedNetwork } from "@/src/model/networks/shared_networks.ts";
 
 /**
  * Returns a message for each of the stack's networks whose settings differ from those in the

@@ -2,19 +2,14 @@
  * Finds the mistakes in a compose file at which `docker compose up` fails, so that fleet's `up`
  * fails at them too. Each function returns one sentence for each mistake.
  */
-import { withSpec } from "../../../../core/stack/plan/plan.ts";
-import type { ObservedStack, ServicePlan } from "../../../../core/stack/plan/plan.ts";
-import type { StackFile } from "../../../../core/stack/stack_file.ts";
-import { stackService } from "../../../../model/stacks/compose_labels.ts";
-import {
-  awaitedServices,
-  dependenciesOf,
-  isOptional,
-} from "../../../../model/services/dependencies.ts";
-import { replicasOf } from "../../../../model/services/service.ts";
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
-import { containerName } from "../../../../model/access/shared_names.ts";
-import { isStopped, withStop } from "../../../../model/services/stopped.ts";
+import { type ObservedStack, type ServicePlan, withSpec } from "@/src/core/stack/plan/plan.ts";
+import type { StackFile } from "@/src/core/stack/stack_file.ts";
+import { stackService } from "@/src/model/stacks/compose_labels.ts";
+import { awaitedServices, dependenciesOf, isOptional } from "@/src/model/services/dependencies.ts";
+import { replicasOf } from "@/src/model/services/service.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { containerName } from "@/src/model/access/shared_names.ts";
+import { isStopped, withStop } from "@/src/model/services/stopped.ts";
 
 /** Finds replicas or services that would share a `container_name`, unless they do so already. */
 export function sharedContainerNames(services: readonly ServicePlan[]): string[] {

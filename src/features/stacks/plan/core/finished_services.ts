@@ -2,18 +2,17 @@
  * Decides when `fleet up` runs a service again that has finished its work, such as a database
  * migration.
  */
-import type { ObservedService, ServicePlan } from "../../../../core/stack/plan/plan.ts";
-import { mountsOf } from "../../../../core/stack/convert/unnamed_volumes.ts";
-import { stackService } from "../../../../model/stacks/compose_labels.ts";
-import { timeMs } from "../../../../model/meta.ts";
-import type { Service } from "../../../../model/services/service.ts";
-import { isSameSpec } from "../../../../model/services/significant_spec.ts";
-import { isStopped } from "../../../../model/services/stopped.ts";
-import { finishedTasks } from "../../../../model/tasks/task_endings.ts";
-import { isTerminal } from "../../../../model/tasks/task_state.ts";
-import type { View } from "../../../../model/view.ts";
+import type { ObservedService, ServicePlan } from "@/src/core/stack/plan/plan.ts";
+import { mountsOf } from "@/src/core/stack/convert/unnamed_volumes.ts";
+import { stackService } from "@/src/model/stacks/compose_labels.ts";
+import { timeMs } from "@/src/model/meta.ts";
+import { isSameSpec } from "@/src/model/services/significant_spec.ts";
+import { isStopped } from "@/src/model/services/stopped.ts";
+import { finishedTasks } from "@/src/model/tasks/task_endings.ts";
+import { isTerminal } from "@/src/model/tasks/task_state.ts";
+import type { View } from "@/src/model/view.ts";
 import type { DeployRequest } from "../../deploy/model/request.ts";
-import { forced } from "../../../../model/services/service.ts";
+import { forced, type Service } from "@/src/model/services/service.ts";
 
 /**
  * The field `finished` of an observed service: where and when its tasks have ended successfully.

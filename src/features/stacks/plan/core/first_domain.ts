@@ -2,9 +2,9 @@
  * The proxy reaches containers over the network `ingress`. When a service gets its first domain,
  * its containers without that network are replaced, and the plan must say so.
  */
-import { lacksMesh } from "../../../../core/orchestrator/dirty.ts";
-import type { ServicePlan } from "../../../../core/stack/plan/plan.ts";
-import type { View } from "../../../../model/view.ts";
+import { lacksMesh } from "@/src/core/orchestrator/dirty.ts";
+import type { ServicePlan } from "@/src/core/stack/plan/plan.ts";
+import type { View } from "@/src/model/view.ts";
 
 /**
  * Adds to the plan that the containers without that network are replaced. A comparison of the specs

@@ -1,5 +1,5 @@
 /** A plan collects all reasons against a deployment, but an answer of the API has one error. */
-import { FleetError } from "../../../../base/errors.ts";
+import { FleetError } from "@/src/base/errors.ts";
 
 /** One error with the messages of all refusals that have the kind of the first refusal. */
 export function joinRefusals(refusals: readonly FleetError[]): FleetError {

@@ -2,13 +2,13 @@
  * Finds the secrets, configs, networks and images that a stack uses, but that neither its file
  * creates nor the cluster has. Each gets a sentence that refuses the deployment.
  */
-import type { DesiredStack } from "../../../../core/stack/convert/desired.ts";
-import { standInName } from "../../../../model/networks/node_networks.ts";
-import type { ObservedStack, StackPlan } from "../../../../core/stack/plan/plan.ts";
-import { referencesOf } from "../../../../core/stack/plan/references.ts";
-import { clusterImage, isDigest } from "../../../../model/images/cluster_image.ts";
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
-import type { View } from "../../../../model/view.ts";
+import type { DesiredStack } from "@/src/core/stack/convert/desired.ts";
+import { standInName } from "@/src/model/networks/node_networks.ts";
+import type { ObservedStack, StackPlan } from "@/src/core/stack/plan/plan.ts";
+import { referencesOf } from "@/src/core/stack/plan/references.ts";
+import { clusterImage, isDigest } from "@/src/model/images/cluster_image.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import type { View } from "@/src/model/view.ts";
 
 const ENGINE_NETWORKS = ["bridge", "host", "none"];
 

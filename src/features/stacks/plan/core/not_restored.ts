@@ -2,7 +2,7 @@
  * Warns of the secrets, configs and images that a rollback to a version of a stack does not bring
  * back. The version's `Parts` list those that it has run with.
  */
-import type { View } from "../../../../model/view.ts";
+import type { View } from "@/src/model/view.ts";
 import type { Version } from "../../model/stack.ts";
 import type { PlannedFile } from "./writes.ts";
 

@@ -3,18 +3,16 @@
  * whether the deployment creates it, gives it new data (`rotate`), changes its labels, or leaves
  * it. A "file" here is one secret or config. Each belongs to the stack that its labels name.
  */
-import type { FileRequest } from "../../../../core/stack/convert/convert_files.ts";
-import { asWritten } from "../../../../core/stack/load/pasted.ts";
-import { UPDATED_BY_LABEL } from "../../../../model/files/file_versions.ts";
-import { coversStack } from "../../../../model/access/person.ts";
-import type { Person } from "../../../../model/access/person.ts";
-import { isRepoSecret } from "../../../../model/stacks/repo_names.ts";
-import type { View } from "../../../../model/view.ts";
+import type { FileRequest } from "@/src/core/stack/convert/convert_files.ts";
+import { asWritten } from "@/src/core/stack/load/pasted.ts";
+import { UPDATED_BY_LABEL } from "@/src/model/files/file_versions.ts";
+import { coversStack, type Person } from "@/src/model/access/person.ts";
+import { isRepoSecret } from "@/src/model/stacks/repo_names.ts";
+import type { View } from "@/src/model/view.ts";
 import type { Version } from "../../model/stack.ts";
 import { stackOf } from "../../versions/core/old_versions.ts";
 import { areSameFile } from "../../project_files/core/rollback_copies.ts";
-import { fileLabels } from "./writes.ts";
-import type { PlannedFile } from "./writes.ts";
+import { fileLabels, type PlannedFile } from "./writes.ts";
 
 interface Options {
   readonly stack: string;

@@ -2,21 +2,24 @@
  * Applies the arguments of `fleet up` to the plan of a whole file: it keeps the named services and
  * their dependencies, and scales, restarts, starts or stops them as the flags say.
  */
-import { withSpec } from "../../../../core/stack/plan/plan.ts";
-import type { ObservedStack, StackPlan } from "../../../../core/stack/plan/plan.ts";
+import {
+  type ObservedService,
+  type ObservedStack,
+  type ServicePlan,
+  type StackPlan,
+  withSpec,
+} from "@/src/core/stack/plan/plan.ts";
 import {
   awaitedServices,
   dependenciesOf,
   isOptional,
   OPTIONAL_LABEL,
-} from "../../../../model/services/dependencies.ts";
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
-import { stackService } from "../../../../model/stacks/compose_labels.ts";
-import { isStopped, resumedSpec, withStop } from "../../../../model/services/stopped.ts";
-import type { Selection } from "../../deploy/model/request.ts";
-import { unknownService } from "../../deploy/model/request.ts";
-import { forced } from "../../../../model/services/service.ts";
-import type { ObservedService, ServicePlan } from "../../../../core/stack/plan/plan.ts";
+} from "@/src/model/services/dependencies.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { stackService } from "@/src/model/stacks/compose_labels.ts";
+import { isStopped, resumedSpec, withStop } from "@/src/model/services/stopped.ts";
+import { type Selection, unknownService } from "../../deploy/model/request.ts";
+import { forced } from "@/src/model/services/service.ts";
 
 /**
  * Returns the plan for the selected services. `gone` lists the services that are no longer in the

@@ -1,7 +1,7 @@
 /** Converts a plan into the form that the API returns, for dry runs and for the client's output. */
-import type { ServicePlan, StackPlan } from "../../../../core/stack/plan/plan.ts";
-import { planLines } from "../../../../core/stack/plan/plan_text.ts";
-import { mountsOf, pathOf } from "../../../../core/stack/convert/unnamed_volumes.ts";
+import type { ServicePlan, StackPlan } from "@/src/core/stack/plan/plan.ts";
+import { planLines } from "@/src/core/stack/plan/plan_text.ts";
+import { mountsOf, pathOf } from "@/src/core/stack/convert/unnamed_volumes.ts";
 import type { ShownPlan } from "../../deploy/model/request.ts";
 
 /**

@@ -3,10 +3,10 @@
  * it. `fleet compose run` and `up --no-recreate` must leave the running services alone, so they
  * change the plan with these functions.
  */
-import { fileIds, SUPERSEDED_LABEL } from "../../../../model/files/file_versions.ts";
-import { PACKED_LABEL } from "../../../../model/project_files/packed_files.ts";
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
-import type { View } from "../../../../model/view.ts";
+import { fileIds, SUPERSEDED_LABEL } from "@/src/model/files/file_versions.ts";
+import { PACKED_LABEL } from "@/src/model/project_files/packed_files.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import type { View } from "@/src/model/view.ts";
 import type { PlannedFile } from "./writes.ts";
 
 /**

@@ -3,15 +3,15 @@
  * in its file. Two stacks can derive the same name, and so share data by accident. This file finds
  * such names.
  */
-import type { DesiredStack } from "../../../../core/stack/convert/desired.ts";
-import { STACK_LABEL } from "../../../../core/stack/naming.ts";
-import type { ServicePlan } from "../../../../core/stack/plan/plan.ts";
-import { mountsOf } from "../../../../core/stack/convert/unnamed_volumes.ts";
-import { RULES_LABEL } from "../../../../model/stacks/compose_labels.ts";
-import { commonContainerName, firstContainer } from "../../../../model/containers/replica_names.ts";
-import type { Service } from "../../../../model/services/service.ts";
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
-import type { View } from "../../../../model/view.ts";
+import type { DesiredStack } from "@/src/core/stack/convert/desired.ts";
+import { STACK_LABEL } from "@/src/core/stack/naming.ts";
+import type { ServicePlan } from "@/src/core/stack/plan/plan.ts";
+import { mountsOf } from "@/src/core/stack/convert/unnamed_volumes.ts";
+import { RULES_LABEL } from "@/src/model/stacks/compose_labels.ts";
+import { commonContainerName, firstContainer } from "@/src/model/containers/replica_names.ts";
+import type { Service } from "@/src/model/services/service.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import type { View } from "@/src/model/view.ts";
 import { declaredVolumes } from "../../data/core/named_volumes.ts";
 import { recordId } from "../../model/stack.ts";
 import { servicesOf } from "../../data/core/data_list.ts";

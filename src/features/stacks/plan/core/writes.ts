@@ -3,17 +3,16 @@
  * The manager first tries these calls in a transaction that is thrown away, and the leader then
  * makes them. To "rotate" a secret or config is to replace it with one that has new data.
  */
-import type { FileRequest } from "../../../../core/stack/convert/convert_files.ts";
-import { STACK_LABEL } from "../../../../core/stack/naming.ts";
-import type { FileStep, StackPlan } from "../../../../core/stack/plan/plan.ts";
-import { inPortOrder } from "../../../../core/stack/plan/port_order.ts";
-import { referencesOf, withIds } from "../../../../core/stack/plan/references.ts";
-import type { NetworkSpec } from "../../../../model/networks/network.ts";
-import type { View } from "../../../../model/view.ts";
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
+import type { FileRequest } from "@/src/core/stack/convert/convert_files.ts";
+import { STACK_LABEL } from "@/src/core/stack/naming.ts";
+import type { FileStep, ServicePlan, StackPlan } from "@/src/core/stack/plan/plan.ts";
+import { inPortOrder } from "@/src/core/stack/plan/port_order.ts";
+import { referencesOf, withIds } from "@/src/core/stack/plan/references.ts";
+import type { NetworkSpec } from "@/src/model/networks/network.ts";
+import type { View } from "@/src/model/view.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { Write } from "../../deploy/model/deploy_arguments.ts";
-import { restartsInPlace } from "../../../../model/containers/kept_containers.ts";
-import type { ServicePlan } from "../../../../core/stack/plan/plan.ts";
+import { restartsInPlace } from "@/src/model/containers/kept_containers.ts";
 
 export type { Write };
 

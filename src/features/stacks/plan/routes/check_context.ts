@@ -3,9 +3,9 @@
  * one state of the cluster, and ask no node. The "draft" is the plan as it follows from the compose
  * file and that state alone.
  */
-import type { ServicePlan } from "../../../../core/stack/plan/plan.ts";
-import type { UsersByNode } from "../../../../model/data/plain_user.ts";
-import type { View } from "../../../../model/view.ts";
+import type { ServicePlan } from "@/src/core/stack/plan/plan.ts";
+import type { UsersByNode } from "@/src/model/data/plain_user.ts";
+import type { View } from "@/src/model/view.ts";
 import type { FreedSubnet } from "../../core/methods.ts";
 import type { Draft } from "./draft_plan.ts";
 import type { PlanInput } from "./read_request.ts";

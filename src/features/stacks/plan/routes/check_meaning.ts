@@ -3,12 +3,11 @@
  * they can mean something else, for example if a variable was left out to keep it secret. So the
  * request has a digest of what the client has read, and the manager compares its own parse with it.
  */
-import { digestOf } from "../../../../base/digest.ts";
-import { comparedMeaning } from "../../../../core/stack/load/compared_meaning.ts";
-import { neededServices } from "../../../../core/stack/load/unread_files.ts";
-import { FleetError } from "../../../../base/errors.ts";
-import type { PastedProject } from "../../../../core/stack/load/pasted_project.ts";
-import type { Needs } from "../../../../core/stack/load/unread_files.ts";
+import { digestOf } from "@/src/base/digest.ts";
+import { comparedMeaning } from "@/src/core/stack/load/compared_meaning.ts";
+import { neededServices, type Needs } from "@/src/core/stack/load/unread_files.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { PastedProject } from "@/src/core/stack/load/pasted_project.ts";
 import type { Meaning } from "../../deploy/model/request.ts";
 
 /** The files do not give the stack that the client has read. It then sends them in another form. */

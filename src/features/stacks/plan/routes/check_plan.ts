@@ -3,18 +3,15 @@
  * file with the cluster. This file completes the draft, rehearses its writes in a transaction that
  * is thrown away, and lists all that speaks against them. It stores nothing and asks no node.
  */
-import { FleetError } from "../../../../base/errors.ts";
-import type { DataOnNode } from "../../../../core/control/feature.ts";
-import {
-  haveToldNetworks,
-  portAddressWarnings,
-} from "../../../../core/control/network_settings.ts";
-import type { StackPlan } from "../../../../core/stack/plan/plan.ts";
-import { dataTitle } from "../../../../model/data/task_data.ts";
-import { proxyOf } from "../../../../model/domains/web_ports.ts";
-import { keptSubnetOf } from "../../../../model/networks/kept_subnets.ts";
-import { isStopped } from "../../../../model/services/stopped.ts";
-import type { View } from "../../../../model/view.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { DataOnNode } from "@/src/core/control/feature.ts";
+import { haveToldNetworks, portAddressWarnings } from "@/src/core/control/network_settings.ts";
+import type { StackPlan } from "@/src/core/stack/plan/plan.ts";
+import { dataTitle } from "@/src/model/data/task_data.ts";
+import { proxyOf } from "@/src/model/domains/web_ports.ts";
+import { keptSubnetOf } from "@/src/model/networks/kept_subnets.ts";
+import { isStopped } from "@/src/model/services/stopped.ts";
+import type { View } from "@/src/model/view.ts";
 import type { FreedSubnet } from "../../core/methods.ts";
 import type { Loss } from "../../data/core/lost_data.ts";
 import type { NeededMount } from "../../data/core/needed_data.ts";
@@ -30,8 +27,7 @@ import { refusalsOf } from "./plan_refusals.ts";
 import { warningsOf } from "./plan_warnings.ts";
 import type { PlanInput } from "./read_request.ts";
 import { checkSize } from "./rehearsal.ts";
-import { rehearsePlan } from "./rehearse_plan.ts";
-import type { RehearsedPlan } from "./rehearse_plan.ts";
+import { type RehearsedPlan, rehearsePlan } from "./rehearse_plan.ts";
 import type { StackOriginals } from "../../project_files/core/planned_originals.ts";
 import { undoneWork } from "./undone_work.ts";
 

@@ -3,16 +3,15 @@
  * proxy variables (such as `HTTP_PROXY`) and data, the restarts, and the subnets of new networks.
  * In a "takeover", the services replace the running containers of Docker Compose.
  */
-import { specOf } from "../../../../api/routes/networks/networks.ts";
-import type { NetworkRequest } from "../../../../core/stack/convert/desired.ts";
-import type { ServicePlan, StackPlan } from "../../../../core/stack/plan/plan.ts";
-import { withRestarts } from "../../../../core/stack/plan/plan_restarts.ts";
-import { EXTERNAL_DRIVER } from "../../../../model/networks/node_networks.ts";
-import { isPaused } from "../../../../model/services/service.ts";
-import type { View } from "../../../../model/view.ts";
+import { specOf } from "@/src/api/routes/networks/networks.ts";
+import type { NetworkRequest } from "@/src/core/stack/convert/desired.ts";
+import type { ServicePlan, StackPlan } from "@/src/core/stack/plan/plan.ts";
+import { withRestarts } from "@/src/core/stack/plan/plan_restarts.ts";
+import { EXTERNAL_DRIVER } from "@/src/model/networks/node_networks.ts";
+import { isPaused } from "@/src/model/services/service.ts";
+import type { View } from "@/src/model/view.ts";
 import { volumeEntries } from "../../data/core/data_entries.ts";
-import { startingEmpty } from "../../data/core/lost_data.ts";
-import type { Loss } from "../../data/core/lost_data.ts";
+import { type Loss, startingEmpty } from "../../data/core/lost_data.ts";
 import { withData } from "../../data/core/mounts.ts";
 import type { DeployRequest } from "../../deploy/model/request.ts";
 import { withNewProxies } from "../../docker_config/core/planned_proxies.ts";

@@ -3,20 +3,19 @@
  * version for the stack's history, and the services that the deployment waits for.
  */
 import type { NewVersion } from "../../versions/core/keep_version.ts";
-import { mayMountHosts } from "../../../../api/access/service_change.ts";
-import { FleetError } from "../../../../base/errors.ts";
-import type { ControlArgs } from "../../../../core/control/methods.ts";
-import type { StackPlan } from "../../../../core/stack/plan/plan.ts";
-import { rulesOf } from "../../../../core/stack/rules.ts";
-import { hasEntries } from "../../../../model/stacks/stack_project.ts";
+import { mayMountHosts } from "@/src/api/access/service_change.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { ControlArgs } from "@/src/core/control/methods.ts";
+import type { StackPlan } from "@/src/core/stack/plan/plan.ts";
+import { rulesOf } from "@/src/core/stack/rules.ts";
+import { hasEntries } from "@/src/model/stacks/stack_project.ts";
 import type { DeployRequest } from "../../deploy/model/request.ts";
 import { refuseRepeat } from "../../images/core/undone_images.ts";
 import type { Source, Version } from "../../model/stack.ts";
 import type { CheckedPlan } from "./check_plan.ts";
 import { appliedPlan } from "./complete_plan.ts";
 import type { Draft } from "./draft_plan.ts";
-import { readCluster } from "./planning.ts";
-import type { Planning } from "./planning.ts";
+import { type Planning, readCluster } from "./planning.ts";
 import type { PlanInput } from "./read_request.ts";
 import { withOrigin } from "../../project_files/core/project_folder.ts";
 import { baseOf } from "../../versions/core/files_origin.ts";

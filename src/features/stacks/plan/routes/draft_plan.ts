@@ -2,18 +2,16 @@
  * The first half of a plan: converts the parsed compose file into specs, and compares them with the
  * cluster. It asks no registry and no node, so the images are not resolved yet.
  */
-import { withStoredLogins } from "../../../../api/sight/restore.ts";
-import { desiredStack } from "../../../../core/stack/convert/desired.ts";
-import type { DesiredStack } from "../../../../core/stack/convert/desired.ts";
-import { planStack } from "../../../../core/stack/plan/plan.ts";
-import type { ObservedStack, StackPlan } from "../../../../core/stack/plan/plan.ts";
-import { usedFiles } from "../../../../core/stack/plan/references.ts";
-import type { Node } from "../../../../model/nodes/node.ts";
-import { partOf } from "../../../../model/project_files/packed_files.ts";
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
-import { stackService } from "../../../../model/stacks/compose_labels.ts";
-import { REPO_LABEL } from "../../../../model/stacks/repo_names.ts";
-import type { View } from "../../../../model/view.ts";
+import { withStoredLogins } from "@/src/api/sight/restore.ts";
+import { type DesiredStack, desiredStack } from "@/src/core/stack/convert/desired.ts";
+import { type ObservedStack, planStack, type StackPlan } from "@/src/core/stack/plan/plan.ts";
+import { usedFiles } from "@/src/core/stack/plan/references.ts";
+import type { Node } from "@/src/model/nodes/node.ts";
+import { partOf } from "@/src/model/project_files/packed_files.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { stackService } from "@/src/model/stacks/compose_labels.ts";
+import { REPO_LABEL } from "@/src/model/stacks/repo_names.ts";
+import type { View } from "@/src/model/view.ts";
 import type { Renewal } from "../../data/core/anonymous_volumes.ts";
 import type { DeployRequest } from "../../deploy/model/request.ts";
 import { withLastProxies } from "../../docker_config/core/planned_proxies.ts";
@@ -24,14 +22,12 @@ import { withMachines } from "../../placement/core/machine_ties.ts";
 import { withAvoided } from "../../placement/core/taken_ports.ts";
 import { plannedFile } from "../core/planned_files.ts";
 import { selected } from "../core/selection.ts";
-import { withCopies, withoutReplacements } from "../core/spared_files.ts";
-import type { FilesPlan } from "../core/spared_files.ts";
+import { type FilesPlan, withCopies, withoutReplacements } from "../core/spared_files.ts";
 import type { PlannedFile } from "../core/writes.ts";
 import { observe } from "./observe_stack.ts";
 import type { PlanInput } from "./read_request.ts";
 import { lostFile } from "../../project_files/core/kept_paths.ts";
-import { placePaths } from "../../project_files/core/place_paths.ts";
-import type { PlacedPaths } from "../../project_files/core/place_paths.ts";
+import { type PlacedPaths, placePaths } from "../../project_files/core/place_paths.ts";
 import { protectionField } from "../../protection/core/version_fields.ts";
 import { openedDomains } from "../../protection/core/opened_domains.ts";
 import { withProtection } from "../../protection/model/protection.ts";

@@ -2,12 +2,12 @@
  * Lists the reasons against a deployment that a comparison of its compose file with the cluster
  * shows. A "takeover" is a deployment that replaces the running containers of Docker Compose.
  */
-import { FleetError } from "../../../../base/errors.ts";
-import { applicantsOf } from "../../../../core/stack/plan/policy_applicants.ts";
-import { mountsOf } from "../../../../core/stack/convert/unnamed_volumes.ts";
-import type { ServicePlan, StackPlan } from "../../../../core/stack/plan/plan.ts";
-import { policyRefusal } from "../../../../model/access/host_access.ts";
-import { clusterOf } from "../../../../model/view.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { applicantsOf } from "@/src/core/stack/plan/policy_applicants.ts";
+import { mountsOf } from "@/src/core/stack/convert/unnamed_volumes.ts";
+import type { ServicePlan, StackPlan } from "@/src/core/stack/plan/plan.ts";
+import { policyRefusal } from "@/src/model/access/host_access.ts";
+import { clusterOf } from "@/src/model/view.ts";
 import { wholeStackPruned } from "../../deploy/model/request.ts";
 import {
   idleStartIntervals,

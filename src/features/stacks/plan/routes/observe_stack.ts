@@ -2,17 +2,17 @@
  * Reads the state of the cluster that a deployment compares its compose file with: the stack's
  * services, the networks, and the "files", which are secrets and configs.
  */
-import { inRanges } from "../../../../model/ports/port_ranges.ts";
-import { accessFeatures } from "../../../../api/access/feature.ts";
-import { serviceSpecJson } from "../../../../api/projection/service.ts";
-import { reportedNetworks } from "../../../../core/control/node_networks.ts";
-import type { ObservedService, ObservedStack } from "../../../../core/stack/plan/plan.ts";
-import { isStoppedAtEngine } from "../../../../model/containers/engine_stop.ts";
-import { formOf } from "../../../../model/containers/plain.ts";
-import type { Service } from "../../../../model/services/service.ts";
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
-import { failedForGood } from "../../../../model/tasks/task_endings.ts";
-import type { View } from "../../../../model/view.ts";
+import { inRanges } from "@/src/model/ports/port_ranges.ts";
+import { accessFeatures } from "@/src/api/access/feature.ts";
+import { serviceSpecJson } from "@/src/api/projection/service.ts";
+import { reportedNetworks } from "@/src/core/control/node_networks.ts";
+import type { ObservedService, ObservedStack } from "@/src/core/stack/plan/plan.ts";
+import { isStoppedAtEngine } from "@/src/model/containers/engine_stop.ts";
+import { formOf } from "@/src/model/containers/plain.ts";
+import type { Service } from "@/src/model/services/service.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { failedForGood } from "@/src/model/tasks/task_endings.ts";
+import type { View } from "@/src/model/view.ts";
 import { servicesOf } from "../../data/core/data_list.ts";
 import { finishedOf } from "../core/finished_services.ts";
 import type { PlannedFile } from "../core/writes.ts";

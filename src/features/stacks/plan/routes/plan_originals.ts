@@ -3,12 +3,14 @@
  * project's own file, which a container on the project's node mounts in place of the copy that the
  * cluster stores.
  */
-import { mayMountHosts } from "../../../../api/access/service_change.ts";
-import type { ServicePlan } from "../../../../core/stack/plan/plan.ts";
+import { mayMountHosts } from "@/src/api/access/service_change.ts";
+import type { ServicePlan } from "@/src/core/stack/plan/plan.ts";
 import type { CheckContext } from "./check_context.ts";
 import type { PlanInput } from "./read_request.ts";
-import { plannedOriginals } from "../../project_files/core/planned_originals.ts";
-import type { StackOriginals } from "../../project_files/core/planned_originals.ts";
+import {
+  plannedOriginals,
+  type StackOriginals,
+} from "../../project_files/core/planned_originals.ts";
 
 /** The id of the node whose project files the tasks may mount in place, if there is one. */
 export function nodeWithOriginals(

@@ -3,12 +3,11 @@
  * tried in a transaction that is thrown away. The order matters: a client gets only the refusals
  * that have the kind of the first one.
  */
-import { HostAccessError } from "../../../../api/access/service_change.ts";
-import type { FleetError } from "../../../../base/errors.ts";
-import { applicantsOf } from "../../../../core/stack/plan/policy_applicants.ts";
-import { missingFlags } from "../../../../model/access/host_access.ts";
-import { clusterOf } from "../../../../model/view.ts";
-import type { View } from "../../../../model/view.ts";
+import { HostAccessError } from "@/src/api/access/service_change.ts";
+import type { FleetError } from "@/src/base/errors.ts";
+import { applicantsOf } from "@/src/core/stack/plan/policy_applicants.ts";
+import { missingFlags } from "@/src/model/access/host_access.ts";
+import { clusterOf, type View } from "@/src/model/view.ts";
 import { dataOnTwoNodesRefusals } from "../../data/core/data_on_two_nodes.ts";
 import { duplicateServiceRefusals } from "../../data/core/duplicate_services.ts";
 import { secondWriters } from "../../data/core/second_writers.ts";

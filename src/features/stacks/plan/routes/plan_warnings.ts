@@ -2,11 +2,11 @@
  * Lists what a person should know about a deployment, although it does not stop the deployment. Its
  * plan is "rehearsed": the writes were tried in a transaction that is thrown away.
  */
-import { stackWarnings } from "../../../../core/stack/check/warnings.ts";
-import { rulesOf, rulesOfServices } from "../../../../core/stack/rules.ts";
-import { openPortWarnings } from "../../../../model/domains/open_ports.ts";
-import { publicPortWarnings } from "../../../../model/ports/public_port_warnings.ts";
-import { clusterOf } from "../../../../model/view.ts";
+import { stackWarnings } from "@/src/core/stack/check/warnings.ts";
+import { rulesOf, rulesOfServices } from "@/src/core/stack/rules.ts";
+import { openPortWarnings } from "@/src/model/domains/open_ports.ts";
+import { publicPortWarnings } from "@/src/model/ports/public_port_warnings.ts";
+import { clusterOf } from "@/src/model/view.ts";
 import type { Loss } from "../../data/core/lost_data.ts";
 import { dataChanges } from "../../data/core/data_changes.ts";
 import { renameWarning } from "../../data/core/renamed_project.ts";

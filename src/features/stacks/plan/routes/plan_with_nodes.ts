@@ -4,15 +4,15 @@
  * refusals and warnings. A question is only asked if the check shows that the answer matters, and
  * the plan is then checked again. A quick plan, for an editor, skips the slow questions.
  */
-import { nodesData } from "../../../../api/data_feature.ts";
-import { nodeLink } from "../../../../api/node_answer.ts";
-import { giveTurn } from "../../../../base/abortable.ts";
-import { FleetError } from "../../../../base/errors.ts";
-import { mountsOf } from "../../../../core/stack/convert/unnamed_volumes.ts";
-import type { ServicePlan } from "../../../../core/stack/plan/plan.ts";
-import { callNode } from "../../../../model/calls/call_node.ts";
-import { MACHINE_CALLS } from "../../../../model/calls/kernel_calls.ts";
-import type { NodeData } from "../../../../model/data/volume.ts";
+import { nodesData } from "@/src/api/data_feature.ts";
+import { nodeLink } from "@/src/api/node_answer.ts";
+import { giveTurn } from "@/src/base/abortable.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { mountsOf } from "@/src/core/stack/convert/unnamed_volumes.ts";
+import type { ServicePlan } from "@/src/core/stack/plan/plan.ts";
+import { callNode } from "@/src/model/calls/call_node.ts";
+import { MACHINE_CALLS } from "@/src/model/calls/kernel_calls.ts";
+import type { NodeData } from "@/src/model/data/volume.ts";
 import type { FreedSubnet } from "../../core/methods.ts";
 import { missingVolumes } from "../../data/routes/external_volumes.ts";
 import type { DeployRequest } from "../../deploy/model/request.ts";
@@ -20,12 +20,9 @@ import type { Version } from "../../model/stack.ts";
 import { refreshEquipment } from "../../placement/routes/equipment.ts";
 import { takenPorts } from "../../placement/routes/taken_ports.ts";
 import type { PlanFacts } from "./check_context.ts";
-import { checkPlan } from "./check_plan.ts";
-import type { CheckedPlan } from "./check_plan.ts";
-import { draftPlan } from "./draft_plan.ts";
-import type { Draft } from "./draft_plan.ts";
-import { readCluster } from "./planning.ts";
-import type { Planning } from "./planning.ts";
+import { type CheckedPlan, checkPlan } from "./check_plan.ts";
+import { type Draft, draftPlan } from "./draft_plan.ts";
+import { type Planning, readCluster } from "./planning.ts";
 import type { PlanInput } from "./read_request.ts";
 
 /** The number of outdated subnets that one plan can clear. */

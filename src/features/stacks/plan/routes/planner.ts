@@ -2,15 +2,14 @@
  * Plans a deployment on the manager that has the request: what would change, what speaks against
  * it, and the call with which the leader stores it. Planning changes no stack.
  */
-import { newPorts, plannedPorts } from "../../../../core/problems/firewalls.ts";
-import { askFirewalls } from "../../../../api/node_firewalls.ts";
-import type { RouteParts } from "../../../../api/routes/parts.ts";
-import { kindOf } from "../../../../base/errors.ts";
-import type { FleetError } from "../../../../base/errors.ts";
-import type { ControlArgs } from "../../../../core/control/methods.ts";
-import type { StackPlan } from "../../../../core/stack/plan/plan.ts";
-import type { NodeData } from "../../../../model/data/volume.ts";
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
+import { newPorts, plannedPorts } from "@/src/core/problems/firewalls.ts";
+import { askFirewalls } from "@/src/api/node_firewalls.ts";
+import type { RouteParts } from "@/src/api/routes/parts.ts";
+import { type FleetError, kindOf } from "@/src/base/errors.ts";
+import type { ControlArgs } from "@/src/core/control/methods.ts";
+import type { StackPlan } from "@/src/core/stack/plan/plan.ts";
+import type { NodeData } from "@/src/model/data/volume.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { changedVolumes } from "../../data/core/changed_volumes.ts";
 import type { LostData } from "../../data/model/lost_data.ts";
 import type { DeployAnswer, DeployRequest } from "../../deploy/model/request.ts";
@@ -20,10 +19,8 @@ import type { CheckedPlan } from "./check_plan.ts";
 import { deployArguments, newVersion } from "./deploy_call.ts";
 import type { Draft } from "./draft_plan.ts";
 import { planWithNodes } from "./plan_with_nodes.ts";
-import { beginPlanning, readCluster } from "./planning.ts";
-import type { Planning } from "./planning.ts";
-import { updateSafety } from "./update_safety.ts";
-import type { UpdateSafety } from "./update_safety.ts";
+import { beginPlanning, type Planning, readCluster } from "./planning.ts";
+import { type UpdateSafety, updateSafety } from "./update_safety.ts";
 
 /** How often a request is planned, if a service changes between the plan and its writes. */
 export const MAX_PLAN_ATTEMPTS = 5;

@@ -3,13 +3,12 @@
  * before the leader has stored the deployment. The later attempts reuse the parsed file and the
  * answers of registries and nodes, which this state keeps.
  */
-import type { RouteParts } from "../../../../api/routes/parts.ts";
-import type { View } from "../../../../model/view.ts";
+import type { RouteParts } from "@/src/api/routes/parts.ts";
+import type { View } from "@/src/model/view.ts";
 import type { FreedSubnet } from "../../core/methods.ts";
 import type { DeployRequest } from "../../deploy/model/request.ts";
 import { Images } from "../../images/routes/resolve_images.ts";
-import { readRequest } from "./read_request.ts";
-import type { PlanInput } from "./read_request.ts";
+import { type PlanInput, readRequest } from "./read_request.ts";
 import { replacedFiles } from "../../project_files/routes/replaced_files.ts";
 import { readAs } from "../../routes/read_as.ts";
 

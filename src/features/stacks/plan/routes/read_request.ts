@@ -3,26 +3,25 @@
  * if the plan must be made again. A request with `Folder` comes from a client that has read the
  * project's files. A request without it is an edit or a rollback, and builds on a stored version.
  */
-import type { RouteParts } from "../../../../api/routes/parts.ts";
-import { FleetError } from "../../../../base/errors.ts";
-import { networkPatterns } from "../../../../core/stack/convert/engine_networks.ts";
-import type { PastedProject } from "../../../../core/stack/load/pasted_project.ts";
-import type { Needs } from "../../../../core/stack/load/unread_files.ts";
-import type { Person } from "../../../../model/access/person.ts";
-import { NETWORK_LABEL } from "../../../../model/networks/network.ts";
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
-import type { View } from "../../../../model/view.ts";
+import type { RouteParts } from "@/src/api/routes/parts.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { networkPatterns } from "@/src/core/stack/convert/engine_networks.ts";
+import type { PastedProject } from "@/src/core/stack/load/pasted_project.ts";
+import type { Needs } from "@/src/core/stack/load/unread_files.ts";
+import type { Person } from "@/src/model/access/person.ts";
+import { NETWORK_LABEL } from "@/src/model/networks/network.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import type { View } from "@/src/model/view.ts";
 import { checkManagersDeploy } from "../../core/methods.ts";
 import type { DeployRequest } from "../../deploy/model/request.ts";
 import type { Source, Version } from "../../model/stack.ts";
 import type { TakenPorts } from "../../placement/core/taken_ports.ts";
-import { earlierServices } from "../../protection/routes/earlier_file.ts";
-import type { WhichFiles } from "../../protection/routes/earlier_file.ts";
+import { earlierServices, type WhichFiles } from "../../protection/routes/earlier_file.ts";
 import { IN_PROCESS } from "../../routes/compose_reader.ts";
 import { readAs } from "../../routes/read_as.ts";
 import { currentVersion, findVersion } from "../../versions/core/history.ts";
 import { wholeProject, withSecretMarks } from "../../versions/model/version_files.ts";
-import type { ComposeReader } from "../../../../api/compose_reader.ts";
+import type { ComposeReader } from "@/src/api/compose_reader.ts";
 import { parseWithMeaning } from "./check_meaning.ts";
 
 /** The maximum length of a compose file, in characters. Compose files are handwritten and small. */

@@ -2,20 +2,19 @@
  * A rehearsal makes a deployment's writes in a transaction that is thrown away. It runs the real
  * control methods with the person's rights, so it finds all that would refuse the writes.
  */
-import { authorised } from "../../../../api/access/changes.ts";
-import { FleetError } from "../../../../base/errors.ts";
-import { SubnetOnNode } from "../../../../core/allocator/subnets.ts";
-import type { ControlContext } from "../../../../core/control/context.ts";
-import { giveUpData } from "../../../../core/control/feature.ts";
-import type { ControlArgs } from "../../../../core/control/methods.ts";
-import { withoutSubnets } from "../../../../core/control/networks.ts";
-import { perform } from "../../../../core/control/perform.ts";
-import { Transaction } from "../../../../core/store/transaction.ts";
-import type { Person } from "../../../../model/access/person.ts";
-import { modeOf } from "../../../../model/services/service.ts";
-import type { View } from "../../../../model/view.ts";
-import { withCurrentIds } from "../core/writes.ts";
-import type { Write } from "../core/writes.ts";
+import { authorised } from "@/src/api/access/changes.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { SubnetOnNode } from "@/src/core/allocator/subnets.ts";
+import type { ControlContext } from "@/src/core/control/context.ts";
+import { giveUpData } from "@/src/core/control/feature.ts";
+import type { ControlArgs } from "@/src/core/control/methods.ts";
+import { withoutSubnets } from "@/src/core/control/networks.ts";
+import { perform } from "@/src/core/control/perform.ts";
+import { Transaction } from "@/src/core/store/transaction.ts";
+import type { Person } from "@/src/model/access/person.ts";
+import { modeOf } from "@/src/model/services/service.ts";
+import type { View } from "@/src/model/view.ts";
+import { withCurrentIds, type Write } from "../core/writes.ts";
 
 export interface Rehearsal {
   /** The cluster as it would be afterwards. */

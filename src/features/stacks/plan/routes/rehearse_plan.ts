@@ -3,19 +3,17 @@
  * it would be afterwards then shows which data the services need, and whether their tasks get
  * nodes.
  */
-import { withAuth } from "../../../../api/routes/services/services.ts";
-import { checkNoneHidden } from "../../../../api/sight/restore.ts";
-import type { FleetError } from "../../../../base/errors.ts";
-import type { DataOnNode } from "../../../../core/control/feature.ts";
-import { startingNode } from "../../../../core/scheduler/project_home.ts";
-import type { ObservedStack, ServicePlan } from "../../../../core/stack/plan/plan.ts";
-import { rulesOf } from "../../../../core/stack/rules.ts";
-import type { View } from "../../../../model/view.ts";
+import { withAuth } from "@/src/api/routes/services/services.ts";
+import { checkNoneHidden } from "@/src/api/sight/restore.ts";
+import type { FleetError } from "@/src/base/errors.ts";
+import type { DataOnNode } from "@/src/core/control/feature.ts";
+import { startingNode } from "@/src/core/scheduler/project_home.ts";
+import type { ObservedStack, ServicePlan } from "@/src/core/stack/plan/plan.ts";
+import { rulesOf } from "@/src/core/stack/rules.ts";
+import type { View } from "@/src/model/view.ts";
 import { storeStack } from "../../data/core/data_list.ts";
-import { lostData } from "../../data/core/lost_data.ts";
-import type { Loss } from "../../data/core/lost_data.ts";
-import { neededData } from "../../data/core/needed_data.ts";
-import type { NeededMount } from "../../data/core/needed_data.ts";
+import { type Loss, lostData } from "../../data/core/lost_data.ts";
+import { neededData, type NeededMount } from "../../data/core/needed_data.ts";
 import { newlyWritten } from "../../data/core/second_writers.ts";
 import { withConstraints } from "../../deploy/core/deployment_step.ts";
 import type { DeployRequest } from "../../deploy/model/request.ts";
@@ -24,11 +22,9 @@ import { fitsNowhere, placementProblem } from "../../placement/core/try_placemen
 import { imageOf } from "../core/missing_objects.ts";
 import { writesOf } from "../core/writes.ts";
 import type { CheckContext } from "./check_context.ts";
-import { appliedPlan } from "./complete_plan.ts";
-import type { CompletedPlan } from "./complete_plan.ts";
+import { appliedPlan, type CompletedPlan } from "./complete_plan.ts";
 import type { PlanInput } from "./read_request.ts";
-import { rehearse } from "./rehearsal.ts";
-import type { Rehearsal } from "./rehearsal.ts";
+import { type Rehearsal, rehearse } from "./rehearsal.ts";
 import { onCopies } from "../../project_files/core/planned_originals.ts";
 
 /**

@@ -3,10 +3,10 @@
  * of Docker Compose. The first task of a service must start here, where its data is. Another node
  * can have a volume or folder of the same name.
  */
-import { hasOneReplica } from "../../../../core/stack/convert/unnamed_volumes.ts";
-import type { StackPlan } from "../../../../core/stack/plan/plan.ts";
-import { commonMounts } from "../../../../model/data/task_data.ts";
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
+import { hasOneReplica } from "@/src/core/stack/convert/unnamed_volumes.ts";
+import type { StackPlan } from "@/src/core/stack/plan/plan.ts";
+import { commonMounts } from "@/src/model/data/task_data.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { PlanInput } from "./read_request.ts";
 
 /** The placement constraint of each service that needs one, by the name of the service. */

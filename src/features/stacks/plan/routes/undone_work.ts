@@ -1,5 +1,5 @@
 /** Lists the work of others that a deployment would undo. A client asks its person about it. */
-import type { StackPlan } from "../../../../core/stack/plan/plan.ts";
+import type { StackPlan } from "@/src/core/stack/plan/plan.ts";
 import { undoneUpdates } from "../../project_files/core/updated_files.ts";
 import { undoneDeployments } from "../../versions/core/newer_deployments.ts";
 import { textsOf } from "../../versions/core/version_texts.ts";

@@ -3,10 +3,10 @@
  * checkpoint of the data before it deploys, so that it can go back to the old image and the old
  * data.
  */
-import { checkOwnData } from "../../../../api/access/feature.ts";
-import type { UpdatePlan } from "../../../updates/safe_update/model/update.ts";
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
-import type { View } from "../../../../model/view.ts";
+import { checkOwnData } from "@/src/api/access/feature.ts";
+import type { UpdatePlan } from "@/src/features/updates/safe_update/model/update.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import type { View } from "@/src/model/view.ts";
 import { safeUpdatesOf } from "../../deploy/core/safe_updates.ts";
 import { newImages } from "../../images/core/image_history.ts";
 import { olderImages } from "../../images/core/older_images.ts";

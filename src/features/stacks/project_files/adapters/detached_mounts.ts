@@ -4,19 +4,16 @@
  * Git or an editor makes a new file or folder there. The node reads the container's side through
  * `/proc`.
  */
-import { engineFind } from "../../../../adapters/docker/engine.ts";
-import type { EngineApi } from "../../../../adapters/docker/engine.ts";
-import type { Inspection } from "../../../../adapters/docker/inspection.ts";
-import { fileKind } from "../../../../adapters/host/file_kind.ts";
-import { statInTime } from "../../../../adapters/host/project_files.ts";
-import { runPool } from "../../../../base/worker_pool.ts";
-import { originalsOn } from "../../../../model/project_files/originals.ts";
-import type { Task, TaskStatus } from "../../../../model/tasks/task.ts";
-import { cleanPath } from "../../../../model/data/task_data.ts";
-import { boundPaths } from "../model/stale_files.ts";
-import type { BoundPath, DetachedMount } from "../model/stale_files.ts";
-import { disksInside, mountsOfProcess } from "./mount_points.ts";
-import type { MountPoint } from "./mount_points.ts";
+import { type EngineApi, engineFind } from "@/src/adapters/docker/engine.ts";
+import type { Inspection } from "@/src/adapters/docker/inspection.ts";
+import { fileKind } from "@/src/adapters/host/file_kind.ts";
+import { statInTime } from "@/src/adapters/host/project_files.ts";
+import { runPool } from "@/src/base/worker_pool.ts";
+import { originalsOn } from "@/src/model/project_files/originals.ts";
+import type { Task, TaskStatus } from "@/src/model/tasks/task.ts";
+import { cleanPath } from "@/src/model/data/task_data.ts";
+import { type BoundPath, boundPaths, type DetachedMount } from "../model/stale_files.ts";
+import { disksInside, type MountPoint, mountsOfProcess } from "./mount_points.ts";
 
 const MAX_AT_ONCE = 8;
 const MAX_REPORTED = 1_000;

@@ -1,5 +1,5 @@
 /** Reads the mounts of the machine and of containers, without touching their file systems. */
-import { isInside } from "../../../../model/data/task_data.ts";
+import { isInside } from "@/src/model/data/task_data.ts";
 
 /** The system, the engine and ZFS make these mounts by themselves, so they are nobody's disks. */
 const AUTOMATIC_TYPE = /^(overlay|nsfs|squashfs|proc|sysfs|tmpfs|dev(pts|tmpfs)|cgroup)/;

@@ -1,7 +1,7 @@
 /** Reads a project's file or folder on this node for the leader, which stores its edits. */
-import { examinePath } from "../../../../adapters/host/project_files.ts";
-import { digestOf } from "../../../../base/digest.ts";
-import { PART_CHARS, unpack } from "../../../../model/project_files/packed_files.ts";
+import { examinePath } from "@/src/adapters/host/project_files.ts";
+import { digestOf } from "@/src/base/digest.ts";
+import { PART_CHARS, unpack } from "@/src/model/project_files/packed_files.ts";
 import type { FileContent } from "../model/file_content.ts";
 
 /** The limit of a config. A secret or config is one object, and so one piece. */

@@ -2,15 +2,13 @@
  * Asks nodes for "detached" mounts: paths at which a running container does not have the file that
  * is on the node now. The leader asks regularly, and a deployment asks before it plans.
  */
-import { runPool } from "../../../../base/worker_pool.ts";
-import { callNode } from "../../../../model/calls/call_node.ts";
-import type { NodeLink } from "../../../../model/calls/call_node.ts";
-import { knowsCall } from "../../../../model/calls/node_call.ts";
-import type { Task } from "../../../../model/tasks/task.ts";
-import type { View } from "../../../../model/view.ts";
+import { runPool } from "@/src/base/worker_pool.ts";
+import { callNode, type NodeLink } from "@/src/model/calls/call_node.ts";
+import { knowsCall } from "@/src/model/calls/node_call.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
+import type { View } from "@/src/model/view.ts";
 import { STACK_CALLS } from "../../model/stack_calls.ts";
-import { boundPaths } from "../model/stale_files.ts";
-import type { DetachedMount } from "../model/stale_files.ts";
+import { boundPaths, type DetachedMount } from "../model/stale_files.ts";
 
 const CALL = STACK_CALLS["detached-mounts"];
 const MAX_NODES_AT_ONCE = 16;

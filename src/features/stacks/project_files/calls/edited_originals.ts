@@ -3,18 +3,18 @@
  * ("originals") sees their edits at once, but the backup has only the copies that were last
  * deployed.
  */
-import { callNode } from "../../../../model/calls/call_node.ts";
-import { matchingOriginals } from "../../../../model/project_files/originals.ts";
+import { callNode } from "@/src/model/calls/call_node.ts";
+import { matchingOriginals } from "@/src/model/project_files/originals.ts";
 import {
   contentDigest,
   entriesOfCopy,
   packedMounts,
-} from "../../../../model/project_files/packed_files.ts";
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
-import type { View } from "../../../../model/view.ts";
-import { BACKUP_CALLS } from "../../../volumes/backups/model/backup_calls.ts";
-import type { StackState } from "../../../volumes/backups/model/stack_backup.ts";
-import type { JobLink } from "../../../volumes/jobs/calls/job_link.ts";
+} from "@/src/model/project_files/packed_files.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import type { View } from "@/src/model/view.ts";
+import { BACKUP_CALLS } from "@/src/features/volumes/backups/model/backup_calls.ts";
+import type { StackState } from "@/src/features/volumes/backups/model/stack_backup.ts";
+import type { JobLink } from "@/src/features/volumes/jobs/calls/job_link.ts";
 
 const EDITED = BACKUP_CALLS["project-edited"];
 /** Further paths of a stack are not compared. */

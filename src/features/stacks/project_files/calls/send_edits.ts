@@ -2,14 +2,13 @@
  * Sends the edit of a project's writable text file to the node to which its service has moved.
  * A move leaves such a file in the project's folder, so that the person can still edit it there.
  */
-import { STACKS_FOLDER } from "../../../../model/containers/bind_settings.ts";
-import { callNode } from "../../../../model/calls/call_node.ts";
-import type { NodeLink } from "../../../../model/calls/call_node.ts";
-import { nodeName } from "../../../../model/nodes/node.ts";
-import { isInside } from "../../../../model/data/task_data.ts";
-import type { View } from "../../../../model/view.ts";
+import { STACKS_FOLDER } from "@/src/model/containers/bind_settings.ts";
+import { callNode, type NodeLink } from "@/src/model/calls/call_node.ts";
+import { nodeName } from "@/src/model/nodes/node.ts";
+import { isInside } from "@/src/model/data/task_data.ts";
+import type { View } from "@/src/model/view.ts";
 import { listedData } from "../../versions/model/stack_lookups.ts";
-import { DATA_CALLS } from "../../../volumes/model/data_calls.ts";
+import { DATA_CALLS } from "@/src/features/volumes/model/data_calls.ts";
 
 /**
  * Returns those of `names` that a compose file mounts from its project's folder on this node. Paths

@@ -3,20 +3,19 @@
  * An "original" is a project's own file, which a container on the project's node mounts in place of
  * the copy that the cluster stores.
  */
-import type { ServicePlan } from "../../../../core/stack/plan/plan.ts";
-import { mountsInPlace } from "../../../../model/containers/plain.ts";
+import type { ServicePlan } from "@/src/core/stack/plan/plan.ts";
+import { mountsInPlace } from "@/src/model/containers/plain.ts";
 import {
   copyIds,
   includesAll,
   isMountable,
   matchingOriginals,
-} from "../../../../model/project_files/originals.ts";
-import type { Originals } from "../../../../model/project_files/originals_schema.ts";
-import { editsInUse } from "../../../../model/project_files/stored_edits.ts";
-import { forced } from "../../../../model/services/service.ts";
-import type { Service } from "../../../../model/services/service.ts";
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
-import type { View } from "../../../../model/view.ts";
+} from "@/src/model/project_files/originals.ts";
+import type { Originals } from "@/src/model/project_files/originals_schema.ts";
+import { editsInUse } from "@/src/model/project_files/stored_edits.ts";
+import { forced, type Service } from "@/src/model/services/service.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import type { View } from "@/src/model/view.ts";
 import type { StackOriginals } from "./planned_originals.ts";
 
 /**

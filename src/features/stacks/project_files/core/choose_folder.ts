@@ -3,15 +3,18 @@
  * the folder that it has used so far. A new folder is in the project if its services can run on the
  * project's node, and otherwise in the folder that fleet keeps for the stack.
  */
-import { FleetError } from "../../../../base/errors.ts";
-import { canRun } from "../../../../core/stack/project_files/project_paths.ts";
-import type { Bind } from "../../../../core/stack/project_files/project_paths.ts";
-import { STACKS_FOLDER } from "../../../../model/containers/bind_settings.ts";
-import { nodeName } from "../../../../model/nodes/node.ts";
-import { currentMount, isGlobal, isInStackFolder, isShared } from "./surroundings.ts";
-import type { Surroundings } from "./surroundings.ts";
-import { historyOfPath } from "./known_folder.ts";
-import type { KnownFolder } from "./known_folder.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { type Bind, canRun } from "@/src/core/stack/project_files/project_paths.ts";
+import { STACKS_FOLDER } from "@/src/model/containers/bind_settings.ts";
+import { nodeName } from "@/src/model/nodes/node.ts";
+import {
+  currentMount,
+  isGlobal,
+  isInStackFolder,
+  isShared,
+  type Surroundings,
+} from "./surroundings.ts";
+import { historyOfPath, type KnownFolder } from "./known_folder.ts";
 
 export interface FolderChoice {
   /** The path on the node. */

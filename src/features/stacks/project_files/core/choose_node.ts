@@ -5,13 +5,10 @@
  * Two nodes matter, and are usually the same: `here` has the folder with the compose file, and
  * `runsOn` runs the project's services.
  */
-import { canRun } from "../../../../core/stack/project_files/project_paths.ts";
-import type { Bind } from "../../../../core/stack/project_files/project_paths.ts";
-import { overlaps } from "../../../../model/data/task_data.ts";
-import { nodeName } from "../../../../model/nodes/node.ts";
-import type { Node } from "../../../../model/nodes/node.ts";
-import { currentFirstNode } from "./surroundings.ts";
-import type { Surroundings } from "./surroundings.ts";
+import { type Bind, canRun } from "@/src/core/stack/project_files/project_paths.ts";
+import { overlaps } from "@/src/model/data/task_data.ts";
+import { type Node, nodeName } from "@/src/model/nodes/node.ts";
+import { currentFirstNode, type Surroundings } from "./surroundings.ts";
 
 /**
  * Returns the node's name, or undefined if the scheduler may choose. The first rule that applies

@@ -3,8 +3,8 @@
  * removes or replaces files that an earlier deployment has sent. The node keeps the old files
  * aside.
  */
-import { ASIDE_NAME, STACKS_FOLDER } from "../../../../model/containers/bind_settings.ts";
-import { unpack } from "../../../../model/project_files/packed_files.ts";
+import { ASIDE_NAME, STACKS_FOLDER } from "@/src/model/containers/bind_settings.ts";
+import { unpack } from "@/src/model/project_files/packed_files.ts";
 
 const MAX_NAMED = 5;
 const MAX_NAME_CHARS = 100;

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { packedFolder } from "../../../../../tests/support/packed_folder.ts";
+import { packedFolder } from "@/tests/support/packed_folder.ts";
 import { droppedFilesWarning } from "./dropped_files.ts";
 
 const UPLOADS = {

@@ -3,12 +3,12 @@
  * a restart can give the services the new content. A copy is a secret or a config. Mounted files
  * and folders are "packed" into one or more secrets, their "parts".
  */
-import type { ServicePlan } from "../../../../core/stack/plan/plan.ts";
-import { referencesOf } from "../../../../core/stack/plan/references.ts";
-import { UPDATED_BY_LABEL } from "../../../../model/files/file_versions.ts";
-import { partOf } from "../../../../model/project_files/packed_files.ts";
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
-import type { View } from "../../../../model/view.ts";
+import type { ServicePlan } from "@/src/core/stack/plan/plan.ts";
+import { referencesOf } from "@/src/core/stack/plan/references.ts";
+import { UPDATED_BY_LABEL } from "@/src/model/files/file_versions.ts";
+import { partOf } from "@/src/model/project_files/packed_files.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import type { View } from "@/src/model/view.ts";
 import type { ServiceFiles } from "../../deploy/model/request.ts";
 import type { Version } from "../../model/stack.ts";
 import type { PlannedFile } from "../../plan/core/writes.ts";

@@ -4,14 +4,13 @@
  * before the update. If it fails with them, an edit may be the cause. Its services then get the
  * stored copies from before the edits, and the same deployment is judged again.
  */
-import { nextSpecVersion } from "../../../../core/control/new_spec.ts";
-import type { Transaction } from "../../../../core/store/transaction.ts";
-import { timeText } from "../../../../model/meta.ts";
-import { originalsOfNextTask } from "../../../../model/project_files/originals.ts";
-import { forced, isPaused } from "../../../../model/services/service.ts";
-import type { Service } from "../../../../model/services/service.ts";
-import { mayFinish } from "../../../../model/tasks/task_endings.ts";
-import type { View } from "../../../../model/view.ts";
+import { nextSpecVersion } from "@/src/core/control/new_spec.ts";
+import type { Transaction } from "@/src/core/store/transaction.ts";
+import { timeText } from "@/src/model/meta.ts";
+import { originalsOfNextTask } from "@/src/model/project_files/originals.ts";
+import { forced, isPaused, type Service } from "@/src/model/services/service.ts";
+import { mayFinish } from "@/src/model/tasks/task_endings.ts";
+import type { View } from "@/src/model/view.ts";
 import type { Deployment, Progress } from "../../model/stack.ts";
 import { withoutEdits } from "../model/way_back.ts";
 

@@ -2,12 +2,10 @@
  * Decides whether a read-only copy for each task can replace a bind mount. It can if the client has
  * packed the path's files into an archive, and no service writes to the path.
  */
-import { STACK_LABEL } from "../../../../core/stack/naming.ts";
-import { bindMountsOf } from "../../../../core/stack/project_files/project_paths.ts";
-import type { Bind } from "../../../../core/stack/project_files/project_paths.ts";
-import { overlaps } from "../../../../model/data/task_data.ts";
-import { currentMount, currentSpec, isShared } from "./surroundings.ts";
-import type { Surroundings } from "./surroundings.ts";
+import { STACK_LABEL } from "@/src/core/stack/naming.ts";
+import { type Bind, bindMountsOf } from "@/src/core/stack/project_files/project_paths.ts";
+import { overlaps } from "@/src/model/data/task_data.ts";
+import { currentMount, currentSpec, isShared, type Surroundings } from "./surroundings.ts";
 
 /** @param binds the bind mounts of all services of the project */
 export function getsCopy(bind: Bind, binds: readonly Bind[], around: Surroundings): boolean {

@@ -3,10 +3,10 @@
  * secrets that hold their content (`Parts`). This file writes these records, and reads them back
  * for a rollback or an edit.
  */
-import { FleetError } from "../../../../base/errors.ts";
-import type { ProjectPath } from "../../../../core/stack/project_files/project_paths.ts";
-import type { StackFile } from "../../../../core/stack/stack_file.ts";
-import type { View } from "../../../../model/view.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { ProjectPath } from "@/src/core/stack/project_files/project_paths.ts";
+import type { StackFile } from "@/src/core/stack/stack_file.ts";
+import type { View } from "@/src/model/view.ts";
 import type { Source, Version } from "../../model/stack.ts";
 import { contentOf } from "../../versions/model/stack_lookups.ts";
 

@@ -4,11 +4,16 @@
  * finds that folder. A `Bind` is one such mount of one service, and `Surroundings` is what the
  * cluster knows about the stack.
  */
-import type { Bind } from "../../../../core/stack/project_files/project_paths.ts";
-import { cleanPath, isFolder } from "../../../../model/data/task_data.ts";
-import { stackService } from "../../../../model/stacks/compose_labels.ts";
-import { currentFirstNode, currentMount, currentSpec, isInStackFolder } from "./surroundings.ts";
-import type { Surroundings } from "./surroundings.ts";
+import type { Bind } from "@/src/core/stack/project_files/project_paths.ts";
+import { cleanPath, isFolder } from "@/src/model/data/task_data.ts";
+import { stackService } from "@/src/model/stacks/compose_labels.ts";
+import {
+  currentFirstNode,
+  currentMount,
+  currentSpec,
+  isInStackFolder,
+  type Surroundings,
+} from "./surroundings.ts";
 
 /** The `./` or `../../` at the start of a relative path. */
 const LEADING_DOTS = /^(\.\.?(\/|$))+/;

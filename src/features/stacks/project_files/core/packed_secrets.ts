@@ -5,10 +5,10 @@
  * version still names the files of its time. A digest in the name would let viewers test guesses at
  * a password.
  */
-import type { FileRequest } from "../../../../core/stack/convert/convert_files.ts";
-import { fileIds, SUPERSEDED_LABEL } from "../../../../model/files/file_versions.ts";
-import type { Secret } from "../../../../model/files/secret.ts";
-import { PACKED_LABEL, PART_CHARS } from "../../../../model/project_files/packed_files.ts";
+import type { FileRequest } from "@/src/core/stack/convert/convert_files.ts";
+import { fileIds, SUPERSEDED_LABEL } from "@/src/model/files/file_versions.ts";
+import type { Secret } from "@/src/model/files/secret.ts";
+import { PACKED_LABEL, PART_CHARS } from "@/src/model/project_files/packed_files.ts";
 import type { PlannedBind } from "./planned_bind.ts";
 import { withStoredOwners } from "./stored_owners.ts";
 import type { Surroundings } from "./surroundings.ts";

@@ -4,13 +4,13 @@
  * cluster stores in secrets. The result is the rewritten compose file, with the stack's records of
  * the paths.
  */
-import { FleetError } from "../../../../base/errors.ts";
-import type { PastedProject } from "../../../../core/stack/load/pasted_project.ts";
-import type { ProjectPath } from "../../../../core/stack/project_files/project_paths.ts";
-import type { StackFile } from "../../../../core/stack/stack_file.ts";
-import { cleanPath, overlaps } from "../../../../model/data/task_data.ts";
-import { stackService } from "../../../../model/stacks/compose_labels.ts";
-import type { View } from "../../../../model/view.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { PastedProject } from "@/src/core/stack/load/pasted_project.ts";
+import type { ProjectPath } from "@/src/core/stack/project_files/project_paths.ts";
+import type { StackFile } from "@/src/core/stack/stack_file.ts";
+import { cleanPath, overlaps } from "@/src/model/data/task_data.ts";
+import { stackService } from "@/src/model/stacks/compose_labels.ts";
+import type { View } from "@/src/model/view.ts";
 import type { DeployRequest } from "../../deploy/model/request.ts";
 import type { StackData, Version } from "../../model/stack.ts";
 import type { PlannedFile } from "../../plan/core/writes.ts";
@@ -20,10 +20,8 @@ import { placedFile } from "./placed_file.ts";
 import { isWrittenBy } from "./gets_copy.ts";
 import { planPaths } from "./plan_paths.ts";
 import type { PlannedBind } from "./planned_bind.ts";
-import { surroundingsOf } from "./surroundings.ts";
-import type { Surroundings } from "./surroundings.ts";
-import { pathsOfVersion, toKeptPath } from "./kept_paths.ts";
-import type { KeptPath } from "./kept_paths.ts";
+import { type Surroundings, surroundingsOf } from "./surroundings.ts";
+import { type KeptPath, pathsOfVersion, toKeptPath } from "./kept_paths.ts";
 import { droppedFiles } from "./sent_before.ts";
 
 export interface PlacedPaths {

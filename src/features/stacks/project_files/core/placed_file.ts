@@ -3,12 +3,12 @@
  * nodes, and files that the cluster brings to the nodes ("travelling" files) become secrets. The
  * result needs no project folder, so the cluster can keep it and roll back to it.
  */
-import type { ServiceEntry, StackFile, VolumeUse } from "../../../../core/stack/stack_file.ts";
-import { FOLDERS_LABEL } from "../../../../model/containers/bind_settings.ts";
-import { cleanPath } from "../../../../model/data/task_data.ts";
-import { VOLUMES_LABEL } from "../../../../model/data/volume.ts";
-import { ownLabel } from "../../../../model/labels/own_labels.ts";
-import { partTarget } from "../../../../model/project_files/packed_files.ts";
+import type { ServiceEntry, StackFile, VolumeUse } from "@/src/core/stack/stack_file.ts";
+import { FOLDERS_LABEL } from "@/src/model/containers/bind_settings.ts";
+import { cleanPath } from "@/src/model/data/task_data.ts";
+import { VOLUMES_LABEL } from "@/src/model/data/volume.ts";
+import { ownLabel } from "@/src/model/labels/own_labels.ts";
+import { partTarget } from "@/src/model/project_files/packed_files.ts";
 import type { PlannedBind } from "./planned_bind.ts";
 
 /** The names of the secrets that hold each travelling path in pieces, by its absolute path. */

@@ -3,17 +3,25 @@
  * else the "stack folder" that fleet keeps on the node. In the second case, the project's content
  * "travels": the cluster stores it, and sends it into that folder.
  */
-import { FleetError } from "../../../../base/errors.ts";
-import { mayCreate } from "../../../../core/stack/project_files/project_paths.ts";
-import type { Bind, ProjectPath } from "../../../../core/stack/project_files/project_paths.ts";
-import { VOLUMES_LABEL } from "../../../../model/data/volume.ts";
-import { ownLabel } from "../../../../model/labels/own_labels.ts";
-import { nodeName } from "../../../../model/nodes/node.ts";
-import { chooseFolder } from "./choose_folder.ts";
-import type { FolderChoice } from "./choose_folder.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import {
+  type Bind,
+  mayCreate,
+  type ProjectPath,
+} from "@/src/core/stack/project_files/project_paths.ts";
+import { VOLUMES_LABEL } from "@/src/model/data/volume.ts";
+import { ownLabel } from "@/src/model/labels/own_labels.ts";
+import { nodeName } from "@/src/model/nodes/node.ts";
+import { chooseFolder, type FolderChoice } from "./choose_folder.ts";
 import { chooseFirstNode } from "./choose_node.ts";
-import { currentMount, currentSpec, isGlobal, isInStackFolder, isShared } from "./surroundings.ts";
-import type { Surroundings } from "./surroundings.ts";
+import {
+  currentMount,
+  currentSpec,
+  isGlobal,
+  isInStackFolder,
+  isShared,
+  type Surroundings,
+} from "./surroundings.ts";
 import type { PlannedBind } from "./planned_bind.ts";
 
 /** Mounts whose paths are inside each other, with the folder and the node of the outermost path. */

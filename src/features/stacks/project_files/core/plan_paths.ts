@@ -3,10 +3,13 @@
  * stays as it is. Small files that nothing writes to become a read-only copy for each task. Every
  * other path becomes a folder on one node.
  */
-import { bindsOf } from "../../../../core/stack/project_files/project_paths.ts";
-import type { Bind, ProjectPath } from "../../../../core/stack/project_files/project_paths.ts";
-import type { StackFile } from "../../../../core/stack/stack_file.ts";
-import { isDataName, overlaps } from "../../../../model/data/task_data.ts";
+import {
+  type Bind,
+  bindsOf,
+  type ProjectPath,
+} from "@/src/core/stack/project_files/project_paths.ts";
+import type { StackFile } from "@/src/core/stack/stack_file.ts";
+import { isDataName, overlaps } from "@/src/model/data/task_data.ts";
 import type { Surroundings } from "./surroundings.ts";
 import type { PlannedBind } from "./planned_bind.ts";
 import { getsCopy } from "./gets_copy.ts";

@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
-import type { Node } from "../../../../model/nodes/node.ts";
-import { configText } from "../../../../core/stack/write/config_text.ts";
-import { desiredStack } from "../../../../core/stack/convert/desired.ts";
-import { exportStack } from "../../../../core/stack/write/export.ts";
+import type { Node } from "@/src/model/nodes/node.ts";
+import { configText } from "@/src/core/stack/write/config_text.ts";
+import { desiredStack } from "@/src/core/stack/convert/desired.ts";
+import { exportStack } from "@/src/core/stack/write/export.ts";
 import { placedFile } from "./placed_file.ts";
 import { planPaths } from "./plan_paths.ts";
 import type { Surroundings } from "./surroundings.ts";
-import type { FoundPath } from "../../../../core/stack/project_files/project_paths.ts";
-import { load, readPasted, web } from "../../../../core/stack/test_support.ts";
+import type { FoundPath } from "@/src/core/stack/project_files/project_paths.ts";
+import { load, readPasted, web } from "@/src/core/stack/test_support.ts";
 
 const nodes = ["h1", "h2"].map((ID) =>
   ({ ID, Spec: {}, Status: { State: "ready" }, Description: { Hostname: ID } }) as Node

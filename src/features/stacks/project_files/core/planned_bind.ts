@@ -1,7 +1,7 @@
 /**
  * The decision about one bind mount of one service, as `plan_paths.ts` makes it.
  */
-import type { Bind } from "../../../../core/stack/project_files/project_paths.ts";
+import type { Bind } from "@/src/core/stack/project_files/project_paths.ts";
 
 export interface PlannedBind extends Bind {
   /** The path on the node. Without it, each task gets a read-only copy. */

@@ -3,17 +3,17 @@
  * "original" is a project's own file, which a container on the project's node mounts in place of
  * the copy that the cluster stores.
  */
-import type { ServicePlan } from "../../../../core/stack/plan/plan.ts";
-import { originalFiles } from "../../../../core/stack/project_files/original_files.ts";
-import type { StackFile } from "../../../../core/stack/stack_file.ts";
-import { mountsInPlace, PLAIN_LEVEL } from "../../../../model/containers/plain.ts";
-import { managerBelow } from "../../../../model/levels.ts";
-import { copyIds } from "../../../../model/project_files/originals.ts";
-import type { Originals } from "../../../../model/project_files/originals_schema.ts";
-import type { Service } from "../../../../model/services/service.ts";
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
-import { followsCompose, stackService } from "../../../../model/stacks/compose_labels.ts";
-import type { View } from "../../../../model/view.ts";
+import type { ServicePlan } from "@/src/core/stack/plan/plan.ts";
+import { originalFiles } from "@/src/core/stack/project_files/original_files.ts";
+import type { StackFile } from "@/src/core/stack/stack_file.ts";
+import { mountsInPlace, PLAIN_LEVEL } from "@/src/model/containers/plain.ts";
+import { managerBelow } from "@/src/model/levels.ts";
+import { copyIds } from "@/src/model/project_files/originals.ts";
+import type { Originals } from "@/src/model/project_files/originals_schema.ts";
+import type { Service } from "@/src/model/services/service.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { followsCompose, stackService } from "@/src/model/stacks/compose_labels.ts";
+import type { View } from "@/src/model/view.ts";
 import type { Write } from "../../plan/core/writes.ts";
 import type { PlannedBind } from "./planned_bind.ts";
 

@@ -2,9 +2,9 @@
  * Prepares for the loss of a project's folder. Each version records the origin of its files, so
  * that a restore can write the folder again, and a deployment notices files that have vanished.
  */
-import type { Rules } from "../../../../core/stack/rules.ts";
-import type { Transaction } from "../../../../core/store/transaction.ts";
-import type { View } from "../../../../model/view.ts";
+import type { Rules } from "@/src/core/stack/rules.ts";
+import type { Transaction } from "@/src/core/store/transaction.ts";
+import type { View } from "@/src/model/view.ts";
 import type { DeployRequest } from "../../deploy/model/request.ts";
 import type { FolderOrigin, Source, Version } from "../../model/stack.ts";
 import { isWrittenBy } from "./gets_copy.ts";

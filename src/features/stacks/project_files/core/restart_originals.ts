@@ -4,13 +4,9 @@
  * cluster stores. Each entry of `Service.Originals` is valid for only one copy (`CopyID`), so a new
  * copy needs a new entry.
  */
-import {
-  copyIds,
-  isMountable,
-  matchingOriginals,
-} from "../../../../model/project_files/originals.ts";
-import type { Originals } from "../../../../model/project_files/originals_schema.ts";
-import type { Service } from "../../../../model/services/service.ts";
+import { copyIds, isMountable, matchingOriginals } from "@/src/model/project_files/originals.ts";
+import type { Originals } from "@/src/model/project_files/originals_schema.ts";
+import type { Service } from "@/src/model/services/service.ts";
 import type { ServiceFiles } from "../../deploy/model/request.ts";
 
 /**

@@ -3,8 +3,8 @@
  * file, which a container on the project's node mounts in place of the copy that the cluster
  * stores.
  */
-import type { ServicePlan } from "../../../../core/stack/plan/plan.ts";
-import type { View } from "../../../../model/view.ts";
+import type { ServicePlan } from "@/src/core/stack/plan/plan.ts";
+import type { View } from "@/src/model/view.ts";
 import { servicesOf } from "../../data/core/data_list.ts";
 import { changedOriginals } from "../model/way_back.ts";
 

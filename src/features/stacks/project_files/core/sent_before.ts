@@ -2,8 +2,8 @@
  * Compares the files that a deployment sends into a folder on a node with those that an earlier
  * version of the stack has sent there, to warn of files that are lost.
  */
-import { PACKED_LABEL } from "../../../../model/project_files/packed_files.ts";
-import type { View } from "../../../../model/view.ts";
+import { PACKED_LABEL } from "@/src/model/project_files/packed_files.ts";
+import type { View } from "@/src/model/view.ts";
 import { hasRun, historyOf } from "../../versions/core/history.ts";
 import { droppedFilesWarning } from "./dropped_files.ts";
 import type { PlannedBind } from "./planned_bind.ts";

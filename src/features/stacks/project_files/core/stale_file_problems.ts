@@ -2,10 +2,10 @@
  * Words the problems for containers that do not see their project's files as they are on disk. The
  * leader has stored these findings in each stack's `StaleFiles`.
  */
-import { shellWord } from "../../../../base/shell_words.ts";
-import { nameOfNode } from "../../../../core/data/waits/phrases.ts";
-import type { Problem } from "../../../../model/problem.ts";
-import type { View } from "../../../../model/view.ts";
+import { shellWord } from "@/src/base/shell_words.ts";
+import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
+import type { Problem } from "@/src/model/problem.ts";
+import type { View } from "@/src/model/view.ts";
 import { currentVersion } from "../../versions/core/history.ts";
 import { specIndex } from "./stale_files.ts";
 

@@ -3,12 +3,10 @@
  * is "detached" if the path has become another file or folder since the container started. The
  * nodes report such mounts.
  */
-import { isRollingOut } from "../../../../model/services/service.ts";
-import type { Service } from "../../../../model/services/service.ts";
-import type { Task } from "../../../../model/tasks/task.ts";
-import type { View } from "../../../../model/view.ts";
-import { boundPaths } from "../model/stale_files.ts";
-import type { DetachedMount, StaleFile } from "../model/stale_files.ts";
+import { isRollingOut, type Service } from "@/src/model/services/service.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
+import type { View } from "@/src/model/view.ts";
+import { boundPaths, type DetachedMount, type StaleFile } from "../model/stale_files.ts";
 
 /** The nodes' reports by the ids of tasks. */
 export type DetachedMounts = ReadonlyMap<string, readonly DetachedMount[]>;

@@ -4,12 +4,12 @@
  * entry of `Service.Originals` is valid for one copy (`CopyID`) at one path in the container
  * (`Target`).
  */
-import type { Transaction } from "../../../../core/store/transaction.ts";
-import { copyIds, NO_COPY } from "../../../../model/project_files/originals.ts";
-import type { Original, Originals } from "../../../../model/project_files/originals_schema.ts";
-import type { Service } from "../../../../model/services/service.ts";
-import { trimmed } from "../../../../model/services/significant_spec.ts";
-import type { View } from "../../../../model/view.ts";
+import type { Transaction } from "@/src/core/store/transaction.ts";
+import { copyIds, NO_COPY } from "@/src/model/project_files/originals.ts";
+import type { Original, Originals } from "@/src/model/project_files/originals_schema.ts";
+import type { Service } from "@/src/model/services/service.ts";
+import { trimmed } from "@/src/model/services/significant_spec.ts";
+import type { View } from "@/src/model/view.ts";
 import { stackOf } from "../../versions/core/old_versions.ts";
 import { originalsAfterUndo, withoutEdits } from "../model/way_back.ts";
 import type { StackOriginals } from "./planned_originals.ts";

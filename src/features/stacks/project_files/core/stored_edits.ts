@@ -3,34 +3,30 @@
  * `StoredEdits` follow its container on the project's node. While it runs elsewhere, they stay as
  * they are, because they may be all that is left of the edits.
  */
-import type { Transaction } from "../../../../core/store/transaction.ts";
-import { isSameJson } from "../../../../base/same_json.ts";
-import type { FileKind } from "../../../../model/files/file_versions.ts";
-import type { Problem } from "../../../../model/problem.ts";
-import { matchingOriginals, originalsOn } from "../../../../model/project_files/originals.ts";
+import type { Transaction } from "@/src/core/store/transaction.ts";
+import { isSameJson } from "@/src/base/same_json.ts";
+import type { FileKind } from "@/src/model/files/file_versions.ts";
+import type { Problem } from "@/src/model/problem.ts";
+import { matchingOriginals, originalsOn } from "@/src/model/project_files/originals.ts";
 import {
   MAX_CLUSTER_PACKED_MIB,
   MIB,
   packedMounts,
-} from "../../../../model/project_files/packed_files.ts";
+} from "@/src/model/project_files/packed_files.ts";
 import {
   containerWithEdits,
   EDIT_LABEL,
   editIds,
   editsOfNextTask,
-} from "../../../../model/project_files/stored_edits.ts";
-import type {
-  StoredEdit,
-  StoredEdits,
-} from "../../../../model/project_files/stored_edits_schema.ts";
-import type { Service } from "../../../../model/services/service.ts";
-import { standbyOf } from "../../../../model/stacks/standby.ts";
-import type { Task } from "../../../../model/tasks/task.ts";
-import { compareStates, isTerminal } from "../../../../model/tasks/task_state.ts";
-import type { View } from "../../../../model/view.ts";
+} from "@/src/model/project_files/stored_edits.ts";
+import type { StoredEdit, StoredEdits } from "@/src/model/project_files/stored_edits_schema.ts";
+import type { Service } from "@/src/model/services/service.ts";
+import { standbyOf } from "@/src/model/stacks/standby.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
+import { compareStates, isTerminal } from "@/src/model/tasks/task_state.ts";
+import type { View } from "@/src/model/view.ts";
 import { stackOf } from "../../versions/core/old_versions.ts";
-import { targetsOf } from "./stale_files.ts";
-import type { DetachedMounts } from "./stale_files.ts";
+import { type DetachedMounts, targetsOf } from "./stale_files.ts";
 
 /** A project's own file or folder that a running container has mounted. */
 export interface SeenFile extends Pick<StoredEdit, "Source" | "Target" | "CopyID"> {

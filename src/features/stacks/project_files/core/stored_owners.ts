@@ -2,7 +2,7 @@
  * Only root can give a file to another user, so the files of a checkout belong to the person who
  * has made it. The containers must still see the owners that they had.
  */
-import { pack, unpack } from "../../../../model/project_files/packed_files.ts";
+import { pack, unpack } from "@/src/model/project_files/packed_files.ts";
 
 /**
  * Gives each entry the owner that the stored copy has at the same path. A new entry gets the owner

@@ -2,24 +2,22 @@
  * The facts about the cluster that decide where the bind mounts of a project go, and the questions
  * that the planning of these paths asks about them.
  */
-import { slotsWithDataOn } from "../../../../core/data/location/places.ts";
-import { nameOfPlace } from "../../../../core/data/waits/phrases.ts";
-import { mountsOf } from "../../../../core/stack/convert/unnamed_volumes.ts";
-import { bindMountsOf } from "../../../../core/stack/project_files/project_paths.ts";
-import type { Bind } from "../../../../core/stack/project_files/project_paths.ts";
+import { slotsWithDataOn } from "@/src/core/data/location/places.ts";
+import { nameOfPlace } from "@/src/core/data/waits/phrases.ts";
+import { mountsOf } from "@/src/core/stack/convert/unnamed_volumes.ts";
+import { type Bind, bindMountsOf } from "@/src/core/stack/project_files/project_paths.ts";
 import {
   FOLDERS_LABEL,
   labelEntries,
   STACKS_FOLDER,
-} from "../../../../model/containers/bind_settings.ts";
-import type { Mount } from "../../../../model/containers/container_spec.ts";
-import { isListedAsShared } from "../../../../model/data/shared_data.ts";
-import { nodeName } from "../../../../model/nodes/node.ts";
-import type { Node } from "../../../../model/nodes/node.ts";
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
-import { stackService } from "../../../../model/stacks/compose_labels.ts";
-import { nodeOfProject } from "../../../../model/stacks/project_home.ts";
-import type { View } from "../../../../model/view.ts";
+} from "@/src/model/containers/bind_settings.ts";
+import type { Mount } from "@/src/model/containers/container_spec.ts";
+import { isListedAsShared } from "@/src/model/data/shared_data.ts";
+import { type Node, nodeName } from "@/src/model/nodes/node.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { stackService } from "@/src/model/stacks/compose_labels.ts";
+import { nodeOfProject } from "@/src/model/stacks/project_home.ts";
+import type { View } from "@/src/model/view.ts";
 import { isFolderEntry } from "../../data/core/data_entries.ts";
 import type { DeployRequest } from "../../deploy/model/request.ts";
 import type { StackData } from "../../model/stack.ts";

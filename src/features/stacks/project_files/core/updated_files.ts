@@ -3,8 +3,8 @@
  * `config update`, and that a deployment would overwrite with the project's file. The client asks
  * before it does so.
  */
-import { UPDATED_BY_LABEL } from "../../../../model/files/file_versions.ts";
-import type { View } from "../../../../model/view.ts";
+import { UPDATED_BY_LABEL } from "@/src/model/files/file_versions.ts";
+import type { View } from "@/src/model/view.ts";
 import type { Version } from "../../model/stack.ts";
 import type { PlannedFile } from "../../plan/core/writes.ts";
 

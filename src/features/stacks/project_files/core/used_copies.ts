@@ -2,17 +2,16 @@
  * Lists the stored copies of a project's files that running containers have, each with the path of
  * its file. The leader has these compared, to find containers that run on outdated content.
  */
-import { mountsOf, pathOf } from "../../../../core/stack/convert/unnamed_volumes.ts";
-import { copyIds, originalsOn } from "../../../../model/project_files/originals.ts";
-import { PACKED_LABEL, packedMounts } from "../../../../model/project_files/packed_files.ts";
-import { editsInUse } from "../../../../model/project_files/stored_edits.ts";
-import type { Service } from "../../../../model/services/service.ts";
-import type { Task } from "../../../../model/tasks/task.ts";
-import { isInside } from "../../../../model/data/task_data.ts";
-import type { View } from "../../../../model/view.ts";
+import { mountsOf, pathOf } from "@/src/core/stack/convert/unnamed_volumes.ts";
+import { copyIds, originalsOn } from "@/src/model/project_files/originals.ts";
+import { PACKED_LABEL, packedMounts } from "@/src/model/project_files/packed_files.ts";
+import { editsInUse } from "@/src/model/project_files/stored_edits.ts";
+import type { Service } from "@/src/model/services/service.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
+import { isInside } from "@/src/model/data/task_data.ts";
+import type { View } from "@/src/model/view.ts";
 import type { Version } from "../../model/stack.ts";
-import { lastingTasks, targetsOf } from "./stale_files.ts";
-import type { DetachedMounts } from "./stale_files.ts";
+import { type DetachedMounts, lastingTasks, targetsOf } from "./stale_files.ts";
 
 /** A stored copy of a project's file, which a container has instead of the file itself. */
 export interface UsedCopy {

@@ -1,7 +1,6 @@
 /** Fetches the content of a project's file or folder from its node, unless the cluster has it. */
-import { digestOf } from "../../../../base/digest.ts";
-import { callNode } from "../../../../model/calls/call_node.ts";
-import type { NodeLink } from "../../../../model/calls/call_node.ts";
+import { digestOf } from "@/src/base/digest.ts";
+import { callNode, type NodeLink } from "@/src/model/calls/call_node.ts";
 import { STACK_CALLS } from "../../model/stack_calls.ts";
 import type { SeenFile } from "../core/stored_edits.ts";
 import type { FileContent } from "../model/file_content.ts";

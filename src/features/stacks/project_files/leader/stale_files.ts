@@ -3,29 +3,26 @@
  * that differs from the project's file, or has mounted a file that was replaced since. The nodes
  * compare the files. The leader stores the findings with each stack, where they become problems.
  */
-import { Rest, untilBeat } from "../../../../base/clock.ts";
-import { messageOf } from "../../../../base/errors.ts";
-import { isTemporary } from "../../../../base/retry.ts";
-import { isSameJson } from "../../../../base/same_json.ts";
-import { callNode } from "../../../../model/calls/call_node.ts";
-import { followsCompose } from "../../../../model/stacks/compose_labels.ts";
-import { managerBelow } from "../../../../model/levels.ts";
-import { knowsCall } from "../../../../model/calls/node_call.ts";
-import { contentDigest, entriesOfCopy } from "../../../../model/project_files/packed_files.ts";
-import type { Service } from "../../../../model/services/service.ts";
-import type { Applied } from "../../../../model/view.ts";
-import type { Leader } from "../../../../roles/manager/cluster_work.ts";
-import { BACKUP_CALLS } from "../../../volumes/backups/model/backup_calls.ts";
+import { Rest, untilBeat } from "@/src/base/clock.ts";
+import { messageOf } from "@/src/base/errors.ts";
+import { isTemporary } from "@/src/base/retry.ts";
+import { isSameJson } from "@/src/base/same_json.ts";
+import { callNode } from "@/src/model/calls/call_node.ts";
+import { followsCompose } from "@/src/model/stacks/compose_labels.ts";
+import { managerBelow } from "@/src/model/levels.ts";
+import { knowsCall } from "@/src/model/calls/node_call.ts";
+import { contentDigest, entriesOfCopy } from "@/src/model/project_files/packed_files.ts";
+import type { Service } from "@/src/model/services/service.ts";
+import type { Applied } from "@/src/model/view.ts";
+import type { Leader } from "@/src/roles/manager/cluster_work.ts";
+import { BACKUP_CALLS } from "@/src/features/volumes/backups/model/backup_calls.ts";
 import { stackOf } from "../../versions/core/old_versions.ts";
 import { lastingTasks, replacedPaths, staleFile } from "../core/stale_files.ts";
-import { usedCopies } from "../core/used_copies.ts";
-import type { UsedCopy } from "../core/used_copies.ts";
-import { askMounts, nodesWithMounts } from "../calls/ask_mounts.ts";
-import type { MountAnswers } from "../calls/ask_mounts.ts";
+import { usedCopies, type UsedCopy } from "../core/used_copies.ts";
+import { askMounts, type MountAnswers, nodesWithMounts } from "../calls/ask_mounts.ts";
 import { currentVersions } from "../../versions/model/rollback_parts.ts";
 import type { Stack, Version } from "../../model/stack.ts";
-import { STALE_FILES_LEVEL } from "../model/stale_files.ts";
-import type { StaleFile } from "../model/stale_files.ts";
+import { STALE_FILES_LEVEL, type StaleFile } from "../model/stale_files.ts";
 
 const CHECK_MS = 20_000;
 const MAX_FILES_OF_STACK = 100;

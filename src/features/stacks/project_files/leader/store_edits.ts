@@ -2,19 +2,19 @@
  * The leader's loop that stores the edits of the project's files for apps with a standby, so that a
  * failover brings back the files that the app sees, and not those of its last deployment.
  */
-import { Rest, untilBeat } from "../../../../base/clock.ts";
-import { digestOf } from "../../../../base/digest.ts";
-import { messageOf } from "../../../../base/errors.ts";
-import { newId } from "../../../../base/ids.ts";
-import { isSameJson } from "../../../../base/same_json.ts";
-import { knowsCall } from "../../../../model/calls/node_call.ts";
-import { managerBelow } from "../../../../model/levels.ts";
-import { kindOfFile, matchingEdits } from "../../../../model/project_files/stored_edits.ts";
-import type { StoredEdit } from "../../../../model/project_files/stored_edits_schema.ts";
-import type { Service } from "../../../../model/services/service.ts";
-import type { Task } from "../../../../model/tasks/task.ts";
-import type { Applied, View } from "../../../../model/view.ts";
-import type { Leader } from "../../../../roles/manager/cluster_work.ts";
+import { Rest, untilBeat } from "@/src/base/clock.ts";
+import { digestOf } from "@/src/base/digest.ts";
+import { messageOf } from "@/src/base/errors.ts";
+import { newId } from "@/src/base/ids.ts";
+import { isSameJson } from "@/src/base/same_json.ts";
+import { knowsCall } from "@/src/model/calls/node_call.ts";
+import { managerBelow } from "@/src/model/levels.ts";
+import { kindOfFile, matchingEdits } from "@/src/model/project_files/stored_edits.ts";
+import type { StoredEdit } from "@/src/model/project_files/stored_edits_schema.ts";
+import type { Service } from "@/src/model/services/service.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
+import type { Applied, View } from "@/src/model/view.ts";
+import type { Leader } from "@/src/roles/manager/cluster_work.ts";
 import { STACK_CALLS } from "../../model/stack_calls.ts";
 import { switchesStandby } from "../../versions/model/stack_lookups.ts";
 import { askMounts, nodesWithMounts } from "../calls/ask_mounts.ts";
@@ -24,11 +24,11 @@ import {
   dataOf,
   recordEdits,
   roomObstacle,
+  type SeenFile,
   seenFiles,
   taskToFollow,
   unusedPieces,
 } from "../core/stored_edits.ts";
-import type { SeenFile } from "../core/stored_edits.ts";
 import { STORED_EDITS_LEVEL } from "../model/file_content.ts";
 
 const CHECK_MS = 10_000;

@@ -1,6 +1,5 @@
 /** A node's answer about the content of a project's file or folder, in the format of its copy. */
-import { bool, obj, oneOf, str, variant } from "../../../../model/json.ts";
-import type { Infer } from "../../../../model/json.ts";
+import { bool, type Infer, obj, oneOf, str, variant } from "@/src/model/json.ts";
 
 /** The level of the feature `stacks`, and of the kernel, that knows stored edits. */
 export const STORED_EDITS_LEVEL = 7;

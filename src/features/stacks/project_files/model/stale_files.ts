@@ -3,12 +3,11 @@
  * report such mounts, and the leader stores its findings with the stack, where they become
  * problems.
  */
-import { followsCompose } from "../../../../model/stacks/compose_labels.ts";
-import { int, obj, oneOf, str } from "../../../../model/json.ts";
-import type { Infer } from "../../../../model/json.ts";
-import { originalsOn } from "../../../../model/project_files/originals.ts";
-import type { Task } from "../../../../model/tasks/task.ts";
-import { cleanPath, isDataName } from "../../../../model/data/task_data.ts";
+import { followsCompose } from "@/src/model/stacks/compose_labels.ts";
+import { type Infer, int, obj, oneOf, str } from "@/src/model/json.ts";
+import { originalsOn } from "@/src/model/project_files/originals.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
+import { cleanPath, isDataName } from "@/src/model/data/task_data.ts";
 
 /** The leader stores findings only when all managers have this level of the feature `stacks`. */
 export const STALE_FILES_LEVEL = 6;

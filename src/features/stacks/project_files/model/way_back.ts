@@ -12,13 +12,13 @@ import {
   matchingOriginals,
   NO_COPY,
   originalsOfNextTask,
-} from "../../../../model/project_files/originals.ts";
-import type { Original, Originals } from "../../../../model/project_files/originals_schema.ts";
-import { partOf } from "../../../../model/project_files/packed_files.ts";
-import type { Service } from "../../../../model/services/service.ts";
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
-import { makesSameTasks } from "../../../../model/services/significant_spec.ts";
-import type { View } from "../../../../model/view.ts";
+} from "@/src/model/project_files/originals.ts";
+import type { Original, Originals } from "@/src/model/project_files/originals_schema.ts";
+import { partOf } from "@/src/model/project_files/packed_files.ts";
+import type { Service } from "@/src/model/services/service.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { makesSameTasks } from "@/src/model/services/significant_spec.ts";
+import type { View } from "@/src/model/view.ts";
 
 /**
  * The entries that a service gets when it returns from the state `now` to the state `before`. A

@@ -3,24 +3,23 @@
  * secrets and configs, their "copies". It changes no service's spec. The answer lists the new
  * copies of each service, and the client then names them in its restart.
  */
-import type { RouteParts } from "../../../../api/routes/parts.ts";
-import { FleetError } from "../../../../base/errors.ts";
-import { PACKED_LABEL } from "../../../../model/project_files/packed_files.ts";
-import type { Person } from "../../../../model/access/person.ts";
-import type { Originals } from "../../../../model/project_files/originals_schema.ts";
-import type { View } from "../../../../model/view.ts";
+import type { RouteParts } from "@/src/api/routes/parts.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { PACKED_LABEL } from "@/src/model/project_files/packed_files.ts";
+import type { Person } from "@/src/model/access/person.ts";
+import type { Originals } from "@/src/model/project_files/originals_schema.ts";
+import type { View } from "@/src/model/view.ts";
 import type { Version } from "../../model/stack.ts";
 import { hasCopy, withEditedFiles } from "../core/edited_files.ts";
 import type { PlannedFile } from "../../plan/core/writes.ts";
 import type { DeployRequest, FilesAnswer, ServiceFiles } from "../../deploy/model/request.ts";
 import { quickPlan } from "../../plan/routes/planner.ts";
 import { withEditedCopies } from "../core/restart_originals.ts";
-import { mayMountHosts } from "../../../../api/access/service_change.ts";
+import { mayMountHosts } from "@/src/api/access/service_change.ts";
 import { sendMovedFiles } from "./moved_files.ts";
 import { readAs } from "../../routes/read_as.ts";
 import type { Draft } from "../../plan/routes/draft_plan.ts";
-import { planCopyWrites } from "./restart_writes.ts";
-import type { CopyWrites, Restart } from "./restart_writes.ts";
+import { type CopyWrites, planCopyWrites, type Restart } from "./restart_writes.ts";
 
 /**
  * Stores the edited files, and removes the copies that earlier restarts have left behind.

@@ -3,18 +3,18 @@
  * Deployments and restarts from the project's folder do this, and warn of each edit that does not
  * arrive.
  */
-import { mayMountHosts } from "../../../../api/access/service_change.ts";
-import { nodeLink } from "../../../../api/node_answer.ts";
-import type { RouteParts } from "../../../../api/routes/parts.ts";
-import { messageOf } from "../../../../base/errors.ts";
-import { placeOfSlot } from "../../../../core/data/location/places.ts";
-import { nameOfNode } from "../../../../core/data/waits/phrases.ts";
-import { reservationOf } from "../../../../core/data/jobs/reservation.ts";
-import type { NodeLink } from "../../../../model/calls/call_node.ts";
-import type { Volume } from "../../../../model/data/volume.ts";
-import { isBelowFloor } from "../../../../model/cluster/floor.ts";
-import { stackService } from "../../../../model/stacks/compose_labels.ts";
-import type { View } from "../../../../model/view.ts";
+import { mayMountHosts } from "@/src/api/access/service_change.ts";
+import { nodeLink } from "@/src/api/node_answer.ts";
+import type { RouteParts } from "@/src/api/routes/parts.ts";
+import { messageOf } from "@/src/base/errors.ts";
+import { placeOfSlot } from "@/src/core/data/location/places.ts";
+import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
+import { reservationOf } from "@/src/core/data/jobs/reservation.ts";
+import type { NodeLink } from "@/src/model/calls/call_node.ts";
+import type { Volume } from "@/src/model/data/volume.ts";
+import { isBelowFloor } from "@/src/model/cluster/floor.ts";
+import { stackService } from "@/src/model/stacks/compose_labels.ts";
+import type { View } from "@/src/model/view.ts";
 import { inProjectOn, sendEdit } from "../calls/send_edits.ts";
 import type { Draft } from "../../plan/routes/draft_plan.ts";
 

@@ -3,8 +3,8 @@
  * container keeps the file or folder that it has mounted, also when Git or an editor makes a new
  * one at its path.
  */
-import { nodeLink } from "../../../../api/node_answer.ts";
-import type { RouteParts } from "../../../../api/routes/parts.ts";
+import { nodeLink } from "@/src/api/node_answer.ts";
+import type { RouteParts } from "@/src/api/routes/parts.ts";
 import { servicesOf } from "../../data/core/data_list.ts";
 import { lastingTasks, replacedPaths } from "../core/stale_files.ts";
 import { askMounts, nodesWithMounts } from "../calls/ask_mounts.ts";

@@ -2,20 +2,18 @@
  * Plans the writes that store a project's edited files before a restart, and checks that the person
  * may make them. A "copy" is the secret or config that holds the content of such a file.
  */
-import type { Person } from "../../../../model/access/person.ts";
-import type { ServicePlan } from "../../../../core/stack/plan/plan.ts";
-import type { View } from "../../../../model/view.ts";
+import type { Person } from "@/src/model/access/person.ts";
+import type { ServicePlan } from "@/src/core/stack/plan/plan.ts";
+import type { View } from "@/src/model/view.ts";
 import type { Version } from "../../model/stack.ts";
 import { isEdited, withEditedFiles } from "../core/edited_files.ts";
 import { stackOf } from "../../versions/core/old_versions.ts";
 import { spareParts } from "../../versions/core/packed_secrets.ts";
-import { writesOf } from "../../plan/core/writes.ts";
-import type { PlannedFile, Write } from "../../plan/core/writes.ts";
-import { withFiles } from "../../deploy/model/request.ts";
-import type { ServiceFiles } from "../../deploy/model/request.ts";
+import { type PlannedFile, type Write, writesOf } from "../../plan/core/writes.ts";
+import { type ServiceFiles, withFiles } from "../../deploy/model/request.ts";
 import { joinRefusals } from "../../plan/core/joined_refusals.ts";
 import { rehearse } from "../../plan/routes/rehearsal.ts";
-import { checkChange } from "../../../../api/access/changes.ts";
+import { checkChange } from "@/src/api/access/changes.ts";
 
 export interface Restart {
   readonly stack: string;

@@ -4,20 +4,19 @@
  * deployment can bring them back. The leader calls these hooks at each change or removal of a
  * service.
  */
-import type { Settled } from "../../../../core/control/feature.ts";
-import { STACK_LABEL } from "../../../../core/stack/naming.ts";
-import type { Transaction } from "../../../../core/store/transaction.ts";
-import { domainName } from "../../../../model/domains/domain.ts";
-import { managerBelow } from "../../../../model/levels.ts";
-import { isOneOff } from "../../../../model/services/one_off.ts";
-import type { Service } from "../../../../model/services/service.ts";
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
-import type { View } from "../../../../model/view.ts";
-import { carriedSpec, CARRYOVER_LEVEL, carryoversOf } from "../model/carryover.ts";
-import type { Carryover } from "../model/carryover.ts";
+import type { Settled } from "@/src/core/control/feature.ts";
+import { STACK_LABEL } from "@/src/core/stack/naming.ts";
+import type { Transaction } from "@/src/core/store/transaction.ts";
+import { domainName } from "@/src/model/domains/domain.ts";
+import { managerBelow } from "@/src/model/levels.ts";
+import { isOneOff } from "@/src/model/services/one_off.ts";
+import type { Service } from "@/src/model/services/service.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import type { View } from "@/src/model/view.ts";
+import { carriedSpec, type Carryover, CARRYOVER_LEVEL, carryoversOf } from "../model/carryover.ts";
 import { isProtected } from "../model/protection.ts";
 import { declaringVersions, deployedVersions } from "./declaring_versions.ts";
-import { defined } from "../../../../base/records.ts";
+import { defined } from "@/src/base/records.ts";
 import { proxiesOf } from "../../docker_config/model/proxies.ts";
 import { containerLabels, domainsOf, hasRoutes, routingLabels } from "../model/routing.ts";
 

@@ -3,7 +3,7 @@
  * login or a list of allowed addresses. Only declared protection goes when a new file lacks it.
  * Protection that somebody has given by hand stays.
  */
-import type { View } from "../../../../model/view.ts";
+import type { View } from "@/src/model/view.ts";
 import type { Version } from "../../model/stack.ts";
 import { hasRun, historyOf } from "../../versions/core/history.ts";
 import { runsTheSame } from "../../versions/core/same_versions.ts";

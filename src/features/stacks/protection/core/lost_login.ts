@@ -3,10 +3,10 @@
  * login before `wiki_web` with a command, and later runs `fleet down`. A newer fleet keeps the login
  * in the table `carryover`, but release 0.5.0 does not, so `fleet up` would open the wiki to all.
  */
-import { ownLabel } from "../../../../model/labels/own_labels.ts";
-import { DOMAIN_LABEL, LOGINS_LABEL } from "../../../../model/domains/service_domains.ts";
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
-import type { View } from "../../../../model/view.ts";
+import { ownLabel } from "@/src/model/labels/own_labels.ts";
+import { DOMAIN_LABEL, LOGINS_LABEL } from "@/src/model/domains/service_domains.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import type { View } from "@/src/model/view.ts";
 
 /** The refusal, if `spec` would bring a removed service back without the login that it had. */
 export function lostLogin(view: View, spec: ServiceSpec): string | undefined {

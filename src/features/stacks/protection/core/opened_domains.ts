@@ -4,12 +4,12 @@
  * follow, and the app would be open at its new domain. This file finds such deployments, which go
  * on only with the person's consent.
  */
-import { FleetError } from "../../../../base/errors.ts";
-import { domainName } from "../../../../model/domains/domain.ts";
-import { LOGINS_LABEL } from "../../../../model/domains/service_domains.ts";
-import { ownLabel } from "../../../../model/labels/own_labels.ts";
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
-import type { View } from "../../../../model/view.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { domainName } from "@/src/model/domains/domain.ts";
+import { LOGINS_LABEL } from "@/src/model/domains/service_domains.ts";
+import { ownLabel } from "@/src/model/labels/own_labels.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import type { View } from "@/src/model/view.ts";
 import { servicesOf } from "../../data/core/data_list.ts";
 import { currentVersion } from "../../versions/core/history.ts";
 import { lastRoutes } from "../model/carryover.ts";

@@ -2,8 +2,8 @@
  * Makes two fields of a stack's version. Later deployments read them to tell whether a service's
  * protection (logins, allowed addresses) was declared in the compose file, or given by hand.
  */
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
-import type { View } from "../../../../model/view.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import type { View } from "@/src/model/view.ts";
 import { isProtected } from "../model/protection.ts";
 import type { Version } from "../../model/stack.ts";
 import { containerLabels, routingLabels } from "../model/routing.ts";

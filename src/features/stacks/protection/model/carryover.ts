@@ -3,11 +3,10 @@
  * variables of a stack's service after the service was removed or has lost its domains. The compose
  * file may lack both, so the next deployment takes them from here.
  */
-import { bool, labels, list, obj, opt, str } from "../../../../model/json.ts";
-import type { Infer } from "../../../../model/json.ts";
-import { metaFields } from "../../../../model/meta.ts";
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
-import type { View } from "../../../../model/view.ts";
+import { bool, type Infer, labels, list, obj, opt, str } from "@/src/model/json.ts";
+import { metaFields } from "@/src/model/meta.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import type { View } from "@/src/model/view.ts";
 import { hasRoutes } from "./routing.ts";
 
 /** The table is written only when all managers have this level of the feature `stacks`. */
@@ -36,7 +35,7 @@ export const Carryover = obj({
 });
 export type Carryover = Infer<typeof Carryover>;
 
-declare module "../../../../model/objects.ts" {
+declare module "@/src/model/objects.ts" {
   interface Objects {
     carryover: Carryover;
   }

@@ -3,14 +3,12 @@
  * domains are in one label, as a list of entries such as `shop.example.com/admin:80,allow=private`.
  * The logins are in a second label, and count for all domains.
  */
-import { EVERYBODY } from "../../../../model/networks/address_lists.ts";
-import { domainName, parseDomain } from "../../../../model/domains/domain.ts";
-import type { Domain } from "../../../../model/domains/domain.ts";
-import { ownLabel, withOwnLabel } from "../../../../model/labels/own_labels.ts";
-import { DOMAIN_LABEL, LOGINS_LABEL } from "../../../../model/domains/service_domains.ts";
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
-import { domainsOf } from "./routing.ts";
-import type { Protected } from "./routing.ts";
+import { EVERYBODY } from "@/src/model/networks/address_lists.ts";
+import { type Domain, domainName, parseDomain } from "@/src/model/domains/domain.ts";
+import { ownLabel, withOwnLabel } from "@/src/model/labels/own_labels.ts";
+import { DOMAIN_LABEL, LOGINS_LABEL } from "@/src/model/domains/service_domains.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { domainsOf, type Protected } from "./routing.ts";
 
 const loginsOf = (domains: readonly Domain[]): string =>
   domains.find(({ Logins }) => Logins)?.Logins?.join(" ") ?? "";

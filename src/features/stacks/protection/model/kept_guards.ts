@@ -3,12 +3,10 @@
  * Caddy can refuse a visitor. Guards that an earlier compose file has "declared" are not kept,
  * because a file may remove what a file has added.
  */
-import { filterValues } from "../../../../base/records.ts";
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
-import { containerLabels, hasRoutes } from "./routing.ts";
-import type { Protected } from "./routing.ts";
-import { isGuardLabel, spellings } from "./guard_labels.ts";
-import type { Labels } from "./guard_labels.ts";
+import { filterValues } from "@/src/base/records.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { containerLabels, hasRoutes, type Protected } from "./routing.ts";
+import { isGuardLabel, type Labels, spellings } from "./guard_labels.ts";
 import { ROUTER, routerLabels, undeclaredGuards } from "./router_guards.ts";
 
 /** The part of a label for Caddy that comes before a user's name. */

@@ -5,17 +5,15 @@
  * an earlier file has declared, or it asks for open access with an empty list of logins or
  * `allow=everybody`.
  */
-import { domainName, parseDomain } from "../../../../model/domains/domain.ts";
-import { ownLabel, withOwnLabel } from "../../../../model/labels/own_labels.ts";
-import { DOMAIN_LABEL, LOGINS_LABEL } from "../../../../model/domains/service_domains.ts";
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
-import type { View } from "../../../../model/view.ts";
-import { lastRoutes } from "./carryover.ts";
-import type { LastRoutes } from "./carryover.ts";
+import { domainName, parseDomain } from "@/src/model/domains/domain.ts";
+import { ownLabel, withOwnLabel } from "@/src/model/labels/own_labels.ts";
+import { DOMAIN_LABEL, LOGINS_LABEL } from "@/src/model/domains/service_domains.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import type { View } from "@/src/model/view.ts";
+import { type LastRoutes, lastRoutes } from "./carryover.ts";
 import { isRestricted, undeclaredDomains, withDomainProtection } from "./kept_domains.ts";
 import { hasGuards, replacedCaddyLogins, withGuards } from "./kept_guards.ts";
-import { domainsOf, hasRoutes } from "./routing.ts";
-import type { Protected } from "./routing.ts";
+import { domainsOf, hasRoutes, type Protected } from "./routing.ts";
 
 /** Whether the service has any login, list of allowed addresses or guard. */
 export const isProtected = (spec: ServiceSpec): boolean =>

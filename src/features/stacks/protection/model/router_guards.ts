@@ -3,8 +3,7 @@
  * its middlewares and TLS options that can refuse a visitor. Guards that an earlier compose file
  * has "declared" are left out, because a file may remove what a file has added.
  */
-import { harmlessMiddlewares, spellings } from "./guard_labels.ts";
-import type { Labels } from "./guard_labels.ts";
+import { harmlessMiddlewares, type Labels, spellings } from "./guard_labels.ts";
 
 /** The prefix of a router's labels, such as `traefik.http.routers.web.`. */
 export const ROUTER = /^traefik\.(?:http|tcp)\.routers\.[^.]+\./i;

@@ -2,10 +2,10 @@
  * Reads the routing labels of a service. These are the labels by which fleet's proxy, Traefik or
  * Caddy leads visitors to the service, and restricts their access.
  */
-import { filterValues } from "../../../../base/records.ts";
-import type { Domain } from "../../../../model/domains/domain.ts";
-import { domainsIfValid, domainsIn } from "../../../../model/domains/service_domains.ts";
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
+import { filterValues } from "@/src/base/records.ts";
+import type { Domain } from "@/src/model/domains/domain.ts";
+import { domainsIfValid, domainsIn } from "@/src/model/domains/service_domains.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 
 type Labels = Readonly<Record<string, string>>;
 

@@ -3,12 +3,11 @@
  * file. fleet remembers this protection after `fleet down`, and puts it back at the next `fleet up`.
  * A manager of 0.5.0 cannot, so `fleet down` is refused there if it would lose protection.
  */
-import { FleetError } from "../../../../base/errors.ts";
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { keepsCarryovers } from "../core/carryovers.ts";
 import { exceedsFile, isProtected } from "../model/protection.ts";
-import { earlierServices } from "./earlier_file.ts";
-import type { Reading } from "./earlier_file.ts";
+import { earlierServices, type Reading } from "./earlier_file.ts";
 
 /**
  * Checks the services `going` before `fleet down` removes them.

@@ -4,14 +4,14 @@
  * added by hand must stay. To tell the two apart, a deployment needs the services as the stack's
  * earlier compose files had them. This file reads them from the stack's stored versions.
  */
-import type { RouteParts } from "../../../../api/routes/parts.ts";
-import type { ComposeReader } from "../../../../api/compose_reader.ts";
-import { FleetError } from "../../../../base/errors.ts";
-import { defined } from "../../../../base/records.ts";
-import { desiredStack } from "../../../../core/stack/convert/desired.ts";
-import { NO_NEEDS } from "../../../../core/stack/load/unread_files.ts";
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
-import type { View } from "../../../../model/view.ts";
+import type { RouteParts } from "@/src/api/routes/parts.ts";
+import type { ComposeReader } from "@/src/api/compose_reader.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { defined } from "@/src/base/records.ts";
+import { desiredStack } from "@/src/core/stack/convert/desired.ts";
+import { NO_NEEDS } from "@/src/core/stack/load/unread_files.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import type { View } from "@/src/model/view.ts";
 import { declaringVersions, deployedVersions } from "../core/declaring_versions.ts";
 import { declaredBeforeRemoval, lastRoutes } from "../model/carryover.ts";
 import { isProtected } from "../model/protection.ts";

@@ -1,8 +1,8 @@
 /** Reads the file by which a project's folder is known as a checkout: see `model/checkout.ts`. */
-import { FleetError, messageOf } from "../../../../base/errors.ts";
-import { maybeJson } from "../../../../base/parse_json.ts";
-import { decode } from "../../../../model/json.ts";
-import { CHECKOUT_FILE } from "../../../../model/project_files/packed_files.ts";
+import { FleetError, messageOf } from "@/src/base/errors.ts";
+import { maybeJson } from "@/src/base/parse_json.ts";
+import { decode } from "@/src/model/json.ts";
+import { CHECKOUT_FILE } from "@/src/model/project_files/packed_files.ts";
 import { CheckoutMark } from "../../model/checkout.ts";
 import type { FileEnvironment } from "./file_context.ts";
 

@@ -2,7 +2,7 @@
  * What reading a project needs from its machine. The command line gives the person's files and
  * shell, and a deployment from Git gives a checkout.
  */
-import type { FoundPath } from "../../../../core/stack/project_files/project_paths.ts";
+import type { FoundPath } from "@/src/core/stack/project_files/project_paths.ts";
 import type { PathAccess } from "../../model/stack.ts";
 
 /** The part of a machine that a stack's files and variables come from. */

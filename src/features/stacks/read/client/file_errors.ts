@@ -1,5 +1,5 @@
 /** Tells apart the reasons for which a project's file cannot be read. */
-import { FleetError, kindOf } from "../../../../base/errors.ts";
+import { FleetError, kindOf } from "@/src/base/errors.ts";
 
 /** Whether there is no file of that name. A folder of that name counts as no file. */
 export const isAbsent = (error: unknown): boolean =>

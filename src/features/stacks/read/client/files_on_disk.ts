@@ -2,10 +2,10 @@
  * A restore can write a project's folder again from the stack's version. This file notes what the
  * version alone does not say: the owners and modes of the files, and the layout of `.env`.
  */
-import { fileText } from "../../../../base/text_file.ts";
-import { withValues } from "../../../../core/stack/variables/env_layout.ts";
-import { absolutePath, folderOf } from "../../../../core/stack/paths.ts";
-import { rulesOf } from "../../../../core/stack/rules.ts";
+import { fileText } from "@/src/base/text_file.ts";
+import { withValues } from "@/src/core/stack/variables/env_layout.ts";
+import { absolutePath, folderOf } from "@/src/core/stack/paths.ts";
+import { rulesOf } from "@/src/core/stack/rules.ts";
 import type { OnDisk, PathAccess } from "../../model/stack.ts";
 import type { FileEnvironment } from "./file_context.ts";
 import type { StackInput } from "./stack_input.ts";

@@ -2,19 +2,18 @@
  * Finds a project's compose files and the values of its variables, without parsing the compose
  * files. The flags come first, then `COMPOSE_FILE`, then the default names.
  */
-import { FleetError, messageOf } from "../../../../base/errors.ts";
-import { fileText } from "../../../../base/text_file.ts";
-import type { Lookup } from "../../../../core/stack/variables/interpolate.ts";
-import type { ComposeText } from "../../../../core/stack/load/load.ts";
-import { absolutePath, folderOf } from "../../../../core/stack/paths.ts";
-import type { BaseFolders } from "../../../../core/stack/paths.ts";
-import type { Rules } from "../../../../core/stack/rules.ts";
-import type { Needs } from "../../../../core/stack/load/unread_files.ts";
+import { FleetError, messageOf } from "@/src/base/errors.ts";
+import { fileText } from "@/src/base/text_file.ts";
+import type { Lookup } from "@/src/core/stack/variables/interpolate.ts";
+import type { ComposeText } from "@/src/core/stack/load/load.ts";
+import { absolutePath, type BaseFolders, folderOf } from "@/src/core/stack/paths.ts";
+import type { Rules } from "@/src/core/stack/rules.ts";
+import type { Needs } from "@/src/core/stack/load/unread_files.ts";
 import type { FileContext, FileEnvironment } from "./file_context.ts";
 import { isAbsent, throwRefusal } from "./file_errors.ts";
 import { Variables } from "./variables.ts";
 import type { Provide } from "./providers.ts";
-import { DEFAULT_FILES, OVERRIDE_FILES } from "../../../../core/stack/load/file_names.ts";
+import { DEFAULT_FILES, OVERRIDE_FILES } from "@/src/core/stack/load/file_names.ts";
 
 /** The flags of all commands that read compose files. */
 export interface ComposeFlags {

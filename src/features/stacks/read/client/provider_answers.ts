@@ -3,7 +3,7 @@
  * first reading of a project runs these programs, because the files may have another person's edits
  * by the next reading.
  */
-import { FleetError } from "../../../../base/errors.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import type { Provide } from "./providers.ts";
 import type { ComposeFlags } from "./find_compose.ts";
 

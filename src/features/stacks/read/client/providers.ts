@@ -3,13 +3,12 @@
  * them, and answers with variables for the services that depend on them. The cluster only gets
  * these variables, in a generated override file.
  */
-import { FleetError } from "../../../../base/errors.ts";
-import { filterValues, mapValues } from "../../../../base/records.ts";
-import type { ComposeText } from "../../../../core/stack/load/load.ts";
-import { chosenServices, mappingOf, pairsOf } from "../../../../core/stack/load/written_merge.ts";
-import { writtenModel } from "../../../../core/stack/load/written_model.ts";
-import type { WrittenOptions } from "../../../../core/stack/load/written_model.ts";
-import type { Values } from "../../../../core/stack/yaml/yaml_source.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { filterValues, mapValues } from "@/src/base/records.ts";
+import type { ComposeText } from "@/src/core/stack/load/load.ts";
+import { chosenServices, mappingOf, pairsOf } from "@/src/core/stack/load/written_merge.ts";
+import { writtenModel, type WrittenOptions } from "@/src/core/stack/load/written_model.ts";
+import type { Values } from "@/src/core/stack/yaml/yaml_source.ts";
 
 export interface Provider {
   readonly project: string;

@@ -2,21 +2,23 @@
  * Finds a project's compose files, decides by whose rules they are read (Docker Compose's or
  * Swarm's), and parses and merges them. This is the client's one full parse of a project.
  */
-import { mappingOf } from "../../../../core/stack/load/written_merge.ts";
-import { writtenModel } from "../../../../core/stack/load/written_model.ts";
-import type { Lookup } from "../../../../core/stack/variables/interpolate.ts";
-import { loadStack } from "../../../../core/stack/load/load.ts";
-import type { ComposeText, LoadedStack } from "../../../../core/stack/load/load.ts";
-import { normalName } from "../../../../core/stack/naming.ts";
-import { projectName, topLevelText } from "../../../../core/stack/load/project_name.ts";
-import { RULES_KEY } from "../../../../core/stack/rules.ts";
-import { fileText } from "../../../../base/text_file.ts";
+import { mappingOf } from "@/src/core/stack/load/written_merge.ts";
+import { writtenModel } from "@/src/core/stack/load/written_model.ts";
+import type { Lookup } from "@/src/core/stack/variables/interpolate.ts";
+import { type ComposeText, type LoadedStack, loadStack } from "@/src/core/stack/load/load.ts";
+import { normalName } from "@/src/core/stack/naming.ts";
+import { projectName, topLevelText } from "@/src/core/stack/load/project_name.ts";
+import { type Rules, RULES_KEY } from "@/src/core/stack/rules.ts";
+import { fileText } from "@/src/base/text_file.ts";
 import type { FileContext } from "./file_context.ts";
-import { type ComposeFlags, findCompose, selectedProfiles } from "./find_compose.ts";
+import {
+  type ComposeFlags,
+  findCompose,
+  type FoundFiles,
+  selectedProfiles,
+} from "./find_compose.ts";
 import { withoutProviders } from "./providers.ts";
 import { Usage } from "./used_files.ts";
-import type { Rules } from "../../../../core/stack/rules.ts";
-import type { FoundFiles } from "./find_compose.ts";
 
 export interface ReadStack extends LoadedStack {
   /** The folder in which relative paths begin. */

@@ -1,17 +1,17 @@
 /**
  * Reads the data of a stack's secrets and configs, for the request that deploys it.
  */
-import { FleetError } from "../../../../base/errors.ts";
-import type { DesiredStack } from "../../../../core/stack/convert/desired.ts";
-import type { Lookup } from "../../../../core/stack/variables/interpolate.ts";
-import type { StackFile } from "../../../../core/stack/stack_file.ts";
-import { usedFiles } from "../../../../core/stack/plan/references.ts";
-import { neededServices } from "../../../../core/stack/load/unread_files.ts";
-import { stackService } from "../../../../model/stacks/compose_labels.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { DesiredStack } from "@/src/core/stack/convert/desired.ts";
+import type { Lookup } from "@/src/core/stack/variables/interpolate.ts";
+import type { StackFile } from "@/src/core/stack/stack_file.ts";
+import { usedFiles } from "@/src/core/stack/plan/references.ts";
+import { neededServices } from "@/src/core/stack/load/unread_files.ts";
+import { stackService } from "@/src/model/stacks/compose_labels.ts";
 import type { FileContext } from "./file_context.ts";
 import type { ComposeFlags } from "./find_compose.ts";
 import { readData } from "./read_data.ts";
-import type { FileRequest } from "../../../../core/stack/convert/convert_files.ts";
+import type { FileRequest } from "@/src/core/stack/convert/convert_files.ts";
 
 /**
  * A request has at most this much data of secrets and configs, in base64. The sum needs a limit,

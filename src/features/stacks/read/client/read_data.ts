@@ -2,9 +2,9 @@
  * Reads the data of a secret or config from where the compose file says: its text, a variable or a
  * file.
  */
-import { FleetError, messageOf } from "../../../../base/errors.ts";
-import type { FileRequest } from "../../../../core/stack/convert/convert_files.ts";
-import type { Lookup } from "../../../../core/stack/variables/interpolate.ts";
+import { FleetError, messageOf } from "@/src/base/errors.ts";
+import type { FileRequest } from "@/src/core/stack/convert/convert_files.ts";
+import type { Lookup } from "@/src/core/stack/variables/interpolate.ts";
 import type { FileEnvironment } from "./file_context.ts";
 
 /**

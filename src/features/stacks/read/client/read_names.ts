@@ -2,12 +2,12 @@
  * Reads only the name of a project and the names of its services, for commands such as `ps` and
  * `stop`. That is much quicker than reading all settings.
  */
-import { filterValues, mapValues } from "../../../../base/records.ts";
-import { fileText } from "../../../../base/text_file.ts";
-import type { Lookup } from "../../../../core/stack/variables/interpolate.ts";
-import { projectName } from "../../../../core/stack/load/project_name.ts";
-import { chosenServices, mappingOf, namesIn } from "../../../../core/stack/load/written_merge.ts";
-import { writtenModel } from "../../../../core/stack/load/written_model.ts";
+import { filterValues, mapValues } from "@/src/base/records.ts";
+import { fileText } from "@/src/base/text_file.ts";
+import type { Lookup } from "@/src/core/stack/variables/interpolate.ts";
+import { projectName } from "@/src/core/stack/load/project_name.ts";
+import { chosenServices, mappingOf, namesIn } from "@/src/core/stack/load/written_merge.ts";
+import { writtenModel } from "@/src/core/stack/load/written_model.ts";
 import type { FileContext } from "./file_context.ts";
 import { type ComposeFlags, findCompose, selectedProfiles } from "./find_compose.ts";
 

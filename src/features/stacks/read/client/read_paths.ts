@@ -3,11 +3,10 @@
  * where each of them goes in the cluster. The content of the project's own paths is packed into
  * archives, which are sent with the request.
  */
-import type { Remarks } from "../../../../core/stack/yaml/cursor.ts";
-import { isSpecialPath } from "../../../../core/stack/project_files/project_paths.ts";
-import type { ProjectPath } from "../../../../core/stack/project_files/project_paths.ts";
-import { rulesOf } from "../../../../core/stack/rules.ts";
-import type { StackFile } from "../../../../core/stack/stack_file.ts";
+import type { Remarks } from "@/src/core/stack/yaml/cursor.ts";
+import { isSpecialPath, type ProjectPath } from "@/src/core/stack/project_files/project_paths.ts";
+import { rulesOf } from "@/src/core/stack/rules.ts";
+import type { StackFile } from "@/src/core/stack/stack_file.ts";
 import type { FileEnvironment } from "./file_context.ts";
 
 /**

@@ -4,19 +4,17 @@
  * variables filled in. It is used if the own form does not give the same stack again, as with a
  * file outside the project's folder.
  */
-import { digestOf } from "../../../../base/digest.ts";
-import { comparedMeaning } from "../../../../core/stack/load/compared_meaning.ts";
-import { filterValues } from "../../../../base/records.ts";
-import { desiredStack } from "../../../../core/stack/convert/desired.ts";
-import { meaning, wholeText } from "../../../../core/stack/load/pasted.ts";
-import { readProject } from "../../../../core/stack/load/pasted_project.ts";
-import type { PastedSource } from "../../../../core/stack/load/pasted_project.ts";
-import { rulesOf } from "../../../../core/stack/rules.ts";
-import type { Rules } from "../../../../core/stack/rules.ts";
-import type { Lookup } from "../../../../core/stack/variables/interpolate.ts";
-import type { StackFile } from "../../../../core/stack/stack_file.ts";
-import { parseDotEnv } from "../../../../core/stack/variables/env_file.ts";
-import { withComposeRules } from "../../../../core/stack/write/rules_line.ts";
+import { digestOf } from "@/src/base/digest.ts";
+import { comparedMeaning } from "@/src/core/stack/load/compared_meaning.ts";
+import { filterValues } from "@/src/base/records.ts";
+import { desiredStack } from "@/src/core/stack/convert/desired.ts";
+import { meaning, wholeText } from "@/src/core/stack/load/pasted.ts";
+import { type PastedSource, readProject } from "@/src/core/stack/load/pasted_project.ts";
+import { type Rules, rulesOf } from "@/src/core/stack/rules.ts";
+import type { Lookup } from "@/src/core/stack/variables/interpolate.ts";
+import type { StackFile } from "@/src/core/stack/stack_file.ts";
+import { parseDotEnv } from "@/src/core/stack/variables/env_file.ts";
+import { withComposeRules } from "@/src/core/stack/write/rules_line.ts";
 import type { Meaning } from "../../deploy/model/request.ts";
 import type { ReadStack } from "./read_compose.ts";
 import { wholeProject } from "../../versions/model/version_files.ts";

@@ -7,26 +7,30 @@
  * else one merged text. Either this client checks that, or the request has a `Meaning`: a digest of
  * the parsed stack, with which the manager checks it.
  */
-import { FleetError } from "../../../../base/errors.ts";
-import { desiredStack } from "../../../../core/stack/convert/desired.ts";
-import type { DesiredStack } from "../../../../core/stack/convert/desired.ts";
-import type { Lookup } from "../../../../core/stack/variables/interpolate.ts";
-import { checkStackName } from "../../../../core/stack/naming.ts";
-import { wholeText } from "../../../../core/stack/load/pasted.ts";
-import { absolutePath } from "../../../../core/stack/paths.ts";
-import type { ProjectPath } from "../../../../core/stack/project_files/project_paths.ts";
-import { rulesOf } from "../../../../core/stack/rules.ts";
-import type { StackFile } from "../../../../core/stack/stack_file.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { type DesiredStack, desiredStack } from "@/src/core/stack/convert/desired.ts";
+import type { Lookup } from "@/src/core/stack/variables/interpolate.ts";
+import { checkStackName } from "@/src/core/stack/naming.ts";
+import { wholeText } from "@/src/core/stack/load/pasted.ts";
+import { absolutePath } from "@/src/core/stack/paths.ts";
+import type { ProjectPath } from "@/src/core/stack/project_files/project_paths.ts";
+import { rulesOf } from "@/src/core/stack/rules.ts";
+import type { StackFile } from "@/src/core/stack/stack_file.ts";
 import type { DeployRequest } from "../../deploy/model/request.ts";
 import { withoutSources, withSources } from "../../build/client/build_sources.ts";
 import type { FileContext, FileEnvironment } from "./file_context.ts";
 import { readCheckoutMark, withFormerPlaces } from "./checkout_mark.ts";
-import { readCompose } from "./read_compose.ts";
+import { readCompose, type ReadStack } from "./read_compose.ts";
 import type { ComposeFlags } from "./find_compose.ts";
 import { readPaths } from "./read_paths.ts";
-import type { ReadStack } from "./read_compose.ts";
-import { hasSameMeaning, meaningOf, mergedForm, ownForm } from "./source_form.ts";
-import type { ParsedProject, SourceForm } from "./source_form.ts";
+import {
+  hasSameMeaning,
+  meaningOf,
+  mergedForm,
+  ownForm,
+  type ParsedProject,
+  type SourceForm,
+} from "./source_form.ts";
 import { rememberProviders } from "./provider_answers.ts";
 import { filesToRead, readContents } from "./read_contents.ts";
 

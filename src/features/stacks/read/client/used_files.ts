@@ -5,12 +5,11 @@
  * Deployers, who are accounts with rights to only some stacks, can read what the cluster keeps. So
  * it gets only the "shown" values, which the specs of the deployed services reveal anyway.
  */
-import { emptyLoginFault } from "../../../../core/stack/check/empty_login.ts";
-import { parseDotEnv } from "../../../../core/stack/variables/env_file.ts";
-import { substitute } from "../../../../core/stack/variables/interpolate.ts";
-import type { Lookup } from "../../../../core/stack/variables/interpolate.ts";
-import type { LoadOptions } from "../../../../core/stack/load/load.ts";
-import type { StackFile } from "../../../../core/stack/stack_file.ts";
+import { emptyLoginFault } from "@/src/core/stack/check/empty_login.ts";
+import { parseDotEnv } from "@/src/core/stack/variables/env_file.ts";
+import { type Lookup, substitute } from "@/src/core/stack/variables/interpolate.ts";
+import type { LoadOptions } from "@/src/core/stack/load/load.ts";
+import type { StackFile } from "@/src/core/stack/stack_file.ts";
 
 type Variable = [name: string, value: string];
 type KeyPath = Parameters<typeof emptyLoginFault>[0];

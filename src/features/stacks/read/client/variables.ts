@@ -2,11 +2,11 @@
  * Collects the variables for `${NAME}` in compose files. They come from the process environment,
  * from the files of `--env-file`, and from a project's `.env`.
  */
-import { FleetError, messageOf } from "../../../../base/errors.ts";
-import { fileText } from "../../../../base/text_file.ts";
-import type { Rules } from "../../../../core/stack/rules.ts";
-import { parseDotEnv } from "../../../../core/stack/variables/env_file.ts";
-import type { Lookup } from "../../../../core/stack/variables/interpolate.ts";
+import { FleetError, messageOf } from "@/src/base/errors.ts";
+import { fileText } from "@/src/base/text_file.ts";
+import type { Rules } from "@/src/core/stack/rules.ts";
+import { parseDotEnv } from "@/src/core/stack/variables/env_file.ts";
+import type { Lookup } from "@/src/core/stack/variables/interpolate.ts";
 import type { FileContext } from "./file_context.ts";
 import { isAbsent, throwRefusal } from "./file_errors.ts";
 

@@ -2,17 +2,16 @@
  * Carries a compose file's `x-standby` through a deployment. The plan puts it into the new version,
  * and the leader applies the version. So rollbacks, undone updates and restores bring it back too.
  */
-import { checkCopyIntervalKnown } from "../../../../core/control/manager_versions.ts";
-import { formatDuration, NS_PER_MS } from "../../../../base/duration.ts";
-import { sameValue } from "../../../../core/dispatcher/assignments.ts";
-import type { StackFile } from "../../../../core/stack/stack_file.ts";
-import { standbyInFile, standbyKeyWarnings } from "../../../../core/stack/standby_key.ts";
-import type { Transaction } from "../../../../core/store/transaction.ts";
-import type { Person } from "../../../../model/access/person.ts";
-import { managerBelow } from "../../../../model/levels.ts";
-import { STANDBY_LEVEL } from "../../../../model/stacks/standby.ts";
-import type { AppStandby, FileStandby } from "../../../../model/stacks/standby.ts";
-import type { View } from "../../../../model/view.ts";
+import { checkCopyIntervalKnown } from "@/src/core/control/manager_versions.ts";
+import { formatDuration, NS_PER_MS } from "@/src/base/duration.ts";
+import { sameValue } from "@/src/core/dispatcher/assignments.ts";
+import type { StackFile } from "@/src/core/stack/stack_file.ts";
+import { standbyInFile, standbyKeyWarnings } from "@/src/core/stack/standby_key.ts";
+import type { Transaction } from "@/src/core/store/transaction.ts";
+import type { Person } from "@/src/model/access/person.ts";
+import { managerBelow } from "@/src/model/levels.ts";
+import { type AppStandby, type FileStandby, STANDBY_LEVEL } from "@/src/model/stacks/standby.ts";
+import type { View } from "@/src/model/view.ts";
 import type { Version } from "../../model/stack.ts";
 import { currentVersion } from "../../versions/core/history.ts";
 import { storeStandby } from "./standby_records.ts";

@@ -2,16 +2,12 @@
  * The problems of apps whose standby is not ready, for `fleet doctor`, the dashboard and
  * notifications. Late copies of a ready standby are among the problems of volumes.
  */
-import { copiedSets } from "../../../../core/data/failover/copied_sets.ts";
-import { standbyState } from "../../../../core/data/standby/standby_state.ts";
-import type { Problem } from "../../../../model/problem.ts";
-import type { StandbyState } from "../../../../model/stacks/standby_state.ts";
-import {
-  failoverText,
-  obstacleWords,
-  preparingText,
-} from "../../../../model/stacks/standby_words.ts";
-import type { View } from "../../../../model/view.ts";
+import { copiedSets } from "@/src/core/data/failover/copied_sets.ts";
+import { standbyState } from "@/src/core/data/standby/standby_state.ts";
+import type { Problem } from "@/src/model/problem.ts";
+import type { StandbyState } from "@/src/model/stacks/standby_state.ts";
+import { failoverText, obstacleWords, preparingText } from "@/src/model/stacks/standby_words.ts";
+import type { View } from "@/src/model/view.ts";
 
 /** The names of the stacks with a standby, sorted. */
 export const appsWithStandby = (view: View): string[] =>

@@ -2,16 +2,21 @@
  * The changes of a stack's stored standby, which keeps the app ready on another node. The copies of
  * its data follow from this record, and need no change of their own.
  */
-import { FleetError } from "../../../../base/errors.ts";
-import type { ControlContext } from "../../../../core/control/context.ts";
-import { checkCopyIntervalKnown } from "../../../../core/control/manager_versions.ts";
-import type { Transaction } from "../../../../core/store/transaction.ts";
-import { checkFloor } from "../../../../model/cluster/floor.ts";
-import { checkCopyTimes, DEFAULT_STANDBY } from "../../../../model/stacks/standby.ts";
-import type { AppStandby, StandbyNode, StandbyTimes } from "../../../../model/stacks/standby.ts";
-import type { View } from "../../../../model/view.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { ControlContext } from "@/src/core/control/context.ts";
+import { checkCopyIntervalKnown } from "@/src/core/control/manager_versions.ts";
+import type { Transaction } from "@/src/core/store/transaction.ts";
+import { checkFloor } from "@/src/model/cluster/floor.ts";
+import {
+  type AppStandby,
+  checkCopyTimes,
+  DEFAULT_STANDBY,
+  type StandbyNode,
+  type StandbyTimes,
+} from "@/src/model/stacks/standby.ts";
+import type { View } from "@/src/model/view.ts";
 import { servicesOf, storeStack } from "../../data/core/data_list.ts";
-import { appsCovering } from "../../../../core/data/standby/covered_data.ts";
+import { appsCovering } from "@/src/core/data/standby/covered_data.ts";
 
 export interface StandbyCall {
   readonly name: string;

@@ -2,14 +2,13 @@
  * Asks nodes whether they are blocked for an app: a program listens at one of the app's ports, or a
  * plain container uses its data. The app could not start on such a node, and only the node knows.
  */
-import type { NodeLink } from "../../../../model/calls/call_node.ts";
-import type { AppLoad } from "../../../../core/data/standby/standby_node.ts";
-import { rankStandbyNodes } from "../../../../core/data/standby/standby_node.ts";
-import { STACK_LABEL } from "../../../../core/data/location/task_data.ts";
-import type { StandbyNode } from "../../../../model/stacks/standby.ts";
-import type { Task } from "../../../../model/tasks/task.ts";
-import type { View } from "../../../../model/view.ts";
-import { findStranger } from "../../../volumes/jobs/calls/find_stranger.ts";
+import type { NodeLink } from "@/src/model/calls/call_node.ts";
+import { type AppLoad, rankStandbyNodes } from "@/src/core/data/standby/standby_node.ts";
+import { STACK_LABEL } from "@/src/core/data/location/task_data.ts";
+import type { StandbyNode } from "@/src/model/stacks/standby.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
+import type { View } from "@/src/model/view.ts";
+import { findStranger } from "@/src/features/volumes/jobs/calls/find_stranger.ts";
 import { findTakenPort } from "../../placement/calls/find_taken_port.ts";
 
 /** One search for a free node asks at most this many. */

@@ -1,9 +1,9 @@
 /** Brings the image of one service into the engine of its app's standby node. */
-import { callNode } from "../../../../model/calls/call_node.ts";
-import type { Task } from "../../../../model/tasks/task.ts";
-import type { Leader } from "../../../../roles/manager/cluster_work.ts";
-import { maybeStoreFromEngine } from "../../../images/calls/store_from_engine.ts";
-import { DATA_CALLS } from "../../../volumes/model/data_calls.ts";
+import { callNode } from "@/src/model/calls/call_node.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
+import type { Leader } from "@/src/roles/manager/cluster_work.ts";
+import { maybeStoreFromEngine } from "@/src/features/images/calls/store_from_engine.ts";
+import { DATA_CALLS } from "@/src/features/volumes/model/data_calls.ts";
 
 /**
  * If no registry serves the image, it comes from the engine of the app's own node, `from`.

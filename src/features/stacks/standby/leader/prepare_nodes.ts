@@ -4,22 +4,19 @@
  * until the node has that image too. The feature `volumes` copies the data. A node on which the app
  * could not start is replaced, if another node is free.
  */
-import { untilBeat } from "../../../../base/clock.ts";
-import { messageOf } from "../../../../base/errors.ts";
-import { copiedSets, strangerOn } from "../../../../core/data/failover/copied_sets.ts";
-import { imageOfTask, tasksToTakeOver } from "../../../../core/data/standby/app_tasks.ts";
-import { appLoad, chooseStandbyNode } from "../../../../core/data/standby/standby_node.ts";
-import type { AppLoad } from "../../../../core/data/standby/standby_node.ts";
-import { sameValue } from "../../../../core/dispatcher/assignments.ts";
-import { standbyOf } from "../../../../model/stacks/standby.ts";
-import type { StandbyNode } from "../../../../model/stacks/standby.ts";
-import type { Task } from "../../../../model/tasks/task.ts";
-import type { Leader } from "../../../../roles/manager/cluster_work.ts";
+import { untilBeat } from "@/src/base/clock.ts";
+import { messageOf } from "@/src/base/errors.ts";
+import { copiedSets, strangerOn } from "@/src/core/data/failover/copied_sets.ts";
+import { imageOfTask, tasksToTakeOver } from "@/src/core/data/standby/app_tasks.ts";
+import { type AppLoad, appLoad, chooseStandbyNode } from "@/src/core/data/standby/standby_node.ts";
+import { sameValue } from "@/src/core/dispatcher/assignments.ts";
+import { type StandbyNode, standbyOf } from "@/src/model/stacks/standby.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
+import type { Leader } from "@/src/roles/manager/cluster_work.ts";
 import { MAX_SENTENCE_CHARS } from "../../versions/core/version_limits.ts";
 import { portsOf } from "../../placement/calls/find_taken_port.ts";
 import { appsWithStandby } from "../core/standby_problems.ts";
-import { findBlockage, findReplacement, runningTasks } from "./blocked_nodes.ts";
-import type { Blockage } from "./blocked_nodes.ts";
+import { type Blockage, findBlockage, findReplacement, runningTasks } from "./blocked_nodes.ts";
 import { bringImage } from "./bring_image.ts";
 
 const POLL_MS = 5_000;

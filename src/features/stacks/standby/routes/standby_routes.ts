@@ -1,13 +1,12 @@
 /** The routes of an app's standby, which keeps it ready on another node. */
 import type { Context } from "hono";
-import { read } from "../../../../api/routes/read.ts";
-import { route } from "../../../../api/routes/route.ts";
-import type { Route } from "../../../../api/routes/route.ts";
-import { standbyState } from "../../../../core/data/standby/standby_state.ts";
-import { outsideWarnings } from "../../../../core/data/location/outside_containers.ts";
-import { checkStackName } from "../../../../core/stack/naming.ts";
-import { bool, int, obj, opt } from "../../../../model/json.ts";
-import { standbyOf } from "../../../../model/stacks/standby.ts";
+import { read } from "@/src/api/routes/read.ts";
+import { type Route, route } from "@/src/api/routes/route.ts";
+import { standbyState } from "@/src/core/data/standby/standby_state.ts";
+import { outsideWarnings } from "@/src/core/data/location/outside_containers.ts";
+import { checkStackName } from "@/src/core/stack/naming.ts";
+import { bool, int, obj, opt } from "@/src/model/json.ts";
+import { standbyOf } from "@/src/model/stacks/standby.ts";
 import { checkAppExists, checkManagersKeepStandbys } from "../core/standby_records.ts";
 
 const StandbyBody = obj({ Off: opt(bool), EveryMs: opt(int), TakeOverMs: opt(int) });

@@ -1,18 +1,16 @@
 /** Sums up the states of an app's services in one word, and names the service that is in trouble. */
-import { readinessOf } from "../../../../core/orchestrator/readiness.ts";
-import type { AppState, AppVerdict } from "../../../../model/app_verdict.ts";
-import type { Problem } from "../../../../model/problem.ts";
-import { READINESS_STATES } from "../../../../model/services/readiness.ts";
-import type { Readiness } from "../../../../model/services/readiness.ts";
-import { hasDomain, isEntrance } from "../../../../model/services/entrances.ts";
-import type { Service } from "../../../../model/services/service.ts";
-import { isRunning, replicaCount } from "../../../../model/services/service_status.ts";
-import { isStopped } from "../../../../model/services/stopped.ts";
-import { waitOf } from "../../../../model/tasks/task.ts";
-import { poorHealth } from "../../../../model/tasks/task_health.ts";
-import type { View } from "../../../../model/view.ts";
-import { serviceName } from "./apps.ts";
-import type { App } from "./apps.ts";
+import { readinessOf } from "@/src/core/orchestrator/readiness.ts";
+import type { AppState, AppVerdict } from "@/src/model/app_verdict.ts";
+import type { Problem } from "@/src/model/problem.ts";
+import { type Readiness, READINESS_STATES } from "@/src/model/services/readiness.ts";
+import { hasDomain, isEntrance } from "@/src/model/services/entrances.ts";
+import type { Service } from "@/src/model/services/service.ts";
+import { isRunning, replicaCount } from "@/src/model/services/service_status.ts";
+import { isStopped } from "@/src/model/services/stopped.ts";
+import { waitOf } from "@/src/model/tasks/task.ts";
+import { poorHealth } from "@/src/model/tasks/task_health.ts";
+import type { View } from "@/src/model/view.ts";
+import { type App, serviceName } from "./apps.ts";
 
 type ServiceReadiness = Readiness & { readonly Service: string };
 

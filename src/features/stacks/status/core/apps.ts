@@ -2,15 +2,14 @@
  * Groups the cluster's services, tasks and data by app. An app is a stack, or a service outside all
  * stacks. A slot is one replica, such as `shop_db.1`, and a place is a volume's data on one node.
  */
-import { slotsWithDataOn } from "../../../../core/data/location/places.ts";
-import { dataOf, STACK_LABEL, taskOfSlot } from "../../../../core/data/location/task_data.ts";
-import { isGone, isLive } from "../../../../core/orchestrator/slots.ts";
-import { isScratch } from "../../../../model/data/task_data.ts";
-import type { Volume, VolumePlace } from "../../../../model/data/volume.ts";
-import type { Service } from "../../../../model/services/service.ts";
-import type { Task } from "../../../../model/tasks/task.ts";
-import { clusterOf } from "../../../../model/view.ts";
-import type { View } from "../../../../model/view.ts";
+import { slotsWithDataOn } from "@/src/core/data/location/places.ts";
+import { dataOf, STACK_LABEL, taskOfSlot } from "@/src/core/data/location/task_data.ts";
+import { isGone, isLive } from "@/src/core/orchestrator/slots.ts";
+import { isScratch } from "@/src/model/data/task_data.ts";
+import type { Volume, VolumePlace } from "@/src/model/data/volume.ts";
+import type { Service } from "@/src/model/services/service.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
+import { clusterOf, type View } from "@/src/model/view.ts";
 
 export interface App {
   readonly name: string;

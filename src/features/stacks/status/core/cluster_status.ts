@@ -2,28 +2,25 @@
  * The status of all apps: the one function behind `fleet status`, the dashboard's cards, and the
  * lines of `fleet doctor` about apps that would not survive their machine.
  */
-import { copiedSets } from "../../../../core/data/failover/copied_sets.ts";
-import { standbyState } from "../../../../core/data/standby/standby_state.ts";
-import { nameOfNode, nameOfPlace } from "../../../../core/data/waits/phrases.ts";
-import { outsideContainers } from "../../../../core/data/location/outside_containers.ts";
-import { isGone } from "../../../../core/orchestrator/slots.ts";
-import { homecomingText, homeStateOf } from "../../../../core/scheduler/homecoming.ts";
-import { listProblems } from "../../../../core/problems/list.ts";
-import { plainCause, problemsOf } from "../../../../model/app_words.ts";
-import type { AppVerdict } from "../../../../model/app_verdict.ts";
-import type { Problem } from "../../../../model/problem.ts";
-import { silentNodeIds } from "../../../../model/cluster/tolerance.ts";
-import type { Managers } from "../../../../model/cluster/tolerance.ts";
-import { timeText } from "../../../../model/meta.ts";
-import { isAwaited, nodeName } from "../../../../model/nodes/node.ts";
-import type { Node } from "../../../../model/nodes/node.ts";
-import { standbyOf } from "../../../../model/stacks/standby.ts";
-import type { View } from "../../../../model/view.ts";
-import { appAddress } from "../../../floating/model/app_address.ts";
+import { copiedSets } from "@/src/core/data/failover/copied_sets.ts";
+import { standbyState } from "@/src/core/data/standby/standby_state.ts";
+import { nameOfNode, nameOfPlace } from "@/src/core/data/waits/phrases.ts";
+import { outsideContainers } from "@/src/core/data/location/outside_containers.ts";
+import { isGone } from "@/src/core/orchestrator/slots.ts";
+import { homecomingText, homeStateOf } from "@/src/core/scheduler/homecoming.ts";
+import { listProblems } from "@/src/core/problems/list.ts";
+import { plainCause, problemsOf } from "@/src/model/app_words.ts";
+import type { AppVerdict } from "@/src/model/app_verdict.ts";
+import type { Problem } from "@/src/model/problem.ts";
+import { type Managers, silentNodeIds } from "@/src/model/cluster/tolerance.ts";
+import { timeText } from "@/src/model/meta.ts";
+import { isAwaited, type Node, nodeName } from "@/src/model/nodes/node.ts";
+import { standbyOf } from "@/src/model/stacks/standby.ts";
+import type { View } from "@/src/model/view.ts";
+import { appAddress } from "@/src/features/floating/model/app_address.ts";
 import { stackNames, takenDownMs } from "../../versions/model/stack_lookups.ts";
 import type { AppHome, AppStatus, ClusterStatus, MachineStatus } from "../model/app_status.ts";
-import { listApps } from "./apps.ts";
-import type { App } from "./apps.ts";
+import { type App, listApps } from "./apps.ts";
 import { crowdingIn } from "./crowding.ts";
 import { outlooksOf } from "./outlooks.ts";
 import { backupOfApp, hasUnprotectedData } from "./protection.ts";

@@ -3,19 +3,17 @@
  * copy, which lacks up to 90 seconds of writes, and takes over after 2 minutes without a person".
  * A "set" is the volumes and folders on one node that fail over together.
  */
-import { strangerOn } from "../../../../core/data/failover/copied_sets.ts";
-import type { CopiedSet } from "../../../../core/data/failover/copied_sets.ts";
-import { emptiedData } from "../../../../core/data/failover/emptied_copies.ts";
-import { usableCopy } from "../../../../core/data/failover/failovers.ts";
-import type { UsableCopy } from "../../../../core/data/failover/failovers.ts";
-import { hasEveryWrite, stopAfterCopy } from "../../../../core/data/failover/last_copies.ts";
-import { witnessesToFailOver } from "../../../../core/data/failover/lease.ts";
-import { leasedMs } from "../../../../core/data/failover/stopped_writers.ts";
-import { paceOfSet } from "../../../../core/data/standby/copy_pace.ts";
-import { isGone } from "../../../../core/orchestrator/slots.ts";
-import { timeMs } from "../../../../model/meta.ts";
-import { isPassedOver, standbyOf } from "../../../../model/stacks/standby.ts";
-import type { View } from "../../../../model/view.ts";
+import { type CopiedSet, strangerOn } from "@/src/core/data/failover/copied_sets.ts";
+import { emptiedData } from "@/src/core/data/failover/emptied_copies.ts";
+import { type UsableCopy, usableCopy } from "@/src/core/data/failover/failovers.ts";
+import { hasEveryWrite, stopAfterCopy } from "@/src/core/data/failover/last_copies.ts";
+import { witnessesToFailOver } from "@/src/core/data/failover/lease.ts";
+import { leasedMs } from "@/src/core/data/failover/stopped_writers.ts";
+import { paceOfSet } from "@/src/core/data/standby/copy_pace.ts";
+import { isGone } from "@/src/core/orchestrator/slots.ts";
+import { timeMs } from "@/src/model/meta.ts";
+import { isPassedOver, standbyOf } from "@/src/model/stacks/standby.ts";
+import type { View } from "@/src/model/view.ts";
 import type { Loss } from "../model/app_status.ts";
 
 export interface CopyOutlook {

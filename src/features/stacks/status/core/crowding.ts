@@ -1,12 +1,11 @@
 /** Finds the services whose replicas have all ended up on one node. */
-import { nameOfNode } from "../../../../core/data/waits/phrases.ts";
-import { isAvailable } from "../../../../core/scheduler/filters.ts";
-import { planRebalance } from "../../../../core/scheduler/rebalance.ts";
-import { isRunning } from "../../../../model/services/service_status.ts";
-import type { View } from "../../../../model/view.ts";
+import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
+import { isAvailable } from "@/src/core/scheduler/filters.ts";
+import { planRebalance } from "@/src/core/scheduler/rebalance.ts";
+import { isRunning } from "@/src/model/services/service_status.ts";
+import type { View } from "@/src/model/view.ts";
 import type { CrowdedService } from "../model/app_status.ts";
-import { serviceName } from "./apps.ts";
-import type { App } from "./apps.ts";
+import { type App, serviceName } from "./apps.ts";
 
 /** Returns a function that finds them in an app. It finds none if only one node takes tasks. */
 export function crowdingIn(view: View, nowMs: number): (app: App) => CrowdedService[] {

@@ -2,13 +2,12 @@
  * Corrects the last known state of the apps on a manager that has lost the leader and its
  * witnesses. Its lease runs out, so it stops them, and no leader can record that.
  */
-import { witnessesToRenew } from "../../../../core/data/failover/lease.ts";
-import type { Managers } from "../../../../model/cluster/tolerance.ts";
-import { dataNames, overlaps } from "../../../../model/data/task_data.ts";
-import { nodeName } from "../../../../model/nodes/node.ts";
-import type { Node } from "../../../../model/nodes/node.ts";
-import type { Task } from "../../../../model/tasks/task.ts";
-import type { View } from "../../../../model/view.ts";
+import { witnessesToRenew } from "@/src/core/data/failover/lease.ts";
+import type { Managers } from "@/src/model/cluster/tolerance.ts";
+import { dataNames, overlaps } from "@/src/model/data/task_data.ts";
+import { type Node, nodeName } from "@/src/model/nodes/node.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
+import type { View } from "@/src/model/view.ts";
 import type { AppStatus } from "../model/app_status.ts";
 import { listApps, serviceName } from "./apps.ts";
 

@@ -3,30 +3,26 @@
  * own fate, and the worst fate is the app's. A set is the data on one node that fails over
  * together.
  */
-import { shellWord } from "../../../../base/shell_words.ts";
-import type { CopiedSet } from "../../../../core/data/failover/copied_sets.ts";
-import { isHeldByUpdate } from "../../../../core/data/failover/failovers.ts";
-import { staysWithData } from "../../../../core/data/location/task_data.ts";
-import { foundData } from "../../../../core/data/location/whereabouts.ts";
-import type { Whereabouts } from "../../../../core/data/location/whereabouts.ts";
-import { nameOfNode } from "../../../../core/data/waits/phrases.ts";
-import { mayMove } from "../../../../core/orchestrator/restart.ts";
-import { fitOfApp, misfitText } from "../../../../core/scheduler/fit.ts";
-import { isScratch } from "../../../../model/data/task_data.ts";
-import { withoutDigest } from "../../../../model/images/image_digest.ts";
-import { nodeName } from "../../../../model/nodes/node.ts";
-import type { Node } from "../../../../model/nodes/node.ts";
-import { projectOf } from "../../../../model/stacks/project_home.ts";
-import { standbyNodeOf } from "../../../../model/stacks/standby.ts";
-import type { Task } from "../../../../model/tasks/task.ts";
-import type { View } from "../../../../model/view.ts";
-import { hasImageElsewhere, imageWithout } from "../../../images/model/image_elsewhere.ts";
-import { MAX_NAMED_MACHINES } from "../model/app_status.ts";
-import type { Fate, Loss, Obstacle } from "../model/app_status.ts";
-import { serviceName } from "./apps.ts";
-import type { App } from "./apps.ts";
+import { shellWord } from "@/src/base/shell_words.ts";
+import type { CopiedSet } from "@/src/core/data/failover/copied_sets.ts";
+import { isHeldByUpdate } from "@/src/core/data/failover/failovers.ts";
+import { staysWithData } from "@/src/core/data/location/task_data.ts";
+import { foundData, type Whereabouts } from "@/src/core/data/location/whereabouts.ts";
+import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
+import { mayMove } from "@/src/core/orchestrator/restart.ts";
+import { fitOfApp, misfitText } from "@/src/core/scheduler/fit.ts";
+import { isScratch } from "@/src/model/data/task_data.ts";
+import { withoutDigest } from "@/src/model/images/image_digest.ts";
+import { type Node, nodeName } from "@/src/model/nodes/node.ts";
+import { projectOf } from "@/src/model/stacks/project_home.ts";
+import { standbyNodeOf } from "@/src/model/stacks/standby.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
+import type { View } from "@/src/model/view.ts";
+import { hasImageElsewhere, imageWithout } from "@/src/features/images/model/image_elsewhere.ts";
+import { type Fate, type Loss, MAX_NAMED_MACHINES, type Obstacle } from "../model/app_status.ts";
+import { type App, serviceName } from "./apps.ts";
 import type { CopyOutlook } from "./copy_outlook.ts";
-import { fitAfterLoss } from "../../../../core/data/standby/shared_room.ts";
+import { fitAfterLoss } from "@/src/core/data/standby/shared_room.ts";
 
 /** The cluster without the node `deadId`. */
 export interface Death {

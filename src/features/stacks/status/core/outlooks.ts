@@ -1,23 +1,19 @@
 /** Lets each node die in turn, and collects what happens to the apps that run on it. */
-import { NS_PER_MS } from "../../../../base/duration.ts";
-import { perObject } from "../../../../base/per_object.ts";
-import type { CopiedSet } from "../../../../core/data/failover/copied_sets.ts";
-import { nameOfNode } from "../../../../core/data/waits/phrases.ts";
-import { MISSED_HEARTBEATS } from "../../../../core/dispatcher/sessions.ts";
-import { isGone, isLive, isStopping } from "../../../../core/orchestrator/slots.ts";
-import { CLUSTER_DEFAULTS } from "../../../../model/cluster/cluster.ts";
-import { isAwaited, nodeName } from "../../../../model/nodes/node.ts";
-import type { Node } from "../../../../model/nodes/node.ts";
-import { isRunning } from "../../../../model/services/service_status.ts";
-import type { Task } from "../../../../model/tasks/task.ts";
-import { clusterOf } from "../../../../model/view.ts";
-import type { View } from "../../../../model/view.ts";
-import { MAX_OUTLOOKS } from "../model/app_status.ts";
-import type { Outlook } from "../model/app_status.ts";
+import { NS_PER_MS } from "@/src/base/duration.ts";
+import { perObject } from "@/src/base/per_object.ts";
+import type { CopiedSet } from "@/src/core/data/failover/copied_sets.ts";
+import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
+import { MISSED_HEARTBEATS } from "@/src/core/dispatcher/sessions.ts";
+import { isGone, isLive, isStopping } from "@/src/core/orchestrator/slots.ts";
+import { CLUSTER_DEFAULTS } from "@/src/model/cluster/cluster.ts";
+import { isAwaited, type Node, nodeName } from "@/src/model/nodes/node.ts";
+import { isRunning } from "@/src/model/services/service_status.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
+import { clusterOf, type View } from "@/src/model/view.ts";
+import { MAX_OUTLOOKS, type Outlook } from "../model/app_status.ts";
 import type { App } from "./apps.ts";
 import { copyOutlook } from "./copy_outlook.ts";
-import { fateOfApp, worstFirst } from "./outlook.ts";
-import type { Death } from "./outlook.ts";
+import { type Death, fateOfApp, worstFirst } from "./outlook.ts";
 
 /** From the moment when a node counts as down to a started container, if its image is there. */
 const START_MS = 15_000;

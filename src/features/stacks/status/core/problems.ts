@@ -3,14 +3,13 @@
  * has failed, so nobody is alerted. Dashboards ask for that list every 2 s, so this file uses only
  * the cheap parts of the status.
  */
-import { namesText } from "../../../../model/app_words.ts";
-import type { Problem } from "../../../../model/problem.ts";
-import { standbyOf } from "../../../../model/stacks/standby.ts";
-import type { View } from "../../../../model/view.ts";
+import { namesText } from "@/src/model/app_words.ts";
+import type { Problem } from "@/src/model/problem.ts";
+import { standbyOf } from "@/src/model/stacks/standby.ts";
+import type { View } from "@/src/model/view.ts";
 import type { CrowdedService } from "../model/app_status.ts";
 import { backupCommand, crowdedText } from "../model/words.ts";
-import { listApps } from "./apps.ts";
-import type { App } from "./apps.ts";
+import { type App, listApps } from "./apps.ts";
 import { crowdingIn } from "./crowding.ts";
 import { hasUnprotectedData } from "./protection.ts";
 

@@ -1,9 +1,9 @@
 /** Tells what is left of an app's data if the disk of its node is lost: backups and copies. */
-import { failedBackup, goodBackupAt } from "../../../../core/data/jobs/backup_state.ts";
-import { hasCopyOf } from "../../../../core/data/location/places.ts";
-import type { View } from "../../../../model/view.ts";
-import { volumeBackupCheck } from "../../../volumes/backups/checks/model/volume_backup_check.ts";
-import { backupsOfStack } from "../../../volumes/backups/model/stack_backup.ts";
+import { failedBackup, goodBackupAt } from "@/src/core/data/jobs/backup_state.ts";
+import { hasCopyOf } from "@/src/core/data/location/places.ts";
+import type { View } from "@/src/model/view.ts";
+import { volumeBackupCheck } from "@/src/features/volumes/backups/checks/model/volume_backup_check.ts";
+import { backupsOfStack } from "@/src/features/volumes/backups/model/stack_backup.ts";
 import type { AppBackup } from "../model/app_status.ts";
 import type { App, AppData } from "./apps.ts";
 

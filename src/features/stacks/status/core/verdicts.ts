@@ -1,20 +1,19 @@
 /** Decides what has happened to each app, from its services and from the list of problems. */
-import { standbyState } from "../../../../core/data/standby/standby_state.ts";
-import { shellWord } from "../../../../base/shell_words.ts";
-import { isNodeLoss, nodesOf } from "../../../../core/problems/absent_nodes.ts";
-import { hasOutage } from "../../../../model/app_words.ts";
-import type { AppVerdict, NextStep } from "../../../../model/app_verdict.ts";
-import { dataTitle } from "../../../../model/data/data_title.ts";
-import { dataNames } from "../../../../model/data/task_data.ts";
-import { proxyOf } from "../../../../model/domains/web_ports.ts";
-import type { Problem } from "../../../../model/problem.ts";
-import { isRunning } from "../../../../model/services/service_status.ts";
-import type { View } from "../../../../model/view.ts";
-import { appAddress } from "../../../floating/model/app_address.ts";
+import { standbyState } from "@/src/core/data/standby/standby_state.ts";
+import { shellWord } from "@/src/base/shell_words.ts";
+import { isNodeLoss, nodesOf } from "@/src/core/problems/absent_nodes.ts";
+import { hasOutage } from "@/src/model/app_words.ts";
+import type { AppVerdict, NextStep } from "@/src/model/app_verdict.ts";
+import { dataTitle } from "@/src/model/data/data_title.ts";
+import { dataNames } from "@/src/model/data/task_data.ts";
+import { proxyOf } from "@/src/model/domains/web_ports.ts";
+import type { Problem } from "@/src/model/problem.ts";
+import { isRunning } from "@/src/model/services/service_status.ts";
+import type { View } from "@/src/model/view.ts";
+import { appAddress } from "@/src/features/floating/model/app_address.ts";
 import { currentDeployment } from "../../versions/model/stack_lookups.ts";
 import { stateOfApp } from "./app_state.ts";
-import { listApps, serviceName } from "./apps.ts";
-import type { App } from "./apps.ts";
+import { type App, listApps, serviceName } from "./apps.ts";
 
 /** The facts that the verdicts of all apps share. */
 interface Evidence {

@@ -2,10 +2,10 @@
  * The answer to `GET /fleet/status`, which `fleet status --json` prints. An app is a stack, or a
  * service outside all stacks. Machines are given by their names. `words.ts` makes the sentences.
  */
-import type { AppState, NextStep, ProblemName } from "../../../../model/app_verdict.ts";
-import type { CopyStretch } from "../../../../model/data/copy_stretch.ts";
-import type { OutsideContainers } from "../../../../model/networks/outside_words.ts";
-import type { StandbyState } from "../../../../model/stacks/standby_state.ts";
+import type { AppState, NextStep, ProblemName } from "@/src/model/app_verdict.ts";
+import type { CopyStretch } from "@/src/model/data/copy_stretch.ts";
+import type { OutsideContainers } from "@/src/model/networks/outside_words.ts";
+import type { StandbyState } from "@/src/model/stacks/standby_state.ts";
 
 export interface ClusterStatus {
   /** The time to which all ages refer. */

@@ -2,20 +2,20 @@
  * The words for an app's status, which `fleet status`, `fleet doctor` and the dashboard share. The
  * dashboard loads this file, so it imports no schema.
  */
-import { namesText, STATE_WORDS } from "../../../../model/app_words.ts";
-import type { Tone } from "../../../../model/app_verdict.ts";
-import { stretchText } from "../../../../model/data/copy_stretch.ts";
-import { obstacleWords, preparingText } from "../../../../model/stacks/standby_words.ts";
-import { MAX_NAMED_MACHINES } from "./app_status.ts";
-import type {
-  AppBackup,
-  AppStatus,
-  ClusterStatus,
-  CrowdedService,
-  Loss,
-  MachineStatus,
-  Obstacle,
-  Outlook,
+import { namesText, STATE_WORDS } from "@/src/model/app_words.ts";
+import type { Tone } from "@/src/model/app_verdict.ts";
+import { stretchText } from "@/src/model/data/copy_stretch.ts";
+import { obstacleWords, preparingText } from "@/src/model/stacks/standby_words.ts";
+import {
+  type AppBackup,
+  type AppStatus,
+  type ClusterStatus,
+  type CrowdedService,
+  type Loss,
+  type MachineStatus,
+  MAX_NAMED_MACHINES,
+  type Obstacle,
+  type Outlook,
 } from "./app_status.ts";
 
 export type { Tone };

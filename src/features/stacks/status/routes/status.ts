@@ -1,12 +1,10 @@
-import { readAnswer } from "../../../../api/routes/read.ts";
-import { route } from "../../../../api/routes/route.ts";
-import type { Route } from "../../../../api/routes/route.ts";
+import { readAnswer } from "@/src/api/routes/read.ts";
+import { type Route, route } from "@/src/api/routes/route.ts";
 import { clusterStatus } from "../core/cluster_status.ts";
-import { withoutHiddenNames } from "../../../../api/sight/narrowed_view.ts";
-import { withoutHiddenStep } from "../../../../api/sight/own_problems.ts";
-import { seesStack } from "../../../../model/access/person.ts";
-import type { Person } from "../../../../model/access/person.ts";
-import type { View } from "../../../../model/view.ts";
+import { withoutHiddenNames } from "@/src/api/sight/narrowed_view.ts";
+import { withoutHiddenStep } from "@/src/api/sight/own_problems.ts";
+import { type Person, seesStack } from "@/src/model/access/person.ts";
+import type { View } from "@/src/model/view.ts";
 import { withCutOffApps } from "../core/cut_off_apps.ts";
 
 type Status = ReturnType<typeof clusterStatus>;

@@ -2,12 +2,10 @@
  * Finds the projects of Docker Compose on this node, from the labels of their containers. A manager
  * asks for them to list what `fleet up` can take over.
  */
-import { engineGet, filtersQuery } from "../../../../adapters/docker/engine.ts";
-import type { EngineApi } from "../../../../adapters/docker/engine.ts";
-import type { ListedContainer } from "../../../../adapters/docker/inspection.ts";
-import { composeServiceOf, PROJECT_LABEL } from "../../../../model/stacks/compose_labels.ts";
-import { MAX_PROJECTS } from "../model/compose_projects.ts";
-import type { FoundProject } from "../model/compose_projects.ts";
+import { type EngineApi, engineGet, filtersQuery } from "@/src/adapters/docker/engine.ts";
+import type { ListedContainer } from "@/src/adapters/docker/inspection.ts";
+import { composeServiceOf, PROJECT_LABEL } from "@/src/model/stacks/compose_labels.ts";
+import { type FoundProject, MAX_PROJECTS } from "../model/compose_projects.ts";
 
 /** The projects of Docker Compose that have containers on this node's engine. */
 export async function findProjects(

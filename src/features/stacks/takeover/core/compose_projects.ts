@@ -2,10 +2,9 @@
  * Describes a project that Docker Compose has on a node, with the shell command that lets fleet
  * take it over. Only a manager can take a project over, so a worker is promoted for that time.
  */
-import { shellWord } from "../../../../base/shell_words.ts";
-import { folderOf } from "../../../../core/stack/paths.ts";
-import { nodeName } from "../../../../model/nodes/node.ts";
-import type { Node } from "../../../../model/nodes/node.ts";
+import { shellWord } from "@/src/base/shell_words.ts";
+import { folderOf } from "@/src/core/stack/paths.ts";
+import { type Node, nodeName } from "@/src/model/nodes/node.ts";
 import type { ComposeProject, FoundProject } from "../model/compose_projects.ts";
 
 const LIVE_STATES = ["running", "restarting", "paused"];

@@ -6,18 +6,17 @@
  *
  * A "place" is the record that a node has a volume or folder. A "slot" is one replica.
  */
-import { slotsWithDataOn } from "../../../../core/data/location/places.ts";
-import { nameOfPlace } from "../../../../core/data/waits/phrases.ts";
-import { serviceOfSlot } from "../../../../core/data/location/task_data.ts";
-import { replicasOf } from "../../../../model/services/service.ts";
-import { resumedSpec } from "../../../../model/services/stopped.ts";
-import { dataTitle } from "../../../../model/data/task_data.ts";
-import type { View } from "../../../../model/view.ts";
-import type { Volume } from "../../../../model/data/volume.ts";
+import { slotsWithDataOn } from "@/src/core/data/location/places.ts";
+import { nameOfPlace } from "@/src/core/data/waits/phrases.ts";
+import { serviceOfSlot } from "@/src/core/data/location/task_data.ts";
+import { replicasOf } from "@/src/model/services/service.ts";
+import { resumedSpec } from "@/src/model/services/stopped.ts";
+import { dataTitle } from "@/src/model/data/task_data.ts";
+import type { View } from "@/src/model/view.ts";
+import type { Volume } from "@/src/model/data/volume.ts";
 import type { DataForCompose, EjectPlan } from "../model/eject.ts";
 import type { Use } from "./eject_mounts.ts";
-import { refuseEject } from "./leaving_stack.ts";
-import type { Leaving } from "./leaving_stack.ts";
+import { type Leaving, refuseEject } from "./leaving_stack.ts";
 
 type Place = Volume["Places"][number];
 

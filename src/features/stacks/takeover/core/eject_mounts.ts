@@ -2,13 +2,12 @@
  * Compares a stack's mounts under fleet with those under Docker Compose, for `fleet eject`. It
  * refuses compose files that would give a service other data than it has now.
  */
-import { mountsOf, pathOf } from "../../../../core/stack/convert/unnamed_volumes.ts";
-import { cleanPath, dataTitle, isFolder } from "../../../../model/data/task_data.ts";
-import type { View } from "../../../../model/view.ts";
-import { isVolumeName } from "../../../../model/data/volume.ts";
+import { mountsOf, pathOf } from "@/src/core/stack/convert/unnamed_volumes.ts";
+import { cleanPath, dataTitle, isFolder } from "@/src/model/data/task_data.ts";
+import type { View } from "@/src/model/view.ts";
+import { isVolumeName } from "@/src/model/data/volume.ts";
 import { servicesOf } from "../../data/core/data_list.ts";
-import { refuseEject } from "./leaving_stack.ts";
-import type { Leaving } from "./leaving_stack.ts";
+import { type Leaving, refuseEject } from "./leaving_stack.ts";
 
 /** One service's mount of a volume or folder. */
 export interface Use {

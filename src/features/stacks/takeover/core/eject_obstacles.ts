@@ -3,16 +3,15 @@
  * Docker Compose expects it. The data is at `Name` on the node `NodeID`, and Compose expects it at
  * `To` on the node `leaving.nodeId`.
  */
-import { placeOn } from "../../../../core/data/location/places.ts";
-import { nameOfNode } from "../../../../core/data/waits/phrases.ts";
-import { checkFloor } from "../../../../model/cluster/floor.ts";
-import { commonMounts, dataTitle, isFolder, overlaps } from "../../../../model/data/task_data.ts";
-import type { View } from "../../../../model/view.ts";
+import { placeOn } from "@/src/core/data/location/places.ts";
+import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
+import { checkFloor } from "@/src/model/cluster/floor.ts";
+import { commonMounts, dataTitle, isFolder, overlaps } from "@/src/model/data/task_data.ts";
+import type { View } from "@/src/model/view.ts";
 import type { DataForCompose } from "../model/eject.ts";
 import { stackOf } from "../../versions/core/old_versions.ts";
-import { isBeingRestored, reservationOf } from "../../../../core/data/jobs/reservation.ts";
-import { refuseEject } from "./leaving_stack.ts";
-import type { Leaving } from "./leaving_stack.ts";
+import { isBeingRestored, reservationOf } from "@/src/core/data/jobs/reservation.ts";
+import { type Leaving, refuseEject } from "./leaving_stack.ts";
 
 /** Refuses now if the move or rename of this data would fail later, when the stack is down. */
 export function checkCanCome(view: View, leaving: Leaving, data: DataForCompose): void {

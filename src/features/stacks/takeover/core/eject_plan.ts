@@ -3,22 +3,20 @@
  * volumes and folders that must come to that node. It is refused if Compose would start without
  * some data.
  */
-import { FleetError } from "../../../../base/errors.ts";
-import { nameOfNode } from "../../../../core/data/waits/phrases.ts";
-import { REPO_LABEL } from "../../../../model/stacks/repo_names.ts";
-import { overlaps } from "../../../../model/data/task_data.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
+import { REPO_LABEL } from "@/src/model/stacks/repo_names.ts";
+import { overlaps } from "@/src/model/data/task_data.ts";
 import { keptSubnets } from "./kept_subnets.ts";
-import type { View } from "../../../../model/view.ts";
+import type { View } from "@/src/model/view.ts";
 import type { DataForCompose, EjectPlan } from "../model/eject.ts";
 import { servicesOf } from "../../data/core/data_list.ts";
 import { lastImages } from "../../images/core/image_history.ts";
 import { currentVersion } from "../../versions/core/history.ts";
 import { leftBehind, locateData, withoutInner } from "./eject_data.ts";
-import { checkSameProject, usesOf } from "./eject_mounts.ts";
-import type { Use } from "./eject_mounts.ts";
+import { checkSameProject, type Use, usesOf } from "./eject_mounts.ts";
 import { checkCanCome } from "./eject_obstacles.ts";
-import { refuseEject } from "./leaving_stack.ts";
-import type { Leaving } from "./leaving_stack.ts";
+import { type Leaving, refuseEject } from "./leaving_stack.ts";
 import { lastUndoneImages } from "../../images/core/undone_images.ts";
 
 /** @throws FleetError not-found; conflict if Compose would start without some of the data */

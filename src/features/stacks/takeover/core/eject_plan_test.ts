@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
-import { DataCluster } from "../../../../../tests/support/data_cluster.ts";
-import { placeOfSlot } from "../../../../core/data/location/places.ts";
-import { STACK_LABEL } from "../../../../core/stack/naming.ts";
-import { mountsOf, pathOf } from "../../../../core/stack/convert/unnamed_volumes.ts";
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
+import { DataCluster } from "@/tests/support/data_cluster.ts";
+import { placeOfSlot } from "@/src/core/data/location/places.ts";
+import { STACK_LABEL } from "@/src/core/stack/naming.ts";
+import { mountsOf, pathOf } from "@/src/core/stack/convert/unnamed_volumes.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { EjectPlan } from "../model/eject.ts";
 import { servicesOf } from "../../data/core/data_list.ts";
 import { planEject } from "./eject_plan.ts";

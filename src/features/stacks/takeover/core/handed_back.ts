@@ -3,11 +3,11 @@
  * again. A volume's record has a "place" for each node with its data, and the "users" of a place
  * are the slots (replicas) that have used the data there.
  */
-import { saveVolume, withoutPlace } from "../../../../core/control/volume_places.ts";
-import { placeOn } from "../../../../core/data/location/places.ts";
-import { withPlace } from "../../../../core/data/location/uses.ts";
-import type { Transaction } from "../../../../core/store/transaction.ts";
-import type { Volume } from "../../../../model/data/volume.ts";
+import { saveVolume, withoutPlace } from "@/src/core/control/volume_places.ts";
+import { placeOn } from "@/src/core/data/location/places.ts";
+import { withPlace } from "@/src/core/data/location/uses.ts";
+import type { Transaction } from "@/src/core/store/transaction.ts";
+import type { Volume } from "@/src/model/data/volume.ts";
 import type { StackData } from "../../model/stack.ts";
 import { storeStack } from "../../data/core/data_list.ts";
 import { keepsHomes } from "../../placement/core/home.ts";

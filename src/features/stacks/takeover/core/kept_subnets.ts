@@ -3,21 +3,21 @@
  * finds those "kept subnets", which outlive `fleet down` in the stack's record, and gives them to
  * the networks that a deployment creates.
  */
-import { keptSubnetObstacle } from "../../../../core/allocator/kept_subnets.ts";
-import { withoutSubnets } from "../../../../core/control/networks.ts";
-import { Transaction } from "../../../../core/store/transaction.ts";
-import { managerBelow } from "../../../../model/levels.ts";
+import { keptSubnetObstacle } from "@/src/core/allocator/kept_subnets.ts";
+import { withoutSubnets } from "@/src/core/control/networks.ts";
+import { Transaction } from "@/src/core/store/transaction.ts";
+import { managerBelow } from "@/src/model/levels.ts";
 import {
   canYield,
+  type KeptSubnet,
   keptSubnetOf,
   lossSentence,
   withKeptSubnet,
-} from "../../../../model/networks/kept_subnets.ts";
-import type { KeptSubnet } from "../../../../model/networks/kept_subnets.ts";
-import type { NetworkSpec } from "../../../../model/networks/network.ts";
-import { nodeName } from "../../../../model/nodes/node.ts";
-import { isNodeNetwork } from "../../../../model/networks/node_networks.ts";
-import type { View } from "../../../../model/view.ts";
+} from "@/src/model/networks/kept_subnets.ts";
+import type { NetworkSpec } from "@/src/model/networks/network.ts";
+import { nodeName } from "@/src/model/nodes/node.ts";
+import { isNodeNetwork } from "@/src/model/networks/node_networks.ts";
+import type { View } from "@/src/model/view.ts";
 import type { DeploymentOrder } from "../../deploy/model/deploy_arguments.ts";
 import type { DeployRequest } from "../../deploy/model/request.ts";
 import { stackOf } from "../../versions/core/old_versions.ts";

@@ -2,7 +2,7 @@
  * What all steps of the plan for `fleet eject` share: the stack that goes back to Docker Compose,
  * and the error that refuses it.
  */
-import { FleetError } from "../../../../base/errors.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import type { EjectRequest } from "../model/eject.ts";
 import type { ShownPlan } from "../../deploy/model/request.ts";
 

@@ -2,8 +2,7 @@
  * The list of projects that Docker Compose still has on the cluster's nodes. It shows people what
  * they can take over with `fleet up`.
  */
-import { bool, int, list, map, obj, str } from "../../../../model/json.ts";
-import type { Infer } from "../../../../model/json.ts";
+import { bool, type Infer, int, list, map, obj, str } from "@/src/model/json.ts";
 
 /** The most projects of one node. */
 export const MAX_PROJECTS = 500;

@@ -2,15 +2,18 @@
  * Lists the projects that Docker Compose still has on any node, so that people see what `fleet up`
  * can take over. A node that does not answer in time is reported as silent.
  */
-import type { Backend } from "../../../../api/backend.ts";
-import { nodeLink } from "../../../../api/node_answer.ts";
-import { compareText } from "../../../../base/compare_text.ts";
-import { runPool } from "../../../../base/worker_pool.ts";
-import { callNode } from "../../../../model/calls/call_node.ts";
-import { nodeName } from "../../../../model/nodes/node.ts";
+import type { Backend } from "@/src/api/backend.ts";
+import { nodeLink } from "@/src/api/node_answer.ts";
+import { compareText } from "@/src/base/compare_text.ts";
+import { runPool } from "@/src/base/worker_pool.ts";
+import { callNode } from "@/src/model/calls/call_node.ts";
+import { nodeName } from "@/src/model/nodes/node.ts";
 import { listedProject } from "../core/compose_projects.ts";
-import { MAX_PROJECTS } from "../model/compose_projects.ts";
-import type { ComposeProject, ComposeProjects } from "../model/compose_projects.ts";
+import {
+  type ComposeProject,
+  type ComposeProjects,
+  MAX_PROJECTS,
+} from "../model/compose_projects.ts";
 import { STACK_CALLS } from "../../model/stack_calls.ts";
 
 /** The time for the answers of all nodes together. */

@@ -3,14 +3,14 @@
  * The command line gets a plan from `checkedEject`, moves the data here and takes the stack down.
  * It then calls `finishEject`. `DataForCompose` is a volume or folder that Compose needs here.
  */
-import { nodeLink } from "../../../../api/node_answer.ts";
-import type { RouteParts } from "../../../../api/routes/parts.ts";
-import { kindOf, messageOf } from "../../../../base/errors.ts";
-import { placeOn } from "../../../../core/data/location/places.ts";
-import { callNode } from "../../../../model/calls/call_node.ts";
-import { dataTitle, isUnlisted } from "../../../../model/data/task_data.ts";
-import type { NodeData, Volume } from "../../../../model/data/volume.ts";
-import { DATA_CALLS } from "../../../volumes/model/data_calls.ts";
+import { nodeLink } from "@/src/api/node_answer.ts";
+import type { RouteParts } from "@/src/api/routes/parts.ts";
+import { kindOf, messageOf } from "@/src/base/errors.ts";
+import { placeOn } from "@/src/core/data/location/places.ts";
+import { callNode } from "@/src/model/calls/call_node.ts";
+import { dataTitle, isUnlisted } from "@/src/model/data/task_data.ts";
+import type { NodeData, Volume } from "@/src/model/data/volume.ts";
+import { DATA_CALLS } from "@/src/features/volumes/model/data_calls.ts";
 import { withOneOffs } from "../../data/core/data_list.ts";
 import { planEject } from "../core/eject_plan.ts";
 import { refuseEject } from "../core/leaving_stack.ts";

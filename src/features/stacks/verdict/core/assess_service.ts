@@ -4,12 +4,11 @@
  * `started`, `healthy` or `stable`. `judge.ts` combines the assessments into the deployment's
  * result, the "verdict".
  */
-import { stateOf } from "../../../../core/orchestrator/service_state.ts";
-import { timeMs } from "../../../../model/meta.ts";
-import { awaitedBy, isOptional } from "../../../../model/services/dependencies.ts";
-import { wasRefused } from "../../../../model/tasks/task.ts";
-import type { Task } from "../../../../model/tasks/task.ts";
-import { withCrashes } from "../../../../model/tasks/task_restarts.ts";
+import { stateOf } from "@/src/core/orchestrator/service_state.ts";
+import { timeMs } from "@/src/model/meta.ts";
+import { awaitedBy, isOptional } from "@/src/model/services/dependencies.ts";
+import { type Task, wasRefused } from "@/src/model/tasks/task.ts";
+import { withCrashes } from "@/src/model/tasks/task_restarts.ts";
 import type { Progress } from "../../model/stack.ts";
 import { MAX_SENTENCE_CHARS } from "../../versions/core/version_limits.ts";
 import { keepsFindings } from "../model/deployment_findings.ts";

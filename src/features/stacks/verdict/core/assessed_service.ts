@@ -2,9 +2,9 @@
  * The facts from which `assess_service.ts` and its rules decide how one service of a deployment is
  * doing.
  */
-import type { ServiceState } from "../../../../core/orchestrator/service_state.ts";
-import type { Service } from "../../../../model/services/service.ts";
-import type { View } from "../../../../model/view.ts";
+import type { ServiceState } from "@/src/core/orchestrator/service_state.ts";
+import type { Service } from "@/src/model/services/service.ts";
+import type { View } from "@/src/model/view.ts";
 import type { Deployment } from "../../model/stack.ts";
 import type { DependsOnEntry } from "../../operations/core/verdict.ts";
 

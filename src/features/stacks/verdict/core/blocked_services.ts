@@ -3,17 +3,17 @@
  * once and not at its timeout. There are three causes: nodes refuse to start its tasks, no node
  * suits it, or it waits for a service that will not come.
  */
-import { awaitedBy, dependenciesOf, isOptional } from "../../../../model/services/dependencies.ts";
-import { timeMs } from "../../../../model/meta.ts";
-import { REPO_LABEL } from "../../../../model/stacks/repo_names.ts";
-import type { Service } from "../../../../model/services/service.ts";
-import type { Task } from "../../../../model/tasks/task.ts";
-import { failedForGood } from "../../../../model/tasks/task_endings.ts";
-import type { View } from "../../../../model/view.ts";
+import { awaitedBy, dependenciesOf, isOptional } from "@/src/model/services/dependencies.ts";
+import { timeMs } from "@/src/model/meta.ts";
+import { REPO_LABEL } from "@/src/model/stacks/repo_names.ts";
+import type { Service } from "@/src/model/services/service.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
+import { failedForGood } from "@/src/model/tasks/task_endings.ts";
+import type { View } from "@/src/model/view.ts";
 import type { Deployment } from "../../model/stack.ts";
 import { MAX_SENTENCE_CHARS } from "../../versions/core/version_limits.ts";
 import { lacksNodeForGood, lacksNodeOfGlobal } from "../../placement/core/try_placement.ts";
-import { wantsNoTasks } from "../../../../model/services/stopped.ts";
+import { wantsNoTasks } from "@/src/model/services/stopped.ts";
 import { finalRefusal, isMisfit, refusalWithoutRetry } from "./refused_tasks.ts";
 
 /**

@@ -3,16 +3,15 @@
  * loop fails a deployment once the app has crashed again after every service that it could be
  * waiting for is expected to answer.
  */
-import { awaitedServices } from "../../../../model/services/dependencies.ts";
-import { timeMs } from "../../../../model/meta.ts";
-import { servicesOnNetwork } from "../../../../model/relations.ts";
-import type { Service } from "../../../../model/services/service.ts";
-import type { Task } from "../../../../model/tasks/task.ts";
-import { isDown } from "../../../../model/tasks/task_restarts.ts";
-import type { View } from "../../../../model/view.ts";
+import { awaitedServices } from "@/src/model/services/dependencies.ts";
+import { timeMs } from "@/src/model/meta.ts";
+import { servicesOnNetwork } from "@/src/model/relations.ts";
+import type { Service } from "@/src/model/services/service.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
+import { isDown } from "@/src/model/tasks/task_restarts.ts";
+import type { View } from "@/src/model/view.ts";
 import type { Deployment } from "../../model/stack.ts";
-import { stateOf } from "../../../../core/orchestrator/service_state.ts";
-import type { ServiceState } from "../../../../core/orchestrator/service_state.ts";
+import { type ServiceState, stateOf } from "@/src/core/orchestrator/service_state.ts";
 
 /** So many short runs of a container in a row are a loop. Their pauses add up to 13 s. */
 const MAX_SHORT_RUNS = 8;

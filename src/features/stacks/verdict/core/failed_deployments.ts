@@ -2,11 +2,15 @@
  * Reports a failed deployment as a problem, for `fleet doctor`, the dashboard and notifications.
  * A deployment is reported only while its failure still has an effect.
  */
-import { shellWord } from "../../../../base/shell_words.ts";
-import type { Problem } from "../../../../model/problem.ts";
-import type { View } from "../../../../model/view.ts";
-import { hasRun, historyOf, stacksWithVersions } from "../../versions/core/history.ts";
-import type { StackHistoryEntry } from "../../versions/core/history.ts";
+import { shellWord } from "@/src/base/shell_words.ts";
+import type { Problem } from "@/src/model/problem.ts";
+import type { View } from "@/src/model/view.ts";
+import {
+  hasRun,
+  historyOf,
+  type StackHistoryEntry,
+  stacksWithVersions,
+} from "../../versions/core/history.ts";
 import { findingIn } from "../model/deployment_findings.ts";
 import { findingText } from "../model/finding.ts";
 import { failedServices } from "../../versions/model/rollback_parts.ts";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { ago, checked, node, service, task } from "../../../../../tests/support/problem_state.ts";
+import { ago, checked, node, service, task } from "@/tests/support/problem_state.ts";
 
 /** @param State the state in which the leader has last seen the service */
 function said(results: string[], tasks = [task("running")], UpdateStatus = {}, State = "failed") {

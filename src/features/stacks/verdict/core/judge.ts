@@ -4,15 +4,14 @@
  * at which the client returns, and converges once all services are stable. A "watch" of some
  * minutes follows the verdict, in which a crash or a recovery still changes it.
  */
-import { timeMs, timeText } from "../../../../model/meta.ts";
-import type { View } from "../../../../model/view.ts";
+import { timeMs, timeText } from "@/src/model/meta.ts";
+import type { View } from "@/src/model/view.ts";
 import type { Deployment, Progress } from "../../model/stack.ts";
 import { needsOf } from "../../operations/core/verdict.ts";
 import { MAX_SENTENCE_CHARS } from "../../versions/core/version_limits.ts";
 import { causeOf } from "../model/deployment_findings.ts";
-import { assessService } from "./assess_service.ts";
+import { type Assessment, assessService } from "./assess_service.ts";
 import { RECOVERED_MS } from "./service_crashes.ts";
-import type { Assessment } from "./assess_service.ts";
 import { hopelessLoops } from "./crash_loops.ts";
 
 /** For this long after the verdict, a crash or a recovery still changes it. */

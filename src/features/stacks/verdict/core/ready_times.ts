@@ -3,8 +3,8 @@
  * what the client waits for: `started`, `healthy` or `stable`. The "monitor time" is how long a new
  * task must run before it counts as working.
  */
-import { NS_PER_MS } from "../../../../base/duration.ts";
-import { isRollingOut } from "../../../../model/services/service.ts";
+import { NS_PER_MS } from "@/src/base/duration.ts";
+import { isRollingOut } from "@/src/model/services/service.ts";
 import type { Subject } from "./assessed_service.ts";
 
 /** Tasks must run for this long, unless the service has a monitor time. */

@@ -3,13 +3,11 @@
  * its node would not even start the program, and the task's `Fault` then says why. A "slot" is one
  * replica, with the tasks that have tried to run it.
  */
-import { timeMs } from "../../../../model/meta.ts";
-import { isRollingOut } from "../../../../model/services/service.ts";
-import type { Service } from "../../../../model/services/service.ts";
-import { waitOf, wasRefused } from "../../../../model/tasks/task.ts";
-import type { Task } from "../../../../model/tasks/task.ts";
-import { failedForGood } from "../../../../model/tasks/task_endings.ts";
-import { isUp } from "../../../../model/tasks/task_restarts.ts";
+import { timeMs } from "@/src/model/meta.ts";
+import { isRollingOut, type Service } from "@/src/model/services/service.ts";
+import { type Task, waitOf, wasRefused } from "@/src/model/tasks/task.ts";
+import { failedForGood } from "@/src/model/tasks/task_endings.ts";
+import { isUp } from "@/src/model/tasks/task_restarts.ts";
 import { isAboutFit } from "../../placement/core/try_placement.ts";
 
 /** If so many nodes refuse a slot without a fault of their own, its spec is at fault. */

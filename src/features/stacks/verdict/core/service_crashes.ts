@@ -3,12 +3,11 @@
  * services have met the "goal" that the client waits for, such as `healthy`. The deployment's
  * `ReachedAt` is that time.
  */
-import { timeMs } from "../../../../model/meta.ts";
-import { isJobMode, modeOf } from "../../../../model/services/service.ts";
-import { isEvicted } from "../../../../model/tasks/task.ts";
-import type { Task } from "../../../../model/tasks/task.ts";
-import { mayFinish } from "../../../../model/tasks/task_endings.ts";
-import { startedMs, withCrashes } from "../../../../model/tasks/task_restarts.ts";
+import { timeMs } from "@/src/model/meta.ts";
+import { isJobMode, modeOf } from "@/src/model/services/service.ts";
+import { isEvicted, type Task } from "@/src/model/tasks/task.ts";
+import { mayFinish } from "@/src/model/tasks/task_endings.ts";
+import { startedMs, withCrashes } from "@/src/model/tasks/task_restarts.ts";
 import type { Subject } from "./assessed_service.ts";
 
 /** A failed deployment has recovered once all tasks have run for this long. */

@@ -2,13 +2,13 @@
  * Finds the nodes that a deployment is waiting for, and since when they have reported no progress.
  * This "silence" tells a node that is stuck from a deployment that is only slow.
  */
-import { NS_PER_MS } from "../../../../base/duration.ts";
-import { isBelowFloor } from "../../../../model/cluster/floor.ts";
-import type { Silence } from "../../../../model/job.ts";
-import { timeMs, timeText } from "../../../../model/meta.ts";
-import type { Task } from "../../../../model/tasks/task.ts";
-import { isTerminal } from "../../../../model/tasks/task_state.ts";
-import type { View } from "../../../../model/view.ts";
+import { NS_PER_MS } from "@/src/base/duration.ts";
+import { isBelowFloor } from "@/src/model/cluster/floor.ts";
+import type { Silence } from "@/src/model/job.ts";
+import { timeMs, timeText } from "@/src/model/meta.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
+import { isTerminal } from "@/src/model/tasks/task_state.ts";
+import type { View } from "@/src/model/view.ts";
 import type { Deployment } from "../../model/stack.ts";
 
 const isPreparing = ({ Status }: Task): boolean =>

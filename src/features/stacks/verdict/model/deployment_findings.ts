@@ -3,8 +3,8 @@
  * works, and how fleet knows. All messages and pages about a deployment's result are made from
  * them.
  */
-import { managerBelowFloor } from "../../../../model/cluster/floor.ts";
-import type { Change, View } from "../../../../model/view.ts";
+import { managerBelowFloor } from "@/src/model/cluster/floor.ts";
+import type { Change, View } from "@/src/model/view.ts";
 import type { Finding } from "./finding.ts";
 import { currentDeployment } from "../../versions/model/stack_lookups.ts";
 import type { Deployment, Progress } from "../../model/stack.ts";

@@ -2,8 +2,7 @@
  * A finding says whether one service works after a deployment or a safe update, and how fleet
  * knows. This file has its stored form and its words in messages.
  */
-import { obj, oneOf, str } from "../../../../model/json.ts";
-import type { Infer } from "../../../../model/json.ts";
+import { type Infer, obj, oneOf, str } from "@/src/model/json.ts";
 
 /** A line names at most this many services. */
 const MAX_NAMED = 8;

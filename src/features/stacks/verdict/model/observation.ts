@@ -3,10 +3,10 @@
  * A deployment observes only the tasks. A safe update also has a "trial", in which it compares the
  * new version's ports and answers with those of the old version.
  */
-import type { Task } from "../../../../model/tasks/task.ts";
-import { hasHealthCheck, poorHealth } from "../../../../model/tasks/task_health.ts";
-import type { Probe } from "../../../updates/safe_update/model/update.ts";
-import type { OwnPorts } from "../../../updates/safe_update/model/update_calls.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
+import { hasHealthCheck, poorHealth } from "@/src/model/tasks/task_health.ts";
+import type { Probe } from "@/src/features/updates/safe_update/model/update.ts";
+import type { OwnPorts } from "@/src/features/updates/safe_update/model/update_calls.ts";
 import type { Finding } from "./finding.ts";
 
 const MAX_NAMED_PORTS = 4;

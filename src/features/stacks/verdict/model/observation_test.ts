@@ -1,8 +1,7 @@
 import assert from "node:assert/strict";
-import { task } from "../../../../../tests/support/problem_state.ts";
-import type { Task } from "../../../../model/tasks/task.ts";
-import { findingOf } from "./observation.ts";
-import type { Observation } from "./observation.ts";
+import { task } from "@/tests/support/problem_state.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
+import { findingOf, type Observation } from "./observation.ts";
 
 const taskIn = (state: string, status = {}) => ({ Spec: {}, ...task(state, status) }) as Task;
 const text = (sight: Observation) => Object.values(findingOf(sight)).join(": ");

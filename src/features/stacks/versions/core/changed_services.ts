@@ -2,14 +2,13 @@
  * Tells which services are no longer as a version of their stack has left them. The cause is a
  * rollback, or a "direct" change: one without a deployment, such as `service update`.
  */
-import { composeNameOf } from "../../../../core/stack/plan/compose_keys.ts";
-import type { Service } from "../../../../model/services/service.ts";
-import type { View } from "../../../../model/view.ts";
+import { composeNameOf } from "@/src/core/stack/plan/compose_keys.ts";
+import type { Service } from "@/src/model/services/service.ts";
+import type { View } from "@/src/model/view.ts";
 import { currentDeployment } from "../model/stack_lookups.ts";
 import type { Version } from "../../model/stack.ts";
 import { servicesOf } from "../../data/core/data_list.ts";
-import { isDirect, WHOLE_SERVICE } from "./edits.ts";
-import type { FieldChange } from "./edits.ts";
+import { type FieldChange, isDirect, WHOLE_SERVICE } from "./edits.ts";
 
 /** Sentences about the services that are not as the stack's newest version has left them. */
 export function differencesOf(view: View, { Stack, Parts }: Version): string[] {

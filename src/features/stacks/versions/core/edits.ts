@@ -4,14 +4,14 @@
  * change in it is either "direct", such as `service update`, or comes from an edit of the stored
  * compose file, such as in the dashboard; only the latter has a `Version`.
  */
-import { specDifferences } from "../../../../core/stack/plan/differences.ts";
-import type { Transaction } from "../../../../core/store/transaction.ts";
-import { managerBelow } from "../../../../model/levels.ts";
-import type { Service } from "../../../../model/services/service.ts";
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
-import { keepScaled } from "../../../../model/services/scaling.ts";
-import { keepStopped } from "../../../../model/services/stopped.ts";
-import { isCronjob } from "../../../../model/services/schedule_labels.ts";
+import { specDifferences } from "@/src/core/stack/plan/differences.ts";
+import type { Transaction } from "@/src/core/store/transaction.ts";
+import { managerBelow } from "@/src/model/levels.ts";
+import type { Service } from "@/src/model/services/service.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { keepScaled } from "@/src/model/services/scaling.ts";
+import { keepStopped } from "@/src/model/services/stopped.ts";
+import { isCronjob } from "@/src/model/services/schedule_labels.ts";
 import { currentDeployment } from "../model/stack_lookups.ts";
 import type { Edit } from "../../model/stack.ts";
 import { stackOf } from "./old_versions.ts";

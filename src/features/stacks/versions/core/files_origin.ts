@@ -2,8 +2,8 @@
  * Tells where a stack's files come from: a Git repository or a person's folder. If the stored files
  * were edited in the cluster since, such as in the dashboard, it also tells by whom.
  */
-import type { View } from "../../../../model/view.ts";
-import { REPO_LABEL } from "../../../../model/stacks/repo_names.ts";
+import type { View } from "@/src/model/view.ts";
+import { REPO_LABEL } from "@/src/model/stacks/repo_names.ts";
 import type { Origin } from "../../deploy/model/request.ts";
 import { storedVersion } from "../model/stack_lookups.ts";
 import type { Source, Version } from "../../model/stack.ts";

@@ -2,8 +2,8 @@
  * Reads the history of a stack: its "versions", each with the stored files of one deployment. The
  * history includes the versions that fleet 0.1.0 and 0.2.0 have stored as configs.
  */
-import { FleetError } from "../../../../base/errors.ts";
-import type { View } from "../../../../model/view.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { View } from "@/src/model/view.ts";
 import type { Deployment, Version } from "../../model/stack.ts";
 import { isOldVersion, oldVersion, stackOf } from "./old_versions.ts";
 

@@ -3,11 +3,11 @@
  * stack's label, and has no other way to say that a stack is gone. So one empty config stands for
  * the history, and its removal deletes the stack's versions.
  */
-import { STACK_LABEL } from "../../../../core/stack/naming.ts";
-import type { Transaction } from "../../../../core/store/transaction.ts";
-import type { Config } from "../../../../model/files/config.ts";
-import { VERSION_LABEL } from "../../../../model/stacks/stack_version.ts";
-import type { View } from "../../../../model/view.ts";
+import { STACK_LABEL } from "@/src/core/stack/naming.ts";
+import type { Transaction } from "@/src/core/store/transaction.ts";
+import type { Config } from "@/src/model/files/config.ts";
+import { VERSION_LABEL } from "@/src/model/stacks/stack_version.ts";
+import type { View } from "@/src/model/view.ts";
 import { stackOf } from "./old_versions.ts";
 
 /** A config's name has at most 64 characters. */

@@ -3,15 +3,19 @@
  * is the stored files of one deployment, and its "parts" are the images, configs and secrets that
  * ran.
  */
-import type { Transaction } from "../../../../core/store/transaction.ts";
-import { timeText } from "../../../../model/meta.ts";
-import type { View } from "../../../../model/view.ts";
-import { MAX_ABORTED_VERSIONS, MAX_STACK_VERSIONS, recordId } from "../../model/stack.ts";
-import type { Source, Version } from "../../model/stack.ts";
-import { hasRun, historyOf } from "./history.ts";
+import type { Transaction } from "@/src/core/store/transaction.ts";
+import { timeText } from "@/src/model/meta.ts";
+import type { View } from "@/src/model/view.ts";
+import {
+  MAX_ABORTED_VERSIONS,
+  MAX_STACK_VERSIONS,
+  recordId,
+  type Source,
+  type Version,
+} from "../../model/stack.ts";
+import { hasRun, historyOf, type StackHistoryEntry } from "./history.ts";
 import { runsTheSame } from "./same_versions.ts";
-import type { StackHistoryEntry } from "./history.ts";
-import { sameValue } from "../../../../core/dispatcher/assignments.ts";
+import { sameValue } from "@/src/core/dispatcher/assignments.ts";
 import { removeOldPacked } from "./packed_secrets.ts";
 
 export type NewVersion =

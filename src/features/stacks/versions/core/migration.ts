@@ -2,17 +2,15 @@
  * Moves the history of stacks that fleet 0.1.0 and 0.2.0 have deployed into today's tables. Those
  * releases stored each version as a config, and its variables and files as a secret.
  */
-import type { Transaction } from "../../../../core/store/transaction.ts";
-import { managerBelowFloor } from "../../../../model/cluster/floor.ts";
-import { TAKEOVER_LABEL } from "../../../../model/stacks/compose_labels.ts";
-import { decode, map, obj, str } from "../../../../model/json.ts";
-import type { View } from "../../../../model/view.ts";
+import type { Transaction } from "@/src/core/store/transaction.ts";
+import { managerBelowFloor } from "@/src/model/cluster/floor.ts";
+import { TAKEOVER_LABEL } from "@/src/model/stacks/compose_labels.ts";
+import { decode, map, obj, str } from "@/src/model/json.ts";
+import type { View } from "@/src/model/view.ts";
 import { volumeEntries } from "../../data/core/data_entries.ts";
-import { recordId } from "../../model/stack.ts";
-import type { StackData } from "../../model/stack.ts";
+import { recordId, type StackData } from "../../model/stack.ts";
 import { storeStack } from "../../data/core/data_list.ts";
-import { hasRun, historyOf } from "./history.ts";
-import type { StackHistoryEntry } from "./history.ts";
+import { hasRun, historyOf, type StackHistoryEntry } from "./history.ts";
 import { bounded, bytesOf, MAX_VERSION_BYTES } from "./version_limits.ts";
 import { usedSecrets } from "./packed_secrets.ts";
 import { oldProjects, textOf } from "./old_versions.ts";

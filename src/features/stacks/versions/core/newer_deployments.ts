@@ -3,13 +3,12 @@
  * after this folder's last deployment: from another folder, from Git, or as an edit in the cluster.
  * One rule covers all of them: their files had a change, and this folder's files take it back.
  */
-import type { View } from "../../../../model/view.ts";
-import { nameOfNode } from "../../../../core/data/waits/phrases.ts";
+import type { View } from "@/src/model/view.ts";
+import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
 import type { DeployRequest } from "../../deploy/model/request.ts";
 import type { Version } from "../../model/stack.ts";
 import { hasRun, historyOf } from "./history.ts";
-import { takesBack, textsOfVersion } from "./version_texts.ts";
-import type { Texts } from "./version_texts.ts";
+import { takesBack, type Texts, textsOfVersion } from "./version_texts.ts";
 
 type SentFolder = NonNullable<DeployRequest["Folder"]>;
 

@@ -3,16 +3,22 @@
  * as today's records. Such a config holds the compose file, with the deployment's log as a comment
  * in the last line. Everything else is in its labels.
  */
-import { STACK_LABEL } from "../../../../core/stack/naming.ts";
-import type { Config } from "../../../../model/files/config.ts";
-import { decode, list, obj, opt, str } from "../../../../model/json.ts";
-import type { Secret } from "../../../../model/files/secret.ts";
-import { StackProject } from "../../../../model/stacks/stack_project.ts";
-import { PROJECT_SECRET_LABEL, stackVersionOf } from "../../../../model/stacks/stack_version.ts";
-import type { View } from "../../../../model/view.ts";
-import { DEFAULT_TIMEOUT_MS, recordId, RESULTS } from "../../model/stack.ts";
-import type { Deployment, Progress, Version } from "../../model/stack.ts";
-import { timeMs, timeText } from "../../../../model/meta.ts";
+import { STACK_LABEL } from "@/src/core/stack/naming.ts";
+import type { Config } from "@/src/model/files/config.ts";
+import { decode, list, obj, opt, str } from "@/src/model/json.ts";
+import type { Secret } from "@/src/model/files/secret.ts";
+import { StackProject } from "@/src/model/stacks/stack_project.ts";
+import { PROJECT_SECRET_LABEL, stackVersionOf } from "@/src/model/stacks/stack_version.ts";
+import type { View } from "@/src/model/view.ts";
+import {
+  DEFAULT_TIMEOUT_MS,
+  type Deployment,
+  type Progress,
+  recordId,
+  RESULTS,
+  type Version,
+} from "../../model/stack.ts";
+import { timeMs, timeText } from "@/src/model/meta.ts";
 import { OLD_LABELS, oldParts } from "../model/rollback_parts.ts";
 
 const LOG_MARK = "\n# fleet-deployment-log: ";

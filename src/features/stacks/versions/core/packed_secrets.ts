@@ -3,11 +3,11 @@
  * files that services mount. A rollback needs those of its version, which lists them in its
  * `Parts`.
  */
-import type { Transaction } from "../../../../core/store/transaction.ts";
-import { fileIds } from "../../../../model/files/file_versions.ts";
-import type { Secret } from "../../../../model/files/secret.ts";
-import { PACKED_LABEL } from "../../../../model/project_files/packed_files.ts";
-import type { View } from "../../../../model/view.ts";
+import type { Transaction } from "@/src/core/store/transaction.ts";
+import { fileIds } from "@/src/model/files/file_versions.ts";
+import type { Secret } from "@/src/model/files/secret.ts";
+import { PACKED_LABEL } from "@/src/model/project_files/packed_files.ts";
+import type { View } from "@/src/model/view.ts";
 import type { Version } from "../../model/stack.ts";
 import { hasRun, historyOf } from "./history.ts";
 import { stackOf } from "./old_versions.ts";

@@ -4,22 +4,20 @@
  * record. A "hold" is the job's mark on a service: it keeps the tasks stopped, and refuses other
  * changes. A "one-off" is the service behind a container of `fleet compose run`.
  */
-import { rememberAddresses } from "../../../../core/control/former_addresses.ts";
-import type { ControlContext } from "../../../../core/control/context.ts";
-import { perform } from "../../../../core/control/perform.ts";
-import { pastOf, restorePast } from "../../../../core/orchestrator/past.ts";
-import type { Transaction } from "../../../../core/store/transaction.ts";
-import type { PastTask } from "../../../../model/tasks/past_task.ts";
-import { failedIn } from "../../../../model/tasks/past_task.ts";
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
-import { versionInUse } from "../model/stack_lookups.ts";
-import type { ServicesToRestore } from "../model/stack_lookups.ts";
+import { rememberAddresses } from "@/src/core/control/former_addresses.ts";
+import type { ControlContext } from "@/src/core/control/context.ts";
+import { perform } from "@/src/core/control/perform.ts";
+import { pastOf, restorePast } from "@/src/core/orchestrator/past.ts";
+import type { Transaction } from "@/src/core/store/transaction.ts";
+import { failedIn, type PastTask } from "@/src/model/tasks/past_task.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { type ServicesToRestore, versionInUse } from "../model/stack_lookups.ts";
 import { withProtection } from "../../protection/model/protection.ts";
 import { carryOverRemoved } from "../../protection/core/carryovers.ts";
 import { withOneOffs } from "../../data/core/data_list.ts";
 import { imageOf } from "../../plan/core/missing_objects.ts";
-import { copyIds, NO_ORIGINALS } from "../../../../model/project_files/originals.ts";
-import { getsPlainTasks } from "../../../../model/containers/plain.ts";
+import { copyIds, NO_ORIGINALS } from "@/src/model/project_files/originals.ts";
+import { getsPlainTasks } from "@/src/model/containers/plain.ts";
 
 interface StackRestorer {
   /**
@@ -44,7 +42,7 @@ interface StackRestorer {
   ): number | undefined;
 }
 
-declare module "../../../../core/control/feature.ts" {
+declare module "@/src/core/control/feature.ts" {
   interface ControlFeature {
     readonly stackRestorer?: StackRestorer;
   }

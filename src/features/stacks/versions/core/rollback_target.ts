@@ -3,10 +3,8 @@
  * deployment, and its `Parts` are the images, configs and secrets that ran.
  */
 import type { Deployment } from "../../model/stack.ts";
-import { hasRun } from "./history.ts";
-import type { StackHistoryEntry } from "./history.ts";
-import { runsTheSame } from "./same_versions.ts";
-import type { Content } from "./same_versions.ts";
+import { hasRun, type StackHistoryEntry } from "./history.ts";
+import { type Content, runsTheSame } from "./same_versions.ts";
 
 /**
  * The version to which a rollback returns: the newest earlier one that differs from the present

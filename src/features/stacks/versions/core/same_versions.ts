@@ -2,7 +2,7 @@
  * Compares two versions of a stack. A version has the stored files of one deployment, and its
  * `Parts` are the images, configs and secrets that ran.
  */
-import type { ProjectEntry } from "../../../../model/stacks/stack_project.ts";
+import type { ProjectEntry } from "@/src/model/stacks/stack_project.ts";
 import type { Version } from "../../model/stack.ts";
 
 export type Content = Pick<Version, "File" | "Project" | "Overrides" | "Parts">;

@@ -3,13 +3,12 @@
  * change of a service, such as `service update`, or an edit of the compose file that the cluster
  * stores, such as in the dashboard.
  */
-import { composeNameOf } from "../../../../core/stack/plan/compose_keys.ts";
-import type { StackPlan } from "../../../../core/stack/plan/plan.ts";
-import type { View } from "../../../../model/view.ts";
+import { composeNameOf } from "@/src/core/stack/plan/compose_keys.ts";
+import type { StackPlan } from "@/src/core/stack/plan/plan.ts";
+import type { View } from "@/src/model/view.ts";
 import type { Version } from "../../model/stack.ts";
 import { servicesOf } from "../../data/core/data_list.ts";
-import { isDirect, WHOLE_SERVICE } from "./edits.ts";
-import type { FieldChange, FileEdits } from "./edits.ts";
+import { type FieldChange, type FileEdits, isDirect, WHOLE_SERVICE } from "./edits.ts";
 
 /**
  * One warning for each change made elsewhere that a deployment undoes. Any deployment can undo a

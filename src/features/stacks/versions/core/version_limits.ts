@@ -2,8 +2,8 @@
  * Limits the size of a stack's version, which is the stored record of one deployment. Its warnings
  * and its build output are shortened.
  */
-import { withoutMiddle } from "../../../../base/without_middle.ts";
-import { MAX_OUTPUT_CHARS } from "../../../../core/stack/build/build_log.ts";
+import { withoutMiddle } from "@/src/base/without_middle.ts";
+import { MAX_OUTPUT_CHARS } from "@/src/core/stack/build/build_log.ts";
 import type { NewVersion } from "./keep_version.ts";
 
 const MAX_WARNINGS = 100;

@@ -2,11 +2,10 @@
  * Presents a stack's history to clients: the list of its versions, and the record of one
  * deployment.
  */
-import type { View } from "../../../../model/view.ts";
+import type { View } from "@/src/model/view.ts";
 import { findingsField } from "../../verdict/model/deployment_findings.ts";
 import type { DeploymentRecord, StackVersion } from "../../deploy/model/request.ts";
-import { findVersion, hasRun, historyOf } from "./history.ts";
-import type { StackHistoryEntry } from "./history.ts";
+import { findVersion, hasRun, historyOf, type StackHistoryEntry } from "./history.ts";
 import { rollbackTarget } from "./rollback_target.ts";
 
 /** Summaries of the versions, newest first. `Previous` marks the target of a rollback. */

@@ -2,8 +2,8 @@
  * Compares the files of deployments line by line. "Texts" are all files of one deployment by their
  * names for people: the compose file, `.env`, env files, mounted files, secrets and configs.
  */
-import { unpack } from "../../../../model/project_files/packed_files.ts";
-import type { View } from "../../../../model/view.ts";
+import { unpack } from "@/src/model/project_files/packed_files.ts";
+import type { View } from "@/src/model/view.ts";
 import type { Source, Version } from "../../model/stack.ts";
 import { contentOf } from "../model/stack_lookups.ts";
 

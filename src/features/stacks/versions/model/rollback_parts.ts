@@ -2,7 +2,7 @@
  * Reads the "parts" of stacks' versions: the images, configs and secrets that ran in a deployment.
  * A rollback needs them besides the compose file, so clean-ups ask here what must stay.
  */
-import type { View } from "../../../../model/view.ts";
+import type { View } from "@/src/model/view.ts";
 import type { Version } from "../../model/stack.ts";
 
 type Parts = NonNullable<Version["Parts"]>;

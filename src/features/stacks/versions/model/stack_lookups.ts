@@ -2,13 +2,18 @@
  * Reads a stack's records for other features, such as backups and safe updates. A "version" is the
  * stored files of one deployment, and a "deployment" is the record of its progress and result.
  */
-import { timeMs } from "../../../../model/meta.ts";
-import type { PastTask } from "../../../../model/tasks/past_task.ts";
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
-import type { Applied, View } from "../../../../model/view.ts";
-import { recordId } from "../../model/stack.ts";
-import type { Deployment, Source, Stack, Version } from "../../model/stack.ts";
-import type { Originals } from "../../../../model/project_files/originals_schema.ts";
+import { timeMs } from "@/src/model/meta.ts";
+import type { PastTask } from "@/src/model/tasks/past_task.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import type { Applied, View } from "@/src/model/view.ts";
+import {
+  type Deployment,
+  recordId,
+  type Source,
+  type Stack,
+  type Version,
+} from "../../model/stack.ts";
+import type { Originals } from "@/src/model/project_files/originals_schema.ts";
 
 /** What a restore needs to create a stack's services again. */
 export interface ServicesToRestore {

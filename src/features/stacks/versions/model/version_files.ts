@@ -3,9 +3,12 @@
  * compose file. Answers leave out secret values, so a request can leave them out too. This file
  * hides those values, fills them in again from an earlier version, and checks names and sizes.
  */
-import { bad, FleetError } from "../../../../base/errors.ts";
-import { MAX_PROJECT_KIB } from "../../../../model/stacks/stack_project.ts";
-import type { ProjectEntry, StackProject } from "../../../../model/stacks/stack_project.ts";
+import { bad, FleetError } from "@/src/base/errors.ts";
+import {
+  MAX_PROJECT_KIB,
+  type ProjectEntry,
+  type StackProject,
+} from "@/src/model/stacks/stack_project.ts";
 import type { Version } from "../../model/stack.ts";
 
 const MAX_ENTRIES = 500;

@@ -2,15 +2,15 @@
  * Gives the API a stack's compose file. That is the stored file of a version, or a file that is
  * written from the running services if fleet has none, as after `docker stack deploy`.
  */
-import { networkResource } from "../../../../api/projection/network.ts";
-import { serviceSpecJson } from "../../../../api/projection/service.ts";
-import { FleetError } from "../../../../base/errors.ts";
-import { configText } from "../../../../core/stack/write/config_text.ts";
-import { runningFile } from "../../../../core/stack/write/running_file.ts";
-import type { ShownNetwork } from "../../../../model/networks/network.ts";
-import { withoutSecretVariables } from "../../../../model/access/hidden_values.ts";
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
-import type { View } from "../../../../model/view.ts";
+import { networkResource } from "@/src/api/projection/network.ts";
+import { serviceSpecJson } from "@/src/api/projection/service.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { configText } from "@/src/core/stack/write/config_text.ts";
+import { runningFile } from "@/src/core/stack/write/running_file.ts";
+import type { ShownNetwork } from "@/src/model/networks/network.ts";
+import { withoutSecretVariables } from "@/src/model/access/hidden_values.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import type { View } from "@/src/model/view.ts";
 import { servicesOf } from "../../data/core/data_list.ts";
 import { currentVersion, findVersion } from "../core/history.ts";
 import { stackOf } from "../core/old_versions.ts";

@@ -2,10 +2,10 @@
  * The two effects of the check for newer images: it opens an image's repository in its registry,
  * and it filters tags with the regular expressions from a service's labels, under a time limit.
  */
-import type { EngineApi } from "../../../../adapters/docker/engine.ts";
-import { openPublic } from "../../../../adapters/registry/public_registry.ts";
-import { loginInHeader } from "../../../../model/images/registry_login.ts";
-import type { RemoteRepository } from "../../../../model/images/remote_image.ts";
+import type { EngineApi } from "@/src/adapters/docker/engine.ts";
+import { openPublic } from "@/src/adapters/registry/public_registry.ts";
+import { loginInHeader } from "@/src/model/images/registry_login.ts";
+import type { RemoteRepository } from "@/src/model/images/remote_image.ts";
 import type { TagFilter } from "../core/watched_services.ts";
 
 /** The time limit. A person's regular expression can take years, and would block the leader. */

@@ -3,11 +3,10 @@
  * "tag". The "users" of a tag are the services that run it, and a user's "filter" has the patterns
  * by which its labels choose among newer tags.
  */
-import type { Transaction } from "../../../../core/store/transaction.ts";
-import { timeText } from "../../../../model/meta.ts";
+import type { Transaction } from "@/src/core/store/transaction.ts";
+import { timeText } from "@/src/model/meta.ts";
 import type { Content, SeenDigest, Tag } from "../model/tag.ts";
-import { filterKey } from "./watched_services.ts";
-import type { Watched } from "./watched_services.ts";
+import { filterKey, type Watched } from "./watched_services.ts";
 import { DAY_MS, hasRoom, mayCheck } from "./tag_checks.ts";
 
 /** The wait after a failure, or while few pulls remain. It is the window of Docker Hub's limit. */

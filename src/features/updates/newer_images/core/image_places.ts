@@ -3,12 +3,12 @@
  * file, the line of `image:`, and the variable in that line. `routes/image_places.ts` has the files
  * parsed.
  */
-import type { ImageLine } from "../../../../core/stack/write/image_lines.ts";
-import { IMAGE_LABEL } from "../../../../core/stack/naming.ts";
-import { imageVariable } from "../../../../model/images/image_variable.ts";
-import type { View } from "../../../../model/view.ts";
-import { currentVersions } from "../../../stacks/versions/model/rollback_parts.ts";
-import type { Version } from "../../../stacks/model/stack.ts";
+import type { ImageLine } from "@/src/core/stack/write/image_lines.ts";
+import { IMAGE_LABEL } from "@/src/core/stack/naming.ts";
+import { imageVariable } from "@/src/model/images/image_variable.ts";
+import type { View } from "@/src/model/view.ts";
+import { currentVersions } from "@/src/features/stacks/versions/model/rollback_parts.ts";
+import type { Version } from "@/src/features/stacks/model/stack.ts";
 import type { ServiceUpdates } from "../model/outdated.ts";
 
 export interface ImageSource {

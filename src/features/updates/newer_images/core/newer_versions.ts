@@ -5,8 +5,13 @@
  * A parsed tag such as `17.2-rc1-alpine3.20` has `numbers` (17, 2), a `stage` (the rank of `rc1`),
  * `parts` (the 20 of its variant), and a `form` (the remaining text).
  */
-import { compareNumbers, compareVersions, isDated, tagVersion } from "../model/tag_version.ts";
-import type { TagVersion } from "../model/tag_version.ts";
+import {
+  compareNumbers,
+  compareVersions,
+  isDated,
+  type TagVersion,
+  tagVersion,
+} from "../model/tag_version.ts";
 import { majorOf, programOf } from "./major_versions.ts";
 
 /** The lists are short, because learning a candidate's build date can cost a pull. */

@@ -2,10 +2,10 @@
  * What fleet tells people unasked about newer images: a notification when checks have found some,
  * and a problem when the checks of a registry have failed for days.
  */
-import { timeMs } from "../../../../model/meta.ts";
-import type { Notice, Problem } from "../../../../model/problem.ts";
-import { registryOf } from "../../../../model/images/registry_login.ts";
-import type { View } from "../../../../model/view.ts";
+import { timeMs } from "@/src/model/meta.ts";
+import type { Notice, Problem } from "@/src/model/problem.ts";
+import { registryOf } from "@/src/model/images/registry_login.ts";
+import type { View } from "@/src/model/view.ts";
 import { updateText } from "../model/outdated.ts";
 import type { Tag } from "../model/tag.ts";
 import { DAY_MS, dueTags, MAX_TRIES } from "./tag_checks.ts";

@@ -4,17 +4,23 @@
  * no registry. An update is either a tag that has "moved", so that it now names another image, or
  * the tag of a newer version. `Watched` is a service with its image and the checks that it wants.
  */
-import { STACK_LABEL } from "../../../../core/stack/naming.ts";
-import { registryOf } from "../../../../model/images/registry_login.ts";
-import { minuteText } from "../../../../model/meta.ts";
-import type { View } from "../../../../model/view.ts";
-import { triedImages } from "../../../stacks/versions/model/rollback_parts.ts";
+import { STACK_LABEL } from "@/src/core/stack/naming.ts";
+import { registryOf } from "@/src/model/images/registry_login.ts";
+import { minuteText } from "@/src/model/meta.ts";
+import type { View } from "@/src/model/view.ts";
+import { triedImages } from "@/src/features/stacks/versions/model/rollback_parts.ts";
 import type { ServiceUpdates, Update } from "../model/outdated.ts";
 import type { SeenDigest, Tag } from "../model/tag.ts";
 import { hasRoom, isPending, MAX_TAGS, mayCheck, pauses } from "./tag_checks.ts";
 import { stepBetween } from "./major_versions.ts";
-import { filterKey, outsideImages, platformsOf, tagOf, watchedTags } from "./watched_services.ts";
-import type { Watched } from "./watched_services.ts";
+import {
+  filterKey,
+  outsideImages,
+  platformsOf,
+  tagOf,
+  type Watched,
+  watchedTags,
+} from "./watched_services.ts";
 
 const UNREADABLE_TAG =
   "its tag is no version that fleet can compare, so newer versions are not checked";

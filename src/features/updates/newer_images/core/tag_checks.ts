@@ -3,13 +3,12 @@
  * after a failure, and at once if it is new or a person asks. The "users" of a tag are the services
  * that run it, and a user's "filter" has the patterns by which its labels choose among newer tags.
  */
-import { managerBelowFloor } from "../../../../model/cluster/floor.ts";
-import { timeMs } from "../../../../model/meta.ts";
-import { registryOf } from "../../../../model/images/registry_login.ts";
-import type { View } from "../../../../model/view.ts";
+import { managerBelowFloor } from "@/src/model/cluster/floor.ts";
+import { timeMs } from "@/src/model/meta.ts";
+import { registryOf } from "@/src/model/images/registry_login.ts";
+import type { View } from "@/src/model/view.ts";
 import type { Tag } from "../model/tag.ts";
-import { filterKey, watchedTags } from "./watched_services.ts";
-import type { Watched } from "./watched_services.ts";
+import { filterKey, type Watched, watchedTags } from "./watched_services.ts";
 
 export const DAY_MS = 86_400_000;
 /** A tag without services stays this long, so that `down` and `up` keep its dates. */

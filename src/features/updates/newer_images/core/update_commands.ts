@@ -2,13 +2,13 @@
  * Tells a person how to take each newer image in the report: by a command, or by an edit of the
  * stack's files. `image_places.ts` later adds the line of the file to each edit.
  */
-import { IMAGE_LABEL } from "../../../../core/stack/naming.ts";
-import { REPO_LABEL } from "../../../../model/stacks/repo_names.ts";
-import { taggedImage } from "../../../../model/images/tagged_image.ts";
-import type { View } from "../../../../model/view.ts";
-import { currentVersions } from "../../../stacks/versions/model/rollback_parts.ts";
-import { storedStack } from "../../../stacks/versions/model/stack_lookups.ts";
-import type { Version } from "../../../stacks/model/stack.ts";
+import { IMAGE_LABEL } from "@/src/core/stack/naming.ts";
+import { REPO_LABEL } from "@/src/model/stacks/repo_names.ts";
+import { taggedImage } from "@/src/model/images/tagged_image.ts";
+import type { View } from "@/src/model/view.ts";
+import { currentVersions } from "@/src/features/stacks/versions/model/rollback_parts.ts";
+import { storedStack } from "@/src/features/stacks/versions/model/stack_lookups.ts";
+import type { Version } from "@/src/features/stacks/model/stack.ts";
 import type { ServiceUpdates, Update } from "../model/outdated.ts";
 
 /** Adds a `Change` or a `Command` to each update. */

@@ -2,16 +2,16 @@
  * Decides which services are checked for newer images. fleet obeys the labels of Watchtower, Diun
  * and WUD, so a service that opted out of these tools, or filters their tags, needs no new labels.
  */
-import { usualArchitecture } from "../../../../model/nodes/architecture.ts";
-import { clusterImage, isDigest } from "../../../../model/images/cluster_image.ts";
-import { settingsOf } from "../../../../model/containers/container_settings.ts";
-import { isImageReference } from "../../../../model/images/image_reference.ts";
-import type { Node } from "../../../../model/nodes/node.ts";
-import { PROXY_NAME } from "../../../../model/domains/proxy_folder.ts";
-import type { Service } from "../../../../model/services/service.ts";
-import { taggedImage } from "../../../../model/images/tagged_image.ts";
-import type { View } from "../../../../model/view.ts";
-import { isFromEngine } from "../../../images/model/engine_copy.ts";
+import { usualArchitecture } from "@/src/model/nodes/architecture.ts";
+import { clusterImage, isDigest } from "@/src/model/images/cluster_image.ts";
+import { settingsOf } from "@/src/model/containers/container_settings.ts";
+import { isImageReference } from "@/src/model/images/image_reference.ts";
+import type { Node } from "@/src/model/nodes/node.ts";
+import { PROXY_NAME } from "@/src/model/domains/proxy_folder.ts";
+import type { Service } from "@/src/model/services/service.ts";
+import { taggedImage } from "@/src/model/images/tagged_image.ts";
+import type { View } from "@/src/model/view.ts";
+import { isFromEngine } from "@/src/features/images/model/engine_copy.ts";
 import { isVersion } from "./newer_versions.ts";
 
 /** With `false`, these tell Watchtower, Diun and WUD to ignore a container. */

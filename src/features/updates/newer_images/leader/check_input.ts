@@ -2,8 +2,8 @@
  * What the check of one image tag for newer images works with: the registries, and the tag with its
  * services.
  */
-import type { RemoteRepository } from "../../../../model/images/remote_image.ts";
-import type { View } from "../../../../model/view.ts";
+import type { RemoteRepository } from "@/src/model/images/remote_image.ts";
+import type { View } from "@/src/model/view.ts";
 import type { TagFilter, Watched } from "../core/watched_services.ts";
 
 export interface Registries {

@@ -2,14 +2,13 @@
  * The leader's loop that looks for newer images. Every few minutes, or when a person asks, it
  * checks each image tag that is due against its registry, and stores the result in the table "tag".
  */
-import { Rest, untilBeat } from "../../../../base/clock.ts";
-import { messageOf } from "../../../../base/errors.ts";
-import { runPool } from "../../../../base/worker_pool.ts";
-import { registryOf } from "../../../../model/images/registry_login.ts";
-import type { Leader } from "../../../../roles/manager/cluster_work.ts";
-import { beginCheck, storeResult } from "../core/check_results.ts";
+import { Rest, untilBeat } from "@/src/base/clock.ts";
+import { messageOf } from "@/src/base/errors.ts";
+import { runPool } from "@/src/base/worker_pool.ts";
+import { registryOf } from "@/src/model/images/registry_login.ts";
+import type { Leader } from "@/src/roles/manager/cluster_work.ts";
+import { beginCheck, type CheckResult, storeResult } from "../core/check_results.ts";
 import { dueTags, isShortCheck, MAX_TRIES, unusedTags } from "../core/tag_checks.ts";
-import type { CheckResult } from "../core/check_results.ts";
 import type { Watched } from "../core/watched_services.ts";
 import { checkTag } from "./check_tag.ts";
 import type { Registries } from "./check_input.ts";

@@ -3,14 +3,13 @@
  * which tags of newer versions exist. This file tries the logins, and turns errors into the check's
  * failure. `isScarce` means that the registry allows only a few more pulls.
  */
-import { factsOf, kindOf, messageOf } from "../../../../base/errors.ts";
-import { printableSentence } from "../../../../base/printable.ts";
-import { repositoryOf } from "../../../../model/images/registry_login.ts";
+import { factsOf, kindOf, messageOf } from "@/src/base/errors.ts";
+import { printableSentence } from "@/src/base/printable.ts";
+import { repositoryOf } from "@/src/model/images/registry_login.ts";
 import type { CheckResult } from "../core/check_results.ts";
 import type { Check, Registries } from "./check_input.ts";
 import { readDigestsIfTagExists } from "./read_digests.ts";
-import { readVersions } from "./read_versions.ts";
-import type { Source } from "./read_versions.ts";
+import { readVersions, type Source } from "./read_versions.ts";
 
 const MAX_REASON_CHARS = 300;
 /** The errors with which a registry may refuse a login. */

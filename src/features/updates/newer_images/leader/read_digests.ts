@@ -3,9 +3,9 @@
  * reading an image's manifest counts as a pull. So each image is read once, and none while the
  * remaining pulls are "scarce".
  */
-import { kindOf } from "../../../../base/errors.ts";
-import { repositoryOf } from "../../../../model/images/registry_login.ts";
-import type { RemoteRepository } from "../../../../model/images/remote_image.ts";
+import { kindOf } from "@/src/base/errors.ts";
+import { repositoryOf } from "@/src/model/images/registry_login.ts";
+import type { RemoteRepository } from "@/src/model/images/remote_image.ts";
 import type { CheckResult } from "../core/check_results.ts";
 import { versionIn } from "../core/image_facts.ts";
 import { platformsOf, tagOf } from "../core/watched_services.ts";

@@ -1,10 +1,14 @@
 /**
  * Reads an image's platforms and configuration from a registry, without its layers.
  */
-import { kindOf } from "../../../../base/errors.ts";
-import { isDigest } from "../../../../model/images/cluster_image.ts";
-import { configIn, manifestIn } from "../../../../model/images/remote_image.ts";
-import type { ImageConfig, RemoteRepository } from "../../../../model/images/remote_image.ts";
+import { kindOf } from "@/src/base/errors.ts";
+import { isDigest } from "@/src/model/images/cluster_image.ts";
+import {
+  configIn,
+  type ImageConfig,
+  manifestIn,
+  type RemoteRepository,
+} from "@/src/model/images/remote_image.ts";
 import type { Content } from "../model/tag.ts";
 
 const MAX_PLATFORMS = 32;

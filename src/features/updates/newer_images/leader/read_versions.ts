@@ -3,10 +3,10 @@
  * by which its labels choose among tags. Learning a tag's build date costs a pull, so no date is
  * fetched while the registry has few pulls left.
  */
-import { FleetError, kindOf } from "../../../../base/errors.ts";
-import { isDigest } from "../../../../model/images/cluster_image.ts";
-import { repositoryOf } from "../../../../model/images/registry_login.ts";
-import type { RemoteRepository } from "../../../../model/images/remote_image.ts";
+import { FleetError, kindOf } from "@/src/base/errors.ts";
+import { isDigest } from "@/src/model/images/cluster_image.ts";
+import { repositoryOf } from "@/src/model/images/registry_login.ts";
+import type { RemoteRepository } from "@/src/model/images/remote_image.ts";
 import type { CheckResult } from "../core/check_results.ts";
 import { builtMs, isLeftOver } from "../core/image_facts.ts";
 import { candidates, isVersion } from "../core/newer_versions.ts";

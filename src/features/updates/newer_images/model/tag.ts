@@ -3,9 +3,8 @@
  * images have learned from its registry. Whether a service is outdated is computed from these rows
  * on each read.
  */
-import { bool, int, list, map, obj, opt, str } from "../../../../model/json.ts";
-import type { Infer } from "../../../../model/json.ts";
-import { metaFields } from "../../../../model/meta.ts";
+import { bool, type Infer, int, list, map, obj, opt, str } from "@/src/model/json.ts";
+import { metaFields } from "@/src/model/meta.ts";
 
 const contentFields = {
   /**
@@ -80,7 +79,7 @@ export const Tag = obj({
 });
 export type Tag = Infer<typeof Tag>;
 
-declare module "../../../../model/objects.ts" {
+declare module "@/src/model/objects.ts" {
   interface Objects {
     tag: Tag;
   }

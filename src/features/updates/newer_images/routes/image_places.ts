@@ -3,11 +3,10 @@
  * agent parses no files itself, so the reader, a child process with limits, finds the lines. They
  * are cached for each version of a stack.
  */
-import type { ComposeReader } from "../../../../api/compose_reader.ts";
-import { kindOf } from "../../../../base/errors.ts";
-import type { Version } from "../../../stacks/model/stack.ts";
-import { composeTexts, withPlace } from "../core/image_places.ts";
-import type { FileLine, ImageSource } from "../core/image_places.ts";
+import type { ComposeReader } from "@/src/api/compose_reader.ts";
+import { kindOf } from "@/src/base/errors.ts";
+import type { Version } from "@/src/features/stacks/model/stack.ts";
+import { composeTexts, type FileLine, type ImageSource, withPlace } from "../core/image_places.ts";
 import type { ServiceUpdates } from "../model/outdated.ts";
 
 type LineReader = Pick<ComposeReader, "imageLines">;
@@ -45,7 +44,7 @@ function linesOf(version: Version, reader: LineReader | undefined): Promise<File
 
 /** Without a reader process, the parser runs in this process. */
 async function readLines(version: Version, reader: LineReader | undefined): Promise<FileLine[]> {
-  const parser = reader ?? await import("../../../../core/stack/write/image_lines.ts");
+  const parser = reader ?? await import("@/src/core/stack/write/image_lines.ts");
   const files = composeTexts(version);
   const linesByFile = await parser.imageLines(files.map(({ text }) => text));
   return files.flatMap(({ File }, i) =>

@@ -1,9 +1,8 @@
 import assert from "node:assert/strict";
-import { FleetError } from "../../../../base/errors.ts";
-import { imageLines } from "../../../../core/stack/write/image_lines.ts";
-import type { Version } from "../../../stacks/model/stack.ts";
-import { changeText } from "../model/outdated.ts";
-import type { ServiceUpdates } from "../model/outdated.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { imageLines } from "@/src/core/stack/write/image_lines.ts";
+import type { Version } from "@/src/features/stacks/model/stack.ts";
+import { changeText, type ServiceUpdates } from "../model/outdated.ts";
 import { withFileLines } from "./image_places.ts";
 
 const DB = {

@@ -2,11 +2,10 @@
  * The routes behind `fleet stack outdated`: one reads the report of newer images from the store,
  * and the other asks the leader to check the registries now.
  */
-import { checkStack } from "../../../../api/access/changes.ts";
-import { readAnswer } from "../../../../api/routes/read.ts";
-import { route } from "../../../../api/routes/route.ts";
-import type { Route } from "../../../../api/routes/route.ts";
-import { bool, list, obj, opt, str } from "../../../../model/json.ts";
+import { checkStack } from "@/src/api/access/changes.ts";
+import { readAnswer } from "@/src/api/routes/read.ts";
+import { type Route, route } from "@/src/api/routes/route.ts";
+import { bool, list, obj, opt, str } from "@/src/model/json.ts";
 import { imageSources } from "../core/image_places.ts";
 import { withInstructions } from "../core/update_commands.ts";
 import { listUpdates } from "../core/outdated_report.ts";

@@ -4,19 +4,18 @@
  * checkpoint. Creating the job stops nothing: the leader picks it up from the store, and moves it
  * on.
  */
-import { FleetError } from "../../../../base/errors.ts";
-import type { Asker, ControlContext } from "../../../../core/control/context.ts";
-import type { ControlArgs } from "../../../../core/control/methods.ts";
-import { Transaction } from "../../../../core/store/transaction.ts";
-import { checkFloor } from "../../../../model/cluster/floor.ts";
-import { timeText } from "../../../../model/meta.ts";
-import type { Service } from "../../../../model/services/service.ts";
-import { isUp } from "../../../../model/tasks/task_restarts.ts";
-import type { View } from "../../../../model/view.ts";
-import { usualRunMs } from "../../../../model/tasks/clean_exits.ts";
-import { storedStack, versionInUse } from "../../../stacks/versions/model/stack_lookups.ts";
-import { KEPT_DAYS } from "../model/update.ts";
-import type { Checkpoint, Job } from "../model/update.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { Asker, ControlContext } from "@/src/core/control/context.ts";
+import type { ControlArgs } from "@/src/core/control/methods.ts";
+import { Transaction } from "@/src/core/store/transaction.ts";
+import { checkFloor } from "@/src/model/cluster/floor.ts";
+import { timeText } from "@/src/model/meta.ts";
+import type { Service } from "@/src/model/services/service.ts";
+import { isUp } from "@/src/model/tasks/task_restarts.ts";
+import type { View } from "@/src/model/view.ts";
+import { usualRunMs } from "@/src/model/tasks/clean_exits.ts";
+import { storedStack, versionInUse } from "@/src/features/stacks/versions/model/stack_lookups.ts";
+import { type Checkpoint, type Job, KEPT_DAYS } from "../model/update.ts";
 import { coverOf, uncoveredField } from "./covered_data.ts";
 import {
   changeRecord,
@@ -29,10 +28,10 @@ import {
   withNetworkNames,
 } from "./records.ts";
 import { usableCheckpoint } from "../../undo/core/rollback_plan.ts";
-import { checkStackFree } from "../../../../core/control/jobs.ts";
+import { checkStackFree } from "@/src/core/control/jobs.ts";
 import { specsOf } from "../model/held_deployment.ts";
 import { originalsField } from "../../undo/core/return_to_checkpoint.ts";
-import type { DeploymentOrder } from "../../../stacks/deploy/model/deploy_arguments.ts";
+import type { DeploymentOrder } from "@/src/features/stacks/deploy/model/deploy_arguments.ts";
 import { restoreServices } from "../../undo/core/restore_services.ts";
 
 /**

@@ -4,15 +4,15 @@
  * its ports and domains (`closed`). `job.Before` is the checkpoint: the specs and data from before
  * the update.
  */
-import type { ControlContext } from "../../../../core/control/context.ts";
-import { perform } from "../../../../core/control/perform.ts";
-import { timeText } from "../../../../model/meta.ts";
-import { DEFAULT_TIMEOUT_MS } from "../../../stacks/model/stack.ts";
+import type { ControlContext } from "@/src/core/control/context.ts";
+import { perform } from "@/src/core/control/perform.ts";
+import { timeText } from "@/src/model/meta.ts";
+import { DEFAULT_TIMEOUT_MS } from "@/src/features/stacks/model/stack.ts";
 import type { Job } from "../model/update.ts";
 import { changeRecord, hasData, releaseServices, servicesOf, setHold } from "./records.ts";
 import { heldDeployment, specsOf } from "../model/held_deployment.ts";
 import { pastField, resumeServices } from "../../undo/core/return_to_checkpoint.ts";
-import type { DeploymentOrder } from "../../../stacks/deploy/model/deploy_arguments.ts";
+import type { DeploymentOrder } from "@/src/features/stacks/deploy/model/deploy_arguments.ts";
 
 /** The longest trial of a new version, in the step `judge`. An app with data is closed so long. */
 const MAX_TRIAL_MS = 6 * 3_600_000;

@@ -2,19 +2,17 @@
  * Tells nodes which app a safe update has closed, so that they keep other containers on its networks
  * away from it. The routing mesh's network is left out, because its ports and domains close anyway.
  */
-import type { Assignment, ClosedApp } from "../../../../model/calls/session.ts";
-import { isOnHostNetwork } from "../../../../model/domains/service_domains.ts";
-import { isOverlay, withoutLength } from "../../../../model/networks/network.ts";
-import type { Network } from "../../../../model/networks/network.ts";
-import { isExternal } from "../../../../model/networks/node_networks.ts";
-import { isClosed } from "../../../../model/services/service.ts";
-import type { Service } from "../../../../model/services/service.ts";
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
-import type { Task } from "../../../../model/tasks/task.ts";
-import { isTerminal } from "../../../../model/tasks/task_state.ts";
-import type { Applied, View } from "../../../../model/view.ts";
-import { servicesOnNetwork } from "../../../../model/relations.ts";
-import { STACK_LABEL } from "../../../../core/stack/naming.ts";
+import type { Assignment, ClosedApp } from "@/src/model/calls/session.ts";
+import { isOnHostNetwork } from "@/src/model/domains/service_domains.ts";
+import { isOverlay, type Network, withoutLength } from "@/src/model/networks/network.ts";
+import { isExternal } from "@/src/model/networks/node_networks.ts";
+import { isClosed, type Service } from "@/src/model/services/service.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
+import { isTerminal } from "@/src/model/tasks/task_state.ts";
+import type { Applied, View } from "@/src/model/view.ts";
+import { servicesOnNetwork } from "@/src/model/relations.ts";
+import { STACK_LABEL } from "@/src/core/stack/naming.ts";
 import { servicesOf } from "./records.ts";
 
 export function assignClosedApps(

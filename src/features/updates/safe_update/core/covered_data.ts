@@ -3,22 +3,21 @@
  * new version fails. A "part" is one volume or folder on one node, and "uncovered" data is missing
  * from the checkpoint.
  */
-import { COVER_LEVEL } from "../../../../model/data/uncovered.ts";
-import { managerBelow } from "../../../../model/levels.ts";
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
-import { dataTitle } from "../../../../model/data/task_data.ts";
-import type { View } from "../../../../model/view.ts";
-import type { StackPart } from "../../../volumes/backups/model/stack_backup.ts";
-import { liesIn } from "../../../../core/data/location/real_paths.ts";
-import type { Uncovered } from "../../../../model/data/uncovered.ts";
+import { COVER_LEVEL, type Uncovered } from "@/src/model/data/uncovered.ts";
+import { managerBelow } from "@/src/model/levels.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { dataTitle } from "@/src/model/data/task_data.ts";
+import type { View } from "@/src/model/view.ts";
+import type { StackPart } from "@/src/features/volumes/backups/model/stack_backup.ts";
+import { liesIn } from "@/src/core/data/location/real_paths.ts";
 import {
   excludeFlags,
   unaccepted,
   uncoveredText,
-} from "../../../volumes/backups/save/model/uncovered.ts";
-import type { CheckpointShare } from "../../../volumes/checkpoints/model/checkpoint.ts";
+} from "@/src/features/volumes/backups/save/model/uncovered.ts";
+import type { CheckpointShare } from "@/src/features/volumes/checkpoints/model/checkpoint.ts";
 import { checkpointHooks, servicesOf } from "./records.ts";
-import { FleetError } from "../../../../base/errors.ts";
+import { FleetError } from "@/src/base/errors.ts";
 
 /**
  * The data that the stack's services write to now or with `specs`, divided into the parts that a

@@ -3,9 +3,9 @@
  * stack's entrances, which are its ports and domains, so no automatic undo can follow a visitor's
  * write. `job.Before` is the checkpoint: the specs and data from before the update.
  */
-import type { ControlContext } from "../../../../core/control/context.ts";
-import { timeMs, timeText } from "../../../../model/meta.ts";
-import { versionInUse } from "../../../stacks/versions/model/stack_lookups.ts";
+import type { ControlContext } from "@/src/core/control/context.ts";
+import { timeMs, timeText } from "@/src/model/meta.ts";
+import { versionInUse } from "@/src/features/stacks/versions/model/stack_lookups.ts";
 import { resumeServices } from "../../undo/core/return_to_checkpoint.ts";
 import type { Job, StoredResult } from "../model/update.ts";
 import { uncoveredField } from "./covered_data.ts";

@@ -3,16 +3,15 @@
  * service, the removal of a stack's history, and the cleanup of secrets and configs. `feature.ts`
  * registers them. A checkpoint is a stack's specs and data from before its last update.
  */
-import { STACK_LABEL } from "../../../../core/stack/naming.ts";
-import type { Transaction } from "../../../../core/store/transaction.ts";
-import type { Config } from "../../../../model/files/config.ts";
-import { VERSION_LABEL } from "../../../../model/stacks/stack_version.ts";
-import type { View } from "../../../../model/view.ts";
-import type { Settled } from "../../../../core/control/feature.ts";
-import { fileIds } from "../../../../model/files/file_versions.ts";
-import type { FileKind } from "../../../../model/files/file_versions.ts";
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
-import { beingUpdated } from "../../../../model/stacks/stack_hold.ts";
+import { STACK_LABEL } from "@/src/core/stack/naming.ts";
+import type { Transaction } from "@/src/core/store/transaction.ts";
+import type { Config } from "@/src/model/files/config.ts";
+import { VERSION_LABEL } from "@/src/model/stacks/stack_version.ts";
+import type { View } from "@/src/model/view.ts";
+import type { Settled } from "@/src/core/control/feature.ts";
+import { fileIds, type FileKind } from "@/src/model/files/file_versions.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { beingUpdated } from "@/src/model/stacks/stack_hold.ts";
 import { changeRecord } from "./records.ts";
 
 /**

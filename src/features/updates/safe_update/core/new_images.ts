@@ -3,22 +3,20 @@
  * services the newer images of the tags that they already run, and changes nothing else. It reads
  * no compose file.
  */
-import { FleetError } from "../../../../base/errors.ts";
-import { STACK_LABEL } from "../../../../core/stack/naming.ts";
-import { timeMs } from "../../../../model/meta.ts";
-import type { Service } from "../../../../model/services/service.ts";
-import type { View } from "../../../../model/view.ts";
-import { versionInUse } from "../../../stacks/versions/model/stack_lookups.ts";
-import { updateText } from "../../newer_images/model/outdated.ts";
-import type { ServiceUpdates, Update } from "../../newer_images/model/outdated.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { STACK_LABEL } from "@/src/core/stack/naming.ts";
+import { timeMs } from "@/src/model/meta.ts";
+import type { Service } from "@/src/model/services/service.ts";
+import type { View } from "@/src/model/view.ts";
+import { versionInUse } from "@/src/features/stacks/versions/model/stack_lookups.ts";
+import { type ServiceUpdates, type Update, updateText } from "../../newer_images/model/outdated.ts";
 import { DEFAULT_MIN_AGE_MS } from "../model/update.ts";
 import { servicesOf, versionWithFilesOf } from "./records.ts";
 import { listUpdates, movedTag } from "../../newer_images/core/outdated_report.ts";
-import { outsideImages } from "../../newer_images/core/watched_services.ts";
-import type { Watched } from "../../newer_images/core/watched_services.ts";
+import { outsideImages, type Watched } from "../../newer_images/core/watched_services.ts";
 import { withInstructions } from "../../newer_images/core/update_commands.ts";
-import { keptParts } from "../../../stacks/versions/model/rollback_parts.ts";
-import type { DeploymentOrder } from "../../../stacks/deploy/model/deploy_arguments.ts";
+import { keptParts } from "@/src/features/stacks/versions/model/rollback_parts.ts";
+import type { DeploymentOrder } from "@/src/features/stacks/deploy/model/deploy_arguments.ts";
 import type { Tag } from "../../newer_images/model/tag.ts";
 
 /** Watchtower's label for "report, but do not update". A schedule obeys it. */

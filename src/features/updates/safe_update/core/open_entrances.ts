@@ -5,16 +5,15 @@
  * For example, a mail server with `network_mode: host` still receives mail during the trial, and
  * the restored checkpoint lacks that mail.
  */
-import { STACK_LABEL } from "../../../../core/stack/naming.ts";
-import { isOnHostNetwork } from "../../../../model/domains/service_domains.ts";
-import type { Network } from "../../../../model/networks/network.ts";
-import type { Node } from "../../../../model/nodes/node.ts";
-import { isExternal, isLan } from "../../../../model/networks/node_networks.ts";
-import { nodeName } from "../../../../model/nodes/node.ts";
-import { servicesOnNetwork, tasksOnNetwork } from "../../../../model/relations.ts";
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
-import { sharesOf } from "../../../../model/services/sharing.ts";
-import type { View } from "../../../../model/view.ts";
+import { STACK_LABEL } from "@/src/core/stack/naming.ts";
+import { isOnHostNetwork } from "@/src/model/domains/service_domains.ts";
+import type { Network } from "@/src/model/networks/network.ts";
+import { isExternal, isLan } from "@/src/model/networks/node_networks.ts";
+import { type Node, nodeName } from "@/src/model/nodes/node.ts";
+import { servicesOnNetwork, tasksOnNetwork } from "@/src/model/relations.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { sharesOf } from "@/src/model/services/sharing.ts";
+import type { View } from "@/src/model/view.ts";
 import { nodesAround } from "./closed_networks.ts";
 import { servicesOf, withNetworkIds } from "./records.ts";
 

@@ -4,16 +4,15 @@
  * (the "way back"). "Uncovered" data is missing from the checkpoint.
  */
 import { editWarnings } from "../../undo/core/restore_originals.ts";
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
-import { makesSameTasks } from "../../../../model/services/significant_spec.ts";
-import { dataTitle } from "../../../../model/data/task_data.ts";
-import type { View } from "../../../../model/view.ts";
-import type { Uncovered } from "../../../../model/data/uncovered.ts";
-import { uncoveredText } from "../../../volumes/backups/save/model/uncovered.ts";
-import { KEPT_DAYS } from "../model/update.ts";
-import type { UpdatePlan } from "../model/update.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { makesSameTasks } from "@/src/model/services/significant_spec.ts";
+import { dataTitle } from "@/src/model/data/task_data.ts";
+import type { View } from "@/src/model/view.ts";
+import type { Uncovered } from "@/src/model/data/uncovered.ts";
+import { uncoveredText } from "@/src/features/volumes/backups/save/model/uncovered.ts";
+import { KEPT_DAYS, type UpdatePlan } from "../model/update.ts";
 import { servicesOf, withNetworkIds } from "./records.ts";
-import { FleetError } from "../../../../base/errors.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import { coverOf, namesOf, titlesOf, withCurrentSpecs } from "./covered_data.ts";
 import { openEntrances } from "./open_entrances.ts";
 

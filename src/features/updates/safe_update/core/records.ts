@@ -4,21 +4,21 @@
  * and can close the ports and domains or stop the tasks. The checkpoint is the stack's specs and
  * data from before the update.
  */
-import { controlFeatures } from "../../../../core/control/feature.ts";
-import { STACK_LABEL } from "../../../../core/stack/naming.ts";
-import type { Transaction } from "../../../../core/store/transaction.ts";
-import type { Service } from "../../../../model/services/service.ts";
-import type { View } from "../../../../model/view.ts";
+import { controlFeatures } from "@/src/core/control/feature.ts";
+import { STACK_LABEL } from "@/src/core/stack/naming.ts";
+import type { Transaction } from "@/src/core/store/transaction.ts";
+import type { Service } from "@/src/model/services/service.ts";
+import type { View } from "@/src/model/view.ts";
 import type { Job, StackUpdates } from "../model/update.ts";
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
-import { printable, printableSentence } from "../../../../base/printable.ts";
-import type { Task } from "../../../../model/tasks/task.ts";
-import { isTerminal } from "../../../../model/tasks/task_state.ts";
-import type { Version } from "../../../stacks/model/stack.ts";
-import type { DeploymentOrder } from "../../../stacks/deploy/model/deploy_arguments.ts";
-import { savedNetwork } from "../../../../model/networks/shared_networks.ts";
-import { sourcesOf } from "../../../../core/data/failover/copied_sets.ts";
-import { placeOn } from "../../../../core/data/location/places.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { printable, printableSentence } from "@/src/base/printable.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
+import { isTerminal } from "@/src/model/tasks/task_state.ts";
+import type { Version } from "@/src/features/stacks/model/stack.ts";
+import type { DeploymentOrder } from "@/src/features/stacks/deploy/model/deploy_arguments.ts";
+import { savedNetwork } from "@/src/model/networks/shared_networks.ts";
+import { sourcesOf } from "@/src/core/data/failover/copied_sets.ts";
+import { placeOn } from "@/src/core/data/location/places.ts";
 
 type Fields = {
   readonly [K in Exclude<keyof StackUpdates, "ID">]?: StackUpdates[K] | undefined;

@@ -3,11 +3,11 @@
  * cancelling does in each step. The checkpoint is the copy of the app's data from before the
  * update. The step `judge` is the trial of the new version, and `undo` returns to the checkpoint.
  */
-import type { RunningJob } from "../../../../core/control/jobs.ts";
-import { perform } from "../../../../core/control/perform.ts";
-import { CANCELLED } from "../../../../model/job.ts";
-import type { View } from "../../../../model/view.ts";
-import { currentDeployment } from "../../../stacks/versions/model/stack_lookups.ts";
+import type { RunningJob } from "@/src/core/control/jobs.ts";
+import { perform } from "@/src/core/control/perform.ts";
+import { CANCELLED } from "@/src/model/job.ts";
+import type { View } from "@/src/model/view.ts";
+import { currentDeployment } from "@/src/features/stacks/versions/model/stack_lookups.ts";
 import { stepText } from "../model/update_texts.ts";
 import type { Job } from "../model/update.ts";
 import { beginUndo } from "../../undo/core/undo_steps.ts";

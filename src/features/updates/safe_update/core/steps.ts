@@ -4,12 +4,12 @@
  * are its ports and domains (`closed`), or also stops its tasks (`stopped`). `job.Before` is the
  * checkpoint: the specs and data from before the update.
  */
-import type { ControlContext } from "../../../../core/control/context.ts";
-import type { Transaction } from "../../../../core/store/transaction.ts";
-import { awaitedThrough } from "../../../../model/services/dependencies.ts";
-import { timeText } from "../../../../model/meta.ts";
-import type { Service } from "../../../../model/services/service.ts";
-import type { View } from "../../../../model/view.ts";
+import type { ControlContext } from "@/src/core/control/context.ts";
+import type { Transaction } from "@/src/core/store/transaction.ts";
+import { awaitedThrough } from "@/src/model/services/dependencies.ts";
+import { timeText } from "@/src/model/meta.ts";
+import type { Service } from "@/src/model/services/service.ts";
+import type { View } from "@/src/model/view.ts";
 import type { Job, OldVersion } from "../model/update.ts";
 import { checkCovered } from "./covered_data.ts";
 import {
@@ -24,7 +24,7 @@ import { heldDeployment, specsOf } from "../model/held_deployment.ts";
 import { pastField } from "../../undo/core/return_to_checkpoint.ts";
 import { beginUndo } from "../../undo/core/undo_steps.ts";
 import { beginTrial } from "./begin_trial.ts";
-import { steppedTime } from "../../../../model/cluster/clock_steps.ts";
+import { steppedTime } from "@/src/model/cluster/clock_steps.ts";
 
 /**
  * Ends the step `prepare`: closes the entrances, and begins to stop the services. A stack without

@@ -2,22 +2,22 @@
  * Safe updates on a schedule, without a person. The leader asks once a minute which stacks are due,
  * and begins an update to the newer images for one stack at a time.
  */
-import { FleetError } from "../../../../base/errors.ts";
-import type { ControlContext } from "../../../../core/control/context.ts";
-import { Transaction } from "../../../../core/store/transaction.ts";
-import { cronRule } from "../../../../model/services/cron_rule.ts";
-import { timeMs, timeText } from "../../../../model/meta.ts";
-import type { Task } from "../../../../model/tasks/task.ts";
-import type { View } from "../../../../model/view.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { ControlContext } from "@/src/core/control/context.ts";
+import { Transaction } from "@/src/core/store/transaction.ts";
+import { cronRule } from "@/src/model/services/cron_rule.ts";
+import { timeMs, timeText } from "@/src/model/meta.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
+import type { View } from "@/src/model/view.ts";
 import type { StackUpdates } from "../model/update.ts";
 import { specsOf } from "../model/held_deployment.ts";
 import { beginUpdate } from "./begin_job.ts";
 import { changeRecord, servicesOf, shortSentence } from "./records.ts";
 import { newImages } from "./new_images.ts";
-import { versionInUse } from "../../../stacks/versions/model/stack_lookups.ts";
+import { versionInUse } from "@/src/features/stacks/versions/model/stack_lookups.ts";
 import { checkUnattended } from "./covered_data.ts";
-import { jobInTheWay } from "../../../../core/control/jobs.ts";
-import { isStoppedAtEngine } from "../../../../model/containers/engine_stop.ts";
+import { jobInTheWay } from "@/src/core/control/jobs.ts";
+import { isStoppedAtEngine } from "@/src/model/containers/engine_stop.ts";
 
 /** An update that is later than this is skipped: it would close the app at a time nobody chose. */
 const MAX_LATE_MS = 3 * 3_600_000;

@@ -4,15 +4,15 @@
  * turns each report into the job's next step. The checkpoint is the copy of the app's data from
  * before the update.
  */
-import { FleetError } from "../../../../base/errors.ts";
-import type { ControlContext } from "../../../../core/control/context.ts";
-import type { Handlers } from "../../../../core/control/feature.ts";
-import { checkFloor } from "../../../../model/cluster/floor.ts";
-import { cronRule } from "../../../../model/services/cron_rule.ts";
-import { timeText } from "../../../../model/meta.ts";
-import { trialChanges } from "../../../stacks/verdict/model/deployment_findings.ts";
-import type { Finding } from "../../../stacks/verdict/model/finding.ts";
-import { storedStack } from "../../../stacks/versions/model/stack_lookups.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { ControlContext } from "@/src/core/control/context.ts";
+import type { Handlers } from "@/src/core/control/feature.ts";
+import { checkFloor } from "@/src/model/cluster/floor.ts";
+import { cronRule } from "@/src/model/services/cron_rule.ts";
+import { timeText } from "@/src/model/meta.ts";
+import { trialChanges } from "@/src/features/stacks/verdict/model/deployment_findings.ts";
+import type { Finding } from "@/src/features/stacks/verdict/model/finding.ts";
+import { storedStack } from "@/src/features/stacks/versions/model/stack_lookups.ts";
 import { managersStoreTrials } from "../../undo/core/return_to_checkpoint.ts";
 import type { Failure, Job, OldVersion, UpdateSettings } from "../model/update.ts";
 import { beginTrial } from "./begin_trial.ts";
@@ -22,9 +22,9 @@ import { beginRollback, beginUpdate } from "./begin_job.ts";
 import { beginUndo, finishUndo } from "../../undo/core/undo_steps.ts";
 import { changeRecord, checkpointHooks, servicesOf, setHold, shortSentence } from "./records.ts";
 import { beginScheduled } from "./unattended.ts";
-import type { UndoneNote } from "../../../volumes/replace/model/old_data_words.ts";
-import type { DeploymentOrder } from "../../../stacks/deploy/model/deploy_arguments.ts";
-import type { ControlArgs } from "../../../../core/control/methods.ts";
+import type { UndoneNote } from "@/src/features/volumes/replace/model/old_data_words.ts";
+import type { DeploymentOrder } from "@/src/features/stacks/deploy/model/deploy_arguments.ts";
+import type { ControlArgs } from "@/src/core/control/methods.ts";
 
 /** What the leader has done or found. Each belongs to one step of a job. */
 export type Progress =
@@ -93,7 +93,7 @@ interface Methods {
   };
 }
 
-declare module "../../../../core/control/methods.ts" {
+declare module "@/src/core/control/methods.ts" {
   interface ControlMethods extends Methods {}
 }
 

@@ -3,16 +3,15 @@
  * that is stuck, an update that has failed, and an update whose checkpoint (the copy of the app's
  * data) lacked some data.
  */
-import type { Action, Problem } from "../../../../model/problem.ts";
-import { timeMs } from "../../../../model/meta.ts";
-import type { View } from "../../../../model/view.ts";
-import { takenDownMs, versionInUse } from "../../../stacks/versions/model/stack_lookups.ts";
-import { excludeFlags, unaccepted } from "../../../volumes/backups/save/model/uncovered.ts";
-import { KEPT_DAYS } from "../model/update.ts";
+import type { Action, Problem } from "@/src/model/problem.ts";
+import { timeMs } from "@/src/model/meta.ts";
+import type { View } from "@/src/model/view.ts";
+import { takenDownMs, versionInUse } from "@/src/features/stacks/versions/model/stack_lookups.ts";
+import { excludeFlags, unaccepted } from "@/src/features/volumes/backups/save/model/uncovered.ts";
+import { KEPT_DAYS, type StackUpdates, type UpdateResult } from "../model/update.ts";
 import { logLines, resultText } from "../model/update_texts.ts";
 import { servicesOf } from "./records.ts";
 import { lastResult } from "./update_status.ts";
-import type { StackUpdates, UpdateResult } from "../model/update.ts";
 
 const FAILURES = {
   unchanged: {

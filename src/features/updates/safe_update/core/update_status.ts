@@ -3,8 +3,8 @@
  * checkpoint (the copy of the app's data) and the last result. The record itself can hold secrets,
  * so it never leaves the managers.
  */
-import type { View } from "../../../../model/view.ts";
-import { deploymentOf } from "../../../stacks/versions/model/stack_lookups.ts";
+import type { View } from "@/src/model/view.ts";
+import { deploymentOf } from "@/src/features/stacks/versions/model/stack_lookups.ts";
 import type { Job, StackUpdates, UpdateResult, UpdateStatus } from "../model/update.ts";
 import { hasData } from "./records.ts";
 

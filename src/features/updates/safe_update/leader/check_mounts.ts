@@ -2,14 +2,13 @@
  * Before a safe update stops an app, the app's nodes test that its volumes and folders still
  * respond. A network mount can hang while the running app goes on working.
  */
-import { isBelowFloor } from "../../../../model/cluster/floor.ts";
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
-import { commonMounts, isDataName, nameBatches } from "../../../../model/data/task_data.ts";
-import { DATA_CALLS } from "../../../volumes/model/data_calls.ts";
-import { onAllNodes } from "../../../volumes/jobs/calls/job_link.ts";
+import { isBelowFloor } from "@/src/model/cluster/floor.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { commonMounts, isDataName, nameBatches } from "@/src/model/data/task_data.ts";
+import { DATA_CALLS } from "@/src/features/volumes/model/data_calls.ts";
+import { onAllNodes } from "@/src/features/volumes/jobs/calls/job_link.ts";
 import { liveTasks, servicesOf } from "../core/records.ts";
-import type { Run } from "./update_run.ts";
-import { callWithin } from "./update_run.ts";
+import { callWithin, type Run } from "./update_run.ts";
 
 const CHECK_MS = 60_000;
 

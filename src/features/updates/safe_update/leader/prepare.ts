@@ -4,24 +4,22 @@
  * come back. For a rollback they "stage" that copy instead: they put it beside the present data. A
  * failure in this step leaves the app untouched.
  */
-import { FleetError } from "../../../../base/errors.ts";
-import { followsCompose } from "../../../../model/stacks/compose_labels.ts";
-import type { Service } from "../../../../model/services/service.ts";
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
-import { cleanPath } from "../../../../model/data/task_data.ts";
-import { onAllNodes } from "../../../volumes/jobs/calls/job_link.ts";
-import { lacksConsent, roomPlan } from "../../../volumes/replace/model/old_data_words.ts";
-import { replaceOnNodes } from "../../../volumes/replace/calls/replace_steps.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { followsCompose } from "@/src/model/stacks/compose_labels.ts";
+import type { Service } from "@/src/model/services/service.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { cleanPath } from "@/src/model/data/task_data.ts";
+import { type JobLink, onAllNodes } from "@/src/features/volumes/jobs/calls/job_link.ts";
+import { lacksConsent, roomPlan } from "@/src/features/volumes/replace/model/old_data_words.ts";
+import { replaceOnNodes } from "@/src/features/volumes/replace/calls/replace_steps.ts";
 import { comingSpecs } from "../model/held_deployment.ts";
 import { servicesOf } from "../core/records.ts";
 import { heldImage, imagePull } from "../model/image_pull.ts";
 import type { OldVersion } from "../model/update.ts";
 import { UPDATE_CALLS } from "../model/update_calls.ts";
-import { callWithin, onCheckpoints, sharesToRestore } from "./update_run.ts";
-import type { Run } from "./update_run.ts";
+import { callWithin, onCheckpoints, type Run, sharesToRestore } from "./update_run.ts";
 import { checkMounts } from "./check_mounts.ts";
 import { observeOldVersion } from "../../trial/leader/old_version.ts";
-import type { JobLink } from "../../../volumes/jobs/calls/job_link.ts";
 
 const PULL_MS = 30 * 60_000;
 

@@ -3,18 +3,17 @@
  * step calls the nodes, and then reports its result to the store, where `core/update_methods.ts`
  * moves the job on. The checkpoint is the copy of the app's data from before the update.
  */
-import { sleep } from "../../../../base/clock.ts";
-import { kindOf, messageOf } from "../../../../base/errors.ts";
-import { isUntouchedOnNodes } from "../../../volumes/replace/calls/final_steps.ts";
-import { whenStackStopped } from "../../../volumes/jobs/calls/job_link.ts";
-import { keptNote, undoneNote } from "../../../volumes/replace/model/old_data_words.ts";
-import { replaceOnNodes } from "../../../volumes/replace/calls/replace_steps.ts";
+import { sleep } from "@/src/base/clock.ts";
+import { kindOf, messageOf } from "@/src/base/errors.ts";
+import { isUntouchedOnNodes } from "@/src/features/volumes/replace/calls/final_steps.ts";
+import { whenStackStopped } from "@/src/features/volumes/jobs/calls/job_link.ts";
+import { keptNote, undoneNote } from "@/src/features/volumes/replace/model/old_data_words.ts";
+import { replaceOnNodes } from "@/src/features/volumes/replace/calls/replace_steps.ts";
 import { nextToStop } from "../core/steps.ts";
 import { hasData, hasFailedOver, servicesOf } from "../core/records.ts";
 import type { Job } from "../model/update.ts";
 import { prepare } from "./prepare.ts";
-import { onCheckpoints, report, sharesToRestore } from "./update_run.ts";
-import type { Run } from "./update_run.ts";
+import { onCheckpoints, report, type Run, sharesToRestore } from "./update_run.ts";
 import { verdict } from "../../trial/leader/verdict.ts";
 
 /** The pause before a step begins again. */

@@ -3,15 +3,19 @@
  * all steps share: reporting progress to the store, and calling the nodes that have the checkpoint
  * (the copy of the app's data from before the update).
  */
-import { FleetError } from "../../../../base/errors.ts";
-import { isBelowFloor, upgradeRefusal } from "../../../../model/cluster/floor.ts";
-import type { AnswerOf, ArgsOf, NodeCall } from "../../../../model/calls/node_call.ts";
-import type { Leader } from "../../../../roles/manager/cluster_work.ts";
-import { DATA_CALLS } from "../../../volumes/model/data_calls.ts";
-import type { FinalSteps } from "../../../volumes/replace/calls/final_steps.ts";
-import type { JobLimits, JobLink } from "../../../volumes/jobs/calls/job_link.ts";
-import { callWithRetries, onAllNodes } from "../../../volumes/jobs/calls/job_link.ts";
-import type { NodeShare } from "../../../volumes/replace/model/replacement.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { isBelowFloor, upgradeRefusal } from "@/src/model/cluster/floor.ts";
+import type { AnswerOf, ArgsOf, NodeCall } from "@/src/model/calls/node_call.ts";
+import type { Leader } from "@/src/roles/manager/cluster_work.ts";
+import { DATA_CALLS } from "@/src/features/volumes/model/data_calls.ts";
+import type { FinalSteps } from "@/src/features/volumes/replace/calls/final_steps.ts";
+import {
+  callWithRetries,
+  type JobLimits,
+  type JobLink,
+  onAllNodes,
+} from "@/src/features/volumes/jobs/calls/job_link.ts";
+import type { NodeShare } from "@/src/features/volumes/replace/model/replacement.ts";
 import type { Progress } from "../core/update_methods.ts";
 import { checkpointShares, sharesOfJob } from "../../undo/core/checkpoint_shares.ts";
 import type { Job } from "../model/update.ts";

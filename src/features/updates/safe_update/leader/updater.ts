@@ -4,15 +4,14 @@
  * scheduled updates, and cleans up the checkpoint (the copy of the app's data) of a job that has
  * ended.
  */
-import { untilBeat } from "../../../../base/clock.ts";
-import { messageOf } from "../../../../base/errors.ts";
-import { FinalSteps } from "../../../volumes/replace/calls/final_steps.ts";
-import { dropStaged } from "../../../volumes/replace/calls/replace_steps.ts";
+import { untilBeat } from "@/src/base/clock.ts";
+import { messageOf } from "@/src/base/errors.ts";
+import { FinalSteps } from "@/src/features/volumes/replace/calls/final_steps.ts";
+import { dropStaged } from "@/src/features/volumes/replace/calls/replace_steps.ts";
 import { dueStacks } from "../core/unattended.ts";
 import { sharesOfJob } from "../../undo/core/checkpoint_shares.ts";
 import type { Job } from "../model/update.ts";
-import { limits, onCheckpoints } from "./update_run.ts";
-import type { LeaderParts, Run } from "./update_run.ts";
+import { type LeaderParts, limits, onCheckpoints, type Run } from "./update_run.ts";
 import { workUntilNextStep } from "./step_work.ts";
 import { hasFailedOver } from "../core/records.ts";
 

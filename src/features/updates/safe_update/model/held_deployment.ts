@@ -3,10 +3,10 @@
  * Meanwhile the job stores the deployment's arguments as JSON in its field `Wish`. This file reads
  * them.
  */
-import { maybeJson } from "../../../../base/parse_json.ts";
-import { decode } from "../../../../model/json.ts";
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
-import { DeploymentOrder } from "../../../stacks/deploy/model/deploy_arguments.ts";
+import { maybeJson } from "@/src/base/parse_json.ts";
+import { decode } from "@/src/model/json.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { DeploymentOrder } from "@/src/features/stacks/deploy/model/deploy_arguments.ts";
 import type { Job } from "./update.ts";
 
 /** The specs of the services that a deployment creates or updates. */

@@ -2,12 +2,12 @@
  * Decides which nodes pull which image before an update, a rollback or a restore stops the app.
  * Pulling early keeps the pause short, and a failed pull then changes nothing.
  */
-import { settingsOf } from "../../../../model/containers/container_settings.ts";
-import type { Service } from "../../../../model/services/service.ts";
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
-import type { Task } from "../../../../model/tasks/task.ts";
-import { isTerminal } from "../../../../model/tasks/task_state.ts";
-import type { View } from "../../../../model/view.ts";
+import { settingsOf } from "@/src/model/containers/container_settings.ts";
+import type { Service } from "@/src/model/services/service.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
+import { isTerminal } from "@/src/model/tasks/task_state.ts";
+import type { View } from "@/src/model/view.ts";
 import { comingSpecs } from "./held_deployment.ts";
 
 interface ImagePull {

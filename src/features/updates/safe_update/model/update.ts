@@ -5,17 +5,16 @@
  * the checkpoint come back. A "way back" is that automatic undo, or a rollback that a person asks
  * for. "Needs level N" marks a field that is written only when all managers understand that level.
  */
-import { bool, int, list, map, obj, oneOf, opt, str } from "../../../../model/json.ts";
-import type { Infer } from "../../../../model/json.ts";
-import { metaFields } from "../../../../model/meta.ts";
-import { Originals } from "../../../../model/project_files/originals_schema.ts";
-import { PastTask } from "../../../../model/tasks/past_task.ts";
-import { ServiceSpec } from "../../../../model/services/service_spec.ts";
-import { Finding } from "../../../stacks/verdict/model/finding.ts";
-import { Stack } from "../../../stacks/model/stack.ts";
-import { StackPart } from "../../../volumes/backups/model/stack_backup.ts";
-import { Uncovered } from "../../../../model/data/uncovered.ts";
-import type { View } from "../../../../model/view.ts";
+import { bool, type Infer, int, list, map, obj, oneOf, opt, str } from "@/src/model/json.ts";
+import { metaFields } from "@/src/model/meta.ts";
+import { Originals } from "@/src/model/project_files/originals_schema.ts";
+import { PastTask } from "@/src/model/tasks/past_task.ts";
+import { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { Finding } from "@/src/features/stacks/verdict/model/finding.ts";
+import { Stack } from "@/src/features/stacks/model/stack.ts";
+import { StackPart } from "@/src/features/volumes/backups/model/stack_backup.ts";
+import { Uncovered } from "@/src/model/data/uncovered.ts";
+import type { View } from "@/src/model/view.ts";
 
 /** How long a checkpoint is kept. */
 export const KEPT_DAYS = 7;
@@ -185,7 +184,7 @@ export const StackUpdates = obj({
 });
 export type StackUpdates = Infer<typeof StackUpdates>;
 
-declare module "../../../../model/objects.ts" {
+declare module "@/src/model/objects.ts" {
   interface Objects {
     update: StackUpdates;
   }

@@ -2,9 +2,8 @@
  * The calls that the leader sends to nodes during a safe update: pull an image, test a container's
  * port, list its ports, and read its log. `wiring/node_calls.ts` answers them.
  */
-import { int, list, obj, str } from "../../../../model/json.ts";
-import type { Infer } from "../../../../model/json.ts";
-import { callTable, maybe, UNLIMITED } from "../../../../model/calls/node_call.ts";
+import { type Infer, int, list, obj, str } from "@/src/model/json.ts";
+import { callTable, maybe, UNLIMITED } from "@/src/model/calls/node_call.ts";
 import { Probe } from "./update.ts";
 
 export const MAX_PORTS = 100;

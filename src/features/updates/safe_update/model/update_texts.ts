@@ -3,8 +3,8 @@
  * its current step, and its result. The checkpoint is the copy of the app's data from before the
  * update, and "uncovered" data is missing from that copy.
  */
-import { findingsText, withResult } from "../../../stacks/verdict/model/finding.ts";
-import { uncoveredText } from "../../../volumes/backups/save/model/uncovered.ts";
+import { findingsText, withResult } from "@/src/features/stacks/verdict/model/finding.ts";
+import { uncoveredText } from "@/src/features/volumes/backups/save/model/uncovered.ts";
 import type { UpdateResult, UpdateStatus } from "./update.ts";
 
 export function stepText({ Step, HasData, IsRollback }: NonNullable<UpdateStatus["Job"]>): string {

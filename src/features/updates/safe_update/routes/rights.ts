@@ -3,15 +3,15 @@
  * specs without the person, so their rights are checked here first. A request without a person has
  * all rights.
  */
-import { authorised } from "../../../../api/access/changes.ts";
-import { coversStack, type Person } from "../../../../model/access/person.ts";
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
-import type { View } from "../../../../model/view.ts";
+import { authorised } from "@/src/api/access/changes.ts";
+import { coversStack, type Person } from "@/src/model/access/person.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import type { View } from "@/src/model/view.ts";
 import { planUpdate } from "../core/plan.ts";
 import { servicesOf } from "../core/records.ts";
 import type { UpdateStatus } from "../model/update.ts";
-import { checkOwnData } from "../../../../api/access/feature.ts";
-import type { DeploymentOrder } from "../../../stacks/deploy/model/deploy_arguments.ts";
+import { checkOwnData } from "@/src/api/access/feature.ts";
+import type { DeploymentOrder } from "@/src/features/stacks/deploy/model/deploy_arguments.ts";
 
 type Writes = NonNullable<DeploymentOrder["writes"]>;
 

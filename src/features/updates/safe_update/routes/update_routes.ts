@@ -5,19 +5,18 @@
  * with fleet's own rights, so each route checks the person's rights itself first.
  */
 import type { Context } from "hono";
-import { nodeLink } from "../../../../api/node_answer.ts";
-import { read } from "../../../../api/routes/read.ts";
-import { route } from "../../../../api/routes/route.ts";
-import type { Route } from "../../../../api/routes/route.ts";
-import type { RouteParts } from "../../../../api/routes/parts.ts";
-import { FleetError } from "../../../../base/errors.ts";
-import { checkStackName } from "../../../../core/stack/naming.ts";
-import { bool, list, obj, opt, str, uint } from "../../../../model/json.ts";
-import { timeText } from "../../../../model/meta.ts";
-import type { Person } from "../../../../model/access/person.ts";
-import type { View } from "../../../../model/view.ts";
-import { checkCheckpointRoom } from "../../../volumes/checkpoints/calls/check_room.ts";
-import { planRoom } from "../../../volumes/replace/calls/plan_room.ts";
+import { nodeLink } from "@/src/api/node_answer.ts";
+import { read } from "@/src/api/routes/read.ts";
+import { type Route, route } from "@/src/api/routes/route.ts";
+import type { RouteParts } from "@/src/api/routes/parts.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { checkStackName } from "@/src/core/stack/naming.ts";
+import { bool, type Infer, list, obj, opt, str, uint } from "@/src/model/json.ts";
+import { timeText } from "@/src/model/meta.ts";
+import type { Person } from "@/src/model/access/person.ts";
+import type { View } from "@/src/model/view.ts";
+import { checkCheckpointRoom } from "@/src/features/volumes/checkpoints/calls/check_room.ts";
+import { planRoom } from "@/src/features/volumes/replace/calls/plan_room.ts";
 import { specsOf } from "../model/held_deployment.ts";
 import { newImages } from "../core/new_images.ts";
 import { imageSources } from "../../newer_images/core/image_places.ts";
@@ -27,13 +26,10 @@ import { withNetworkIds } from "../core/records.ts";
 import { statusOf } from "../core/update_status.ts";
 import { planRollback } from "../../undo/core/rollback_plan.ts";
 import { checkpointShares } from "../../undo/core/checkpoint_shares.ts";
-import { changeText, updateText } from "../../newer_images/model/outdated.ts";
-import { UpdateSettings } from "../model/update.ts";
-import type { UpdateAnswer, UpdateStatus } from "../model/update.ts";
-import { checkOwnData } from "../../../../api/access/feature.ts";
+import { changeText, type ServiceUpdates, updateText } from "../../newer_images/model/outdated.ts";
+import { type UpdateAnswer, UpdateSettings, type UpdateStatus } from "../model/update.ts";
+import { checkOwnData } from "@/src/api/access/feature.ts";
 import { withFileLines } from "../../newer_images/routes/image_places.ts";
-import type { Infer } from "../../../../model/json.ts";
-import type { ServiceUpdates } from "../../newer_images/model/outdated.ts";
 import { allowedSpec, allowedWrites, checkMaySchedule, visibleStatus } from "./rights.ts";
 
 const UpdateBody = obj({ Major: opt(bool), DryRun: opt(bool), TimeoutMs: opt(uint) });

@@ -1,8 +1,7 @@
 /** A node's handlers for the leader's calls during a safe update (`model/update_calls.ts`). */
-import { FleetError } from "../../../../base/errors.ts";
-import type { NodeCalls } from "../../../../roles/exchange/node_calls.ts";
-import { serveCalls } from "../../../../roles/exchange/node_calls.ts";
-import type { Host } from "../../../node_part.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { type NodeCalls, serveCalls } from "@/src/roles/exchange/node_calls.ts";
+import type { Host } from "@/src/features/node_part.ts";
 import { lastLines, probe, volumePaths } from "../../trial/adapters/inspect_containers.ts";
 import { readOwnPorts } from "../../trial/adapters/listening_ports.ts";
 import { UPDATE_CALLS } from "../model/update_calls.ts";

@@ -4,14 +4,13 @@
  */
 import type net from "node:net";
 import tls from "node:tls";
-import { textFrom } from "../../../../adapters/docker/container_text.ts";
-import { engineGet } from "../../../../adapters/docker/engine.ts";
-import type { EngineApi } from "../../../../adapters/docker/engine.ts";
-import type { Inspection, ListedContainer } from "../../../../adapters/docker/inspection.ts";
-import { readLogFrames } from "../../../../base/log_frames.ts";
+import { textFrom } from "@/src/adapters/docker/container_text.ts";
+import { type EngineApi, engineGet } from "@/src/adapters/docker/engine.ts";
+import type { Inspection, ListedContainer } from "@/src/adapters/docker/inspection.ts";
+import { readLogFrames } from "@/src/base/log_frames.ts";
 import type { Probe } from "../../safe_update/model/update.ts";
-import { printable } from "../../../../base/printable.ts";
-import { lastWholeLines } from "../../../../model/containers/output_lines.ts";
+import { printable } from "@/src/base/printable.ts";
+import { lastWholeLines } from "@/src/model/containers/output_lines.ts";
 import { connectAsProbe } from "./probe_connection.ts";
 
 const CONNECT_MS = 2_000;

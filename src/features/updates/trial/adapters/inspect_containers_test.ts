@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import type { EngineApi } from "../../../../adapters/docker/engine.ts";
+import type { EngineApi } from "@/src/adapters/docker/engine.ts";
 import { lastLines, probe } from "./inspect_containers.ts";
-import { giveTurn } from "../../../../base/abortable.ts";
+import { giveTurn } from "@/src/base/abortable.ts";
 
 const Networks = { closed: { IPAddress: "127.0.0.2" }, open: { IPAddress: "127.0.0.1" } };
 const engine = { request: async () => Response.json({ NetworkSettings: { Networks } }) };

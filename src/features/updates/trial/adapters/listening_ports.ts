@@ -3,11 +3,9 @@
  * can compare the new version with the old one. Containers can share a network, so a socket counts
  * only if a process of this container has it open.
  */
-import { engineGet } from "../../../../adapters/docker/engine.ts";
-import type { EngineApi } from "../../../../adapters/docker/engine.ts";
-import { LISTEN, parseSockets } from "../../../../adapters/host/connections.ts";
-import { MAX_PORTS } from "../../safe_update/model/update_calls.ts";
-import type { OwnPorts } from "../../safe_update/model/update_calls.ts";
+import { type EngineApi, engineGet } from "@/src/adapters/docker/engine.ts";
+import { LISTEN, parseSockets } from "@/src/adapters/host/connections.ts";
+import { MAX_PORTS, type OwnPorts } from "../../safe_update/model/update_calls.ts";
 
 /**
  * Linux picks random ports from here on. Such a port differs with each start, so it counts only if

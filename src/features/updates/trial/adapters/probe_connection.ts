@@ -1,7 +1,7 @@
 /** Opens a TCP connection from one of the source ports that a closed app still accepts. */
 import { once } from "node:events";
 import net from "node:net";
-import { PROBE_PORTS } from "../../../../model/networks/probe_ports.ts";
+import { PROBE_PORTS } from "@/src/model/networks/probe_ports.ts";
 
 /** A source port can be in use by a server of the node, or by a recent probe. */
 const MAX_TRIES = 8;

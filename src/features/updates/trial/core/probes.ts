@@ -3,10 +3,10 @@
  * HTTP request if the port may speak HTTP. The new version must answer each probe that the old one
  * answered.
  */
-import type { Service } from "../../../../model/services/service.ts";
-import type { Task } from "../../../../model/tasks/task.ts";
-import { isUp } from "../../../../model/tasks/task_restarts.ts";
-import type { View } from "../../../../model/view.ts";
+import type { Service } from "@/src/model/services/service.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
+import { isUp } from "@/src/model/tasks/task_restarts.ts";
+import type { View } from "@/src/model/view.ts";
 import type { Probe } from "../../safe_update/model/update.ts";
 import type { OwnPorts } from "../../safe_update/model/update_calls.ts";
 import { servicesOf } from "../../safe_update/core/records.ts";

@@ -6,16 +6,15 @@
  * `progress` is a service's entry in the deployment. It is undefined if the deployment does not
  * wait for that service.
  */
-import type { Service } from "../../../../model/services/service.ts";
-import { makesSameTasks } from "../../../../model/services/significant_spec.ts";
-import type { Deployment } from "../../../stacks/model/stack.ts";
-import type { Finding } from "../../../stacks/verdict/model/finding.ts";
-import { findingOf } from "../../../stacks/verdict/model/observation.ts";
+import type { Service } from "@/src/model/services/service.ts";
+import { makesSameTasks } from "@/src/model/services/significant_spec.ts";
+import type { Deployment } from "@/src/features/stacks/model/stack.ts";
+import type { Finding } from "@/src/features/stacks/verdict/model/finding.ts";
+import { findingOf } from "@/src/features/stacks/verdict/model/observation.ts";
 import { servicesOf, withNetworkIds } from "../../safe_update/core/records.ts";
 import type { Run } from "../../safe_update/leader/update_run.ts";
 import { isError, sendProbes } from "./repeat_probes.ts";
-import { runningState } from "./running_state.ts";
-import type { Role } from "./running_state.ts";
+import { type Role, runningState } from "./running_state.ts";
 
 /** The state of one service at one poll. */
 export interface Observation {

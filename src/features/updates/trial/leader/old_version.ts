@@ -2,14 +2,14 @@
  * Before a safe update stops the old version, this records on which ports it listens and which
  * probes (test requests) it answers. The new version is later required to do the same.
  */
-import { retrying } from "../../../volumes/jobs/calls/job_link.ts";
+import { retrying } from "@/src/features/volumes/jobs/calls/job_link.ts";
 import { exposedProbes, MAX_PROBES, probesOf, servingTask } from "../core/probes.ts";
 import { servicesOf } from "../../safe_update/core/records.ts";
 import { managersStoreTrials } from "../../undo/core/return_to_checkpoint.ts";
 import type { OldVersion, Probe } from "../../safe_update/model/update.ts";
 import { portsOfTask, statusAt } from "./probe_containers.ts";
 import type { Run } from "../../safe_update/leader/update_run.ts";
-import type { Service } from "../../../../model/services/service.ts";
+import type { Service } from "@/src/model/services/service.ts";
 
 export async function observeOldVersion(run: Run): Promise<OldVersion> {
   const { store, stack } = run;

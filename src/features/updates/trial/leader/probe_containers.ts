@@ -2,13 +2,12 @@
  * The leader's calls to the node of a task during a safe update: send a probe (a test request) to
  * the task's container, or list the ports on which it listens.
  */
-import { knowsCall } from "../../../../model/calls/node_call.ts";
-import { callNode } from "../../../../model/calls/call_node.ts";
-import type { Task } from "../../../../model/tasks/task.ts";
+import { knowsCall } from "@/src/model/calls/node_call.ts";
+import { callNode } from "@/src/model/calls/call_node.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
 import { servingTask } from "../core/probes.ts";
 import type { Probe } from "../../safe_update/model/update.ts";
-import { UPDATE_CALLS } from "../../safe_update/model/update_calls.ts";
-import type { OwnPorts } from "../../safe_update/model/update_calls.ts";
+import { type OwnPorts, UPDATE_CALLS } from "../../safe_update/model/update_calls.ts";
 import type { Run } from "../../safe_update/leader/update_run.ts";
 
 const PORTS = UPDATE_CALLS["update-ports"];

@@ -2,9 +2,8 @@
  * Sends the new version of a service the probes (test requests) that its old version answered
  * before a safe update. The answers show whether the new version works.
  */
-import type { Service } from "../../../../model/services/service.ts";
-import { isWorse } from "../../../stacks/verdict/model/observation.ts";
-import type { Answer } from "../../../stacks/verdict/model/observation.ts";
+import type { Service } from "@/src/model/services/service.ts";
+import { type Answer, isWorse } from "@/src/features/stacks/verdict/model/observation.ts";
 import { probesOfService } from "../core/probes.ts";
 import type { Probe } from "../../safe_update/model/update.ts";
 import { statusAt } from "./probe_containers.ts";

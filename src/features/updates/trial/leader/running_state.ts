@@ -2,11 +2,11 @@
  * A safe update deploys a new version of an app, and then watches it for a while. This file finds
  * out, at one poll of that watch, whether one service runs.
  */
-import { stateOf } from "../../../../core/orchestrator/service_state.ts";
-import type { Service } from "../../../../model/services/service.ts";
-import { hasLooped } from "../../../../model/tasks/clean_exits.ts";
-import type { Task } from "../../../../model/tasks/task.ts";
-import type { Progress } from "../../../stacks/model/stack.ts";
+import { stateOf } from "@/src/core/orchestrator/service_state.ts";
+import type { Service } from "@/src/model/services/service.ts";
+import { hasLooped } from "@/src/model/tasks/clean_exits.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
+import type { Progress } from "@/src/features/stacks/model/stack.ts";
 import type { Run } from "../../safe_update/leader/update_run.ts";
 import type { OwnPorts } from "../../safe_update/model/update_calls.ts";
 import { servingTask } from "../core/probes.ts";

@@ -4,23 +4,21 @@
  * restart and answer as the old version did. The timers are in memory, so a new leader begins the
  * trial anew.
  */
-import { sleep } from "../../../../base/clock.ts";
-import { callNode } from "../../../../model/calls/call_node.ts";
-import { timeMs } from "../../../../model/meta.ts";
-import type { Task } from "../../../../model/tasks/task.ts";
-import { currentDeployment } from "../../../stacks/versions/model/stack_lookups.ts";
-import type { Deployment } from "../../../stacks/model/stack.ts";
-import { findingsOf } from "../../../stacks/verdict/model/deployment_findings.ts";
-import { findingText } from "../../../stacks/verdict/model/finding.ts";
-import type { Finding } from "../../../stacks/verdict/model/finding.ts";
+import { sleep } from "@/src/base/clock.ts";
+import { callNode } from "@/src/model/calls/call_node.ts";
+import { timeMs } from "@/src/model/meta.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
+import { currentDeployment } from "@/src/features/stacks/versions/model/stack_lookups.ts";
+import type { Deployment } from "@/src/features/stacks/model/stack.ts";
+import { findingsOf } from "@/src/features/stacks/verdict/model/deployment_findings.ts";
+import { type Finding, findingText } from "@/src/features/stacks/verdict/model/finding.ts";
 import { shortLog } from "../../safe_update/core/records.ts";
 import { servingTask } from "../core/probes.ts";
 import type { Failure } from "../../safe_update/model/update.ts";
 import { UPDATE_CALLS } from "../../safe_update/model/update_calls.ts";
 import { containerOf } from "./probe_containers.ts";
 import type { Run } from "../../safe_update/leader/update_run.ts";
-import { observeServices } from "./observe_services.ts";
-import type { Observation } from "./observe_services.ts";
+import { type Observation, observeServices } from "./observe_services.ts";
 
 const POLL_MS = 500;
 /** A new version must be observed to run for this long. Time without a leader does not count. */

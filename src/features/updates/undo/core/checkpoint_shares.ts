@@ -2,9 +2,8 @@
  * Tells each node which data it must restore when an undo or a rollback returns a stack to its
  * checkpoint, the state before a safe update. A "share" is the data that one node must restore.
  */
-import { timeText } from "../../../../model/meta.ts";
-import type { NodeShare } from "../../../volumes/replace/model/replacement.ts";
-import { nodeShares } from "../../../volumes/replace/model/replacement.ts";
+import { timeText } from "@/src/model/meta.ts";
+import { type NodeShare, nodeShares } from "@/src/features/volumes/replace/model/replacement.ts";
 import type { Checkpoint, Job } from "../../safe_update/model/update.ts";
 
 /**

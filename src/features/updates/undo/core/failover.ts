@@ -3,9 +3,9 @@
  * its node. But no standby copy is made while a job has the data, so the copy fits the version from
  * before the job, and takes the checkpoint's place.
  */
-import { FleetError } from "../../../../base/errors.ts";
-import type { ControlContext } from "../../../../core/control/context.ts";
-import { nameOfNode } from "../../../../core/data/waits/phrases.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { ControlContext } from "@/src/core/control/context.ts";
+import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
 import { endJob } from "../../safe_update/core/end_job.ts";
 import type { Job } from "../../safe_update/model/update.ts";
 import { beginUndo } from "./undo_steps.ts";

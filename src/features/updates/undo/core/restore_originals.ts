@@ -7,18 +7,18 @@
  * mounted. If the old version then fails, the stacks feature gives it the stored copies
  * (`stacks/project_files/core/fall_back_to_copies.ts`).
  */
-import type { Transaction } from "../../../../core/store/transaction.ts";
-import { onlyPaths } from "../../../../model/project_files/originals.ts";
-import type { Service } from "../../../../model/services/service.ts";
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
-import { isStopped } from "../../../../model/services/stopped.ts";
-import type { View } from "../../../../model/view.ts";
+import type { Transaction } from "@/src/core/store/transaction.ts";
+import { onlyPaths } from "@/src/model/project_files/originals.ts";
+import type { Service } from "@/src/model/services/service.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { isStopped } from "@/src/model/services/stopped.ts";
+import type { View } from "@/src/model/view.ts";
 import {
   changedOriginals,
   changesOnlyOriginals,
   originalsAfterUndo,
   withoutEdits,
-} from "../../../stacks/project_files/model/way_back.ts";
+} from "@/src/features/stacks/project_files/model/way_back.ts";
 import { servicesOf, withNetworkIds } from "../../safe_update/core/records.ts";
 import type { Checkpoint } from "../../safe_update/model/update.ts";
 

@@ -3,15 +3,15 @@
  * checkpoint) back, and now the services get their old specs again. The history records that as a
  * new deployment.
  */
-import { FleetError } from "../../../../base/errors.ts";
-import type { ControlContext } from "../../../../core/control/context.ts";
-import { perform } from "../../../../core/control/perform.ts";
-import { timeMs } from "../../../../model/meta.ts";
-import { failedIn } from "../../../../model/tasks/past_task.ts";
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
-import { takenMeanwhile } from "../../../../model/access/rollback_conflicts.ts";
-import { isSameSpec } from "../../../../model/services/significant_spec.ts";
-import { storedVersion } from "../../../stacks/versions/model/stack_lookups.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { ControlContext } from "@/src/core/control/context.ts";
+import { perform } from "@/src/core/control/perform.ts";
+import { timeMs } from "@/src/model/meta.ts";
+import { failedIn } from "@/src/model/tasks/past_task.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { takenMeanwhile } from "@/src/model/access/rollback_conflicts.ts";
+import { isSameSpec } from "@/src/model/services/significant_spec.ts";
+import { storedVersion } from "@/src/features/stacks/versions/model/stack_lookups.ts";
 import type { Job } from "../../safe_update/model/update.ts";
 import {
   checkpointHooks,
@@ -24,9 +24,9 @@ import {
   withNetworkIds,
 } from "../../safe_update/core/records.ts";
 import { restoreOriginals, wasOnlyEdits } from "./restore_originals.ts";
-import { withProtection } from "../../../stacks/protection/model/protection.ts";
+import { withProtection } from "@/src/features/stacks/protection/model/protection.ts";
 import { pastOfCheckpoint, resumeServices } from "./return_to_checkpoint.ts";
-import type { View } from "../../../../model/view.ts";
+import type { View } from "@/src/model/view.ts";
 
 /** Gives the stack the services of the checkpoint, with the secrets and configs that they had. */
 export function restoreServices(context: ControlContext, stack: string, job: Job): void {

@@ -4,16 +4,15 @@
  * such as jobs that had completed. It is saved because stopping the stack removes the tasks that
  * show it.
  */
-import type { ControlContext } from "../../../../core/control/context.ts";
-import { guessedPast } from "../../../../core/orchestrator/guessed_past.ts";
-import { pastOf, restorePast } from "../../../../core/orchestrator/past.ts";
-import { managerBelow } from "../../../../model/levels.ts";
-import { timeMs } from "../../../../model/meta.ts";
-import type { PastTask } from "../../../../model/tasks/past_task.ts";
-import { hadEnded } from "../../../../model/tasks/past_task.ts";
-import type { Service } from "../../../../model/services/service.ts";
-import type { View } from "../../../../model/view.ts";
-import { REPLACE_LEVEL } from "../../../volumes/replace/model/replacement.ts";
+import type { ControlContext } from "@/src/core/control/context.ts";
+import { guessedPast } from "@/src/core/orchestrator/guessed_past.ts";
+import { pastOf, restorePast } from "@/src/core/orchestrator/past.ts";
+import { managerBelow } from "@/src/model/levels.ts";
+import { timeMs } from "@/src/model/meta.ts";
+import { hadEnded, type PastTask } from "@/src/model/tasks/past_task.ts";
+import type { Service } from "@/src/model/services/service.ts";
+import type { View } from "@/src/model/view.ts";
+import { REPLACE_LEVEL } from "@/src/features/volumes/replace/model/replacement.ts";
 import type { Checkpoint, Job } from "../../safe_update/model/update.ts";
 import { servicesOf } from "../../safe_update/core/records.ts";
 

@@ -3,17 +3,16 @@
  * data from before its last safe update. It checks that the checkpoint can still be used, and
  * describes what is lost. A "part" is one volume or folder on one node.
  */
-import { humanDuration } from "../../../../base/duration.ts";
-import { FleetError } from "../../../../base/errors.ts";
-import { shellWord } from "../../../../base/shell_words.ts";
-import { nameOfNode } from "../../../../core/data/waits/phrases.ts";
-import { minuteText, timeMs } from "../../../../model/meta.ts";
-import type { View } from "../../../../model/view.ts";
-import { KEPT_DAYS } from "../../safe_update/model/update.ts";
-import type { Checkpoint, UpdatePlan } from "../../safe_update/model/update.ts";
-import { liesIn } from "../../../../core/data/location/real_paths.ts";
-import type { Uncovered } from "../../../../model/data/uncovered.ts";
-import { uncoveredText } from "../../../volumes/backups/save/model/uncovered.ts";
+import { humanDuration } from "@/src/base/duration.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { shellWord } from "@/src/base/shell_words.ts";
+import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
+import { minuteText, timeMs } from "@/src/model/meta.ts";
+import type { View } from "@/src/model/view.ts";
+import { type Checkpoint, KEPT_DAYS, type UpdatePlan } from "../../safe_update/model/update.ts";
+import { liesIn } from "@/src/core/data/location/real_paths.ts";
+import type { Uncovered } from "@/src/model/data/uncovered.ts";
+import { uncoveredText } from "@/src/features/volumes/backups/save/model/uncovered.ts";
 import { coverOf, titlesOf, uncoveredField } from "../../safe_update/core/covered_data.ts";
 import { checkpointHooks, servicesOf } from "../../safe_update/core/records.ts";
 

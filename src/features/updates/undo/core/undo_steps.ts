@@ -4,10 +4,10 @@
  * person's rollback. Between the two, the nodes restore the data
  * (`safe_update/leader/step_work.ts`).
  */
-import type { ControlContext } from "../../../../core/control/context.ts";
-import { managerBelowFloor } from "../../../../model/cluster/floor.ts";
-import { timeText } from "../../../../model/meta.ts";
-import type { UndoneNote } from "../../../volumes/replace/model/old_data_words.ts";
+import type { ControlContext } from "@/src/core/control/context.ts";
+import { managerBelowFloor } from "@/src/model/cluster/floor.ts";
+import { timeText } from "@/src/model/meta.ts";
+import type { UndoneNote } from "@/src/features/volumes/replace/model/old_data_words.ts";
 import { endJob } from "../../safe_update/core/end_job.ts";
 import {
   changeRecord,

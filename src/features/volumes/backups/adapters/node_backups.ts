@@ -2,27 +2,24 @@
  * The steps of a backup on the node that has the data, and the node's other work with restic: it
  * opens the repository, and lists, fetches and verifies snapshots. The leader requests each step.
  */
-import { FleetError, kindOf, messageOf } from "../../../../base/errors.ts";
-import { NewestWins } from "../../../../base/newest_wins.ts";
+import { FleetError, kindOf, messageOf } from "@/src/base/errors.ts";
+import { NewestWins } from "@/src/base/newest_wins.ts";
 import type { CommandMoment } from "../save/model/backup_labels.ts";
 import type { RepositoryAccess } from "../repository/model/backup_repository.ts";
 import type { Snapshot } from "../model/snapshot.ts";
 import type { StackBackup } from "../model/stack_backup.ts";
-import type { EngineApi } from "../../../../adapters/docker/engine.ts";
-import { runCommands } from "../save/adapters/container_commands.ts";
-import type { CommandHost } from "../save/adapters/container_commands.ts";
+import type { EngineApi } from "@/src/adapters/docker/engine.ts";
+import { type CommandHost, runCommands } from "../save/adapters/container_commands.ts";
 import { shareDrive } from "../../disks/adapters/drives.ts";
 import type { NodeVolumes } from "../../adapters/node_volumes.ts";
 import { snapshotSource } from "../../replace/adapters/snapshot_source.ts";
 import { Restic } from "../repository/adapters/restic.ts";
-import { dataOf, namesOf } from "../save/adapters/backup_on_node.ts";
+import { type Backup, dataOf, namesOf } from "../save/adapters/backup_on_node.ts";
 import { Saver } from "../save/adapters/saver.ts";
-import type { Backup } from "../save/adapters/backup_on_node.ts";
 import type { Saved } from "../save/adapters/final_snapshot.ts";
 import { StackRecords } from "../repository/adapters/stack_records.ts";
-import { Snapshots } from "../repository/adapters/snapshots.ts";
-import type { Tidying } from "../repository/adapters/snapshots.ts";
-import type { Faults } from "../../../../base/faults.ts";
+import { Snapshots, type Tidying } from "../repository/adapters/snapshots.ts";
+import type { Faults } from "@/src/base/faults.ts";
 import { ensureReserve } from "../repository/adapters/reserve.ts";
 import { BackupLists } from "../repository/adapters/backup_lists.ts";
 import { clearLocks } from "../repository/adapters/stale_locks.ts";

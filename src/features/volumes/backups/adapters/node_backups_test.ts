@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
-import { serveBackups } from "../../../../../tests/support/backup_server.ts";
-import { FILL_WITH_MODES, LIST_WITH_MODES } from "../../../../../tests/support/special_modes.ts";
-import { until } from "../../../../../tests/support/until.ts";
-import { must } from "../../../../adapters/lab_hosts/process.ts";
+import { serveBackups } from "@/tests/support/backup_server.ts";
+import { FILL_WITH_MODES, LIST_WITH_MODES } from "@/tests/support/special_modes.ts";
+import { until } from "@/tests/support/until.ts";
+import { must } from "@/src/adapters/lab_hosts/process.ts";
 import { NodeBackups } from "./node_backups.ts";
-import { emptyRepository, withBackups } from "../../../../../tests/support/backup_node.ts";
-import { needing } from "../../../../../tests/support/needs.ts";
-import { Faults } from "../../../../base/faults.ts";
-import { ManualClock } from "../../../../../tests/support/manual_clock.ts";
+import { emptyRepository, withBackups } from "@/tests/support/backup_node.ts";
+import { needing } from "@/tests/support/needs.ts";
+import { Faults } from "@/src/base/faults.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
 
 const { test } = needing("mount rights", "restic", "python3");
 

@@ -1,8 +1,8 @@
 /** Turns the end of a volume's backup or restore into an event of the cluster's event stream. */
-import type { Volume } from "../../../../model/data/volume.ts";
-import type { JobResult } from "../../../../model/data/volume_backup.ts";
-import { timeMs } from "../../../../model/meta.ts";
-import type { Applied, ChangeEvent } from "../../../../model/view.ts";
+import type { Volume } from "@/src/model/data/volume.ts";
+import type { JobResult } from "@/src/model/data/volume_backup.ts";
+import { timeMs } from "@/src/model/meta.ts";
+import type { Applied, ChangeEvent } from "@/src/model/view.ts";
 
 /** The event for a finished backup or restore of a volume; undefined for any other change. */
 export function backupEvent({ object, previous }: Applied<"volume">): ChangeEvent | undefined {

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
-import type { Applied } from "../../../../model/view.ts";
-import type { Volume } from "../../../../model/data/volume.ts";
-import { eventsOf } from "../../../../api/events/cluster_event.ts";
-import { FEATURES } from "../../../../wiring/features.ts";
+import type { Applied } from "@/src/model/view.ts";
+import type { Volume } from "@/src/model/data/volume.ts";
+import { eventsOf } from "@/src/api/events/cluster_event.ts";
+import { FEATURES } from "@/src/wiring/features.ts";
 
 const BEFORE = { ID: "db_data", Places: [] } as unknown as Volume;
 const RESULT = { ID: "job1", NodeID: "node1", At: "2026-01-01T03:00:00Z" };

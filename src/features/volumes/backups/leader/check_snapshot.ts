@@ -2,11 +2,11 @@
  * The job that checks one snapshot of a volume. A node reads all its data, which makes restic
  * verify the checksums.
  */
-import { callNode } from "../../../../model/calls/call_node.ts";
-import type { CallProgress } from "../../../../model/calls/node_call.ts";
+import { callNode } from "@/src/model/calls/call_node.ts";
+import type { CallProgress } from "@/src/model/calls/node_call.ts";
 import { repositoryAccess } from "../restore/core/restore_shares.ts";
 import { BACKUP_CALLS } from "../model/backup_calls.ts";
-import type { VolumeJob } from "../../../../model/data/volume_backup.ts";
+import type { VolumeJob } from "@/src/model/data/volume_backup.ts";
 import { retrying } from "../../jobs/calls/job_link.ts";
 import type { JobRun } from "../../jobs/leader/job_run.ts";
 

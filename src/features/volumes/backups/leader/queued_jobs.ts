@@ -2,10 +2,10 @@
  * Reads the queue of backups, restores and checks of snapshots from the store. A job has no table
  * of its own there: it is noted on each volume that it has reserved.
  */
-import type { Volume } from "../../../../model/data/volume.ts";
-import { reservationOf } from "../../../../core/data/jobs/reservation.ts";
-import { JOB_KINDS } from "../../../../model/data/volume_backup.ts";
-import type { View } from "../../../../model/view.ts";
+import type { Volume } from "@/src/model/data/volume.ts";
+import { reservationOf } from "@/src/core/data/jobs/reservation.ts";
+import { JOB_KINDS } from "@/src/model/data/volume_backup.ts";
+import type { View } from "@/src/model/view.ts";
 
 /**
  * The backup, restore or check that has reserved the volume. Undefined for any other job, or none.

@@ -2,17 +2,16 @@
  * The leader's last step of a backup: a node removes the snapshots that the keep rules no longer
  * keep. Once a week the node also prunes the repository, which frees the room of their data.
  */
-import { callNode } from "../../../../model/calls/call_node.ts";
-import type { ArgsOf } from "../../../../model/calls/node_call.ts";
+import { callNode } from "@/src/model/calls/call_node.ts";
+import type { ArgsOf } from "@/src/model/calls/node_call.ts";
 import { backedUp, planOf } from "../schedules/core/stack_schedules.ts";
-import { timeMs } from "../../../../model/meta.ts";
+import { timeMs } from "@/src/model/meta.ts";
 import { BACKUP_CALLS } from "../model/backup_calls.ts";
 import { retrying } from "../../jobs/calls/job_link.ts";
 import { removingBackups } from "../checks/leader/removed_backups.ts";
-import type { JobRun } from "../../jobs/leader/job_run.ts";
-import { hostsOf } from "../../jobs/leader/job_run.ts";
+import { hostsOf, type JobRun } from "../../jobs/leader/job_run.ts";
 import { currentCheck } from "../checks/model/repository_check.ts";
-import type { BackupRepository } from "../../../../model/data/volume_backup.ts";
+import type { BackupRepository } from "@/src/model/data/volume_backup.ts";
 
 const PRUNE_EVERY_MS = 7 * 24 * 60 * 60_000;
 

@@ -4,27 +4,22 @@
  * due, and limits how many run at once. It also decides whether a backup may end with the removal
  * of old snapshots, which is called "tidying".
  */
-import { sleep, untilBeat } from "../../../../base/clock.ts";
-import { messageOf } from "../../../../base/errors.ts";
+import { sleep, untilBeat } from "@/src/base/clock.ts";
+import { messageOf } from "@/src/base/errors.ts";
 import { dueBackups, isBackupDue } from "../schedules/core/due_backups.ts";
 import { dueStacks } from "../schedules/core/stack_schedules.ts";
-import { clusterOf } from "../../../../model/view.ts";
-import type { Volume } from "../../../../model/data/volume.ts";
-import type { JobKind, VolumeJob } from "../../../../model/data/volume_backup.ts";
-import type { JobRun } from "../../jobs/leader/job_run.ts";
-import { jobRun, RETRY_MS } from "../../jobs/leader/job_run.ts";
+import { clusterOf } from "@/src/model/view.ts";
+import type { Volume } from "@/src/model/data/volume.ts";
+import type { JobKind, VolumeJob } from "@/src/model/data/volume_backup.ts";
+import { type JobRun, jobRun, RETRY_MS } from "../../jobs/leader/job_run.ts";
 import { MendedParts } from "../save/leader/mended_parts.ts";
-import { noteFailure } from "../../jobs/leader/volume_work.ts";
-import type { VolumeWork } from "../../jobs/leader/volume_work.ts";
-import type { CallWatch } from "../../../../model/calls/call_node.ts";
+import { noteFailure, type VolumeWork } from "../../jobs/leader/volume_work.ts";
+import type { CallWatch } from "@/src/model/calls/call_node.ts";
 import { REPAIR } from "../checks/model/damage_words.ts";
 import { currentCheck } from "../checks/model/repository_check.ts";
-import { removeOldBackups } from "./remove_old_backups.ts";
-import type { TidyRequest } from "./remove_old_backups.ts";
-import { queuedJob, queueOf } from "./queued_jobs.ts";
-import type { QueuedJob } from "./queued_jobs.ts";
-import { runStackJob, runVolumeJob } from "./run_one_job.ts";
-import type { JobQueue } from "./run_one_job.ts";
+import { removeOldBackups, type TidyRequest } from "./remove_old_backups.ts";
+import { type QueuedJob, queuedJob, queueOf } from "./queued_jobs.ts";
+import { type JobQueue, runStackJob, runVolumeJob } from "./run_one_job.ts";
 
 const POLL_EVERY_MS = 10_000;
 /**

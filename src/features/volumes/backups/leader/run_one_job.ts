@@ -3,8 +3,8 @@
  * failure. A job is about one volume, or about a whole stack. If `signal` ends the job, no failure
  * is stored, because the job was cancelled or the next leader takes it up.
  */
-import { factsOf, FleetError, messageOf } from "../../../../base/errors.ts";
-import type { VolumeJob } from "../../../../model/data/volume_backup.ts";
+import { factsOf, FleetError, messageOf } from "@/src/base/errors.ts";
+import type { VolumeJob } from "@/src/model/data/volume_backup.ts";
 import { followDisk } from "../../disks/leader/follow_disk.ts";
 import type { JobRun } from "../../jobs/leader/job_run.ts";
 import { backUpStack } from "../save/leader/stack_backups.ts";

@@ -6,28 +6,17 @@
  * A `name` is a volume's name or a folder's path. The "record" of a stack's backup is its last
  * snapshot, which has the stack's services and names the snapshots with its data.
  */
-import {
-  bool,
-  int,
-  labels,
-  list,
-  map,
-  obj,
-  oneOf,
-  opt,
-  str,
-  uint,
-} from "../../../../model/json.ts";
+import { bool, int, labels, list, map, obj, oneOf, opt, str, uint } from "@/src/model/json.ts";
 import {
   callTable,
   maybe,
   noAnswer,
+  type Sendable,
   textThat,
   UNLIMITED,
   withCheck,
-} from "../../../../model/calls/node_call.ts";
-import type { Sendable } from "../../../../model/calls/node_call.ts";
-import { KeepRules } from "../../../../model/data/volume_backup.ts";
+} from "@/src/model/calls/node_call.ts";
+import { KeepRules } from "@/src/model/data/volume_backup.ts";
 import { checkRepository, REPOSITORIES_LEVEL } from "../repository/model/backup_repository.ts";
 import { DataName, Time } from "../../model/data_calls.ts";
 import { Lineage } from "../save/model/losses.ts";

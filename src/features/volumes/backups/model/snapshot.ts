@@ -3,9 +3,8 @@
  * "slot" is a replica of a service, such as `shop_db.1`. Data is "set aside" if a node has kept it
  * under another name when other data replaced it.
  */
-import type { DataLoss } from "../../../../model/data/data_loss.ts";
-import { list, obj, opt, str } from "../../../../model/json.ts";
-import type { Infer } from "../../../../model/json.ts";
+import type { DataLoss } from "@/src/model/data/data_loss.ts";
+import { type Infer, list, obj, opt, str } from "@/src/model/json.ts";
 import type { BackupCheck } from "../checks/model/repository_check.ts";
 
 /**

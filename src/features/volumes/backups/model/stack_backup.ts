@@ -7,21 +7,35 @@
  * backup is "partial" if it could not save some data, and otherwise "whole". A field that "needs
  * level N" is written only when all managers understand that level.
  */
-import { FleetError } from "../../../../base/errors.ts";
-import { maybeJson } from "../../../../base/parse_json.ts";
-import { bool, decode, int, list, map, obj, oneOf, opt, str } from "../../../../model/json.ts";
-import type { Infer } from "../../../../model/json.ts";
-import { DataLoss } from "../../../../model/data/data_loss.ts";
-import { metaFields } from "../../../../model/meta.ts";
-import { NetworkSpec } from "../../../../model/networks/network.ts";
-import { PastTask } from "../../../../model/tasks/past_task.ts";
-import { SecretSpec } from "../../../../model/files/secret.ts";
-import { ServiceSpec } from "../../../../model/services/service_spec.ts";
-import type { Uncovered } from "../../../../model/data/uncovered.ts";
-import type { View } from "../../../../model/view.ts";
-import { BackupGaps, BackupPlan, MissingPart } from "../../../../model/data/volume_backup.ts";
-import type { BackupRepository } from "../../../../model/data/volume_backup.ts";
-import { Stack, Version } from "../../../stacks/model/stack.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { maybeJson } from "@/src/base/parse_json.ts";
+import {
+  bool,
+  decode,
+  type Infer,
+  int,
+  list,
+  map,
+  obj,
+  oneOf,
+  opt,
+  str,
+} from "@/src/model/json.ts";
+import { DataLoss } from "@/src/model/data/data_loss.ts";
+import { metaFields } from "@/src/model/meta.ts";
+import { NetworkSpec } from "@/src/model/networks/network.ts";
+import { PastTask } from "@/src/model/tasks/past_task.ts";
+import { SecretSpec } from "@/src/model/files/secret.ts";
+import { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import type { Uncovered } from "@/src/model/data/uncovered.ts";
+import type { View } from "@/src/model/view.ts";
+import {
+  BackupGaps,
+  BackupPlan,
+  type BackupRepository,
+  MissingPart,
+} from "@/src/model/data/volume_backup.ts";
+import { Stack, Version } from "@/src/features/stacks/model/stack.ts";
 import type { BackupCheck } from "../checks/model/repository_check.ts";
 import { Lack } from "../restore/model/project_folder.ts";
 
@@ -138,7 +152,7 @@ export const StackBackups = obj({
 });
 export type StackBackups = Infer<typeof StackBackups>;
 
-declare module "../../../../model/objects.ts" {
+declare module "@/src/model/objects.ts" {
   interface Objects {
     backup: StackBackups;
   }

@@ -4,17 +4,19 @@
  * A person can reach a folder through a link, so `dataNameOf` finds the name that its tasks use.
  * If the managers do not know a volume yet, `ensureReported` asks the nodes for it.
  */
-import { backupTrouble, goodBackup } from "../../../../core/data/jobs/backup_state.ts";
+import { backupTrouble, goodBackup } from "@/src/core/data/jobs/backup_state.ts";
 import { hasOwnHistories } from "../schedules/core/backup_nodes.ts";
-import { labels, obj, opt, str } from "../../../../model/json.ts";
-import { nodeName } from "../../../../model/nodes/node.ts";
-import { clusterOf } from "../../../../model/view.ts";
-import type { View } from "../../../../model/view.ts";
-import { checkRepository, shownUrl } from "../repository/model/backup_repository.ts";
-import { KeepRules } from "../../../../model/data/volume_backup.ts";
-import type { RepositoryAccess } from "../repository/model/backup_repository.ts";
+import { labels, obj, opt, str } from "@/src/model/json.ts";
+import { nodeName } from "@/src/model/nodes/node.ts";
+import { clusterOf, type View } from "@/src/model/view.ts";
+import {
+  checkRepository,
+  type RepositoryAccess,
+  shownUrl,
+} from "../repository/model/backup_repository.ts";
+import { KeepRules } from "@/src/model/data/volume_backup.ts";
 import { ALL_STACKS } from "../model/stack_backup.ts";
-import { plainText } from "../../../../api/routes/query.ts";
+import { plainText } from "@/src/api/routes/query.ts";
 import { dataNameOf } from "../../inventory/routes/data_name.ts";
 import { ensureReported } from "../../inventory/routes/refresh_records.ts";
 import { chosenSnapshot, snapshotsOf } from "../repository/routes/read_repository.ts";
@@ -22,9 +24,8 @@ import { changePassword } from "../repository/routes/repository_password.ts";
 import { keepsPasswords } from "../repository/core/repositories.ts";
 import { setRepository } from "../repository/routes/set_repository.ts";
 import { nodeIdOf } from "../restore/routes/restore_routes.ts";
-import { route } from "../../../../api/routes/route.ts";
-import type { Route } from "../../../../api/routes/route.ts";
-import type { Volume } from "../../../../model/data/volume.ts";
+import { type Route, route } from "@/src/api/routes/route.ts";
+import type { Volume } from "@/src/model/data/volume.ts";
 
 const PASSWORD_BYTES = 24;
 const newPassword = (): string =>

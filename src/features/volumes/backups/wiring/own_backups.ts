@@ -3,24 +3,22 @@
  * adapters. Before data is read or replaced, the node's guard checks that it is the expected data
  * on the expected disk, and that no task uses it during a replacement.
  */
-import type { Infer } from "../../../../model/json.ts";
-import { countingBytes, serveCalls } from "../../../../roles/exchange/node_calls.ts";
+import type { Infer } from "@/src/model/json.ts";
+import { countingBytes, type NodeCalls, serveCalls } from "@/src/roles/exchange/node_calls.ts";
 import { checkReplaceable } from "../../replace/adapters/read_only_paths.ts";
-import type { EngineApi } from "../../../../adapters/docker/engine.ts";
+import type { EngineApi } from "@/src/adapters/docker/engine.ts";
 import { Moments } from "../../freeze/adapters/shared_moment.ts";
 import { partFlaws } from "../save/adapters/part_flaws.ts";
-import { isStackName } from "../../../../core/stack/naming.ts";
+import { isStackName } from "@/src/core/stack/naming.ts";
 import { NodeBackups } from "../adapters/node_backups.ts";
 import type { NodeVolumes } from "../../adapters/node_volumes.ts";
-import { FleetError } from "../../../../base/errors.ts";
-import { machineFamily, missingOf } from "../../../../base/installed.ts";
-import { installCommand, programsOf } from "../../../../base/programs.ts";
-import type { VolumeSupport } from "../../../../model/nodes/node.ts";
-import { BACKUP_CALLS } from "../model/backup_calls.ts";
-import type { BackupSubject } from "../model/backup_calls.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { machineFamily, missingOf } from "@/src/base/installed.ts";
+import { installCommand, programsOf } from "@/src/base/programs.ts";
+import type { VolumeSupport } from "@/src/model/nodes/node.ts";
+import { BACKUP_CALLS, type BackupSubject } from "../model/backup_calls.ts";
 import type { DataGuard } from "../../guard/node/data_guard.ts";
-import type { NodeCalls } from "../../../../roles/exchange/node_calls.ts";
-import type { Faults } from "../../../../base/faults.ts";
+import type { Faults } from "@/src/base/faults.ts";
 import type { Checkpoints } from "../../checkpoints/adapters/checkpoints.ts";
 import { replaceStep } from "../../replace/adapters/request_sources.ts";
 import { inspectRepository } from "../checks/adapters/inspect.ts";
@@ -28,8 +26,8 @@ import { forgetDamaged } from "../checks/adapters/forget_damaged.ts";
 import { repairRepository } from "../checks/adapters/repair.ts";
 import { newestOfEach } from "../repository/core/newest_snapshots.ts";
 import { CHECK_CALLS } from "../checks/model/check_calls.ts";
-import { STACKS_FOLDER } from "../../../../model/containers/bind_settings.ts";
-import { overlaps } from "../../../../model/data/task_data.ts";
+import { STACKS_FOLDER } from "@/src/model/containers/bind_settings.ts";
+import { overlaps } from "@/src/model/data/task_data.ts";
 import { fileCalls } from "../files/wiring/own_files.ts";
 import { isEdited } from "../restore/adapters/edited_file.ts";
 import { ProjectFolders } from "../restore/adapters/write_project.ts";

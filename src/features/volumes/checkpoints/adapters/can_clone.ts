@@ -5,7 +5,7 @@ import { areasOf } from "../../replace/adapters/areas.ts";
 import { OpenFolder } from "../../replace/adapters/open_folder.ts";
 import { diskOf, nearestFolder } from "../../replace/adapters/places.ts";
 import { makeWorkFolder, newWorkPath } from "../../replace/adapters/work_folders.ts";
-import { MeasuredCommand } from "../../../../adapters/host/progress.ts";
+import { MeasuredCommand } from "@/src/adapters/host/progress.ts";
 
 /** Whether the file system can clone all the data into `place`. It tries that with a small file. */
 export async function canClone(

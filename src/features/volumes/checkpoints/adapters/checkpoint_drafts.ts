@@ -7,16 +7,15 @@
  * note that describes it. The note's `tree` is the path that the finished copy gets.
  */
 import { dirname } from "node:path";
-import { syncDirectory } from "../../../../adapters/host/replace_file.ts";
-import { FleetError, messageOf } from "../../../../base/errors.ts";
+import { syncDirectory } from "@/src/adapters/host/replace_file.ts";
+import { FleetError, messageOf } from "@/src/base/errors.ts";
 import { copyTree, discardTree, exists, flush } from "../../disks/adapters/folders.ts";
 import { Mirrors } from "../../disks/adapters/mirror.ts";
 import { DISK_FULL } from "../../disks/adapters/space.ts";
 import { stampsOf } from "../../replace/adapters/compare_with_tree.ts";
 import { diskOf, isDirectory, roomAt } from "../../replace/adapters/places.ts";
 import { makeWorkFolder } from "../../replace/adapters/work_folders.ts";
-import { ballastsOf, draftOf, markWhole, stampsFileOf } from "./checkpoint_entries.ts";
-import type { Entry } from "./checkpoint_entries.ts";
+import { ballastsOf, draftOf, type Entry, markWhole, stampsFileOf } from "./checkpoint_entries.ts";
 
 /** The second pass catches up with the changes during the first, which can take hours. */
 const LIVE_PASSES = 2;

@@ -5,10 +5,9 @@
  * is and whether it is whole. The copy is made in several passes, and is whole after the last one.
  */
 import { dirname } from "node:path";
-import { FleetError } from "../../../../base/errors.ts";
-import { dataTitle } from "../../../../model/data/task_data.ts";
-import { removeAside } from "../../set_aside/adapters/entries.ts";
-import type { AsideNote } from "../../set_aside/adapters/entries.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { dataTitle } from "@/src/model/data/task_data.ts";
+import { type AsideNote, removeAside } from "../../set_aside/adapters/entries.ts";
 import { exists, namesIn } from "../../disks/adapters/folders.ts";
 import { keyOf, readNote, writeNote } from "../../inventory/adapters/own_folder.ts";
 import { treeOrItsWorkFolder } from "../../replace/adapters/work_folders.ts";

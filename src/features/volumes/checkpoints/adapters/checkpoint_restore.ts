@@ -13,12 +13,17 @@ import { earlierResult } from "../../replace/adapters/outcomes.ts";
 import { realPath } from "../../replace/adapters/places.ts";
 import type { Origin } from "../../replace/adapters/source.ts";
 import { treeSource } from "../../replace/adapters/tree_source.ts";
-import { withAsideTrees } from "../../replace/model/replacement.ts";
-import type { PartResult, ReplaceRequest, ReplaceStep } from "../../replace/model/replacement.ts";
+import {
+  type PartResult,
+  type ReplaceRequest,
+  type ReplaceStep,
+  withAsideTrees,
+} from "../../replace/model/replacement.ts";
 import { piecesOf } from "../../set_aside/adapters/entries.ts";
 import {
   ballastsOf,
   checkpointDeleted,
+  type Entry,
   entryIn,
   folderOf,
   isRestored,
@@ -26,7 +31,6 @@ import {
   receiptOf,
   stampsFileOf,
 } from "./checkpoint_entries.ts";
-import type { Entry } from "./checkpoint_entries.ts";
 
 export type RestoreRequest = Omit<ReplaceRequest, "source">;
 

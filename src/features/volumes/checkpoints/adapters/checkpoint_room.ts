@@ -4,8 +4,8 @@
  * "place" is a folder that can take a checkpoint: fleet's own folder on the node (`ownFolder`), or
  * a folder near the data. A "zone" is a mount or subvolume within which files can be renamed.
  */
-import { FleetError } from "../../../../base/errors.ts";
-import { dataTitle } from "../../../../model/data/task_data.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { dataTitle } from "@/src/model/data/task_data.ts";
 import { roomText } from "../../replace/model/replacement.ts";
 import { asideBytesOn } from "../../set_aside/adapters/entries.ts";
 import type { Entry } from "./checkpoint_entries.ts";
@@ -14,8 +14,7 @@ import { diskUsage } from "../../disks/adapters/folders.ts";
 import { diskOf, zoneOf } from "../../replace/adapters/places.ts";
 import { placesOutside } from "../../replace/adapters/work_folders.ts";
 import { canClone } from "./can_clone.ts";
-import { measureRooms } from "./measure_room.ts";
-import type { Room } from "./measure_room.ts";
+import { measureRooms, type Room } from "./measure_room.ts";
 
 export interface CheckpointPlace {
   /** The folder that takes the checkpoint. */

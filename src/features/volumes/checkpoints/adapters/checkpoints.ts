@@ -7,8 +7,8 @@
  * Each copy has an "entry", a folder with a note that describes it. The entries are below fleet's
  * own folder on the node (`ownFolder`). A request's time `at` identifies one update's checkpoints.
  */
-import { NewestWins } from "../../../../base/newest_wins.ts";
-import { shellWord } from "../../../../base/shell_words.ts";
+import { NewestWins } from "@/src/base/newest_wins.ts";
+import { shellWord } from "@/src/base/shell_words.ts";
 import type { NodeVolumes } from "../../adapters/node_volumes.ts";
 import { isWithin } from "../../disks/adapters/byte_paths.ts";
 import { refuseHostWrites } from "../../guard/adapters/host_writers.ts";
@@ -18,21 +18,19 @@ import { realPath } from "../../replace/adapters/places.ts";
 import { newWorkPath } from "../../replace/adapters/work_folders.ts";
 import type { PartResult, ReplaceStep } from "../../replace/model/replacement.ts";
 import type { CheckpointRequest } from "../model/checkpoint.ts";
-import { CheckpointDrafts } from "./checkpoint_drafts.ts";
-import type { Draft } from "./checkpoint_drafts.ts";
+import { CheckpointDrafts, type Draft } from "./checkpoint_drafts.ts";
 import {
   checkpointDeleted,
   entriesIn,
+  type Entry,
   entryIn,
   folderOf,
   markWhole,
+  type Note,
   removeEntry,
 } from "./checkpoint_entries.ts";
-import type { Entry, Note } from "./checkpoint_entries.ts";
-import { findUnrestored, restoreStep } from "./checkpoint_restore.ts";
-import type { RestoreRequest } from "./checkpoint_restore.ts";
-import { placeCheckpoints } from "./checkpoint_room.ts";
-import type { CheckpointPlace } from "./checkpoint_room.ts";
+import { findUnrestored, type RestoreRequest, restoreStep } from "./checkpoint_restore.ts";
+import { type CheckpointPlace, placeCheckpoints } from "./checkpoint_room.ts";
 
 /** A volume or folder that is not inside other data of the stack. Only these get a checkpoint. */
 interface OuterData extends LocalVolume {

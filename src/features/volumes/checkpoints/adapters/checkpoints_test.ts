@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
-import { needing } from "../../../../../tests/support/needs.ts";
-import type { EngineApi } from "../../../../adapters/docker/engine.ts";
-import { disk } from "../../../../adapters/health/machine.ts";
-import { must } from "../../../../adapters/lab_hosts/process.ts";
-import { silentLogger } from "../../../../base/log.ts";
+import { needing } from "@/tests/support/needs.ts";
+import type { EngineApi } from "@/src/adapters/docker/engine.ts";
+import { disk } from "@/src/adapters/health/machine.ts";
+import { must } from "@/src/adapters/lab_hosts/process.ts";
+import { silentLogger } from "@/src/base/log.ts";
 import { type Aside, listAside } from "../../set_aside/adapters/entries.ts";
 import { Checkpoints } from "./checkpoints.ts";
 import { namesIn } from "../../disks/adapters/folders.ts";

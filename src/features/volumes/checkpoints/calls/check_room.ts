@@ -3,11 +3,10 @@
  * checkpoint is the copy of a stack's data that a safe update keeps on the same node, so that it
  * can be undone. The update itself checks again before it stops the app.
  */
-import { kindOf, messageOf } from "../../../../base/errors.ts";
-import { isBelowFloor } from "../../../../model/cluster/floor.ts";
-import { callNode } from "../../../../model/calls/call_node.ts";
-import type { NodeLink } from "../../../../model/calls/call_node.ts";
-import { nodeName } from "../../../../model/nodes/node.ts";
+import { kindOf, messageOf } from "@/src/base/errors.ts";
+import { isBelowFloor } from "@/src/model/cluster/floor.ts";
+import { callNode, type NodeLink } from "@/src/model/calls/call_node.ts";
+import { nodeName } from "@/src/model/nodes/node.ts";
 import { DATA_CALLS } from "../../model/data_calls.ts";
 import type { CheckpointShare } from "../model/checkpoint.ts";
 

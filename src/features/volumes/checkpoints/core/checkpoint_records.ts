@@ -3,15 +3,15 @@
  * when the update puts their checkpoint (a copy from before the update) back. The feature `updates`
  * calls these hooks, and does the work.
  */
-import type { ControlContext } from "../../../../core/control/context.ts";
-import { timeText } from "../../../../model/meta.ts";
+import type { ControlContext } from "@/src/core/control/context.ts";
+import { timeText } from "@/src/model/meta.ts";
 import type { StackPart } from "../../backups/model/stack_backup.ts";
 import { changedExclusions } from "../../backups/save/core/exclusions.ts";
 import { checkpointCover } from "../../backups/save/core/checkpoint_cover.ts";
 import { withRestoreResult } from "../../jobs/core/restore_results.ts";
 import { checkPresent, workingNode } from "../../jobs/core/job_checks.ts";
 import { findVolume } from "../../inventory/core/volume_records.ts";
-import { checkIdle } from "../../../../core/data/jobs/reservation.ts";
+import { checkIdle } from "@/src/core/data/jobs/reservation.ts";
 import { release, reserve } from "../../jobs/core/reservations.ts";
 
 interface Reservation {
@@ -41,7 +41,7 @@ interface CheckpointHooks {
   release(context: ControlContext, reservation: Reservation, isRestored: boolean): void;
 }
 
-declare module "../../../../core/control/feature.ts" {
+declare module "@/src/core/control/feature.ts" {
   interface ControlFeature {
     readonly checkpoints?: CheckpointHooks;
   }

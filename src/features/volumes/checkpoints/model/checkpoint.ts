@@ -2,9 +2,8 @@
  * What the leader asks of a node about checkpoints. A checkpoint is the copy of a stack's data that
  * a safe update keeps on the same node, so that it can be undone.
  */
-import { list, obj, str } from "../../../../model/json.ts";
-import type { Infer } from "../../../../model/json.ts";
-import type { Node } from "../../../../model/nodes/node.ts";
+import { type Infer, list, obj, str } from "@/src/model/json.ts";
+import type { Node } from "@/src/model/nodes/node.ts";
 
 /**
  * `names` are the stack's volumes and folders on the node. The time `at` identifies their

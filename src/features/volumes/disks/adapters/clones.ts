@@ -2,13 +2,12 @@
  * Clones files with `cp --reflink`: the copies share their blocks with the originals, so they take
  * little time and no room. The caller must run rsync afterwards, which adds what is missing.
  */
-import { MeasuredCommand } from "../../../../adapters/host/progress.ts";
+import { MeasuredCommand } from "@/src/adapters/host/progress.ts";
 import { removeTree } from "./folders.ts";
-import { bytePath, packed } from "./byte_paths.ts";
-import type { BytePath } from "./byte_paths.ts";
+import { type BytePath, bytePath, packed } from "./byte_paths.ts";
 import { removeInside } from "./inside_paths.ts";
 import { walk } from "./walk.ts";
-import { outputOf } from "../../../../adapters/host/child_output.ts";
+import { outputOf } from "@/src/adapters/host/child_output.ts";
 
 /** A folder, and the folder of its copy. */
 interface CopyPaths {

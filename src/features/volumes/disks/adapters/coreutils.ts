@@ -2,7 +2,7 @@
  * Commands for exact copies. Other coreutils than GNU's, such as the Rust ones, lose owners, times
  * and links, or fail at a socket. rsync takes their place, but cannot clone files.
  */
-import { shellWord } from "../../../../base/shell_words.ts";
+import { shellWord } from "@/src/base/shell_words.ts";
 import { RSYNC_ATTRIBUTE_FILTERS } from "./location_attributes.ts";
 
 /** The answers of `isGnu`, with at most one entry for each of its four programs. */

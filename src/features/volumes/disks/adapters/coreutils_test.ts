@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
-import { withFolder } from "../../../../../tests/support/changing_trees.ts";
-import { needing } from "../../../../../tests/support/needs.ts";
-import { addOddities, printTrees } from "../../../../../tests/support/tree_print.ts";
-import { must } from "../../../../adapters/lab_hosts/process.ts";
+import { withFolder } from "@/tests/support/changing_trees.ts";
+import { needing } from "@/tests/support/needs.ts";
+import { addOddities, printTrees } from "@/tests/support/tree_print.ts";
+import { must } from "@/src/adapters/lab_hosts/process.ts";
 
 const { test } = needing("mount rights", "rsync", "python3");
 

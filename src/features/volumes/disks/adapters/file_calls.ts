@@ -1,6 +1,5 @@
 /** Calls of libc on files. Deno's own calls take only UTF-8, and round times and inode numbers. */
-import { packed } from "./byte_paths.ts";
-import type { BytePath } from "./byte_paths.ts";
+import { type BytePath, packed } from "./byte_paths.ts";
 
 const AT_FDCWD = -100;
 const AT_SYMLINK_NOFOLLOW = 0x100;

@@ -4,8 +4,7 @@
  * too.
  */
 import { flush } from "./folders.ts";
-import { mountOf, mountsInside, readMounts } from "./mounts.ts";
-import type { MountPoint } from "./mounts.ts";
+import { mountOf, type MountPoint, mountsInside, readMounts } from "./mounts.ts";
 
 /**
  * A ctime within this time of a listing does not prove that the file is unchanged: timestamps are

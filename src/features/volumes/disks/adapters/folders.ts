@@ -3,13 +3,13 @@
  * runs in programs such as `rm` and `du`, so that it does not block the agent. "Work folders" are
  * the temporary folders that fleet makes beside or inside data; they do not count as data.
  */
-import { FleetError } from "../../../../base/errors.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import type { NewFolder } from "../../guard/core/new_folders.ts";
 import { isRamDisk, mountOf, readMounts, resolvePath, withMountTimeout } from "./mounts.ts";
 import { silentMounts } from "./silent_mounts.ts";
 import { isWorkName, WORK_PATTERNS } from "./work_folder_names.ts";
-import { MeasuredCommand } from "../../../../adapters/host/progress.ts";
-import { makeOpenFolders } from "../../../../adapters/host/open_folders.ts";
+import { MeasuredCommand } from "@/src/adapters/host/progress.ts";
+import { makeOpenFolders } from "@/src/adapters/host/open_folders.ts";
 import { copyCommand, isGnu } from "./coreutils.ts";
 import { bytePath } from "./byte_paths.ts";
 import { FileCalls } from "./file_calls.ts";

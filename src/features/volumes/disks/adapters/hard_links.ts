@@ -4,7 +4,7 @@
  * a part. A part is identified by its index in the list of parts.
  */
 import { dirname } from "node:path";
-import { advanced } from "../../../../adapters/host/progress.ts";
+import { advanced } from "@/src/adapters/host/progress.ts";
 import type { BytePath } from "./byte_paths.ts";
 import { FileCalls } from "./file_calls.ts";
 import { InsidePaths } from "./inside_paths.ts";

@@ -2,9 +2,8 @@
  * Keeps work on a list of relative paths inside one folder tree. The list and the tree's symbolic
  * links can come from another node, so neither `..` nor a link may lead to this node's other files.
  */
-import { FleetError } from "../../../../base/errors.ts";
-import { bytePath, foldersAbove } from "./byte_paths.ts";
-import type { BytePath } from "./byte_paths.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { type BytePath, bytePath, foldersAbove } from "./byte_paths.ts";
 import { FileCalls } from "./file_calls.ts";
 import { find } from "./walk.ts";
 

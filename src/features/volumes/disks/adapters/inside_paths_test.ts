@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { withFolder } from "../../../../../tests/support/changing_trees.ts";
+import { withFolder } from "@/tests/support/changing_trees.ts";
 import { ensureLinks } from "./hard_links.ts";
 import { removeInside } from "./inside_paths.ts";
 

@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
-import { needing } from "../../../../../tests/support/needs.ts";
+import { needing } from "@/tests/support/needs.ts";
 import {
   CHANGE_LIBRARY,
   describeTree,
   FILL_LIBRARY,
   mapLibrary,
   withFolder,
-} from "../../../../../tests/support/changing_trees.ts";
-import { disk } from "../../../../adapters/health/machine.ts";
+} from "@/tests/support/changing_trees.ts";
+import { disk } from "@/src/adapters/health/machine.ts";
 import { linkParts, Mirrors } from "./mirror.ts";
 import { DISK_FULL } from "./space.ts";
 

@@ -3,7 +3,7 @@
  * can block a file operation for ever, so this file also resolves paths with a time limit.
  */
 import { dirname, relative, resolve } from "node:path";
-import { FleetError } from "../../../../base/errors.ts";
+import { FleetError } from "@/src/base/errors.ts";
 
 /** A line of `/proc/self/mountinfo`. */
 export interface MountPoint {

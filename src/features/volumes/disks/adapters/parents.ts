@@ -2,8 +2,7 @@
  * Reads the owners and modes of the folders above some data. They travel with a copy of the data,
  * so that another node can create the same path.
  */
-import { obj, uint } from "../../../../model/json.ts";
-import type { Infer } from "../../../../model/json.ts";
+import { type Infer, obj, uint } from "@/src/model/json.ts";
 import { foldersAbove } from "./byte_paths.ts";
 
 /** A folder above some data. A node that lacks the folder creates it with this owner and mode. */

@@ -3,12 +3,11 @@
  * paths then fails instead of hanging. A child process probes each mount, because a call of the
  * agent would hold one of its few threads until the server is back.
  */
-import { realClock } from "../../../../adapters/host/real_clock.ts";
-import type { Clock } from "../../../../base/clock.ts";
-import { FleetError } from "../../../../base/errors.ts";
-import type { Faults } from "../../../../base/faults.ts";
-import { hasServer, mountOf, readMounts, resolvePath } from "./mounts.ts";
-import type { MountPoint } from "./mounts.ts";
+import { realClock } from "@/src/adapters/host/real_clock.ts";
+import type { Clock } from "@/src/base/clock.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { Faults } from "@/src/base/faults.ts";
+import { hasServer, mountOf, type MountPoint, readMounts, resolvePath } from "./mounts.ts";
 
 /** The disks of a NAS can take 15 s to wake up. */
 const SILENT_MS = 20_000;

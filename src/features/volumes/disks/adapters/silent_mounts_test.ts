@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { ManualClock } from "../../../../../tests/support/manual_clock.ts";
-import { Faults } from "../../../../base/faults.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
+import { Faults } from "@/src/base/faults.ts";
 import { SilentMounts } from "./silent_mounts.ts";
 
 function withShare() {

@@ -2,8 +2,8 @@
  * Protects the disk of a node that receives data: checks the free space before a transfer, and
  * deletes the partial data of a transfer that has filled the disk.
  */
-import { FleetError, messageOf } from "../../../../base/errors.ts";
-import { dataTitle } from "../../../../model/data/task_data.ts";
+import { FleetError, messageOf } from "@/src/base/errors.ts";
+import { dataTitle } from "@/src/model/data/task_data.ts";
 import { asideBytesOn } from "../../set_aside/adapters/entries.ts";
 import { discardTree, sizeOf } from "./folders.ts";
 import { diskOf, roomAt } from "../../replace/adapters/places.ts";

@@ -6,10 +6,9 @@
 import { Buffer } from "node:buffer";
 import { basename } from "node:path";
 import { isWorkName, WORK_PATTERNS } from "./work_folder_names.ts";
-import { packed } from "./byte_paths.ts";
-import type { BytePath } from "./byte_paths.ts";
-import { killedError } from "../../../../adapters/host/child_output.ts";
-import { MeasuredCommand } from "../../../../adapters/host/progress.ts";
+import { type BytePath, packed } from "./byte_paths.ts";
+import { killedError } from "@/src/adapters/host/child_output.ts";
+import { MeasuredCommand } from "@/src/adapters/host/progress.ts";
 
 export interface Entry {
   readonly path: BytePath;

@@ -2,7 +2,7 @@
  * People can rotate several backup disks at one path, each with a repository of its own. The leader
  * asks the nodes which disk is plugged in now, and records it as the cluster's backup repository.
  */
-import { clusterOf } from "../../../../model/view.ts";
+import { clusterOf } from "@/src/model/view.ts";
 import { nodesForBackups } from "../../backups/schedules/core/backup_nodes.ts";
 import { followSwap } from "../../backups/repository/model/known_repositories.ts";
 import type { VolumeWork } from "../../jobs/leader/volume_work.ts";

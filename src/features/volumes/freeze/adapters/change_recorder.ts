@@ -5,13 +5,10 @@
  */
 import { basename, dirname } from "node:path";
 import { isWorkName } from "../../disks/adapters/work_folder_names.ts";
-import { bytePath, isBelow, outermost } from "../../disks/adapters/byte_paths.ts";
-import type { BytePath } from "../../disks/adapters/byte_paths.ts";
+import { type BytePath, bytePath, isBelow, outermost } from "../../disks/adapters/byte_paths.ts";
 import { flushAll, mountsOf } from "../../disks/adapters/file_systems.ts";
-import { Inotify } from "./inotify.ts";
-import type { Notice } from "./inotify.ts";
-import { walk } from "../../disks/adapters/walk.ts";
-import type { Entry } from "../../disks/adapters/walk.ts";
+import { Inotify, type Notice } from "./inotify.ts";
+import { type Entry, walk } from "../../disks/adapters/walk.ts";
 
 export const MAX_CHANGES = 100_000;
 /** How often the kernel's queue of events is emptied. */

@@ -6,12 +6,15 @@
  * Example: a volume has a million files, and three change during its backup. The watch names those
  * three, so the pause lasts only as long as it takes to read them.
  */
-import { foldersAbove, isWithin, outermost } from "../../disks/adapters/byte_paths.ts";
-import type { BytePath } from "../../disks/adapters/byte_paths.ts";
+import {
+  type BytePath,
+  foldersAbove,
+  isWithin,
+  outermost,
+} from "../../disks/adapters/byte_paths.ts";
 import { MARGIN_MS } from "../../disks/adapters/file_systems.ts";
 import type { Notice } from "./inotify.ts";
-import { walk } from "../../disks/adapters/walk.ts";
-import type { Entry } from "../../disks/adapters/walk.ts";
+import { type Entry, walk } from "../../disks/adapters/walk.ts";
 import { ChangeRecorder, MAX_CHANGES } from "./change_recorder.ts";
 import { hasManyFiles } from "./many_files.ts";
 import { noteUnreportedWrites } from "./unreported_writes.ts";

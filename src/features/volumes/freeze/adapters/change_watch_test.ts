@@ -1,11 +1,7 @@
 import assert from "node:assert/strict";
-import {
-  FILL_LIBRARY,
-  mapLibrary,
-  withFolder,
-} from "../../../../../tests/support/changing_trees.ts";
-import { needing } from "../../../../../tests/support/needs.ts";
-import { until } from "../../../../../tests/support/until.ts";
+import { FILL_LIBRARY, mapLibrary, withFolder } from "@/tests/support/changing_trees.ts";
+import { needing } from "@/tests/support/needs.ts";
+import { until } from "@/tests/support/until.ts";
 import { MARGIN_MS } from "../../disks/adapters/file_systems.ts";
 import { Watch } from "./change_watch.ts";
 

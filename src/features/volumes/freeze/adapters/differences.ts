@@ -4,10 +4,8 @@
  * write.
  */
 import { MAX_FRAME_BYTES } from "../../transfer/adapters/framed_channel.ts";
-import { bytePath, isWithin } from "../../disks/adapters/byte_paths.ts";
-import type { BytePath } from "../../disks/adapters/byte_paths.ts";
-import type { LinkedFiles } from "../../disks/adapters/hard_links.ts";
-import type { Link } from "../../disks/adapters/hard_links.ts";
+import { type BytePath, bytePath, isWithin } from "../../disks/adapters/byte_paths.ts";
+import type { Link, LinkedFiles } from "../../disks/adapters/hard_links.ts";
 import type { Entry } from "../../disks/adapters/walk.ts";
 import type { Changes } from "./change_watch.ts";
 

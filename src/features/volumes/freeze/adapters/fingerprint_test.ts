@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { until } from "../../../../../tests/support/until.ts";
+import { until } from "@/tests/support/until.ts";
 import { provesByTime } from "../../disks/adapters/file_systems.ts";
 import { fingerprintOf } from "./fingerprint.ts";
 

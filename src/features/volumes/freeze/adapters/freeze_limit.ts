@@ -2,8 +2,8 @@
  * Limits how long containers stay frozen for a backup or a copy. A changed file is read whole,
  * which can take long. So the freeze goes on while the work makes progress, up to an hour.
  */
-import { measured } from "../../../../adapters/host/progress.ts";
-import { FleetError } from "../../../../base/errors.ts";
+import { measured } from "@/src/adapters/host/progress.ts";
+import { FleetError } from "@/src/base/errors.ts";
 
 const LIMITS = {
   /** The longest time without progress. */

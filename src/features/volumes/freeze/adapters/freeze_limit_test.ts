@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { advanced, measured } from "../../../../adapters/host/progress.ts";
+import { advanced, measured } from "@/src/adapters/host/progress.ts";
 import { withFreezeLimit } from "./freeze_limit.ts";
 
 const { signal } = new AbortController();

@@ -3,17 +3,16 @@
  * that `unseen_freeze.ts` cannot reach, because its pause marks a container as unhealthy. The list
  * of frozen containers is on disk, so that the next agent can unfreeze them if this one is killed.
  */
-import type { Logger } from "../../../../base/log.ts";
-import { FleetError, messageOf } from "../../../../base/errors.ts";
-import { Semaphore } from "../../../../base/semaphore.ts";
-import { replaceFile } from "../../../../adapters/host/replace_file.ts";
+import type { Logger } from "@/src/base/log.ts";
+import { FleetError, messageOf } from "@/src/base/errors.ts";
+import { Semaphore } from "@/src/base/semaphore.ts";
+import { replaceFile } from "@/src/adapters/host/replace_file.ts";
 import type { EngineVolumes } from "../../inventory/adapters/engine_volumes.ts";
-import type { Inspection } from "../../../../adapters/docker/inspection.ts";
+import type { Inspection } from "@/src/adapters/docker/inspection.ts";
 import { FileLease } from "./file_lease.ts";
 import { findRuncContainer } from "./runc_container.ts";
 import { thawBriefly, thawProcesses } from "./thaw.ts";
-import { whileFrozenUnseen } from "./unseen_freeze.ts";
-import type { FreezeTarget } from "./unseen_freeze.ts";
+import { type FreezeTarget, whileFrozenUnseen } from "./unseen_freeze.ts";
 
 const CALL_TIMEOUT_MS = 10_000;
 /**

@@ -1,8 +1,7 @@
 import assert from "node:assert/strict";
-import { ManualClock } from "../../../../../tests/support/manual_clock.ts";
-import { silentLogger } from "../../../../base/log.ts";
-import { EngineError } from "../../../../adapters/docker/engine.ts";
-import type { EngineApi } from "../../../../adapters/docker/engine.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
+import { silentLogger } from "@/src/base/log.ts";
+import { type EngineApi, EngineError } from "@/src/adapters/docker/engine.ts";
 import { EngineVolumes } from "../../inventory/adapters/engine_volumes.ts";
 import { FrozenContainers } from "./frozen_containers.ts";
 

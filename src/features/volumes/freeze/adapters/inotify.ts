@@ -3,8 +3,7 @@
  * instance closes itself as soon as a notification may have been lost.
  */
 import { Buffer } from "node:buffer";
-import { packed } from "../../disks/adapters/byte_paths.ts";
-import type { BytePath } from "../../disks/adapters/byte_paths.ts";
+import { type BytePath, packed } from "../../disks/adapters/byte_paths.ts";
 
 // The bits of an event's mask, from <sys/inotify.h>.
 const MODIFY = 0x2;

@@ -3,7 +3,7 @@
  * its `--exclude-file`, which it reads after it has opened the repository, and before it reads any
  * data. So the slow opening of the repository is no part of the freeze.
  */
-import { FleetError } from "../../../../base/errors.ts";
+import { FleetError } from "@/src/base/errors.ts";
 
 export class Gate {
   readonly path: string;

@@ -11,13 +11,11 @@
 import { hash as digest } from "node:crypto";
 import { basename } from "node:path";
 import { MAX_FRAME_BYTES } from "../../transfer/adapters/framed_channel.ts";
-import { bytePath } from "../../disks/adapters/byte_paths.ts";
-import type { BytePath } from "../../disks/adapters/byte_paths.ts";
+import { type BytePath, bytePath } from "../../disks/adapters/byte_paths.ts";
 import { MARGIN_MS } from "../../disks/adapters/file_systems.ts";
 import { walk } from "../../disks/adapters/walk.ts";
 import type { Changes } from "./change_watch.ts";
-import { hasHoles } from "./differences.ts";
-import type { AddName, Differences } from "./differences.ts";
+import { type AddName, type Differences, hasHoles } from "./differences.ts";
 
 interface ScanResult {
   /** False if the walk could not list every entry. */

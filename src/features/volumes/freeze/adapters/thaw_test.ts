@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import { until } from "../../../../../tests/support/until.ts";
+import { until } from "@/tests/support/until.ts";
 import { freezersOf, thawBriefly, thawProcesses } from "./thaw.ts";
-import { needing } from "../../../../../tests/support/needs.ts";
+import { needing } from "@/tests/support/needs.ts";
 
 const withMounts = needing("mount rights");
 

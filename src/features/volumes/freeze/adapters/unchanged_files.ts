@@ -10,12 +10,9 @@
 import { MAX_FRAME_BYTES } from "../../transfer/adapters/framed_channel.ts";
 import { flushAll, notifies, provesByTime } from "../../disks/adapters/file_systems.ts";
 import { LinkedFiles } from "../../disks/adapters/hard_links.ts";
-import { Watch } from "./change_watch.ts";
-import type { Changes } from "./change_watch.ts";
-import { changesIn, withLinks } from "./differences.ts";
-import type { AddName, Differences, Draft } from "./differences.ts";
-import { ListingCache } from "./listing_cache.ts";
-import type { Listing } from "./listing_cache.ts";
+import { type Changes, Watch } from "./change_watch.ts";
+import { type AddName, changesIn, type Differences, type Draft, withLinks } from "./differences.ts";
+import { type Listing, ListingCache } from "./listing_cache.ts";
 import { scan } from "./scan_files.ts";
 
 /** Stands for the name of a listing if the pass has kept none. */

@@ -7,8 +7,7 @@
 import { bytePath, isWithin } from "../../disks/adapters/byte_paths.ts";
 import { MARGIN_MS, provesByTime } from "../../disks/adapters/file_systems.ts";
 import { openFiles } from "./writable_files.ts";
-import { walk } from "../../disks/adapters/walk.ts";
-import type { Entry } from "../../disks/adapters/walk.ts";
+import { type Entry, walk } from "../../disks/adapters/walk.ts";
 import type { ChangeRecorder } from "./change_recorder.ts";
 
 /**

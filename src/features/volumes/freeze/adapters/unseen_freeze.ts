@@ -4,13 +4,12 @@
  * for the thaw. `../DESIGN.md` has the reasons.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { noteFreeze } from "../../../../adapters/docker/freeze_times.ts";
-import { FleetError } from "../../../../base/errors.ts";
+import { noteFreeze } from "@/src/adapters/docker/freeze_times.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import { exists } from "../../disks/adapters/folders.ts";
 import { FileLease } from "./file_lease.ts";
 import { freeze, isFrozen, setFrozen } from "./freezer.ts";
-import { readShimWork } from "./runc_container.ts";
-import type { RuncContainer, ShimWork } from "./runc_container.ts";
+import { readShimWork, type RuncContainer, type ShimWork } from "./runc_container.ts";
 import { startThawGuard } from "./thaw_guard.ts";
 
 /** How long a freeze waits for a running health check, whose timeout would go on meanwhile. */

@@ -8,12 +8,11 @@
  * So all containers are frozen when the last node reports `frozen`, and each node reads the data of
  * that instant. The caller decides what the nodes do with the data.
  */
-import { FleetError } from "../../../../base/errors.ts";
-import { callNode } from "../../../../model/calls/call_node.ts";
-import type { CallProgress } from "../../../../model/calls/node_call.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { callNode } from "@/src/model/calls/call_node.ts";
+import type { CallProgress } from "@/src/model/calls/node_call.ts";
 import { BACKUP_CALLS } from "../../backups/model/backup_calls.ts";
-import type { JobLink } from "../../jobs/calls/job_link.ts";
-import { errorOn, onAllNodes } from "../../jobs/calls/job_link.ts";
+import { errorOn, type JobLink, onAllNodes } from "../../jobs/calls/job_link.ts";
 
 /**
  * Calls `send` for all nodes at once. Each call makes its node join the moment `id`, and reports

@@ -1,5 +1,5 @@
 /** The warning about a backup or a copy that has kept an app's containers frozen for long. */
-import { humanDuration } from "../../../../base/duration.ts";
+import { humanDuration } from "@/src/base/duration.ts";
 
 /** After this time, visitors' requests begin to time out. */
 export const LONG_PAUSE_MS = 30_000;

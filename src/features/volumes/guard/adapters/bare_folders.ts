@@ -5,9 +5,9 @@
  * Example: `/mnt/disk/db` has only empty folders, and `/etc/fstab` lists `/mnt/disk`. Both facts
  * suggest that the disk is still to come.
  */
-import { textOrEmpty } from "../../../../adapters/host/maybe_file.ts";
-import { cleanPath } from "../../../../model/data/task_data.ts";
-import type { DataTraits } from "../../../../model/data/volume.ts";
+import { textOrEmpty } from "@/src/adapters/host/maybe_file.ts";
+import { cleanPath } from "@/src/model/data/task_data.ts";
+import type { DataTraits } from "@/src/model/data/volume.ts";
 import { localMark } from "../core/data_refusals.ts";
 import type { Remains } from "../core/late_mounts.ts";
 import { traitsOf } from "../../inventory/adapters/data_traits.ts";

@@ -3,23 +3,19 @@
  * task here, and that write to the task's data. A copy is killed and removed, unless it may still
  * be needed. Its volumes always stay.
  */
-import { listContainers } from "../../../../adapters/docker/container_lists.ts";
-import { engineFind } from "../../../../adapters/docker/engine.ts";
-import type { EngineApi } from "../../../../adapters/docker/engine.ts";
-import { followEvents } from "../../../../adapters/docker/event_stream.ts";
-import type { EngineEvent } from "../../../../adapters/docker/event_stream.ts";
-import { LABEL } from "../../../../adapters/docker/labels.ts";
-import { composeServiceOf, PROJECT_LABEL } from "../../../../model/stacks/compose_labels.ts";
-import { holdsOwnDatabase, isDatabaseServer } from "../../../../model/data/database_writers.ts";
-import { isCopy } from "../../../../model/data/second_writer.ts";
-import { nameInFile } from "../../../../model/data/writer.ts";
-import type { CopyStop } from "../../../../model/data/stopped_copies.ts";
-import type { Task } from "../../../../model/tasks/task.ts";
+import { listContainers } from "@/src/adapters/docker/container_lists.ts";
+import { type EngineApi, engineFind } from "@/src/adapters/docker/engine.ts";
+import { type EngineEvent, followEvents } from "@/src/adapters/docker/event_stream.ts";
+import { LABEL } from "@/src/adapters/docker/labels.ts";
+import { composeServiceOf, PROJECT_LABEL } from "@/src/model/stacks/compose_labels.ts";
+import { holdsOwnDatabase, isDatabaseServer } from "@/src/model/data/database_writers.ts";
+import { isCopy } from "@/src/model/data/second_writer.ts";
+import { nameInFile } from "@/src/model/data/writer.ts";
+import type { CopyStop } from "@/src/model/data/stopped_copies.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
 import { databaseFolderKey } from "../core/task_writers.ts";
-import { plainUses } from "../../inventory/adapters/plain_users.ts";
-import type { Inspected } from "../../inventory/adapters/plain_users.ts";
-import type { WrittenMount } from "./second_writers.ts";
-import { writtenMounts } from "./second_writers.ts";
+import { type Inspected, plainUses } from "../../inventory/adapters/plain_users.ts";
+import { type WrittenMount, writtenMounts } from "./second_writers.ts";
 import { stopCopy } from "./stop_copy.ts";
 
 /** Compose sets this label on all its containers, and no image or task has it. */

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import { makeTask } from "../../../../../tests/support/make_task.ts";
-import type { EngineApi } from "../../../../adapters/docker/engine.ts";
-import { LABEL } from "../../../../adapters/docker/labels.ts";
+import { makeTask } from "@/tests/support/make_task.ts";
+import type { EngineApi } from "@/src/adapters/docker/engine.ts";
+import { LABEL } from "@/src/adapters/docker/labels.ts";
 import { stopCopies } from "./compose_copies.ts";
 
 const NEVER = "0001-01-01T00:00:00Z";

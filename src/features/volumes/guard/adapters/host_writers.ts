@@ -2,8 +2,8 @@
  * Finds programs outside of containers, such as Samba, that have a file of some data open for
  * writing. fleet cannot stop them, so work that needs unchanging data is refused.
  */
-import { FleetError } from "../../../../base/errors.ts";
-import { dataTitle } from "../../../../model/data/task_data.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { dataTitle } from "@/src/model/data/task_data.ts";
 import type { EngineVolumes, LocalVolume } from "../../inventory/adapters/engine_volumes.ts";
 import { below, bytePath, textPath } from "../../disks/adapters/byte_paths.ts";
 import { FileCalls } from "../../disks/adapters/file_calls.ts";

@@ -2,15 +2,14 @@
  * Asks the engine for "second writers": running containers outside fleet that can damage a task's
  * data, such as a second database server on the same files.
  */
-import type { EngineApi } from "../../../../adapters/docker/engine.ts";
-import type { Mount } from "../../../../model/containers/container_spec.ts";
-import { holdsOwnDatabase, keepsDatabase } from "../../../../model/data/database_writers.ts";
-import { isSecondWriter } from "../../../../model/data/second_writer.ts";
-import { nameInFile, writerAt } from "../../../../model/data/writer.ts";
-import type { Writer } from "../../../../model/data/writer.ts";
-import { isListedAsShared } from "../../../../model/data/shared_data.ts";
-import type { Task } from "../../../../model/tasks/task.ts";
-import { dataMounts, writtenSources } from "../../../../model/data/task_data.ts";
+import type { EngineApi } from "@/src/adapters/docker/engine.ts";
+import type { Mount } from "@/src/model/containers/container_spec.ts";
+import { holdsOwnDatabase, keepsDatabase } from "@/src/model/data/database_writers.ts";
+import { isSecondWriter } from "@/src/model/data/second_writer.ts";
+import { nameInFile, type Writer, writerAt } from "@/src/model/data/writer.ts";
+import { isListedAsShared } from "@/src/model/data/shared_data.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
+import { dataMounts, writtenSources } from "@/src/model/data/task_data.ts";
 import { plainUsers } from "../../inventory/adapters/plain_users.ts";
 
 /** A volume or folder to which a task writes. */

@@ -2,10 +2,14 @@
  * Ends one "copy": a container that Docker Compose has made for a service that already runs as a
  * task, and that writes to the task's data.
  */
-import { engineCall, EngineError, tolerateGone } from "../../../../adapters/docker/engine.ts";
-import type { EngineApi } from "../../../../adapters/docker/engine.ts";
-import { timeMs } from "../../../../model/meta.ts";
-import type { StoppedCopy } from "../../../../model/nodes/node.ts";
+import {
+  type EngineApi,
+  engineCall,
+  EngineError,
+  tolerateGone,
+} from "@/src/adapters/docker/engine.ts";
+import { timeMs } from "@/src/model/meta.ts";
+import type { StoppedCopy } from "@/src/model/nodes/node.ts";
 import type { Inspected } from "../../inventory/adapters/plain_users.ts";
 
 /** Whether a stopped copy had run, and whether its container still exists. */

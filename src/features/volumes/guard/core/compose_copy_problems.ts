@@ -2,10 +2,10 @@
  * A node stops a container that Docker Compose starts on the data of a running task. This file
  * makes the warning that tells people why their `docker compose up` has not started the service.
  */
-import { nodeName } from "../../../../model/nodes/node.ts";
-import type { Problem } from "../../../../model/problem.ts";
-import { copyFate, stoppedCopies } from "../../../../model/data/stopped_copies.ts";
-import type { View } from "../../../../model/view.ts";
+import { nodeName } from "@/src/model/nodes/node.ts";
+import type { Problem } from "@/src/model/problem.ts";
+import { copyFate, stoppedCopies } from "@/src/model/data/stopped_copies.ts";
+import type { View } from "@/src/model/view.ts";
 
 export function* copyProblems(view: View): Iterable<Problem> {
   for (const node of view.all("node")) {

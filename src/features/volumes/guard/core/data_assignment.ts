@@ -7,19 +7,19 @@
  * Example: the list says that the volume `shop_db` has had files on this node, and that a task
  * needs it. If the node finds the volume empty, it holds that task back.
  */
-import { placeOfSlot, placeOn } from "../../../../core/data/location/places.ts";
-import { nameOfPlace } from "../../../../core/data/waits/phrases.ts";
-import { neededNames } from "../../../../core/data/location/task_data.ts";
-import { unheardNodes } from "../../../../core/data/waits/unheard_nodes.ts";
-import { sameValue } from "../../../../core/dispatcher/assignments.ts";
-import type { DataRecord, ToldPlace } from "../../../../model/data/data_records.ts";
-import { managerBelow, mayManage, nodeLevel } from "../../../../model/levels.ts";
-import type { Node } from "../../../../model/nodes/node.ts";
-import type { Assignment } from "../../../../model/calls/session.ts";
-import type { Task } from "../../../../model/tasks/task.ts";
-import { isOnNode } from "../../../../model/tasks/task_transitions.ts";
-import type { Applied, View } from "../../../../model/view.ts";
-import type { Volume, VolumePlace, VolumeUser } from "../../../../model/data/volume.ts";
+import { placeOfSlot, placeOn } from "@/src/core/data/location/places.ts";
+import { nameOfPlace } from "@/src/core/data/waits/phrases.ts";
+import { neededNames } from "@/src/core/data/location/task_data.ts";
+import { unheardNodes } from "@/src/core/data/waits/unheard_nodes.ts";
+import { sameValue } from "@/src/core/dispatcher/assignments.ts";
+import type { DataRecord, ToldPlace } from "@/src/model/data/data_records.ts";
+import { managerBelow, mayManage, nodeLevel } from "@/src/model/levels.ts";
+import type { Node } from "@/src/model/nodes/node.ts";
+import type { Assignment } from "@/src/model/calls/session.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
+import { isOnNode } from "@/src/model/tasks/task_transitions.ts";
+import type { Applied, View } from "@/src/model/view.ts";
+import type { Volume, VolumePlace, VolumeUser } from "@/src/model/data/volume.ts";
 
 /** The level of `volumes` at which nodes check their data, and managers store the results. */
 export const DATA_CHECK_LEVEL = 3;

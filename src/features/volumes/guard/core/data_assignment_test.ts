@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { DataCluster } from "../../../../../tests/support/data_cluster.ts";
-import type { Assignment } from "../../../../model/calls/session.ts";
+import { DataCluster } from "@/tests/support/data_cluster.ts";
+import type { Assignment } from "@/src/model/calls/session.ts";
 import { addData } from "./data_assignment.ts";
 
 Deno.test("a node hears of a failover's data only when it has put the copy in place", () => {

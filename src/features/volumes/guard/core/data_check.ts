@@ -7,12 +7,11 @@
  * Example: a database's folder had files, and is empty after a reboot. That is the flaw `missing`.
  * An inbox that its app has emptied has no flaw.
  */
-import type { ToldPlace } from "../../../../model/data/data_records.ts";
-import { isInside } from "../../../../model/data/task_data.ts";
-import type { DataFlaw, DataTraits, NodeData } from "../../../../model/data/volume.ts";
+import type { ToldPlace } from "@/src/model/data/data_records.ts";
+import { isInside } from "@/src/model/data/task_data.ts";
+import type { DataFlaw, DataTraits, NodeData } from "@/src/model/data/volume.ts";
 import { goneMounts } from "./gone_mounts.ts";
-import { isKnown } from "./seen_data.ts";
-import type { Inspection, Seen } from "./seen_data.ts";
+import { type Inspection, isKnown, type Seen } from "./seen_data.ts";
 
 export interface Flaw {
   /** `missing` if the data is gone or empty, and `other` if other files are in its place. */

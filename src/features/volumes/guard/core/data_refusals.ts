@@ -2,12 +2,12 @@
  * The messages with which a node makes a task wait for its data, or refuses to copy or restore that
  * data. A "flaw" is a sign of lost data: it is missing, emptied or replaced.
  */
-import { waitsForUnheard } from "../../../../core/data/waits/unheard_nodes.ts";
-import { shellWord } from "../../../../base/shell_words.ts";
-import type { DataRecord } from "../../../../model/data/data_records.ts";
-import { dataTitle } from "../../../../model/data/task_data.ts";
-import type { Wait } from "../../../../model/tasks/wait.ts";
-import { FleetError } from "../../../../base/errors.ts";
+import { waitsForUnheard } from "@/src/core/data/waits/unheard_nodes.ts";
+import { shellWord } from "@/src/base/shell_words.ts";
+import type { DataRecord } from "@/src/model/data/data_records.ts";
+import { dataTitle } from "@/src/model/data/task_data.ts";
+import type { Wait } from "@/src/model/tasks/wait.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import type { Flaw } from "./data_check.ts";
 
 /**

@@ -3,8 +3,8 @@
  * tell after a reboot that one of them is not mounted yet. A folder's "traits" are its real path
  * and the mount points around and inside it.
  */
-import { isInside } from "../../../../model/data/task_data.ts";
-import type { DataTraits } from "../../../../model/data/volume.ts";
+import { isInside } from "@/src/model/data/task_data.ts";
+import type { DataTraits } from "@/src/model/data/volume.ts";
 import { goneMounts } from "./gone_mounts.ts";
 
 /** A folder's real path and mounts when a task last used it. */

@@ -2,8 +2,8 @@
  * Compares the mounts of a volume or folder at two times, to find the disks and network shares that
  * are no longer mounted.
  */
-import { isInside } from "../../../../model/data/task_data.ts";
-import type { DataTraits } from "../../../../model/data/volume.ts";
+import { isInside } from "@/src/model/data/task_data.ts";
+import type { DataTraits } from "@/src/model/data/volume.ts";
 
 /** Where some data was at one time. */
 interface Location {

@@ -3,13 +3,13 @@
  * not mounted yet, as after a reboot. The node decides this alone, so the rule also covers folders
  * of which the leader has no record, such as those that tasks only read.
  */
-import { shellWord } from "../../../../base/shell_words.ts";
-import type { Mount } from "../../../../model/containers/container_spec.ts";
-import { ownLabel } from "../../../../model/labels/own_labels.ts";
-import type { Task } from "../../../../model/tasks/task.ts";
-import { dataMounts, isFolder, isInside, isScratch } from "../../../../model/data/task_data.ts";
-import { VOLUMES_LABEL } from "../../../../model/data/volume.ts";
-import type { Wait } from "../../../../model/tasks/wait.ts";
+import { shellWord } from "@/src/base/shell_words.ts";
+import type { Mount } from "@/src/model/containers/container_spec.ts";
+import { ownLabel } from "@/src/model/labels/own_labels.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
+import { dataMounts, isFolder, isInside, isScratch } from "@/src/model/data/task_data.ts";
+import { VOLUMES_LABEL } from "@/src/model/data/volume.ts";
+import type { Wait } from "@/src/model/tasks/wait.ts";
 import { localMark } from "./data_refusals.ts";
 import type { FolderRecord } from "./folder_record.ts";
 

@@ -3,9 +3,9 @@
  * Compose creates every missing folder, and Swarm none. fleet creates only those whose files were
  * never meant to last, so that an empty new folder never hides a loss.
  */
-import { followsCompose } from "../../../../model/stacks/compose_labels.ts";
-import type { Task } from "../../../../model/tasks/task.ts";
-import { cleanPath, isDataName, isFolder, isScratch } from "../../../../model/data/task_data.ts";
+import { followsCompose } from "@/src/model/stacks/compose_labels.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
+import { cleanPath, isDataName, isFolder, isScratch } from "@/src/model/data/task_data.ts";
 
 export interface NewFolder {
   readonly path: string;

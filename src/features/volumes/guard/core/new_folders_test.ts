@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { makeTask } from "../../../../../tests/support/make_task.ts";
-import { RULES_LABEL } from "../../../../model/stacks/compose_labels.ts";
+import { makeTask } from "@/tests/support/make_task.ts";
+import { RULES_LABEL } from "@/src/model/stacks/compose_labels.ts";
 import { newFoldersOf } from "./new_folders.ts";
 
 Deno.test("a node creates caches and folders on RAM disks, but no device or socket", () => {

@@ -7,10 +7,9 @@
  * folder is empty after a reboot, the entry shows that a disk is missing, and the database does not
  * start empty.
  */
-import { generationOf } from "../../../../model/data/data_records.ts";
-import type { ToldPlace } from "../../../../model/data/data_records.ts";
-import { isInside } from "../../../../model/data/task_data.ts";
-import type { DataTraits, NodeData } from "../../../../model/data/volume.ts";
+import { generationOf, type ToldPlace } from "@/src/model/data/data_records.ts";
+import { isInside } from "@/src/model/data/task_data.ts";
+import type { DataTraits, NodeData } from "@/src/model/data/volume.ts";
 
 /** What the node itself has last seen of some data. The leader learns it later. */
 export interface Seen {

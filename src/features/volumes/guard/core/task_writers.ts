@@ -2,16 +2,15 @@
  * Keeps a task from starting if a task of another service runs the same database on the same data
  * on this node. Such a task is a "double". Two servers on one set of files would damage them.
  */
-import { areDatabases, runsDatabase } from "../../../../model/data/database_writers.ts";
-import { areServers, runOneProgramTwice } from "../../../../model/data/second_writer.ts";
-import { writerOf } from "../../../../model/data/writer.ts";
-import type { Writer } from "../../../../model/data/writer.ts";
-import { isListedAsShared } from "../../../../model/data/shared_data.ts";
-import type { Task } from "../../../../model/tasks/task.ts";
-import { dataMounts, dataTitle } from "../../../../model/data/task_data.ts";
-import type { Wait } from "../../../../model/tasks/wait.ts";
-import { SHARED_DATA_LABEL } from "../../../../model/data/volume.ts";
-import { isOneOff, originalOf } from "../../../../model/services/one_off.ts";
+import { areDatabases, runsDatabase } from "@/src/model/data/database_writers.ts";
+import { areServers, runOneProgramTwice } from "@/src/model/data/second_writer.ts";
+import { type Writer, writerOf } from "@/src/model/data/writer.ts";
+import { isListedAsShared } from "@/src/model/data/shared_data.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
+import { dataMounts, dataTitle } from "@/src/model/data/task_data.ts";
+import type { Wait } from "@/src/model/tasks/wait.ts";
+import { SHARED_DATA_LABEL } from "@/src/model/data/volume.ts";
+import { isOneOff, originalOf } from "@/src/model/services/one_off.ts";
 
 /**
  * Why the task must wait, if a running task has the same database open. A deployment refuses such

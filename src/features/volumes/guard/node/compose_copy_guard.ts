@@ -3,19 +3,18 @@
  * data of a running task. This guard stops such copies at once, and reports them. If a copy has run
  * on a database's files, it also restarts the database.
  */
-import { sleep } from "../../../../base/clock.ts";
-import { messageOf } from "../../../../base/errors.ts";
-import type { Controller } from "../../../../core/task/controller.ts";
-import { policyRestarts } from "../../../../core/task/restart.ts";
-import { timeMs, timeText } from "../../../../model/meta.ts";
-import type { StoppedCopy } from "../../../../model/nodes/node.ts";
-import { isOneOff } from "../../../../model/services/one_off.ts";
-import { nameInFile } from "../../../../model/data/writer.ts";
-import { MAX_STOPPED_COPIES } from "../../../../model/data/stopped_copies.ts";
-import type { CopyStop } from "../../../../model/data/stopped_copies.ts";
-import type { Task } from "../../../../model/tasks/task.ts";
-import { writtenSources } from "../../../../model/data/task_data.ts";
-import type { Runtime } from "../../../../roles/runtime.ts";
+import { sleep } from "@/src/base/clock.ts";
+import { messageOf } from "@/src/base/errors.ts";
+import type { Controller } from "@/src/core/task/controller.ts";
+import { policyRestarts } from "@/src/core/task/restart.ts";
+import { timeMs, timeText } from "@/src/model/meta.ts";
+import type { StoppedCopy } from "@/src/model/nodes/node.ts";
+import { isOneOff } from "@/src/model/services/one_off.ts";
+import { nameInFile } from "@/src/model/data/writer.ts";
+import { type CopyStop, MAX_STOPPED_COPIES } from "@/src/model/data/stopped_copies.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
+import { writtenSources } from "@/src/model/data/task_data.ts";
+import type { Runtime } from "@/src/roles/runtime.ts";
 
 const RETRY_MS = 1_000;
 /** How long the node reports a copy. */

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
-import { FakeExecutor } from "../../../../../tests/support/fake_executor.ts";
-import { makeTask } from "../../../../../tests/support/make_task.ts";
-import { ManualClock } from "../../../../../tests/support/manual_clock.ts";
-import { silentLogger } from "../../../../base/log.ts";
+import { FakeExecutor } from "@/tests/support/fake_executor.ts";
+import { makeTask } from "@/tests/support/make_task.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
+import { silentLogger } from "@/src/base/log.ts";
 import { CopyGuard } from "./compose_copy_guard.ts";
 
 const never = new AbortController().signal;

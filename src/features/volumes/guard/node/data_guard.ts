@@ -3,13 +3,17 @@
  * that is missing, emptied or replaced has a "flaw". The "ledger" is the node's file of what it has
  * last seen of the data. `start_waits.ts` has the reasons for which a task waits.
  */
-import { FleetError, messageOf } from "../../../../base/errors.ts";
-import { InterruptedError, TemporaryError } from "../../../../core/task/controller.ts";
-import { HeldError } from "../../../../core/task/held_error.ts";
-import type { Controller, Executor } from "../../../../core/task/controller.ts";
-import type { DataRecord } from "../../../../model/data/data_records.ts";
-import type { Assignments } from "../../../../model/calls/session.ts";
-import type { Task } from "../../../../model/tasks/task.ts";
+import { FleetError, messageOf } from "@/src/base/errors.ts";
+import {
+  type Controller,
+  type Executor,
+  InterruptedError,
+  TemporaryError,
+} from "@/src/core/task/controller.ts";
+import { HeldError } from "@/src/core/task/held_error.ts";
+import type { DataRecord } from "@/src/model/data/data_records.ts";
+import type { Assignments } from "@/src/model/calls/session.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
 import {
   dataMounts,
   dataNames,
@@ -17,24 +21,19 @@ import {
   isInside,
   isUnlisted,
   writtenSources,
-} from "../../../../model/data/task_data.ts";
-import { compareStates } from "../../../../model/tasks/task_state.ts";
-import type { NodeData } from "../../../../model/data/volume.ts";
-import type { Wait } from "../../../../model/tasks/wait.ts";
-import type { AgentData } from "../../../../roles/agent/agent_ports.ts";
+} from "@/src/model/data/task_data.ts";
+import { compareStates } from "@/src/model/tasks/task_state.ts";
+import type { NodeData } from "@/src/model/data/volume.ts";
+import type { Wait } from "@/src/model/tasks/wait.ts";
+import type { AgentData } from "@/src/roles/agent/agent_ports.ts";
 import { flawText, formerRefusal, localMark, unmountedRefusal } from "../core/data_refusals.ts";
-import { STACKS_FOLDER } from "../../../../model/containers/bind_settings.ts";
-import { newFoldersOf } from "../core/new_folders.ts";
-import type { NewFolder } from "../core/new_folders.ts";
-import { FolderMounts } from "./folder_mounts.ts";
-import type { FolderPorts } from "./folder_mounts.ts";
-import { Ledger } from "./ledger.ts";
-import type { LedgerStorage } from "./ledger.ts";
+import { STACKS_FOLDER } from "@/src/model/containers/bind_settings.ts";
+import { type NewFolder, newFoldersOf } from "../core/new_folders.ts";
+import { FolderMounts, type FolderPorts } from "./folder_mounts.ts";
+import { Ledger, type LedgerStorage } from "./ledger.ts";
 import { explainDatabaseInUse } from "../core/task_writers.ts";
-import { DataMonitor } from "./data_monitor.ts";
-import type { MonitorPorts } from "./data_monitor.ts";
-import { StartWaits } from "./start_waits.ts";
-import type { Step, WaitPorts } from "./start_waits.ts";
+import { DataMonitor, type MonitorPorts } from "./data_monitor.ts";
+import { StartWaits, type Step, type WaitPorts } from "./start_waits.ts";
 import { DiskWatch } from "./disk_watch.ts";
 
 export interface DataPorts extends MonitorPorts, WaitPorts {

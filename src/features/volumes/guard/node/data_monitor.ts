@@ -4,16 +4,15 @@
  * is current at the next start. A difference that means lost data is a "flaw". `data_guard.ts` uses
  * the flaws to hold back tasks.
  */
-import { sleep, untilBeat } from "../../../../base/clock.ts";
-import type { Executor } from "../../../../core/task/controller.ts";
-import { keepsDatabase } from "../../../../model/data/database_writers.ts";
-import { writerAt } from "../../../../model/data/writer.ts";
-import { dataMounts, dataNames, dataTitle, isFolder } from "../../../../model/data/task_data.ts";
-import type { DataTraits, NodeData } from "../../../../model/data/volume.ts";
-import type { Task } from "../../../../model/tasks/task.ts";
-import type { Runtime } from "../../../../roles/runtime.ts";
-import { formerText } from "../core/data_refusals.ts";
-import type { FormerUser } from "../core/data_refusals.ts";
+import { sleep, untilBeat } from "@/src/base/clock.ts";
+import type { Executor } from "@/src/core/task/controller.ts";
+import { keepsDatabase } from "@/src/model/data/database_writers.ts";
+import { writerAt } from "@/src/model/data/writer.ts";
+import { dataMounts, dataNames, dataTitle, isFolder } from "@/src/model/data/task_data.ts";
+import type { DataTraits, NodeData } from "@/src/model/data/volume.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
+import type { Runtime } from "@/src/roles/runtime.ts";
+import { formerText, type FormerUser } from "../core/data_refusals.ts";
 import type { FolderMounts } from "./folder_mounts.ts";
 import type { Ledger } from "./ledger.ts";
 

@@ -2,11 +2,11 @@
  * Stops a task whose data is on a disk that has failed. Many programs run on although all their
  * writes fail. The task's successor finds the flaw at its start, so a standby copy can take over.
  */
-import { sleep, untilBeat } from "../../../../base/clock.ts";
-import type { Controller, Exit } from "../../../../core/task/controller.ts";
-import { dataMounts } from "../../../../model/data/task_data.ts";
-import type { Task } from "../../../../model/tasks/task.ts";
-import type { Runtime } from "../../../../roles/runtime.ts";
+import { sleep, untilBeat } from "@/src/base/clock.ts";
+import type { Controller, Exit } from "@/src/core/task/controller.ts";
+import { dataMounts } from "@/src/model/data/task_data.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
+import type { Runtime } from "@/src/roles/runtime.ts";
 import { flawText } from "../core/data_refusals.ts";
 import type { DataMonitor } from "./data_monitor.ts";
 import type { Ledger } from "./ledger.ts";

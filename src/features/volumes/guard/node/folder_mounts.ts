@@ -5,14 +5,17 @@
  * Example: `/mnt/nas/photos` was on the mount `/mnt/nas` when its task last ran. After a reboot,
  * the task waits for that mount, and does not start on the empty folder beneath it.
  */
-import type { Clock } from "../../../../base/clock.ts";
-import type { Task } from "../../../../model/tasks/task.ts";
-import type { DataTraits } from "../../../../model/data/volume.ts";
-import type { Wait } from "../../../../model/tasks/wait.ts";
-import { awaitedFolders, isAwaited, waitsForLateMount } from "../core/late_mounts.ts";
-import { bareMounts, recordAtStart, recordInUse } from "../core/folder_record.ts";
-import type { FolderRecord } from "../core/folder_record.ts";
-import type { Remains } from "../core/late_mounts.ts";
+import type { Clock } from "@/src/base/clock.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
+import type { DataTraits } from "@/src/model/data/volume.ts";
+import type { Wait } from "@/src/model/tasks/wait.ts";
+import { awaitedFolders, isAwaited, type Remains, waitsForLateMount } from "../core/late_mounts.ts";
+import {
+  bareMounts,
+  type FolderRecord,
+  recordAtStart,
+  recordInUse,
+} from "../core/folder_record.ts";
 import type { Ledger } from "./ledger.ts";
 
 /** Both calls throw a FleetError if a file system does not answer. */

@@ -5,18 +5,27 @@
  * difference that means lost data a "flaw". The "generation" of data is the time at which its tasks
  * got it, so a move or a restore begins a new one.
  */
-import type { Faults } from "../../../../base/faults.ts";
-import { isSameJson } from "../../../../base/same_json.ts";
-import { generationOf } from "../../../../model/data/data_records.ts";
-import type { DataAssignment, DataRecord } from "../../../../model/data/data_records.ts";
-import type { Assignments } from "../../../../model/calls/session.ts";
-import { isInside } from "../../../../model/data/task_data.ts";
-import type { NodeData } from "../../../../model/data/volume.ts";
-import { flawOf } from "../core/data_check.ts";
-import type { Flaw } from "../core/data_check.ts";
+import type { Faults } from "@/src/base/faults.ts";
+import { isSameJson } from "@/src/base/same_json.ts";
+import {
+  type DataAssignment,
+  type DataRecord,
+  generationOf,
+} from "@/src/model/data/data_records.ts";
+import type { Assignments } from "@/src/model/calls/session.ts";
+import { isInside } from "@/src/model/data/task_data.ts";
+import type { NodeData } from "@/src/model/data/volume.ts";
+import { type Flaw, flawOf } from "../core/data_check.ts";
 import { goneMounts } from "../core/gone_mounts.ts";
-import { isKnown, lastKnown, seenAfter, seenAfterFlaw, seenOf } from "../core/seen_data.ts";
-import type { Inspection, Seen } from "../core/seen_data.ts";
+import {
+  type Inspection,
+  isKnown,
+  lastKnown,
+  type Seen,
+  seenAfter,
+  seenAfterFlaw,
+  seenOf,
+} from "../core/seen_data.ts";
 import type { FolderRecord } from "../core/folder_record.ts";
 
 const MAX_REMOTE = 1_000;

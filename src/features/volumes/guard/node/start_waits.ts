@@ -3,17 +3,15 @@
  * has a "flaw" (it is missing, emptied or replaced), a disk is not mounted, or another container
  * writes to it. The "ledger" is the node's file of what it has last seen of the data.
  */
-import { shellWord } from "../../../../base/shell_words.ts";
-import { slotName } from "../../../../model/tasks/task.ts";
-import type { Task } from "../../../../model/tasks/task.ts";
-import { dataNames, isFolder } from "../../../../model/data/task_data.ts";
-import type { Wait } from "../../../../model/tasks/wait.ts";
+import { shellWord } from "@/src/base/shell_words.ts";
+import { slotName, type Task } from "@/src/model/tasks/task.ts";
+import { dataNames, isFolder } from "@/src/model/data/task_data.ts";
+import type { Wait } from "@/src/model/tasks/wait.ts";
 import { localMark, waitsForFlaw, waitsForMount, waitsForNewer } from "../core/data_refusals.ts";
 import type { FolderMounts } from "./folder_mounts.ts";
 import type { Ledger } from "./ledger.ts";
-import { sameValue } from "../../../../core/dispatcher/assignments.ts";
-import { writerText } from "./data_monitor.ts";
-import type { DataMonitor, MonitorPorts } from "./data_monitor.ts";
+import { sameValue } from "@/src/core/dispatcher/assignments.ts";
+import { type DataMonitor, type MonitorPorts, writerText } from "./data_monitor.ts";
 
 /** The two steps of a task before which its data is checked. */
 export type Step = "preparing" | "starting";

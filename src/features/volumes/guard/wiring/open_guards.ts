@@ -3,9 +3,9 @@
  * before each start. The copy guard stops containers that Docker Compose starts on a task's data.
  */
 import { dirname } from "node:path";
-import type { EngineApi } from "../../../../adapters/docker/engine.ts";
-import { realClock } from "../../../../adapters/host/real_clock.ts";
-import type { Logger } from "../../../../base/log.ts";
+import type { EngineApi } from "@/src/adapters/docker/engine.ts";
+import { realClock } from "@/src/adapters/host/real_clock.ts";
+import type { Logger } from "@/src/base/log.ts";
 import type { NodeVolumes } from "../../adapters/node_volumes.ts";
 import { ensureFolder, exists } from "../../disks/adapters/folders.ts";
 import { readNote } from "../../inventory/adapters/own_folder.ts";

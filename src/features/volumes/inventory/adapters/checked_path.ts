@@ -2,8 +2,8 @@
  * Checks a path that a person has chosen for data, as for a bind mount or a volume with `o=bind`,
  * before fleet reads or replaces it.
  */
-import { FleetError } from "../../../../base/errors.ts";
-import { dataTitle, isDataName, overlaps } from "../../../../model/data/task_data.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { dataTitle, isDataName, overlaps } from "@/src/model/data/task_data.ts";
 import type { EngineVolumes, LocalVolume } from "./engine_volumes.ts";
 import {
   isNetworkType,

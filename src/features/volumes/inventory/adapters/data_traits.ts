@@ -3,13 +3,17 @@
  * files there. Before a task starts, the node compares them with the recorded ones, and so notices
  * a disk that is not mounted or a database that is gone.
  */
-import { isInside } from "../../../../model/data/task_data.ts";
-import { MAX_DATA_MOUNTS } from "../../../../model/data/volume.ts";
-import type { DataTraits } from "../../../../model/data/volume.ts";
+import { isInside } from "@/src/model/data/task_data.ts";
+import { type DataTraits, MAX_DATA_MOUNTS } from "@/src/model/data/volume.ts";
 import { isDataEntry } from "../../disks/adapters/folders.ts";
-import { boundFrom, hasServer, isRamDisk, mountOf } from "../../disks/adapters/mounts.ts";
-import type { MountPoint } from "../../disks/adapters/mounts.ts";
-import { fileKind } from "../../../../adapters/host/file_kind.ts";
+import {
+  boundFrom,
+  hasServer,
+  isRamDisk,
+  mountOf,
+  type MountPoint,
+} from "../../disks/adapters/mounts.ts";
+import { fileKind } from "@/src/adapters/host/file_kind.ts";
 
 /** The engine, ZFS and programs such as rclone mount these by themselves, for a while. */
 const TEMPORARY_TYPE = /^(fuse($|\.)|overlay|nsfs|squashfs|proc|sysfs|dev(pts|tmpfs)|cgroup)/;

@@ -3,16 +3,25 @@
  * starts: whether each exists, is empty or lies on a network file system, and when it was created.
  * That time is called its "birth". Data that does not exist gets no entry.
  */
-import { isDataName, isFolder } from "../../../../model/data/task_data.ts";
-import { labelMark, MAX_LABEL_MARKS, personsLabels } from "../../../../model/data/volume.ts";
-import type { DataTraits, NodeData } from "../../../../model/data/volume.ts";
+import { isDataName, isFolder } from "@/src/model/data/task_data.ts";
+import {
+  type DataTraits,
+  labelMark,
+  MAX_LABEL_MARKS,
+  type NodeData,
+  personsLabels,
+} from "@/src/model/data/volume.ts";
 import type { EngineVolumes, LocalVolume } from "./engine_volumes.ts";
 import { holdsDatabase, traitsOf } from "./data_traits.ts";
 import { exists, hasEntries } from "../../disks/adapters/folders.ts";
-import { readMounts, resolvePath, withMountTimeout } from "../../disks/adapters/mounts.ts";
-import type { MountPoint } from "../../disks/adapters/mounts.ts";
-import { PROJECT_LABEL } from "../../../../model/stacks/compose_labels.ts";
-import { fileKind } from "../../../../adapters/host/file_kind.ts";
+import {
+  type MountPoint,
+  readMounts,
+  resolvePath,
+  withMountTimeout,
+} from "../../disks/adapters/mounts.ts";
+import { PROJECT_LABEL } from "@/src/model/stacks/compose_labels.ts";
+import { fileKind } from "@/src/adapters/host/file_kind.ts";
 
 /** The state of data that is not this node's own, such as a network mount. It ties no task here. */
 const SHARED = { isShared: true, isEmpty: false };

@@ -4,26 +4,26 @@
  * all folders are back in place.
  */
 import { dirname } from "node:path";
-import { FleetError } from "../../../../base/errors.ts";
-import { cleanPath, isFolder } from "../../../../model/data/task_data.ts";
-import { listContainers } from "../../../../adapters/docker/container_lists.ts";
-import { isAnonymous, isVolumeName } from "../../../../model/data/volume.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { cleanPath, isFolder } from "@/src/model/data/task_data.ts";
+import { listContainers } from "@/src/adapters/docker/container_lists.ts";
+import { isAnonymous, isVolumeName } from "@/src/model/data/volume.ts";
 import {
+  type EngineApi,
   engineCall,
   EngineError,
   engineFind,
   engineGet,
   engineJson,
   filtersQuery,
-} from "../../../../adapters/docker/engine.ts";
-import type { EngineApi } from "../../../../adapters/docker/engine.ts";
-import type { Inspection, ListedContainer } from "../../../../adapters/docker/inspection.ts";
-import { engineRoot } from "../../../../adapters/docker/event_stream.ts";
-import { LABEL } from "../../../../adapters/docker/labels.ts";
-import { hasInheritedLabels } from "../../../../adapters/docker/strays.ts";
-import { inPlace, lastingLabels, whileInPlace } from "../../../../adapters/docker/relabel.ts";
-import type { VolumeSettings } from "../../../../adapters/docker/volume_check.ts";
-import { pause } from "../../../../base/abortable.ts";
+} from "@/src/adapters/docker/engine.ts";
+import type { Inspection, ListedContainer } from "@/src/adapters/docker/inspection.ts";
+import { engineRoot } from "@/src/adapters/docker/event_stream.ts";
+import { LABEL } from "@/src/adapters/docker/labels.ts";
+import { hasInheritedLabels } from "@/src/adapters/docker/strays.ts";
+import { inPlace, lastingLabels, whileInPlace } from "@/src/adapters/docker/relabel.ts";
+import type { VolumeSettings } from "@/src/adapters/docker/volume_check.ts";
+import { pause } from "@/src/base/abortable.ts";
 
 /** A volume of the local driver, whose data is in a folder on this machine. */
 export interface LocalVolume {

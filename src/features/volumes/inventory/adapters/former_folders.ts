@@ -3,12 +3,12 @@
  * or a move of the path would then lack what the container writes. This file detects that, by
  * comparing the container's view through /proc with the host's.
  */
-import { isInside } from "../../../../model/data/task_data.ts";
+import { isInside } from "@/src/model/data/task_data.ts";
 import { hasEntries } from "../../disks/adapters/folders.ts";
-import type { MountPoint } from "../../disks/adapters/mounts.ts";
 import {
   hasServer,
   mountOf,
+  type MountPoint,
   mountsInside,
   parseMounts,
   pathsOf,

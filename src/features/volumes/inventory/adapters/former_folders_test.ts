@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { needing } from "../../../../../tests/support/needs.ts";
-import { must } from "../../../../adapters/lab_hosts/process.ts";
+import { needing } from "@/tests/support/needs.ts";
+import { must } from "@/src/adapters/lab_hosts/process.ts";
 import { hasFormerFiles } from "./former_folders.ts";
 
 /** The data's path, what the process mounts, what happens afterwards, and whether that hides files. */

@@ -4,22 +4,19 @@
  * around it. Data "is bound" if a person has chosen its path, as for a bind mount or a volume with
  * `o=bind`.
  */
-import { FleetError } from "../../../../base/errors.ts";
-import { dataTitle, isFolder } from "../../../../model/data/task_data.ts";
-import type { NodeData } from "../../../../model/data/volume.ts";
-import { checkFolder } from "./engine_volumes.ts";
-import type { EngineVolumes, LocalVolume } from "./engine_volumes.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { dataTitle, isFolder } from "@/src/model/data/task_data.ts";
+import type { NodeData } from "@/src/model/data/volume.ts";
+import { checkFolder, type EngineVolumes, type LocalVolume } from "./engine_volumes.ts";
 import { exists } from "../../disks/adapters/folders.ts";
 import { readMounts } from "../../disks/adapters/mounts.ts";
-import type { ListedContainer } from "../../../../adapters/docker/inspection.ts";
+import type { ListedContainer } from "@/src/adapters/docker/inspection.ts";
 import { writesBelow } from "../../guard/adapters/open_files.ts";
-import { formerRefusal } from "../../guard/core/data_refusals.ts";
-import type { FormerUser } from "../../guard/core/data_refusals.ts";
+import { formerRefusal, type FormerUser } from "../../guard/core/data_refusals.ts";
 import { hasFormerFiles } from "./former_folders.ts";
 import { behindLink, describeData } from "./describe_data.ts";
 import { checkedRealPath } from "./checked_path.ts";
-import { reachesByContainer, realPathOrGiven } from "./mount_reach.ts";
-import type { Reach } from "./mount_reach.ts";
+import { type Reach, reachesByContainer, realPathOrGiven } from "./mount_reach.ts";
 
 /** A container that mounts some data. */
 export interface DataUser {

@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import type { EngineVolumes } from "./engine_volumes.ts";
-import { LocalData } from "./local_data.ts";
-import type { DataUser } from "./local_data.ts";
+import { type DataUser, LocalData } from "./local_data.ts";
 
 const signal = new AbortController().signal;
 

@@ -3,11 +3,10 @@
  * or of a folder inside or around it. Data "is bound" if a person has chosen its path, as for a
  * bind mount or a volume with `o=bind`.
  */
-import { cleanPath, isDataName, isFolder, overlaps } from "../../../../model/data/task_data.ts";
+import { cleanPath, isDataName, isFolder, overlaps } from "@/src/model/data/task_data.ts";
 import type { EngineVolumes, LocalVolume } from "./engine_volumes.ts";
-import { readMounts, resolvePath } from "../../disks/adapters/mounts.ts";
-import type { ListedContainer, ListedMount } from "../../../../adapters/docker/inspection.ts";
-import type { MountPoint } from "../../disks/adapters/mounts.ts";
+import { type MountPoint, readMounts, resolvePath } from "../../disks/adapters/mounts.ts";
+import type { ListedContainer, ListedMount } from "@/src/adapters/docker/inspection.ts";
 
 /** A container's mount of some data, or of a folder inside or around it. */
 export interface Reach {

@@ -5,8 +5,8 @@
  */
 import { createHash } from "node:crypto";
 import { basename, dirname } from "node:path";
-import { isFolder } from "../../../../model/data/task_data.ts";
-import { syncDirectory } from "../../../../adapters/host/replace_file.ts";
+import { isFolder } from "@/src/model/data/task_data.ts";
+import { syncDirectory } from "@/src/adapters/host/replace_file.ts";
 import { exists, namesIn } from "../../disks/adapters/folders.ts";
 
 /** Leaves room for `@TIME` in a file name of 255 bytes. */

@@ -2,18 +2,16 @@
  * Finds the "plain" containers that mount some data: those that fleet has not started, such as
  * Docker Compose's. Such a container can damage a task's data if both write to it.
  */
-import { engineFind } from "../../../../adapters/docker/engine.ts";
-import type { EngineApi } from "../../../../adapters/docker/engine.ts";
-import type { ListedContainer, ListedMount } from "../../../../adapters/docker/inspection.ts";
-import { plainContainers } from "../../../../adapters/docker/plain_containers.ts";
-import type { Mount } from "../../../../model/containers/container_spec.ts";
-import { composeServiceOf, PROJECT_LABEL } from "../../../../model/stacks/compose_labels.ts";
-import { isLasting } from "../../../../model/data/writer.ts";
-import { isDataName, isFolder, overlaps } from "../../../../model/data/task_data.ts";
-import type { PlainUser } from "../../../../model/data/plain_user.ts";
-import { isAnonymous } from "../../../../model/data/volume.ts";
-import { EngineVolumes } from "./engine_volumes.ts";
-import type { LocalVolume } from "./engine_volumes.ts";
+import { type EngineApi, engineFind } from "@/src/adapters/docker/engine.ts";
+import type { ListedContainer, ListedMount } from "@/src/adapters/docker/inspection.ts";
+import { plainContainers } from "@/src/adapters/docker/plain_containers.ts";
+import type { Mount } from "@/src/model/containers/container_spec.ts";
+import { composeServiceOf, PROJECT_LABEL } from "@/src/model/stacks/compose_labels.ts";
+import { isLasting } from "@/src/model/data/writer.ts";
+import { isDataName, isFolder, overlaps } from "@/src/model/data/task_data.ts";
+import type { PlainUser } from "@/src/model/data/plain_user.ts";
+import { isAnonymous } from "@/src/model/data/volume.ts";
+import { EngineVolumes, type LocalVolume } from "./engine_volumes.ts";
 import { readMounts, resolvePath } from "../../disks/adapters/mounts.ts";
 
 const FOLDER_LABEL = "com.docker.compose.project.working_dir";

@@ -3,8 +3,8 @@
  * the way is set aside, which means that the node keeps it under another name. A receipt on disk
  * records the rename, so that a repeated call does nothing.
  */
-import { FleetError } from "../../../../base/errors.ts";
-import { dataTitle, isFolder } from "../../../../model/data/task_data.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { dataTitle, isFolder } from "@/src/model/data/task_data.ts";
 import { exists, isEmpty } from "../../disks/adapters/folders.ts";
 import { landingOf } from "../../standby/adapters/kept_copies.ts";
 import { movedNote } from "../../moves/adapters/moved_away.ts";

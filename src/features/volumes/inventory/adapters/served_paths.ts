@@ -2,12 +2,16 @@
  * Lists the mounted paths of running containers that depend on a server, such as a NAS. The agent
  * regularly checks that these servers still answer.
  */
-import { ContainerSieve } from "../../../../adapters/docker/container_lists.ts";
-import type { EngineApi } from "../../../../adapters/docker/engine.ts";
-import type { ListedContainer } from "../../../../adapters/docker/inspection.ts";
-import { isDataName } from "../../../../model/data/task_data.ts";
-import { hasServer, mountsInside, readMounts } from "../../disks/adapters/mounts.ts";
-import type { MountPoint } from "../../disks/adapters/mounts.ts";
+import { ContainerSieve } from "@/src/adapters/docker/container_lists.ts";
+import type { EngineApi } from "@/src/adapters/docker/engine.ts";
+import type { ListedContainer } from "@/src/adapters/docker/inspection.ts";
+import { isDataName } from "@/src/model/data/task_data.ts";
+import {
+  hasServer,
+  type MountPoint,
+  mountsInside,
+  readMounts,
+} from "../../disks/adapters/mounts.ts";
 import { mountsOf } from "../../disks/adapters/silent_mounts.ts";
 
 export class ServedPaths {

@@ -2,8 +2,8 @@
  * Finds the second names of folders. A Docker volume with the option `o=bind` only stands for a
  * folder of the host, and the cluster records its data under the folder's path.
  */
-import { commonMounts, isFolder } from "../../../../model/data/task_data.ts";
-import type { View } from "../../../../model/view.ts";
+import { commonMounts, isFolder } from "@/src/model/data/task_data.ts";
+import type { View } from "@/src/model/view.ts";
 
 /**
  * Maps the name of each volume that services mount with `o=bind` to its folder. Leaves out a name

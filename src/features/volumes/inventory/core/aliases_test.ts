@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { DataCluster } from "../../../../../tests/support/data_cluster.ts";
+import { DataCluster } from "@/tests/support/data_cluster.ts";
 import { boundVolumes } from "./aliases.ts";
 import { listVolumes, servicesWith } from "./volume_list.ts";
 

@@ -1,7 +1,7 @@
 /** Turns changes of a volume's record into events for the cluster's event stream. */
-import { timeMs } from "../../../../model/meta.ts";
-import type { Applied, ChangeEvent } from "../../../../model/view.ts";
-import type { MoveResult, VolumePlace } from "../../../../model/data/volume.ts";
+import { timeMs } from "@/src/model/meta.ts";
+import type { Applied, ChangeEvent } from "@/src/model/view.ts";
+import type { MoveResult, VolumePlace } from "@/src/model/data/volume.ts";
 
 /**
  * Returns the event for a change to a volume. There is an event when a move succeeds or fails, and

@@ -2,11 +2,11 @@
  * Tells how services use a volume or folder that a node has reported. A "place" is the stored
  * record of the data on one node, and a "slot" is one replica of a service.
  */
-import { servicesMounting } from "../../../../model/relations.ts";
-import { innerMounts, isFolder } from "../../../../model/data/task_data.ts";
-import type { Volume } from "../../../../model/data/volume.ts";
-import { placeOn } from "../../../../core/data/location/places.ts";
-import { taskOfSlot } from "../../../../core/data/location/task_data.ts";
+import { servicesMounting } from "@/src/model/relations.ts";
+import { innerMounts, isFolder } from "@/src/model/data/task_data.ts";
+import type { Volume } from "@/src/model/data/volume.ts";
+import { placeOn } from "@/src/core/data/location/places.ts";
+import { taskOfSlot } from "@/src/core/data/location/task_data.ts";
 import type { Observation } from "./observation.ts";
 
 /**

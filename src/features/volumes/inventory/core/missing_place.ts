@@ -7,26 +7,23 @@
  * Example: a person deletes the volume of a stopped database. Without the place, the database would
  * start empty. With the marked place, it waits until a person restores the data or gives it up.
  */
-import { managerBelow } from "../../../../model/levels.ts";
-import { timeMs, timeText } from "../../../../model/meta.ts";
-import { dataNames } from "../../../../model/data/task_data.ts";
-import { clusterOf } from "../../../../model/view.ts";
-import type { View } from "../../../../model/view.ts";
-import type { Volume, VolumePlace } from "../../../../model/data/volume.ts";
+import { managerBelow } from "@/src/model/levels.ts";
+import { timeMs, timeText } from "@/src/model/meta.ts";
+import { dataNames } from "@/src/model/data/task_data.ts";
+import { clusterOf, type View } from "@/src/model/view.ts";
 import {
   hasCopyOf,
   placeOfSlot,
   placeOn,
   slotsWithDataOn,
-} from "../../../../core/data/location/places.ts";
-import { neededNames, taskOfSlot } from "../../../../core/data/location/task_data.ts";
-import { withPlace } from "../../../../core/data/location/uses.ts";
-import { withoutPlace } from "../../../../core/control/volume_places.ts";
-import { COVER_LEVEL } from "../../../../model/data/uncovered.ts";
-import { reservationOf } from "../../../../core/data/jobs/reservation.ts";
-import { flawOf } from "./observation.ts";
-import type { Observation } from "./observation.ts";
-import { DISK_FAILURE_LEVEL } from "../../../../model/data/volume.ts";
+} from "@/src/core/data/location/places.ts";
+import { neededNames, taskOfSlot } from "@/src/core/data/location/task_data.ts";
+import { withPlace } from "@/src/core/data/location/uses.ts";
+import { withoutPlace } from "@/src/core/control/volume_places.ts";
+import { COVER_LEVEL } from "@/src/model/data/uncovered.ts";
+import { reservationOf } from "@/src/core/data/jobs/reservation.ts";
+import { flawOf, type Observation } from "./observation.ts";
+import { DISK_FAILURE_LEVEL, type Volume, type VolumePlace } from "@/src/model/data/volume.ts";
 
 /** Handles data that the node does not have, or has only as a new, empty folder. */
 export function withMissingData(volume: Volume, observation: Observation): Volume {

@@ -3,11 +3,11 @@
  * data on that node. The node checks its data itself too, and reports a loss as a "flaw". A
  * folder's "birth" is its creation time.
  */
-import { generationOf } from "../../../../model/data/data_records.ts";
-import type { Task } from "../../../../model/tasks/task.ts";
-import type { View } from "../../../../model/view.ts";
-import type { NodeData, Volume, VolumePlace } from "../../../../model/data/volume.ts";
-import { placeOn, slotsWithDataOn } from "../../../../core/data/location/places.ts";
+import { generationOf } from "@/src/model/data/data_records.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
+import type { View } from "@/src/model/view.ts";
+import type { NodeData, Volume, VolumePlace } from "@/src/model/data/volume.ts";
+import { placeOn, slotsWithDataOn } from "@/src/core/data/location/places.ts";
 
 /** One node's answer about one volume or folder. */
 export interface Observation {

@@ -3,18 +3,22 @@
  * replaced by other files. The result goes into the volume's "place", which is the record of its
  * data on that node.
  */
-import { managerBelow } from "../../../../model/levels.ts";
-import { isFolder } from "../../../../model/data/task_data.ts";
-import type { View } from "../../../../model/view.ts";
-import type { Volume, VolumePlace } from "../../../../model/data/volume.ts";
-import { withPlace } from "../../../../core/data/location/uses.ts";
-import { withoutPlace } from "../../../../core/control/volume_places.ts";
+import { managerBelow } from "@/src/model/levels.ts";
+import { isFolder } from "@/src/model/data/task_data.ts";
+import type { View } from "@/src/model/view.ts";
+import type { Volume, VolumePlace } from "@/src/model/data/volume.ts";
+import { withPlace } from "@/src/core/data/location/uses.ts";
+import { withoutPlace } from "@/src/core/control/volume_places.ts";
 import { DATA_CHECK_LEVEL } from "../../guard/core/data_assignment.ts";
-import { useOf } from "./data_use.ts";
-import type { Use } from "./data_use.ts";
+import { type Use, useOf } from "./data_use.ts";
 import { isIdle, markedGone, mustTasksWait, withMissingData } from "./missing_place.ts";
-import { compareWithPlace, countsAsMissing, isUnverifiedReplacement } from "./observation.ts";
-import type { Comparison, Observation } from "./observation.ts";
+import {
+  compareWithPlace,
+  type Comparison,
+  countsAsMissing,
+  isUnverifiedReplacement,
+  type Observation,
+} from "./observation.ts";
 import { withPresentData } from "./present_place.ts";
 
 /** Adds, updates or drops the volume's place on the reporting node. */

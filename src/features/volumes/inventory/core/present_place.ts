@@ -2,19 +2,18 @@
  * Updates a "place", the record of a volume's data on one node, when that node has the data and
  * tasks may use it.
  */
-import { managerBelow } from "../../../../model/levels.ts";
-import { timeMs } from "../../../../model/meta.ts";
-import { isFolder } from "../../../../model/data/task_data.ts";
-import type { View } from "../../../../model/view.ts";
-import type { NodeData, Volume, VolumePlace } from "../../../../model/data/volume.ts";
-import { withPlace } from "../../../../core/data/location/uses.ts";
-import { COVER_LEVEL } from "../../../../model/data/uncovered.ts";
+import { managerBelow } from "@/src/model/levels.ts";
+import { timeMs } from "@/src/model/meta.ts";
+import { isFolder } from "@/src/model/data/task_data.ts";
+import type { View } from "@/src/model/view.ts";
+import type { NodeData, Volume, VolumePlace } from "@/src/model/data/volume.ts";
+import { withPlace } from "@/src/core/data/location/uses.ts";
+import { COVER_LEVEL } from "@/src/model/data/uncovered.ts";
 import { DATA_CHECK_LEVEL } from "../../guard/core/data_assignment.ts";
 import { keepsLastGood } from "../../backups/save/core/lineage.ts";
 import { withNewStart } from "./start_without_data.ts";
 import { withOtherData } from "./volume_records.ts";
-import { isReplacement } from "./observation.ts";
-import type { Comparison, Observation } from "./observation.ts";
+import { type Comparison, isReplacement, type Observation } from "./observation.ts";
 import { withoutGoneMarks } from "./missing_place.ts";
 
 /** How long users are told that a volume was made anew. */

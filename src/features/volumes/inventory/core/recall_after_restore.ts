@@ -5,19 +5,22 @@
  * wins. A "place" is the data on one node, with the slots that use it. `told` is a place as the
  * node's records have it.
  */
-import type { ControlContext } from "../../../../core/control/context.ts";
-import type { ControlArgs } from "../../../../core/control/methods.ts";
-import { saveVolume, withoutOrigin } from "../../../../core/control/volume_places.ts";
-import { placeOfSlot, placeOn } from "../../../../core/data/location/places.ts";
-import { withPlace } from "../../../../core/data/location/uses.ts";
-import type { Transaction } from "../../../../core/store/transaction.ts";
-import { generationOf } from "../../../../model/data/data_records.ts";
-import type { DataRecord, ToldPlace } from "../../../../model/data/data_records.ts";
-import { isDataName } from "../../../../model/data/task_data.ts";
-import type { View } from "../../../../model/view.ts";
-import { MAX_VOLUMES } from "../../../../model/data/volume.ts";
-import type { Volume, VolumePlace, VolumeUser } from "../../../../model/data/volume.ts";
-import { serviceOfSlot } from "../../../../core/data/location/task_data.ts";
+import type { ControlContext } from "@/src/core/control/context.ts";
+import type { ControlArgs } from "@/src/core/control/methods.ts";
+import { saveVolume, withoutOrigin } from "@/src/core/control/volume_places.ts";
+import { placeOfSlot, placeOn } from "@/src/core/data/location/places.ts";
+import { withPlace } from "@/src/core/data/location/uses.ts";
+import type { Transaction } from "@/src/core/store/transaction.ts";
+import { type DataRecord, generationOf, type ToldPlace } from "@/src/model/data/data_records.ts";
+import { isDataName } from "@/src/model/data/task_data.ts";
+import type { View } from "@/src/model/view.ts";
+import {
+  MAX_VOLUMES,
+  type Volume,
+  type VolumePlace,
+  type VolumeUser,
+} from "@/src/model/data/volume.ts";
+import { serviceOfSlot } from "@/src/core/data/location/task_data.ts";
 
 /**
  * Marks the nodes `Unheard`. A node that does not support volumes is left out, because no move,

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import { DataCluster } from "../../../../../tests/support/data_cluster.ts";
-import { placeOfSlot } from "../../../../core/data/location/places.ts";
-import type { ControlContext } from "../../../../core/control/context.ts";
+import { DataCluster } from "@/tests/support/data_cluster.ts";
+import { placeOfSlot } from "@/src/core/data/location/places.ts";
+import type { ControlContext } from "@/src/core/control/context.ts";
 import { doubtNodes, recallData } from "./recall_after_restore.ts";
 
 Deno.test("a node's records count once after a restore, and only if they are newer", async () => {

@@ -6,13 +6,13 @@
  * Example: the machine `box1` is removed and joins again. It reports `shop_db` with the birth that
  * the record has for the removed node, so the database starts there again on its data.
  */
-import { timeText } from "../../../../model/meta.ts";
-import { nodeName } from "../../../../model/nodes/node.ts";
-import type { View } from "../../../../model/view.ts";
-import type { NodeData, Volume, VolumePlace } from "../../../../model/data/volume.ts";
-import { placeOn } from "../../../../core/data/location/places.ts";
-import { withPlace } from "../../../../core/data/location/uses.ts";
-import { reunited } from "../../../../core/control/volume_places.ts";
+import { timeText } from "@/src/model/meta.ts";
+import { nodeName } from "@/src/model/nodes/node.ts";
+import type { View } from "@/src/model/view.ts";
+import type { NodeData, Volume, VolumePlace } from "@/src/model/data/volume.ts";
+import { placeOn } from "@/src/core/data/location/places.ts";
+import { withPlace } from "@/src/core/data/location/uses.ts";
+import { reunited } from "@/src/core/control/volume_places.ts";
 import type { Observation } from "./observation.ts";
 
 /** The ids of the nodes that this machine was before: they had its name, and some of its data. */

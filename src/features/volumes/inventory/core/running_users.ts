@@ -4,15 +4,14 @@
  * placed. A "slot" is one replica of a service, such as `shop_db.1`. Its next task starts at the
  * place that it used last. A "place" is the record of the data on one node.
  */
-import { slotName } from "../../../../model/tasks/task.ts";
-import type { Task } from "../../../../model/tasks/task.ts";
-import { isFolder } from "../../../../model/data/task_data.ts";
-import { isOnNode } from "../../../../model/tasks/task_transitions.ts";
-import type { View } from "../../../../model/view.ts";
-import type { Volume } from "../../../../model/data/volume.ts";
-import { placeOfSlot, placeOn } from "../../../../core/data/location/places.ts";
-import { dataOf } from "../../../../core/data/location/task_data.ts";
-import { withPlace, withUse } from "../../../../core/data/location/uses.ts";
+import { slotName, type Task } from "@/src/model/tasks/task.ts";
+import { isFolder } from "@/src/model/data/task_data.ts";
+import { isOnNode } from "@/src/model/tasks/task_transitions.ts";
+import type { View } from "@/src/model/view.ts";
+import type { Volume } from "@/src/model/data/volume.ts";
+import { placeOfSlot, placeOn } from "@/src/core/data/location/places.ts";
+import { dataOf } from "@/src/core/data/location/task_data.ts";
+import { withPlace, withUse } from "@/src/core/data/location/uses.ts";
 import type { Observation } from "./observation.ts";
 
 /** `observation` is the node's answer about this volume, with the node's tasks that mount it. */

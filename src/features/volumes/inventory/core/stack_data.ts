@@ -3,24 +3,27 @@
  * restores, moves and safe updates of a stack all begin with this list. Each entry is one volume or
  * folder on one node, with the slots that use it. A slot is one replica, such as `shop_db.1`.
  */
-import { FleetError } from "../../../../base/errors.ts";
-import { perObject } from "../../../../base/per_object.ts";
-import { tasksOn } from "../../../../core/data/location/node_tasks.ts";
-import { dataOf, serviceOfSlot, STACK_LABEL } from "../../../../core/data/location/task_data.ts";
-import { servicesMounting } from "../../../../model/relations.ts";
-import type { Service } from "../../../../model/services/service.ts";
-import { slotName } from "../../../../model/tasks/task.ts";
-import type { Task } from "../../../../model/tasks/task.ts";
-import { cleanPath, commonMounts, isFolder } from "../../../../model/data/task_data.ts";
-import type { View } from "../../../../model/view.ts";
-import type { Volume, VolumePlace, VolumeUser } from "../../../../model/data/volume.ts";
-import { isFormerFolder } from "../../../stacks/data/model/former_folders.ts";
-import { storedStack } from "../../../stacks/versions/model/stack_lookups.ts";
-import { placeOn } from "../../../../core/data/location/places.ts";
-import { linkedOut } from "../../../../core/data/location/real_paths.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { perObject } from "@/src/base/per_object.ts";
+import { tasksOn } from "@/src/core/data/location/node_tasks.ts";
+import { dataOf, serviceOfSlot, STACK_LABEL } from "@/src/core/data/location/task_data.ts";
+import { servicesMounting } from "@/src/model/relations.ts";
+import type { Service } from "@/src/model/services/service.ts";
+import { slotName, type Task } from "@/src/model/tasks/task.ts";
+import { cleanPath, commonMounts, isFolder } from "@/src/model/data/task_data.ts";
+import type { View } from "@/src/model/view.ts";
+import type { Volume, VolumePlace, VolumeUser } from "@/src/model/data/volume.ts";
+import { isFormerFolder } from "@/src/features/stacks/data/model/former_folders.ts";
+import { storedStack } from "@/src/features/stacks/versions/model/stack_lookups.ts";
+import { placeOn } from "@/src/core/data/location/places.ts";
+import { linkedOut } from "@/src/core/data/location/real_paths.ts";
 import { boundVolumes } from "./aliases.ts";
-import { datasetsOf, isReady, isWanted } from "../../backups/restore/core/data_owners.ts";
-import type { Dataset } from "../../backups/restore/core/data_owners.ts";
+import {
+  type Dataset,
+  datasetsOf,
+  isReady,
+  isWanted,
+} from "../../backups/restore/core/data_owners.ts";
 
 /** One volume or folder on a known node. `place` is its record there; `host` names the node. */
 export type PlacedDataset = Dataset & { readonly place: VolumePlace; readonly host: string };

@@ -5,22 +5,22 @@
  * The record's `Awaited` lists data that must still be restored after the loss of all machines. A
  * "slot" is one replica of a service, such as `shop_db.1`.
  */
-import { checkFloor } from "../../../../model/cluster/floor.ts";
-import { dataWait } from "../../../../model/data/data_waits.ts";
-import type { Task } from "../../../../model/tasks/task.ts";
-import { dataNames } from "../../../../model/data/task_data.ts";
-import { isOnNode } from "../../../../model/tasks/task_transitions.ts";
-import type { View } from "../../../../model/view.ts";
-import type { Volume, VolumePlace } from "../../../../model/data/volume.ts";
-import { placeOn, slotsWithDataOn } from "../../../../core/data/location/places.ts";
-import { withoutAwaited } from "../../../../core/data/waits/awaited_after_loss.ts";
-import { nameOfNode, nameOfPlace } from "../../../../core/data/waits/phrases.ts";
-import { withPlace } from "../../../../core/data/location/uses.ts";
-import type { ControlContext } from "../../../../core/control/context.ts";
-import type { ControlArgs } from "../../../../core/control/methods.ts";
-import { saveVolume, withoutOrigin, withoutPlace } from "../../../../core/control/volume_places.ts";
-import { checkIdle, mayBeReplaced } from "../../../../core/data/jobs/reservation.ts";
-import type { Transaction } from "../../../../core/store/transaction.ts";
+import { checkFloor } from "@/src/model/cluster/floor.ts";
+import { dataWait } from "@/src/model/data/data_waits.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
+import { dataNames } from "@/src/model/data/task_data.ts";
+import { isOnNode } from "@/src/model/tasks/task_transitions.ts";
+import type { View } from "@/src/model/view.ts";
+import type { Volume, VolumePlace } from "@/src/model/data/volume.ts";
+import { placeOn, slotsWithDataOn } from "@/src/core/data/location/places.ts";
+import { withoutAwaited } from "@/src/core/data/waits/awaited_after_loss.ts";
+import { nameOfNode, nameOfPlace } from "@/src/core/data/waits/phrases.ts";
+import { withPlace } from "@/src/core/data/location/uses.ts";
+import type { ControlContext } from "@/src/core/control/context.ts";
+import type { ControlArgs } from "@/src/core/control/methods.ts";
+import { saveVolume, withoutOrigin, withoutPlace } from "@/src/core/control/volume_places.ts";
+import { checkIdle, mayBeReplaced } from "@/src/core/data/jobs/reservation.ts";
+import type { Transaction } from "@/src/core/store/transaction.ts";
 import { keepsLastGood } from "../../backups/save/core/lineage.ts";
 import { savedSlotsOn } from "../../jobs/core/backup_results.ts";
 import { findVolume, inNewFolder, isAway, withOtherData } from "./volume_records.ts";

@@ -3,25 +3,23 @@
  * volume. A volume's record has one "place" for each node with data, and each place becomes a row.
  * A "slot" is one replica, such as `shop_db.1`.
  */
-import { nodeName } from "../../../../model/nodes/node.ts";
-import { slotName } from "../../../../model/tasks/task.ts";
-import type { Task } from "../../../../model/tasks/task.ts";
-import type { View } from "../../../../model/view.ts";
-import { cleanPath, commonMounts, dataNames, isFolder } from "../../../../model/data/task_data.ts";
+import { nodeName } from "@/src/model/nodes/node.ts";
+import { slotName, type Task } from "@/src/model/tasks/task.ts";
+import type { View } from "@/src/model/view.ts";
+import { cleanPath, commonMounts, dataNames, isFolder } from "@/src/model/data/task_data.ts";
 import { volumeBackupCheck } from "../../backups/checks/model/volume_backup_check.ts";
 import type { ListedVolume } from "../model/volume_list.ts";
-import { backupTrouble, goodBackupAt } from "../../../../core/data/jobs/backup_state.ts";
-import { copiedSets } from "../../../../core/data/failover/copied_sets.ts";
-import { slotsWithDataOn } from "../../../../core/data/location/places.ts";
-import { dataNote } from "../../../../core/data/waits/data_flaws.ts";
-import { nameOfNode, nameOfPlace } from "../../../../core/data/waits/phrases.ts";
-import { isFormerFolder } from "../../../stacks/data/model/former_folders.ts";
+import { backupTrouble, goodBackupAt } from "@/src/core/data/jobs/backup_state.ts";
+import { type CopiedSet, copiedSets } from "@/src/core/data/failover/copied_sets.ts";
+import { slotsWithDataOn } from "@/src/core/data/location/places.ts";
+import { dataNote } from "@/src/core/data/waits/data_flaws.ts";
+import { nameOfNode, nameOfPlace } from "@/src/core/data/waits/phrases.ts";
+import { isFormerFolder } from "@/src/features/stacks/data/model/former_folders.ts";
 import { boundVolumes } from "./aliases.ts";
 import { prospects } from "../../standby/core/failover_prospects.ts";
-import { slotsInNeed } from "../../../../core/data/location/slots_in_need.ts";
-import type { CopiedSet } from "../../../../core/data/failover/copied_sets.ts";
-import type { Service } from "../../../../model/services/service.ts";
-import type { Volume, VolumePlace } from "../../../../model/data/volume.ts";
+import { slotsInNeed } from "@/src/core/data/location/slots_in_need.ts";
+import type { Service } from "@/src/model/services/service.ts";
+import type { Volume, VolumePlace } from "@/src/model/data/volume.ts";
 
 /** Lists the volumes. A volume has one row for each node that holds data for it. */
 export function listVolumes(view: View, nowMs = 0): ListedVolume[] {

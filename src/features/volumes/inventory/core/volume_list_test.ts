@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { VolumeWorld } from "../../../../../tests/support/volume_world.ts";
-import { timeText } from "../../../../model/meta.ts";
+import { VolumeWorld } from "@/tests/support/volume_world.ts";
+import { timeText } from "@/src/model/meta.ts";
 import { withBackupResult } from "../../jobs/core/backup_results.ts";
 import { listVolumes } from "./volume_list.ts";
 

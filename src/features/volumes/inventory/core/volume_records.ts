@@ -3,21 +3,21 @@
  * record has one "place" for each node with data, and each place lists the slots that use it. A
  * "slot" is one replica, such as `shop_db.1`.
  */
-import { FleetError } from "../../../../base/errors.ts";
-import { printableSentence } from "../../../../base/printable.ts";
-import { timeText } from "../../../../model/meta.ts";
-import type { Task } from "../../../../model/tasks/task.ts";
-import { dataNames, dataTitle, isFolder } from "../../../../model/data/task_data.ts";
-import { isTerminal } from "../../../../model/tasks/task_state.ts";
-import type { View } from "../../../../model/view.ts";
-import type { Volume, VolumePlace } from "../../../../model/data/volume.ts";
-import { placeOn, slotsWithDataOn, timeOfUse } from "../../../../core/data/location/places.ts";
-import { nameOfNode, nameOfPlace } from "../../../../core/data/waits/phrases.ts";
-import { withPlace } from "../../../../core/data/location/uses.ts";
-import type { ControlContext } from "../../../../core/control/context.ts";
-import type { ControlArgs } from "../../../../core/control/methods.ts";
-import { saveVolume, withoutOrigin, withoutPlace } from "../../../../core/control/volume_places.ts";
-import type { Transaction } from "../../../../core/store/transaction.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { printableSentence } from "@/src/base/printable.ts";
+import { timeText } from "@/src/model/meta.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
+import { dataNames, dataTitle, isFolder } from "@/src/model/data/task_data.ts";
+import { isTerminal } from "@/src/model/tasks/task_state.ts";
+import type { View } from "@/src/model/view.ts";
+import type { Volume, VolumePlace } from "@/src/model/data/volume.ts";
+import { placeOn, slotsWithDataOn, timeOfUse } from "@/src/core/data/location/places.ts";
+import { nameOfNode, nameOfPlace } from "@/src/core/data/waits/phrases.ts";
+import { withPlace } from "@/src/core/data/location/uses.ts";
+import type { ControlContext } from "@/src/core/control/context.ts";
+import type { ControlArgs } from "@/src/core/control/methods.ts";
+import { saveVolume, withoutOrigin, withoutPlace } from "@/src/core/control/volume_places.ts";
+import type { Transaction } from "@/src/core/store/transaction.ts";
 
 const MAX_SENTENCE = 500;
 

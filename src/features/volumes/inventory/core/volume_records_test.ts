@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import { controlContext } from "../../../../../tests/support/control_context.ts";
-import { makeTask } from "../../../../../tests/support/make_task.ts";
-import type { Node } from "../../../../model/nodes/node.ts";
+import { controlContext } from "@/tests/support/control_context.ts";
+import { makeTask } from "@/tests/support/make_task.ts";
+import type { Node } from "@/src/model/nodes/node.ts";
 import { reportVolumes } from "./volume_reports.ts";
 
 Deno.test("a full table of volumes takes no new name, but still records where known volumes are", () => {

@@ -3,19 +3,18 @@
  * one "place" for each node with data. A report updates the node's places, and the slots that use
  * them. A slot is one replica of a service, such as `shop_db.1`.
  */
-import type { Task } from "../../../../model/tasks/task.ts";
-import { dataNames, isDataName, isUnlisted } from "../../../../model/data/task_data.ts";
-import { isTerminal } from "../../../../model/tasks/task_state.ts";
-import type { View } from "../../../../model/view.ts";
-import { MAX_VOLUMES } from "../../../../model/data/volume.ts";
-import type { NodeData, Volume } from "../../../../model/data/volume.ts";
-import { placeOn } from "../../../../core/data/location/places.ts";
-import { unheardNodes } from "../../../../core/data/waits/unheard_nodes.ts";
-import type { ControlContext } from "../../../../core/control/context.ts";
-import { checkManagersKnow } from "../../../../core/control/manager_versions.ts";
-import type { ControlArgs } from "../../../../core/control/methods.ts";
-import { saveVolume } from "../../../../core/control/volume_places.ts";
-import { reservationOf } from "../../../../core/data/jobs/reservation.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
+import { dataNames, isDataName, isUnlisted } from "@/src/model/data/task_data.ts";
+import { isTerminal } from "@/src/model/tasks/task_state.ts";
+import type { View } from "@/src/model/view.ts";
+import { MAX_VOLUMES, type NodeData, type Volume } from "@/src/model/data/volume.ts";
+import { placeOn } from "@/src/core/data/location/places.ts";
+import { unheardNodes } from "@/src/core/data/waits/unheard_nodes.ts";
+import type { ControlContext } from "@/src/core/control/context.ts";
+import { checkManagersKnow } from "@/src/core/control/manager_versions.ts";
+import type { ControlArgs } from "@/src/core/control/methods.ts";
+import { saveVolume } from "@/src/core/control/volume_places.ts";
+import { reservationOf } from "@/src/core/data/jobs/reservation.ts";
 import { withObservedPlace } from "./observed_place.ts";
 import type { Observation } from "./observation.ts";
 import { formerNodeIds, withRejoinedPlace } from "./rejoined_machines.ts";

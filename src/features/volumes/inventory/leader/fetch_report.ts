@@ -2,22 +2,22 @@
  * Asks one node which volumes and folders it has, and stores its answer. The leader does this
  * whenever `volume_reports.ts` finds that the store may be out of date.
  */
-import { callNode } from "../../../../model/calls/call_node.ts";
-import { knowsCall } from "../../../../model/calls/node_call.ts";
+import { callNode } from "@/src/model/calls/call_node.ts";
+import { knowsCall } from "@/src/model/calls/node_call.ts";
 import { reportMayBeOutdated, reportVolumes } from "../core/volume_reports.ts";
-import type { ControlArgs } from "../../../../core/control/methods.ts";
-import { Transaction } from "../../../../core/store/transaction.ts";
-import { placeOn } from "../../../../core/data/location/places.ts";
-import { hasDataLevel } from "../../../../core/data/location/nodes_to_ask.ts";
-import { dataOf } from "../../../../core/data/location/task_data.ts";
-import type { Task } from "../../../../model/tasks/task.ts";
-import { innerMounts, isUnlisted, nameBatches } from "../../../../model/data/task_data.ts";
-import { isTerminal } from "../../../../model/tasks/task_state.ts";
-import type { NodeData, Volume } from "../../../../model/data/volume.ts";
+import type { ControlArgs } from "@/src/core/control/methods.ts";
+import { Transaction } from "@/src/core/store/transaction.ts";
+import { placeOn } from "@/src/core/data/location/places.ts";
+import { hasDataLevel } from "@/src/core/data/location/nodes_to_ask.ts";
+import { dataOf } from "@/src/core/data/location/task_data.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
+import { innerMounts, isUnlisted, nameBatches } from "@/src/model/data/task_data.ts";
+import { isTerminal } from "@/src/model/tasks/task_state.ts";
+import type { NodeData, Volume } from "@/src/model/data/volume.ts";
 import { DATA_CALLS } from "../../model/data_calls.ts";
 import type { LeaderVolumesOptions } from "../../jobs/leader/volume_work.ts";
 import { addsToStore } from "../core/recall_after_restore.ts";
-import type { View } from "../../../../model/view.ts";
+import type { View } from "@/src/model/view.ts";
 
 const ASK_TIMEOUT_MS = 15_000;
 /** A node's records must fit in one entry of the log. This is room for about 2,000 slots. */

@@ -3,9 +3,9 @@
  * that used it got other data, as on another node. The time follows from the replicas' records, but
  * later moves and restores overwrite those. So the loop copies it into `LeftAt` at once.
  */
-import { withLeftTimes } from "../../../../core/data/location/left_data.ts";
-import { managerBelow } from "../../../../model/levels.ts";
-import type { Reconciler } from "../../../../roles/manager/control_loop.ts";
+import { withLeftTimes } from "@/src/core/data/location/left_data.ts";
+import { managerBelow } from "@/src/model/levels.ts";
+import type { Reconciler } from "@/src/roles/manager/control_loop.ts";
 
 /** The level of `volumes` at which all managers keep `LeftAt`. */
 const LEFT_AT_LEVEL = 3;

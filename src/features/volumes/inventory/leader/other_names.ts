@@ -5,19 +5,17 @@
  * another name: through a link, a volume with `o=bind`, or a folder around or inside it. That task
  * would keep running and block the job, so the job fails here, before any task stops.
  */
-import { FleetError } from "../../../../base/errors.ts";
-import { shellWord } from "../../../../base/shell_words.ts";
-import { serviceOfSlot, STACK_LABEL } from "../../../../core/data/location/task_data.ts";
-import { callNode } from "../../../../model/calls/call_node.ts";
-import { slotName } from "../../../../model/tasks/task.ts";
-import type { Task } from "../../../../model/tasks/task.ts";
-import { canLeaveReadersRunning, isOutsider } from "../../../../core/data/location/readers.ts";
-import { liesIn } from "../../../../core/data/location/real_paths.ts";
-import { dataMounts, dataNames, dataTitle } from "../../../../model/data/task_data.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { shellWord } from "@/src/base/shell_words.ts";
+import { serviceOfSlot, STACK_LABEL } from "@/src/core/data/location/task_data.ts";
+import { callNode } from "@/src/model/calls/call_node.ts";
+import { slotName, type Task } from "@/src/model/tasks/task.ts";
+import { canLeaveReadersRunning, isOutsider } from "@/src/core/data/location/readers.ts";
+import { liesIn } from "@/src/core/data/location/real_paths.ts";
+import { dataMounts, dataNames, dataTitle } from "@/src/model/data/task_data.ts";
 import { DATA_CALLS } from "../../model/data_calls.ts";
-import { noteFailure } from "../../jobs/leader/volume_work.ts";
-import type { VolumeWork } from "../../jobs/leader/volume_work.ts";
-import type { View } from "../../../../model/view.ts";
+import { noteFailure, type VolumeWork } from "../../jobs/leader/volume_work.ts";
+import type { View } from "@/src/model/view.ts";
 
 /** The data that a job is about to work on. */
 interface JobData {

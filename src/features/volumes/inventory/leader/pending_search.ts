@@ -2,13 +2,12 @@
  * Asks the nodes whether they have the data of pending tasks. The scheduler waits for these
  * answers, so that it can place each task on the node with its data.
  */
-import { sleep } from "../../../../base/clock.ts";
-import { nodesToAsk } from "../../../../core/data/location/nodes_to_ask.ts";
-import type { Task } from "../../../../model/tasks/task.ts";
-import { managerBelow } from "../../../../model/levels.ts";
-import { noteFailure } from "../../jobs/leader/volume_work.ts";
-import type { VolumeWork } from "../../jobs/leader/volume_work.ts";
-import { runPool } from "../../../../base/worker_pool.ts";
+import { sleep } from "@/src/base/clock.ts";
+import { nodesToAsk } from "@/src/core/data/location/nodes_to_ask.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
+import { managerBelow } from "@/src/model/levels.ts";
+import { noteFailure, type VolumeWork } from "../../jobs/leader/volume_work.ts";
+import { runPool } from "@/src/base/worker_pool.ts";
 import { fetchReport } from "./fetch_report.ts";
 
 /** Maximum number of nodes that are polled concurrently. */

@@ -4,21 +4,16 @@
  * placed, while data is missing, and when the fingerprint in its heartbeat differs from the store.
  * The fingerprint is a hash of the names of the node's volumes.
  */
-import { untilBeat } from "../../../../base/clock.ts";
-import { placeOn } from "../../../../core/data/location/places.ts";
-import type { Task } from "../../../../model/tasks/task.ts";
-import { dataNames, isUnlisted } from "../../../../model/data/task_data.ts";
-import type { Applied } from "../../../../model/view.ts";
-import {
-  VOLUME_FINGERPRINT_INTERVAL_MS,
-  volumesFingerprint,
-} from "../../../../model/data/volume.ts";
-import { noteFailure } from "../../jobs/leader/volume_work.ts";
-import type { VolumeWork } from "../../jobs/leader/volume_work.ts";
-import { nodeName } from "../../../../model/nodes/node.ts";
-import { messageOf } from "../../../../base/errors.ts";
-import { servicesMounting } from "../../../../model/relations.ts";
-import { holdOf } from "../../../../model/tasks/task.ts";
+import { untilBeat } from "@/src/base/clock.ts";
+import { placeOn } from "@/src/core/data/location/places.ts";
+import { dataNames, isUnlisted } from "@/src/model/data/task_data.ts";
+import type { Applied } from "@/src/model/view.ts";
+import { VOLUME_FINGERPRINT_INTERVAL_MS, volumesFingerprint } from "@/src/model/data/volume.ts";
+import { noteFailure, type VolumeWork } from "../../jobs/leader/volume_work.ts";
+import { nodeName } from "@/src/model/nodes/node.ts";
+import { messageOf } from "@/src/base/errors.ts";
+import { servicesMounting } from "@/src/model/relations.ts";
+import { holdOf, type Task } from "@/src/model/tasks/task.ts";
 import { fetchReport, volumesStoredOn, wouldChangeStore } from "./fetch_report.ts";
 import { MAX_ASKED, PendingSearch } from "./pending_search.ts";
 

@@ -1,18 +1,17 @@
 import assert from "node:assert/strict";
-import { controlContext } from "../../../../../tests/support/control_context.ts";
-import { makeTask } from "../../../../../tests/support/make_task.ts";
-import { ManualClock } from "../../../../../tests/support/manual_clock.ts";
-import { resultLines } from "../../../../base/http/result_lines.ts";
-import { silentLogger } from "../../../../base/log.ts";
-import { perform } from "../../../../core/control/perform.ts";
-import { MemoryStore } from "../../../../core/store/memory_store.ts";
-import { Transaction } from "../../../../core/store/transaction.ts";
-import type { Node } from "../../../../model/nodes/node.ts";
-import { volumesFingerprint } from "../../../../model/data/volume.ts";
+import { controlContext } from "@/tests/support/control_context.ts";
+import { makeTask } from "@/tests/support/make_task.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
+import { resultLines } from "@/src/base/http/result_lines.ts";
+import { silentLogger } from "@/src/base/log.ts";
+import { perform } from "@/src/core/control/perform.ts";
+import { MemoryStore } from "@/src/core/store/memory_store.ts";
+import { Transaction } from "@/src/core/store/transaction.ts";
+import type { Node } from "@/src/model/nodes/node.ts";
+import { volumesFingerprint } from "@/src/model/data/volume.ts";
 import { VolumeReports } from "./volume_reports.ts";
-import { VolumeWork } from "../../jobs/leader/volume_work.ts";
-import type { LeaderVolumesOptions } from "../../jobs/leader/volume_work.ts";
-import { FEATURES } from "../../../../wiring/features.ts";
+import { type LeaderVolumesOptions, VolumeWork } from "../../jobs/leader/volume_work.ts";
+import { FEATURES } from "@/src/wiring/features.ts";
 
 function setUp() {
   const clock = new ManualClock();

@@ -3,9 +3,9 @@
  * there, and what its services then do. They are made from the rows of the list of volumes. The
  * dashboard loads this file, so it imports no schema. A "slot" is one replica, such as `shop_db.1`.
  */
-import { shellWord } from "../../../../base/shell_words.ts";
+import { shellWord } from "@/src/base/shell_words.ts";
 import type { DrainMove, ListedVolume } from "./volume_list.ts";
-import { dataTitle } from "../../../../model/data/data_title.ts";
+import { dataTitle } from "@/src/model/data/data_title.ts";
 
 /** How the node goes: it is drained, it leaves and is then down, or it is removed. */
 export type Parting = "drain" | "leave" | "remove";

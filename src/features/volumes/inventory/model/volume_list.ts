@@ -1,5 +1,5 @@
 /** The rows of `GET /fleet/volumes`, which `fleet volume ls` and the dashboard show. */
-import type { CopyPlan, MoveResult, VolumeMove } from "../../../../model/data/volume.ts";
+import type { CopyPlan, MoveResult, VolumeMove } from "@/src/model/data/volume.ts";
 import type { BackupCheck } from "../../backups/checks/model/repository_check.ts";
 
 /** The move that takes an app with a standby off a drained node. */

@@ -3,18 +3,18 @@
  * volume with `o=bind`, and for a path through a symbolic link. A job under the other name would
  * stop no task.
  */
-import type { Backend } from "../../../../api/backend.ts";
-import { nodeLink } from "../../../../api/node_answer.ts";
-import { isBelowFloor } from "../../../../model/cluster/floor.ts";
-import { callNode } from "../../../../model/calls/call_node.ts";
-import { cleanPath, dataTitle, isDataName, isFolder } from "../../../../model/data/task_data.ts";
-import type { View } from "../../../../model/view.ts";
-import type { Volume } from "../../../../model/data/volume.ts";
-import { placeOn } from "../../../../core/data/location/places.ts";
+import type { Backend } from "@/src/api/backend.ts";
+import { nodeLink } from "@/src/api/node_answer.ts";
+import { isBelowFloor } from "@/src/model/cluster/floor.ts";
+import { callNode } from "@/src/model/calls/call_node.ts";
+import { cleanPath, dataTitle, isDataName, isFolder } from "@/src/model/data/task_data.ts";
+import type { View } from "@/src/model/view.ts";
+import type { Volume } from "@/src/model/data/volume.ts";
+import { placeOn } from "@/src/core/data/location/places.ts";
 import { boundVolumes, isTasksName } from "../core/aliases.ts";
 import { DATA_CALLS } from "../../model/data_calls.ts";
-import { reservationOf } from "../../../../core/data/jobs/reservation.ts";
-import { FleetError } from "../../../../base/errors.ts";
+import { reservationOf } from "@/src/core/data/jobs/reservation.ts";
+import { FleetError } from "@/src/base/errors.ts";
 
 /** A request to a node names this many characters of folders at most. */
 const MAX_FOLDERS_CHARS = 4_000;

@@ -2,18 +2,17 @@
  * Answers `GET /fleet/volumes`. The rows come from the store. The nodes then add the sizes, the
  * volumes that they have not reported yet, and the old data that they have set aside.
  */
-import { nodeLink } from "../../../../api/node_answer.ts";
-import { messageOf } from "../../../../base/errors.ts";
-import { callNode } from "../../../../model/calls/call_node.ts";
+import { nodeLink } from "@/src/api/node_answer.ts";
+import { messageOf } from "@/src/base/errors.ts";
+import { callNode } from "@/src/model/calls/call_node.ts";
 import { listVolumes, nodesWithVolumes } from "../core/volume_list.ts";
-import type { View } from "../../../../model/view.ts";
+import type { View } from "@/src/model/view.ts";
 import { withDrainMoves } from "../../moves/core/drain_prospects.ts";
 import { DATA_CALLS } from "../../model/data_calls.ts";
-import type { AsideVolume, ListedVolume } from "../model/volume_list.ts";
-import type { Backend } from "../../../../api/backend.ts";
+import type { Backend } from "@/src/api/backend.ts";
 import { foldersForRequest } from "./data_name.ts";
 import { asideRows } from "../../set_aside/routes/leftover_routes.ts";
-import { nameOfAside } from "../model/volume_list.ts";
+import { type AsideVolume, type ListedVolume, nameOfAside } from "../model/volume_list.ts";
 
 /** How long a request waits for the nodes to measure their volumes. */
 const SIZES_TIMEOUT_MS = 15_000;

@@ -3,26 +3,26 @@
  * reports can be a minute old. A `Question` lists volumes and folders, each with the nodes to ask.
  * These routes can also remove a volume from a node.
  */
-import type { Backend } from "../../../../api/backend.ts";
-import type { NodesData, Question } from "../../../../api/data_feature.ts";
-import { nodeLink } from "../../../../api/node_answer.ts";
-import { kindOf } from "../../../../base/errors.ts";
-import { runPool } from "../../../../base/worker_pool.ts";
-import type { ControlContext } from "../../../../core/control/context.ts";
-import { perform } from "../../../../core/control/perform.ts";
-import { placeOn } from "../../../../core/data/location/places.ts";
-import { hasDataLevel } from "../../../../core/data/location/nodes_to_ask.ts";
-import { Transaction } from "../../../../core/store/transaction.ts";
-import { callNode } from "../../../../model/calls/call_node.ts";
-import { knowsCall } from "../../../../model/calls/node_call.ts";
-import { managerBelow } from "../../../../model/levels.ts";
-import type { Node } from "../../../../model/nodes/node.ts";
-import { isUnlisted, nameBatches } from "../../../../model/data/task_data.ts";
-import type { PlainUser } from "../../../../model/data/plain_user.ts";
-import type { NodeData } from "../../../../model/data/volume.ts";
+import type { Backend } from "@/src/api/backend.ts";
+import type { NodesData, Question } from "@/src/api/data_feature.ts";
+import { nodeLink } from "@/src/api/node_answer.ts";
+import { kindOf } from "@/src/base/errors.ts";
+import { runPool } from "@/src/base/worker_pool.ts";
+import type { ControlContext } from "@/src/core/control/context.ts";
+import { perform } from "@/src/core/control/perform.ts";
+import { placeOn } from "@/src/core/data/location/places.ts";
+import { hasDataLevel } from "@/src/core/data/location/nodes_to_ask.ts";
+import { Transaction } from "@/src/core/store/transaction.ts";
+import { callNode } from "@/src/model/calls/call_node.ts";
+import { knowsCall } from "@/src/model/calls/node_call.ts";
+import { managerBelow } from "@/src/model/levels.ts";
+import type { Node } from "@/src/model/nodes/node.ts";
+import { isUnlisted, nameBatches } from "@/src/model/data/task_data.ts";
+import type { PlainUser } from "@/src/model/data/plain_user.ts";
+import type { NodeData } from "@/src/model/data/volume.ts";
 import { asideIn, goneNames, withCompanions } from "../../set_aside/core/entry_lists.ts";
 import { DATA_CALLS } from "../../model/data_calls.ts";
-import type { View } from "../../../../model/view.ts";
+import type { View } from "@/src/model/view.ts";
 
 /**
  * The time for all nodes of one question. Going on without a node's answer is safe, because the

@@ -1,8 +1,8 @@
 /** Lets a request name a volume that was created so recently that no node has reported it yet. */
-import { nodeLink } from "../../../../api/node_answer.ts";
-import { callNode } from "../../../../model/calls/call_node.ts";
+import { nodeLink } from "@/src/api/node_answer.ts";
+import { callNode } from "@/src/model/calls/call_node.ts";
 import { nodesWithVolumes } from "../core/volume_list.ts";
-import type { Backend } from "../../../../api/backend.ts";
+import type { Backend } from "@/src/api/backend.ts";
 import { DATA_CALLS } from "../../model/data_calls.ts";
 
 /** How long a request waits for the nodes' lists of volumes. */

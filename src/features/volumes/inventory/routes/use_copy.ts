@@ -2,21 +2,19 @@
  * `fleet volume use-copy`: a person replaces a volume's data with its standby copy on another node.
  * This chooses the copy, orders the failover, and waits until the node has put the copy in place.
  */
-import { FleetError } from "../../../../base/errors.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import { isAway } from "../core/volume_records.ts";
-import { copiedSetOf, sourcesOf } from "../../../../core/data/failover/copied_sets.ts";
-import type { CopiedSet } from "../../../../core/data/failover/copied_sets.ts";
-import { placeOn } from "../../../../core/data/location/places.ts";
+import { type CopiedSet, copiedSetOf, sourcesOf } from "@/src/core/data/failover/copied_sets.ts";
+import { placeOn } from "@/src/core/data/location/places.ts";
 import { tasksWith } from "../core/volume_list.ts";
-import { withFirst } from "../../../../core/data/waits/loss.ts";
-import { nameOfNode } from "../../../../core/data/waits/phrases.ts";
-import { usableCopy } from "../../../../core/data/failover/failovers.ts";
-import type { UsableCopy } from "../../../../core/data/failover/failovers.ts";
-import { slotName } from "../../../../model/tasks/task.ts";
-import { dataTitle } from "../../../../model/data/task_data.ts";
-import type { View } from "../../../../model/view.ts";
-import type { Volume } from "../../../../model/data/volume.ts";
-import type { Backend } from "../../../../api/backend.ts";
+import { withFirst } from "@/src/core/data/waits/loss.ts";
+import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
+import { type UsableCopy, usableCopy } from "@/src/core/data/failover/failovers.ts";
+import { slotName } from "@/src/model/tasks/task.ts";
+import { dataTitle } from "@/src/model/data/task_data.ts";
+import type { View } from "@/src/model/view.ts";
+import type { Volume } from "@/src/model/data/volume.ts";
+import type { Backend } from "@/src/api/backend.ts";
 import { foundVolume } from "./data_name.ts";
 import { checkRoomForCopies } from "../../replace/routes/room_in_plans.ts";
 

@@ -3,30 +3,28 @@
  * Each route first translates the given name into the name by which tasks know the data. A volume's
  * record has one "place" for each node with data.
  */
-import { nodeLink } from "../../../../api/node_answer.ts";
-import { FleetError } from "../../../../base/errors.ts";
-import { callNode } from "../../../../model/calls/call_node.ts";
+import { nodeLink } from "@/src/api/node_answer.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { callNode } from "@/src/model/calls/call_node.ts";
 import { choosePlace } from "../core/volume_records.ts";
-import { companions } from "../../../../core/data/failover/companions.ts";
-import { copiedSetOf, sourcesOf } from "../../../../core/data/failover/copied_sets.ts";
-import { failoverNote, mayStillRun } from "../../../../core/data/failover/lease_notes.ts";
-import { hasCurrentLease } from "../../../../core/data/failover/lease_terms.ts";
+import { companions } from "@/src/core/data/failover/companions.ts";
+import { copiedSetOf, sourcesOf } from "@/src/core/data/failover/copied_sets.ts";
+import { failoverNote, mayStillRun } from "@/src/core/data/failover/lease_notes.ts";
+import { hasCurrentLease } from "@/src/core/data/failover/lease_terms.ts";
 import { listVolumes, servicesWith } from "../core/volume_list.ts";
-import { nameOfNode } from "../../../../core/data/waits/phrases.ts";
-import { dataTitle, isFolder } from "../../../../model/data/task_data.ts";
-import { bool, int, obj, opt, str } from "../../../../model/json.ts";
-import type { View } from "../../../../model/view.ts";
-import { MOVED_KEPT_MS } from "../../../../model/data/volume.ts";
-import type { Volume } from "../../../../model/data/volume.ts";
+import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
+import { dataTitle, isFolder } from "@/src/model/data/task_data.ts";
+import { bool, int, obj, opt, str } from "@/src/model/json.ts";
+import type { View } from "@/src/model/view.ts";
+import { MOVED_KEPT_MS, type Volume } from "@/src/model/data/volume.ts";
 import { DATA_CALLS } from "../../model/data_calls.ts";
-import { lookUp } from "../../../../api/routes/lookup.ts";
-import { looseBoolean, plainText } from "../../../../api/routes/query.ts";
+import { lookUp } from "@/src/api/routes/lookup.ts";
+import { looseBoolean, plainText } from "@/src/api/routes/query.ts";
 import { dataNameOf, foundVolume } from "./data_name.ts";
 import { ensureReported } from "./refresh_records.ts";
-import { route } from "../../../../api/routes/route.ts";
-import type { Route } from "../../../../api/routes/route.ts";
-import { inLevel3Form } from "../../../../core/data/jobs/reservation.ts";
-import { projectData, projectOfData } from "../../../../core/data/location/project_data.ts";
+import { type Route, route } from "@/src/api/routes/route.ts";
+import { inLevel3Form } from "@/src/core/data/jobs/reservation.ts";
+import { projectData, projectOfData } from "@/src/core/data/location/project_data.ts";
 import { measuredVolumes } from "./measured_volumes.ts";
 import { useCopy } from "./use_copy.ts";
 

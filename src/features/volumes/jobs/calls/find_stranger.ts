@@ -2,10 +2,9 @@
  * Asks a node for a "stranger": a running container that writes to some data and belongs to no
  * service. The cluster cannot stop it, so no move or failover can put other data in that place.
  */
-import { callNode } from "../../../../model/calls/call_node.ts";
-import type { NodeLink } from "../../../../model/calls/call_node.ts";
-import { knowsCall } from "../../../../model/calls/node_call.ts";
-import type { View } from "../../../../model/view.ts";
+import { callNode, type NodeLink } from "@/src/model/calls/call_node.ts";
+import { knowsCall } from "@/src/model/calls/node_call.ts";
+import type { View } from "@/src/model/view.ts";
 import { DATA_CALLS } from "../../model/data_calls.ts";
 
 /**

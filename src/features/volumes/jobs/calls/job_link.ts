@@ -3,22 +3,19 @@
  * stop, and working on several nodes at once. A `JobLink` is a job's connection to the nodes, with
  * its limits and its abort signal.
  */
-import type { Clock } from "../../../../base/clock.ts";
-import { sleep } from "../../../../base/clock.ts";
-import { NS_PER_MS } from "../../../../base/duration.ts";
-import { factsOf, FleetError, kindOf, messageOf } from "../../../../base/errors.ts";
-import { isTemporary, retry } from "../../../../base/retry.ts";
-import type { NodeLink } from "../../../../model/calls/call_node.ts";
-import { callNode } from "../../../../model/calls/call_node.ts";
-import { nodeName } from "../../../../model/nodes/node.ts";
-import type { AnswerOf, ArgsOf, NodeCall } from "../../../../model/calls/node_call.ts";
-import type { Task } from "../../../../model/tasks/task.ts";
-import { slotName } from "../../../../model/tasks/task.ts";
-import { dataNames } from "../../../../model/data/task_data.ts";
-import { isTerminal } from "../../../../model/tasks/task_state.ts";
-import type { View } from "../../../../model/view.ts";
-import { DEFAULT_STOP_GRACE_NS } from "../../../../model/services/defaults.ts";
-import { awaitedServices } from "../../../../model/services/dependencies.ts";
+import { type Clock, sleep } from "@/src/base/clock.ts";
+import { NS_PER_MS } from "@/src/base/duration.ts";
+import { factsOf, FleetError, kindOf, messageOf } from "@/src/base/errors.ts";
+import { isTemporary, retry } from "@/src/base/retry.ts";
+import { callNode, type NodeLink } from "@/src/model/calls/call_node.ts";
+import { nodeName } from "@/src/model/nodes/node.ts";
+import type { AnswerOf, ArgsOf, NodeCall } from "@/src/model/calls/node_call.ts";
+import { slotName, type Task } from "@/src/model/tasks/task.ts";
+import { dataNames } from "@/src/model/data/task_data.ts";
+import { isTerminal } from "@/src/model/tasks/task_state.ts";
+import type { View } from "@/src/model/view.ts";
+import { DEFAULT_STOP_GRACE_NS } from "@/src/model/services/defaults.ts";
+import { awaitedServices } from "@/src/model/services/dependencies.ts";
 
 export const POLL_MS = 100;
 

@@ -5,12 +5,12 @@
  * Two fields of the node's record (its "place") matter. `Saved` says that the newest backup is an
  * older state of this data. `AnewAt` is set once tasks have gone on with other files instead.
  */
-import type { View } from "../../../../model/view.ts";
-import type { Volume } from "../../../../model/data/volume.ts";
-import { goodBackup } from "../../../../core/data/jobs/backup_state.ts";
+import type { View } from "@/src/model/view.ts";
+import type { Volume } from "@/src/model/data/volume.ts";
+import { goodBackup } from "@/src/core/data/jobs/backup_state.ts";
 import { hasOwnHistories } from "../../backups/schedules/core/backup_nodes.ts";
 import { keepsLastGood } from "../../backups/save/core/lineage.ts";
-import { placeOn } from "../../../../core/data/location/places.ts";
+import { placeOn } from "@/src/core/data/location/places.ts";
 import { savedSlotsOn } from "./backup_results.ts";
 
 export function mayDifferFromBackups(view: View, volume: Volume, nodeId: string): boolean {

@@ -2,19 +2,18 @@
  * Writes the result of a backup into a volume's record. The record has one "place" for each node
  * with data. A "slot" is one replica of a service, such as `shop_db.1`.
  */
-import type { View } from "../../../../model/view.ts";
-import type { Volume } from "../../../../model/data/volume.ts";
-import { isReplica } from "../../../../model/data/volume_backup.ts";
-import type { JobResult } from "../../../../model/data/volume_backup.ts";
-import { goodBackup } from "../../../../core/data/jobs/backup_state.ts";
+import type { View } from "@/src/model/view.ts";
+import type { Volume } from "@/src/model/data/volume.ts";
+import { isReplica, type JobResult } from "@/src/model/data/volume_backup.ts";
+import { goodBackup } from "@/src/core/data/jobs/backup_state.ts";
 import { nodesInUse } from "../../backups/schedules/core/backup_nodes.ts";
-import { managerBelow } from "../../../../model/levels.ts";
+import { managerBelow } from "@/src/model/levels.ts";
 import { LOSS_LEVEL } from "../../backups/save/model/losses.ts";
 import { lineageOf } from "../../backups/save/core/lineage.ts";
-import { placeOn, slotsWithDataOn } from "../../../../core/data/location/places.ts";
-import { nameOfNode } from "../../../../core/data/waits/phrases.ts";
-import { serviceOfSlot } from "../../../../core/data/location/task_data.ts";
-import { withPlace } from "../../../../core/data/location/uses.ts";
+import { placeOn, slotsWithDataOn } from "@/src/core/data/location/places.ts";
+import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
+import { serviceOfSlot } from "@/src/core/data/location/task_data.ts";
+import { withPlace } from "@/src/core/data/location/uses.ts";
 
 const MAX_SAVED_SLOTS = 1_000;
 

@@ -2,20 +2,19 @@
  * The checks that refuse a backup, a restore or a verification before it starts: whether the node
  * can do the work, whether it has the right data, and whether the request is well-formed.
  */
-import { FleetError } from "../../../../base/errors.ts";
-import { shellWord } from "../../../../base/shell_words.ts";
-import { checkFloor } from "../../../../model/cluster/floor.ts";
-import { nodeName } from "../../../../model/nodes/node.ts";
-import type { Node } from "../../../../model/nodes/node.ts";
-import { dataTitle, isDataName } from "../../../../model/data/task_data.ts";
-import type { View } from "../../../../model/view.ts";
-import type { Volume } from "../../../../model/data/volume.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { shellWord } from "@/src/base/shell_words.ts";
+import { checkFloor } from "@/src/model/cluster/floor.ts";
+import { type Node, nodeName } from "@/src/model/nodes/node.ts";
+import { dataTitle, isDataName } from "@/src/model/data/task_data.ts";
+import type { View } from "@/src/model/view.ts";
+import type { Volume } from "@/src/model/data/volume.ts";
 import { isSnapshotId } from "../../backups/model/snapshot.ts";
 import { hasOwnHistories } from "../../backups/schedules/core/backup_nodes.ts";
 import { isReady } from "../../backups/restore/core/data_owners.ts";
-import { placeOn } from "../../../../core/data/location/places.ts";
-import { nameOfNode } from "../../../../core/data/waits/phrases.ts";
-import { find } from "../../../../core/control/lookup.ts";
+import { placeOn } from "@/src/core/data/location/places.ts";
+import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
+import { find } from "@/src/core/control/lookup.ts";
 import { mayDifferFromBackups } from "./backed_up_data.ts";
 
 /** Returns the node, if it can begin a job on data. @throws FleetError not-found, unavailable */

@@ -3,9 +3,9 @@
  * has failed. The advice that people get depends on it. For example, `unread` means that a snapshot
  * cannot be read, and `other-data` that the volume may no longer have the data that was backed up.
  */
-import { managerBelow } from "../../../../model/levels.ts";
-import type { View } from "../../../../model/view.ts";
-import type { JobResult } from "../../../../model/data/volume_backup.ts";
+import { managerBelow } from "@/src/model/levels.ts";
+import type { View } from "@/src/model/view.ts";
+import type { JobResult } from "@/src/model/data/volume_backup.ts";
 
 /** The field `Reason` of a result. It is empty while an older manager would drop the field. */
 export const reasonField = (view: View, Reason: JobResult["Reason"]): Pick<JobResult, "Reason"> =>

@@ -2,11 +2,11 @@
  * What the starts of all jobs on single volumes share: the request, the first fields of the job,
  * and the volume record that stores it.
  */
-import { FleetError } from "../../../../base/errors.ts";
-import type { Volume } from "../../../../model/data/volume.ts";
-import type { VolumeJob } from "../../../../model/data/volume_backup.ts";
-import type { ControlContext } from "../../../../core/control/context.ts";
-import type { ControlArgs } from "../../../../core/control/methods.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { Volume } from "@/src/model/data/volume.ts";
+import type { VolumeJob } from "@/src/model/data/volume_backup.ts";
+import type { ControlContext } from "@/src/core/control/context.ts";
+import type { ControlArgs } from "@/src/core/control/methods.ts";
 
 /** The maximum number of volumes and folders in one job. */
 const MAX_NAMES = 100;

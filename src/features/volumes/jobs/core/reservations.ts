@@ -3,12 +3,12 @@
  * a mark in a volume's record. It keeps other jobs away, and can keep the volume's tasks stopped. A
  * "part" is one volume or folder on one node.
  */
-import { saveVolume } from "../../../../core/control/volume_places.ts";
-import { inLevel3Form, reservationOf } from "../../../../core/data/jobs/reservation.ts";
-import type { Transaction } from "../../../../core/store/transaction.ts";
-import { managerBelow } from "../../../../model/levels.ts";
-import type { Volume } from "../../../../model/data/volume.ts";
-import type { StackReservation } from "../../../../model/data/volume_backup.ts";
+import { saveVolume } from "@/src/core/control/volume_places.ts";
+import { inLevel3Form, reservationOf } from "@/src/core/data/jobs/reservation.ts";
+import type { Transaction } from "@/src/core/store/transaction.ts";
+import { managerBelow } from "@/src/model/levels.ts";
+import type { Volume } from "@/src/model/data/volume.ts";
+import type { StackReservation } from "@/src/model/data/volume_backup.ts";
 import type { StackPart } from "../../backups/model/stack_backup.ts";
 
 /** Below this level, managers understand a reservation only in the form of a job. */

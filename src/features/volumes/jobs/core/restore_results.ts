@@ -3,23 +3,22 @@
  * data. A "slot" is one replica of a service, such as `shop_db.1`. Its next task starts at the place
  * that it used last.
  */
-import { replicasOf } from "../../../../model/services/service.ts";
-import type { View } from "../../../../model/view.ts";
-import type { Volume, VolumePlace, VolumeUser } from "../../../../model/data/volume.ts";
-import { isReplica } from "../../../../model/data/volume_backup.ts";
-import type { JobResult } from "../../../../model/data/volume_backup.ts";
-import { isFilledBy, withoutAwaited } from "../../../../core/data/waits/awaited_after_loss.ts";
+import { replicasOf } from "@/src/model/services/service.ts";
+import type { View } from "@/src/model/view.ts";
+import type { Volume, VolumePlace, VolumeUser } from "@/src/model/data/volume.ts";
+import { isReplica, type JobResult } from "@/src/model/data/volume_backup.ts";
+import { isFilledBy, withoutAwaited } from "@/src/core/data/waits/awaited_after_loss.ts";
 import {
   placeOfSlot,
   placeOn,
   slotsWithDataOn,
   timeOfUse,
-} from "../../../../core/data/location/places.ts";
-import { nameOfNode } from "../../../../core/data/waits/phrases.ts";
-import { serviceOfSlot, STACK_LABEL } from "../../../../core/data/location/task_data.ts";
-import { withPlace } from "../../../../core/data/location/uses.ts";
-import { withoutOrigin, withoutPlace } from "../../../../core/control/volume_places.ts";
-import type { Transaction } from "../../../../core/store/transaction.ts";
+} from "@/src/core/data/location/places.ts";
+import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
+import { serviceOfSlot, STACK_LABEL } from "@/src/core/data/location/task_data.ts";
+import { withPlace } from "@/src/core/data/location/uses.ts";
+import { withoutOrigin, withoutPlace } from "@/src/core/control/volume_places.ts";
+import type { Transaction } from "@/src/core/store/transaction.ts";
 
 /** Records a successful restore, which gives the slots `restored` the data on its node. */
 export function withRestoreResult(

@@ -2,14 +2,13 @@
  * Lists the running moves, backups, restores and checks for the cluster's list of jobs. Each entry
  * says what cancelling it does, and has the function that cancels it.
  */
-import { shellWord } from "../../../../base/shell_words.ts";
-import type { RunningJob } from "../../../../core/control/jobs.ts";
-import { CANCELLED } from "../../../../model/job.ts";
-import type { Job } from "../../../../model/job.ts";
-import { dataTitle } from "../../../../model/data/task_data.ts";
-import type { View } from "../../../../model/view.ts";
-import type { Volume } from "../../../../model/data/volume.ts";
-import type { VolumeJob } from "../../../../model/data/volume_backup.ts";
+import { shellWord } from "@/src/base/shell_words.ts";
+import type { RunningJob } from "@/src/core/control/jobs.ts";
+import { CANCELLED, type Job } from "@/src/model/job.ts";
+import { dataTitle } from "@/src/model/data/task_data.ts";
+import type { View } from "@/src/model/view.ts";
+import type { Volume } from "@/src/model/data/volume.ts";
+import type { VolumeJob } from "@/src/model/data/volume_backup.ts";
 import { jobOfMove, moveProgress, stackProgress, volumeProgress } from "../model/job_progress.ts";
 import type { StackJob } from "../../backups/model/stack_backup.ts";
 import { namesOf } from "../../inventory/core/stack_data.ts";

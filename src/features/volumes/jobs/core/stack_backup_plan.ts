@@ -2,14 +2,13 @@
  * Changes when a stack is backed up, and which of its volumes and folders the backups leave out.
  * The name `ALL_STACKS` stands for the common schedule of the stacks that have none of their own.
  */
-import { FleetError } from "../../../../base/errors.ts";
-import type { ControlContext } from "../../../../core/control/context.ts";
-import type { ControlArgs } from "../../../../core/control/methods.ts";
-import { checkFloor } from "../../../../model/cluster/floor.ts";
-import { timeText } from "../../../../model/meta.ts";
-import type { View } from "../../../../model/view.ts";
-import { ALL_STACKS, NEVER } from "../../backups/model/stack_backup.ts";
-import type { StackBackups } from "../../backups/model/stack_backup.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { ControlContext } from "@/src/core/control/context.ts";
+import type { ControlArgs } from "@/src/core/control/methods.ts";
+import { checkFloor } from "@/src/model/cluster/floor.ts";
+import { timeText } from "@/src/model/meta.ts";
+import type { View } from "@/src/model/view.ts";
+import { ALL_STACKS, NEVER, type StackBackups } from "../../backups/model/stack_backup.ts";
 import { backupCover } from "../../backups/save/core/covered_data.ts";
 import { changedExclusions } from "../../backups/save/core/exclusions.ts";
 import { checkStackExists, namesOf } from "../../inventory/core/stack_data.ts";

@@ -6,12 +6,12 @@
  * Before it changes any data, it sets `Replacing`. If it fails before that, the old services
  * resume. If it fails later, they are removed, because they must not run on half-restored data.
  */
-import type { ControlContext } from "../../../../core/control/context.ts";
-import type { ControlArgs } from "../../../../core/control/methods.ts";
-import type { Transaction } from "../../../../core/store/transaction.ts";
-import { timeText } from "../../../../model/meta.ts";
-import { dataTitle } from "../../../../model/data/task_data.ts";
-import type { View } from "../../../../model/view.ts";
+import type { ControlContext } from "@/src/core/control/context.ts";
+import type { ControlArgs } from "@/src/core/control/methods.ts";
+import type { Transaction } from "@/src/core/store/transaction.ts";
+import { timeText } from "@/src/model/meta.ts";
+import { dataTitle } from "@/src/model/data/task_data.ts";
+import type { View } from "@/src/model/view.ts";
 import type { StackJob, StackPart, StackResult } from "../../backups/model/stack_backup.ts";
 import { namesOf } from "../../inventory/core/stack_data.ts";
 import { hasVanishedSince, sentence } from "./volume_job_ends.ts";

@@ -4,14 +4,14 @@
  * services are stopped, and has what their tasks need to resume. `Replacing` is set once the data
  * may have changed, so the old services must not start again.
  */
-import { FleetError } from "../../../../base/errors.ts";
-import type { ControlContext } from "../../../../core/control/context.ts";
-import type { Settled } from "../../../../core/control/feature.ts";
-import type { ControlArgs } from "../../../../core/control/methods.ts";
-import { managerBelow } from "../../../../model/levels.ts";
-import { timeText } from "../../../../model/meta.ts";
-import type { ServiceSpec } from "../../../../model/services/service_spec.ts";
-import type { View } from "../../../../model/view.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { ControlContext } from "@/src/core/control/context.ts";
+import type { Settled } from "@/src/core/control/feature.ts";
+import type { ControlArgs } from "@/src/core/control/methods.ts";
+import { managerBelow } from "@/src/model/levels.ts";
+import { timeText } from "@/src/model/meta.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import type { View } from "@/src/model/view.ts";
 import { REPLACE_LEVEL } from "../../replace/model/replacement.ts";
 import type { StackJob } from "../../backups/model/stack_backup.ts";
 import { stackOf } from "../../inventory/core/stack_data.ts";

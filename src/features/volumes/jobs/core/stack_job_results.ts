@@ -2,9 +2,9 @@
  * Writes the result of a whole stack's backup or restore into the records of the stack and of its
  * volumes. A "part" of such a job is one volume or folder on one node.
  */
-import type { ControlContext } from "../../../../core/control/context.ts";
-import { placeOn } from "../../../../core/data/location/places.ts";
-import type { Transaction } from "../../../../core/store/transaction.ts";
+import type { ControlContext } from "@/src/core/control/context.ts";
+import { placeOn } from "@/src/core/data/location/places.ts";
+import type { Transaction } from "@/src/core/store/transaction.ts";
 import type { StackJob, StackPart, StackResult } from "../../backups/model/stack_backup.ts";
 import { namesOf } from "../../inventory/core/stack_data.ts";
 import { withRestoreResult } from "./restore_results.ts";

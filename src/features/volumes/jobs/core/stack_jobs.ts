@@ -4,19 +4,18 @@
  * a job is one volume or folder on one node. A part is "sound" if nothing in the store speaks
  * against its backup, and a "partial" backup leaves the other parts out.
  */
-import { FleetError, messageOf } from "../../../../base/errors.ts";
-import type { Asker, ControlContext } from "../../../../core/control/context.ts";
-import { findCluster } from "../../../../core/control/lookup.ts";
-import { checkManagersKnow } from "../../../../core/control/manager_versions.ts";
-import type { ControlArgs } from "../../../../core/control/methods.ts";
-import type { Transaction } from "../../../../core/store/transaction.ts";
-import { checkFloor } from "../../../../model/cluster/floor.ts";
-import { timeText } from "../../../../model/meta.ts";
-import { dataTitle } from "../../../../model/data/task_data.ts";
-import type { View } from "../../../../model/view.ts";
-import type { Volume } from "../../../../model/data/volume.ts";
-import { STACK_LEVEL } from "../../backups/model/stack_backup.ts";
-import type { StackJob, StackPart } from "../../backups/model/stack_backup.ts";
+import { FleetError, messageOf } from "@/src/base/errors.ts";
+import type { Asker, ControlContext } from "@/src/core/control/context.ts";
+import { findCluster } from "@/src/core/control/lookup.ts";
+import { checkManagersKnow } from "@/src/core/control/manager_versions.ts";
+import type { ControlArgs } from "@/src/core/control/methods.ts";
+import type { Transaction } from "@/src/core/store/transaction.ts";
+import { checkFloor } from "@/src/model/cluster/floor.ts";
+import { timeText } from "@/src/model/meta.ts";
+import { dataTitle } from "@/src/model/data/task_data.ts";
+import type { View } from "@/src/model/view.ts";
+import type { Volume } from "@/src/model/data/volume.ts";
+import { STACK_LEVEL, type StackJob, type StackPart } from "../../backups/model/stack_backup.ts";
 import { backupCover } from "../../backups/save/core/covered_data.ts";
 import { keepsLastGood } from "../../backups/save/core/lineage.ts";
 import { isReady } from "../../backups/restore/core/data_owners.ts";
@@ -24,17 +23,17 @@ import {
   absentGlobalParts,
   notReadyText,
   refusedParts,
+  type SortedParts,
   sortParts,
 } from "../../backups/save/core/missing_parts.ts";
-import type { SortedParts } from "../../backups/save/core/missing_parts.ts";
 import { checkStackExists, namesOf, stackDatasets } from "../../inventory/core/stack_data.ts";
 import { noRepository } from "../../backups/schedules/core/backup_plans.ts";
 import { sentence } from "./volume_job_ends.ts";
 import { volumeToFill } from "./new_job.ts";
 import { checkNoFailover, checkPresent, checkSameData, workingNode } from "./job_checks.ts";
 import { findVolume } from "../../inventory/core/volume_records.ts";
-import { checkIdle, reservationOf } from "../../../../core/data/jobs/reservation.ts";
-import { checkStackFree, jobInTheWay } from "../../../../core/control/jobs.ts";
+import { checkIdle, reservationOf } from "@/src/core/data/jobs/reservation.ts";
+import { checkStackFree, jobInTheWay } from "@/src/core/control/jobs.ts";
 import { release } from "./reservations.ts";
 import { putStackBackups, restorerOf, storeStackJob } from "./stack_records.ts";
 

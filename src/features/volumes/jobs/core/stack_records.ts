@@ -3,9 +3,9 @@
  * or restore (the "job"), and its last results. A "part" of a job is one volume or folder on one
  * node.
  */
-import { controlFeatures } from "../../../../core/control/feature.ts";
-import type { Transaction } from "../../../../core/store/transaction.ts";
-import type { View } from "../../../../model/view.ts";
+import { controlFeatures } from "@/src/core/control/feature.ts";
+import type { Transaction } from "@/src/core/store/transaction.ts";
+import type { View } from "@/src/model/view.ts";
 import type { StackBackups, StackJob, StackPart } from "../../backups/model/stack_backup.ts";
 import { reserve } from "./reservations.ts";
 

@@ -6,33 +6,35 @@
  * Example: a task mounts `shop_db` and `shop_files`. A backup of `shop_db` stores the same job in
  * both records, so that the database and its files match after a restore.
  */
-import { factsOf, messageOf } from "../../../../base/errors.ts";
-import { timeMs } from "../../../../model/meta.ts";
-import type { View } from "../../../../model/view.ts";
-import type { Volume } from "../../../../model/data/volume.ts";
-import { nextBackupMs } from "../../../../core/data/jobs/backup_state.ts";
+import { factsOf, messageOf } from "@/src/base/errors.ts";
+import { timeMs } from "@/src/model/meta.ts";
+import type { View } from "@/src/model/view.ts";
+import type { Volume } from "@/src/model/data/volume.ts";
+import { nextBackupMs } from "@/src/core/data/jobs/backup_state.ts";
 import { nextInRound } from "../../backups/schedules/core/due_backups.ts";
 import {
   backupNode,
   hasOwnHistories,
   nodesInUse,
 } from "../../backups/schedules/core/backup_nodes.ts";
-import { savedTogether } from "../../../../core/data/failover/companions.ts";
+import { savedTogether } from "@/src/core/data/failover/companions.ts";
 import { slotsOn } from "../../backups/restore/core/data_owners.ts";
-import { refusedParts, sortParts } from "../../backups/save/core/missing_parts.ts";
-import type { SortedParts } from "../../backups/save/core/missing_parts.ts";
+import {
+  refusedParts,
+  type SortedParts,
+  sortParts,
+} from "../../backups/save/core/missing_parts.ts";
 import type { StackPart } from "../../backups/model/stack_backup.ts";
 import { reasonField } from "./job_reasons.ts";
-import type { ControlContext } from "../../../../core/control/context.ts";
-import { findCluster } from "../../../../core/control/lookup.ts";
+import type { ControlContext } from "@/src/core/control/context.ts";
+import { findCluster } from "@/src/core/control/lookup.ts";
 import { noRepository } from "../../backups/schedules/core/backup_plans.ts";
 import { withBackupResult } from "./backup_results.ts";
 import { findVolume } from "../../inventory/core/volume_records.ts";
-import { checkIdle, reservationOf } from "../../../../core/data/jobs/reservation.ts";
-import type { Transaction } from "../../../../core/store/transaction.ts";
+import { checkIdle, reservationOf } from "@/src/core/data/jobs/reservation.ts";
+import type { Transaction } from "@/src/core/store/transaction.ts";
 import { checkPresent, checkSameData, workingNode } from "./job_checks.ts";
-import type { JobRequest, NewJob } from "./new_job.ts";
-import { namesField } from "./new_job.ts";
+import { type JobRequest, namesField, type NewJob } from "./new_job.ts";
 
 interface BackupStart {
   readonly job: NewJob;

@@ -3,17 +3,17 @@
  * job in their records; the leader then carries it out. A part's `Slots` are the replicas, such as
  * `shop_db.1`, that will use the restored data.
  */
-import { FleetError } from "../../../../base/errors.ts";
-import type { View } from "../../../../model/view.ts";
-import type { Volume } from "../../../../model/data/volume.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { View } from "@/src/model/view.ts";
+import type { Volume } from "@/src/model/data/volume.ts";
 import type { RestorePart } from "../../backups/model/snapshot.ts";
-import type { VolumeJob } from "../../../../model/data/volume_backup.ts";
+import type { VolumeJob } from "@/src/model/data/volume_backup.ts";
 import { checkNobodyElse } from "../../backups/restore/core/restore_nodes.ts";
 import { planRestores } from "../../backups/restore/core/restore_plan.ts";
-import type { ControlContext } from "../../../../core/control/context.ts";
-import { findCluster } from "../../../../core/control/lookup.ts";
+import type { ControlContext } from "@/src/core/control/context.ts";
+import { findCluster } from "@/src/core/control/lookup.ts";
 import { noRepository } from "../../backups/schedules/core/backup_plans.ts";
-import { checkIdle } from "../../../../core/data/jobs/reservation.ts";
+import { checkIdle } from "@/src/core/data/jobs/reservation.ts";
 import {
   checkedSnapshot,
   checkedTime,
@@ -21,8 +21,7 @@ import {
   checkNoFailover,
   workingNode,
 } from "./job_checks.ts";
-import type { JobRequest, NewJob } from "./new_job.ts";
-import { namesField, volumeToFill } from "./new_job.ts";
+import { type JobRequest, namesField, type NewJob, volumeToFill } from "./new_job.ts";
 
 /**
  * Restores from snapshots. If no part names a snapshot, it restores set-aside data: old data that

@@ -5,20 +5,20 @@
  * Example: one job backs up `shop_db` and `shop_files`. At its end, each of the two records loses
  * the job and gets the result. If `shop_files` was missing, only `shop_db` counts as saved.
  */
-import { printableSentence } from "../../../../base/printable.ts";
-import { timeText } from "../../../../model/meta.ts";
-import type { View } from "../../../../model/view.ts";
-import type { Volume } from "../../../../model/data/volume.ts";
-import type { JobResult, MissingPart } from "../../../../model/data/volume_backup.ts";
+import { printableSentence } from "@/src/base/printable.ts";
+import { timeText } from "@/src/model/meta.ts";
+import type { View } from "@/src/model/view.ts";
+import type { Volume } from "@/src/model/data/volume.ts";
+import type { JobResult, MissingPart } from "@/src/model/data/volume_backup.ts";
 import { reasonField } from "./job_reasons.ts";
-import { placeOn } from "../../../../core/data/location/places.ts";
+import { placeOn } from "@/src/core/data/location/places.ts";
 import { checkNobodyElse } from "../../backups/restore/core/restore_nodes.ts";
-import type { ControlContext } from "../../../../core/control/context.ts";
-import { find } from "../../../../core/control/lookup.ts";
-import type { ControlArgs } from "../../../../core/control/methods.ts";
-import { saveVolume } from "../../../../core/control/volume_places.ts";
-import { reservationOf } from "../../../../core/data/jobs/reservation.ts";
-import type { Transaction } from "../../../../core/store/transaction.ts";
+import type { ControlContext } from "@/src/core/control/context.ts";
+import { find } from "@/src/core/control/lookup.ts";
+import type { ControlArgs } from "@/src/core/control/methods.ts";
+import { saveVolume } from "@/src/core/control/volume_places.ts";
+import { reservationOf } from "@/src/core/data/jobs/reservation.ts";
+import type { Transaction } from "@/src/core/store/transaction.ts";
 import { withBackupResult } from "./backup_results.ts";
 import { withRestoreResult } from "./restore_results.ts";
 

@@ -2,19 +2,18 @@
  * Starts the jobs that back up, restore and check single volumes. Starting only checks the request
  * and stores the job in the volumes' records; the leader then carries it out.
  */
-import { FleetError } from "../../../../base/errors.ts";
-import { timeText } from "../../../../model/meta.ts";
-import type { View } from "../../../../model/view.ts";
-import type { Volume } from "../../../../model/data/volume.ts";
-import { goodBackup } from "../../../../core/data/jobs/backup_state.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { timeText } from "@/src/model/meta.ts";
+import type { View } from "@/src/model/view.ts";
+import type { Volume } from "@/src/model/data/volume.ts";
+import { goodBackup } from "@/src/core/data/jobs/backup_state.ts";
 import { nodesForBackups } from "../../backups/schedules/core/backup_nodes.ts";
-import type { ControlContext } from "../../../../core/control/context.ts";
-import { findCluster } from "../../../../core/control/lookup.ts";
+import type { ControlContext } from "@/src/core/control/context.ts";
+import { findCluster } from "@/src/core/control/lookup.ts";
 import { noRepository } from "../../backups/schedules/core/backup_plans.ts";
-import { checkIdle } from "../../../../core/data/jobs/reservation.ts";
+import { checkIdle } from "@/src/core/data/jobs/reservation.ts";
 import { checkedSnapshot, checkName, workingNode } from "./job_checks.ts";
-import type { JobRequest, NewJob } from "./new_job.ts";
-import { volumeToFill } from "./new_job.ts";
+import { type JobRequest, type NewJob, volumeToFill } from "./new_job.ts";
 import { startBackup } from "./start_backup.ts";
 import { startRestore } from "./start_restore.ts";
 

@@ -2,16 +2,15 @@
  * What one backup, restore or check needs while this leader carries it out: its connection to the
  * nodes, its limits, and the removal of a stale restic lock before a retry.
  */
-import { factsOf } from "../../../../base/errors.ts";
-import { callNode } from "../../../../model/calls/call_node.ts";
-import type { View } from "../../../../model/view.ts";
-import type { Leader } from "../../../../roles/manager/cluster_work.ts";
+import { factsOf } from "@/src/base/errors.ts";
+import { callNode } from "@/src/model/calls/call_node.ts";
+import type { View } from "@/src/model/view.ts";
+import type { Leader } from "@/src/roles/manager/cluster_work.ts";
 import { nodesForBackups } from "../../backups/schedules/core/backup_nodes.ts";
 import { repositoryAccess } from "../../backups/restore/core/restore_shares.ts";
 import { BACKUP_CALLS } from "../../backups/model/backup_calls.ts";
 import type { JobLimits, JobLink } from "../calls/job_link.ts";
-import type { VolumeWork } from "./volume_work.ts";
-import { noteFailure } from "./volume_work.ts";
+import { noteFailure, type VolumeWork } from "./volume_work.ts";
 
 export const RETRY_MS = 5_000;
 const LIMITS: JobLimits = { attempts: 5, retryMs: RETRY_MS, stopMs: 3 * 60_000 };

@@ -7,7 +7,7 @@
  * Example: two backups wait while the cluster's state is saved on node B. If B stops answering, the
  * watches of both backups see a stalled call to B.
  */
-import type { CallWatch } from "../../../../model/calls/call_node.ts";
+import type { CallWatch } from "@/src/model/calls/call_node.ts";
 
 /** The callbacks by which one job hears of the progress and the end of one call. */
 type CallListener = ReturnType<CallWatch>;

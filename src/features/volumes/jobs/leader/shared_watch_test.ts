@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
-import { ManualClock } from "../../../../../tests/support/manual_clock.ts";
-import { STALL_MS } from "../../../../model/job.ts";
-import type { View } from "../../../../model/view.ts";
-import { JobWatch } from "../../../../roles/manager/job_watch.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
+import { STALL_MS } from "@/src/model/job.ts";
+import type { View } from "@/src/model/view.ts";
+import { JobWatch } from "@/src/roles/manager/job_watch.ts";
 import { SharedWatch } from "./shared_watch.ts";
 
 Deno.test("a backup stalls with the saving of the state, but only while it waits for that", async () => {

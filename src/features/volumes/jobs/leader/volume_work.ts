@@ -3,18 +3,17 @@
  * data. A "pass" is one transfer from node to node. Moves and standby copies take several, and each
  * sends what has changed since the one before.
  */
-import { messageOf } from "../../../../base/errors.ts";
-import { callNode } from "../../../../model/calls/call_node.ts";
-import type { CopyLosses } from "../../../../model/data/data_loss.ts";
-import { timeMs } from "../../../../model/meta.ts";
-import { tunnelAddressOf } from "../../../../model/networks/tunnel_plan.ts";
-import type { Leader } from "../../../../roles/manager/cluster_work.ts";
-import { nodeLevel } from "../../../../model/levels.ts";
+import { messageOf } from "@/src/base/errors.ts";
+import { callNode, type NodeLink } from "@/src/model/calls/call_node.ts";
+import type { CopyLosses } from "@/src/model/data/data_loss.ts";
+import { timeMs } from "@/src/model/meta.ts";
+import { tunnelAddressOf } from "@/src/model/networks/tunnel_plan.ts";
+import type { Leader } from "@/src/roles/manager/cluster_work.ts";
+import { nodeLevel } from "@/src/model/levels.ts";
 import { DATA_CALLS, PATCH_LEVEL } from "../../model/data_calls.ts";
 import type { RecordSeal } from "../../backups/model/stack_backup.ts";
-import type { Job } from "../../../../model/job.ts";
-import type { NodeLink } from "../../../../model/calls/call_node.ts";
-import type { readProject } from "../../../../core/stack/load/pasted_project.ts";
+import type { Job } from "@/src/model/job.ts";
+import type { readProject } from "@/src/core/stack/load/pasted_project.ts";
 
 export interface LeaderVolumesOptions
   extends

@@ -2,13 +2,12 @@
  * Lets a backup wait for the one-off containers that use its data, such as a migration. The backup
  * must not stop them, because they cannot start again.
  */
-import { sleep } from "../../../../base/clock.ts";
-import type { Clock } from "../../../../base/clock.ts";
-import { FleetError } from "../../../../base/errors.ts";
-import { isOneOff } from "../../../../model/services/one_off.ts";
-import { dataNames } from "../../../../model/data/task_data.ts";
-import { isOnNode } from "../../../../model/tasks/task_transitions.ts";
-import type { View } from "../../../../model/view.ts";
+import { type Clock, sleep } from "@/src/base/clock.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { isOneOff } from "@/src/model/services/one_off.ts";
+import { dataNames } from "@/src/model/data/task_data.ts";
+import { isOnNode } from "@/src/model/tasks/task_transitions.ts";
+import type { View } from "@/src/model/view.ts";
 
 const MAX_WAIT_MS = 10 * 60_000;
 const POLL_MS = 1_000;

@@ -1,7 +1,7 @@
 /** The words with which lists of jobs show the current step of a move, backup, restore or check. */
-import type { JobProgress } from "../../../../model/job.ts";
-import type { VolumeMove } from "../../../../model/data/volume.ts";
-import type { VolumeJob } from "../../../../model/data/volume_backup.ts";
+import type { JobProgress } from "@/src/model/job.ts";
+import type { VolumeMove } from "@/src/model/data/volume.ts";
+import type { VolumeJob } from "@/src/model/data/volume_backup.ts";
 import type { StackJob } from "../../backups/model/stack_backup.ts";
 
 type State = "Kind" | "Phase" | "Problem";

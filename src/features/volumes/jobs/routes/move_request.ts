@@ -2,16 +2,16 @@
  * The steps of a request to move a whole stack that come before its start: wait for a deployment to
  * end, rehearse the move without storing anything, and check the target's room for a dry run.
  */
-import type { Backend } from "../../../../api/backend.ts";
-import { lookUp } from "../../../../api/routes/lookup.ts";
-import { next } from "../../../../api/routes/next.ts";
-import { endsJudging, isOnlyWatched } from "../../../stacks/versions/model/stack_lookups.ts";
+import type { Backend } from "@/src/api/backend.ts";
+import { lookUp } from "@/src/api/routes/lookup.ts";
+import { next } from "@/src/api/routes/next.ts";
+import { endsJudging, isOnlyWatched } from "@/src/features/stacks/versions/model/stack_lookups.ts";
 import { tryStackMove } from "../../moves/core/stack_moves.ts";
 import { checkStackExists } from "../../inventory/core/stack_data.ts";
 import type { StackMoveAnswer } from "../../backups/model/stack_backup.ts";
 import { roomForMove } from "../../replace/routes/room_in_plans.ts";
 import { rehearsal } from "../../backups/restore/routes/stack_rehearsal.ts";
-import type { View } from "../../../../model/view.ts";
+import type { View } from "@/src/model/view.ts";
 
 interface RehearsedMove {
   /** The id of the target node. */

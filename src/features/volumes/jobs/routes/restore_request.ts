@@ -4,17 +4,17 @@
  * shown, for a dry run, or started as a job. The "record" is the encrypted description of the
  * stack that was saved with its data.
  */
-import type { Backend } from "../../../../api/backend.ts";
-import { FleetError } from "../../../../base/errors.ts";
-import type { Person } from "../../../../model/access/person.ts";
+import type { Backend } from "@/src/api/backend.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { Person } from "@/src/model/access/person.ts";
 import { BACKUP_CALLS } from "../../backups/model/backup_calls.ts";
-import { recordFrom } from "../../backups/model/stack_backup.ts";
-import type {
-  RecordSeal,
-  StackBackup,
-  StackDataPlan,
-  StackRecord,
-  StackRestoreAnswer,
+import {
+  recordFrom,
+  type RecordSeal,
+  type StackBackup,
+  type StackDataPlan,
+  type StackRecord,
+  type StackRestoreAnswer,
 } from "../../backups/model/stack_backup.ts";
 import { shortResticId } from "../../backups/repository/model/restic_ids.ts";
 import { choiceText, lossText, unusual } from "../../backups/save/model/losses.ts";
@@ -22,7 +22,7 @@ import { partialChoiceText, partialWarning } from "../../backups/save/model/miss
 import { askAnyNode } from "../../backups/repository/routes/read_repository.ts";
 import { roomForRestore } from "../../replace/routes/room_in_plans.ts";
 import { rehearseRestore } from "../../backups/restore/routes/stack_rehearsal.ts";
-import { clusterOf } from "../../../../model/view.ts";
+import { clusterOf } from "@/src/model/view.ts";
 import { damagedChoiceText, damagedWarning } from "../../backups/checks/model/damage_words.ts";
 
 interface RestoreRequest {

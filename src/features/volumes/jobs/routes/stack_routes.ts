@@ -3,32 +3,35 @@
  * and `own` with those of the node itself.
  */
 import type { Context } from "hono";
-import { checkStack } from "../../../../api/access/changes.ts";
-import type { Backend } from "../../../../api/backend.ts";
-import { read } from "../../../../api/routes/read.ts";
-import { route } from "../../../../api/routes/route.ts";
-import type { Route } from "../../../../api/routes/route.ts";
-import { checkStackName } from "../../../../core/stack/naming.ts";
-import { checkFloor } from "../../../../model/cluster/floor.ts";
-import { bool, list, obj, opt, str } from "../../../../model/json.ts";
-import type { Person } from "../../../../model/access/person.ts";
+import { checkStack } from "@/src/api/access/changes.ts";
+import type { Backend } from "@/src/api/backend.ts";
+import { read } from "@/src/api/routes/read.ts";
+import { type Route, route } from "@/src/api/routes/route.ts";
+import { checkStackName } from "@/src/core/stack/naming.ts";
+import { checkFloor } from "@/src/model/cluster/floor.ts";
+import { bool, list, obj, opt, str } from "@/src/model/json.ts";
+import type { Person } from "@/src/model/access/person.ts";
 import { backupSchedules } from "../../backups/schedules/core/backup_schedules.ts";
 import { stackStatus, stackStatuses } from "../../backups/schedules/core/stack_backup_status.ts";
 import { BACKUP_CALLS } from "../../backups/model/backup_calls.ts";
-import { ALL_STACKS } from "../../backups/model/stack_backup.ts";
-import type { RecordSeal, StackBackup, StackMoveAnswer } from "../../backups/model/stack_backup.ts";
+import {
+  ALL_STACKS,
+  type RecordSeal,
+  type StackBackup,
+  type StackMoveAnswer,
+} from "../../backups/model/stack_backup.ts";
 import { PlanBody } from "../../backups/routes/backup_routes.ts";
 import { askAnyNode } from "../../backups/repository/routes/read_repository.ts";
 import { isRestricted } from "../../backups/restore/routes/stack_rehearsal.ts";
 import { withChecks } from "../../backups/checks/routes/check_routes.ts";
-import type { View } from "../../../../model/view.ts";
+import type { View } from "@/src/model/view.ts";
 import { planStackRestore, previewRestore, startRestore } from "./restore_request.ts";
 import { previewMove, rehearseMove, untilStable } from "./move_request.ts";
 
 const checkManagersKnowStackData = (view: View): void =>
   checkFloor(view, "the data of whole stacks");
 
-declare module "../../../../api/routes/parts.ts" {
+declare module "@/src/api/routes/parts.ts" {
   interface FeatureParts {
     readonly recordSeal: RecordSeal;
   }

@@ -5,7 +5,7 @@
  * "base" of the next edit. `src/features/stacks/project_files/DESIGN.md` explains the subject.
  */
 import * as fs from "node:fs";
-import { digestOf } from "../../../../adapters/host/deliver_files.ts";
+import { digestOf } from "@/src/adapters/host/deliver_files.ts";
 import { exists } from "../../disks/adapters/folders.ts";
 import { keyOf, readNote, writeNote } from "../../inventory/adapters/own_folder.ts";
 

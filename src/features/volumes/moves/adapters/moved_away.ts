@@ -4,13 +4,13 @@
  * file) of each move in fleet's own folder, and sets aside only data that this very move has sent
  * and that is unchanged.
  */
-import { MOVED_KEPT_MS } from "../../../../model/data/volume.ts";
+import { MOVED_KEPT_MS } from "@/src/model/data/volume.ts";
 import type { LocalVolume } from "../../inventory/adapters/engine_volumes.ts";
-import { FleetError } from "../../../../base/errors.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import { keyOf, readNote, writeNote } from "../../inventory/adapters/own_folder.ts";
 import type { Swaps } from "../../replace/adapters/swaps.ts";
 import { WORK_PATTERNS } from "../../disks/adapters/work_folder_names.ts";
-import { MeasuredCommand } from "../../../../adapters/host/progress.ts";
+import { MeasuredCommand } from "@/src/adapters/host/progress.ts";
 
 const notePath = (ownFolder: string, name: string): string =>
   `${ownFolder}/sent/${keyOf(ownFolder, name)}`;

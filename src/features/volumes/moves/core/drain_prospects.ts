@@ -5,12 +5,12 @@
  * Example: before `web1` is drained, the list of volumes says that `shop_db` `moves` to `web2`. If
  * no node can run `shop`, the list says that it `stays`, and why.
  */
-import { dataLeavingWithDrain } from "../../../../core/data/jobs/drain_moves.ts";
-import { nameOfNode } from "../../../../core/data/waits/phrases.ts";
-import { outsideWarnings } from "../../../../core/data/location/outside_containers.ts";
-import { nodeName } from "../../../../model/nodes/node.ts";
-import { stacksThatMayMove, stuckMoveOf } from "../../../../model/stacks/stuck_move.ts";
-import type { View } from "../../../../model/view.ts";
+import { dataLeavingWithDrain } from "@/src/core/data/jobs/drain_moves.ts";
+import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
+import { outsideWarnings } from "@/src/core/data/location/outside_containers.ts";
+import { nodeName } from "@/src/model/nodes/node.ts";
+import { stacksThatMayMove, stuckMoveOf } from "@/src/model/stacks/stuck_move.ts";
+import type { View } from "@/src/model/view.ts";
 import type { DrainMove, ListedVolume } from "../../inventory/model/volume_list.ts";
 import { planDrainMove } from "./own_move_plans.ts";
 import { isGivenUp } from "./stuck_moves.ts";

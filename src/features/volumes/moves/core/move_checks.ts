@@ -2,33 +2,27 @@
  * The checks that refuse the move of a volume or folder to another node. A "slot" is one replica of
  * a service, such as `shop_db.1`. A "place" is the record that a node has the data.
  */
-import { FleetError } from "../../../../base/errors.ts";
-import { checkFloor } from "../../../../model/cluster/floor.ts";
-import { nodeName } from "../../../../model/nodes/node.ts";
-import type { Node } from "../../../../model/nodes/node.ts";
-import { replicasOf } from "../../../../model/services/service.ts";
-import { slotName } from "../../../../model/tasks/task.ts";
-import { dataNames, dataTitle, overlaps } from "../../../../model/data/task_data.ts";
-import { isTerminal } from "../../../../model/tasks/task_state.ts";
-import type { View } from "../../../../model/view.ts";
-import { runsAtMostOnce } from "../../../../model/tasks/task_endings.ts";
-import {
-  placeOfSlot,
-  placeOn,
-  slotsWithDataOn,
-  twinsOf,
-} from "../../../../core/data/location/places.ts";
-import { fitOfTasks, misfitText } from "../../../../core/scheduler/fit.ts";
-import { usersOn } from "../../../../core/data/location/node_tasks.ts";
-import { nameOfNode } from "../../../../core/data/waits/phrases.ts";
-import { dataOf, nextTaskOf, serviceOfSlot } from "../../../../core/data/location/task_data.ts";
-import { find } from "../../../../core/control/lookup.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { checkFloor } from "@/src/model/cluster/floor.ts";
+import { type Node, nodeName } from "@/src/model/nodes/node.ts";
+import { replicasOf } from "@/src/model/services/service.ts";
+import { slotName } from "@/src/model/tasks/task.ts";
+import { dataNames, dataTitle, overlaps } from "@/src/model/data/task_data.ts";
+import { isTerminal } from "@/src/model/tasks/task_state.ts";
+import type { View } from "@/src/model/view.ts";
+import { runsAtMostOnce } from "@/src/model/tasks/task_endings.ts";
+import { placeOfSlot, placeOn, slotsWithDataOn, twinsOf } from "@/src/core/data/location/places.ts";
+import { fitOfTasks, misfitText } from "@/src/core/scheduler/fit.ts";
+import { usersOn } from "@/src/core/data/location/node_tasks.ts";
+import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
+import { dataOf, nextTaskOf, serviceOfSlot } from "@/src/core/data/location/task_data.ts";
+import { find } from "@/src/core/control/lookup.ts";
 import { findVolume, runningUsers } from "../../inventory/core/volume_records.ts";
-import { isOutsideReader, readsEverywhere } from "../../../../core/data/location/readers.ts";
-import { linkedOut } from "../../../../core/data/location/real_paths.ts";
-import { isOneOff } from "../../../../model/services/one_off.ts";
-import { checkIdle } from "../../../../core/data/jobs/reservation.ts";
-import type { Volume, VolumePlace } from "../../../../model/data/volume.ts";
+import { isOutsideReader, readsEverywhere } from "@/src/core/data/location/readers.ts";
+import { linkedOut } from "@/src/core/data/location/real_paths.ts";
+import { isOneOff } from "@/src/model/services/one_off.ts";
+import { checkIdle } from "@/src/core/data/jobs/reservation.ts";
+import type { Volume, VolumePlace } from "@/src/model/data/volume.ts";
 
 /**
  * Returns the node, after checking that it can send or receive a volume.

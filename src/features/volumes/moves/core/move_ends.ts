@@ -3,11 +3,11 @@
  * The moves of one stack depend on each other: one failure ends the others that still copy, and the
  * last success makes the project run on the target.
  */
-import { timeText } from "../../../../model/meta.ts";
-import type { View } from "../../../../model/view.ts";
-import type { Volume, VolumeMove } from "../../../../model/data/volume.ts";
+import { timeText } from "@/src/model/meta.ts";
+import type { View } from "@/src/model/view.ts";
+import type { Volume, VolumeMove } from "@/src/model/data/volume.ts";
 import type { MoveContext } from "./move_context.ts";
-import type { ControlArgs } from "../../../../core/control/methods.ts";
+import type { ControlArgs } from "@/src/core/control/methods.ts";
 import { storedSentence } from "../../inventory/core/volume_records.ts";
 import { maybeMoveHome } from "./project_moves.ts";
 import { forgetStuckMove, noteFailedMove } from "./stuck_moves.ts";

@@ -6,27 +6,26 @@
  * Example: `web1` is drained, and `shop` has its standby on `web2`. The plan is `ready` with a move
  * to `web2`, or `busy` while a backup of `shop` runs, or `refused` if no node can run `shop`.
  */
-import { compareText } from "../../../../base/compare_text.ts";
-import { FleetError, messageOf } from "../../../../base/errors.ts";
-import { jobInTheWay } from "../../../../core/control/jobs.ts";
-import { dataLeavingWithDrain } from "../../../../core/data/jobs/drain_moves.ts";
-import { reservationOf } from "../../../../core/data/jobs/reservation.ts";
-import { placeOn } from "../../../../core/data/location/places.ts";
-import { projectData } from "../../../../core/data/location/project_data.ts";
-import { isAvailable } from "../../../../core/scheduler/filters.ts";
-import { fitOfApp } from "../../../../core/scheduler/fit.ts";
-import { straysOf } from "../../../../core/scheduler/gathering.ts";
-import { hasDataToBring, moveCommand } from "../../../../core/scheduler/homecoming.ts";
-import { isAllowedOn, lastNode } from "../../../../core/scheduler/project_home.ts";
-import { Transaction } from "../../../../core/store/transaction.ts";
-import { getsAgentSocket } from "../../../../model/containers/bind_settings.ts";
-import type { MoveCause } from "../../../../model/data/volume.ts";
-import { isAwaited, nodeName } from "../../../../model/nodes/node.ts";
-import type { Node } from "../../../../model/nodes/node.ts";
-import type { Service } from "../../../../model/services/service.ts";
-import { recordOfProject } from "../../../../model/stacks/project_home.ts";
-import { standbyNodeOf } from "../../../../model/stacks/standby.ts";
-import type { View } from "../../../../model/view.ts";
+import { compareText } from "@/src/base/compare_text.ts";
+import { FleetError, messageOf } from "@/src/base/errors.ts";
+import { jobInTheWay } from "@/src/core/control/jobs.ts";
+import { dataLeavingWithDrain } from "@/src/core/data/jobs/drain_moves.ts";
+import { reservationOf } from "@/src/core/data/jobs/reservation.ts";
+import { placeOn } from "@/src/core/data/location/places.ts";
+import { projectData } from "@/src/core/data/location/project_data.ts";
+import { isAvailable } from "@/src/core/scheduler/filters.ts";
+import { fitOfApp } from "@/src/core/scheduler/fit.ts";
+import { straysOf } from "@/src/core/scheduler/gathering.ts";
+import { hasDataToBring, moveCommand } from "@/src/core/scheduler/homecoming.ts";
+import { isAllowedOn, lastNode } from "@/src/core/scheduler/project_home.ts";
+import { Transaction } from "@/src/core/store/transaction.ts";
+import { getsAgentSocket } from "@/src/model/containers/bind_settings.ts";
+import type { MoveCause } from "@/src/model/data/volume.ts";
+import { isAwaited, type Node, nodeName } from "@/src/model/nodes/node.ts";
+import type { Service } from "@/src/model/services/service.ts";
+import { recordOfProject } from "@/src/model/stacks/project_home.ts";
+import { standbyNodeOf } from "@/src/model/stacks/standby.ts";
+import type { View } from "@/src/model/view.ts";
 import { endMove } from "./move_ends.ts";
 import { maybeMoveHome } from "./project_moves.ts";
 import { tryStackMove } from "./stack_moves.ts";

@@ -2,22 +2,24 @@
  * The problems of apps that do not run where they should: they are away from their home, the
  * leader cannot move them for a drain or a return, or a service has not followed the rest.
  */
-import { shellWord } from "../../../../base/shell_words.ts";
-import { homecomingText, homeStateOf, moveCommand } from "../../../../core/scheduler/homecoming.ts";
-import type { AwayFromHome } from "../../../../core/scheduler/homecoming.ts";
-import { compareText } from "../../../../base/compare_text.ts";
-import { placeOn } from "../../../../core/data/location/places.ts";
-import { projectData } from "../../../../core/data/location/project_data.ts";
-import { nameOfNode } from "../../../../core/data/waits/phrases.ts";
-import { nodeName } from "../../../../model/nodes/node.ts";
-import { nodeOfProject, projectOf } from "../../../../model/stacks/project_home.ts";
-import { relocatesUntilMs } from "../../../../model/tasks/task.ts";
-import type { Task } from "../../../../model/tasks/task.ts";
-import type { Problem } from "../../../../model/problem.ts";
-import { servicesOfProject } from "../../../../model/relations.ts";
-import { stacksThatMayMove, stuckMoveOf } from "../../../../model/stacks/stuck_move.ts";
-import type { StuckMove } from "../../../../model/stacks/stuck_move.ts";
-import type { View } from "../../../../model/view.ts";
+import { shellWord } from "@/src/base/shell_words.ts";
+import {
+  type AwayFromHome,
+  homecomingText,
+  homeStateOf,
+  moveCommand,
+} from "@/src/core/scheduler/homecoming.ts";
+import { compareText } from "@/src/base/compare_text.ts";
+import { placeOn } from "@/src/core/data/location/places.ts";
+import { projectData } from "@/src/core/data/location/project_data.ts";
+import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
+import { nodeName } from "@/src/model/nodes/node.ts";
+import { nodeOfProject, projectOf } from "@/src/model/stacks/project_home.ts";
+import { relocatesUntilMs, type Task } from "@/src/model/tasks/task.ts";
+import type { Problem } from "@/src/model/problem.ts";
+import { servicesOfProject } from "@/src/model/relations.ts";
+import { stacksThatMayMove, type StuckMove, stuckMoveOf } from "@/src/model/stacks/stuck_move.ts";
+import type { View } from "@/src/model/view.ts";
 import { recentFailovers } from "../../standby/core/failover_problems.ts";
 import { isGivenUp } from "./stuck_moves.ts";
 

@@ -6,15 +6,14 @@
  * Example: a person drains `web1` to patch it, and `shop` moves to `web2` at once. When `web1` has
  * been active and ready for a while, `shop` moves back.
  */
-import { dataLeavingWithDrain } from "../../../../core/data/jobs/drain_moves.ts";
-import { homeStateOf } from "../../../../core/scheduler/homecoming.ts";
-import { Transaction } from "../../../../core/store/transaction.ts";
-import type { MoveCause } from "../../../../model/data/volume.ts";
-import { servicesOfProject } from "../../../../model/relations.ts";
-import { stuckMoveOf } from "../../../../model/stacks/stuck_move.ts";
-import type { Change, View } from "../../../../model/view.ts";
-import { planDrainMove, planReturn } from "./own_move_plans.ts";
-import type { MovePlan, Planning } from "./own_move_plans.ts";
+import { dataLeavingWithDrain } from "@/src/core/data/jobs/drain_moves.ts";
+import { homeStateOf } from "@/src/core/scheduler/homecoming.ts";
+import { Transaction } from "@/src/core/store/transaction.ts";
+import type { MoveCause } from "@/src/model/data/volume.ts";
+import { servicesOfProject } from "@/src/model/relations.ts";
+import { stuckMoveOf } from "@/src/model/stacks/stuck_move.ts";
+import type { Change, View } from "@/src/model/view.ts";
+import { type MovePlan, planDrainMove, type Planning, planReturn } from "./own_move_plans.ts";
 import { forgetStuckMove, isGivenUp, nextTryMs, noteRefusal } from "./stuck_moves.ts";
 
 /** How often a move that waits or is refused is planned again. */
@@ -101,7 +100,7 @@ function wantedReturn(planning: Planning, stack: string): WantedMove | undefined
   };
 }
 
-declare module "../../../../core/control/feature.ts" {
+declare module "@/src/core/control/feature.ts" {
   interface ControlFeature {
     readonly nextOwnMoveStep?: typeof nextOwnMoveStep;
   }

@@ -2,9 +2,9 @@
  * Under Compose's rules, a project's services run together on one node. A move of the whole stack
  * changes that node, so that the services without data follow.
  */
-import type { Transaction } from "../../../../core/store/transaction.ts";
-import { controlFeatures } from "../../../../core/control/feature.ts";
-import type { MoveCause } from "../../../../model/data/volume.ts";
+import type { Transaction } from "@/src/core/store/transaction.ts";
+import { controlFeatures } from "@/src/core/control/feature.ts";
+import type { MoveCause } from "@/src/model/data/volume.ts";
 
 /**
  * Makes the project run on the node, to which the leader then brings its tasks. The node becomes

@@ -7,18 +7,17 @@
  * shop_zigbee: stays behind, because …".
  */
 import type { MoveContext } from "./move_context.ts";
-import { Transaction } from "../../../../core/store/transaction.ts";
-import { nodeName } from "../../../../model/nodes/node.ts";
+import { Transaction } from "@/src/core/store/transaction.ts";
+import { type Node, nodeName } from "@/src/model/nodes/node.ts";
 import type { StackMoveAnswer } from "../../backups/model/stack_backup.ts";
 import { endMove } from "./move_ends.ts";
 import { maybeMoveHome } from "./project_moves.ts";
-import { straysOf } from "../../../../core/scheduler/gathering.ts";
-import { isAllowedOn } from "../../../../core/scheduler/project_home.ts";
-import { MACHINE_LABEL } from "../../../../model/containers/bind_settings.ts";
-import type { Node } from "../../../../model/nodes/node.ts";
-import { recordOfProject } from "../../../../model/stacks/project_home.ts";
-import { servicesOfProject } from "../../../../model/relations.ts";
-import type { View } from "../../../../model/view.ts";
+import { straysOf } from "@/src/core/scheduler/gathering.ts";
+import { isAllowedOn } from "@/src/core/scheduler/project_home.ts";
+import { MACHINE_LABEL } from "@/src/model/containers/bind_settings.ts";
+import { recordOfProject } from "@/src/model/stacks/project_home.ts";
+import { servicesOfProject } from "@/src/model/relations.ts";
+import type { View } from "@/src/model/view.ts";
 import { stoppedLine } from "./stack_move_lines.ts";
 
 interface StartedMoves extends Pick<StackMoveAnswer, "Moves"> {

@@ -1,21 +1,16 @@
 /**
  * The lines that tell a person what the move of a stack does to its data, services and networks.
  */
-import { nameOfNode } from "../../../../core/data/waits/phrases.ts";
-import { nodeName } from "../../../../model/nodes/node.ts";
-import { dataTitle } from "../../../../model/data/task_data.ts";
-import {
-  lossSentence,
-  mustYield,
-  yieldingNetworks,
-} from "../../../../model/networks/kept_subnets.ts";
+import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
+import { type Node, nodeName } from "@/src/model/nodes/node.ts";
+import { dataTitle } from "@/src/model/data/task_data.ts";
+import { lossSentence, mustYield, yieldingNetworks } from "@/src/model/networks/kept_subnets.ts";
 import { servicesOf } from "../../inventory/core/stack_data.ts";
-import type { Node } from "../../../../model/nodes/node.ts";
-import { originalsOn } from "../../../../model/project_files/originals.ts";
-import { finishedTasks } from "../../../../model/tasks/task_endings.ts";
-import { isTerminal } from "../../../../model/tasks/task_state.ts";
-import type { View } from "../../../../model/view.ts";
-import { isStoppedAtEngine } from "../../../../model/containers/engine_stop.ts";
+import { originalsOn } from "@/src/model/project_files/originals.ts";
+import { finishedTasks } from "@/src/model/tasks/task_endings.ts";
+import { isTerminal } from "@/src/model/tasks/task_state.ts";
+import type { View } from "@/src/model/view.ts";
+import { isStoppedAtEngine } from "@/src/model/containers/engine_stop.ts";
 import type { NodeMove } from "./stack_volume_moves.ts";
 
 /** One line for each move, and then one for each service that follows its data. */

@@ -6,26 +6,31 @@
  * Example: `fleet stack move shop web2` starts one move with the volumes `shop_db` and
  * `shop_uploads`. Its answer has a line for the data, a line for each service, and advice.
  */
-import { FleetError } from "../../../../base/errors.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import type { MoveContext } from "./move_context.ts";
-import { find } from "../../../../core/control/lookup.ts";
-import type { ControlArgs } from "../../../../core/control/methods.ts";
-import { serviceOfSlot } from "../../../../core/data/location/task_data.ts";
-import type { Transaction } from "../../../../core/store/transaction.ts";
-import { checkFloor } from "../../../../model/cluster/floor.ts";
-import { nodeName } from "../../../../model/nodes/node.ts";
+import { find } from "@/src/core/control/lookup.ts";
+import type { ControlArgs } from "@/src/core/control/methods.ts";
+import { serviceOfSlot } from "@/src/core/data/location/task_data.ts";
+import type { Transaction } from "@/src/core/store/transaction.ts";
+import { checkFloor } from "@/src/model/cluster/floor.ts";
+import { nodeName } from "@/src/model/nodes/node.ts";
 import type { StackMoveAnswer } from "../../backups/model/stack_backup.ts";
 import { slotsOn } from "../../backups/restore/core/data_owners.ts";
 import { checkStackExists, servicesOf, stackDatasets } from "../../inventory/core/stack_data.ts";
-import { jobInTheWay } from "../../../../core/control/jobs.ts";
-import { busyWith } from "../../../../model/job.ts";
+import { jobInTheWay } from "@/src/core/control/jobs.ts";
+import { busyWith } from "@/src/model/job.ts";
 import { maybeMoveHome } from "./project_moves.ts";
-import { projectOf } from "../../../../model/stacks/project_home.ts";
-import { visitorsAdvice } from "../../../floating/model/app_address.ts";
-import type { View } from "../../../../model/view.ts";
-import type { NodeMove, OwnMove, StackMove } from "./stack_volume_moves.ts";
-import { mergeMovesByNode, startVolumeMoves } from "./stack_volume_moves.ts";
-import { outsideWarnings } from "../../../../core/data/location/outside_containers.ts";
+import { projectOf } from "@/src/model/stacks/project_home.ts";
+import { visitorsAdvice } from "@/src/features/floating/model/app_address.ts";
+import type { View } from "@/src/model/view.ts";
+import {
+  mergeMovesByNode,
+  type NodeMove,
+  type OwnMove,
+  type StackMove,
+  startVolumeMoves,
+} from "./stack_volume_moves.ts";
+import { outsideWarnings } from "@/src/core/data/location/outside_containers.ts";
 import { copiesAdvice, moveLines, subnetAdvice } from "./stack_move_lines.ts";
 import { restOfProject } from "./rest_of_project.ts";
 

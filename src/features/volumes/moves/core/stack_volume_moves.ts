@@ -7,20 +7,20 @@
  * gets a move of its own, with all checks. Merged, they arrive on the target together or not at
  * all.
  */
-import { FleetError, messageOf } from "../../../../base/errors.ts";
+import { FleetError, messageOf } from "@/src/base/errors.ts";
 import type { MoveContext } from "./move_context.ts";
-import { companions } from "../../../../core/data/failover/companions.ts";
-import { nameOfNode } from "../../../../core/data/waits/phrases.ts";
-import { Transaction } from "../../../../core/store/transaction.ts";
-import { dataTitle } from "../../../../model/data/task_data.ts";
-import { isReplica } from "../../../../model/data/volume_backup.ts";
+import { companions } from "@/src/core/data/failover/companions.ts";
+import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
+import { Transaction } from "@/src/core/store/transaction.ts";
+import { dataTitle } from "@/src/model/data/task_data.ts";
+import { isReplica } from "@/src/model/data/volume_backup.ts";
 import { slotsOn } from "../../backups/restore/core/data_owners.ts";
 import type { stackDatasets } from "../../inventory/core/stack_data.ts";
 import { moveVolume } from "./volume_moves.ts";
 import { maybeMoveHome } from "./project_moves.ts";
-import type { Node } from "../../../../model/nodes/node.ts";
-import type { MoveCause, Volume, VolumeMove } from "../../../../model/data/volume.ts";
-import type { View } from "../../../../model/view.ts";
+import type { Node } from "@/src/model/nodes/node.ts";
+import type { MoveCause, Volume, VolumeMove } from "@/src/model/data/volume.ts";
+import type { View } from "@/src/model/view.ts";
 
 /** A move that the leader starts by itself takes only the data of the node `from`. */
 export interface OwnMove {

@@ -3,13 +3,12 @@
  * has failed. A refused move is planned again and again, because that disturbs nothing. A failed
  * move may have stopped the app, so it is tried only a few times.
  */
-import { controlFeatures } from "../../../../core/control/feature.ts";
-import type { Transaction } from "../../../../core/store/transaction.ts";
-import type { MoveCause } from "../../../../model/data/volume.ts";
-import { CANCELLED } from "../../../../model/job.ts";
-import { timeMs, timeText } from "../../../../model/meta.ts";
-import { stuckMoveOf } from "../../../../model/stacks/stuck_move.ts";
-import type { StuckMove } from "../../../../model/stacks/stuck_move.ts";
+import { controlFeatures } from "@/src/core/control/feature.ts";
+import type { Transaction } from "@/src/core/store/transaction.ts";
+import type { MoveCause } from "@/src/model/data/volume.ts";
+import { CANCELLED } from "@/src/model/job.ts";
+import { timeMs, timeText } from "@/src/model/meta.ts";
+import { type StuckMove, stuckMoveOf } from "@/src/model/stacks/stuck_move.ts";
 import { storedSentence } from "../../inventory/core/volume_records.ts";
 
 /** The pause after the first failure, the second and the third. The fourth is the last. */

@@ -3,8 +3,8 @@
  * record that a node has the data, and its `Users` are the slots (replicas, such as `shop_db.1`)
  * that have used it there.
  */
-import type { Volume, VolumePlace } from "../../../../model/data/volume.ts";
-import { isLeft, placeOfSlot, placeOn, timeOfUse } from "../../../../core/data/location/places.ts";
+import type { Volume, VolumePlace } from "@/src/model/data/volume.ts";
+import { isLeft, placeOfSlot, placeOn, timeOfUse } from "@/src/core/data/location/places.ts";
 import { backupsFollow, inNewFolder } from "../../inventory/core/volume_records.ts";
 
 type LastMove = NonNullable<Volume["LastMove"]>;

@@ -3,19 +3,18 @@
  * and stores the move in the volumes' records. The leader then copies the data, in
  * `../leader/run_moves.ts`.
  */
-import { FleetError } from "../../../../base/errors.ts";
-import { timeText } from "../../../../model/meta.ts";
-import { nodeName } from "../../../../model/nodes/node.ts";
-import type { Node } from "../../../../model/nodes/node.ts";
-import { keepsAway } from "../../../../model/stacks/project_home.ts";
-import { dataTitle } from "../../../../model/data/task_data.ts";
-import type { View } from "../../../../model/view.ts";
-import type { VolumeMove } from "../../../../model/data/volume.ts";
-import { companions } from "../../../../core/data/failover/companions.ts";
-import { moveTarget } from "../../../../core/data/jobs/move_targets.ts";
-import { nameOfNode, nameOfPlace } from "../../../../core/data/waits/phrases.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { timeText } from "@/src/model/meta.ts";
+import { type Node, nodeName } from "@/src/model/nodes/node.ts";
+import { keepsAway } from "@/src/model/stacks/project_home.ts";
+import { dataTitle } from "@/src/model/data/task_data.ts";
+import type { View } from "@/src/model/view.ts";
+import type { VolumeMove } from "@/src/model/data/volume.ts";
+import { companions } from "@/src/core/data/failover/companions.ts";
+import { moveTarget } from "@/src/core/data/jobs/move_targets.ts";
+import { nameOfNode, nameOfPlace } from "@/src/core/data/waits/phrases.ts";
 import type { MoveContext } from "./move_context.ts";
-import type { ControlArgs } from "../../../../core/control/methods.ts";
+import type { ControlArgs } from "@/src/core/control/methods.ts";
 import { choosePlace, findVolume } from "../../inventory/core/volume_records.ts";
 import { checkedNode, checkMove, checkSource } from "./move_checks.ts";
 

@@ -3,13 +3,12 @@
  * do not move, such as a read-only `/mnt/films`. The scheduler's filter for such a path learns of
  * its lack only from a failed start, which would come after the data has moved.
  */
-import { FleetError } from "../../../../base/errors.ts";
-import { nameOfNode } from "../../../../core/data/waits/phrases.ts";
-import { bindSources } from "../../../../core/scheduler/node_info.ts";
-import { cleanPath, isDataName, overlaps } from "../../../../model/data/task_data.ts";
-import type { VolumeMove } from "../../../../model/data/volume.ts";
-import { callWithRetries } from "../../jobs/calls/job_link.ts";
-import type { JobLink } from "../../jobs/calls/job_link.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
+import { bindSources } from "@/src/core/scheduler/node_info.ts";
+import { cleanPath, isDataName, overlaps } from "@/src/model/data/task_data.ts";
+import type { VolumeMove } from "@/src/model/data/volume.ts";
+import { callWithRetries, type JobLink } from "../../jobs/calls/job_link.ts";
 import { DATA_CALLS } from "../../model/data_calls.ts";
 import { runningTasksWith } from "./pull_images.ts";
 

@@ -3,22 +3,27 @@
  * to the target once they have stopped. A "pass" is one transfer, which sends what has changed
  * since the pass before.
  */
-import { FleetError } from "../../../../base/errors.ts";
-import { callNode } from "../../../../model/calls/call_node.ts";
-import { dataTitle } from "../../../../model/data/task_data.ts";
-import type { VolumeMove } from "../../../../model/data/volume.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { callNode } from "@/src/model/calls/call_node.ts";
+import { dataTitle } from "@/src/model/data/task_data.ts";
+import type { VolumeMove } from "@/src/model/data/volume.ts";
 import { DATA_CALLS } from "../../model/data_calls.ts";
-import type { JobLimits, JobLink } from "../../jobs/calls/job_link.ts";
-import { callWithRetries, retrying, whenUnused } from "../../jobs/calls/job_link.ts";
+import {
+  callWithRetries,
+  type JobLimits,
+  type JobLink,
+  retrying,
+  whenUnused,
+} from "../../jobs/calls/job_link.ts";
 import { replaceOnNodes } from "../../replace/calls/replace_steps.ts";
 import { pullImagesOnTarget, runningTasksWith } from "./pull_images.ts";
 import { refuseOtherNames } from "../../inventory/leader/other_names.ts";
 import type { LeaderVolumesOptions, Passed, VolumeWork } from "../../jobs/leader/volume_work.ts";
-import { inProjectOn, sendEdit } from "../../../stacks/project_files/calls/send_edits.ts";
-import { nameOfNode } from "../../../../core/data/waits/phrases.ts";
+import { inProjectOn, sendEdit } from "@/src/features/stacks/project_files/calls/send_edits.ts";
+import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
 import { findStranger } from "../../jobs/calls/find_stranger.ts";
-import { servicesOfProject } from "../../../../model/relations.ts";
-import { findTakenPort } from "../../../stacks/placement/calls/find_taken_port.ts";
+import { servicesOfProject } from "@/src/model/relations.ts";
+import { findTakenPort } from "@/src/features/stacks/placement/calls/find_taken_port.ts";
 import { checkHostPaths } from "./host_paths.ts";
 
 /**

@@ -2,15 +2,13 @@
  * After a move, the old data is still on the source node. The leader asks that node to set the data
  * aside: the data leaves its path, so that no task can start on it, and is kept until it expires.
  */
-import { untilBeat } from "../../../../base/clock.ts";
-import { callNode } from "../../../../model/calls/call_node.ts";
-import { timeMs } from "../../../../model/meta.ts";
-import { MOVED_KEPT_MS } from "../../../../model/data/volume.ts";
-import type { Volume } from "../../../../model/data/volume.ts";
+import { untilBeat } from "@/src/base/clock.ts";
+import { callNode } from "@/src/model/calls/call_node.ts";
+import { timeMs } from "@/src/model/meta.ts";
+import { MOVED_KEPT_MS, type Volume } from "@/src/model/data/volume.ts";
 import { DATA_CALLS } from "../../model/data_calls.ts";
-import { noteFailure } from "../../jobs/leader/volume_work.ts";
-import type { VolumeWork } from "../../jobs/leader/volume_work.ts";
-import { reservationOf } from "../../../../core/data/jobs/reservation.ts";
+import { noteFailure, type VolumeWork } from "../../jobs/leader/volume_work.ts";
+import { reservationOf } from "@/src/core/data/jobs/reservation.ts";
 
 const ASK_EVERY_MS = 60_000;
 

@@ -2,17 +2,16 @@
  * Before a move of data stops its tasks, the target node pulls their images. The tasks can then
  * start there as soon as the data has arrived, and a missing image fails the move while they run.
  */
-import { FleetError, kindOf, messageOf } from "../../../../base/errors.ts";
-import { nameOfNode } from "../../../../core/data/waits/phrases.ts";
-import { settingsOf } from "../../../../model/containers/container_settings.ts";
-import { dataNames } from "../../../../model/data/task_data.ts";
-import type { VolumeMove } from "../../../../model/data/volume.ts";
-import { servicesOfProject } from "../../../../model/relations.ts";
-import { dependenciesOf } from "../../../../model/services/dependencies.ts";
-import type { Task } from "../../../../model/tasks/task.ts";
-import type { View } from "../../../../model/view.ts";
-import { callWithRetries } from "../../jobs/calls/job_link.ts";
-import type { JobLink } from "../../jobs/calls/job_link.ts";
+import { FleetError, kindOf, messageOf } from "@/src/base/errors.ts";
+import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
+import { settingsOf } from "@/src/model/containers/container_settings.ts";
+import { dataNames } from "@/src/model/data/task_data.ts";
+import type { VolumeMove } from "@/src/model/data/volume.ts";
+import { servicesOfProject } from "@/src/model/relations.ts";
+import { dependenciesOf } from "@/src/model/services/dependencies.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
+import type { View } from "@/src/model/view.ts";
+import { callWithRetries, type JobLink } from "../../jobs/calls/job_link.ts";
 import { DATA_CALLS } from "../../model/data_calls.ts";
 
 const MAX_IMAGES = 10;

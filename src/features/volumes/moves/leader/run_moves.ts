@@ -3,17 +3,21 @@
  * two phases: in `copy` its tasks still run, and in `switch` they are stopped. `move_steps.ts` has
  * the work of each phase.
  */
-import { sleep } from "../../../../base/clock.ts";
-import { compareText } from "../../../../base/compare_text.ts";
-import { messageOf } from "../../../../base/errors.ts";
-import type { VolumeMove } from "../../../../model/data/volume.ts";
+import { sleep } from "@/src/base/clock.ts";
+import { compareText } from "@/src/base/compare_text.ts";
+import { messageOf } from "@/src/base/errors.ts";
+import type { VolumeMove } from "@/src/model/data/volume.ts";
 import { POLL_MS } from "../../jobs/calls/job_link.ts";
 import { MovedData } from "./moved_data.ts";
-import { noteFailure } from "../../jobs/leader/volume_work.ts";
-import type { VolumeWork } from "../../jobs/leader/volume_work.ts";
+import { noteFailure, type VolumeWork } from "../../jobs/leader/volume_work.ts";
 import { jobOfMove } from "../../jobs/model/job_progress.ts";
-import { copyWhileTasksRun, prepareMove, RETRY_MS, switchToTarget } from "./move_steps.ts";
-import type { RunningMove } from "./move_steps.ts";
+import {
+  copyWhileTasksRun,
+  prepareMove,
+  RETRY_MS,
+  type RunningMove,
+  switchToTarget,
+} from "./move_steps.ts";
 
 /**
  * Maximum number of concurrent moves in the cluster. Further moves wait in the store, without a

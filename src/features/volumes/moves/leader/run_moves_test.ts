@@ -1,20 +1,19 @@
 import assert from "node:assert/strict";
-import { controlContext } from "../../../../../tests/support/control_context.ts";
-import { ManualClock } from "../../../../../tests/support/manual_clock.ts";
-import { storeWith, task } from "../../../../../tests/support/problem_state.ts";
-import { FleetError } from "../../../../base/errors.ts";
-import { resultLines } from "../../../../base/http/result_lines.ts";
-import { silentLogger } from "../../../../base/log.ts";
-import { perform } from "../../../../core/control/perform.ts";
-import { MemoryStore } from "../../../../core/store/memory_store.ts";
-import { Transaction } from "../../../../core/store/transaction.ts";
-import { levelsOf } from "../../../../model/levels.ts";
-import type { Node } from "../../../../model/nodes/node.ts";
-import { DATA_LEVEL } from "../../../../model/data/volume.ts";
+import { controlContext } from "@/tests/support/control_context.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
+import { storeWith, task } from "@/tests/support/problem_state.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { resultLines } from "@/src/base/http/result_lines.ts";
+import { silentLogger } from "@/src/base/log.ts";
+import { perform } from "@/src/core/control/perform.ts";
+import { MemoryStore } from "@/src/core/store/memory_store.ts";
+import { Transaction } from "@/src/core/store/transaction.ts";
+import { levelsOf } from "@/src/model/levels.ts";
+import type { Node } from "@/src/model/nodes/node.ts";
+import { DATA_LEVEL } from "@/src/model/data/volume.ts";
 import { VolumeMoves } from "./run_moves.ts";
-import { VolumeWork } from "../../jobs/leader/volume_work.ts";
-import type { LeaderVolumesOptions } from "../../jobs/leader/volume_work.ts";
-import { FEATURES } from "../../../../wiring/features.ts";
+import { type LeaderVolumesOptions, VolumeWork } from "../../jobs/leader/volume_work.ts";
+import { FEATURES } from "@/src/wiring/features.ts";
 
 const OFFER = {
   port: 1,

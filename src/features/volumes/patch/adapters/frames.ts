@@ -4,8 +4,7 @@
  * as JSON with bytes after it.
  */
 import { Buffer } from "node:buffer";
-import { factsOf, FleetError, kindOf, messageOf } from "../../../../base/errors.ts";
-import type { ErrorKind } from "../../../../base/errors.ts";
+import { type ErrorKind, factsOf, FleetError, kindOf, messageOf } from "@/src/base/errors.ts";
 
 const PARTNERS = ["agent", "peer"] as const;
 export type Partner = typeof PARTNERS[number];

@@ -1,10 +1,16 @@
 /** A helper process's line to its agent, and through it to the helper on the other node. */
 import type { GenericSchema } from "valibot";
-import { decode } from "../../../../model/json.ts";
-import type { Infer } from "../../../../model/json.ts";
+import { decode, type Infer } from "@/src/model/json.ts";
 import type { Channel } from "../../transfer/adapters/framed_channel.ts";
-import { encodeMessage, frameFor, messagesIn, partnerOf, throwIfFailure } from "./frames.ts";
-import type { Message, Partner } from "./frames.ts";
+import {
+  encodeMessage,
+  frameFor,
+  type Message,
+  messagesIn,
+  type Partner,
+  partnerOf,
+  throwIfFailure,
+} from "./frames.ts";
 import type { Request } from "./jobs.ts";
 
 const FRAME_BYTES = 1024 * 1024;

@@ -2,8 +2,18 @@
  * What the two helper processes of a patch say to each other. `../DESIGN.md` shows the order. A
  * path is one as `files/trees.ts` describes it.
  */
-import { bool, labels, list, obj, oneOf, opt, str, uint, variant } from "../../../../model/json.ts";
-import type { Infer } from "../../../../model/json.ts";
+import {
+  bool,
+  type Infer,
+  labels,
+  list,
+  obj,
+  oneOf,
+  opt,
+  str,
+  uint,
+  variant,
+} from "@/src/model/json.ts";
 import { Parent } from "../../disks/adapters/parents.ts";
 import { Facts } from "./files/status.ts";
 

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { ownCommand } from "../../../../wiring/own_command.ts";
+import { ownCommand } from "@/src/wiring/own_command.ts";
 import { exists, namesIn } from "../../disks/adapters/folders.ts";
 import { contentOf } from "../../inventory/adapters/own_folder.ts";
 import { landingOf } from "../../standby/adapters/kept_copies.ts";
@@ -10,11 +10,10 @@ import {
   FILL_LIBRARY,
   mapLibrary,
   withFolder,
-} from "../../../../../tests/support/changing_trees.ts";
-import { needing } from "../../../../../tests/support/needs.ts";
-import { PatchPair, withoutMargin } from "../../../../../tests/support/patch_pair.ts";
-import type { PairOptions } from "../../../../../tests/support/patch_pair.ts";
-import { randomChanger } from "../../../../../tests/support/random_changes.ts";
+} from "@/tests/support/changing_trees.ts";
+import { needing } from "@/tests/support/needs.ts";
+import { type PairOptions, PatchPair, withoutMargin } from "@/tests/support/patch_pair.ts";
+import { randomChanger } from "@/tests/support/random_changes.ts";
 
 const withMounts = needing("mount rights", "python3", "rsync");
 const MIB = 1024 * 1024;

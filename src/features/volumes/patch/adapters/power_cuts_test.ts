@@ -6,11 +6,11 @@ import assert from "node:assert/strict";
 import { exists } from "../../disks/adapters/folders.ts";
 import { finishKeeping } from "../../standby/adapters/rotate_copies.ts";
 import { libc } from "./files/libc.ts";
-import { describeTree, withFolder } from "../../../../../tests/support/changing_trees.ts";
-import { DROP_WRITES } from "../../../../../tests/support/drop_writes.ts";
-import { needing } from "../../../../../tests/support/needs.ts";
-import { PatchPair, withoutMargin } from "../../../../../tests/support/patch_pair.ts";
-import { randomChanger } from "../../../../../tests/support/random_changes.ts";
+import { describeTree, withFolder } from "@/tests/support/changing_trees.ts";
+import { DROP_WRITES } from "@/tests/support/drop_writes.ts";
+import { needing } from "@/tests/support/needs.ts";
+import { PatchPair, withoutMargin } from "@/tests/support/patch_pair.ts";
+import { randomChanger } from "@/tests/support/random_changes.ts";
 
 const SEED = Deno.env.get("FLEET_FUZZ_SEED");
 const STRIDE = SEED === undefined ? 17 : 1;

@@ -1,5 +1,5 @@
 /** The life of a helper process: it takes one job from its agent, and answers with the result. */
-import type { Duplex } from "../../../../base/duplex.ts";
+import type { Duplex } from "@/src/base/duplex.ts";
 import { Channel } from "../../transfer/adapters/framed_channel.ts";
 import { failureOf } from "./frames.ts";
 import type { ReceiveJob, SendJob } from "./jobs.ts";

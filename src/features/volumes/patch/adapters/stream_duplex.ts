@@ -1,5 +1,5 @@
 /** Joins the two pipes between an agent and its helper process into one connection. */
-import type { Duplex } from "../../../../base/duplex.ts";
+import type { Duplex } from "@/src/base/duplex.ts";
 
 export function duplexOf(from: ReadableStream<Uint8Array>, to: WritableStream<Uint8Array>): Duplex {
   const reader = from.getReader();

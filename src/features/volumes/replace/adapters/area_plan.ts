@@ -2,10 +2,9 @@
  * The plan of a replacement: what to fetch for each area, and how much of its old data is kept.
  * An area is the part of a volume or folder that lies on one mount or subvolume.
  */
-import { FleetError } from "../../../../base/errors.ts";
-import { dataTitle } from "../../../../model/data/task_data.ts";
-import { roomText } from "../model/replacement.ts";
-import type { PartResult, Spared } from "../model/replacement.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { dataTitle } from "@/src/model/data/task_data.ts";
+import { type PartResult, roomText, type Spared } from "../model/replacement.ts";
 import type { Area } from "./areas.ts";
 import type { HashSet } from "./hash_set.ts";
 import type { Selection } from "./selection.ts";

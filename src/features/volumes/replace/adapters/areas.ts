@@ -4,7 +4,7 @@
  * that lies in one zone, so renames can replace all its files. A "target" is the real path of a
  * volume or folder to replace, and the "source" has the new data.
  */
-import { FleetError } from "../../../../base/errors.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import { LOST_AND_FOUND } from "../../disks/adapters/folders.ts";
 import { isMountPoint, zoneOf } from "./places.ts";
 import { below, isWithin } from "../../disks/adapters/byte_paths.ts";

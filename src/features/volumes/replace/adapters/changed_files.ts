@@ -7,13 +7,10 @@ import { bytePath, isWithin } from "../../disks/adapters/byte_paths.ts";
 import type { NeededBytes } from "../core/room_for_old_data.ts";
 import type { AreaPlan, PlanOptions } from "./area_plan.ts";
 import type { Area } from "./areas.ts";
-import { compareWithSource } from "./compare_with_source.ts";
-import type { SourceComparison } from "./compare_with_source.ts";
-import { listTree } from "./entries.ts";
-import type { Entry } from "./entries.ts";
+import { compareWithSource, type SourceComparison } from "./compare_with_source.ts";
+import { type Entry, listTree } from "./entries.ts";
 import { HashSet } from "./hash_set.ts";
-import { isAbsent, select } from "./selection.ts";
-import type { Selection } from "./selection.ts";
+import { isAbsent, select, type Selection } from "./selection.ts";
 
 /**
  * What an area fetches (`selection`) and needs if its unchanged files stay in place. `stamps` has

@@ -4,17 +4,16 @@
  * file's "stamp" is its inode and ctime. An "area" is the part of a volume or folder on one mount
  * or subvolume: `path` has its present files, and `from` is its path in the source.
  */
-import { pause } from "../../../../base/abortable.ts";
-import { FleetError } from "../../../../base/errors.ts";
-import { takeLines } from "../../../../adapters/host/child_output.ts";
+import { pause } from "@/src/base/abortable.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { takeLines } from "@/src/adapters/host/child_output.ts";
 import { flush } from "../../disks/adapters/folders.ts";
 import type { Area } from "./areas.ts";
-import { changedAtMs, factsOf, listTree } from "./entries.ts";
-import type { Entry } from "./entries.ts";
+import { changedAtMs, type Entry, factsOf, listTree } from "./entries.ts";
 import { HashSet } from "./hash_set.ts";
 import { isDirectory } from "./places.ts";
 import type { Source } from "./source.ts";
-import { MeasuredCommand } from "../../../../adapters/host/progress.ts";
+import { MeasuredCommand } from "@/src/adapters/host/progress.ts";
 
 /** Timestamps are coarse. A write after this time certainly changes a file's stamp. */
 const SETTLE_MS = 2_000;

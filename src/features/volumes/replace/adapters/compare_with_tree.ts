@@ -9,8 +9,7 @@ import { flushAll, MARGIN_MS, provesByTime } from "../../disks/adapters/file_sys
 import { bytePath, textPath } from "../../disks/adapters/byte_paths.ts";
 import { equalFiles } from "../../transfer/adapters/local_rsync.ts";
 import type { Area } from "./areas.ts";
-import { changedAtMs, factsOf, listTree } from "./entries.ts";
-import type { Entry } from "./entries.ts";
+import { changedAtMs, type Entry, factsOf, listTree } from "./entries.ts";
 import { HashSet } from "./hash_set.ts";
 import { pacer } from "./pacer.ts";
 

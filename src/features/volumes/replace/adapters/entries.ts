@@ -3,7 +3,7 @@
  * a replacement. Paths are byte paths: they have one character for each byte, because file names
  * need not be UTF-8.
  */
-import { FleetError } from "../../../../base/errors.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import { exists } from "../../disks/adapters/folders.ts";
 import { bytePath } from "../../disks/adapters/byte_paths.ts";
 import { find, IS_WORK } from "../../disks/adapters/walk.ts";

@@ -7,16 +7,14 @@ import { dirname } from "node:path";
 import { exists, flush } from "../../disks/adapters/folders.ts";
 import { bytePath } from "../../disks/adapters/byte_paths.ts";
 import type { Area } from "./areas.ts";
-import { listTree } from "./entries.ts";
-import type { Entry } from "./entries.ts";
+import { type Entry, listTree } from "./entries.ts";
 import { HashSet } from "./hash_set.ts";
 import { addWork } from "./swap_records.ts";
 import { planAside } from "./old_data.ts";
 import { diskOf, roomAt } from "./places.ts";
 import { makeWorkFolder, newWorkPath } from "./work_folders.ts";
 import { copyPaths } from "./tree_source.ts";
-import { noRoomForOldFiles } from "./area_plan.ts";
-import type { AreaPlan } from "./area_plan.ts";
+import { type AreaPlan, noRoomForOldFiles } from "./area_plan.ts";
 
 export interface Evacuated {
   readonly area: Area;

@@ -5,12 +5,11 @@
  * (`kept: "nothing"`). Each plan is for one area, the part of a volume or folder on one mount or
  * subvolume.
  */
-import { FleetError } from "../../../../base/errors.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import { asideBytesOn } from "../../set_aside/adapters/entries.ts";
 import { chooseKept } from "../core/room_for_old_data.ts";
 import { roomText } from "../model/replacement.ts";
-import { titlesOf } from "./area_plan.ts";
-import type { AreaPlan, PlanOptions } from "./area_plan.ts";
+import { type AreaPlan, type PlanOptions, titlesOf } from "./area_plan.ts";
 import { roomAt } from "./places.ts";
 import { bytesToStage, changesOf } from "./changed_files.ts";
 

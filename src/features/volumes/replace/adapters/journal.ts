@@ -5,7 +5,7 @@
  * temporary folder for the new and the old files.
  */
 import { dirname } from "node:path";
-import { syncDirectory } from "../../../../adapters/host/replace_file.ts";
+import { syncDirectory } from "@/src/adapters/host/replace_file.ts";
 import { exists, flush } from "../../disks/adapters/folders.ts";
 import { writeNote } from "../../inventory/adapters/own_folder.ts";
 import type { Area } from "./areas.ts";

@@ -5,8 +5,12 @@
  * trees as "pieces".
  */
 import { dirname } from "node:path";
-import { newAside, piecesOf, removeAside } from "../../set_aside/adapters/entries.ts";
-import type { AsideNote } from "../../set_aside/adapters/entries.ts";
+import {
+  type AsideNote,
+  newAside,
+  piecesOf,
+  removeAside,
+} from "../../set_aside/adapters/entries.ts";
 import { isStrictlyWithin } from "../../disks/adapters/byte_paths.ts";
 import {
   copyTree,

@@ -8,7 +8,7 @@
  * there after the upgrade, so this agent renames the staged folder to `/srv/db`.
  */
 import { basename, dirname } from "node:path";
-import { FleetError } from "../../../../base/errors.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import {
   exists,
   flush,

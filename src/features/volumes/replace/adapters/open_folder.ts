@@ -4,10 +4,10 @@
  * attributes or nanoseconds. The swap of old and new data does its renames with this class.
  */
 import { Buffer } from "node:buffer";
-import { FleetError } from "../../../../base/errors.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import { bytePath, textPath } from "../../disks/adapters/byte_paths.ts";
-import { MeasuredCommand } from "../../../../adapters/host/progress.ts";
-import { outputOf } from "../../../../adapters/host/child_output.ts";
+import { MeasuredCommand } from "@/src/adapters/host/progress.ts";
+import { outputOf } from "@/src/adapters/host/child_output.ts";
 import { moveCommand } from "../../disks/adapters/coreutils.ts";
 import { isLocationAttribute } from "../../disks/adapters/location_attributes.ts";
 

@@ -3,8 +3,8 @@
  * replacement of each volume's or folder's data. With it, a repeated step returns its earlier
  * result, and no task starts on half-replaced data.
  */
-import { FleetError } from "../../../../base/errors.ts";
-import { dataTitle, overlaps } from "../../../../model/data/task_data.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { dataTitle, overlaps } from "@/src/model/data/task_data.ts";
 import type { PartResult } from "../model/replacement.ts";
 import { keyOf, notesIn, readNote } from "../../inventory/adapters/own_folder.ts";
 import type { Receipt } from "./journal.ts";

@@ -1,8 +1,8 @@
 /**
  * Keeps the agent responsive during long synchronous loops, such as the renames of a million files.
  */
-import { giveTurn } from "../../../../base/abortable.ts";
-import { advanced } from "../../../../adapters/host/progress.ts";
+import { giveTurn } from "@/src/base/abortable.ts";
+import { advanced } from "@/src/adapters/host/progress.ts";
 
 const MAX_BUSY_MS = 20;
 

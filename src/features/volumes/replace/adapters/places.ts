@@ -7,8 +7,7 @@ import { statfsSync } from "node:fs";
 import { spareBytes } from "../core/room_for_old_data.ts";
 import { exists } from "../../disks/adapters/folders.ts";
 import { mountOf, readMounts } from "../../disks/adapters/mounts.ts";
-import { OpenFolder } from "./open_folder.ts";
-import type { Owner } from "./open_folder.ts";
+import { OpenFolder, type Owner } from "./open_folder.ts";
 import { bytePath } from "../../disks/adapters/byte_paths.ts";
 
 /** The free bytes of a disk. */

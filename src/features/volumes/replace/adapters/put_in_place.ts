@@ -5,19 +5,16 @@
  * which renames the old files out and the new ones in. An "undo" is the return to a checkpoint, the
  * data from before a failed update.
  */
-import { FleetError } from "../../../../base/errors.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import type { EngineVolumes, LocalVolume } from "../../inventory/adapters/engine_volumes.ts";
 import type { LocalData } from "../../inventory/adapters/local_data.ts";
 import { writeNote } from "../../inventory/adapters/own_folder.ts";
 import { forgetSent } from "../../moves/adapters/moved_away.ts";
 import type { AsideNote } from "../../set_aside/adapters/entries.ts";
-import { withAsideTrees } from "../model/replacement.ts";
-import type { PartResult } from "../model/replacement.ts";
+import { type PartResult, withAsideTrees } from "../model/replacement.ts";
 import type { AreaPlan } from "./area_plan.ts";
-import { compareWithTree } from "./compare_with_tree.ts";
-import type { TreeComparison } from "./compare_with_tree.ts";
-import { evacuate } from "./evacuate.ts";
-import type { Evacuated } from "./evacuate.ts";
+import { compareWithTree, type TreeComparison } from "./compare_with_tree.ts";
+import { evacuate, type Evacuated } from "./evacuate.ts";
 import type { Receipt } from "./journal.ts";
 import { outcomeReceipt } from "./outcomes.ts";
 import { makeParents, realPath } from "./places.ts";

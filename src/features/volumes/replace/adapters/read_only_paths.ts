@@ -3,7 +3,7 @@
  * immutable attribute `+i`, and files that are mount points.
  */
 import { basename, dirname } from "node:path";
-import { FleetError } from "../../../../base/errors.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import { exists } from "../../disks/adapters/folders.ts";
 import { mountsInside, readMounts } from "../../disks/adapters/mounts.ts";
 import { OpenFolder } from "./open_folder.ts";

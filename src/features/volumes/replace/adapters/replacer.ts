@@ -4,19 +4,16 @@
  * fetches the rest after the app has stopped, and `replace` swaps the files. This file keeps a
  * job's progress between the steps. `../DESIGN.md` has the rules.
  */
-import { overlaps } from "../../../../model/data/task_data.ts";
+import { overlaps } from "@/src/model/data/task_data.ts";
 import { repositoryFiles } from "../../backups/repository/adapters/repository_files.ts";
 import type { EngineVolumes } from "../../inventory/adapters/engine_volumes.ts";
 import type { LocalData } from "../../inventory/adapters/local_data.ts";
 import type { PartResult, ReplaceStep } from "../model/replacement.ts";
-import { noRoomForOldFiles } from "./area_plan.ts";
-import type { Plan } from "./area_plan.ts";
-import { areasOf } from "./areas.ts";
-import type { Area } from "./areas.ts";
+import { noRoomForOldFiles, type Plan } from "./area_plan.ts";
+import { type Area, areasOf } from "./areas.ts";
 import { areStillUnchanged } from "./compare_with_source.ts";
 import { removeOldStaging } from "./old_journals.ts";
-import { outcomeOf } from "./outcomes.ts";
-import type { Outcome } from "./outcomes.ts";
+import { type Outcome, outcomeOf } from "./outcomes.ts";
 import { resultsOf } from "./part_results.ts";
 import { realPath } from "./places.ts";
 import { planAreas } from "./plan.ts";
@@ -25,8 +22,7 @@ import type { JobIdentity, Replacement } from "./replacement_job.ts";
 import type { Source } from "./source.ts";
 import { Staging } from "./staging.ts";
 import type { Swaps } from "./swaps.ts";
-import { findTargets } from "./targets.ts";
-import type { Targets } from "./targets.ts";
+import { findTargets, type Targets } from "./targets.ts";
 import { isStillUntouched, noteUntouched } from "./untouched.ts";
 
 /** Staged data that no leader has asked for in this time is deleted. */

@@ -4,7 +4,7 @@
  * that this node has kept) or a backup.
  */
 import { checkAsideMounts } from "../../set_aside/adapters/entries.ts";
-import { FleetError } from "../../../../base/errors.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import type { RepositoryAccess } from "../../backups/repository/model/backup_repository.ts";
 import type { PartResult, ReplaceRequest, ReplaceStep } from "../model/replacement.ts";
 import type { Checkpoints } from "../../checkpoints/adapters/checkpoints.ts";

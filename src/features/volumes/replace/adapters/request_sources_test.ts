@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import { needing } from "../../../../../tests/support/needs.ts";
-import { replacingNode } from "../../../../../tests/support/replacing_node.ts";
-import { addOddities, damageOddities } from "../../../../../tests/support/tree_print.ts";
+import { needing } from "@/tests/support/needs.ts";
+import { replacingNode } from "@/tests/support/replacing_node.ts";
+import { addOddities, damageOddities } from "@/tests/support/tree_print.ts";
 import { tagsOf } from "../../backups/repository/adapters/write_tags.ts";
 import { keptNote, roomPlan } from "../model/old_data_words.ts";
 import type { PartResult } from "../model/replacement.ts";

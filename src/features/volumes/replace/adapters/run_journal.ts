@@ -4,8 +4,8 @@
  * next agent runs the journal again. `record` is the folder that holds the journal.
  */
 import { basename, dirname } from "node:path";
-import { syncDirectory } from "../../../../adapters/host/replace_file.ts";
-import { FleetError } from "../../../../base/errors.ts";
+import { syncDirectory } from "@/src/adapters/host/replace_file.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import { exists } from "../../disks/adapters/folders.ts";
 import { writeNote } from "../../inventory/adapters/own_folder.ts";
 import { HashSet } from "./hash_set.ts";
@@ -14,8 +14,7 @@ import { isDirectory, makeParents } from "./places.ts";
 import { makeWorkFolder } from "./work_folders.ts";
 import { bytePath } from "../../disks/adapters/byte_paths.ts";
 import { moveIn, moveOut } from "./swap_entries.ts";
-import type { Journal, NumberedSwap } from "./journal.ts";
-import { activeSwaps, flushDisks, isLost } from "./journal.ts";
+import { activeSwaps, flushDisks, isLost, type Journal, type NumberedSwap } from "./journal.ts";
 
 /**
  * Takes all steps of the journal, and then deletes it.

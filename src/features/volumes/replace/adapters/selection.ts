@@ -7,8 +7,8 @@
  * Example: a restore finds that only `/db/wal` differs from the live data, and that `/logs` is new.
  * It fetches that file and the whole folder `/logs`. All other files stay in place.
  */
-import { FleetError } from "../../../../base/errors.ts";
-import { dataTitle } from "../../../../model/data/task_data.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { dataTitle } from "@/src/model/data/task_data.ts";
 import { LOST_AND_FOUND } from "../../disks/adapters/folders.ts";
 import type { Area } from "./areas.ts";
 import type { Entry, Folders } from "./entries.ts";

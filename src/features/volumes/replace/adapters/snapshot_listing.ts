@@ -3,10 +3,9 @@
  * restore goes through it several times. A "part" is one volume or folder in the snapshot.
  */
 import { deflateSync, inflateSync } from "node:zlib";
-import { FleetError } from "../../../../base/errors.ts";
-import { maybeJson } from "../../../../base/parse_json.ts";
-import { partsOf } from "../../backups/repository/adapters/read_tags.ts";
-import type { Part } from "../../backups/repository/adapters/read_tags.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { maybeJson } from "@/src/base/parse_json.ts";
+import { type Part, partsOf } from "../../backups/repository/adapters/read_tags.ts";
 import type { Restic } from "../../backups/repository/adapters/restic.ts";
 import type { Entry } from "./entries.ts";
 import {

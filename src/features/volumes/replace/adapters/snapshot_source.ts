@@ -3,9 +3,9 @@
  * `/SNAPSHOT/PATH`, and a "name" is a volume's name or a folder's path.
  * restic reads without a lock, so the locks of a lost node cannot prevent a restore.
  */
-import { isSetIdForbidden, SET_ID_FORBIDDEN } from "../../../../adapters/host/set_id_bits.ts";
-import { FleetError, messageOf } from "../../../../base/errors.ts";
-import { cleanPath, dataTitle, isFolder } from "../../../../model/data/task_data.ts";
+import { isSetIdForbidden, SET_ID_FORBIDDEN } from "@/src/adapters/host/set_id_bits.ts";
+import { FleetError, messageOf } from "@/src/base/errors.ts";
+import { cleanPath, dataTitle, isFolder } from "@/src/model/data/task_data.ts";
 import type { Restic } from "../../backups/repository/adapters/restic.ts";
 import { literal } from "./entries.ts";
 import { isWithin, textPath } from "../../disks/adapters/byte_paths.ts";

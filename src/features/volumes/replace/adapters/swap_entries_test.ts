@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { needing } from "../../../../../tests/support/needs.ts";
+import { needing } from "@/tests/support/needs.ts";
 import { copyFolder } from "../../transfer/adapters/local_rsync.ts";
 import { foldersOf } from "./entries.ts";
 import { OpenFolder } from "./open_folder.ts";

@@ -5,31 +5,28 @@
  * its journal once the swap is certain to finish.
  */
 import { dirname } from "node:path";
-import { abortable } from "../../../../base/abortable.ts";
-import { FleetError } from "../../../../base/errors.ts";
-import type { Faults } from "../../../../base/faults.ts";
-import { dataTitle, isFolder, overlaps } from "../../../../model/data/task_data.ts";
+import { abortable } from "@/src/base/abortable.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { Faults } from "@/src/base/faults.ts";
+import { dataTitle, isFolder, overlaps } from "@/src/model/data/task_data.ts";
 import type { AsideNote } from "../../set_aside/adapters/entries.ts";
 import type { EngineVolumes } from "../../inventory/adapters/engine_volumes.ts";
 import { removeTree } from "../../disks/adapters/folders.ts";
 import { notesIn } from "../../inventory/adapters/own_folder.ts";
 import { isWithin } from "../../disks/adapters/byte_paths.ts";
 import { areasOf } from "./areas.ts";
-import { foldersOf } from "./entries.ts";
+import { type Folders, foldersOf } from "./entries.ts";
 import { HashSet } from "./hash_set.ts";
-import { dropLostSwaps, isLost, readJournal, writeJournal } from "./journal.ts";
+import { dropLostSwaps, isLost, type Journal, readJournal, writeJournal } from "./journal.ts";
 import { resetTimes, runJournal } from "./run_journal.ts";
 import { addWork, hasJournal, newRecord, recordsIn, removeRecord } from "./swap_records.ts";
-import type { Journal } from "./journal.ts";
 import { tidyAsideAfterSwap } from "./old_data.ts";
 import { finishOldJournal, namesOfOldJournal } from "./old_journals.ts";
 import { outcomeReceipt } from "./outcomes.ts";
 import { realPath } from "./places.ts";
 import { newWorkPath, placeFor } from "./work_folders.ts";
-import type { Folders } from "./entries.ts";
 import type { JobIdentity } from "./replacement_job.ts";
-import type { AreaToSwap, JournalRequest } from "./new_journal.ts";
-import { newJournal } from "./new_journal.ts";
+import { type AreaToSwap, type JournalRequest, newJournal } from "./new_journal.ts";
 
 interface SwapRequest extends JournalRequest {
   /** Runs before the journal is written. It is the last chance to refuse, by throwing. */

@@ -3,8 +3,8 @@
  * can lie inside each other, also by symbolic links, and the links may have changed since the data
  * was saved. A name that lies inside no other becomes a "target", which is replaced as a whole.
  */
-import { FleetError } from "../../../../base/errors.ts";
-import { dataTitle, isFolder } from "../../../../model/data/task_data.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { dataTitle, isFolder } from "@/src/model/data/task_data.ts";
 import { exists } from "../../disks/adapters/folders.ts";
 import { firstLink } from "./places.ts";
 import { below, isStrictlyWithin, isWithin } from "../../disks/adapters/byte_paths.ts";

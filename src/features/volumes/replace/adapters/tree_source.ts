@@ -4,15 +4,15 @@
  */
 import { Buffer } from "node:buffer";
 import { dirname, resolve } from "node:path";
-import { FleetError } from "../../../../base/errors.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import { listTree } from "./entries.ts";
 import { OpenFolder } from "./open_folder.ts";
 import { pacer } from "./pacer.ts";
 import { firstLink, isDirectory } from "./places.ts";
 import { textPath } from "../../disks/adapters/byte_paths.ts";
 import type { Source } from "./source.ts";
-import { MeasuredCommand } from "../../../../adapters/host/progress.ts";
-import { outputOf } from "../../../../adapters/host/child_output.ts";
+import { MeasuredCommand } from "@/src/adapters/host/progress.ts";
+import { outputOf } from "@/src/adapters/host/child_output.ts";
 import { copyListCommand } from "../../disks/adapters/coreutils.ts";
 
 /**

@@ -5,7 +5,7 @@
  * of renames, written before the first) nor an outcome (the record of its result).
  */
 import { dirname } from "node:path";
-import { syncDirectory } from "../../../../adapters/host/replace_file.ts";
+import { syncDirectory } from "@/src/adapters/host/replace_file.ts";
 import { exists } from "../../disks/adapters/folders.ts";
 import { keyOf, readNote, writeNote } from "../../inventory/adapters/own_folder.ts";
 import { outcomeOf } from "./outcomes.ts";

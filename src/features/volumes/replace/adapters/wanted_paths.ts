@@ -2,8 +2,7 @@
  * Shortens a list of files to fetch. A folder of which nothing is left out is named once, in place
  * of all paths inside it. The other folders are `partial`.
  */
-import { folderFacts } from "./entries.ts";
-import type { Entry, Folders } from "./entries.ts";
+import { type Entry, folderFacts, type Folders } from "./entries.ts";
 import { isStrictlyWithin } from "../../disks/adapters/byte_paths.ts";
 
 /** Builds the shortest list of paths from a listing that has each folder before its entries. */

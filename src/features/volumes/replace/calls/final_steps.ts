@@ -4,14 +4,13 @@
  * is untouched, the job returns to `complete`. A "share" is the request for one node's data, and
  * "staged" data has been fetched but is not in place yet.
  */
-import { FleetError } from "../../../../base/errors.ts";
-import { isTemporary } from "../../../../base/retry.ts";
-import { callNode } from "../../../../model/calls/call_node.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { isTemporary } from "@/src/base/retry.ts";
+import { callNode } from "@/src/model/calls/call_node.ts";
 import { BACKUP_CALLS } from "../../backups/model/backup_calls.ts";
 import type { JobLink } from "../../jobs/calls/job_link.ts";
-import type { NodeShare } from "../model/replacement.ts";
+import type { NodeShare, PartResult } from "../model/replacement.ts";
 import { replaceOnNodes } from "./replace_steps.ts";
-import type { PartResult } from "../model/replacement.ts";
 
 /**
  * How often one leader lets a job return to `complete`. After that, an interrupted node fetches its

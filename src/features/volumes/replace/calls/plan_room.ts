@@ -2,16 +2,13 @@
  * The dry run of a replacement of data, for the plan that a person sees before the job starts. A
  * "share" is the request for one node's volumes and folders.
  */
-import { messageOf } from "../../../../base/errors.ts";
-import { isTemporary } from "../../../../base/retry.ts";
-import { isBelowFloor } from "../../../../model/cluster/floor.ts";
-import { callNode } from "../../../../model/calls/call_node.ts";
-import type { NodeLink } from "../../../../model/calls/call_node.ts";
-import type { Node } from "../../../../model/nodes/node.ts";
-import { nodeName } from "../../../../model/nodes/node.ts";
+import { messageOf } from "@/src/base/errors.ts";
+import { isTemporary } from "@/src/base/retry.ts";
+import { isBelowFloor } from "@/src/model/cluster/floor.ts";
+import { callNode, type NodeLink } from "@/src/model/calls/call_node.ts";
+import { type Node, nodeName } from "@/src/model/nodes/node.ts";
 import { BACKUP_CALLS } from "../../backups/model/backup_calls.ts";
-import type { RoomPlan } from "../model/old_data_words.ts";
-import { roomPlan } from "../model/old_data_words.ts";
+import { type RoomPlan, roomPlan } from "../model/old_data_words.ts";
 import type { NodeShare } from "../model/replacement.ts";
 
 /** A plan can take long, because it lists all files of the source and of the present data. */

@@ -4,13 +4,11 @@
  * node's volumes and folders. The steps are `plan` (a dry run), `stage` (fetch while the app runs),
  * `complete` (fetch the rest after its stop), `replace`, and `drop` (delete the fetched data).
  */
-import { kindOf } from "../../../../base/errors.ts";
-import { callNode } from "../../../../model/calls/call_node.ts";
-import { clusterOf } from "../../../../model/view.ts";
-import type { View } from "../../../../model/view.ts";
+import { kindOf } from "@/src/base/errors.ts";
+import { callNode } from "@/src/model/calls/call_node.ts";
+import { clusterOf, type View } from "@/src/model/view.ts";
 import { BACKUP_CALLS } from "../../backups/model/backup_calls.ts";
-import type { JobLink } from "../../jobs/calls/job_link.ts";
-import { onAllNodes, retrying, whenUnused } from "../../jobs/calls/job_link.ts";
+import { type JobLink, onAllNodes, retrying, whenUnused } from "../../jobs/calls/job_link.ts";
 import type { NodeShare, PartResult, ReplaceRequest, ReplaceStep } from "../model/replacement.ts";
 
 const REPLACE = BACKUP_CALLS["data-replace"];

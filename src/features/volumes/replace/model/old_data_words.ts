@@ -3,10 +3,9 @@
  * or an undo, and the note in its result. A "part" is one volume or folder. Old data is "set aside"
  * if the node keeps it.
  */
-import { FleetError } from "../../../../base/errors.ts";
-import { dataTitle } from "../../../../model/data/task_data.ts";
-import type { PartResult, Spared } from "./replacement.ts";
-import { roomText } from "./replacement.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { dataTitle } from "@/src/model/data/task_data.ts";
+import { type PartResult, roomText, type Spared } from "./replacement.ts";
 
 export interface RoomPlan {
   readonly Warnings: readonly string[];

@@ -2,9 +2,19 @@
  * What the leader asks of a node to replace data, and what the node answers. A "part" is one volume
  * or folder of the job. The old data is "set aside": the node keeps it until a person prunes it.
  */
-import { gigabytes } from "../../../../base/quantities.ts";
-import { bool, labels, list, map, obj, oneOf, opt, str, uint } from "../../../../model/json.ts";
-import type { Infer } from "../../../../model/json.ts";
+import { gigabytes } from "@/src/base/quantities.ts";
+import {
+  bool,
+  type Infer,
+  labels,
+  list,
+  map,
+  obj,
+  oneOf,
+  opt,
+  str,
+  uint,
+} from "@/src/model/json.ts";
 
 /** The level of a node that answers the call `data-replace`. */
 export const REPLACE_LEVEL = 4;

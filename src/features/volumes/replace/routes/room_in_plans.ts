@@ -2,18 +2,16 @@
  * Asks nodes whether their disks have room for a restore, a recovery, a failover or a move, so that
  * the plan can warn or refuse. Nothing changes here, and each job checks again before tasks stop.
  */
-import type { Backend } from "../../../../api/backend.ts";
-import { nodeLink, SELF } from "../../../../api/node_answer.ts";
-import { FleetError, kindOf, messageOf } from "../../../../base/errors.ts";
-import { liesIn } from "../../../../core/data/location/real_paths.ts";
-import { knowsCall } from "../../../../model/calls/node_call.ts";
-import { isBelowFloor } from "../../../../model/cluster/floor.ts";
-import { callNode } from "../../../../model/calls/call_node.ts";
-import type { NodeLink } from "../../../../model/calls/call_node.ts";
-import { timeText } from "../../../../model/meta.ts";
-import { nodeName } from "../../../../model/nodes/node.ts";
-import type { RestoredPart } from "../../backups/restore/core/restore_shares.ts";
-import { restoreShares } from "../../backups/restore/core/restore_shares.ts";
+import type { Backend } from "@/src/api/backend.ts";
+import { nodeLink, SELF } from "@/src/api/node_answer.ts";
+import { FleetError, kindOf, messageOf } from "@/src/base/errors.ts";
+import { liesIn } from "@/src/core/data/location/real_paths.ts";
+import { knowsCall } from "@/src/model/calls/node_call.ts";
+import { isBelowFloor } from "@/src/model/cluster/floor.ts";
+import { callNode, type NodeLink } from "@/src/model/calls/call_node.ts";
+import { timeText } from "@/src/model/meta.ts";
+import { nodeName } from "@/src/model/nodes/node.ts";
+import { type RestoredPart, restoreShares } from "../../backups/restore/core/restore_shares.ts";
 import { namesOf } from "../../inventory/core/stack_data.ts";
 import { BACKUP_CALLS } from "../../backups/model/backup_calls.ts";
 import type { RepositoryAccess } from "../../backups/repository/model/backup_repository.ts";
@@ -22,7 +20,7 @@ import { roomPlan } from "../model/old_data_words.ts";
 import { planRoom } from "../calls/plan_room.ts";
 import type { PlannedRestore } from "../../backups/model/snapshot.ts";
 import type { StackPart } from "../../backups/model/stack_backup.ts";
-import type { View } from "../../../../model/view.ts";
+import type { View } from "@/src/model/view.ts";
 
 type DataOnNode = Pick<StackPart, "Name" | "NodeID">;
 

@@ -5,7 +5,7 @@
  * names.
  */
 import { basename, dirname } from "node:path";
-import { FleetError } from "../../../../base/errors.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import { exists, namesIn, removeTree, sizeOf } from "../../disks/adapters/folders.ts";
 import {
   contentOf,

@@ -5,8 +5,8 @@
  */
 import { checkAsideMounts } from "./entries.ts";
 import { listLeftovers } from "./leftovers.ts";
-import { takeLines } from "../../../../adapters/host/child_output.ts";
-import { MeasuredCommand } from "../../../../adapters/host/progress.ts";
+import { takeLines } from "@/src/adapters/host/child_output.ts";
+import { MeasuredCommand } from "@/src/adapters/host/progress.ts";
 
 const MAX_CACHED = 1_000;
 

@@ -3,8 +3,8 @@
  * uses, such as old data that was set aside, or the previous version of a standby copy.
  */
 import { exists } from "../../disks/adapters/folders.ts";
-import { FleetError } from "../../../../base/errors.ts";
-import { dataTitle } from "../../../../model/data/task_data.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { dataTitle } from "@/src/model/data/task_data.ts";
 import type { Origin, Source } from "../../replace/adapters/source.ts";
 import { realPath } from "../../replace/adapters/places.ts";
 import { treeSource } from "../../replace/adapters/tree_source.ts";

@@ -2,8 +2,7 @@
  * Lists and deletes "leftovers": the data on a node that no task uses. That is old data that was
  * set aside, the previous version of a standby copy, and the data of an unfinished transfer.
  */
-import { listAside, removeAside } from "./entries.ts";
-import type { Aside } from "./entries.ts";
+import { type Aside, listAside, removeAside } from "./entries.ts";
 import { exists, isEmpty, namesIn } from "../../disks/adapters/folders.ts";
 import {
   copyNote,

@@ -7,16 +7,14 @@
  * Otherwise it gives them up, because the volume has them, and keeps only the files that were lost.
  */
 import { dirname } from "node:path";
-import { FleetError } from "../../../../base/errors.ts";
-import { bytePath } from "../../disks/adapters/byte_paths.ts";
-import type { BytePath } from "../../disks/adapters/byte_paths.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { type BytePath, bytePath } from "../../disks/adapters/byte_paths.ts";
 import { FileCalls } from "../../disks/adapters/file_calls.ts";
 import { discardTree, flush, removeTree } from "../../disks/adapters/folders.ts";
 import { find, walk } from "../../disks/adapters/walk.ts";
 import { roomAt } from "../../replace/adapters/places.ts";
 import { copyPaths } from "../../replace/adapters/tree_source.ts";
-import { listAside, markPartial, removeAside } from "./entries.ts";
-import type { Aside } from "./entries.ts";
+import { type Aside, listAside, markPartial, removeAside } from "./entries.ts";
 
 /** An app waits for the separation. An ordinary disk copies this much in a few seconds. */
 const MAX_COPIED_BYTES = 256 * 1024 * 1024;

@@ -3,11 +3,11 @@
  * data is old data that a node keeps after a restore, a move or an update. This file chooses the
  * volumes to ask about, and reads the nodes' answers.
  */
-import { companions } from "../../../../core/data/failover/companions.ts";
-import { slotsWithDataOn } from "../../../../core/data/location/places.ts";
-import type { AnswerOf } from "../../../../model/calls/node_call.ts";
-import type { View } from "../../../../model/view.ts";
-import type { AsideData } from "../../../../model/data/volume.ts";
+import { companions } from "@/src/core/data/failover/companions.ts";
+import { slotsWithDataOn } from "@/src/core/data/location/places.ts";
+import type { AnswerOf } from "@/src/model/calls/node_call.ts";
+import type { View } from "@/src/model/view.ts";
+import type { AsideData } from "@/src/model/data/volume.ts";
 import type { DATA_CALLS } from "../../model/data_calls.ts";
 import { nameOfAside } from "../../inventory/model/volume_list.ts";
 

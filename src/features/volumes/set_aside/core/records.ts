@@ -2,11 +2,11 @@
  * Stores in a volume's record which nodes have set-aside data of it, so that advice can name that
  * data. Set-aside data is old data that a node keeps after a restore, a move or an update.
  */
-import { saveVolume } from "../../../../core/control/volume_places.ts";
-import type { ControlContext } from "../../../../core/control/context.ts";
-import { checkManagersKnow } from "../../../../core/control/manager_versions.ts";
-import type { ControlArgs } from "../../../../core/control/methods.ts";
-import type { AsideData } from "../../../../model/data/volume.ts";
+import { saveVolume } from "@/src/core/control/volume_places.ts";
+import type { ControlContext } from "@/src/core/control/context.ts";
+import { checkManagersKnow } from "@/src/core/control/manager_versions.ts";
+import type { ControlArgs } from "@/src/core/control/methods.ts";
+import type { AsideData } from "@/src/model/data/volume.ts";
 
 /** The most entries in a volume's `Aside`. */
 const MAX_ASIDE = 16;

@@ -2,16 +2,15 @@
  * Lets the nodes delete the data that moves have set aside, once its time is over. Only the leader
  * knows whether the moved data still exists. If it does not, the old data may be all that is left.
  */
-import { sleep } from "../../../../base/clock.ts";
-import { runPool } from "../../../../base/worker_pool.ts";
-import { sourcesOf } from "../../../../core/data/failover/copied_sets.ts";
-import { readyNodes } from "../../../../core/data/failover/witnesses.ts";
-import { placeOn } from "../../../../core/data/location/places.ts";
-import { callNode } from "../../../../model/calls/call_node.ts";
-import { knowsCall } from "../../../../model/calls/node_call.ts";
-import type { View } from "../../../../model/view.ts";
-import { noteFailure } from "../../jobs/leader/volume_work.ts";
-import type { LeaderVolumesOptions } from "../../jobs/leader/volume_work.ts";
+import { sleep } from "@/src/base/clock.ts";
+import { runPool } from "@/src/base/worker_pool.ts";
+import { sourcesOf } from "@/src/core/data/failover/copied_sets.ts";
+import { readyNodes } from "@/src/core/data/failover/witnesses.ts";
+import { placeOn } from "@/src/core/data/location/places.ts";
+import { callNode } from "@/src/model/calls/call_node.ts";
+import { knowsCall } from "@/src/model/calls/node_call.ts";
+import type { View } from "@/src/model/view.ts";
+import { type LeaderVolumesOptions, noteFailure } from "../../jobs/leader/volume_work.ts";
 import { DATA_CALLS } from "../../model/data_calls.ts";
 import { withCompanions } from "../core/entry_lists.ts";
 

@@ -3,22 +3,20 @@
  * that a node keeps after a restore, a move or an update. The search runs regularly, and when a
  * task loses its data or a node comes back.
  */
-import { untilBeat } from "../../../../base/clock.ts";
-import { runPool } from "../../../../base/worker_pool.ts";
-import { callNode } from "../../../../model/calls/call_node.ts";
-import { waitsForLostData } from "../../../../model/data/data_waits.ts";
-import { canonical } from "../../../../model/json.ts";
-import { managerBelow } from "../../../../model/levels.ts";
-import type { Node } from "../../../../model/nodes/node.ts";
-import { dataNames } from "../../../../model/data/task_data.ts";
-import type { Applied, View } from "../../../../model/view.ts";
-import { AsideData } from "../../../../model/data/volume.ts";
+import { untilBeat } from "@/src/base/clock.ts";
+import { runPool } from "@/src/base/worker_pool.ts";
+import { callNode } from "@/src/model/calls/call_node.ts";
+import { waitsForLostData } from "@/src/model/data/data_waits.ts";
+import { canonical } from "@/src/model/json.ts";
+import { managerBelow } from "@/src/model/levels.ts";
+import type { Node } from "@/src/model/nodes/node.ts";
+import { dataNames } from "@/src/model/data/task_data.ts";
+import type { Applied, View } from "@/src/model/view.ts";
+import { AsideData } from "@/src/model/data/volume.ts";
 import { keptAside } from "../core/records.ts";
-import { asideIn, goneNames, withCompanions } from "../core/entry_lists.ts";
-import type { Found } from "../core/entry_lists.ts";
+import { asideIn, type Found, goneNames, withCompanions } from "../core/entry_lists.ts";
 import { DATA_CALLS } from "../../model/data_calls.ts";
-import { noteFailure } from "../../jobs/leader/volume_work.ts";
-import type { VolumeWork } from "../../jobs/leader/volume_work.ts";
+import { noteFailure, type VolumeWork } from "../../jobs/leader/volume_work.ts";
 
 /** How often the nodes are asked again, because set-aside data expires or is pruned. */
 const ASK_EVERY_MS = 30_000;

@@ -4,22 +4,24 @@
  * deletes data that a running job needs. It deletes a checkpoint, a previous copy or the last copy
  * of lost data only if a person names its id; such data is called "spared".
  */
-import { nodeLink } from "../../../../api/node_answer.ts";
-import { messageOf } from "../../../../base/errors.ts";
-import { checkFloor } from "../../../../model/cluster/floor.ts";
-import { callNode } from "../../../../model/calls/call_node.ts";
-import type { AnswerOf } from "../../../../model/calls/node_call.ts";
+import { nodeLink } from "@/src/api/node_answer.ts";
+import { messageOf } from "@/src/base/errors.ts";
+import { checkFloor } from "@/src/model/cluster/floor.ts";
+import { callNode } from "@/src/model/calls/call_node.ts";
+import type { AnswerOf } from "@/src/model/calls/node_call.ts";
 import { dueCopies } from "../../standby/core/due_copies.ts";
 import { lossOf, nodesWithVolumes } from "../../inventory/core/volume_list.ts";
-import { bool, list, obj, opt, str } from "../../../../model/json.ts";
-import type { View } from "../../../../model/view.ts";
+import { bool, list, obj, opt, str } from "@/src/model/json.ts";
+import type { View } from "@/src/model/view.ts";
 import { DATA_CALLS } from "../../model/data_calls.ts";
-import { isPrunedOnlyById, nameOfAside } from "../../inventory/model/volume_list.ts";
-import type { AsideVolume } from "../../inventory/model/volume_list.ts";
-import type { Backend } from "../../../../api/backend.ts";
-import { route } from "../../../../api/routes/route.ts";
-import type { Route } from "../../../../api/routes/route.ts";
-import { mayBeReplaced, reservationOf } from "../../../../core/data/jobs/reservation.ts";
+import {
+  type AsideVolume,
+  isPrunedOnlyById,
+  nameOfAside,
+} from "../../inventory/model/volume_list.ts";
+import type { Backend } from "@/src/api/backend.ts";
+import { type Route, route } from "@/src/api/routes/route.ts";
+import { mayBeReplaced, reservationOf } from "@/src/core/data/jobs/reservation.ts";
 
 /** `Named` says that a person has named the id, and so allows the deletion of a last copy. */
 const Chosen = obj({ Aside: list(obj({ ID: str, Node: str, Named: opt(bool) })) });

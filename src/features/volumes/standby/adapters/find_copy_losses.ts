@@ -3,7 +3,7 @@
  * find the data that their source has lost. The facts that the source has sent settle an ordinary
  * copy. The trees are only read once those facts suggest a loss.
  */
-import { timeMs } from "../../../../model/meta.ts";
+import { timeMs } from "@/src/model/meta.ts";
 import { sizesOf } from "../../backups/save/adapters/data_facts.ts";
 import { isTrifle, lossBetween } from "../../backups/save/core/compare_content.ts";
 import type { Content } from "../../backups/save/model/losses.ts";
@@ -15,13 +15,18 @@ import {
   emptyBefore,
   hasOnlyPassedThrough,
   keepsMostData,
+  type LowMark,
   nextLowMark,
   PASSING_MS,
   stillLacks,
 } from "../core/copy_losses.ts";
-import type { LowMark } from "../core/copy_losses.ts";
-import { copyNote, currentCopy, openLosses } from "./kept_copies.ts";
-import type { CopyFacts, NotedLoss } from "./kept_copies.ts";
+import {
+  type CopyFacts,
+  copyNote,
+  currentCopy,
+  type NotedLoss,
+  openLosses,
+} from "./kept_copies.ts";
 
 interface Arrival {
   readonly place: string;

@@ -4,7 +4,7 @@
  * trees `current`, `previous` (the copy before, which shares unchanged files with `current`) and
  * `next` (a copy that is arriving). To set a copy aside is to keep it for a later restore.
  */
-import type { CopyLoss, CopyLosses } from "../../../../model/data/data_loss.ts";
+import type { CopyLoss, CopyLosses } from "@/src/model/data/data_loss.ts";
 import { newAside, timeOfAside } from "../../set_aside/adapters/entries.ts";
 import { exists, firstFolder, isEmpty, removeTree } from "../../disks/adapters/folders.ts";
 import { readNote } from "../../inventory/adapters/own_folder.ts";

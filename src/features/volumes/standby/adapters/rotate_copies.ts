@@ -5,15 +5,21 @@
  * which keeps it for a later restore. It goes on sharing its unchanged files with the newer copies.
  */
 import { dirname } from "node:path";
-import { syncDirectory } from "../../../../adapters/host/replace_file.ts";
-import type { CopyLosses } from "../../../../model/data/data_loss.ts";
+import { syncDirectory } from "@/src/adapters/host/replace_file.ts";
+import type { CopyLosses } from "@/src/model/data/data_loss.ts";
 import { listAside, newAside, removeAside } from "../../set_aside/adapters/entries.ts";
 import { discardTree, exists, flush, removeTree } from "../../disks/adapters/folders.ts";
 import { notesIn, readNote, writeNote } from "../../inventory/adapters/own_folder.ts";
-import { findLosses, lowMarkAfter, remainingLosses } from "./find_copy_losses.ts";
-import type { NewLoss } from "./find_copy_losses.ts";
-import type { CopyFacts, CopyNote } from "./kept_copies.ts";
-import { copyNote, currentCopy, lossesOf, presentCopy, stampOf } from "./kept_copies.ts";
+import { findLosses, lowMarkAfter, type NewLoss, remainingLosses } from "./find_copy_losses.ts";
+import {
+  type CopyFacts,
+  type CopyNote,
+  copyNote,
+  currentCopy,
+  lossesOf,
+  presentCopy,
+  stampOf,
+} from "./kept_copies.ts";
 
 /**
  * Of the set-aside copies of each volume or folder, this many of the oldest and of the newest stay.

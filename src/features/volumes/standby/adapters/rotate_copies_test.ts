@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
-import type { EngineApi } from "../../../../adapters/docker/engine.ts";
-import { must } from "../../../../adapters/lab_hosts/process.ts";
-import { silentLogger } from "../../../../base/log.ts";
-import { needing } from "../../../../../tests/support/needs.ts";
+import type { EngineApi } from "@/src/adapters/docker/engine.ts";
+import { must } from "@/src/adapters/lab_hosts/process.ts";
+import { silentLogger } from "@/src/base/log.ts";
+import { needing } from "@/tests/support/needs.ts";
 import { NodeVolumes } from "../../adapters/node_volumes.ts";
 import { contentOf } from "../../backups/save/adapters/data_facts.ts";
 import { exists } from "../../disks/adapters/folders.ts";

@@ -7,15 +7,14 @@
  */
 import { createHmac, timingSafeEqual } from "node:crypto";
 import * as tls from "node:tls";
-import { close, writeAll } from "../../../../base/duplex.ts";
-import type { Duplex } from "../../../../base/duplex.ts";
-import type { Witness } from "../../../../model/data/lease.ts";
+import { close, type Duplex, writeAll } from "@/src/base/duplex.ts";
+import type { Witness } from "@/src/model/data/lease.ts";
 import {
   readExactly,
+  type TransferListener,
   unreachableError,
   WITNESS_TICKET,
 } from "../../transfer/adapters/transfer_listener.ts";
-import type { TransferListener } from "../../transfer/adapters/transfer_listener.ts";
 
 /** The length of each field: the holder's id, the nonce, and a signature. */
 const FIELD_BYTES = 64;

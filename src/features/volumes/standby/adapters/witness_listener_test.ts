@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { writeAll } from "../../../../base/duplex.ts";
-import { silentLogger } from "../../../../base/log.ts";
+import { writeAll } from "@/src/base/duplex.ts";
+import { silentLogger } from "@/src/base/log.ts";
 import {
   connectWithTicket,
   readExactly,

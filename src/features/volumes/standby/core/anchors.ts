@@ -6,17 +6,17 @@
  * Example: a worker with a database boots while the managers are off. With an anchor, it starts the
  * database at once. A database with a standby copy has no anchor, because the copy may run already.
  */
-import { placeOn } from "../../../../core/data/location/places.ts";
-import { dataOf, staysWithData } from "../../../../core/data/location/task_data.ts";
-import { sameValue } from "../../../../core/dispatcher/assignments.ts";
-import type { Assignment } from "../../../../model/calls/session.ts";
-import type { Task } from "../../../../model/tasks/task.ts";
-import { dataMounts, isFolder, writtenSources } from "../../../../model/data/task_data.ts";
-import { isTerminal } from "../../../../model/tasks/task_state.ts";
-import type { Applied, View } from "../../../../model/view.ts";
-import type { Volume, VolumePlace } from "../../../../model/data/volume.ts";
-import { isCopied } from "../../../../core/data/standby/covered_data.ts";
-import { switchesStandby } from "../../../stacks/versions/model/stack_lookups.ts";
+import { placeOn } from "@/src/core/data/location/places.ts";
+import { dataOf, staysWithData } from "@/src/core/data/location/task_data.ts";
+import { sameValue } from "@/src/core/dispatcher/assignments.ts";
+import type { Assignment } from "@/src/model/calls/session.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
+import { dataMounts, isFolder, writtenSources } from "@/src/model/data/task_data.ts";
+import { isTerminal } from "@/src/model/tasks/task_state.ts";
+import type { Applied, View } from "@/src/model/view.ts";
+import type { Volume, VolumePlace } from "@/src/model/data/volume.ts";
+import { isCopied } from "@/src/core/data/standby/covered_data.ts";
+import { switchesStandby } from "@/src/features/stacks/versions/model/stack_lookups.ts";
 
 /** What the leader can promise about a volume's data on one node. */
 type Standing =

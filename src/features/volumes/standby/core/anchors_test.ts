@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
-import { DataCluster } from "../../../../../tests/support/data_cluster.ts";
-import { assignmentsOf } from "../../../../core/dispatcher/assignments.ts";
-import { findReach } from "../../../../core/dispatcher/reach.ts";
-import type { Volume } from "../../../../model/data/volume.ts";
+import { DataCluster } from "@/tests/support/data_cluster.ts";
+import { assignmentsOf } from "@/src/core/dispatcher/assignments.ts";
+import { findReach } from "@/src/core/dispatcher/reach.ts";
+import type { Volume } from "@/src/model/data/volume.ts";
 
 const FOLDER = "/srv/db";
 const record = (change: Partial<Volume>) => (cluster: DataCluster) =>

@@ -6,7 +6,7 @@
  * folder is then as it was before 14:00, so nothing is lost. If it is emptied after it has held
  * files for a week, that is a loss.
  */
-import { timeMs } from "../../../../model/meta.ts";
+import { timeMs } from "@/src/model/meta.ts";
 import {
   hasShrunk,
   isDataBack,

@@ -3,25 +3,29 @@
  * finished copy. A standby copy is a copy of a volume's data on another node. A volume's `Places`
  * list the nodes that have the data itself.
  */
-import { FleetError } from "../../../../base/errors.ts";
-import { steppedTime } from "../../../../model/cluster/clock_steps.ts";
-import { timeMs, timeText } from "../../../../model/meta.ts";
-import { COPY_LOSS_LEVEL } from "../../../../model/data/data_loss.ts";
-import type { CopyLosses } from "../../../../model/data/data_loss.ts";
-import { COPY_PACE_LEVEL } from "../../../../model/data/volume.ts";
-import type { CopyPlan, Volume, VolumeCopy, VolumePlace } from "../../../../model/data/volume.ts";
-import type { ControlContext } from "../../../../core/control/context.ts";
-import { checkCopyIntervalKnown } from "../../../../core/control/manager_versions.ts";
-import type { ControlArgs } from "../../../../core/control/methods.ts";
-import { saveVolume } from "../../../../core/control/volume_places.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { steppedTime } from "@/src/model/cluster/clock_steps.ts";
+import { timeMs, timeText } from "@/src/model/meta.ts";
+import { COPY_LOSS_LEVEL, type CopyLosses } from "@/src/model/data/data_loss.ts";
+import {
+  COPY_PACE_LEVEL,
+  type CopyPlan,
+  type Volume,
+  type VolumeCopy,
+  type VolumePlace,
+} from "@/src/model/data/volume.ts";
+import type { ControlContext } from "@/src/core/control/context.ts";
+import { checkCopyIntervalKnown } from "@/src/core/control/manager_versions.ts";
+import type { ControlArgs } from "@/src/core/control/methods.ts";
+import { saveVolume } from "@/src/core/control/volume_places.ts";
 import { findVolume, storedSentence } from "../../inventory/core/volume_records.ts";
-import { checkCopyTimes, STANDBY_LEVEL } from "../../../../model/stacks/standby.ts";
-import { placeOn } from "../../../../core/data/location/places.ts";
-import { appsCovering } from "../../../../core/data/standby/covered_data.ts";
-import { dataTitle } from "../../../../model/data/task_data.ts";
-import { managerBelow } from "../../../../model/levels.ts";
-import type { View } from "../../../../model/view.ts";
-import { FAILED_COPIES_LEVEL, MAX_FAILED_COPIES } from "../../../../model/data/planned_stop.ts";
+import { checkCopyTimes, STANDBY_LEVEL } from "@/src/model/stacks/standby.ts";
+import { placeOn } from "@/src/core/data/location/places.ts";
+import { appsCovering } from "@/src/core/data/standby/covered_data.ts";
+import { dataTitle } from "@/src/model/data/task_data.ts";
+import { managerBelow } from "@/src/model/levels.ts";
+import type { View } from "@/src/model/view.ts";
+import { FAILED_COPIES_LEVEL, MAX_FAILED_COPIES } from "@/src/model/data/planned_stop.ts";
 import { COPY_WARNING_MS } from "./failover_problems.ts";
 
 const MAX_COPIES = 5;

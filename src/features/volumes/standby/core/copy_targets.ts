@@ -2,15 +2,13 @@
  * Ranks the nodes that can hold a standby copy, from which tasks start if their own node fails. A
  * "set" is the volumes and folders on one node (`from`) that are copied together.
  */
-import { nodeName } from "../../../../model/nodes/node.ts";
-import type { Node } from "../../../../model/nodes/node.ts";
-import { isPassedOver } from "../../../../model/stacks/standby.ts";
-import type { View } from "../../../../model/view.ts";
-import { copiesOn, hasOtherData } from "../../../../core/data/failover/copied_sets.ts";
-import type { CopiedSet } from "../../../../core/data/failover/copied_sets.ts";
-import { fitOfTasks } from "../../../../core/scheduler/fit.ts";
-import { usersOn } from "../../../../core/data/location/node_tasks.ts";
-import { appLoad, chooseStandbyNode } from "../../../../core/data/standby/standby_node.ts";
+import { type Node, nodeName } from "@/src/model/nodes/node.ts";
+import { isPassedOver } from "@/src/model/stacks/standby.ts";
+import type { View } from "@/src/model/view.ts";
+import { type CopiedSet, copiesOn, hasOtherData } from "@/src/core/data/failover/copied_sets.ts";
+import { fitOfTasks } from "@/src/core/scheduler/fit.ts";
+import { usersOn } from "@/src/core/data/location/node_tasks.ts";
+import { appLoad, chooseStandbyNode } from "@/src/core/data/standby/standby_node.ts";
 
 /**
  * The ids of the nodes that can hold a copy of the set. Prefers, most important first:

@@ -3,16 +3,19 @@
  * node, from which tasks can start if their own node fails. A "set" is the volumes and folders on
  * one node that must be copied at one moment, because the same tasks use them.
  */
-import { timeMs } from "../../../../model/meta.ts";
-import type { View } from "../../../../model/view.ts";
-import { copiedSets, copiesOn, momentOf } from "../../../../core/data/failover/copied_sets.ts";
-import type { CopiedSet } from "../../../../core/data/failover/copied_sets.ts";
-import { lacksLastCopy } from "../../../../core/data/failover/last_copies.ts";
-import { placeOn } from "../../../../core/data/location/places.ts";
-import { mayBeReplaced } from "../../../../core/data/jobs/reservation.ts";
-import { projectData, projectOfData } from "../../../../core/data/location/project_data.ts";
-import { paceOfSet } from "../../../../core/data/standby/copy_pace.ts";
-import type { CopyPace } from "../../../../core/data/standby/copy_pace.ts";
+import { timeMs } from "@/src/model/meta.ts";
+import type { View } from "@/src/model/view.ts";
+import {
+  type CopiedSet,
+  copiedSets,
+  copiesOn,
+  momentOf,
+} from "@/src/core/data/failover/copied_sets.ts";
+import { lacksLastCopy } from "@/src/core/data/failover/last_copies.ts";
+import { placeOn } from "@/src/core/data/location/places.ts";
+import { mayBeReplaced } from "@/src/core/data/jobs/reservation.ts";
+import { projectData, projectOfData } from "@/src/core/data/location/project_data.ts";
+import { type CopyPace, paceOfSet } from "@/src/core/data/standby/copy_pace.ts";
 import { canCopy, targetsOf } from "./copy_targets.ts";
 
 /** A copy to make now, of all these volumes and folders at one moment. */

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { VolumeWorld } from "../../../../../tests/support/volume_world.ts";
-import { timeText } from "../../../../model/meta.ts";
+import { VolumeWorld } from "@/tests/support/volume_world.ts";
+import { timeText } from "@/src/model/meta.ts";
 import { dueCopies } from "./due_copies.ts";
 import { unwantedCopies } from "./unwanted_copies.ts";
 

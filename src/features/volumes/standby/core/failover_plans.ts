@@ -1,28 +1,32 @@
 /** Makes the plans of `fleet stack failover`, with the sentences for people. */
-import { outsideWarnings } from "../../../../core/data/location/outside_containers.ts";
-import { shellWord } from "../../../../base/shell_words.ts";
-import { appFailover, servicesOfApp } from "../../../../core/data/failover/app_failover.ts";
-import type { AppFailover, SetWithCopy } from "../../../../core/data/failover/app_failover.ts";
+import { outsideWarnings } from "@/src/core/data/location/outside_containers.ts";
+import { shellWord } from "@/src/base/shell_words.ts";
+import {
+  type AppFailover,
+  appFailover,
+  servicesOfApp,
+  type SetWithCopy,
+} from "@/src/core/data/failover/app_failover.ts";
 import {
   hasEveryWrite,
   olderCopyText,
   stopAfterCopy,
-} from "../../../../core/data/failover/last_copies.ts";
+} from "@/src/core/data/failover/last_copies.ts";
 import {
   bringBackCommand,
   emptiedData,
   emptiedText,
-} from "../../../../core/data/failover/emptied_copies.ts";
-import { isHeldByUpdate } from "../../../../core/data/failover/failovers.ts";
-import { mayStillRun } from "../../../../core/data/failover/lease_notes.ts";
-import { STACK_LABEL } from "../../../../core/data/location/task_data.ts";
-import { namesThatBlockFailover } from "../../../../core/data/waits/give_up.ts";
-import { nameOfNode } from "../../../../core/data/waits/phrases.ts";
-import type { Managers } from "../../../../model/cluster/tolerance.ts";
-import { dataTitle } from "../../../../model/data/task_data.ts";
-import { keepsAway, recordOfProject } from "../../../../model/stacks/project_home.ts";
-import { slotName } from "../../../../model/tasks/task.ts";
-import type { View } from "../../../../model/view.ts";
+} from "@/src/core/data/failover/emptied_copies.ts";
+import { isHeldByUpdate } from "@/src/core/data/failover/failovers.ts";
+import { mayStillRun } from "@/src/core/data/failover/lease_notes.ts";
+import { STACK_LABEL } from "@/src/core/data/location/task_data.ts";
+import { namesThatBlockFailover } from "@/src/core/data/waits/give_up.ts";
+import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
+import type { Managers } from "@/src/model/cluster/tolerance.ts";
+import { dataTitle } from "@/src/model/data/task_data.ts";
+import { keepsAway, recordOfProject } from "@/src/model/stacks/project_home.ts";
+import { slotName } from "@/src/model/tasks/task.ts";
+import type { View } from "@/src/model/view.ts";
 import { tasksWith } from "../../inventory/core/volume_list.ts";
 import { isAway } from "../../inventory/core/volume_records.ts";
 import type { AppFailoverPlan, FailoverPlans, LeaderState } from "../model/failover_plan.ts";

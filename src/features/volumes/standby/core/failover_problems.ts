@@ -2,15 +2,15 @@
  * Tells people about a failover that has worked: once for each app, however much data it has. An app
  * is a stack, or a service outside all stacks.
  */
-import { shellWord } from "../../../../base/shell_words.ts";
-import { STACK_LABEL } from "../../../../core/data/location/task_data.ts";
-import { dataFlaw } from "../../../../core/data/waits/data_flaws.ts";
-import { nameOfNode } from "../../../../core/data/waits/phrases.ts";
-import { homecomingText, homeStateOf } from "../../../../core/scheduler/homecoming.ts";
-import { dataTitle } from "../../../../model/data/task_data.ts";
-import { timeMs } from "../../../../model/meta.ts";
-import type { Problem } from "../../../../model/problem.ts";
-import type { View } from "../../../../model/view.ts";
+import { shellWord } from "@/src/base/shell_words.ts";
+import { STACK_LABEL } from "@/src/core/data/location/task_data.ts";
+import { dataFlaw } from "@/src/core/data/waits/data_flaws.ts";
+import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
+import { homecomingText, homeStateOf } from "@/src/core/scheduler/homecoming.ts";
+import { dataTitle } from "@/src/model/data/task_data.ts";
+import { timeMs } from "@/src/model/meta.ts";
+import type { Problem } from "@/src/model/problem.ts";
+import type { View } from "@/src/model/view.ts";
 import { tasksWith } from "../../inventory/core/volume_list.ts";
 
 /** How long people are told that data has come from a copy. */

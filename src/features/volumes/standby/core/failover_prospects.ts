@@ -2,22 +2,22 @@
  * Works out, for the list of volumes, what would happen to the slots (replicas) that use some data
  * if its node were lost: which would wait for the data, and which copy could replace it.
  */
-import { replicasOf } from "../../../../model/services/service.ts";
-import type { View } from "../../../../model/view.ts";
+import { replicasOf } from "@/src/model/services/service.ts";
+import type { View } from "@/src/model/view.ts";
 import type { ListedVolume } from "../../inventory/model/volume_list.ts";
-import type { CopiedSet } from "../../../../core/data/failover/copied_sets.ts";
-import { nameOfNode } from "../../../../core/data/waits/phrases.ts";
-import { appFailover } from "../../../../core/data/failover/app_failover.ts";
-import { usableCopy } from "../../../../core/data/failover/failovers.ts";
+import type { CopiedSet } from "@/src/core/data/failover/copied_sets.ts";
+import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
+import { appFailover } from "@/src/core/data/failover/app_failover.ts";
+import { usableCopy } from "@/src/core/data/failover/failovers.ts";
 import {
   dataOf,
   nextTaskOf,
   serviceOfSlot,
   STACK_LABEL,
   staysWithData,
-} from "../../../../core/data/location/task_data.ts";
-import { resumedSpec } from "../../../../model/services/stopped.ts";
-import type { Task } from "../../../../model/tasks/task.ts";
+} from "@/src/core/data/location/task_data.ts";
+import { resumedSpec } from "@/src/model/services/stopped.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
 
 type Prospects = Pick<ListedVolume, "Staying" | "Stopped" | "Spare" | "TakeOver" | "FailoverOf">;
 

@@ -1,12 +1,11 @@
 import assert from "node:assert/strict";
-import { META, VolumeWorld } from "../../../../../tests/support/volume_world.ts";
-import { dataWait, waitsForOwnNode, waitsForPerson } from "../../../../model/data/data_waits.ts";
-import type { Task } from "../../../../model/tasks/task.ts";
-import { taskJson } from "../../../../api/projection/task.ts";
-import { describeDataLeftBehind } from "../../inventory/model/left_behind.ts";
-import type { Parting } from "../../inventory/model/left_behind.ts";
-import { timeText } from "../../../../model/meta.ts";
-import { roomFor } from "../../../../core/scheduler/carry.ts";
+import { META, VolumeWorld } from "@/tests/support/volume_world.ts";
+import { dataWait, waitsForOwnNode, waitsForPerson } from "@/src/model/data/data_waits.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
+import { taskJson } from "@/src/api/projection/task.ts";
+import { describeDataLeftBehind, type Parting } from "../../inventory/model/left_behind.ts";
+import { timeText } from "@/src/model/meta.ts";
+import { roomFor } from "@/src/core/scheduler/carry.ts";
 import { listVolumes } from "../../inventory/core/volume_list.ts";
 
 function worldWith(nodes: string[], { stays = true, Replicas = 1 } = {}) {

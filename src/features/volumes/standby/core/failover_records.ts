@@ -8,24 +8,28 @@
  * `web2`, marked `Adopting`. When `web2` has put the copy in place, `endFailover` removes the mark,
  * and the tasks start there.
  */
-import { FleetError } from "../../../../base/errors.ts";
-import type { Lapse } from "../../../../model/data/lease.ts";
-import { timeText } from "../../../../model/meta.ts";
-import type { Volume, VolumePlace } from "../../../../model/data/volume.ts";
-import { copiedSetOf, copiesOn, hasOtherData } from "../../../../core/data/failover/copied_sets.ts";
-import { placeOn, slotsWithDataOn, timeOfUse } from "../../../../core/data/location/places.ts";
-import type { CopiedSet } from "../../../../core/data/failover/copied_sets.ts";
-import { managerBelow } from "../../../../model/levels.ts";
-import type { View } from "../../../../model/view.ts";
-import { hasLeft, hasStopped } from "../../../../core/data/failover/stopped_writers.ts";
-import { nameOfNode } from "../../../../core/data/waits/phrases.ts";
-import { emptiedData, emptiedText } from "../../../../core/data/failover/emptied_copies.ts";
-import { busyVolume, isLostForGood } from "../../../../core/data/failover/failovers.ts";
-import { hasEveryWrite, stopAfterCopy } from "../../../../core/data/failover/last_copies.ts";
-import { withPlace } from "../../../../core/data/location/uses.ts";
-import type { ControlContext } from "../../../../core/control/context.ts";
-import type { ControlArgs } from "../../../../core/control/methods.ts";
-import { saveVolume, withoutPlace } from "../../../../core/control/volume_places.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { Lapse } from "@/src/model/data/lease.ts";
+import { timeText } from "@/src/model/meta.ts";
+import type { Volume, VolumePlace } from "@/src/model/data/volume.ts";
+import {
+  type CopiedSet,
+  copiedSetOf,
+  copiesOn,
+  hasOtherData,
+} from "@/src/core/data/failover/copied_sets.ts";
+import { placeOn, slotsWithDataOn, timeOfUse } from "@/src/core/data/location/places.ts";
+import { managerBelow } from "@/src/model/levels.ts";
+import type { View } from "@/src/model/view.ts";
+import { hasLeft, hasStopped } from "@/src/core/data/failover/stopped_writers.ts";
+import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
+import { emptiedData, emptiedText } from "@/src/core/data/failover/emptied_copies.ts";
+import { busyVolume, isLostForGood } from "@/src/core/data/failover/failovers.ts";
+import { hasEveryWrite, stopAfterCopy } from "@/src/core/data/failover/last_copies.ts";
+import { withPlace } from "@/src/core/data/location/uses.ts";
+import type { ControlContext } from "@/src/core/control/context.ts";
+import type { ControlArgs } from "@/src/core/control/methods.ts";
+import { saveVolume, withoutPlace } from "@/src/core/control/volume_places.ts";
 import {
   backupsFollow,
   findVolume,
@@ -33,8 +37,8 @@ import {
   runningUsers,
   storedSentence,
 } from "../../inventory/core/volume_records.ts";
-import { checkIdle } from "../../../../core/data/jobs/reservation.ts";
-import { controlFeatures } from "../../../../core/control/feature.ts";
+import { checkIdle } from "@/src/core/data/jobs/reservation.ts";
+import { controlFeatures } from "@/src/core/control/feature.ts";
 
 /** The level that all managers need for `FromCopy.DownAt`. */
 const DOWN_AT_LEVEL = 7;

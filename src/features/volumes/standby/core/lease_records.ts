@@ -3,11 +3,11 @@
  * that fails over automatically. The leader renews it, or else the node's witnesses, which are
  * other nodes. A node whose lease runs out stops its tasks, so that a copy can safely replace them.
  */
-import { timeText } from "../../../../model/meta.ts";
-import { placeOn } from "../../../../core/data/location/places.ts";
-import { withPlace } from "../../../../core/data/location/uses.ts";
-import type { ControlContext } from "../../../../core/control/context.ts";
-import type { ControlArgs } from "../../../../core/control/methods.ts";
+import { timeText } from "@/src/model/meta.ts";
+import { placeOn } from "@/src/core/data/location/places.ts";
+import { withPlace } from "@/src/core/data/location/uses.ts";
+import type { ControlContext } from "@/src/core/control/context.ts";
+import type { ControlArgs } from "@/src/core/control/methods.ts";
 import { storedSentence } from "../../inventory/core/volume_records.ts";
 
 /**

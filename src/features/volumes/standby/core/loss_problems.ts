@@ -1,17 +1,16 @@
 /** The problem of data that a standby copy has found emptied, shrunk or made anew. */
-import { copiedSets } from "../../../../core/data/failover/copied_sets.ts";
-import type { CopiedSet } from "../../../../core/data/failover/copied_sets.ts";
+import { type CopiedSet, copiedSets } from "@/src/core/data/failover/copied_sets.ts";
 import {
   bringBackCommand,
+  type EmptiedData,
   emptiedData,
   emptiedText,
   goodCopyId,
-} from "../../../../core/data/failover/emptied_copies.ts";
-import type { EmptiedData } from "../../../../core/data/failover/emptied_copies.ts";
-import { nameOfNode } from "../../../../core/data/waits/phrases.ts";
-import { dataTitle } from "../../../../model/data/task_data.ts";
-import type { Problem } from "../../../../model/problem.ts";
-import type { View } from "../../../../model/view.ts";
+} from "@/src/core/data/failover/emptied_copies.ts";
+import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
+import { dataTitle } from "@/src/model/data/task_data.ts";
+import type { Problem } from "@/src/model/problem.ts";
+import type { View } from "@/src/model/view.ts";
 
 /** One problem for each volume or folder, however many nodes have its copies. */
 export function* copyLossProblems(view: View): Iterable<Problem> {

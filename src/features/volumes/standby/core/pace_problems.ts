@@ -1,11 +1,10 @@
 /** The problem of standby copies that cost so much that they are far rarer than a person chose. */
-import { copiedSets } from "../../../../core/data/failover/copied_sets.ts";
-import type { CopiedSet } from "../../../../core/data/failover/copied_sets.ts";
-import { paceOfSet } from "../../../../core/data/standby/copy_pace.ts";
-import { stretchReason, stretchRemedy } from "../../../../model/data/copy_stretch.ts";
-import { dataTitle } from "../../../../model/data/task_data.ts";
-import type { Problem } from "../../../../model/problem.ts";
-import type { View } from "../../../../model/view.ts";
+import { type CopiedSet, copiedSets } from "@/src/core/data/failover/copied_sets.ts";
+import { paceOfSet } from "@/src/core/data/standby/copy_pace.ts";
+import { stretchReason, stretchRemedy } from "@/src/model/data/copy_stretch.ts";
+import { dataTitle } from "@/src/model/data/task_data.ts";
+import type { Problem } from "@/src/model/problem.ts";
+import type { View } from "@/src/model/view.ts";
 import { LONG_PAUSE_MS } from "../../freeze/model/long_pause.ts";
 
 /** Up to this many chosen intervals, only `fleet status` tells of the longer one. */

@@ -3,13 +3,17 @@
  * from which tasks can start if their own node fails. A "set" is the volumes and folders on one
  * node that are copied at one moment, because the same tasks use them.
  */
-import type { View } from "../../../../model/view.ts";
-import type { Volume } from "../../../../model/data/volume.ts";
-import { copiedSets, copiesOn, momentOf } from "../../../../core/data/failover/copied_sets.ts";
-import type { CopiedSet } from "../../../../core/data/failover/copied_sets.ts";
-import { placeOn } from "../../../../core/data/location/places.ts";
+import type { View } from "@/src/model/view.ts";
+import type { Volume } from "@/src/model/data/volume.ts";
+import {
+  type CopiedSet,
+  copiedSets,
+  copiesOn,
+  momentOf,
+} from "@/src/core/data/failover/copied_sets.ts";
+import { placeOn } from "@/src/core/data/location/places.ts";
 import { canFailOverTo } from "./copy_targets.ts";
-import { isCopied } from "../../../../core/data/standby/covered_data.ts";
+import { isCopied } from "@/src/core/data/standby/covered_data.ts";
 
 /** A copy that is no longer needed. */
 export interface UnwantedCopy {

@@ -2,16 +2,15 @@
  * The second half of a failover. The leader has chosen standby copies to replace lost data, and
  * their node must now "adopt" them: put them in place as the data of their volumes.
  */
-import { placeOn } from "../../../../core/data/location/places.ts";
-import { serviceOfSlot } from "../../../../core/data/location/task_data.ts";
-import { overlaps } from "../../../../model/data/task_data.ts";
-import { timeMs, timeText } from "../../../../model/meta.ts";
-import type { View } from "../../../../model/view.ts";
-import { knowsCall } from "../../../../model/calls/node_call.ts";
+import { placeOn } from "@/src/core/data/location/places.ts";
+import { serviceOfSlot } from "@/src/core/data/location/task_data.ts";
+import { overlaps } from "@/src/model/data/task_data.ts";
+import { timeMs, timeText } from "@/src/model/meta.ts";
+import type { View } from "@/src/model/view.ts";
+import { knowsCall } from "@/src/model/calls/node_call.ts";
 import { BACKUP_CALLS } from "../../backups/model/backup_calls.ts";
 import { DATA_CALLS } from "../../model/data_calls.ts";
-import { callWithRetries } from "../../jobs/calls/job_link.ts";
-import type { JobLink } from "../../jobs/calls/job_link.ts";
+import { callWithRetries, type JobLink } from "../../jobs/calls/job_link.ts";
 import { replaceOnNodes } from "../../replace/calls/replace_steps.ts";
 
 /**

@@ -1,9 +1,8 @@
 /** Asks a node what it really has of some standby copies, because only that node can know. */
-import { callNode } from "../../../../model/calls/call_node.ts";
-import { knowsCall } from "../../../../model/calls/node_call.ts";
+import { callNode } from "@/src/model/calls/call_node.ts";
+import { knowsCall } from "@/src/model/calls/node_call.ts";
 import type { VolumeWork } from "../../jobs/leader/volume_work.ts";
-import { DATA_CALLS } from "../../model/data_calls.ts";
-import type { CopyStates } from "../../model/data_calls.ts";
+import { type CopyStates, DATA_CALLS } from "../../model/data_calls.ts";
 import { correctedVolumes } from "../core/copy_records.ts";
 
 interface Question {

@@ -3,14 +3,13 @@
  * seconds it updates the leases (a node's time-limited right to write to such data), starts the
  * failovers that are due, and tells nodes to "adopt" the chosen copies: to put them in place.
  */
-import { untilBeat } from "../../../../base/clock.ts";
-import { kindOf, messageOf } from "../../../../base/errors.ts";
-import type { Random } from "../../../../base/random.ts";
-import { dueFailovers, endedLosses } from "../../../../core/data/failover/failovers.ts";
-import type { Failover } from "../../../../core/data/failover/failovers.ts";
-import type { Lapse } from "../../../../model/data/lease.ts";
-import type { Applied } from "../../../../model/view.ts";
-import type { MachineAnswers } from "../../../../roles/manager/lost_agents.ts";
+import { untilBeat } from "@/src/base/clock.ts";
+import { kindOf, messageOf } from "@/src/base/errors.ts";
+import type { Random } from "@/src/base/random.ts";
+import { dueFailovers, endedLosses, type Failover } from "@/src/core/data/failover/failovers.ts";
+import type { Lapse } from "@/src/model/data/lease.ts";
+import type { Applied } from "@/src/model/view.ts";
+import type { MachineAnswers } from "@/src/roles/manager/lost_agents.ts";
 import type { JobLimits } from "../../jobs/calls/job_link.ts";
 import { checkCopies } from "./check_copies.ts";
 import { Lapses } from "./lease_lapses.ts";

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
-import { levelsUpTo } from "../../../../../tests/support/levels.ts";
-import { ManualClock } from "../../../../../tests/support/manual_clock.ts";
-import { node, storeWith } from "../../../../../tests/support/problem_state.ts";
-import { Faults } from "../../../../base/faults.ts";
-import { resultLines } from "../../../../base/http/result_lines.ts";
-import { silentLogger } from "../../../../base/log.ts";
-import { SeededRandom } from "../../../../base/random.ts";
+import { levelsUpTo } from "@/tests/support/levels.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
+import { node, storeWith } from "@/tests/support/problem_state.ts";
+import { Faults } from "@/src/base/faults.ts";
+import { resultLines } from "@/src/base/http/result_lines.ts";
+import { silentLogger } from "@/src/base/log.ts";
+import { SeededRandom } from "@/src/base/random.ts";
 import { Failovers } from "./failovers.ts";
 import { VolumeWork } from "../../jobs/leader/volume_work.ts";
 

@@ -4,19 +4,19 @@
  * renew the lease without the leader, so the leader asks them too. The result is a lapse: the time
  * for which the lease was certainly not renewed. A "holder" is a node with a lease.
  */
-import { copiedSets } from "../../../../core/data/failover/copied_sets.ts";
-import { unrenewedMs } from "../../../../core/data/failover/lease.ts";
-import { addressOf } from "../../../../core/data/failover/witnesses.ts";
-import { hasSignedOff, leasedMs } from "../../../../core/data/failover/stopped_writers.ts";
-import { callNode } from "../../../../model/calls/call_node.ts";
-import type { Lapse, NodeLease } from "../../../../model/data/lease.ts";
-import { LEASE_CALLS } from "../../../../model/calls/lease_calls.ts";
-import type { Node } from "../../../../model/nodes/node.ts";
-import type { View } from "../../../../model/view.ts";
-import type { MachineAnswers } from "../../../../roles/manager/lost_agents.ts";
+import { copiedSets } from "@/src/core/data/failover/copied_sets.ts";
+import { unrenewedMs } from "@/src/core/data/failover/lease.ts";
+import { addressOf } from "@/src/core/data/failover/witnesses.ts";
+import { hasSignedOff, leasedMs } from "@/src/core/data/failover/stopped_writers.ts";
+import { callNode } from "@/src/model/calls/call_node.ts";
+import type { Lapse, NodeLease } from "@/src/model/data/lease.ts";
+import { LEASE_CALLS } from "@/src/model/calls/lease_calls.ts";
+import type { Node } from "@/src/model/nodes/node.ts";
+import type { View } from "@/src/model/view.ts";
+import type { MachineAnswers } from "@/src/roles/manager/lost_agents.ts";
 import type { VolumeWork } from "../../jobs/leader/volume_work.ts";
-import { tunnelAddressOf } from "../../../../model/networks/tunnel_plan.ts";
-import { machineAddressOf } from "../../../../model/networks/data_path.ts";
+import { tunnelAddressOf } from "@/src/model/networks/tunnel_plan.ts";
+import { machineAddressOf } from "@/src/model/networks/data_path.ts";
 
 /** Finds out for how long the leases of the nodes that are down have not been renewed. */
 export class Lapses {

@@ -3,20 +3,18 @@
  * over automatically. Its terms name that data and the witnesses: other nodes that can renew the
  * lease while there is no leader. A "holder" is a node with a lease.
  */
-import { FleetError, messageOf } from "../../../../base/errors.ts";
-import { newId } from "../../../../base/ids.ts";
-import type { Random } from "../../../../base/random.ts";
-import { formerHolders, readyNodes } from "../../../../core/data/failover/witnesses.ts";
-import { hasTerms, leaseChanges } from "../../../../core/data/failover/lease_terms.ts";
-import type { LeaseChange } from "../../../../core/data/failover/lease_terms.ts";
-import { hasDataLevel } from "../../../../core/data/location/nodes_to_ask.ts";
-import { nameOfNode } from "../../../../core/data/waits/phrases.ts";
-import { callNode } from "../../../../model/calls/call_node.ts";
-import type { LeaseState, LeaseTerms, NodeLease, Witness } from "../../../../model/data/lease.ts";
-import { LEASE_CALLS } from "../../../../model/calls/lease_calls.ts";
-import type { Node } from "../../../../model/nodes/node.ts";
-import { noteFailure } from "../../jobs/leader/volume_work.ts";
-import type { VolumeWork } from "../../jobs/leader/volume_work.ts";
+import { FleetError, messageOf } from "@/src/base/errors.ts";
+import { newId } from "@/src/base/ids.ts";
+import type { Random } from "@/src/base/random.ts";
+import { formerHolders, readyNodes } from "@/src/core/data/failover/witnesses.ts";
+import { hasTerms, type LeaseChange, leaseChanges } from "@/src/core/data/failover/lease_terms.ts";
+import { hasDataLevel } from "@/src/core/data/location/nodes_to_ask.ts";
+import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
+import { callNode } from "@/src/model/calls/call_node.ts";
+import type { LeaseState, LeaseTerms, NodeLease, Witness } from "@/src/model/data/lease.ts";
+import { LEASE_CALLS } from "@/src/model/calls/lease_calls.ts";
+import type { Node } from "@/src/model/nodes/node.ts";
+import { noteFailure, type VolumeWork } from "../../jobs/leader/volume_work.ts";
 
 /** Maximum number of nodes that are asked concurrently. */
 const MAX_ASKED = 16;

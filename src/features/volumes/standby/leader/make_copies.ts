@@ -3,30 +3,26 @@
  * records what the copy has cost, and drops the copies that are no longer needed. Each copy briefly
  * freezes the containers that use the data, so the loop backs off after a failure.
  */
-import { untilBeat } from "../../../../base/clock.ts";
-import { copiesOn, momentOf } from "../../../../core/data/failover/copied_sets.ts";
-import { copyPace, costsAfter } from "../../../../core/data/standby/copy_pace.ts";
-import { factsOf, messageOf } from "../../../../base/errors.ts";
-import { isBelowFloor } from "../../../../model/cluster/floor.ts";
-import { callNode } from "../../../../model/calls/call_node.ts";
-import { untilTurn } from "../core/copy_turns.ts";
-import type { CopySort, RunningCopy } from "../core/copy_turns.ts";
-import { nextCopies } from "../core/due_copies.ts";
-import { unwantedCopies } from "../core/unwanted_copies.ts";
-import type { DueCopy, NextCopy } from "../core/due_copies.ts";
-import type { UnwantedCopy } from "../core/unwanted_copies.ts";
-import { timeMs } from "../../../../model/meta.ts";
-import { nodeName } from "../../../../model/nodes/node.ts";
-import type { Applied } from "../../../../model/view.ts";
+import { untilBeat } from "@/src/base/clock.ts";
+import { copiesOn, momentOf } from "@/src/core/data/failover/copied_sets.ts";
+import { copyPace, costsAfter } from "@/src/core/data/standby/copy_pace.ts";
+import { factsOf, messageOf } from "@/src/base/errors.ts";
+import { isBelowFloor } from "@/src/model/cluster/floor.ts";
+import { callNode } from "@/src/model/calls/call_node.ts";
+import { type CopySort, type RunningCopy, untilTurn } from "../core/copy_turns.ts";
+import { type DueCopy, nextCopies, type NextCopy } from "../core/due_copies.ts";
+import { unwantedCopies, type UnwantedCopy } from "../core/unwanted_copies.ts";
+import { timeMs } from "@/src/model/meta.ts";
+import { nodeName } from "@/src/model/nodes/node.ts";
+import type { Applied, View } from "@/src/model/view.ts";
 import { DATA_CALLS } from "../../model/data_calls.ts";
 import type { VolumeWork } from "../../jobs/leader/volume_work.ts";
-import type { CopyCost, VolumeCopy } from "../../../../model/data/volume.ts";
+import type { CopyCost, VolumeCopy } from "@/src/model/data/volume.ts";
 import { findStranger } from "../../jobs/calls/find_stranger.ts";
 import { stoppedData } from "./stopped_data.ts";
 import { ChangedDataSender } from "./unchanged_data.ts";
 import type { SentCopy } from "./send_copy.ts";
-import { appsCovering } from "../../../../core/data/standby/covered_data.ts";
-import type { View } from "../../../../model/view.ts";
+import { appsCovering } from "@/src/core/data/standby/covered_data.ts";
 
 /** A change of the plans, such as a new standby, is noticed after this time at the latest. */
 const POLL_MS = 5_000;

@@ -1,16 +1,16 @@
 /** The leader's loop keeps the shares of freeze and work, and the promise, in virtual time. */
 import assert from "node:assert/strict";
-import { levelsUpTo } from "../../../../../tests/support/levels.ts";
-import { ManualClock } from "../../../../../tests/support/manual_clock.ts";
-import { sleep } from "../../../../base/clock.ts";
-import { copiedSetOf } from "../../../../core/data/failover/copied_sets.ts";
-import { paceOfSet } from "../../../../core/data/standby/copy_pace.ts";
-import { MemoryStore } from "../../../../core/store/memory_store.ts";
-import { Transaction } from "../../../../core/store/transaction.ts";
-import type { Volume } from "../../../../model/data/volume.ts";
-import { timeMs, timeText } from "../../../../model/meta.ts";
-import type { Node } from "../../../../model/nodes/node.ts";
-import { FEATURES } from "../../../../wiring/features.ts";
+import { levelsUpTo } from "@/tests/support/levels.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
+import { sleep } from "@/src/base/clock.ts";
+import { copiedSetOf } from "@/src/core/data/failover/copied_sets.ts";
+import { paceOfSet } from "@/src/core/data/standby/copy_pace.ts";
+import { MemoryStore } from "@/src/core/store/memory_store.ts";
+import { Transaction } from "@/src/core/store/transaction.ts";
+import type { Volume } from "@/src/model/data/volume.ts";
+import { timeMs, timeText } from "@/src/model/meta.ts";
+import type { Node } from "@/src/model/nodes/node.ts";
+import { FEATURES } from "@/src/wiring/features.ts";
 import { recordCopy } from "../core/copy_records.ts";
 import type { DueCopy } from "../core/due_copies.ts";
 import { VolumeCopies } from "./make_copies.ts";

@@ -1,15 +1,15 @@
 import assert from "node:assert/strict";
-import { ManualClock } from "../../../../../tests/support/manual_clock.ts";
-import { FleetError } from "../../../../base/errors.ts";
-import { resultLines } from "../../../../base/http/result_lines.ts";
-import { silentLogger } from "../../../../base/log.ts";
-import { MemoryStore } from "../../../../core/store/memory_store.ts";
-import { Transaction } from "../../../../core/store/transaction.ts";
-import { levelsOf } from "../../../../model/levels.ts";
-import type { Node } from "../../../../model/nodes/node.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { resultLines } from "@/src/base/http/result_lines.ts";
+import { silentLogger } from "@/src/base/log.ts";
+import { MemoryStore } from "@/src/core/store/memory_store.ts";
+import { Transaction } from "@/src/core/store/transaction.ts";
+import { levelsOf } from "@/src/model/levels.ts";
+import type { Node } from "@/src/model/nodes/node.ts";
 import { VolumeCopies } from "./make_copies.ts";
 import { VolumeWork } from "../../jobs/leader/volume_work.ts";
-import { FEATURES } from "../../../../wiring/features.ts";
+import { FEATURES } from "@/src/wiring/features.ts";
 
 function storeWithPlan(): MemoryStore {
   const store = new MemoryStore(FEATURES);

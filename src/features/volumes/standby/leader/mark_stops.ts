@@ -2,11 +2,11 @@
  * A loop of the leader that stores when copied data enters or leaves a planned stop, such as a
  * drain or `fleet stop`. `core/data/failover/planned_stops.ts` decides that.
  */
-import { withPlannedStops } from "../../../../core/data/failover/planned_stops.ts";
-import { dataNames } from "../../../../model/data/task_data.ts";
-import type { Volume } from "../../../../model/data/volume.ts";
-import type { View } from "../../../../model/view.ts";
-import type { Reconciler } from "../../../../roles/manager/control_loop.ts";
+import { withPlannedStops } from "@/src/core/data/failover/planned_stops.ts";
+import { dataNames } from "@/src/model/data/task_data.ts";
+import type { Volume } from "@/src/model/data/volume.ts";
+import type { View } from "@/src/model/view.ts";
+import type { Reconciler } from "@/src/roles/manager/control_loop.ts";
 
 export const markStops: Reconciler = {
   name: "planned stops",

@@ -3,8 +3,8 @@
  * several passes of rsync, each of which sends what has changed since the one before.
  */
 import type { DueCopy } from "../core/due_copies.ts";
-import type { CopyLosses } from "../../../../model/data/data_loss.ts";
-import { timeText } from "../../../../model/meta.ts";
+import type { CopyLosses } from "@/src/model/data/data_loss.ts";
+import { timeText } from "@/src/model/meta.ts";
 import type { VolumeWork } from "../../jobs/leader/volume_work.ts";
 
 /** If a copy pass takes longer than this, another pass runs before the containers are frozen. */

@@ -2,10 +2,10 @@
  * Finds out whether a copy that begins now is a "last copy": one of data whose tasks have stopped
  * on purpose. The store says that no task will start, but only the node knows that all have ended.
  */
-import { sleep } from "../../../../base/clock.ts";
-import { settledTimes } from "../../../../core/data/failover/last_copies.ts";
-import { writesTo } from "../../../../core/data/failover/planned_stops.ts";
-import { callNode } from "../../../../model/calls/call_node.ts";
+import { sleep } from "@/src/base/clock.ts";
+import { settledTimes } from "@/src/core/data/failover/last_copies.ts";
+import { writesTo } from "@/src/core/data/failover/planned_stops.ts";
+import { callNode } from "@/src/model/calls/call_node.ts";
 import type { VolumeWork } from "../../jobs/leader/volume_work.ts";
 import { DATA_CALLS } from "../../model/data_calls.ts";
 import type { DueCopy } from "../core/due_copies.ts";

@@ -3,17 +3,15 @@
  * node computes a fingerprint of the files before each copy. While that stays the same, and the
  * target vouches for its copy, that copy is as good as a new one, and only its recorded time advances.
  */
-import { copiesOn, momentOf } from "../../../../core/data/failover/copied_sets.ts";
-import { callNode } from "../../../../model/calls/call_node.ts";
-import { knowsCall } from "../../../../model/calls/node_call.ts";
-import { timeText } from "../../../../model/meta.ts";
+import { copiesOn, momentOf } from "@/src/core/data/failover/copied_sets.ts";
+import { callNode } from "@/src/model/calls/call_node.ts";
+import { knowsCall } from "@/src/model/calls/node_call.ts";
+import { timeText } from "@/src/model/meta.ts";
 import type { VolumeWork } from "../../jobs/leader/volume_work.ts";
-import { DATA_CALLS } from "../../model/data_calls.ts";
-import type { CopyStates } from "../../model/data_calls.ts";
+import { type CopyStates, DATA_CALLS } from "../../model/data_calls.ts";
 import { checkCopies } from "./check_copies.ts";
 import type { DueCopy } from "../core/due_copies.ts";
-import { sendCopy } from "./send_copy.ts";
-import type { SentCopy } from "./send_copy.ts";
+import { sendCopy, type SentCopy } from "./send_copy.ts";
 
 /** A real copy follows after this time in any case. It finds damage that changes no ctime. */
 const MAX_SKIPPED_MS = 60 * 60_000;

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
-import { levelsUpTo } from "../../../../../tests/support/levels.ts";
-import { ManualClock } from "../../../../../tests/support/manual_clock.ts";
-import { resultLines } from "../../../../base/http/result_lines.ts";
-import { MemoryStore } from "../../../../core/store/memory_store.ts";
-import { Transaction } from "../../../../core/store/transaction.ts";
-import type { Node } from "../../../../model/nodes/node.ts";
-import { FEATURES } from "../../../../wiring/features.ts";
+import { levelsUpTo } from "@/tests/support/levels.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
+import { resultLines } from "@/src/base/http/result_lines.ts";
+import { MemoryStore } from "@/src/core/store/memory_store.ts";
+import { Transaction } from "@/src/core/store/transaction.ts";
+import type { Node } from "@/src/model/nodes/node.ts";
+import { FEATURES } from "@/src/wiring/features.ts";
 import type { CopyStates } from "../../model/data_calls.ts";
 import { correctCopies, recordCopy } from "../core/copy_records.ts";
 import { ChangedDataSender } from "./unchanged_data.ts";

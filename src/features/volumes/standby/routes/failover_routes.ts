@@ -1,11 +1,10 @@
 /** The routes of `fleet stack failover`: its plans, and the failover of one app. */
-import type { Backend } from "../../../../api/backend.ts";
-import { route } from "../../../../api/routes/route.ts";
-import type { Route } from "../../../../api/routes/route.ts";
-import { FleetError } from "../../../../base/errors.ts";
-import { appFailover } from "../../../../core/data/failover/app_failover.ts";
-import { checkStackName } from "../../../../core/stack/naming.ts";
-import type { View } from "../../../../model/view.ts";
+import type { Backend } from "@/src/api/backend.ts";
+import { type Route, route } from "@/src/api/routes/route.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { appFailover } from "@/src/core/data/failover/app_failover.ts";
+import { checkStackName } from "@/src/core/stack/naming.ts";
+import type { View } from "@/src/model/view.ts";
 import { checkStackExists } from "../../inventory/core/stack_data.ts";
 import { useCopies } from "../../inventory/routes/use_copy.ts";
 import { failoverPlan, failoverPlans } from "../core/failover_plans.ts";

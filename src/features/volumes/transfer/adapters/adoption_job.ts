@@ -14,8 +14,7 @@ import {
   openLosses,
 } from "../../standby/adapters/kept_copies.ts";
 import { contentOf, readNote } from "../../inventory/adapters/own_folder.ts";
-import { marker, ownOf } from "./receive_requests.ts";
-import type { Store } from "./receive_requests.ts";
+import { marker, ownOf, type Store } from "./receive_requests.ts";
 import type { Replacement } from "../../replace/adapters/replacement_job.ts";
 import type { Origin } from "../../replace/adapters/source.ts";
 import { treeSource } from "../../replace/adapters/tree_source.ts";

@@ -2,10 +2,9 @@
  * The control connection of a transfer of volume data between two nodes. It carries the messages of
  * `transfer_messages.ts`, while the files travel over rsync's own connections.
  */
-import { close, writeAll } from "../../../../base/duplex.ts";
-import type { Duplex } from "../../../../base/duplex.ts";
-import { FleetError } from "../../../../base/errors.ts";
-import { advanced } from "../../../../adapters/host/progress.ts";
+import { close, type Duplex, writeAll } from "@/src/base/duplex.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { advanced } from "@/src/adapters/host/progress.ts";
 
 export const MAX_FRAME_BYTES = 16 * 1024 * 1024;
 /** With more unread frames, nothing is read, which slows the sender down. */

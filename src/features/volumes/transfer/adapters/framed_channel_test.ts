@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { measured } from "../../../../adapters/host/progress.ts";
+import { measured } from "@/src/adapters/host/progress.ts";
 import { Channel } from "./framed_channel.ts";
 
 Deno.test("the source's work counts as progress of the target's call, and is no message", async () => {

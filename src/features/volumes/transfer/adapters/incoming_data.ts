@@ -4,12 +4,11 @@
  * here touches data that is in use. A transfer has several "passes", and each fetches what has
  * changed since the one before.
  */
-import type { CopyLosses } from "../../../../model/data/data_loss.ts";
+import type { CopyLosses } from "@/src/model/data/data_loss.ts";
 import { dirname } from "node:path";
-import { dataTitle } from "../../../../model/data/task_data.ts";
-import { timeMs, timeText } from "../../../../model/meta.ts";
-import { fetchPatch } from "../../patch/adapters/agent/fetch_patch.ts";
-import type { IncomingPatch } from "../../patch/adapters/agent/fetch_patch.ts";
+import { dataTitle } from "@/src/model/data/task_data.ts";
+import { timeMs, timeText } from "@/src/model/meta.ts";
+import { fetchPatch, type IncomingPatch } from "../../patch/adapters/agent/fetch_patch.ts";
 import type { Received, ReceivedPart } from "../../patch/adapters/jobs.ts";
 import { distrustMarker } from "../../patch/adapters/target/markers.ts";
 import { expireAside } from "../../set_aside/adapters/entries.ts";
@@ -17,13 +16,12 @@ import { Channel } from "./framed_channel.ts";
 import { connectWithTicket } from "./transfer_listener.ts";
 import type { LocalVolume } from "../../inventory/adapters/engine_volumes.ts";
 import { exists, flush } from "../../disks/adapters/folders.ts";
-import { keepCopies } from "../../standby/adapters/rotate_copies.ts";
+import { type ArrivedCopy, keepCopies } from "../../standby/adapters/rotate_copies.ts";
 import { removeCopy } from "../../standby/adapters/kept_copies.ts";
 import { leftoverSource } from "../../set_aside/adapters/leftover_source.ts";
 import type { LocalData } from "../../inventory/adapters/local_data.ts";
 import { keyOf, storeAs, writeNote } from "../../inventory/adapters/own_folder.ts";
 import { pullData } from "./pull_data.ts";
-import type { ArrivedCopy } from "../../standby/adapters/rotate_copies.ts";
 import type { Part } from "./transfer_messages.ts";
 import type { FetchAll, Store } from "./receive_requests.ts";
 import { failTransfer } from "../../disks/adapters/space.ts";
@@ -31,8 +29,7 @@ import { bytePath } from "../../disks/adapters/byte_paths.ts";
 import type { Replacer } from "../../replace/adapters/replacer.ts";
 import type { Source } from "../../replace/adapters/source.ts";
 import type { Stores } from "./incoming_stores.ts";
-import { prepareLanding } from "./landings.ts";
-import type { LandingContext, NamedLanding } from "./landings.ts";
+import { type LandingContext, type NamedLanding, prepareLanding } from "./landings.ts";
 
 const MAX_BASES = 10_000;
 

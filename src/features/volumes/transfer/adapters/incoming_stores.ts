@@ -2,13 +2,12 @@
  * The directories in which this node receives volume data, and the locks on them. There are two
  * stores: `incoming` for moves and restores, and `copies` for standby copies.
  */
-import { FleetError } from "../../../../base/errors.ts";
-import { NewestWins } from "../../../../base/newest_wins.ts";
-import { dataTitle } from "../../../../model/data/task_data.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { NewestWins } from "@/src/base/newest_wins.ts";
+import { dataTitle } from "@/src/model/data/task_data.ts";
 import { finishKeeping } from "../../standby/adapters/rotate_copies.ts";
 import { keyOf } from "../../inventory/adapters/own_folder.ts";
-import { marker, MARKERS } from "./receive_requests.ts";
-import type { Store } from "./receive_requests.ts";
+import { marker, MARKERS, type Store } from "./receive_requests.ts";
 import type { Swaps } from "../../replace/adapters/swaps.ts";
 
 export const nothingReceived = (name: string): FleetError =>

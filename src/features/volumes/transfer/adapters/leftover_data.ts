@@ -5,8 +5,11 @@
 import { checkAsideMounts } from "../../set_aside/adapters/entries.ts";
 import type { Stores } from "./incoming_stores.ts";
 import { sizeOf } from "../../disks/adapters/folders.ts";
-import { listLeftovers, removeLeftover } from "../../set_aside/adapters/leftovers.ts";
-import type { Leftover } from "../../set_aside/adapters/leftovers.ts";
+import {
+  type Leftover,
+  listLeftovers,
+  removeLeftover,
+} from "../../set_aside/adapters/leftovers.ts";
 
 /**
  * Timeout for measuring volume sizes; slightly shorter than the timeout of `GET /fleet/volumes`.

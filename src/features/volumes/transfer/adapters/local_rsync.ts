@@ -1,7 +1,7 @@
 /**
  * Copies and compares folders within this node, with rsync.
  */
-import { takeLines } from "../../../../adapters/host/child_output.ts";
+import { takeLines } from "@/src/adapters/host/child_output.ts";
 import type { BytePath } from "../../disks/adapters/byte_paths.ts";
 import {
   daemonSettings,
@@ -10,11 +10,11 @@ import {
   ONLY_LISTED,
   OPTIONS,
   optionsOf,
+  type Selection,
   startRsync,
   VANISHED,
   writePathList,
 } from "./rsync_process.ts";
-import type { Selection } from "./rsync_process.ts";
 
 /**
  * Makes `to` an exact copy of another folder of this node. The reading side is confined to

@@ -8,9 +8,8 @@ import { exists } from "../../disks/adapters/folders.ts";
 import { bytePath } from "../../disks/adapters/byte_paths.ts";
 import { walk } from "../../disks/adapters/walk.ts";
 import { Part, Verdict } from "./transfer_messages.ts";
-import { measured } from "../../../../adapters/host/progress.ts";
-import { pullPart } from "./pull_part.ts";
-import type { Landing, Pass } from "./pull_part.ts";
+import { measured } from "@/src/adapters/host/progress.ts";
+import { type Landing, type Pass, pullPart } from "./pull_part.ts";
 import { receiveChanges, receiveMessage } from "./source_messages.ts";
 
 /**

@@ -2,15 +2,14 @@
  * Updates the tree `next`, in which one part (a volume or folder) of a transfer arrives, with rsync
  * from the source node. A path is "in doubt" if it may have changed since the pass before.
  */
-import { close } from "../../../../base/duplex.ts";
+import { close } from "@/src/base/duplex.ts";
 import type { Channel } from "./framed_channel.ts";
 import { connectWithTicket } from "./transfer_listener.ts";
 import { exists, removeTree } from "../../disks/adapters/folders.ts";
 import type { Differences } from "../../freeze/adapters/differences.ts";
 import { SINGLE_FILE } from "../../inventory/adapters/own_folder.ts";
 import { updateTree } from "../../disks/adapters/update_tree.ts";
-import { receiveFolder } from "./rsync.ts";
-import type { Receiving } from "./rsync.ts";
+import { receiveFolder, type Receiving } from "./rsync.ts";
 import { Offered } from "./transfer_messages.ts";
 import { receiveMessage, throwIfProblem } from "./source_messages.ts";
 

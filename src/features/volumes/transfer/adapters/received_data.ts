@@ -4,8 +4,8 @@
  * is kept under a time stamp for a later restore. In fleet's own folder (`own`), each store has a
  * directory, a `place`, for each volume or folder.
  */
-import { FleetError } from "../../../../base/errors.ts";
-import { dataTitle } from "../../../../model/data/task_data.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { dataTitle } from "@/src/model/data/task_data.ts";
 import { DataFetcher } from "./incoming_data.ts";
 import { Stores } from "./incoming_stores.ts";
 import type { EngineVolumes, LocalVolume } from "../../inventory/adapters/engine_volumes.ts";
@@ -15,18 +15,16 @@ import type { CopyStates } from "../../model/data_calls.ts";
 import { lossesOf, removeCopy, setCopyAside } from "../../standby/adapters/kept_copies.ts";
 import type { LocalData } from "../../inventory/adapters/local_data.ts";
 import { readNote } from "../../inventory/adapters/own_folder.ts";
-import { marker, ownOf } from "./receive_requests.ts";
-import type { Store } from "./receive_requests.ts";
+import { marker, ownOf, type Store } from "./receive_requests.ts";
 import { isWithin } from "../../disks/adapters/byte_paths.ts";
 import { checkOutcomes, earlierResult } from "../../replace/adapters/outcomes.ts";
 import { Replacer } from "../../replace/adapters/replacer.ts";
 import type { Replacement } from "../../replace/adapters/replacement_job.ts";
 import { Swaps } from "../../replace/adapters/swaps.ts";
 import type { PartResult, ReplaceRequest, ReplaceStep } from "../../replace/model/replacement.ts";
-import type { Faults } from "../../../../base/faults.ts";
+import type { Faults } from "@/src/base/faults.ts";
 import { adoptionJob } from "./adoption_job.ts";
-import { deleteLeftovers, measureLeftovers } from "./leftover_data.ts";
-import type { ListedAside } from "./leftover_data.ts";
+import { deleteLeftovers, type ListedAside, measureLeftovers } from "./leftover_data.ts";
 
 /**
  * The volume data that this node keeps beside the engine's volumes: incoming moves and restores,

@@ -1,6 +1,5 @@
 /** Copies bytes between rsync and the connection to another node, reading and writing at once. */
-import { writeAll } from "../../../../base/duplex.ts";
-import type { Duplex } from "../../../../base/duplex.ts";
+import { type Duplex, writeAll } from "@/src/base/duplex.ts";
 
 const BUFFER_BYTES = 256 * 1024;
 

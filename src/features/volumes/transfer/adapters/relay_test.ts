@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { Duplex } from "../../../../base/duplex.ts";
+import type { Duplex } from "@/src/base/duplex.ts";
 import { relay, relayStream } from "./relay.ts";
 
 /** A source of `total` bytes (0, 1, …, 250, 0, …). Each read returns at most `most` bytes. */

@@ -3,21 +3,20 @@
  * node runs an rsync daemon that is confined to the folder, and the receiving node runs the client.
  */
 import { basename, dirname } from "node:path";
-import { close, writeAll } from "../../../../base/duplex.ts";
-import type { Duplex } from "../../../../base/duplex.ts";
-import { connectedUser } from "../../../../base/connected_user.ts";
-import { FleetError } from "../../../../base/errors.ts";
+import { close, type Duplex, writeAll } from "@/src/base/duplex.ts";
+import { connectedUser } from "@/src/base/connected_user.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import { relay, relayStream } from "./relay.ts";
 import {
   daemonSettings,
   failure,
   firstText,
   optionsOf,
+  type Selection,
   startRsync,
   VANISHED,
   writePathList,
 } from "./rsync_process.ts";
-import type { Selection } from "./rsync_process.ts";
 
 /** rsync gives up after this many seconds without data. Checksums of large files take longer. */
 const SILENCE_S = 60;

@@ -2,10 +2,9 @@
  * What all runs of rsync share: the options for an exact copy, the settings of the daemon that
  * reads the files, the start of the process, and its errors.
  */
-import { MeasuredCommand } from "../../../../adapters/host/progress.ts";
-import { FleetError } from "../../../../base/errors.ts";
-import { packed } from "../../disks/adapters/byte_paths.ts";
-import type { BytePath } from "../../disks/adapters/byte_paths.ts";
+import { MeasuredCommand } from "@/src/adapters/host/progress.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { type BytePath, packed } from "../../disks/adapters/byte_paths.ts";
 import { RSYNC_ATTRIBUTE_FILTERS } from "../../disks/adapters/location_attributes.ts";
 import { WORK_PATTERNS } from "../../disks/adapters/work_folder_names.ts";
 

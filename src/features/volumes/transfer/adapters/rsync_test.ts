@@ -1,11 +1,10 @@
 import assert from "node:assert/strict";
-import { close, writeAll } from "../../../../base/duplex.ts";
-import type { Duplex } from "../../../../base/duplex.ts";
-import type { Logger } from "../../../../base/log.ts";
+import { close, type Duplex, writeAll } from "@/src/base/duplex.ts";
+import type { Logger } from "@/src/base/log.ts";
 import { connectWithTicket, TransferListener } from "./transfer_listener.ts";
 import { relay } from "./relay.ts";
 import { receiveFolder, sendFolder } from "./rsync.ts";
-import { needing } from "../../../../../tests/support/needs.ts";
+import { needing } from "@/tests/support/needs.ts";
 
 const withRsync = needing("rsync");
 

@@ -4,10 +4,9 @@
  * up to date. The last pass runs while the containers are frozen or stopped. `transfer_messages.ts`
  * shows the order of the messages.
  */
-import { close } from "../../../../base/duplex.ts";
-import type { Duplex } from "../../../../base/duplex.ts";
-import { factsOf, FleetError, messageOf } from "../../../../base/errors.ts";
-import { decode } from "../../../../model/json.ts";
+import { close, type Duplex } from "@/src/base/duplex.ts";
+import { factsOf, FleetError, messageOf } from "@/src/base/errors.ts";
+import { decode } from "@/src/model/json.ts";
 import { Channel } from "./framed_channel.ts";
 import type { TransferListener } from "./transfer_listener.ts";
 import type { LocalVolume } from "../../inventory/adapters/engine_volumes.ts";
@@ -15,9 +14,8 @@ import type { Comparison, Listings } from "../../freeze/adapters/unchanged_files
 import { packed } from "../../disks/adapters/byte_paths.ts";
 import { sendFolder } from "./rsync.ts";
 import { BATCH_ENTRIES, Hello, Want } from "./transfer_messages.ts";
-import { boundAdvanced, measured } from "../../../../adapters/host/progress.ts";
-import { describePart } from "./describe_part.ts";
-import type { OutgoingPart } from "./describe_part.ts";
+import { boundAdvanced, measured } from "@/src/adapters/host/progress.ts";
+import { describePart, type OutgoingPart } from "./describe_part.ts";
 
 export interface Sending {
   readonly listener: TransferListener;

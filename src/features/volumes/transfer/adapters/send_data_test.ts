@@ -5,9 +5,9 @@ import {
   FILL_LIBRARY,
   mapLibrary,
   withFolder,
-} from "../../../../../tests/support/changing_trees.ts";
-import { needing } from "../../../../../tests/support/needs.ts";
-import { silentLogger } from "../../../../base/log.ts";
+} from "@/tests/support/changing_trees.ts";
+import { needing } from "@/tests/support/needs.ts";
+import { silentLogger } from "@/src/base/log.ts";
 import { Channel } from "./framed_channel.ts";
 import { connectWithTicket, TransferListener } from "./transfer_listener.ts";
 import { exists } from "../../disks/adapters/folders.ts";

@@ -4,15 +4,13 @@
  * the pass has succeeded.
  */
 import type { GenericSchema } from "valibot";
-import { FleetError } from "../../../../base/errors.ts";
-import { decode } from "../../../../model/json.ts";
-import type { Infer } from "../../../../model/json.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { decode, type Infer } from "@/src/model/json.ts";
 import type { Channel } from "./framed_channel.ts";
 import type { Differences } from "../../freeze/adapters/differences.ts";
 import { unpacked } from "../../disks/adapters/byte_paths.ts";
 import { MAX_NAMES } from "../../disks/adapters/hard_links.ts";
-import { Batch, BATCH_ENTRIES, Verdict } from "./transfer_messages.ts";
-import type { Part } from "./transfer_messages.ts";
+import { Batch, BATCH_ENTRIES, type Part, Verdict } from "./transfer_messages.ts";
 
 export async function receiveMessage<S extends GenericSchema>(
   channel: Channel,

@@ -3,13 +3,11 @@
  * The port also serves a node's work as a witness. Another node that has lost the leader asks its
  * witnesses whether they have lost it too, to decide whether it may keep writing to its data.
  */
-import { close, writeAll } from "../../../../base/duplex.ts";
-import type { Duplex } from "../../../../base/duplex.ts";
-import { FleetError, messageOf } from "../../../../base/errors.ts";
-import type { Logger } from "../../../../base/log.ts";
-import { createWebCertificate } from "../../../../adapters/crypto/web_certificate.ts";
-import { openInTunnel } from "../../../../adapters/wireguard/firewall.ts";
-import type { Opening } from "../../../../adapters/wireguard/firewall.ts";
+import { close, type Duplex, writeAll } from "@/src/base/duplex.ts";
+import { FleetError, messageOf } from "@/src/base/errors.ts";
+import type { Logger } from "@/src/base/log.ts";
+import { createWebCertificate } from "@/src/adapters/crypto/web_certificate.ts";
+import { type Opening, openInTunnel } from "@/src/adapters/wireguard/firewall.ts";
 
 /**
  * The preferred port for transfers of volume data. Swarm also uses this port between nodes, so a

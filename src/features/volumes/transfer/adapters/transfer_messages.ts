@@ -10,8 +10,7 @@
  *       target: Want "next"
  *     source: thaws, and sends Verdict. It can also send a Verdict in place of any other message.
  */
-import { bool, int, labels, list, obj, oneOf, opt, str } from "../../../../model/json.ts";
-import type { Infer } from "../../../../model/json.ts";
+import { bool, type Infer, int, labels, list, obj, oneOf, opt, str } from "@/src/model/json.ts";
 import { Parent } from "../../disks/adapters/parents.ts";
 
 /** The target's first message. */

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
-import { silentLogger } from "../../../../base/log.ts";
-import { MOVED_KEPT_MS } from "../../../../model/data/volume.ts";
-import type { EngineApi } from "../../../../adapters/docker/engine.ts";
-import { must } from "../../../../adapters/lab_hosts/process.ts";
+import { silentLogger } from "@/src/base/log.ts";
+import { MOVED_KEPT_MS } from "@/src/model/data/volume.ts";
+import type { EngineApi } from "@/src/adapters/docker/engine.ts";
+import { must } from "@/src/adapters/lab_hosts/process.ts";
 import { exists, namesIn } from "../../disks/adapters/folders.ts";
 import { NodeVolumes } from "../../adapters/node_volumes.ts";
 import { keyOf, writeNote } from "../../inventory/adapters/own_folder.ts";
-import { needing } from "../../../../../tests/support/needs.ts";
+import { needing } from "@/tests/support/needs.ts";
 
 const withMounts = needing("mount rights", "rsync", "python3");
 

@@ -3,12 +3,11 @@
  * reading the files' data. A broken snapshot needs a tree (the listing of a folder) that cannot be
  * read, or a blob (a piece of data) that the repository's index lacks.
  */
-import { kindOf } from "../../../../../base/errors.ts";
+import { kindOf } from "@/src/base/errors.ts";
 import type { RepositoryReader } from "./repository_reader.ts";
 import { checkFiles } from "./restic_check.ts";
 import { withStandIns } from "./stand_ins.ts";
-import { batches, search } from "./restic_find.ts";
-import type { Query } from "./restic_find.ts";
+import { batches, type Query, search } from "./restic_find.ts";
 
 /** Up to this many snapshots, bisecting takes no more runs of restic than a search. */
 const MAX_BISECTED = 4;

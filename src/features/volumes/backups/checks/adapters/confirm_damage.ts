@@ -7,10 +7,9 @@
  * `reader.bad` collects the repository's files that restic has called missing or unreadable. A
  * "pack" is a file with data, and a short id is the first eight characters of an id.
  */
-import { FleetError, kindOf } from "../../../../../base/errors.ts";
+import { FleetError, kindOf } from "@/src/base/errors.ts";
 import { shortResticId } from "../../repository/model/restic_ids.ts";
-import { MAX_DAMAGED } from "../model/repository_check.ts";
-import type { BadFile } from "../model/repository_check.ts";
+import { type BadFile, MAX_DAMAGED } from "../model/repository_check.ts";
 import { damagedAmong } from "./damaged_snapshots.ts";
 import type { OwnedBackup } from "./owned_backups.ts";
 import type { RepositoryReader } from "./repository_reader.ts";

@@ -7,11 +7,9 @@
  * repaired repository can still have damaged backups. `request.known` is the last check's result.
  */
 import type { Inspection } from "../model/check_calls.ts";
-import { MAX_DAMAGED } from "../model/repository_check.ts";
-import type { Damage, DamagedBackups } from "../model/repository_check.ts";
+import { type Damage, type DamagedBackups, MAX_DAMAGED } from "../model/repository_check.ts";
 import type { ConfirmedDamage } from "./confirm_damage.ts";
-import { ownerKey } from "./owned_backups.ts";
-import type { OwnedBackup } from "./owned_backups.ts";
+import { type OwnedBackup, ownerKey } from "./owned_backups.ts";
 
 /** The order of owners in messages: apps come first. */
 const OWNER_ORDER = ["stack", "volume", "cluster", "other"];

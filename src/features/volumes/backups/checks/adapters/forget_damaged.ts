@@ -9,8 +9,7 @@ import type { Listed } from "../../repository/adapters/snapshot_list.ts";
 import type { RepositoryAccess } from "../../repository/model/backup_repository.ts";
 import { shortResticId } from "../../repository/model/restic_ids.ts";
 import type { CheckingNode } from "./inspect.ts";
-import { ownedBackups } from "./owned_backups.ts";
-import type { OwnedBackup } from "./owned_backups.ts";
+import { type OwnedBackup, ownedBackups } from "./owned_backups.ts";
 import { RepositoryReader } from "./repository_reader.ts";
 
 interface ForgetRequest {

@@ -6,17 +6,19 @@
  * A "share" is the fraction of the data that is read back on one day, and a "round" reads all
  * shares. A "pack" is one of restic's files of data. `known` is the result of the last check.
  */
-import { FleetError, kindOf } from "../../../../../base/errors.ts";
-import { isOlder } from "../../../../../base/versions.ts";
+import { FleetError, kindOf } from "@/src/base/errors.ts";
+import { isOlder } from "@/src/base/versions.ts";
 import { discardTree } from "../../../disks/adapters/folders.ts";
 import type { Restic } from "../../repository/adapters/restic.ts";
-import { NEWER_RESTIC, RESTIC } from "../../repository/model/backup_repository.ts";
-import type { RepositoryAccess } from "../../repository/model/backup_repository.ts";
+import {
+  NEWER_RESTIC,
+  type RepositoryAccess,
+  RESTIC,
+} from "../../repository/model/backup_repository.ts";
 import { shortResticId } from "../../repository/model/restic_ids.ts";
 import type { Inspection } from "../model/check_calls.ts";
 import type { ReadRound, RepositoryCheck } from "../model/repository_check.ts";
-import { confirmDamage } from "./confirm_damage.ts";
-import type { Scan } from "./confirm_damage.ts";
+import { confirmDamage, type Scan } from "./confirm_damage.ts";
 import { damageRecord } from "./damage_record.ts";
 import { inventoryOf, withVanished } from "./inventory.ts";
 import { verifyLocks } from "./locks.ts";

@@ -3,11 +3,10 @@
  * file is gone leaves no trace. So each check stores an inventory of the backups' ids, and the next
  * check compares it with the repository. A backup's "owner" is the stack or volume that it saves.
  */
-import { timeMs } from "../../../../../model/meta.ts";
+import { timeMs } from "@/src/model/meta.ts";
 import type { Inspection } from "../model/check_calls.ts";
 import type { Inventory } from "../model/repository_check.ts";
-import { ownerKey } from "./owned_backups.ts";
-import type { OwnedBackup } from "./owned_backups.ts";
+import { type OwnedBackup, ownerKey } from "./owned_backups.ts";
 
 const MAX_BACKUPS = 2_000;
 const MAX_OWNERS = 100;

@@ -4,7 +4,7 @@
  * not made it. A stack's backup has several snapshots: a part with each node's data, and a record
  * that names the parts.
  */
-import { timeMs } from "../../../../../model/meta.ts";
+import { timeMs } from "@/src/model/meta.ts";
 import { IMAGE, STATE } from "../../recovery/adapters/cluster_snapshots.ts";
 import {
   hasTag,

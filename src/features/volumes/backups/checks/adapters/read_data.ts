@@ -8,8 +8,7 @@ import { isInShare, nextShare } from "../core/read_rounds.ts";
 import type { Inspection } from "../model/check_calls.ts";
 import type { ReadRound } from "../model/repository_check.ts";
 import type { RepositoryReader } from "./repository_reader.ts";
-import { checkFiles, checkPackList } from "./restic_check.ts";
-import type { CheckOutcome } from "./restic_check.ts";
+import { checkFiles, type CheckOutcome, checkPackList } from "./restic_check.ts";
 import { withStandIns } from "./stand_ins.ts";
 
 /** restic's usual size of a pack, for an estimate. */

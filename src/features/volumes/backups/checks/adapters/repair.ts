@@ -4,8 +4,8 @@
  * already. So the repair takes the lost data out of the index, and the next backup stores it again.
  * The repair locks the repository, and deletes no backup.
  */
-import { FleetError } from "../../../../../base/errors.ts";
-import { isOlder } from "../../../../../base/versions.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { isOlder } from "@/src/base/versions.ts";
 import { discardTree } from "../../../disks/adapters/folders.ts";
 import { silentMounts } from "../../../disks/adapters/silent_mounts.ts";
 import type { Restic } from "../../repository/adapters/restic.ts";

@@ -5,15 +5,19 @@
  * of data.
  */
 import { createHash } from "node:crypto";
-import { FleetError, kindOf } from "../../../../../base/errors.ts";
+import { FleetError, kindOf } from "@/src/base/errors.ts";
 import type { Restic } from "../../repository/adapters/restic.ts";
 import { withoutFileNames } from "../../repository/adapters/restic_words.ts";
-import { listSnapshots } from "../../repository/adapters/snapshot_list.ts";
-import type { Listed } from "../../repository/adapters/snapshot_list.ts";
+import { type Listed, listSnapshots } from "../../repository/adapters/snapshot_list.ts";
 import { isFullId, shortResticId } from "../../repository/model/restic_ids.ts";
 import type { BadFile } from "../model/repository_check.ts";
-import { announcesRetry, failedLoadsIn, showsDamage, skipsFile } from "./damage_lines.ts";
-import type { FailedLoad } from "./damage_lines.ts";
+import {
+  announcesRetry,
+  type FailedLoad,
+  failedLoadsIn,
+  showsDamage,
+  skipsFile,
+} from "./damage_lines.ts";
 
 /** The argument of `restic list` for each kind of file. */
 const LISTS = { pack: "packs", index: "index", snapshot: "snapshots", key: "keys", lock: "locks" };

@@ -3,7 +3,7 @@
  * piece of a file's data, a tree is the listing of a folder, and a pack is a file with many blobs
  * or trees. Snapshots are given by the first eight characters of their ids.
  */
-import { FleetError } from "../../../../../base/errors.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import type { RepositoryReader } from "./repository_reader.ts";
 
 /** `restic find` prints this if it takes the blobs of missing packs from the index. */

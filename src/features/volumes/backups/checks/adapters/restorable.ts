@@ -4,8 +4,8 @@
  * restic for the restore itself, and stops it at the first changed data. A backup is "whole" if
  * none of its snapshots is damaged.
  */
-import { FleetError } from "../../../../../base/errors.ts";
-import { kinship } from "../../../../../model/data/volume_backup.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { kinship } from "@/src/model/data/volume_backup.ts";
 import { clusterOfTags, partsOf } from "../../repository/adapters/read_tags.ts";
 import type { Restic } from "../../repository/adapters/restic.ts";
 import { withoutFileNames } from "../../repository/adapters/restic_words.ts";
@@ -13,8 +13,7 @@ import type { Listed } from "../../repository/adapters/snapshot_list.ts";
 import { shortResticId } from "../../repository/model/restic_ids.ts";
 import { READ_ALL, REPAIR, wholeText } from "../model/damage_words.ts";
 import { damagedAmong } from "./damaged_snapshots.ts";
-import { ownedBackups, ownerKey } from "./owned_backups.ts";
-import type { OwnedBackup } from "./owned_backups.ts";
+import { type OwnedBackup, ownedBackups, ownerKey } from "./owned_backups.ts";
 import { RepositoryReader } from "./repository_reader.ts";
 import { checkPackList } from "./restic_check.ts";
 import { snapshotsUsing } from "./restic_find.ts";

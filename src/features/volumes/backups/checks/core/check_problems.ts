@@ -3,16 +3,18 @@
  * that a check has found, checks that fail, or else when the backups were last checked. A check
  * "fails" if it comes to no verdict, as when no node reaches the repository.
  */
-import { humanDuration } from "../../../../../base/duration.ts";
-import { goodBackup } from "../../../../../core/data/jobs/backup_state.ts";
-import { timeMs } from "../../../../../model/meta.ts";
-import { fine } from "../../../../../model/problem.ts";
-import type { Check } from "../../../../../model/problem.ts";
-import { clusterOf } from "../../../../../model/view.ts";
-import type { View } from "../../../../../model/view.ts";
+import { humanDuration } from "@/src/base/duration.ts";
+import { goodBackup } from "@/src/core/data/jobs/backup_state.ts";
+import { timeMs } from "@/src/model/meta.ts";
+import { type Check, fine } from "@/src/model/problem.ts";
+import { clusterOf, type View } from "@/src/model/view.ts";
 import { affectedText, damageText, damageWayOut, READ_ALL } from "../model/damage_words.ts";
-import { CHECKS, currentCheck } from "../model/repository_check.ts";
-import type { Damage, RepositoryCheck } from "../model/repository_check.ts";
+import {
+  CHECKS,
+  currentCheck,
+  type Damage,
+  type RepositoryCheck,
+} from "../model/repository_check.ts";
 import { latestMs } from "./due_checks.ts";
 import { DAY_MS } from "./read_rounds.ts";
 

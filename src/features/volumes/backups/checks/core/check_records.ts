@@ -3,15 +3,20 @@
  * request, the daily limit for reading, and the results. All of that is in the only object of the
  * table `check`.
  */
-import { FleetError } from "../../../../../base/errors.ts";
-import type { ControlContext } from "../../../../../core/control/context.ts";
-import { findCluster } from "../../../../../core/control/lookup.ts";
-import type { ControlArgs } from "../../../../../core/control/methods.ts";
-import type { Transaction } from "../../../../../core/store/transaction.ts";
-import { checkOf, CHECKS, currentCheck } from "../model/repository_check.ts";
-import type { CheckRequest, Checks } from "../model/repository_check.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { ControlContext } from "@/src/core/control/context.ts";
+import { findCluster } from "@/src/core/control/lookup.ts";
+import type { ControlArgs } from "@/src/core/control/methods.ts";
+import type { Transaction } from "@/src/core/store/transaction.ts";
+import {
+  checkOf,
+  type CheckRequest,
+  CHECKS,
+  type Checks,
+  currentCheck,
+} from "../model/repository_check.ts";
 import { noRepository } from "../../schedules/core/backup_plans.ts";
-import { checkFloor } from "../../../../../model/cluster/floor.ts";
+import { checkFloor } from "@/src/model/cluster/floor.ts";
 
 /** The results of this many repositories are kept, for disks that are used in turn. */
 const MAX_REPOSITORIES = 7;

@@ -2,12 +2,11 @@
  * Decides when the leader has the backup repository checked, and which backups the check must find.
  * A check follows each batch of backups and each failed restore, and runs daily without them.
  */
-import { goodBackup } from "../../../../../core/data/jobs/backup_state.ts";
-import { reservationOf } from "../../../../../core/data/jobs/reservation.ts";
-import { managerBelowFloor } from "../../../../../model/cluster/floor.ts";
-import { timeMs } from "../../../../../model/meta.ts";
-import { clusterOf } from "../../../../../model/view.ts";
-import type { View } from "../../../../../model/view.ts";
+import { goodBackup } from "@/src/core/data/jobs/backup_state.ts";
+import { reservationOf } from "@/src/core/data/jobs/reservation.ts";
+import { managerBelowFloor } from "@/src/model/cluster/floor.ts";
+import { timeMs } from "@/src/model/meta.ts";
+import { clusterOf, type View } from "@/src/model/view.ts";
 import { newestBackup } from "../../model/stack_backup.ts";
 import { backedUp } from "../../schedules/core/stack_schedules.ts";
 import type { Inspection } from "../model/check_calls.ts";

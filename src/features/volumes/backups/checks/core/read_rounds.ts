@@ -3,7 +3,7 @@
  * takes too long for one day, so restic's files of data (packs) are divided into shares. A round
  * reads one share a day until it has read them all, and then the next round begins.
  */
-import { timeMs } from "../../../../../model/meta.ts";
+import { timeMs } from "@/src/model/meta.ts";
 import type { ReadRound } from "../model/repository_check.ts";
 
 export const DAY_MS = 24 * 60 * 60_000;

@@ -4,18 +4,20 @@
  * check on a node. It reads back no data, all data, or a "share": the fraction that is due that
  * day. `dailyBytes` is a person's limit for that reading, and is undefined if nobody has set one.
  */
-import type { ArgsOf } from "../../../../../model/calls/node_call.ts";
+import type { ArgsOf } from "@/src/model/calls/node_call.ts";
 import { callWithRetries } from "../../../jobs/calls/job_link.ts";
 import type { JobRun } from "../../../jobs/leader/job_run.ts";
 import type { VolumeBackups } from "../../leader/run_jobs.ts";
 import { nextReadMs } from "../core/read_rounds.ts";
-import { CHECK_CALLS } from "../model/check_calls.ts";
-import type { Inspection } from "../model/check_calls.ts";
-import { CHECKS, currentCheck } from "../model/repository_check.ts";
-import type { CheckRequest } from "../model/repository_check.ts";
+import { CHECK_CALLS, type Inspection } from "../model/check_calls.ts";
+import { type CheckRequest, CHECKS, currentCheck } from "../model/repository_check.ts";
 import { removingBackups } from "./removed_backups.ts";
-import { requestInspection } from "./request_inspection.ts";
-import type { BackupActivity, InspectionKind, InspectionResult } from "./request_inspection.ts";
+import {
+  type BackupActivity,
+  type InspectionKind,
+  type InspectionResult,
+  requestInspection,
+} from "./request_inspection.ts";
 
 /**
  * What checks need from the leader's backups and restores. `alone` runs work while no backup runs,

@@ -3,23 +3,25 @@
  * result, and stores that result. A check or a repair consists of one or more inspections. The
  * "inventory" of a result lists the backups' ids, so that the next check notices vanished ones.
  */
-import { FleetError, messageOf } from "../../../../../base/errors.ts";
-import type { ArgsOf } from "../../../../../model/calls/node_call.ts";
-import { isBelowFloor } from "../../../../../model/cluster/floor.ts";
-import { timeText } from "../../../../../model/meta.ts";
-import { nodeName } from "../../../../../model/nodes/node.ts";
-import type { Node } from "../../../../../model/nodes/node.ts";
-import { clusterOf } from "../../../../../model/view.ts";
-import type { View } from "../../../../../model/view.ts";
+import { FleetError, messageOf } from "@/src/base/errors.ts";
+import type { ArgsOf } from "@/src/model/calls/node_call.ts";
+import { isBelowFloor } from "@/src/model/cluster/floor.ts";
+import { timeText } from "@/src/model/meta.ts";
+import { type Node, nodeName } from "@/src/model/nodes/node.ts";
+import { clusterOf, type View } from "@/src/model/view.ts";
 import { callWithRetries } from "../../../jobs/calls/job_link.ts";
 import type { JobRun } from "../../../jobs/leader/job_run.ts";
 import { repositoryAccess } from "../../restore/core/restore_shares.ts";
 import { nodesForBackups } from "../../schedules/core/backup_nodes.ts";
 import { backupsSinceMs, expectedBackups, hasPendingBackups } from "../core/due_checks.ts";
-import { CHECK_CALLS } from "../model/check_calls.ts";
-import type { Inspection } from "../model/check_calls.ts";
-import { checkOf, CHECKS, currentCheck } from "../model/repository_check.ts";
-import type { Damage, RepositoryCheck } from "../model/repository_check.ts";
+import { CHECK_CALLS, type Inspection } from "../model/check_calls.ts";
+import {
+  checkOf,
+  CHECKS,
+  currentCheck,
+  type Damage,
+  type RepositoryCheck,
+} from "../model/repository_check.ts";
 
 const MAX_NODES = 5;
 /** A node gets few attempts, because each one reads the data again. */

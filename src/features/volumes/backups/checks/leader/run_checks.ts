@@ -2,20 +2,17 @@
  * The leader's loop for the backup repository's checks. It starts a check when one is due, and a
  * check or a repair when a person requests it. Only one runs at a time, and its end is stored.
  */
-import { sleep } from "../../../../../base/clock.ts";
-import { FleetError, messageOf } from "../../../../../base/errors.ts";
-import { timeText } from "../../../../../model/meta.ts";
-import { clusterOf } from "../../../../../model/view.ts";
+import { sleep } from "@/src/base/clock.ts";
+import { FleetError, messageOf } from "@/src/base/errors.ts";
+import { timeText } from "@/src/model/meta.ts";
+import { clusterOf } from "@/src/model/view.ts";
 import { followDisk } from "../../../disks/leader/follow_disk.ts";
 import { jobRun, RETRY_MS } from "../../../jobs/leader/job_run.ts";
-import { noteFailure } from "../../../jobs/leader/volume_work.ts";
-import type { VolumeWork } from "../../../jobs/leader/volume_work.ts";
+import { noteFailure, type VolumeWork } from "../../../jobs/leader/volume_work.ts";
 import { checkDueMs } from "../core/due_checks.ts";
 import { DAY_MS } from "../core/read_rounds.ts";
-import { CHECKS } from "../model/repository_check.ts";
-import type { CheckRequest } from "../model/repository_check.ts";
-import { checkOrRepair } from "./check_steps.ts";
-import type { BackupJobs } from "./check_steps.ts";
+import { type CheckRequest, CHECKS } from "../model/repository_check.ts";
+import { type BackupJobs, checkOrRepair } from "./check_steps.ts";
 import { BackupActivity } from "./request_inspection.ts";
 
 /**

@@ -2,9 +2,8 @@
  * The calls with which the leader asks a node to check the backup repository, to repair it, and to
  * delete the snapshots that stay damaged.
  */
-import { bool, list, obj, oneOf, opt, str, uint } from "../../../../../model/json.ts";
-import type { Infer } from "../../../../../model/json.ts";
-import { callTable, noAnswer, UNLIMITED } from "../../../../../model/calls/node_call.ts";
+import { bool, type Infer, list, obj, oneOf, opt, str, uint } from "@/src/model/json.ts";
+import { callTable, noAnswer, UNLIMITED } from "@/src/model/calls/node_call.ts";
 import { BackupSubject } from "../../model/backup_calls.ts";
 import { Time } from "../../../model/data_calls.ts";
 import {

@@ -4,8 +4,8 @@
  * such as a stack or a volume. After a repair, new backups are whole, but old ones can stay
  * damaged.
  */
-import { minuteText } from "../../../../../model/meta.ts";
-import { dataTitle } from "../../../../../model/data/task_data.ts";
+import { minuteText } from "@/src/model/meta.ts";
+import { dataTitle } from "@/src/model/data/task_data.ts";
 import type { BackupOwner, Damage, DamagedBackups } from "./repository_check.ts";
 
 export const REPAIR = "fleet volume repair";

@@ -3,11 +3,9 @@
  * check makes sure that the repository has all files of each backup, and reads a part of the data
  * back. A short id is the first eight characters of restic's id of a snapshot.
  */
-import { bool, int, list, obj, oneOf, opt, str } from "../../../../../model/json.ts";
-import type { Infer } from "../../../../../model/json.ts";
-import { metaFields, timeMs } from "../../../../../model/meta.ts";
-import { clusterOf } from "../../../../../model/view.ts";
-import type { View } from "../../../../../model/view.ts";
+import { bool, type Infer, int, list, obj, oneOf, opt, str } from "@/src/model/json.ts";
+import { metaFields, timeMs } from "@/src/model/meta.ts";
+import { clusterOf, type View } from "@/src/model/view.ts";
 
 /** The level of `volumes` from which nodes check and repair the backup repository. */
 export const REPOSITORY_CHECK_LEVEL = 5;
@@ -127,7 +125,7 @@ export const Checks = obj({
 });
 export type Checks = Infer<typeof Checks>;
 
-declare module "../../../../../model/objects.ts" {
+declare module "@/src/model/objects.ts" {
   interface Objects {
     check: Checks;
   }

@@ -2,15 +2,20 @@
  * The routes of `fleet volume check` and `fleet volume repair`. They only store a request, which
  * the leader carries out. Clients poll the status until its `Answer` has their request's id.
  */
-import type { Backend } from "../../../../../api/backend.ts";
-import { read } from "../../../../../api/routes/read.ts";
-import { route } from "../../../../../api/routes/route.ts";
-import type { Route } from "../../../../../api/routes/route.ts";
-import { checkFloor } from "../../../../../model/cluster/floor.ts";
-import { bool, obj, opt, uint } from "../../../../../model/json.ts";
-import type { View } from "../../../../../model/view.ts";
-import { backupCheck, CHECKS, currentCheck } from "../model/repository_check.ts";
-import type { BackupCheck, CheckedBackup, CheckStatus } from "../model/repository_check.ts";
+import type { Backend } from "@/src/api/backend.ts";
+import { read } from "@/src/api/routes/read.ts";
+import { type Route, route } from "@/src/api/routes/route.ts";
+import { checkFloor } from "@/src/model/cluster/floor.ts";
+import { bool, obj, opt, uint } from "@/src/model/json.ts";
+import type { View } from "@/src/model/view.ts";
+import {
+  type BackupCheck,
+  backupCheck,
+  type CheckedBackup,
+  CHECKS,
+  type CheckStatus,
+  currentCheck,
+} from "../model/repository_check.ts";
 
 function checkStatus(view: View): CheckStatus {
   const { DailyBytes, Request, Answer, Failure } = view.get("check", CHECKS) ?? {};

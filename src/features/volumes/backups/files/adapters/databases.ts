@@ -1,5 +1,5 @@
 /** Recognizes the files of databases, and the files that programs have open for writing. */
-import { fileKind } from "../../../../../adapters/host/file_kind.ts";
+import { fileKind } from "@/src/adapters/host/file_kind.ts";
 import { textPath } from "../../../disks/adapters/byte_paths.ts";
 import type { OpenFolder } from "../../../replace/adapters/open_folder.ts";
 import { SQLITE_ENDINGS } from "../model/backup_files.ts";

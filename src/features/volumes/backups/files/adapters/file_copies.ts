@@ -3,8 +3,8 @@
  * at any moment, so all work goes through descriptors, and follows no link.
  */
 import { Buffer } from "node:buffer";
-import { advanced } from "../../../../../adapters/host/progress.ts";
-import { FleetError } from "../../../../../base/errors.ts";
+import { advanced } from "@/src/adapters/host/progress.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import { textPath } from "../../../disks/adapters/byte_paths.ts";
 import type { OpenFolder } from "../../../replace/adapters/open_folder.ts";
 

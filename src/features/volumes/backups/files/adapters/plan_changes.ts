@@ -3,14 +3,19 @@
  * changes nothing itself, so every refusal comes before the first write. Names and paths have one
  * character for each byte.
  */
-import { FleetError } from "../../../../../base/errors.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import { textPath } from "../../../disks/adapters/byte_paths.ts";
 import { isDataEntry } from "../../../disks/adapters/folders.ts";
 import type { EntryFacts, OpenFolder } from "../../../replace/adapters/open_folder.ts";
 import { pacer } from "../../../replace/adapters/pacer.ts";
 import { SQLITE_ENDINGS } from "../model/backup_files.ts";
-import { isDatabaseFile, isDatabaseFolder, isSettingsFile, withoutLogEnding } from "./databases.ts";
-import type { OpenForWriting } from "./databases.ts";
+import {
+  isDatabaseFile,
+  isDatabaseFolder,
+  isSettingsFile,
+  type OpenForWriting,
+  withoutLogEnding,
+} from "./databases.ts";
 import { haveSameBytes } from "./file_copies.ts";
 
 /** Each level of folders holds three descriptors. */

@@ -3,8 +3,8 @@
  * folder that no container reaches, plan the changes, check the room, and carry the changes out.
  */
 import { basename, dirname, relative } from "node:path";
-import { FleetError } from "../../../../../base/errors.ts";
-import { isInside } from "../../../../../model/data/task_data.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { isInside } from "@/src/model/data/task_data.ts";
 import type { BytePath } from "../../../disks/adapters/byte_paths.ts";
 import { flush } from "../../../disks/adapters/folders.ts";
 import { planChangedAside } from "../../../replace/adapters/old_data.ts";

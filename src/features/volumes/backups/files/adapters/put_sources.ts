@@ -3,9 +3,9 @@
  * folder, and the project's own files. `put_files.ts` does the rest.
  */
 import { basename, dirname } from "node:path";
-import { isSetIdForbidden, SET_ID_FORBIDDEN } from "../../../../../adapters/host/set_id_bits.ts";
-import { FleetError } from "../../../../../base/errors.ts";
-import { dataTitle, isInside } from "../../../../../model/data/task_data.ts";
+import { isSetIdForbidden, SET_ID_FORBIDDEN } from "@/src/adapters/host/set_id_bits.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { dataTitle, isInside } from "@/src/model/data/task_data.ts";
 import type { NodeVolumes } from "../../../adapters/node_volumes.ts";
 import { bytePath } from "../../../disks/adapters/byte_paths.ts";
 import { firstLink, isDirectory, realPath } from "../../../replace/adapters/places.ts";
@@ -15,10 +15,8 @@ import { accessByPath, addItem } from "../../restore/adapters/add_item.ts";
 import { checkPaths } from "../../restore/adapters/write_project.ts";
 import type { ProjectOrder } from "../../restore/model/project_folder.ts";
 import type { PutResult } from "../model/backup_files.ts";
-import { putFiles } from "./put_files.ts";
-import type { PutJob } from "./put_files.ts";
-import { savedBytes, savedRoot, withSqliteFiles } from "./saved_files.ts";
-import type { SavedPath } from "./saved_files.ts";
+import { putFiles, type PutJob } from "./put_files.ts";
+import { savedBytes, type SavedPath, savedRoot, withSqliteFiles } from "./saved_files.ts";
 import { savedSpelling } from "./saved_names.ts";
 
 type Common = Pick<PutJob, "stack" | "folders" | "isDryRun">;

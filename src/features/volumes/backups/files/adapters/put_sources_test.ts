@@ -1,8 +1,8 @@
 /** Single files of a backup, with the real restic on real disks. */
 import assert from "node:assert/strict";
-import { needing } from "../../../../../../tests/support/needs.ts";
-import { replacingNode } from "../../../../../../tests/support/replacing_node.ts";
-import { saveArchive } from "../../../../../adapters/host/save_archive.ts";
+import { needing } from "@/tests/support/needs.ts";
+import { replacingNode } from "@/tests/support/replacing_node.ts";
+import { saveArchive } from "@/src/adapters/host/save_archive.ts";
 import { OpenFolder } from "../../../replace/adapters/open_folder.ts";
 import { Restic } from "../../repository/adapters/restic.ts";
 import { putSaved } from "./put_sources.ts";

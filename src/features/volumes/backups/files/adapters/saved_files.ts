@@ -4,25 +4,20 @@
  * grow with the rest of the snapshot.
  */
 import { basename, dirname } from "node:path";
-import { FleetError } from "../../../../../base/errors.ts";
-import { maybeJson } from "../../../../../base/parse_json.ts";
-import { readTar, toTarPath, writeTar } from "../../../../../base/tar_stream.ts";
-import type { TarItem } from "../../../../../base/tar_stream.ts";
-import { advanced } from "../../../../../adapters/host/progress.ts";
-import { cleanPath, dataTitle } from "../../../../../model/data/task_data.ts";
-import { bytePath } from "../../../disks/adapters/byte_paths.ts";
-import type { BytePath } from "../../../disks/adapters/byte_paths.ts";
-import { entryOf } from "../../../replace/adapters/snapshot_listing.ts";
-import type { Line } from "../../../replace/adapters/snapshot_listing.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { maybeJson } from "@/src/base/parse_json.ts";
+import { readTar, type TarItem, toTarPath, writeTar } from "@/src/base/tar_stream.ts";
+import { advanced } from "@/src/adapters/host/progress.ts";
+import { cleanPath, dataTitle } from "@/src/model/data/task_data.ts";
+import { type BytePath, bytePath } from "../../../disks/adapters/byte_paths.ts";
+import { entryOf, type Line } from "../../../replace/adapters/snapshot_listing.ts";
 import { readSnapshot } from "../../checks/adapters/restorable.ts";
 import { byteArgument } from "../../repository/adapters/byte_arguments.ts";
 import { partIdsOf, partsOf } from "../../repository/adapters/read_tags.ts";
 import type { Restic } from "../../repository/adapters/restic.ts";
-import { listSnapshots } from "../../repository/adapters/snapshot_list.ts";
-import type { Listed } from "../../repository/adapters/snapshot_list.ts";
+import { type Listed, listSnapshots } from "../../repository/adapters/snapshot_list.ts";
 import { PART, RECORD } from "../../repository/adapters/tag_names.ts";
-import { fitsPattern, MAX_LISTED, SQLITE_ENDINGS } from "../model/backup_files.ts";
-import type { FileFacts } from "../model/backup_files.ts";
+import { type FileFacts, fitsPattern, MAX_LISTED, SQLITE_ENDINGS } from "../model/backup_files.ts";
 import { eachEntry, readableName, savedSpelling } from "./saved_names.ts";
 
 const TYPES: Readonly<Record<string, FileFacts["Type"]>> = {

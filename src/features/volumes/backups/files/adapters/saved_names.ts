@@ -4,9 +4,8 @@
  */
 import { Buffer, isUtf8 } from "node:buffer";
 import { basename, dirname } from "node:path";
-import { maybeJson } from "../../../../../base/parse_json.ts";
-import { bytePath, textPath } from "../../../disks/adapters/byte_paths.ts";
-import type { BytePath } from "../../../disks/adapters/byte_paths.ts";
+import { maybeJson } from "@/src/base/parse_json.ts";
+import { type BytePath, bytePath, textPath } from "../../../disks/adapters/byte_paths.ts";
 import type { Line } from "../../../replace/adapters/snapshot_listing.ts";
 import { byteArgument } from "../../repository/adapters/byte_arguments.ts";
 import type { Restic } from "../../repository/adapters/restic.ts";

@@ -2,15 +2,12 @@
  * Finds the versions of a file, or of the entries that fit a pattern, in many backups. One run of
  * `restic find` searches them all, because each start of restic costs most of a second.
  */
-import { bytePath } from "../../../disks/adapters/byte_paths.ts";
-import type { BytePath } from "../../../disks/adapters/byte_paths.ts";
+import { type BytePath, bytePath } from "../../../disks/adapters/byte_paths.ts";
 import { literal } from "../../../replace/adapters/entries.ts";
 import type { Restic } from "../../repository/adapters/restic.ts";
 import { shortResticId } from "../../repository/model/restic_ids.ts";
-import { fitsPattern, MAX_LISTED } from "../model/backup_files.ts";
-import type { FileFacts } from "../model/backup_files.ts";
-import { snapshotsToSearch } from "./saved_files.ts";
-import type { Search, SearchedSnapshot } from "./saved_files.ts";
+import { type FileFacts, fitsPattern, MAX_LISTED } from "../model/backup_files.ts";
+import { type Search, type SearchedSnapshot, snapshotsToSearch } from "./saved_files.ts";
 import { composedName, eachByteLine, readableName } from "./saved_names.ts";
 
 /** restic also lists all that lies in a folder that fits. The search ends after this many lines. */

@@ -8,15 +8,10 @@
  *
  * A prefix chooses among several meanings: a service (`web:`), a replica (`db.2:`) or a node.
  */
-import { FleetError } from "../../../../../base/errors.ts";
-import { serviceOfSlot } from "../../../../../core/data/location/task_data.ts";
-import { absolutePath } from "../../../../../core/stack/paths.ts";
-import {
-  cleanPath,
-  commonMounts,
-  isFolder,
-  isInside,
-} from "../../../../../model/data/task_data.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { serviceOfSlot } from "@/src/core/data/location/task_data.ts";
+import { absolutePath } from "@/src/core/stack/paths.ts";
+import { cleanPath, commonMounts, isFolder, isInside } from "@/src/model/data/task_data.ts";
 import type { StackRecord } from "../../model/stack_backup.ts";
 import type { BackupFile } from "../model/backup_files.ts";
 

@@ -2,13 +2,11 @@
  * The project's own files in a backup, such as its compose file and `.env`, as one tree. They come
  * from the backup's record, and not from restic's snapshots of the data.
  */
-import { toTarPath } from "../../../../../base/tar_stream.ts";
-import type { TarItem } from "../../../../../base/tar_stream.ts";
-import type { StackFile } from "../../../../../core/stack/stack_file.ts";
-import { cleanPath, isFolder } from "../../../../../model/data/task_data.ts";
-import { unpack } from "../../../../../model/project_files/packed_files.ts";
-import type { PackedEntry } from "../../../../../model/project_files/packed_files.ts";
-import type { View } from "../../../../../model/view.ts";
+import { type TarItem, toTarPath } from "@/src/base/tar_stream.ts";
+import type { StackFile } from "@/src/core/stack/stack_file.ts";
+import { cleanPath, isFolder } from "@/src/model/data/task_data.ts";
+import { type PackedEntry, unpack } from "@/src/model/project_files/packed_files.ts";
+import type { View } from "@/src/model/view.ts";
 import type { StackRecord } from "../../model/stack_backup.ts";
 import { projectItems } from "../../restore/core/project_items.ts";
 import { outsideData } from "../../restore/core/project_plan.ts";

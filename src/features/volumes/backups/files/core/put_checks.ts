@@ -1,18 +1,13 @@
 /** Decides on which node a path is put back, and whether the cluster's other work allows it now. */
-import { FleetError } from "../../../../../base/errors.ts";
-import { shellWord } from "../../../../../base/shell_words.ts";
-import { checkIdle, mayBeReplaced } from "../../../../../core/data/jobs/reservation.ts";
-import { placeOfSlot } from "../../../../../core/data/location/places.ts";
-import { nameOfNode } from "../../../../../core/data/waits/phrases.ts";
-import {
-  dataTitle,
-  isFolder,
-  overlaps,
-  writtenSources,
-} from "../../../../../model/data/task_data.ts";
-import type { Volume } from "../../../../../model/data/volume.ts";
-import { busyWith } from "../../../../../model/job.ts";
-import type { View } from "../../../../../model/view.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { shellWord } from "@/src/base/shell_words.ts";
+import { checkIdle, mayBeReplaced } from "@/src/core/data/jobs/reservation.ts";
+import { placeOfSlot } from "@/src/core/data/location/places.ts";
+import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
+import { dataTitle, isFolder, overlaps, writtenSources } from "@/src/model/data/task_data.ts";
+import type { Volume } from "@/src/model/data/volume.ts";
+import { busyWith } from "@/src/model/job.ts";
+import type { View } from "@/src/model/view.ts";
 import { servicesOf } from "../../../inventory/core/stack_data.ts";
 import { checkNoFailover } from "../../../jobs/core/job_checks.ts";
 import type { StackRecord } from "../../model/stack_backup.ts";

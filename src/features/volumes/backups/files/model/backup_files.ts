@@ -1,6 +1,5 @@
 /** The API's answers about single files and folders in a stack's backup. */
-import { bool, int, obj, oneOf, opt, str, uint } from "../../../../../model/json.ts";
-import type { Infer } from "../../../../../model/json.ts";
+import { bool, type Infer, int, obj, oneOf, opt, str, uint } from "@/src/model/json.ts";
 import type { StackBackup } from "../../model/stack_backup.ts";
 
 /** The level of the feature `volumes` that managers and nodes need for single files. */

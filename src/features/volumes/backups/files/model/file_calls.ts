@@ -2,9 +2,9 @@
  * The calls from a manager to a node about single files and folders of a stack's backup. `name` is
  * a volume's name or a folder's path, and `inner` a path in it: empty, or such as `/a/b.txt`.
  */
-import { callTable, textThat, UNLIMITED } from "../../../../../model/calls/node_call.ts";
-import { cleanPath } from "../../../../../model/data/task_data.ts";
-import { bool, list, obj, opt, str, uint } from "../../../../../model/json.ts";
+import { callTable, textThat, UNLIMITED } from "@/src/model/calls/node_call.ts";
+import { cleanPath } from "@/src/model/data/task_data.ts";
+import { bool, list, obj, opt, str, uint } from "@/src/model/json.ts";
 import { DataName } from "../../../model/data_calls.ts";
 import { access, snapshot } from "../../model/backup_calls.ts";
 import { FileFacts, FILES_LEVEL, PutResult } from "./backup_files.ts";

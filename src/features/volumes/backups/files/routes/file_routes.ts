@@ -1,22 +1,19 @@
 /** The routes that list, download and restore single files and folders of a stack's backup. */
 import type { Context } from "hono";
-import { checkStack } from "../../../../../api/access/changes.ts";
-import { STREAM_HEADER } from "../../../../../api/front/write_response.ts";
-import type { RouteParts } from "../../../../../api/routes/parts.ts";
-import { looseBoolean, plainText } from "../../../../../api/routes/query.ts";
-import { route } from "../../../../../api/routes/route.ts";
-import type { Route } from "../../../../../api/routes/route.ts";
-import { FleetError } from "../../../../../base/errors.ts";
-import { readTar, writeTar } from "../../../../../base/tar_stream.ts";
-import type { TarItem } from "../../../../../base/tar_stream.ts";
-import { bool, obj, opt, str } from "../../../../../model/json.ts";
-import { timeMs } from "../../../../../model/meta.ts";
+import { checkStack } from "@/src/api/access/changes.ts";
+import { STREAM_HEADER } from "@/src/api/front/write_response.ts";
+import type { RouteParts } from "@/src/api/routes/parts.ts";
+import { looseBoolean, plainText } from "@/src/api/routes/query.ts";
+import { type Route, route } from "@/src/api/routes/route.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { readTar, type TarItem, writeTar } from "@/src/base/tar_stream.ts";
+import { bool, obj, opt, str } from "@/src/model/json.ts";
+import { timeMs } from "@/src/model/meta.ts";
 import { stackIn } from "../../../jobs/routes/stack_routes.ts";
 import { askAnyNode } from "../../repository/routes/read_repository.ts";
 import { pathOfPart } from "../core/backup_paths.ts";
 import { FILE_CALLS } from "../model/file_calls.ts";
-import { findPath, isBelow } from "./find_path.ts";
-import type { FoundPath, PathRequest } from "./find_path.ts";
+import { findPath, type FoundPath, isBelow, type PathRequest } from "./find_path.ts";
 import { olderFiles } from "./older_files.ts";
 import { putPath } from "./put_path.ts";
 

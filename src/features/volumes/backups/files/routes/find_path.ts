@@ -2,17 +2,17 @@
  * Finds a path in a stack's backups for the routes. It opens the chosen backup, checks the person's
  * rights, and searches the older backups if the path is missing.
  */
-import { refusal } from "../../../../../api/access/changes.ts";
-import type { RouteParts } from "../../../../../api/routes/parts.ts";
-import { FleetError } from "../../../../../base/errors.ts";
-import { shellWord } from "../../../../../base/shell_words.ts";
-import { NO_NEEDS } from "../../../../../core/stack/load/unread_files.ts";
-import type { StackFile } from "../../../../../core/stack/stack_file.ts";
-import type { Person } from "../../../../../model/access/person.ts";
-import { knowsCall } from "../../../../../model/calls/node_call.ts";
-import { checkFloor, upgradeRefusal } from "../../../../../model/cluster/floor.ts";
-import { isInside } from "../../../../../model/data/task_data.ts";
-import type { View } from "../../../../../model/view.ts";
+import { refusal } from "@/src/api/access/changes.ts";
+import type { RouteParts } from "@/src/api/routes/parts.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { shellWord } from "@/src/base/shell_words.ts";
+import { NO_NEEDS } from "@/src/core/stack/load/unread_files.ts";
+import type { StackFile } from "@/src/core/stack/stack_file.ts";
+import type { Person } from "@/src/model/access/person.ts";
+import { knowsCall } from "@/src/model/calls/node_call.ts";
+import { checkFloor, upgradeRefusal } from "@/src/model/cluster/floor.ts";
+import { isInside } from "@/src/model/data/task_data.ts";
+import type { View } from "@/src/model/view.ts";
 import { chosenBackup, readRecord } from "../../../jobs/routes/restore_request.ts";
 import { backupsOf } from "../../../jobs/routes/stack_routes.ts";
 import type { StackBackup, StackRecord } from "../../model/stack_backup.ts";
@@ -23,16 +23,22 @@ import { nodesForBackups } from "../../schedules/core/backup_nodes.ts";
 import {
   dataMountedBelow,
   describePart,
+  type InData,
+  type Meaning,
   pathOfPart,
   projectFolder,
   projectPath,
   resolvePath,
+  type SavedPart,
   severalMeanings,
 } from "../core/backup_paths.ts";
-import type { InData, Meaning, SavedPart } from "../core/backup_paths.ts";
 import type { ProjectTree } from "../core/project_tree.ts";
-import { fitsPattern, MAX_LISTED } from "../model/backup_files.ts";
-import type { BackupFile, BackupListing } from "../model/backup_files.ts";
+import {
+  type BackupFile,
+  type BackupListing,
+  fitsPattern,
+  MAX_LISTED,
+} from "../model/backup_files.ts";
 import { FILE_CALLS } from "../model/file_calls.ts";
 
 const FILES_WORK = "single files of a backup";
@@ -305,7 +311,7 @@ async function readOwnFiles(
   if (isRestricted(person) || !record.State.Version) return NO_FILES;
   const { projectTree } = await import("../core/project_tree.ts");
   const { readProject } = reader ??
-    await import("../../../../../core/stack/load/pasted_project.ts");
+    await import("@/src/core/stack/load/pasted_project.ts");
   const { file } = await readProject(stack, record.State.Version, NO_NEEDS);
   const { value: tree } = await own.read((view) => projectTree(view, record, file), signal);
   return { tree, file };

@@ -1,14 +1,12 @@
 /** Finds the files that older backups have at a listed path, and that its backup lacks. */
-import { FleetError } from "../../../../../base/errors.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import { backupsOf } from "../../../jobs/routes/stack_routes.ts";
 import type { StackBackup } from "../../model/stack_backup.ts";
 import { askAnyNode } from "../../repository/routes/read_repository.ts";
 import type { InData } from "../core/backup_paths.ts";
-import { MAX_LISTED } from "../model/backup_files.ts";
-import type { OlderFile, OlderFiles } from "../model/backup_files.ts";
+import { MAX_LISTED, type OlderFile, type OlderFiles } from "../model/backup_files.ts";
 import { FILE_CALLS } from "../model/file_calls.ts";
-import { lookUp, MAX_OPENED, MAX_SEARCHED } from "./find_path.ts";
-import type { FoundPath, PathRequest } from "./find_path.ts";
+import { type FoundPath, lookUp, MAX_OPENED, MAX_SEARCHED, type PathRequest } from "./find_path.ts";
 
 /** Undefined for a folder without a pattern. A failed search only makes the result incomplete. */
 export async function olderFiles(

@@ -1,11 +1,11 @@
 /** Has a node put a file or folder of a backup back in its place, while the app runs. */
-import type { Backend } from "../../../../../api/backend.ts";
-import { nodeLink } from "../../../../../api/node_answer.ts";
-import { FleetError } from "../../../../../base/errors.ts";
-import { nameOfNode } from "../../../../../core/data/waits/phrases.ts";
-import { callNode } from "../../../../../model/calls/call_node.ts";
-import { overlaps } from "../../../../../model/data/task_data.ts";
-import type { View } from "../../../../../model/view.ts";
+import type { Backend } from "@/src/api/backend.ts";
+import { nodeLink } from "@/src/api/node_answer.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
+import { callNode } from "@/src/model/calls/call_node.ts";
+import { overlaps } from "@/src/model/data/task_data.ts";
+import type { View } from "@/src/model/view.ts";
 import { workingNode } from "../../../jobs/core/job_checks.ts";
 import { accessOf } from "../../repository/model/backup_repository.ts";
 import { repositoryInPlace } from "../../repository/routes/read_repository.ts";

@@ -1,7 +1,6 @@
 /** Connects the managers' calls about single files of a backup to this node's adapters. */
-import { FleetError } from "../../../../../base/errors.ts";
-import { serveCalls } from "../../../../../roles/exchange/node_calls.ts";
-import type { NodeCalls } from "../../../../../roles/exchange/node_calls.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { type NodeCalls, serveCalls } from "@/src/roles/exchange/node_calls.ts";
 import type { NodeVolumes } from "../../../adapters/node_volumes.ts";
 import type { Restic } from "../../repository/adapters/restic.ts";
 import type { RepositoryAccess } from "../../repository/model/backup_repository.ts";

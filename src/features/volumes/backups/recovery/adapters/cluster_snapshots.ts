@@ -3,10 +3,10 @@
  * cluster's "state" (its encrypted store) and the images that only the cluster's registry has.
  * Older versions of fleet do not list these snapshots.
  */
-import { FleetError } from "../../../../../base/errors.ts";
-import { timeMs } from "../../../../../model/meta.ts";
-import type { KeepRules } from "../../../../../model/data/volume_backup.ts";
-import { IMAGE_FILES } from "../../../../images/model/image.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { timeMs } from "@/src/model/meta.ts";
+import type { KeepRules } from "@/src/model/data/volume_backup.ts";
+import { IMAGE_FILES } from "@/src/features/images/model/image.ts";
 import {
   clusterOfTags,
   isOfCluster,
@@ -21,8 +21,11 @@ import { removeTree } from "../../../disks/adapters/folders.ts";
 import { forgetSnapshots, pruneRepository } from "../../repository/adapters/full_repository.ts";
 import { keptByRules } from "../../repository/adapters/keep_rules.ts";
 import { Restic } from "../../repository/adapters/restic.ts";
-import { listForRemoval, listSnapshots } from "../../repository/adapters/snapshot_list.ts";
-import type { Listed } from "../../repository/adapters/snapshot_list.ts";
+import {
+  type Listed,
+  listForRemoval,
+  listSnapshots,
+} from "../../repository/adapters/snapshot_list.ts";
 import { RepositoryReader } from "../../checks/adapters/repository_reader.ts";
 
 /** The tag of a state's snapshot, and also the host name that restic stores with it. */

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { needing } from "../../../../../../tests/support/needs.ts";
-import { openBackup, sealBackup } from "../../../../../adapters/crypto/backup_file.ts";
+import { needing } from "@/tests/support/needs.ts";
+import { openBackup, sealBackup } from "@/src/adapters/crypto/backup_file.ts";
 import { ClusterSnapshots, surplusOf } from "./cluster_snapshots.ts";
 import { RepositoryKeys } from "../../repository/adapters/repository_keys.ts";
 import { Restic } from "../../repository/adapters/restic.ts";

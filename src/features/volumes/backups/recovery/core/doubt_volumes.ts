@@ -2,7 +2,7 @@
  * Updates the records of volumes after the cluster's store was restored from a backup. The store is
  * then older than the data on the nodes, so its records of that data cannot be trusted.
  */
-import type { Transaction } from "../../../../../core/store/transaction.ts";
+import type { Transaction } from "@/src/core/store/transaction.ts";
 
 /**
  * Drops unfinished jobs and moves, because they may have completed since the store was saved.

@@ -3,12 +3,12 @@
  * paths that services mount. A recovery warns of them. A "place" is the record of a volume's data
  * on one node, and `Awaited` lists the lost data that is not back yet.
  */
-import { isFilledBy } from "../../../../../core/data/waits/awaited_after_loss.ts";
-import { cleanPath, isDataName, isFolder, overlaps } from "../../../../../model/data/task_data.ts";
-import type { View } from "../../../../../model/view.ts";
-import type { DataTraits } from "../../../../../model/data/volume.ts";
+import { isFilledBy } from "@/src/core/data/waits/awaited_after_loss.ts";
+import { cleanPath, isDataName, isFolder, overlaps } from "@/src/model/data/task_data.ts";
+import type { View } from "@/src/model/view.ts";
+import type { DataTraits } from "@/src/model/data/volume.ts";
 import type { PlannedRestore } from "../../model/snapshot.ts";
-import { nameOfPlace } from "../../../../../core/data/waits/phrases.ts";
+import { nameOfPlace } from "@/src/core/data/waits/phrases.ts";
 import { specsWithTasks } from "./recovery_obstacles.ts";
 
 /** The host's paths that services mount and that no restore brings, with the services' names. */

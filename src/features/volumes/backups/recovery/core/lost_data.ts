@@ -3,13 +3,12 @@
  * which nodes had a volume's data, and which replicas (such as `shop_db.1`) used it there. This file
  * decides for which of this data the replicas must wait until it is restored.
  */
-import { isLeft, slotsWithDataOn } from "../../../../../core/data/location/places.ts";
-import { nameOfPlace } from "../../../../../core/data/waits/phrases.ts";
-import { isLabelledAnywhere, nextTaskOf } from "../../../../../core/data/location/task_data.ts";
-import type { View } from "../../../../../model/view.ts";
-import type { Volume, VolumePlace } from "../../../../../model/data/volume.ts";
-import { isReplica } from "../../../../../model/data/volume_backup.ts";
-import type { AwaitedData } from "../../../../../model/data/volume_backup.ts";
+import { isLeft, slotsWithDataOn } from "@/src/core/data/location/places.ts";
+import { nameOfPlace } from "@/src/core/data/waits/phrases.ts";
+import { isLabelledAnywhere, nextTaskOf } from "@/src/core/data/location/task_data.ts";
+import type { View } from "@/src/model/view.ts";
+import type { Volume, VolumePlace } from "@/src/model/data/volume.ts";
+import { type AwaitedData, isReplica } from "@/src/model/data/volume_backup.ts";
 import type { Snapshot } from "../../model/snapshot.ts";
 import { isWanted, ownPlaces } from "../../restore/core/data_owners.ts";
 import { isSnapshotOf } from "../../restore/core/snapshot_owners.ts";

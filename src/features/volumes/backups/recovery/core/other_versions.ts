@@ -2,9 +2,9 @@
  * A recovery starts each stack with its last deployed version, but the stack's backup can be from
  * another version. This file warns of that, because the data may not fit.
  */
-import { timeMs } from "../../../../../model/meta.ts";
-import type { View } from "../../../../../model/view.ts";
-import { versionInUse } from "../../../../stacks/versions/model/stack_lookups.ts";
+import { timeMs } from "@/src/model/meta.ts";
+import type { View } from "@/src/model/view.ts";
+import { versionInUse } from "@/src/features/stacks/versions/model/stack_lookups.ts";
 import type { PlannedRestore, Snapshot } from "../../model/snapshot.ts";
 import type { StackBackup } from "../../model/stack_backup.ts";
 

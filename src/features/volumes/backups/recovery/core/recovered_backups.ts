@@ -2,14 +2,13 @@
  * The cluster's saved state can be older than the results of the last backups. So a recovered
  * cluster learns of its newest backups from the repository.
  */
-import { goodBackup } from "../../../../../core/data/jobs/backup_state.ts";
-import { nameOfPlace } from "../../../../../core/data/waits/phrases.ts";
-import type { Transaction } from "../../../../../core/store/transaction.ts";
-import { timeMs, timeText } from "../../../../../model/meta.ts";
-import type { JobResult } from "../../../../../model/data/volume_backup.ts";
+import { goodBackup } from "@/src/core/data/jobs/backup_state.ts";
+import { nameOfPlace } from "@/src/core/data/waits/phrases.ts";
+import type { Transaction } from "@/src/core/store/transaction.ts";
+import { timeMs, timeText } from "@/src/model/meta.ts";
+import type { JobResult } from "@/src/model/data/volume_backup.ts";
 import type { Snapshot } from "../../model/snapshot.ts";
-import { newestBackup } from "../../model/stack_backup.ts";
-import type { StackResult } from "../../model/stack_backup.ts";
+import { newestBackup, type StackResult } from "../../model/stack_backup.ts";
 import { putStackBackups } from "../../../jobs/core/stack_records.ts";
 import { withBackupResult } from "../../../jobs/core/backup_results.ts";
 

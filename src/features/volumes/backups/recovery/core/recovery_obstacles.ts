@@ -3,16 +3,15 @@
  * services that need another node, and data and images without a backup. A "slot" is a replica such
  * as `shop_db.1`.
  */
-import { shellWord } from "../../../../../base/shell_words.ts";
-import { controlFeatures } from "../../../../../core/control/feature.ts";
-import { nextTaskOf, serviceOfSlot } from "../../../../../core/data/location/task_data.ts";
-import { matches, parseConstraints } from "../../../../../model/services/constraint.ts";
-import { replicasOf } from "../../../../../model/services/service.ts";
-import type { ServiceSpec } from "../../../../../model/services/service_spec.ts";
-import { dataTitle } from "../../../../../model/data/task_data.ts";
-import type { View } from "../../../../../model/view.ts";
-import { isReplica } from "../../../../../model/data/volume_backup.ts";
-import type { AwaitedData } from "../../../../../model/data/volume_backup.ts";
+import { shellWord } from "@/src/base/shell_words.ts";
+import { controlFeatures } from "@/src/core/control/feature.ts";
+import { nextTaskOf, serviceOfSlot } from "@/src/core/data/location/task_data.ts";
+import { matches, parseConstraints } from "@/src/model/services/constraint.ts";
+import { replicasOf } from "@/src/model/services/service.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { dataTitle } from "@/src/model/data/task_data.ts";
+import type { View } from "@/src/model/view.ts";
+import { type AwaitedData, isReplica } from "@/src/model/data/volume_backup.ts";
 
 /** The data that one lost node had in one volume or folder. */
 export interface LostData {

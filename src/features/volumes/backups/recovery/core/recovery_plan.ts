@@ -4,17 +4,21 @@
  * restores. A "slot" is a replica such as `shop_db.1`, and a restore's "part" is one volume or
  * folder.
  */
-import { isFilledBy } from "../../../../../core/data/waits/awaited_after_loss.ts";
-import type { View } from "../../../../../model/view.ts";
-import type { AwaitedData } from "../../../../../model/data/volume_backup.ts";
+import { isFilledBy } from "@/src/core/data/waits/awaited_after_loss.ts";
+import type { View } from "@/src/model/view.ts";
+import type { AwaitedData } from "@/src/model/data/volume_backup.ts";
 import type { RecoveryPlan } from "../model/recovery.ts";
 import type { PlannedRestore, Snapshot } from "../../model/snapshot.ts";
 import type { StackBackup } from "../../model/stack_backup.ts";
 import { planRestores } from "../../restore/core/restore_plan.ts";
-import { isBeingRestored, reservationOf } from "../../../../../core/data/jobs/reservation.ts";
+import { isBeingRestored, reservationOf } from "@/src/core/data/jobs/reservation.ts";
 import { otherVersions } from "./other_versions.ts";
-import { dataWithoutBackup, imagesWithoutBackup, missingNodes } from "./recovery_obstacles.ts";
-import type { LostData } from "./recovery_obstacles.ts";
+import {
+  dataWithoutBackup,
+  imagesWithoutBackup,
+  type LostData,
+  missingNodes,
+} from "./recovery_obstacles.ts";
 
 /**
  * Plans the restores of awaited data. Data that is back is never restored again.

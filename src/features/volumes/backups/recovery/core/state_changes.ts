@@ -2,17 +2,17 @@
  * The leader keeps a copy of the cluster's store in the backup repository, for a recovery after the
  * loss of all machines. This file decides how soon a change of the store must reach that copy.
  */
-import { sameValue } from "../../../../../core/dispatcher/assignments.ts";
-import { slotsWithDataOn } from "../../../../../core/data/location/places.ts";
-import { restartPolicyOf } from "../../../../../model/services/defaults.ts";
-import { workingSchedule } from "../../../../../model/services/schedule.ts";
-import { mayFinish } from "../../../../../model/tasks/task_endings.ts";
-import type { Applied, View } from "../../../../../model/view.ts";
-import type { Volume } from "../../../../../model/data/volume.ts";
+import { sameValue } from "@/src/core/dispatcher/assignments.ts";
+import { slotsWithDataOn } from "@/src/core/data/location/places.ts";
+import { restartPolicyOf } from "@/src/model/services/defaults.ts";
+import { workingSchedule } from "@/src/model/services/schedule.ts";
+import { mayFinish } from "@/src/model/tasks/task_endings.ts";
+import type { Applied, View } from "@/src/model/view.ts";
+import type { Volume } from "@/src/model/data/volume.ts";
 import {
   changesVerdict,
   switchesStandby,
-} from "../../../../stacks/versions/model/stack_lookups.ts";
+} from "@/src/features/stacks/versions/model/stack_lookups.ts";
 import { stopsServices } from "../../../jobs/core/stack_records.ts";
 
 /**

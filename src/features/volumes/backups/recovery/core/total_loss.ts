@@ -4,19 +4,18 @@
  * "awaited", which keeps tasks from starting on empty volumes until the data is restored. A "place"
  * is the record of a volume's data on one node.
  */
-import { controlFeatures } from "../../../../../core/control/feature.ts";
-import { findCluster } from "../../../../../core/control/lookup.ts";
-import { saveVolume } from "../../../../../core/control/volume_places.ts";
-import { pastOf, restorePast } from "../../../../../core/orchestrator/past.ts";
-import type { Transaction } from "../../../../../core/store/transaction.ts";
-import { timeText } from "../../../../../model/meta.ts";
-import { nodeRemoval } from "../../../../../model/nodes/node_removal.ts";
-import { isTerminal } from "../../../../../model/tasks/task_state.ts";
-import type { Volume } from "../../../../../model/data/volume.ts";
-import type { AwaitedData } from "../../../../../model/data/volume_backup.ts";
-import { shownUrl } from "../../repository/model/backup_repository.ts";
+import { controlFeatures } from "@/src/core/control/feature.ts";
+import { findCluster } from "@/src/core/control/lookup.ts";
+import { saveVolume } from "@/src/core/control/volume_places.ts";
+import { pastOf, restorePast } from "@/src/core/orchestrator/past.ts";
+import type { Transaction } from "@/src/core/store/transaction.ts";
+import { timeText } from "@/src/model/meta.ts";
+import { nodeRemoval } from "@/src/model/nodes/node_removal.ts";
+import { isTerminal } from "@/src/model/tasks/task_state.ts";
+import type { Volume } from "@/src/model/data/volume.ts";
+import type { AwaitedData } from "@/src/model/data/volume_backup.ts";
+import { type RepositoryAccess, shownUrl } from "../../repository/model/backup_repository.ts";
 import { disksInTurn } from "../../repository/model/known_repositories.ts";
-import type { RepositoryAccess } from "../../repository/model/backup_repository.ts";
 import type { Snapshot } from "../../model/snapshot.ts";
 import { noteNewestBackups } from "./recovered_backups.ts";
 import { lostData } from "./lost_data.ts";

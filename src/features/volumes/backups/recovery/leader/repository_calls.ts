@@ -2,17 +2,19 @@
  * Finds a node for the leader's work on the backup repository, such as storing the cluster's state.
  * The leader itself may not reach the repository, so nodes are tried until one succeeds.
  */
-import { FleetError, kindOf, messageOf } from "../../../../../base/errors.ts";
-import { callNode } from "../../../../../model/calls/call_node.ts";
-import { nodeName } from "../../../../../model/nodes/node.ts";
-import type { Node } from "../../../../../model/nodes/node.ts";
-import type { AnswerOf, ArgsOf, NodeCall } from "../../../../../model/calls/node_call.ts";
-import { knowsCall } from "../../../../../model/calls/node_call.ts";
-import { clusterOf } from "../../../../../model/view.ts";
+import { FleetError, kindOf, messageOf } from "@/src/base/errors.ts";
+import { callNode, type CallWatch } from "@/src/model/calls/call_node.ts";
+import { type Node, nodeName } from "@/src/model/nodes/node.ts";
+import {
+  type AnswerOf,
+  type ArgsOf,
+  knowsCall,
+  type NodeCall,
+} from "@/src/model/calls/node_call.ts";
+import { clusterOf } from "@/src/model/view.ts";
 import { nodesForBackups } from "../../schedules/core/backup_nodes.ts";
 import { accessOf } from "../../repository/model/backup_repository.ts";
 import type { VolumeWork } from "../../../jobs/leader/volume_work.ts";
-import type { CallWatch } from "../../../../../model/calls/call_node.ts";
 
 /** How many nodes are tried for one call. After a failure, the next call begins with others. */
 const MAX_NODES = 5;

@@ -2,9 +2,9 @@
  * Recognises the jobs and the changes of the store that affect when the leader saves the cluster's
  * state, or cleans up the backup repository. `Applied` is one change of one stored object.
  */
-import type { Applied, View } from "../../../../../model/view.ts";
-import { reservationOf } from "../../../../../core/data/jobs/reservation.ts";
-import type { Volume } from "../../../../../model/data/volume.ts";
+import type { Applied, View } from "@/src/model/view.ts";
+import { reservationOf } from "@/src/core/data/jobs/reservation.ts";
+import type { Volume } from "@/src/model/data/volume.ts";
 
 /** Whether a job other than a move has reserved the volume. */
 export const mayUseRepository = (volume: Volume): boolean =>

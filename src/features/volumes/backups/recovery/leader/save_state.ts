@@ -2,12 +2,11 @@
  * One save of the cluster's state (its whole store, encrypted) in the backup repository. It also
  * saves the images that only the cluster has, because a recovery cannot pull them from anywhere.
  */
-import { FleetError, messageOf } from "../../../../../base/errors.ts";
-import { controlFeatures } from "../../../../../core/control/feature.ts";
-import { nameOfNode } from "../../../../../core/data/waits/phrases.ts";
-import type { AnswerOf, ArgsOf, NodeCall } from "../../../../../model/calls/node_call.ts";
-import { clusterOf } from "../../../../../model/view.ts";
-import type { View } from "../../../../../model/view.ts";
+import { FleetError, messageOf } from "@/src/base/errors.ts";
+import { controlFeatures } from "@/src/core/control/feature.ts";
+import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
+import type { AnswerOf, ArgsOf, NodeCall } from "@/src/model/calls/node_call.ts";
+import { clusterOf, type View } from "@/src/model/view.ts";
 import { STATE_CALLS } from "../../model/backup_calls.ts";
 import { imageId } from "../model/recovery.ts";
 

@@ -4,21 +4,19 @@
  * minutes, and any other within an hour. A failed save is listed as the problem `state-unsaved`
  * until a save succeeds. After a save, the loop removes old states and the keys of old passwords.
  */
-import { messageOf } from "../../../../../base/errors.ts";
-import { Semaphore } from "../../../../../base/semaphore.ts";
-import { managerBelow } from "../../../../../model/levels.ts";
-import { timeMs } from "../../../../../model/meta.ts";
-import type { AnswerOf, ArgsOf, NodeCall } from "../../../../../model/calls/node_call.ts";
-import { clusterOf } from "../../../../../model/view.ts";
-import type { Applied } from "../../../../../model/view.ts";
-import type { BackupRepository } from "../../../../../model/data/volume_backup.ts";
+import { messageOf } from "@/src/base/errors.ts";
+import { Semaphore } from "@/src/base/semaphore.ts";
+import { managerBelow } from "@/src/model/levels.ts";
+import { timeMs } from "@/src/model/meta.ts";
+import type { AnswerOf, ArgsOf, NodeCall } from "@/src/model/calls/node_call.ts";
+import { type Applied, clusterOf } from "@/src/model/view.ts";
+import type { BackupRepository } from "@/src/model/data/volume_backup.ts";
 import { isBetweenServices, urgencyOf } from "../core/state_changes.ts";
 import { STATE_CALLS } from "../../model/backup_calls.ts";
 import { followDisk } from "../../../disks/leader/follow_disk.ts";
-import { noteFailure } from "../../../jobs/leader/volume_work.ts";
-import type { VolumeWork } from "../../../jobs/leader/volume_work.ts";
+import { noteFailure, type VolumeWork } from "../../../jobs/leader/volume_work.ts";
 import { SharedWatch } from "../../../jobs/leader/shared_watch.ts";
-import type { CallWatch } from "../../../../../model/calls/call_node.ts";
+import type { CallWatch } from "@/src/model/calls/call_node.ts";
 import { currentCheck } from "../../checks/model/repository_check.ts";
 import { RepositoryCalls } from "./repository_calls.ts";
 import {
@@ -28,8 +26,7 @@ import {
   hasRepositoryJob,
   mayUseRepository,
 } from "./repository_events.ts";
-import { saveStateAndImages } from "./save_state.ts";
-import type { StateSource } from "./save_state.ts";
+import { saveStateAndImages, type StateSource } from "./save_state.ts";
 
 /** The time from a change to its backup. A deployment's changes go into one backup. */
 const DELAY_MS = { soon: 10_000, later: 60 * 60_000 };

@@ -3,9 +3,8 @@
  * of all machines. The cluster's "state" is its store: services, secrets, nodes and records of
  * data.
  */
-import type { BackupFacts } from "../../../../../model/cluster/backup.ts";
-import { obj, opt, str } from "../../../../../model/json.ts";
-import type { Infer } from "../../../../../model/json.ts";
+import type { BackupFacts } from "@/src/model/cluster/backup.ts";
+import { type Infer, obj, opt, str } from "@/src/model/json.ts";
 import type { PlannedRestore } from "../../model/snapshot.ts";
 
 /**

@@ -2,10 +2,10 @@
  * Asks the nodes of a recovered cluster for the paths, disks and links that the lost machines had.
  * A person is then warned before data lands in the wrong place.
  */
-import type { Backend } from "../../../../../api/backend.ts";
-import { nodeLink } from "../../../../../api/node_answer.ts";
-import { shellWord } from "../../../../../base/shell_words.ts";
-import { callNode } from "../../../../../model/calls/call_node.ts";
+import type { Backend } from "@/src/api/backend.ts";
+import { nodeLink } from "@/src/api/node_answer.ts";
+import { shellWord } from "@/src/base/shell_words.ts";
+import { callNode } from "@/src/model/calls/call_node.ts";
 import { nodesWithVolumes } from "../../../inventory/core/volume_list.ts";
 import { DATA_CALLS } from "../../../model/data_calls.ts";
 import type { PlannedRestore } from "../../model/snapshot.ts";

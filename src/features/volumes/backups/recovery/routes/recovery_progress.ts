@@ -2,7 +2,7 @@
  * Tells what a cluster still lacks after the loss of all machines: the restores that can start now,
  * with their warnings, and the data that no backup has.
  */
-import type { Backend } from "../../../../../api/backend.ts";
+import type { Backend } from "@/src/api/backend.ts";
 import { planRecovery } from "../core/recovery_plan.ts";
 import type { RecoveryPlan } from "../model/recovery.ts";
 import type { PlannedRestore } from "../../model/snapshot.ts";

@@ -3,21 +3,20 @@
  * The command line uses them to describe the saved "state" (the cluster's encrypted store), to
  * start the cluster from it, to ask which data is still missing, and to write the projects' files.
  */
-import type { Backend } from "../../../../../api/backend.ts";
-import { nodeLink } from "../../../../../api/node_answer.ts";
-import { route } from "../../../../../api/routes/route.ts";
-import type { Route } from "../../../../../api/routes/route.ts";
-import { bool, labels, obj, opt, str } from "../../../../../model/json.ts";
-import { nodeName } from "../../../../../model/nodes/node.ts";
+import type { Backend } from "@/src/api/backend.ts";
+import { nodeLink } from "@/src/api/node_answer.ts";
+import { type Route, route } from "@/src/api/routes/route.ts";
+import { bool, labels, obj, opt, str } from "@/src/model/json.ts";
+import { nodeName } from "@/src/model/nodes/node.ts";
 import { beginAfterLoss, readdress } from "../core/total_loss.ts";
 import type { FoundState, RecoveredProject } from "../model/recovery.ts";
 import { roomForRecovery } from "../../../replace/routes/room_in_plans.ts";
-import type { View } from "../../../../../model/view.ts";
-import { currentVersions } from "../../../../stacks/versions/model/rollback_parts.ts";
+import type { View } from "@/src/model/view.ts";
+import { currentVersions } from "@/src/features/stacks/versions/model/rollback_parts.ts";
 import { stateOf } from "../../restore/core/stack_state.ts";
-import { NO_NEEDS } from "../../../../../core/stack/load/unread_files.ts";
+import { NO_NEEDS } from "@/src/core/stack/load/unread_files.ts";
 import { returnProject } from "../../restore/calls/write_project.ts";
-import type { ComposeReader } from "../../../../../api/compose_reader.ts";
+import type { ComposeReader } from "@/src/api/compose_reader.ts";
 import { recoveryPlan } from "./recovery_progress.ts";
 import { fetchSalvage, openState } from "./saved_state.ts";
 
@@ -100,7 +99,7 @@ async function recoverProjects(
   // The code for YAML loads only when it is needed, to save memory.
   const { planProject } = await import("../../restore/core/project_plan.ts");
   const { readProject } = reader ??
-    await import("../../../../../core/stack/load/pasted_project.ts");
+    await import("@/src/core/stack/load/pasted_project.ts");
   const readStore = async <T>(select: (view: View) => T) =>
     (await backend.read(select, signal)).value;
   const link = nodeLink(backend);

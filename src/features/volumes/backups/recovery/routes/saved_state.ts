@@ -3,16 +3,19 @@
  * newest "state" (its encrypted store) in the backup repository, and fetches what the cluster needs
  * at its start. There is no cluster yet, so this node runs restic itself.
  */
-import type { Backend } from "../../../../../api/backend.ts";
-import { nodeLink, SELF } from "../../../../../api/node_answer.ts";
-import { concatBytes } from "../../../../../base/concat_bytes.ts";
-import { FleetError, messageOf } from "../../../../../base/errors.ts";
-import { callNode } from "../../../../../model/calls/call_node.ts";
+import type { Backend } from "@/src/api/backend.ts";
+import { nodeLink, SELF } from "@/src/api/node_answer.ts";
+import { concatBytes } from "@/src/base/concat_bytes.ts";
+import { FleetError, messageOf } from "@/src/base/errors.ts";
+import { callNode } from "@/src/model/calls/call_node.ts";
 import { shortResticId } from "../../repository/model/restic_ids.ts";
 import type { Salvage } from "../core/total_loss.ts";
 import { BACKUP_CALLS, STATE_CALLS } from "../../model/backup_calls.ts";
-import { checkRepository, shownUrl } from "../../repository/model/backup_repository.ts";
-import type { RepositoryAccess } from "../../repository/model/backup_repository.ts";
+import {
+  checkRepository,
+  type RepositoryAccess,
+  shownUrl,
+} from "../../repository/model/backup_repository.ts";
 import type { FoundState, StateSnapshot } from "../model/recovery.ts";
 
 /** How many of the newest states are tried. Any node can add one that does not open. */

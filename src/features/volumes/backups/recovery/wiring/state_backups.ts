@@ -2,14 +2,13 @@
  * Connects the backups of the cluster's state (its whole store) to this node. The leader encrypts
  * ("seals") the state, and offers it under a random ticket to the node that stores it.
  */
-import { concatBytes } from "../../../../../base/concat_bytes.ts";
-import { FleetError } from "../../../../../base/errors.ts";
-import { rolesOf } from "../../../../../core/pki/route_roles.ts";
-import type { RouteTable } from "../../../../../model/calls/rpc.ts";
-import type { NodeCalls } from "../../../../../roles/exchange/node_calls.ts";
-import { serveCalls } from "../../../../../roles/exchange/node_calls.ts";
-import { LeaderStreams } from "../../../../../roles/node/leader_streams.ts";
-import type { Host } from "../../../../node_part.ts";
+import { concatBytes } from "@/src/base/concat_bytes.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { rolesOf } from "@/src/core/pki/route_roles.ts";
+import type { RouteTable } from "@/src/model/calls/rpc.ts";
+import { type NodeCalls, serveCalls } from "@/src/roles/exchange/node_calls.ts";
+import { LeaderStreams } from "@/src/roles/node/leader_streams.ts";
+import type { Host } from "@/src/features/node_part.ts";
 import { ClusterSnapshots } from "../adapters/cluster_snapshots.ts";
 import { RepositoryKeys } from "../../repository/adapters/repository_keys.ts";
 import { STATE_CALLS } from "../../model/backup_calls.ts";

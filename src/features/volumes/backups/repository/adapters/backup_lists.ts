@@ -5,19 +5,24 @@
  * folders. A stack's backup, called a "moment", has a snapshot of data for each node (`PART`), and
  * a last one that names them (`RECORD`). A `VOID` snapshot marks another one as failed.
  */
-import { timeMs } from "../../../../../model/meta.ts";
-import { linkedBySlots } from "../../model/snapshot.ts";
-import type { Snapshot } from "../../model/snapshot.ts";
+import { timeMs } from "@/src/model/meta.ts";
+import { linkedBySlots, type Snapshot } from "../../model/snapshot.ts";
 import type { StackBackup } from "../../model/stack_backup.ts";
 import { lossesByBackup, lossFields } from "../../save/core/loss_fields.ts";
 import type { RepositoryAccess } from "../model/backup_repository.ts";
 import { shortResticId } from "../model/restic_ids.ts";
-import { hasTag, isOfCluster, missingField, nodeOf, partsOf, valuesOf } from "./read_tags.ts";
-import type { Part } from "./read_tags.ts";
+import {
+  hasTag,
+  isOfCluster,
+  missingField,
+  nodeOf,
+  type Part,
+  partsOf,
+  valuesOf,
+} from "./read_tags.ts";
 import type { Restic } from "./restic.ts";
 import { lossesOf, lossesOfStacks, separateFailed, wholeMoments } from "./snapshot_history.ts";
-import { listSnapshots } from "./snapshot_list.ts";
-import type { Listed } from "./snapshot_list.ts";
+import { type Listed, listSnapshots } from "./snapshot_list.ts";
 import { PART, RECORD, SET, STACK, VERSION, VOID, WHOLE } from "./tag_names.ts";
 
 /** Data in a snapshot that a person can restore by itself. */

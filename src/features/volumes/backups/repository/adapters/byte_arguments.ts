@@ -3,8 +3,7 @@
  * makes the bytes. In an argument's text, half a surrogate pair stands for such a byte.
  */
 import { Buffer, isUtf8 } from "node:buffer";
-import { textPath } from "../../../disks/adapters/byte_paths.ts";
-import type { BytePath } from "../../../disks/adapters/byte_paths.ts";
+import { type BytePath, textPath } from "../../../disks/adapters/byte_paths.ts";
 
 const FIRST_SURROGATE = 0xdc00;
 /** The dot keeps the shell from dropping a line break at the end. */

@@ -4,7 +4,7 @@
  * a file that only holds room, and works in small steps.
  */
 import { cp } from "node:fs/promises";
-import { factsOf } from "../../../../../base/errors.ts";
+import { factsOf } from "@/src/base/errors.ts";
 import type { Restic } from "./restic.ts";
 import { silentMounts } from "../../../disks/adapters/silent_mounts.ts";
 import { listSnapshots } from "./snapshot_list.ts";

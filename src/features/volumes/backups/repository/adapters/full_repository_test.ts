@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
-import { emptyRepository, withBackups } from "../../../../../../tests/support/backup_node.ts";
-import { needing } from "../../../../../../tests/support/needs.ts";
+import { emptyRepository, withBackups } from "@/tests/support/backup_node.ts";
+import { needing } from "@/tests/support/needs.ts";
 
 const { test } = needing("restic", "mount rights");
 const { signal } = new AbortController();

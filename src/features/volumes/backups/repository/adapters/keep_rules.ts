@@ -3,8 +3,8 @@
  * them. restic can only apply them to snapshots with the same host, paths or tags, but one volume's
  * history can mix snapshots of that volume alone with snapshots of several volumes.
  */
-import { timeMs } from "../../../../../model/meta.ts";
-import type { KeepRules } from "../../../../../model/data/volume_backup.ts";
+import { timeMs } from "@/src/model/meta.ts";
+import type { KeepRules } from "@/src/model/data/volume_backup.ts";
 
 /**
  * For each rule, the period that a time such as `2026-11-20T03:00:05+01:00` lies in, in the zone of

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { KeepRules } from "../../../../../model/data/volume_backup.ts";
+import type { KeepRules } from "@/src/model/data/volume_backup.ts";
 import { keptByRules } from "./keep_rules.ts";
 
 const TIMES = [

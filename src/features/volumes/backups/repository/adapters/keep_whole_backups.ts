@@ -3,7 +3,7 @@
  * if it could not save some volume or folder, and otherwise whole. Partial backups must never push
  * out the last backup that has that data.
  */
-import type { KeepRules } from "../../../../../model/data/volume_backup.ts";
+import type { KeepRules } from "@/src/model/data/volume_backup.ts";
 import { keptBackups } from "./keep_rules.ts";
 import { missingOf, partsOf } from "./read_tags.ts";
 import { BY_HAND } from "./tag_names.ts";

@@ -1,11 +1,11 @@
 /** Answers of restic and of nodes that are longer than the usual limit of a line. */
 import assert from "node:assert/strict";
-import { withBackups } from "../../../../../../tests/support/backup_node.ts";
-import { addBackups } from "../../../../../../tests/support/many_backups.ts";
-import { needing } from "../../../../../../tests/support/needs.ts";
-import { ManualClock } from "../../../../../../tests/support/manual_clock.ts";
-import { resultLines } from "../../../../../base/http/result_lines.ts";
-import { callNode } from "../../../../../model/calls/call_node.ts";
+import { withBackups } from "@/tests/support/backup_node.ts";
+import { addBackups } from "@/tests/support/many_backups.ts";
+import { needing } from "@/tests/support/needs.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
+import { resultLines } from "@/src/base/http/result_lines.ts";
+import { callNode } from "@/src/model/calls/call_node.ts";
 import { BACKUP_CALLS } from "../../model/backup_calls.ts";
 import { backupCheck, MAX_DAMAGED } from "../../checks/model/repository_check.ts";
 import { inspectRepository } from "../../checks/adapters/inspect.ts";

@@ -3,15 +3,21 @@
  * the remains of failed backups. The last backup before a loss of data, as when a volume was
  * emptied, is never deleted: it is "pinned".
  */
-import { kinship } from "../../../../../model/data/volume_backup.ts";
-import type { KeepRules } from "../../../../../model/data/volume_backup.ts";
+import { type KeepRules, kinship } from "@/src/model/data/volume_backup.ts";
 import { keptForLosses } from "../../save/core/find_losses.ts";
 import type { RepositoryAccess } from "../model/backup_repository.ts";
 import { shortResticId } from "../model/restic_ids.ts";
 import { keptBackups } from "./keep_rules.ts";
 import { keptMoments } from "./keep_whole_backups.ts";
-import { clusterOfTags, hasTag, isOfCluster, nodeOf, partIdsOf, partsOf } from "./read_tags.ts";
-import type { Part } from "./read_tags.ts";
+import {
+  clusterOfTags,
+  hasTag,
+  isOfCluster,
+  nodeOf,
+  type Part,
+  partIdsOf,
+  partsOf,
+} from "./read_tags.ts";
 import {
   isByHand,
   lossesOf,

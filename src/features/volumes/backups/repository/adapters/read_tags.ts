@@ -1,6 +1,6 @@
 /** Reads what the tags of a snapshot in restic say. `tag_names.ts` has the tags, with examples. */
-import { maybeJson } from "../../../../../base/parse_json.ts";
-import { decode } from "../../../../../model/json.ts";
+import { maybeJson } from "@/src/base/parse_json.ts";
+import { decode } from "@/src/model/json.ts";
 import { Content } from "../../save/model/losses.ts";
 import type { RepositoryAccess } from "../model/backup_repository.ts";
 import type { Parent } from "../../../disks/adapters/parents.ts";

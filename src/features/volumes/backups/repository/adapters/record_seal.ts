@@ -4,7 +4,7 @@
  * forge it.
  */
 import { Buffer } from "node:buffer";
-import { Keyring, openBackup, sealBackup } from "../../../../../adapters/crypto/backup_file.ts";
+import { Keyring, openBackup, sealBackup } from "@/src/adapters/crypto/backup_file.ts";
 import type { RecordSeal } from "../../model/stack_backup.ts";
 
 /** A line break follows each 1,000 characters, because nodes read a record by short lines. */

@@ -4,7 +4,7 @@
  * get the person's.
  */
 import { scrypt } from "node:crypto";
-import { kindOf } from "../../../../../base/errors.ts";
+import { kindOf } from "@/src/base/errors.ts";
 import type { RepositoryAccess } from "../model/backup_repository.ts";
 import type { NodesKey } from "../../recovery/model/recovery.ts";
 import { shortResticId } from "../model/restic_ids.ts";

@@ -3,19 +3,24 @@
  * restic's output on in bounded pieces, ends a run that cannot succeed, and turns failures into
  * errors for people.
  */
-import { FleetError } from "../../../../../base/errors.ts";
-import { isOlder } from "../../../../../base/versions.ts";
-import { RESTIC } from "../model/backup_repository.ts";
-import type { RepositoryAccess } from "../model/backup_repository.ts";
-import { exposeToOomKiller } from "../../../../../adapters/host/oom_score.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { isOlder } from "@/src/base/versions.ts";
+import { type RepositoryAccess, RESTIC } from "../model/backup_repository.ts";
+import { exposeToOomKiller } from "@/src/adapters/host/oom_score.ts";
 import { silentMounts } from "../../../disks/adapters/silent_mounts.ts";
 import type { ResticErrors } from "./restic_errors.ts";
 import { checkStorage, exitFailure, LockedError } from "./restic_failures.ts";
 import { JsonListSplitter } from "./json_list.ts";
-import type { Faults } from "../../../../../base/faults.ts";
-import { MeasuredCommand } from "../../../../../adapters/host/progress.ts";
-import { lastDocument, MAX_CHARS, readErrors, readOutput, tooLong } from "./restic_output.ts";
-import type { Receivers } from "./restic_output.ts";
+import type { Faults } from "@/src/base/faults.ts";
+import { MeasuredCommand } from "@/src/adapters/host/progress.ts";
+import {
+  lastDocument,
+  MAX_CHARS,
+  readErrors,
+  readOutput,
+  type Receivers,
+  tooLong,
+} from "./restic_output.ts";
 import { shellArguments } from "./byte_arguments.ts";
 import { stopWith } from "./stop_restic.ts";
 

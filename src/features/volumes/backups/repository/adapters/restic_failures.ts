@@ -1,9 +1,8 @@
 /**
  * Turns a failed run of restic into an error that tells a person what is wrong and what helps.
  */
-import { FleetError } from "../../../../../base/errors.ts";
-import { NEWER_RESTIC, shownUrl } from "../model/backup_repository.ts";
-import type { RepositoryAccess } from "../model/backup_repository.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { NEWER_RESTIC, type RepositoryAccess, shownUrl } from "../model/backup_repository.ts";
 import type { ResticErrors } from "./restic_errors.ts";
 import { saysRepositoryIsMissing } from "./restic_words.ts";
 

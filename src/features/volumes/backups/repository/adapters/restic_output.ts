@@ -2,12 +2,11 @@
  * Reads the output and the errors of a running restic in bounded pieces, and passes them to the
  * caller's callbacks.
  */
-import { FleetError } from "../../../../../base/errors.ts";
-import { readLines } from "../../../../../base/lines.ts";
-import type { LineLimit } from "../../../../../base/lines.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { type LineLimit, readLines } from "@/src/base/lines.ts";
 import { ResticErrors } from "./restic_errors.ts";
-import { maybeJson } from "../../../../../base/parse_json.ts";
-import { advanced } from "../../../../../adapters/host/progress.ts";
+import { maybeJson } from "@/src/base/parse_json.ts";
+import { advanced } from "@/src/adapters/host/progress.ts";
 
 /** The limit of a line of output, and of one object in a list. A longer one fails the command. */
 export const MAX_CHARS = 4 * 1024 * 1024;

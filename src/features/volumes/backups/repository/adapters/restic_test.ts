@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { needing } from "../../../../../../tests/support/needs.ts";
+import { needing } from "@/tests/support/needs.ts";
 import { RepositoryReader } from "../../checks/adapters/repository_reader.ts";
 import { JsonListSplitter } from "./json_list.ts";
 import { Restic } from "./restic.ts";

@@ -2,7 +2,7 @@
  * Finds facts in restic's error messages, such as that a file is missing. The patterns are narrow,
  * because the messages also contain times, sizes, ports and people's file names.
  */
-import { maybeJson } from "../../../../../base/parse_json.ts";
+import { maybeJson } from "@/src/base/parse_json.ts";
 
 /** A missing file. This must not match S3's "does not exist in our records" for a wrong key. */
 const NO_FILE = /no such file|does not exist(?! in our records)|NoSuchKey/i;

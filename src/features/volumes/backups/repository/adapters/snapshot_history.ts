@@ -3,9 +3,8 @@
  * backups have failed, which snapshots form a stack's backup, and where data was lost between two
  * backups, as when a volume was emptied.
  */
-import { timeMs } from "../../../../../model/meta.ts";
-import { lossesIn } from "../../save/core/find_losses.ts";
-import type { Loss, SavedData } from "../../save/core/find_losses.ts";
+import { timeMs } from "@/src/model/meta.ts";
+import { type Loss, lossesIn, type SavedData } from "../../save/core/find_losses.ts";
 import { shortResticId } from "../model/restic_ids.ts";
 import {
   clusterOfTags,

@@ -2,7 +2,7 @@
  * Runs `restic snapshots`, and keeps only the fields that fleet uses. Years of backups make tens of
  * thousands of snapshots, so the list is read object by object.
  */
-import { FleetError } from "../../../../../base/errors.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import { REPAIR } from "../../checks/model/damage_words.ts";
 import type { Restic } from "./restic.ts";
 import { unreadSnapshotIn } from "./restic_words.ts";

@@ -2,16 +2,14 @@
  * Deletes snapshots from a repository: the old ones after each backup, and that of a backup which
  * has failed. `old_snapshots.ts` decides what is old. A "name" is that of a volume or folder.
  */
-import type { KeepRules } from "../../../../../model/data/volume_backup.ts";
+import type { KeepRules } from "@/src/model/data/volume_backup.ts";
 import type { RepositoryAccess } from "../model/backup_repository.ts";
 import { shortResticId } from "../model/restic_ids.ts";
 import { forgetSnapshots, pruneRepository } from "./full_repository.ts";
-import { oldStackSnapshots, oldVolumeSnapshots } from "./old_snapshots.ts";
-import type { Data } from "./old_snapshots.ts";
+import { type Data, oldStackSnapshots, oldVolumeSnapshots } from "./old_snapshots.ts";
 import { isOfCluster } from "./read_tags.ts";
 import type { Restic } from "./restic.ts";
-import { listForRemoval, listSnapshots } from "./snapshot_list.ts";
-import type { Listed } from "./snapshot_list.ts";
+import { type Listed, listForRemoval, listSnapshots } from "./snapshot_list.ts";
 import { clearLocks } from "./stale_locks.ts";
 import { ensureReserve, releaseReserve } from "./reserve.ts";
 import { PASS, SET, STACK, VOID, WHOLE } from "./tag_names.ts";

@@ -3,16 +3,14 @@
  * stack ran, and its tags name the snapshots of the data. The managers encrypt it, and send and
  * fetch it in pieces, because a call to a node has a limited size.
  */
-import { FleetError } from "../../../../../base/errors.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import type { RepositoryAccess } from "../model/backup_repository.ts";
 import { isSnapshotId } from "../../model/snapshot.ts";
-import { MAX_RECORD_CHARS, PIECE_CHARS } from "../../model/stack_backup.ts";
-import type { RecordPiece } from "../../model/stack_backup.ts";
+import { MAX_RECORD_CHARS, PIECE_CHARS, type RecordPiece } from "../../model/stack_backup.ts";
 import type { Restic } from "./restic.ts";
 import { checkRestorable, readSnapshot } from "../../checks/adapters/restorable.ts";
 import { HAS, PARTIAL, RECORD, VERSION } from "./tag_names.ts";
-import { missingTags, originTags, tagArgs } from "./write_tags.ts";
-import type { Origin } from "./write_tags.ts";
+import { missingTags, type Origin, originTags, tagArgs } from "./write_tags.ts";
 
 const FILE = "stack.sealed";
 /** The length of a piece that `read` returns. It is long, because each costs a run of restic. */

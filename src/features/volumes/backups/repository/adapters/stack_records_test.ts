@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { withBackups } from "../../../../../../tests/support/backup_node.ts";
-import { needing } from "../../../../../../tests/support/needs.ts";
+import { withBackups } from "@/tests/support/backup_node.ts";
+import { needing } from "@/tests/support/needs.ts";
 
 const { test } = needing("restic");
 const signal = new AbortController().signal;

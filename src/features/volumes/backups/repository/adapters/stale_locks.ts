@@ -2,8 +2,8 @@
  * A run of restic that is killed leaves its lock in the repository, and that lock blocks the
  * removal of old backups. This file removes such locks.
  */
-import { kindOf } from "../../../../../base/errors.ts";
-import { timeMs } from "../../../../../model/meta.ts";
+import { kindOf } from "@/src/base/errors.ts";
+import { timeMs } from "@/src/model/meta.ts";
 import { RepositoryReader } from "../../checks/adapters/repository_reader.ts";
 import type { Restic } from "./restic.ts";
 

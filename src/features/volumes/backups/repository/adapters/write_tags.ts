@@ -1,6 +1,5 @@
 /** Makes the tags for a new snapshot in restic. `tag_names.ts` has the tags, with examples. */
-import type { Content } from "../../save/model/losses.ts";
-import type { Lineage } from "../../save/model/losses.ts";
+import type { Content, Lineage } from "../../save/model/losses.ts";
 import type { RepositoryAccess } from "../model/backup_repository.ts";
 import type { Parent } from "../../../disks/adapters/parents.ts";
 import type { Part } from "./read_tags.ts";

@@ -2,10 +2,9 @@
  * Asks nodes which of their volumes and folders are on the same disk as the backup repository. Such
  * data would be lost together with its backups, so people get a warning.
  */
-import { isBelowFloor, managerBelowFloor } from "../../../../../model/cluster/floor.ts";
-import { callNode } from "../../../../../model/calls/call_node.ts";
-import type { NodeLink } from "../../../../../model/calls/call_node.ts";
-import type { View } from "../../../../../model/view.ts";
+import { isBelowFloor, managerBelowFloor } from "@/src/model/cluster/floor.ts";
+import { callNode, type NodeLink } from "@/src/model/calls/call_node.ts";
+import type { View } from "@/src/model/view.ts";
 import { BACKUP_CALLS } from "../../model/backup_calls.ts";
 
 const CALL = BACKUP_CALLS["backup-disk"];

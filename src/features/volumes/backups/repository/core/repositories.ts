@@ -10,17 +10,17 @@
  * is the person's password. Without such a key, `Password` is the person's. `sealingPassword`
  * returns the person's in both cases.
  */
-import { FleetError } from "../../../../../base/errors.ts";
-import type { ControlContext } from "../../../../../core/control/context.ts";
-import { findCluster } from "../../../../../core/control/lookup.ts";
-import { checkManagersKnow } from "../../../../../core/control/manager_versions.ts";
-import type { ControlArgs } from "../../../../../core/control/methods.ts";
-import type { Transaction } from "../../../../../core/store/transaction.ts";
-import { checkFloor } from "../../../../../model/cluster/floor.ts";
-import { managerBelow } from "../../../../../model/levels.ts";
-import { timeText } from "../../../../../model/meta.ts";
-import type { View } from "../../../../../model/view.ts";
-import type { BackupRepository } from "../../../../../model/data/volume_backup.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { ControlContext } from "@/src/core/control/context.ts";
+import { findCluster } from "@/src/core/control/lookup.ts";
+import { checkManagersKnow } from "@/src/core/control/manager_versions.ts";
+import type { ControlArgs } from "@/src/core/control/methods.ts";
+import type { Transaction } from "@/src/core/store/transaction.ts";
+import { checkFloor } from "@/src/model/cluster/floor.ts";
+import { managerBelow } from "@/src/model/levels.ts";
+import { timeText } from "@/src/model/meta.ts";
+import type { View } from "@/src/model/view.ts";
+import type { BackupRepository } from "@/src/model/data/volume_backup.ts";
 import { checkRepository, REPOSITORIES_LEVEL, shownUrl } from "../model/backup_repository.ts";
 import { disksInTurn, knownRepositories } from "../model/known_repositories.ts";
 import type { NodesKey } from "../../recovery/model/recovery.ts";

@@ -2,12 +2,11 @@
  * Two notices for `fleet doctor` and the dashboard: the backup repository is on the same disk as
  * the data, or an old password still opens it.
  */
-import { goodBackup } from "../../../../../core/data/jobs/backup_state.ts";
-import { timeMs } from "../../../../../model/meta.ts";
-import type { Problem } from "../../../../../model/problem.ts";
-import { clusterOf } from "../../../../../model/view.ts";
-import type { View } from "../../../../../model/view.ts";
-import type { Volume } from "../../../../../model/data/volume.ts";
+import { goodBackup } from "@/src/core/data/jobs/backup_state.ts";
+import { timeMs } from "@/src/model/meta.ts";
+import type { Problem } from "@/src/model/problem.ts";
+import { clusterOf, type View } from "@/src/model/view.ts";
+import type { Volume } from "@/src/model/data/volume.ts";
 import { sameDiskText } from "../model/same_disk.ts";
 
 export function* repositoryProblems(view: View): Iterable<Problem> {

@@ -2,8 +2,8 @@
  * The address and the credentials of the restic repository that holds the cluster's backups, and
  * the rules for the addresses, variables and passwords that a person may set.
  */
-import { FleetError } from "../../../../../base/errors.ts";
-import type { BackupRepository } from "../../../../../model/data/volume_backup.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { BackupRepository } from "@/src/model/data/volume_backup.ts";
 
 /** The data that restic needs to open the repository. */
 export interface RepositoryAccess {

@@ -3,11 +3,10 @@
  * point. Each repository has its own key for nodes, so a node tries the known keys until one opens
  * it.
  */
-import { kindOf } from "../../../../../base/errors.ts";
-import { callNode } from "../../../../../model/calls/call_node.ts";
-import type { NodeLink } from "../../../../../model/calls/call_node.ts";
-import type { Cluster } from "../../../../../model/cluster/cluster.ts";
-import type { BackupRepository } from "../../../../../model/data/volume_backup.ts";
+import { kindOf } from "@/src/base/errors.ts";
+import { callNode, type NodeLink } from "@/src/model/calls/call_node.ts";
+import type { Cluster } from "@/src/model/cluster/cluster.ts";
+import type { BackupRepository } from "@/src/model/data/volume_backup.ts";
 import { BACKUP_CALLS } from "../../model/backup_calls.ts";
 import { accessOf, shownUrl } from "./backup_repository.ts";
 

@@ -1,5 +1,5 @@
 /** The warning about a backup repository that shares a disk with the data in it. */
-import { dataTitle } from "../../../../../model/data/task_data.ts";
+import { dataTitle } from "@/src/model/data/task_data.ts";
 
 /** `names` are the volumes and folders on that disk, at least one. */
 export function sameDiskText(names: readonly string[]): string {

@@ -1,9 +1,9 @@
 /**
  * Chooses the "opener": the node that opens or creates a backup repository when a person sets it.
  */
-import type { Backend } from "../../../../../api/backend.ts";
-import { kindOf } from "../../../../../base/errors.ts";
-import type { AnswerOf, ArgsOf, NodeCall } from "../../../../../model/calls/node_call.ts";
+import type { Backend } from "@/src/api/backend.ts";
+import { kindOf } from "@/src/base/errors.ts";
+import type { AnswerOf, ArgsOf, NodeCall } from "@/src/model/calls/node_call.ts";
 import { BACKUP_CALLS } from "../../model/backup_calls.ts";
 import type { RepositoryAccess } from "../model/backup_repository.ts";
 import { MAX_ASKED } from "../model/known_repositories.ts";

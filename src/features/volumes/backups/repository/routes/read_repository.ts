@@ -2,23 +2,27 @@
  * Lets routes read the backup repository, such as its list of snapshots. Only nodes run restic, so
  * each function asks the nodes that have it.
  */
-import { nodeLink } from "../../../../../api/node_answer.ts";
-import { factsOf, FleetError, messageOf } from "../../../../../base/errors.ts";
-import { callNode } from "../../../../../model/calls/call_node.ts";
-import type { AnswerOf, ArgsOf, NodeCall } from "../../../../../model/calls/node_call.ts";
-import { knowsCall } from "../../../../../model/calls/node_call.ts";
+import { nodeLink } from "@/src/api/node_answer.ts";
+import { factsOf, FleetError, messageOf } from "@/src/base/errors.ts";
+import { callNode } from "@/src/model/calls/call_node.ts";
+import {
+  type AnswerOf,
+  type ArgsOf,
+  knowsCall,
+  type NodeCall,
+} from "@/src/model/calls/node_call.ts";
 import { boundVolumes } from "../../../inventory/core/aliases.ts";
 import { nodesForBackups } from "../../schedules/core/backup_nodes.ts";
-import { nodeName } from "../../../../../model/nodes/node.ts";
-import { dataTitle, isDataName } from "../../../../../model/data/task_data.ts";
-import { clusterOf } from "../../../../../model/view.ts";
+import { nodeName } from "@/src/model/nodes/node.ts";
+import { dataTitle, isDataName } from "@/src/model/data/task_data.ts";
+import { clusterOf } from "@/src/model/view.ts";
 import { BACKUP_CALLS } from "../../model/backup_calls.ts";
 import { accessOf } from "../model/backup_repository.ts";
 import { followSwap } from "../model/known_repositories.ts";
-import type { Cluster } from "../../../../../model/cluster/cluster.ts";
-import type { BackupRepository } from "../../../../../model/data/volume_backup.ts";
+import type { Cluster } from "@/src/model/cluster/cluster.ts";
+import type { BackupRepository } from "@/src/model/data/volume_backup.ts";
 import type { Snapshot } from "../../model/snapshot.ts";
-import type { Backend } from "../../../../../api/backend.ts";
+import type { Backend } from "@/src/api/backend.ts";
 import { withChecks } from "../../checks/routes/check_routes.ts";
 import { shortResticId } from "../model/restic_ids.ts";
 

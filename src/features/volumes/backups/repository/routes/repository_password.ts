@@ -2,24 +2,20 @@
  * Gives the backup repository a new password: a node adds the new keys, and the managers store
  * them. The person need not know the old password, because the cluster has it.
  */
-import type { Backend } from "../../../../../api/backend.ts";
-import { nodeLink } from "../../../../../api/node_answer.ts";
-import { bad, FleetError, messageOf } from "../../../../../base/errors.ts";
-import { checkFloor, isBelowFloor } from "../../../../../model/cluster/floor.ts";
-import { callNode } from "../../../../../model/calls/call_node.ts";
-import { nodeName } from "../../../../../model/nodes/node.ts";
+import type { Backend } from "@/src/api/backend.ts";
+import { nodeLink } from "@/src/api/node_answer.ts";
+import { bad, FleetError, messageOf } from "@/src/base/errors.ts";
+import { checkFloor, isBelowFloor } from "@/src/model/cluster/floor.ts";
+import { callNode, type NodeLink } from "@/src/model/calls/call_node.ts";
+import { type Node, nodeName } from "@/src/model/nodes/node.ts";
 import { nodesForBackups } from "../../schedules/core/backup_nodes.ts";
-import { checkNewPassword } from "../model/backup_repository.ts";
+import { accessOf, checkNewPassword, type RepositoryAccess } from "../model/backup_repository.ts";
 import { BACKUP_CALLS, STATE_CALLS } from "../../model/backup_calls.ts";
-import { accessOf } from "../model/backup_repository.ts";
 import { disksInTurn, MAX_ASKED } from "../model/known_repositories.ts";
 import { sealingPassword } from "../../model/stack_backup.ts";
 import { repositoryInPlace } from "./read_repository.ts";
 import { workerWarning } from "./set_repository.ts";
-import type { NodeLink } from "../../../../../model/calls/call_node.ts";
-import type { Node } from "../../../../../model/nodes/node.ts";
-import type { View } from "../../../../../model/view.ts";
-import type { RepositoryAccess } from "../model/backup_repository.ts";
+import type { View } from "@/src/model/view.ts";
 
 /**
  * Changes the password through the first node that reaches the repository. Returns warnings.

@@ -2,16 +2,15 @@
  * The warnings of `fleet volume repository URL`: about old versions of restic, about nodes that
  * cannot open the repository, and about its location. The "opener" is the node that has opened it.
  */
-import type { Backend } from "../../../../../api/backend.ts";
-import { nodeLink } from "../../../../../api/node_answer.ts";
-import { messageOf } from "../../../../../base/errors.ts";
-import { isOlder } from "../../../../../base/versions.ts";
+import type { Backend } from "@/src/api/backend.ts";
+import { nodeLink } from "@/src/api/node_answer.ts";
+import { messageOf } from "@/src/base/errors.ts";
+import { isOlder } from "@/src/base/versions.ts";
 import { BACKUP_CALLS } from "../../model/backup_calls.ts";
-import { NEWER_RESTIC, RESTIC } from "../model/backup_repository.ts";
-import type { RepositoryAccess } from "../model/backup_repository.ts";
+import { NEWER_RESTIC, type RepositoryAccess, RESTIC } from "../model/backup_repository.ts";
 import { knowsDisks, onRepositoryDisk } from "../calls/same_disk.ts";
 import { sameDiskText } from "../model/same_disk.ts";
-import { placeOn } from "../../../../../core/data/location/places.ts";
+import { placeOn } from "@/src/core/data/location/places.ts";
 import type { Ask, ResticNode } from "./find_opener.ts";
 
 /**

@@ -3,24 +3,20 @@
  * managers store its address. That node, the opener, also adds a second key to the repository. All
  * other nodes get only that key, so the person's password stays on the managers.
  */
-import type { Backend } from "../../../../../api/backend.ts";
-import { nodeLink } from "../../../../../api/node_answer.ts";
-import { FleetError, kindOf, messageOf } from "../../../../../base/errors.ts";
-import { checkFloor, isBelowFloor } from "../../../../../model/cluster/floor.ts";
-import { callNode } from "../../../../../model/calls/call_node.ts";
-import { checkNewPassword } from "../model/backup_repository.ts";
+import type { Backend } from "@/src/api/backend.ts";
+import { nodeLink } from "@/src/api/node_answer.ts";
+import { FleetError, kindOf, messageOf } from "@/src/base/errors.ts";
+import { checkFloor, isBelowFloor } from "@/src/model/cluster/floor.ts";
+import { callNode } from "@/src/model/calls/call_node.ts";
+import { checkNewPassword, type RepositoryAccess, shownUrl } from "../model/backup_repository.ts";
 import { BACKUP_CALLS, STATE_CALLS } from "../../model/backup_calls.ts";
-import { shownUrl } from "../model/backup_repository.ts";
-import type { RepositoryAccess } from "../model/backup_repository.ts";
 import { knownRepositories, recognise } from "../model/known_repositories.ts";
 import { sealingPassword } from "../../model/stack_backup.ts";
-import { clusterOf } from "../../../../../model/view.ts";
-import type { View } from "../../../../../model/view.ts";
-import type { Cluster } from "../../../../../model/cluster/cluster.ts";
+import { clusterOf, type View } from "@/src/model/view.ts";
+import type { Cluster } from "@/src/model/cluster/cluster.ts";
 import type { NodesKey } from "../../recovery/model/recovery.ts";
-import type { BackupRepository } from "../../../../../model/data/volume_backup.ts";
-import { candidates, findOpener } from "./find_opener.ts";
-import type { Ask, ResticNode } from "./find_opener.ts";
+import type { BackupRepository } from "@/src/model/data/volume_backup.ts";
+import { type Ask, candidates, findOpener, type ResticNode } from "./find_opener.ts";
 import {
   locationWarnings,
   oldRestics,

@@ -2,14 +2,13 @@
  * Creates one file or folder of a restored project (an "item"), with its former owner and mode. It
  * replaces nothing, and writes through no link.
  */
-import { addEntry } from "../../../../../adapters/host/deliver_files.ts";
-import { giveTurn } from "../../../../../base/abortable.ts";
-import { unpack } from "../../../../../model/project_files/packed_files.ts";
-import type { PackedEntry } from "../../../../../model/project_files/packed_files.ts";
-import { cleanPath } from "../../../../../model/data/task_data.ts";
+import { addEntry } from "@/src/adapters/host/deliver_files.ts";
+import { giveTurn } from "@/src/base/abortable.ts";
+import { type PackedEntry, unpack } from "@/src/model/project_files/packed_files.ts";
+import { cleanPath } from "@/src/model/data/task_data.ts";
 import type { ProjectItem } from "../model/project_folder.ts";
 import { foldersAbove } from "../../../disks/adapters/byte_paths.ts";
-import type { PathAccess } from "../../../../stacks/model/stack.ts";
+import type { PathAccess } from "@/src/features/stacks/model/stack.ts";
 
 /** The owner and the mode that each path had at the deployment. */
 export type AccessByPath = ReadonlyMap<string, PathAccess>;

@@ -1,7 +1,7 @@
 /** Joins the pieces of an "order": a project's files, which are too large for one call to a node. */
-import { FleetError } from "../../../../../base/errors.ts";
-import { maybeJson } from "../../../../../base/parse_json.ts";
-import { decode } from "../../../../../model/json.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { maybeJson } from "@/src/base/parse_json.ts";
+import { decode } from "@/src/model/json.ts";
 import { MAX_RECORD_CHARS } from "../../model/stack_backup.ts";
 import { ProjectOrder } from "../model/project_folder.ts";
 

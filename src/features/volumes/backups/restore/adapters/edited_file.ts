@@ -1,6 +1,6 @@
 /** Tells the leader whether a person has edited a project's file or folder on this node. */
-import { examinePath } from "../../../../../adapters/host/project_files.ts";
-import { contentDigest, unpack } from "../../../../../model/project_files/packed_files.ts";
+import { examinePath } from "@/src/adapters/host/project_files.ts";
+import { contentDigest, unpack } from "@/src/model/project_files/packed_files.ts";
 
 /**
  * Whether the contents at a path differ from the copy that the cluster has stored at deployment.

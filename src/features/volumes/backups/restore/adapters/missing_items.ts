@@ -3,9 +3,9 @@
  * lists all files and folders of the project as "items". An item's `role` says what it is, such as
  * a compose file or the file of a secret.
  */
-import { DEFAULT_FILES } from "../../../../../core/stack/load/file_names.ts";
-import { MIB } from "../../../../../model/project_files/packed_files.ts";
-import { isDataName, isInside } from "../../../../../model/data/task_data.ts";
+import { DEFAULT_FILES } from "@/src/core/stack/load/file_names.ts";
+import { MIB } from "@/src/model/project_files/packed_files.ts";
+import { isDataName, isInside } from "@/src/model/data/task_data.ts";
 import type { ProjectItem, ProjectOrder } from "../model/project_folder.ts";
 import { hasEntries } from "../../../disks/adapters/folders.ts";
 import { entriesOf, infoOf } from "./add_item.ts";

@@ -4,16 +4,14 @@
  * go to its old path goes to a "spare" folder of fleet, from which a person can copy it.
  */
 import { dirname } from "node:path";
-import { FleetError } from "../../../../../base/errors.ts";
-import { checkStackName } from "../../../../../core/stack/naming.ts";
-import { cleanPath } from "../../../../../model/data/task_data.ts";
-import { ArrivingOrders } from "./arriving_orders.ts";
-import type { Piece } from "./arriving_orders.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { checkStackName } from "@/src/core/stack/naming.ts";
+import { cleanPath } from "@/src/model/data/task_data.ts";
+import { ArrivingOrders, type Piece } from "./arriving_orders.ts";
 import type { ProjectItem, ProjectOrder, WrittenProject } from "../model/project_folder.ts";
 import { silentMounts } from "../../../disks/adapters/silent_mounts.ts";
-import type { PathAccess } from "../../../../stacks/model/stack.ts";
-import { accessByPath, addItem } from "./add_item.ts";
-import type { AccessByPath } from "./add_item.ts";
+import type { PathAccess } from "@/src/features/stacks/model/stack.ts";
+import { type AccessByPath, accessByPath, addItem } from "./add_item.ts";
 import { findMissing, hasComposeFile, isInProject } from "./missing_items.ts";
 
 export class ProjectFolders {

@@ -2,17 +2,15 @@
  * Asks a node to write the missing files of a project's folder, such as its compose file, and turns
  * the answer into a note for the person. A stack's restore and a recovery both use this.
  */
-import { messageOf } from "../../../../../base/errors.ts";
-import { callNode } from "../../../../../model/calls/call_node.ts";
-import type { NodeLink } from "../../../../../model/calls/call_node.ts";
-import type { ArgsOf } from "../../../../../model/calls/node_call.ts";
-import { NO_COPY } from "../../../../../model/project_files/originals.ts";
-import type { Originals } from "../../../../../model/project_files/originals_schema.ts";
-import type { Version } from "../../../../stacks/model/stack.ts";
+import { messageOf } from "@/src/base/errors.ts";
+import { callNode, type NodeLink } from "@/src/model/calls/call_node.ts";
+import type { ArgsOf } from "@/src/model/calls/node_call.ts";
+import { NO_COPY } from "@/src/model/project_files/originals.ts";
+import type { Originals } from "@/src/model/project_files/originals_schema.ts";
+import type { Version } from "@/src/features/stacks/model/stack.ts";
 import { BACKUP_CALLS } from "../../model/backup_calls.ts";
 import type { ProjectOrder, WrittenProject } from "../model/project_folder.ts";
-import { isOnNoNode } from "../model/project_plan.ts";
-import type { ProjectPlan } from "../model/project_plan.ts";
+import { isOnNoNode, type ProjectPlan } from "../model/project_plan.ts";
 import { PIECE_CHARS } from "../../model/stack_backup.ts";
 
 const WRITE = BACKUP_CALLS["project-write"];

@@ -3,11 +3,10 @@
  * For example, a restore of `shop_db` keeps the replaced files as `shop_db@TIME`. Restoring those
  * undoes it, and also brings back the uploads that were set aside with the database.
  */
-import type { View } from "../../../../../model/view.ts";
-import { savedTogether } from "../../../../../core/data/failover/companions.ts";
-import { liesIn } from "../../../../../core/data/location/real_paths.ts";
-import { planRestores } from "./restore_plan.ts";
-import type { RestorePlan } from "./restore_plan.ts";
+import type { View } from "@/src/model/view.ts";
+import { savedTogether } from "@/src/core/data/failover/companions.ts";
+import { liesIn } from "@/src/core/data/location/real_paths.ts";
+import { planRestores, type RestorePlan } from "./restore_plan.ts";
 import { SET_ASIDE_ID } from "../../model/snapshot.ts";
 
 /** Data that a node has set aside as `name@time`. */

@@ -2,12 +2,12 @@
  * Makes the answer to `fleet stack checkout`: the same files that a restore writes into a project's
  * folder, but with relative paths, so that a client can write them anywhere.
  */
-import { REPO_LABEL } from "../../../../../model/stacks/repo_names.ts";
-import { stackService } from "../../../../../model/stacks/compose_labels.ts";
-import { cleanPath, overlaps, writtenSources } from "../../../../../model/data/task_data.ts";
-import type { View } from "../../../../../model/view.ts";
-import type { StackFile } from "../../../../../core/stack/stack_file.ts";
-import type { Checkout, CheckoutMark } from "../../../../stacks/model/checkout.ts";
+import { REPO_LABEL } from "@/src/model/stacks/repo_names.ts";
+import { stackService } from "@/src/model/stacks/compose_labels.ts";
+import { cleanPath, overlaps, writtenSources } from "@/src/model/data/task_data.ts";
+import type { View } from "@/src/model/view.ts";
+import type { StackFile } from "@/src/core/stack/stack_file.ts";
+import type { Checkout, CheckoutMark } from "@/src/features/stacks/model/checkout.ts";
 import type { StackState } from "../../model/stack_backup.ts";
 import type { ProjectItem } from "../model/project_folder.ts";
 import { ownFolder } from "./own_folder.ts";

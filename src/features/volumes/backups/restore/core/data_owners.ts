@@ -5,17 +5,17 @@
  * their own volume `db_data`, on different nodes. Each of these is a "dataset", and a restore gives
  * each dataset its own snapshot. A "place" is the store's record that a node has such data.
  */
-import { slotName } from "../../../../../model/tasks/task.ts";
-import { dataNames } from "../../../../../model/data/task_data.ts";
-import type { View } from "../../../../../model/view.ts";
-import type { Volume, VolumePlace } from "../../../../../model/data/volume.ts";
-import { isReplica } from "../../../../../model/data/volume_backup.ts";
-import { companions } from "../../../../../core/data/failover/companions.ts";
-import { placeOfSlot, placeOn, slotsWithDataOn } from "../../../../../core/data/location/places.ts";
-import { readsEverywhere } from "../../../../../core/data/location/readers.ts";
+import { slotName } from "@/src/model/tasks/task.ts";
+import { dataNames } from "@/src/model/data/task_data.ts";
+import type { View } from "@/src/model/view.ts";
+import type { Volume, VolumePlace } from "@/src/model/data/volume.ts";
+import { isReplica } from "@/src/model/data/volume_backup.ts";
+import { companions } from "@/src/core/data/failover/companions.ts";
+import { placeOfSlot, placeOn, slotsWithDataOn } from "@/src/core/data/location/places.ts";
+import { readsEverywhere } from "@/src/core/data/location/readers.ts";
 import { tasksWith } from "../../../inventory/core/volume_list.ts";
-import { nameOfPlace } from "../../../../../core/data/waits/phrases.ts";
-import { nextTaskOf, serviceOfSlot } from "../../../../../core/data/location/task_data.ts";
+import { nameOfPlace } from "@/src/core/data/waits/phrases.ts";
+import { nextTaskOf, serviceOfSlot } from "@/src/core/data/location/task_data.ts";
 
 /** The data that some slots use under one name, on one node. */
 export interface Dataset {

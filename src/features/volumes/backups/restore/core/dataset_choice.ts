@@ -8,14 +8,11 @@
  * For example, `db.1` has `shop_db` on node1 and `db.2` has it on node2, which is down. Then
  * `fleet volume restore shop_db` means the dataset of `db.2`.
  */
-import type { View } from "../../../../../model/view.ts";
-import { isSetAside } from "../../model/snapshot.ts";
-import type { Snapshot } from "../../model/snapshot.ts";
-import { isLost } from "./data_owners.ts";
-import type { Dataset } from "./data_owners.ts";
-import { nameOfNode } from "../../../../../core/data/waits/phrases.ts";
-import { datasetOn, splitReplicas } from "./restore_datasets.ts";
-import type { BackedUpName } from "./restore_datasets.ts";
+import type { View } from "@/src/model/view.ts";
+import { isSetAside, type Snapshot } from "../../model/snapshot.ts";
+import { type Dataset, isLost } from "./data_owners.ts";
+import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
+import { type BackedUpName, datasetOn, splitReplicas } from "./restore_datasets.ts";
 import { isSnapshotOf } from "./snapshot_owners.ts";
 
 /** The values of `--node` and `--snapshot`. */

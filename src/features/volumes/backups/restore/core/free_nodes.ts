@@ -3,22 +3,21 @@
  * volumes and folders that must be restored on one node, and its "slots" are the replicas that use
  * them, such as `db.2`.
  */
-import type { FleetError } from "../../../../../base/errors.ts";
-import { isBelowFloor } from "../../../../../model/cluster/floor.ts";
-import type { Node } from "../../../../../model/nodes/node.ts";
-import { servicesMounting } from "../../../../../model/relations.ts";
-import type { Task } from "../../../../../model/tasks/task.ts";
-import type { View } from "../../../../../model/view.ts";
-import { kinship } from "../../../../../model/data/volume_backup.ts";
+import type { FleetError } from "@/src/base/errors.ts";
+import { isBelowFloor } from "@/src/model/cluster/floor.ts";
+import type { Node } from "@/src/model/nodes/node.ts";
+import { servicesMounting } from "@/src/model/relations.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
+import type { View } from "@/src/model/view.ts";
+import { kinship } from "@/src/model/data/volume_backup.ts";
 import { nodesForBackups } from "../../schedules/core/backup_nodes.ts";
 import { slotsOn } from "./data_owners.ts";
-import { placeOn } from "../../../../../core/data/location/places.ts";
-import { fitOfTasks } from "../../../../../core/scheduler/fit.ts";
-import { nextTaskOf } from "../../../../../core/data/location/task_data.ts";
-import { reservationOf } from "../../../../../core/data/jobs/reservation.ts";
-import { projectData, projectOfSlots } from "../../../../../core/data/location/project_data.ts";
-import { slotsOfGroup } from "./restore_groups.ts";
-import type { Group } from "./restore_groups.ts";
+import { placeOn } from "@/src/core/data/location/places.ts";
+import { fitOfTasks } from "@/src/core/scheduler/fit.ts";
+import { nextTaskOf } from "@/src/core/data/location/task_data.ts";
+import { reservationOf } from "@/src/core/data/jobs/reservation.ts";
+import { projectData, projectOfSlots } from "@/src/core/data/location/project_data.ts";
+import { type Group, slotsOfGroup } from "./restore_groups.ts";
 
 /** For each group, the id of its node, or why no node can take it. */
 export type Choices = Map<Group, string | FleetError>;

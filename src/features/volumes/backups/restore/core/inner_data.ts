@@ -2,10 +2,10 @@
  * A restore replaces everything inside its folders, including the data of other apps. This file
  * finds such data, so that the restore's plan can warn of it.
  */
-import { liesIn } from "../../../../../core/data/location/real_paths.ts";
-import { serviceOfSlot } from "../../../../../core/data/location/task_data.ts";
-import { dataTitle } from "../../../../../model/data/task_data.ts";
-import type { View } from "../../../../../model/view.ts";
+import { liesIn } from "@/src/core/data/location/real_paths.ts";
+import { serviceOfSlot } from "@/src/core/data/location/task_data.ts";
+import { dataTitle } from "@/src/model/data/task_data.ts";
+import type { View } from "@/src/model/view.ts";
 import type { StackPart } from "../../model/stack_backup.ts";
 
 /**

@@ -2,13 +2,13 @@
  * Recognizes a project's own folder for `fleet stack checkout`. A deployment from a path is not
  * enough, because it can have come from a checkout, whose `./data` is not the app's data.
  */
-import { STACKS_FOLDER } from "../../../../../model/containers/bind_settings.ts";
-import { cleanPath, overlaps, writtenSources } from "../../../../../model/data/task_data.ts";
-import { unpack } from "../../../../../model/project_files/packed_files.ts";
-import type { View } from "../../../../../model/view.ts";
-import type { OwnFolder } from "../../../../stacks/model/checkout.ts";
-import type { Version } from "../../../../stacks/model/stack.ts";
-import { contentOf, storedVersions } from "../../../../stacks/versions/model/stack_lookups.ts";
+import { STACKS_FOLDER } from "@/src/model/containers/bind_settings.ts";
+import { cleanPath, overlaps, writtenSources } from "@/src/model/data/task_data.ts";
+import { unpack } from "@/src/model/project_files/packed_files.ts";
+import type { View } from "@/src/model/view.ts";
+import type { OwnFolder } from "@/src/features/stacks/model/checkout.ts";
+import type { Version } from "@/src/features/stacks/model/stack.ts";
+import { contentOf, storedVersions } from "@/src/features/stacks/versions/model/stack_lookups.ts";
 import { isWithin } from "./project_plan.ts";
 import type { Project } from "./stored_project.ts";
 

@@ -1,5 +1,5 @@
 /** Packs one file or folder of a restored project for the node that writes it. */
-import { pack } from "../../../../../model/project_files/packed_files.ts";
+import { pack } from "@/src/model/project_files/packed_files.ts";
 
 export const PRIVATE = 0o600;
 

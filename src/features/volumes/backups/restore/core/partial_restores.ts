@@ -6,10 +6,10 @@
  * all snapshots, with the preferred ones first. It has one entry for each volume of a snapshot,
  * and the entry's `With` names the snapshot's other volumes.
  */
-import { shellWord } from "../../../../../base/shell_words.ts";
-import { timeMs } from "../../../../../model/meta.ts";
-import { dataTitle } from "../../../../../model/data/task_data.ts";
-import { kinship } from "../../../../../model/data/volume_backup.ts";
+import { shellWord } from "@/src/base/shell_words.ts";
+import { timeMs } from "@/src/model/meta.ts";
+import { dataTitle } from "@/src/model/data/task_data.ts";
+import { kinship } from "@/src/model/data/volume_backup.ts";
 import { partialChoiceText, partialWarning } from "../../save/model/missing_parts.ts";
 import type { Snapshot } from "../../model/snapshot.ts";
 import type { Group } from "./restore_groups.ts";

@@ -3,12 +3,11 @@
  * of its project, so that a restore can write the missing ones. An "item" is one such file or
  * folder. Its `role` is `named` for a plain file that the compose file names, like a config.
  */
-import { nameOf } from "../../../../../core/stack/naming.ts";
-import type { PathAccess } from "../../../../stacks/model/stack.ts";
+import { nameOf } from "@/src/core/stack/naming.ts";
+import type { PathAccess } from "@/src/features/stacks/model/stack.ts";
 import type { ProjectItem } from "../model/project_folder.ts";
 import { projectSettings } from "./project_settings.ts";
-import { pathIn } from "./stored_project.ts";
-import type { Project } from "./stored_project.ts";
+import { pathIn, type Project } from "./stored_project.ts";
 import { packed, PRIVATE, PUBLIC } from "./packed_item.ts";
 import { mountItems } from "./project_mounts.ts";
 import { composeFileNames, textItems } from "./project_texts.ts";

@@ -3,9 +3,9 @@
  * deployment lists each source in `Folder.Paths`, and keeps a copy of its content in secrets. An
  * "item" is one file or folder that the restore can write.
  */
-import { stackService } from "../../../../../model/stacks/compose_labels.ts";
-import { packedMounts } from "../../../../../model/project_files/packed_files.ts";
-import { cleanPath } from "../../../../../model/data/task_data.ts";
+import { stackService } from "@/src/model/stacks/compose_labels.ts";
+import { packedMounts } from "@/src/model/project_files/packed_files.ts";
+import { cleanPath } from "@/src/model/data/task_data.ts";
 import type { ProjectItem } from "../model/project_folder.ts";
 import type { Project } from "./stored_project.ts";
 import { packed } from "./packed_item.ts";

@@ -2,21 +2,21 @@
  * Plans how a restore or a recovery writes the missing files of a project's folder: which files, on
  * which node, and whether they go to their old paths or to a spare folder of fleet.
  */
-import { nameOfNode } from "../../../../../core/data/waits/phrases.ts";
-import { originalFiles } from "../../../../../core/stack/project_files/original_files.ts";
-import { knowsCall } from "../../../../../model/calls/node_call.ts";
-import { stackService } from "../../../../../model/stacks/compose_labels.ts";
-import { nodeName } from "../../../../../model/nodes/node.ts";
-import { isInside, writtenSources } from "../../../../../model/data/task_data.ts";
-import type { View } from "../../../../../model/view.ts";
+import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
+import { originalFiles } from "@/src/core/stack/project_files/original_files.ts";
+import { knowsCall } from "@/src/model/calls/node_call.ts";
+import { stackService } from "@/src/model/stacks/compose_labels.ts";
+import { nodeName } from "@/src/model/nodes/node.ts";
+import { isInside, writtenSources } from "@/src/model/data/task_data.ts";
+import type { View } from "@/src/model/view.ts";
 import { BACKUP_CALLS } from "../../model/backup_calls.ts";
 import type { ProjectItem, ProjectOrder } from "../model/project_folder.ts";
 import type { StackState } from "../../model/stack_backup.ts";
 import { projectItems } from "./project_items.ts";
 import { isTrusted } from "./project_trust.ts";
-import { versionInUse } from "../../../../stacks/versions/model/stack_lookups.ts";
-import { currentVersions } from "../../../../stacks/versions/model/rollback_parts.ts";
-import type { StackFile } from "../../../../../core/stack/stack_file.ts";
+import { versionInUse } from "@/src/features/stacks/versions/model/stack_lookups.ts";
+import { currentVersions } from "@/src/features/stacks/versions/model/rollback_parts.ts";
+import type { StackFile } from "@/src/core/stack/stack_file.ts";
 import type { ProjectPlan } from "../model/project_plan.ts";
 import type { Project } from "./stored_project.ts";
 

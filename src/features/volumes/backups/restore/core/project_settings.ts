@@ -6,14 +6,13 @@
  * The stored deployment (`version`) always has the variables that it has used. If it also has the
  * whole `.env`, that file comes back as it was. Otherwise a new one is written.
  */
-import { shellWord } from "../../../../../base/shell_words.ts";
-import { parseDotEnv, quoted } from "../../../../../core/stack/variables/env_file.ts";
-import { DEFAULT_FILES, OVERRIDE_FILES } from "../../../../../core/stack/load/file_names.ts";
-import { normalName } from "../../../../../core/stack/naming.ts";
-import { rulesOf } from "../../../../../core/stack/rules.ts";
-import { withValues } from "../../../../../core/stack/variables/env_layout.ts";
-import { pathIn } from "./stored_project.ts";
-import type { Project } from "./stored_project.ts";
+import { shellWord } from "@/src/base/shell_words.ts";
+import { parseDotEnv, quoted } from "@/src/core/stack/variables/env_file.ts";
+import { DEFAULT_FILES, OVERRIDE_FILES } from "@/src/core/stack/load/file_names.ts";
+import { normalName } from "@/src/core/stack/naming.ts";
+import { rulesOf } from "@/src/core/stack/rules.ts";
+import { withValues } from "@/src/core/stack/variables/env_layout.ts";
+import { pathIn, type Project } from "./stored_project.ts";
 
 type Variables = ReadonlyMap<string, string>;
 

@@ -3,13 +3,12 @@
  * files, `.env`, and the other files that the compose file names. `Folder` describes the folder
  * from which the deployment has read them.
  */
-import { withRelativeSources } from "../../../../../core/stack/project_files/relative_sources.ts";
-import { rulesOf } from "../../../../../core/stack/rules.ts";
-import { withComposeRules } from "../../../../../core/stack/write/rules_line.ts";
-import { overlaps } from "../../../../../model/data/task_data.ts";
+import { withRelativeSources } from "@/src/core/stack/project_files/relative_sources.ts";
+import { rulesOf } from "@/src/core/stack/rules.ts";
+import { withComposeRules } from "@/src/core/stack/write/rules_line.ts";
+import { overlaps } from "@/src/model/data/task_data.ts";
 import type { ProjectItem } from "../model/project_folder.ts";
-import { pathIn } from "./stored_project.ts";
-import type { Project } from "./stored_project.ts";
+import { pathIn, type Project } from "./stored_project.ts";
 import { EXECUTABLE, packed, PRIVATE, PUBLIC } from "./packed_item.ts";
 
 /**

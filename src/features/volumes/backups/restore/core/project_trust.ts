@@ -4,11 +4,11 @@
  * write to the hosts anyway. A "version" is one stored deployment of the stack. From fleet 0.5.0
  * on, it records that trust in `Folder.Origin`.
  */
-import { managerBelow } from "../../../../../model/levels.ts";
-import type { View } from "../../../../../model/view.ts";
-import { isOfAdministrators } from "../../../../accounts/model/user.ts";
-import { storedVersion } from "../../../../stacks/versions/model/stack_lookups.ts";
-import type { Source, Version } from "../../../../stacks/model/stack.ts";
+import { managerBelow } from "@/src/model/levels.ts";
+import type { View } from "@/src/model/view.ts";
+import { isOfAdministrators } from "@/src/features/accounts/model/user.ts";
+import { storedVersion } from "@/src/features/stacks/versions/model/stack_lookups.ts";
+import type { Source, Version } from "@/src/features/stacks/model/stack.ts";
 import type { StackState } from "../../model/stack_backup.ts";
 import { isOnNoNode } from "../model/project_plan.ts";
 

@@ -5,12 +5,13 @@
  * Most datasets come from the store's records (`place`). Others are known only from a snapshot, as
  * in a new cluster.
  */
-import { nodeName } from "../../../../../model/nodes/node.ts";
-import { servicesMounting } from "../../../../../model/relations.ts";
-import type { View } from "../../../../../model/view.ts";
-import { isReplica, kinship } from "../../../../../model/data/volume_backup.ts";
+import { nodeName } from "@/src/model/nodes/node.ts";
+import { servicesMounting } from "@/src/model/relations.ts";
+import type { View } from "@/src/model/view.ts";
+import { isReplica, kinship } from "@/src/model/data/volume_backup.ts";
 import type { Snapshot } from "../../model/snapshot.ts";
 import {
+  type Dataset,
   datasetAt,
   datasetsOf,
   hasWantedSlot,
@@ -19,8 +20,7 @@ import {
   ownPlaces,
   shareSlot,
 } from "./data_owners.ts";
-import type { Dataset } from "./data_owners.ts";
-import { placeOn } from "../../../../../core/data/location/places.ts";
+import { placeOn } from "@/src/core/data/location/places.ts";
 
 /** One volume or folder, with its snapshots. */
 export interface BackedUpName {

@@ -5,22 +5,19 @@
  * A "group" is the volumes and folders that must be on one node, each as a `dataset` with its
  * `snapshot`. Its "slots" are the replicas that use them, such as `db.2`.
  */
-import { FleetError } from "../../../../../base/errors.ts";
-import { shellWord } from "../../../../../base/shell_words.ts";
-import { nodeName } from "../../../../../model/nodes/node.ts";
-import type { Node } from "../../../../../model/nodes/node.ts";
-import { dataTitle } from "../../../../../model/data/task_data.ts";
-import type { View } from "../../../../../model/view.ts";
-import { isReplica } from "../../../../../model/data/volume_backup.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { shellWord } from "@/src/base/shell_words.ts";
+import { type Node, nodeName } from "@/src/model/nodes/node.ts";
+import { dataTitle } from "@/src/model/data/task_data.ts";
+import type { View } from "@/src/model/view.ts";
+import { isReplica } from "@/src/model/data/volume_backup.ts";
 import { isReady, isWanted, shareSlot, slotsOn } from "./data_owners.ts";
-import { placeOfSlot } from "../../../../../core/data/location/places.ts";
+import { placeOfSlot } from "@/src/core/data/location/places.ts";
 import { ownerText } from "./restore_sources.ts";
-import { dataOf, nextTaskOf } from "../../../../../core/data/location/task_data.ts";
-import { reservationOf } from "../../../../../core/data/jobs/reservation.ts";
-import { slotsOfGroup } from "./restore_groups.ts";
-import type { Group } from "./restore_groups.ts";
-import { freeNodes, mayRun, tasksOf } from "./free_nodes.ts";
-import type { Choices } from "./free_nodes.ts";
+import { dataOf, nextTaskOf } from "@/src/core/data/location/task_data.ts";
+import { reservationOf } from "@/src/core/data/jobs/reservation.ts";
+import { type Group, slotsOfGroup } from "./restore_groups.ts";
+import { type Choices, freeNodes, mayRun, tasksOf } from "./free_nodes.ts";
 
 /** Gives each group a node. Groups with a common name never get the same node. */
 export function restoreNodes(view: View, groups: readonly Group[]): Choices {

@@ -5,21 +5,24 @@
  * A "source" is the data of one volume or folder on one node, with the snapshot that replaces it. A
  * "group" is the sources of one job.
  */
-import { FleetError } from "../../../../../base/errors.ts";
-import { isBelowFloor, upgradeRefusal } from "../../../../../model/cluster/floor.ts";
-import { dataTitle } from "../../../../../model/data/task_data.ts";
-import type { View } from "../../../../../model/view.ts";
-import type { PlannedRestore, RestorePart, Snapshot } from "../../model/snapshot.ts";
-import { nameOfNode } from "../../../../../core/data/waits/phrases.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { isBelowFloor, upgradeRefusal } from "@/src/model/cluster/floor.ts";
+import { dataTitle } from "@/src/model/data/task_data.ts";
+import type { View } from "@/src/model/view.ts";
+import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
 import { groupSources } from "./restore_groups.ts";
 import { withWholeSnapshots } from "./whole_snapshots.ts";
 import { restoreNodes } from "./restore_nodes.ts";
-import { allSources, namedSources } from "./restore_sources.ts";
-import type { Source } from "./restore_sources.ts";
+import { allSources, namedSources, type Source } from "./restore_sources.ts";
 import { restoreWarnings } from "./restore_warnings.ts";
 import { byRank, oneBackupPerStack } from "./snapshot_ranking.ts";
 import { whyPersonMustChoose } from "./unsure_snapshots.ts";
-import { isSetAside } from "../../model/snapshot.ts";
+import {
+  isSetAside,
+  type PlannedRestore,
+  type RestorePart,
+  type Snapshot,
+} from "../../model/snapshot.ts";
 
 export interface VolumeRestoreRequest {
   /** Without names, all data in the repository is restored. */

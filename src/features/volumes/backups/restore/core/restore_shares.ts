@@ -2,12 +2,9 @@
  * Builds the requests that a restore sends to the nodes. A "part" is one volume or folder on one
  * node, and a "share" is the request for all parts of one node.
  */
-import type { View } from "../../../../../model/view.ts";
-import { clusterOf } from "../../../../../model/view.ts";
-import type { RepositoryAccess } from "../../repository/model/backup_repository.ts";
-import { accessOf } from "../../repository/model/backup_repository.ts";
-import type { NodeShare } from "../../../replace/model/replacement.ts";
-import { nodeShares } from "../../../replace/model/replacement.ts";
+import { clusterOf, type View } from "@/src/model/view.ts";
+import { accessOf, type RepositoryAccess } from "../../repository/model/backup_repository.ts";
+import { type NodeShare, nodeShares } from "../../../replace/model/replacement.ts";
 import type { StackJob, StackPart } from "../../model/stack_backup.ts";
 import { noRepository } from "../../schedules/core/backup_plans.ts";
 

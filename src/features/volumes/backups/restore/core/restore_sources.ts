@@ -5,17 +5,19 @@
  * global service can have its own data under that name. The result pairs each dataset to restore
  * with a snapshot, or has an error for it.
  */
-import { FleetError } from "../../../../../base/errors.ts";
-import { shellWord } from "../../../../../base/shell_words.ts";
-import { dataTitle } from "../../../../../model/data/task_data.ts";
-import { isReplica } from "../../../../../model/data/volume_backup.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { shellWord } from "@/src/base/shell_words.ts";
+import { dataTitle } from "@/src/model/data/task_data.ts";
+import { isReplica } from "@/src/model/data/volume_backup.ts";
 import type { Snapshot } from "../../model/snapshot.ts";
-import { isLost } from "./data_owners.ts";
-import type { Dataset } from "./data_owners.ts";
-import { selectDatasets } from "./dataset_choice.ts";
-import type { Choice } from "./dataset_choice.ts";
-import { currentDatasets, splitReplicas, withUnrecorded } from "./restore_datasets.ts";
-import type { BackedUpName } from "./restore_datasets.ts";
+import { type Dataset, isLost } from "./data_owners.ts";
+import { type Choice, selectDatasets } from "./dataset_choice.ts";
+import {
+  type BackedUpName,
+  currentDatasets,
+  splitReplicas,
+  withUnrecorded,
+} from "./restore_datasets.ts";
 import { defaultSnapshot, ownSnapshot, unclaimedSnapshots } from "./snapshot_owners.ts";
 
 /** A snapshot, and the dataset that it replaces. */

@@ -4,20 +4,18 @@
  * that replaces it. A dataset's `slots` are the replicas that use it, such as `db.2`. A snapshot
  * with an empty id stands for old data that a node has set aside when it replaced it.
  */
-import { shellWord } from "../../../../../base/shell_words.ts";
-import { dataTitle } from "../../../../../model/data/task_data.ts";
-import type { View } from "../../../../../model/view.ts";
-import { kinship } from "../../../../../model/data/volume_backup.ts";
-import { isSetAside } from "../../model/snapshot.ts";
-import type { Snapshot } from "../../model/snapshot.ts";
-import { savedTogether } from "../../../../../core/data/failover/companions.ts";
+import { shellWord } from "@/src/base/shell_words.ts";
+import { dataTitle } from "@/src/model/data/task_data.ts";
+import type { View } from "@/src/model/view.ts";
+import { kinship } from "@/src/model/data/volume_backup.ts";
+import { isSetAside, type Snapshot } from "../../model/snapshot.ts";
+import { savedTogether } from "@/src/core/data/failover/companions.ts";
 import { lossText } from "../../save/model/losses.ts";
 import { innerDataWarnings } from "./inner_data.ts";
 import { partialWarnings } from "./partial_restores.ts";
-import { nameOfNode } from "../../../../../core/data/waits/phrases.ts";
+import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
 import { damagedWarning } from "../../checks/model/damage_words.ts";
-import { datasetsOf } from "./data_owners.ts";
-import type { Dataset } from "./data_owners.ts";
+import { type Dataset, datasetsOf } from "./data_owners.ts";
 import { ownerText } from "./restore_sources.ts";
 import { isSnapshotOf } from "./snapshot_owners.ts";
 import { newerVolumeBackup } from "./snapshot_ranking.ts";

@@ -3,12 +3,12 @@
  * uses: a shared network, or the "stand-in" for a local network of one engine. With them, a recovery
  * on a new machine needs no `docker network create`.
  */
-import type { Transaction } from "../../../../../core/store/transaction.ts";
-import type { NetworkSpec } from "../../../../../model/networks/network.ts";
-import { isExternal } from "../../../../../model/networks/node_networks.ts";
-import { isSharedNetwork, savedNetwork } from "../../../../../model/networks/shared_networks.ts";
-import type { ServiceSpec } from "../../../../../model/services/service_spec.ts";
-import type { View } from "../../../../../model/view.ts";
+import type { Transaction } from "@/src/core/store/transaction.ts";
+import type { NetworkSpec } from "@/src/model/networks/network.ts";
+import { isExternal } from "@/src/model/networks/node_networks.ts";
+import { isSharedNetwork, savedNetwork } from "@/src/model/networks/shared_networks.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import type { View } from "@/src/model/view.ts";
 import { stackDatasets, stackOf } from "../../../inventory/core/stack_data.ts";
 
 export function networksToSave(

@@ -5,7 +5,7 @@
  * node named `host`. A snapshot names its slots too. Those of older versions of fleet name only
  * their node.
  */
-import { kinship } from "../../../../../model/data/volume_backup.ts";
+import { kinship } from "@/src/model/data/volume_backup.ts";
 import type { Snapshot } from "../../model/snapshot.ts";
 import type { Dataset } from "./data_owners.ts";
 import type { BackedUpName } from "./restore_datasets.ts";

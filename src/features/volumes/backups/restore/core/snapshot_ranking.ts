@@ -3,8 +3,8 @@
  * everything from mixing several backups of one stack: a database of Tuesday must not come back
  * with uploads of Monday. A snapshot's `Moment` is the id of the stack's backup that it is part of.
  */
-import { timeMs } from "../../../../../model/meta.ts";
-import { kinship } from "../../../../../model/data/volume_backup.ts";
+import { timeMs } from "@/src/model/meta.ts";
+import { kinship } from "@/src/model/data/volume_backup.ts";
 import type { Snapshot } from "../../model/snapshot.ts";
 
 /** Sorts this cluster's snapshots before those of other clusters, and then the newest first. */

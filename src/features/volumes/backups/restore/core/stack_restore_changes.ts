@@ -3,12 +3,12 @@
  * are a part of the plan that the person reads before consenting. `saved` is always what the stack
  * ran at the backup, and its `Past` lists the tasks that had ended by then.
  */
-import { PACKED_LABEL } from "../../../../../model/project_files/packed_files.ts";
-import { hadEnded } from "../../../../../model/tasks/past_task.ts";
-import type { ServiceSpec } from "../../../../../model/services/service_spec.ts";
-import { ownerNames } from "../../../../../model/services/sharing.ts";
-import { isStopped } from "../../../../../model/services/stopped.ts";
-import type { View } from "../../../../../model/view.ts";
+import { PACKED_LABEL } from "@/src/model/project_files/packed_files.ts";
+import { hadEnded } from "@/src/model/tasks/past_task.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { ownerNames } from "@/src/model/services/sharing.ts";
+import { isStopped } from "@/src/model/services/stopped.ts";
+import type { View } from "@/src/model/view.ts";
 import type { StackRecord, StackState } from "../../model/stack_backup.ts";
 import { stateOf } from "./stack_state.ts";
 

@@ -6,21 +6,20 @@
  * on each node. A "group" is the parts that must be restored on one node. A "place" is the store's
  * entry for the data that a node has now, and a slot is a replica such as `db.2`.
  */
-import { placeOfSlot } from "../../../../../core/data/location/places.ts";
-import { nameOfNode, nameOfPlace } from "../../../../../core/data/waits/phrases.ts";
-import { dataTitle } from "../../../../../model/data/task_data.ts";
-import type { View } from "../../../../../model/view.ts";
-import { isReplica } from "../../../../../model/data/volume_backup.ts";
+import { placeOfSlot } from "@/src/core/data/location/places.ts";
+import { nameOfNode, nameOfPlace } from "@/src/core/data/waits/phrases.ts";
+import { dataTitle } from "@/src/model/data/task_data.ts";
+import type { View } from "@/src/model/view.ts";
+import { isReplica } from "@/src/model/data/volume_backup.ts";
 import { linkedBySlots } from "../../model/snapshot.ts";
 import type { StackDataPlan, StackPart, StackRecord } from "../../model/stack_backup.ts";
-import { isReady } from "./data_owners.ts";
+import { type Dataset, isReady } from "./data_owners.ts";
 import { restoreNodes } from "./restore_nodes.ts";
 import type { Group } from "./restore_groups.ts";
 import { ownerText } from "./restore_sources.ts";
-import type { Dataset } from "./data_owners.ts";
 import { fileWarnings, serviceLines } from "./stack_restore_changes.ts";
 import { dataWarnings, whyBarred } from "./stack_restore_warnings.ts";
-import type { VolumePlace } from "../../../../../model/data/volume.ts";
+import type { VolumePlace } from "@/src/model/data/volume.ts";
 
 export interface StackRestorePlan extends StackDataPlan {
   readonly Parts: readonly StackPart[];

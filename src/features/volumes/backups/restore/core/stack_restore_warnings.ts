@@ -7,20 +7,19 @@
  * "dataset" is such data as it exists now: its `slots` are the replicas that use it, and its
  * `place` is the store's entry for it, in which `GoneAt` marks data that the node has lost.
  */
-import { shellWord } from "../../../../../base/shell_words.ts";
-import { whyRuledOut } from "../../../../../core/data/location/ruled_out.ts";
-import { nextTaskOf } from "../../../../../core/data/location/task_data.ts";
-import { nameOfNode } from "../../../../../core/data/waits/phrases.ts";
-import { liesIn } from "../../../../../core/data/location/real_paths.ts";
+import { shellWord } from "@/src/base/shell_words.ts";
+import { whyRuledOut } from "@/src/core/data/location/ruled_out.ts";
+import { nextTaskOf } from "@/src/core/data/location/task_data.ts";
+import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
+import { liesIn } from "@/src/core/data/location/real_paths.ts";
 import { uncoveredText } from "../../save/model/uncovered.ts";
 import { backupCover } from "../../save/core/covered_data.ts";
-import { dataTitle, writtenSources } from "../../../../../model/data/task_data.ts";
-import type { View } from "../../../../../model/view.ts";
+import { dataTitle, writtenSources } from "@/src/model/data/task_data.ts";
+import type { View } from "@/src/model/view.ts";
 import type { StackPart, StackRecord } from "../../model/stack_backup.ts";
-import { datasetsOf, isReady, shareSlot } from "./data_owners.ts";
+import { type Dataset, datasetsOf, isReady, shareSlot } from "./data_owners.ts";
 import { innerDataWarnings } from "./inner_data.ts";
 import { namesOf, othersMounting, stackDatasets } from "../../../inventory/core/stack_data.ts";
-import type { Dataset } from "./data_owners.ts";
 
 /** @param parts the backup's data, with the nodes that will get it */
 export function dataWarnings(

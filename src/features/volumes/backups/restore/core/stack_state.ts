@@ -3,14 +3,14 @@
  * networks, "files" (secrets and configs), and the "version", which is the stored deployment.
  * `state_writes.ts` brings it back.
  */
-import { pastOf } from "../../../../../core/orchestrator/past.ts";
-import { SUPERSEDED_LABEL } from "../../../../../model/files/file_versions.ts";
-import { hadEnded } from "../../../../../model/tasks/past_task.ts";
-import { workingSchedule } from "../../../../../model/services/schedule.ts";
-import type { SecretSpec } from "../../../../../model/files/secret.ts";
-import type { ServiceSpec } from "../../../../../model/services/service_spec.ts";
-import type { View } from "../../../../../model/view.ts";
-import { storedStack, versionInUse } from "../../../../stacks/versions/model/stack_lookups.ts";
+import { pastOf } from "@/src/core/orchestrator/past.ts";
+import { SUPERSEDED_LABEL } from "@/src/model/files/file_versions.ts";
+import { hadEnded } from "@/src/model/tasks/past_task.ts";
+import { workingSchedule } from "@/src/model/services/schedule.ts";
+import type { SecretSpec } from "@/src/model/files/secret.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import type { View } from "@/src/model/view.ts";
+import { storedStack, versionInUse } from "@/src/features/stacks/versions/model/stack_lookups.ts";
 import type { StackState } from "../../model/stack_backup.ts";
 import { servicesOf, stackOf } from "../../../inventory/core/stack_data.ts";
 import { networksToSave } from "./saved_networks.ts";

@@ -2,15 +2,15 @@
  * Makes a stack run again what its backup has saved. {@link fileWrites} brings back its networks
  * and its "files", which are secrets and configs. {@link specsToCreate} then gives its services.
  */
-import { FleetError } from "../../../../../base/errors.ts";
-import type { ControlArgs } from "../../../../../core/control/methods.ts";
-import { referencesOf, withIds } from "../../../../../core/stack/plan/references.ts";
-import type { FileKind } from "../../../../../model/files/file_versions.ts";
-import type { ServiceSpec } from "../../../../../model/services/service_spec.ts";
-import type { View } from "../../../../../model/view.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { ControlArgs } from "@/src/core/control/methods.ts";
+import { referencesOf, withIds } from "@/src/core/stack/plan/references.ts";
+import type { FileKind } from "@/src/model/files/file_versions.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import type { View } from "@/src/model/view.ts";
 import type { StackState } from "../../model/stack_backup.ts";
 import { stackOf } from "../../../inventory/core/stack_data.ts";
-import { savedNetwork } from "../../../../../model/networks/shared_networks.ts";
+import { savedNetwork } from "@/src/model/networks/shared_networks.ts";
 import { networksToCreate } from "./saved_networks.ts";
 
 type Method =

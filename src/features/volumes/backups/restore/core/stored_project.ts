@@ -1,9 +1,9 @@
 /** What the cluster knows of a project's folder. A restore makes the folder's files from this. */
-import { asWritten } from "../../../../../core/stack/load/pasted.ts";
-import { absolutePath } from "../../../../../core/stack/paths.ts";
-import type { StackFile } from "../../../../../core/stack/stack_file.ts";
-import { cleanPath } from "../../../../../model/data/task_data.ts";
-import type { Version } from "../../../../stacks/model/stack.ts";
+import { asWritten } from "@/src/core/stack/load/pasted.ts";
+import { absolutePath } from "@/src/core/stack/paths.ts";
+import type { StackFile } from "@/src/core/stack/stack_file.ts";
+import { cleanPath } from "@/src/model/data/task_data.ts";
+import type { Version } from "@/src/features/stacks/model/stack.ts";
 import type { StackState } from "../../model/stack_backup.ts";
 
 /** A stack that was deployed from a folder. */

@@ -2,7 +2,7 @@
  * Decides whether a restore may use the newest snapshots without asking. A "group" is the volumes
  * and folders of one restore job, each with its snapshot.
  */
-import { kinship } from "../../../../../model/data/volume_backup.ts";
+import { kinship } from "@/src/model/data/volume_backup.ts";
 import type { Snapshot } from "../../model/snapshot.ts";
 import { choiceText, unusual } from "../../save/model/losses.ts";
 import { partialChoice } from "./partial_restores.ts";

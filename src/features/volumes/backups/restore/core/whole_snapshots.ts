@@ -5,12 +5,11 @@
  * A "source" is a snapshot with the "dataset" that it replaces: one volume or folder, as some
  * replicas (`slots`, such as `db.2`) use it on one node. `place` is the store's record of it.
  */
-import type { View } from "../../../../../model/view.ts";
-import { isReplica } from "../../../../../model/data/volume_backup.ts";
+import type { View } from "@/src/model/view.ts";
+import { isReplica } from "@/src/model/data/volume_backup.ts";
 import type { Snapshot } from "../../model/snapshot.ts";
-import { placeOfSlot } from "../../../../../core/data/location/places.ts";
-import { datasetsOf, shareSlot } from "./data_owners.ts";
-import type { Dataset } from "./data_owners.ts";
+import { placeOfSlot } from "@/src/core/data/location/places.ts";
+import { type Dataset, datasetsOf, shareSlot } from "./data_owners.ts";
 import { isSnapshotOf } from "./snapshot_owners.ts";
 import type { Source } from "./restore_sources.ts";
 import { byRank } from "./snapshot_ranking.ts";

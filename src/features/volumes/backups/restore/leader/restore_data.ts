@@ -5,17 +5,15 @@
  * Before the swap, the job stores `Replacing`. Until then it can fail or be cancelled. Afterwards
  * it ends only when all data is in place, or when all nodes confirm that they have changed nothing.
  */
-import { sleep } from "../../../../../base/clock.ts";
-import { FleetError, messageOf } from "../../../../../base/errors.ts";
-import type { JobResult } from "../../../../../model/data/volume_backup.ts";
-import type { RestoredPart } from "../core/restore_shares.ts";
-import { restoreShares } from "../core/restore_shares.ts";
+import { sleep } from "@/src/base/clock.ts";
+import { FleetError, messageOf } from "@/src/base/errors.ts";
+import type { JobResult } from "@/src/model/data/volume_backup.ts";
+import { type RestoredPart, restoreShares } from "../core/restore_shares.ts";
 import { FinalSteps, isUntouchedOnNodes } from "../../../replace/calls/final_steps.ts";
 import { onAllNodes, whenStackStopped } from "../../../jobs/calls/job_link.ts";
 import { keptNote } from "../../../replace/model/old_data_words.ts";
-import type { NodeShare } from "../../../replace/model/replacement.ts";
+import type { NodeShare, PartResult } from "../../../replace/model/replacement.ts";
 import { dropStaged, replaceOnNodes } from "../../../replace/calls/replace_steps.ts";
-import type { PartResult } from "../../../replace/model/replacement.ts";
 import type { StackJob } from "../../model/stack_backup.ts";
 import type { JobRun } from "../../../jobs/leader/job_run.ts";
 import { refuseOtherNames } from "../../../inventory/leader/other_names.ts";

@@ -4,20 +4,19 @@
  * no task meets data of another version, and no update can roll back to one. The backup's "record"
  * is a snapshot with the services, secrets and version that ran.
  */
-import { isBelowFloor } from "../../../../../model/cluster/floor.ts";
-import { clusterImage } from "../../../../../model/images/cluster_image.ts";
-import { FleetError, kindOf, messageOf } from "../../../../../base/errors.ts";
-import type { ControlArgs } from "../../../../../core/control/methods.ts";
-import type { ServiceSpec } from "../../../../../model/services/service_spec.ts";
-import { imagePull } from "../../../../updates/safe_update/model/image_pull.ts";
-import { UPDATE_CALLS } from "../../../../updates/safe_update/model/update_calls.ts";
+import { isBelowFloor } from "@/src/model/cluster/floor.ts";
+import { clusterImage } from "@/src/model/images/cluster_image.ts";
+import { FleetError, kindOf, messageOf } from "@/src/base/errors.ts";
+import type { ControlArgs } from "@/src/core/control/methods.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { imagePull } from "@/src/features/updates/safe_update/model/image_pull.ts";
+import { UPDATE_CALLS } from "@/src/features/updates/safe_update/model/update_calls.ts";
 import { nodesForBackups } from "../../schedules/core/backup_nodes.ts";
 import { repositoryAccess } from "../core/restore_shares.ts";
 import { BACKUP_CALLS } from "../../model/backup_calls.ts";
 import { callWithRetries, onAllNodes } from "../../../jobs/calls/job_link.ts";
-import { recordFrom } from "../../model/stack_backup.ts";
-import type { StackJob, StackRecord } from "../../model/stack_backup.ts";
-import { clusterOf } from "../../../../../model/view.ts";
+import { recordFrom, type StackJob, type StackRecord } from "../../model/stack_backup.ts";
+import { clusterOf } from "@/src/model/view.ts";
 import type { JobRun } from "../../../jobs/leader/job_run.ts";
 import { restoreParts } from "./restore_data.ts";
 import { startServices } from "./start_services.ts";

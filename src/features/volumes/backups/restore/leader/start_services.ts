@@ -3,20 +3,19 @@
  * that the backup has saved: the project's files, the networks, secrets and configs, and then the
  * services. The stack's history gets a new version.
  */
-import { managerBelowFloor } from "../../../../../model/cluster/floor.ts";
-import { guessedPast } from "../../../../../core/orchestrator/guessed_past.ts";
-import { timeMs } from "../../../../../model/meta.ts";
-import { withPlainVolumes } from "../../../../../model/data/plain_volumes.ts";
-import { versionInUse } from "../../../../stacks/versions/model/stack_lookups.ts";
-import type { Source } from "../../../../stacks/model/stack.ts";
+import { managerBelowFloor } from "@/src/model/cluster/floor.ts";
+import { guessedPast } from "@/src/core/orchestrator/guessed_past.ts";
+import { timeMs } from "@/src/model/meta.ts";
+import { withPlainVolumes } from "@/src/model/data/plain_volumes.ts";
+import { versionInUse } from "@/src/features/stacks/versions/model/stack_lookups.ts";
+import type { Source } from "@/src/features/stacks/model/stack.ts";
 import { fileWrites, specsToCreate } from "../core/state_writes.ts";
 import type { StackJob, StackState } from "../../model/stack_backup.ts";
 import type { JobRun } from "../../../jobs/leader/job_run.ts";
 import { storedSentence } from "../../../inventory/core/volume_records.ts";
-import type { ReturnedProject } from "../calls/write_project.ts";
 import { restoredFolder } from "../core/project_trust.ts";
-import { NO_NEEDS } from "../../../../../core/stack/load/unread_files.ts";
-import { returnProject } from "../calls/write_project.ts";
+import { NO_NEEDS } from "@/src/core/stack/load/unread_files.ts";
+import { type ReturnedProject, returnProject } from "../calls/write_project.ts";
 
 /** Brings back all but the data. One write then creates the services and ends the job. */
 export async function startServices(

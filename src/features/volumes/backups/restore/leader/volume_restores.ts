@@ -3,7 +3,7 @@
  * one task on one node, from a snapshot or from old data that the node has set aside. The steps are
  * in `restore_data.ts`; this file connects them to the job's record, which each volume has.
  */
-import type { VolumeJob } from "../../../../../model/data/volume_backup.ts";
+import type { VolumeJob } from "@/src/model/data/volume_backup.ts";
 import type { JobRun } from "../../../jobs/leader/job_run.ts";
 import { restoreParts } from "./restore_data.ts";
 

@@ -3,9 +3,8 @@
  * `.env`. These are the manager's request for that and the node's answer. The file also describes
  * the things that an app needs and a backup lacks.
  */
-import { bool, list, obj, oneOf, opt, str, uint } from "../../../../../model/json.ts";
-import type { Infer } from "../../../../../model/json.ts";
-import { PathAccess } from "../../../../stacks/model/stack.ts";
+import { bool, type Infer, list, obj, oneOf, opt, str, uint } from "@/src/model/json.ts";
+import { PathAccess } from "@/src/features/stacks/model/stack.ts";
 
 /** The level of the feature `volumes` that a node's release needs to write a project's files. */
 export const PROJECT_LEVEL = 5;

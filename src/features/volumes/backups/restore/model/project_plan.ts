@@ -2,8 +2,8 @@
  * The plan for writing a project's missing files, such as its compose file, back to its folder. A
  * manager makes it during a stack's restore or a recovery.
  */
-import type { Original } from "../../../../../model/project_files/originals_schema.ts";
-import type { Version } from "../../../../stacks/model/stack.ts";
+import type { Original } from "@/src/model/project_files/originals_schema.ts";
+import type { Version } from "@/src/features/stacks/model/stack.ts";
 import type { ProjectOrder } from "./project_folder.ts";
 
 export interface ProjectPlan {

@@ -1,10 +1,9 @@
 /** The route of `fleet stack checkout`. Its answer has secrets, so it is for administrators only. */
-import { route } from "../../../../../api/routes/route.ts";
-import type { Route } from "../../../../../api/routes/route.ts";
-import { FleetError } from "../../../../../base/errors.ts";
-import { NO_NEEDS } from "../../../../../core/stack/load/unread_files.ts";
-import { checkStackName } from "../../../../../core/stack/naming.ts";
-import { obj, opt, str } from "../../../../../model/json.ts";
+import { type Route, route } from "@/src/api/routes/route.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { NO_NEEDS } from "@/src/core/stack/load/unread_files.ts";
+import { checkStackName } from "@/src/core/stack/naming.ts";
+import { obj, opt, str } from "@/src/model/json.ts";
 import { stateOf } from "../core/stack_state.ts";
 
 /**
@@ -32,7 +31,7 @@ export const checkoutRoute: Route = route(
       // The code for YAML loads only when it is needed, to save memory.
       const { planCheckout } = await import("../core/checkout.ts");
       const { readProject } = reader ??
-        await import("../../../../../core/stack/load/pasted_project.ts");
+        await import("@/src/core/stack/load/pasted_project.ts");
       const { file, inactive = [] } = await readProject(stack, state.Version, NO_NEEDS);
       const { FolderName: folderName = stack, Folder: folder } = body;
       const request = { stack, state, file, inactive, folderName, folder };

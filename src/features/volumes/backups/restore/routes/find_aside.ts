@@ -2,14 +2,14 @@
  * Finds the node that has some "set-aside data", and plans its restore. Such data is the old files
  * that a node has kept when it replaced them. People name it as `NAME@TIME`.
  */
-import { nodeLink } from "../../../../../api/node_answer.ts";
-import { FleetError, kindOf } from "../../../../../base/errors.ts";
-import { callNode } from "../../../../../model/calls/call_node.ts";
+import { nodeLink } from "@/src/api/node_answer.ts";
+import { FleetError, kindOf } from "@/src/base/errors.ts";
+import { callNode } from "@/src/model/calls/call_node.ts";
 import { nodesWithVolumes } from "../../../inventory/core/volume_list.ts";
 import { planAsideRestore } from "../core/aside_plan.ts";
 import type { RestorePlan } from "../core/restore_plan.ts";
 import { DATA_CALLS } from "../../../model/data_calls.ts";
-import type { Backend } from "../../../../../api/backend.ts";
+import type { Backend } from "@/src/api/backend.ts";
 
 const ASIDE_TIMEOUT_MS = 30_000;
 

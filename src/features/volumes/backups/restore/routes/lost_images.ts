@@ -1,7 +1,7 @@
 /** Finds the images that a stack's backup needs, and that the cluster no longer has. */
-import { accessFeatures } from "../../../../../api/access/feature.ts";
-import { clusterImage } from "../../../../../model/images/cluster_image.ts";
-import type { View } from "../../../../../model/view.ts";
+import { accessFeatures } from "@/src/api/access/feature.ts";
+import { clusterImage } from "@/src/model/images/cluster_image.ts";
+import type { View } from "@/src/model/view.ts";
 import type { StackRecord } from "../../model/stack_backup.ts";
 
 /** One problem for each service whose image has been removed from the cluster's own registry. */

@@ -2,11 +2,10 @@
  * Turns the names that a person has given to `fleet volume restore` into a plan. A name stands for
  * the snapshots of a volume or folder, or as `NAME@TIME` for old files that a node has set aside.
  */
-import { FleetError } from "../../../../../base/errors.ts";
-import { planRestores } from "../core/restore_plan.ts";
-import type { RestorePlan } from "../core/restore_plan.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { planRestores, type RestorePlan } from "../core/restore_plan.ts";
 import type { Snapshot } from "../../model/snapshot.ts";
-import type { Backend } from "../../../../../api/backend.ts";
+import type { Backend } from "@/src/api/backend.ts";
 import { chosenSnapshot, snapshotsOf } from "../../repository/routes/read_repository.ts";
 import { dataNameOf } from "../../../inventory/routes/data_name.ts";
 import { ASIDE, asidePlan } from "./find_aside.ts";

@@ -3,18 +3,17 @@
  * "place" is the record of that data on one node. It names the replicas that have used the data,
  * and the project for which Docker Compose has made it.
  */
-import { refusal } from "../../../../../api/access/changes.ts";
-import { deployersReachHosts } from "../../../../../api/access/host_access.ts";
-import { STACKS_FOLDER } from "../../../../../model/containers/bind_settings.ts";
-import { coversStack } from "../../../../../model/access/person.ts";
-import type { Person } from "../../../../../model/access/person.ts";
-import { isOfOtherProject } from "../../../../../model/data/plain_volumes.ts";
-import { dataTitle, isFolder, writtenSources } from "../../../../../model/data/task_data.ts";
-import { serviceOfSlot } from "../../../../../core/data/location/task_data.ts";
-import type { Service } from "../../../../../model/services/service.ts";
-import type { View } from "../../../../../model/view.ts";
+import { refusal } from "@/src/api/access/changes.ts";
+import { deployersReachHosts } from "@/src/api/access/host_access.ts";
+import { STACKS_FOLDER } from "@/src/model/containers/bind_settings.ts";
+import { coversStack, type Person } from "@/src/model/access/person.ts";
+import { isOfOtherProject } from "@/src/model/data/plain_volumes.ts";
+import { dataTitle, isFolder, writtenSources } from "@/src/model/data/task_data.ts";
+import { serviceOfSlot } from "@/src/core/data/location/task_data.ts";
+import type { Service } from "@/src/model/services/service.ts";
+import type { View } from "@/src/model/view.ts";
 import { othersMounting, servicesOf, stackOf } from "../../../inventory/core/stack_data.ts";
-import type { VolumePlace } from "../../../../../model/data/volume.ts";
+import type { VolumePlace } from "@/src/model/data/volume.ts";
 
 /**
  * Checks that a restricted person may replace the volume or folder `name`. Such a person must not

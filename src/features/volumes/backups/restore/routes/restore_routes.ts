@@ -3,16 +3,14 @@
  * The data comes from a snapshot, or from "set-aside data": old files that a node has kept when it
  * replaced them, and that people name as `NAME@TIME`.
  */
-import { FleetError } from "../../../../../base/errors.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import type { RestorePlan } from "../core/restore_plan.ts";
-import { bool, decode, list, obj, opt, str } from "../../../../../model/json.ts";
-import { RestorePart } from "../../model/snapshot.ts";
-import type { Snapshot } from "../../model/snapshot.ts";
-import type { Backend } from "../../../../../api/backend.ts";
-import { lookUp } from "../../../../../api/routes/lookup.ts";
-import { plainText } from "../../../../../api/routes/query.ts";
-import { route } from "../../../../../api/routes/route.ts";
-import type { Route } from "../../../../../api/routes/route.ts";
+import { bool, decode, list, obj, opt, str } from "@/src/model/json.ts";
+import { RestorePart, type Snapshot } from "../../model/snapshot.ts";
+import type { Backend } from "@/src/api/backend.ts";
+import { lookUp } from "@/src/api/routes/lookup.ts";
+import { plainText } from "@/src/api/routes/query.ts";
+import { type Route, route } from "@/src/api/routes/route.ts";
 import { withRoom } from "../../../replace/routes/room_in_plans.ts";
 import { ASIDE } from "./find_aside.ts";
 import { planOf, resolveName, resolveNames } from "./plan_query.ts";

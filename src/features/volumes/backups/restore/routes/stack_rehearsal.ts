@@ -3,28 +3,26 @@
  * transaction that is thrown away. So every refusal comes before anything is stopped or replaced.
  * The "record" describes the backup: its services, and its "parts" (each volume on each node).
  */
-import { authorised } from "../../../../../api/access/changes.ts";
-import { FleetError } from "../../../../../base/errors.ts";
-import type { ControlContext } from "../../../../../core/control/context.ts";
-import type { ControlArgs } from "../../../../../core/control/methods.ts";
-import { perform } from "../../../../../core/control/perform.ts";
-import { guessedPast } from "../../../../../core/orchestrator/guessed_past.ts";
-import { Transaction } from "../../../../../core/store/transaction.ts";
-import { timeMs } from "../../../../../model/meta.ts";
-import { hadEnded } from "../../../../../model/tasks/past_task.ts";
-import type { Person } from "../../../../../model/access/person.ts";
-import { plainVolumes } from "../../../../../model/data/plain_volumes.ts";
-import { isStopped } from "../../../../../model/services/stopped.ts";
-import { isDataName } from "../../../../../model/data/task_data.ts";
-import { mayFinish } from "../../../../../model/tasks/task_endings.ts";
-import type { View } from "../../../../../model/view.ts";
+import { authorised } from "@/src/api/access/changes.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { ControlContext } from "@/src/core/control/context.ts";
+import type { ControlArgs } from "@/src/core/control/methods.ts";
+import { perform } from "@/src/core/control/perform.ts";
+import { guessedPast } from "@/src/core/orchestrator/guessed_past.ts";
+import { Transaction } from "@/src/core/store/transaction.ts";
+import { timeMs } from "@/src/model/meta.ts";
+import { hadEnded, type PastTask } from "@/src/model/tasks/past_task.ts";
+import type { Person } from "@/src/model/access/person.ts";
+import { plainVolumes } from "@/src/model/data/plain_volumes.ts";
+import { isStopped } from "@/src/model/services/stopped.ts";
+import { isDataName } from "@/src/model/data/task_data.ts";
+import { mayFinish } from "@/src/model/tasks/task_endings.ts";
+import type { View } from "@/src/model/view.ts";
 import { servicesOf, stackOf } from "../../../inventory/core/stack_data.ts";
 import { planStackRestore } from "../core/stack_restore_plan.ts";
-import { fileWrites, specsToCreate } from "../core/state_writes.ts";
-import type { Write } from "../core/state_writes.ts";
+import { fileWrites, specsToCreate, type Write } from "../core/state_writes.ts";
 import type { StackBackup, StackDataPlan, StackRecord } from "../../model/stack_backup.ts";
-import type { ServiceSpec } from "../../../../../model/services/service_spec.ts";
-import type { PastTask } from "../../../../../model/tasks/past_task.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { lostImages } from "./lost_images.ts";
 import { checkOwnData } from "./restore_rights.ts";
 

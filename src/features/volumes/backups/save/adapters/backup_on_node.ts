@@ -3,10 +3,9 @@
  * use, and running restic. A backup takes preliminary snapshots while the tasks run, and then a
  * final snapshot while their containers are frozen or stopped.
  */
-import { advanced } from "../../../../../adapters/host/progress.ts";
-import type { Faults } from "../../../../../base/faults.ts";
-import { taggedNode } from "../../repository/adapters/write_tags.ts";
-import type { Origin } from "../../repository/adapters/write_tags.ts";
+import { advanced } from "@/src/adapters/host/progress.ts";
+import type { Faults } from "@/src/base/faults.ts";
+import { type Origin, taggedNode } from "../../repository/adapters/write_tags.ts";
 import type { CommandLabels } from "./container_commands.ts";
 import { mountsInside, readMounts } from "../../../disks/adapters/mounts.ts";
 import type { Meet } from "../../../freeze/adapters/shared_moment.ts";
@@ -14,8 +13,7 @@ import type { NodeVolumes } from "../../../adapters/node_volumes.ts";
 import { bytePath } from "../../../disks/adapters/byte_paths.ts";
 import { FileCalls } from "../../../disks/adapters/file_calls.ts";
 import { flushAll } from "../../../disks/adapters/file_systems.ts";
-import { resticBackup, sourceOf, targetsOf } from "./restic_backup.ts";
-import type { Outcome, Source } from "./restic_backup.ts";
+import { type Outcome, resticBackup, type Source, sourceOf, targetsOf } from "./restic_backup.ts";
 import { walk } from "../../../disks/adapters/walk.ts";
 import { repositoryFiles } from "../../repository/adapters/repository_files.ts";
 import { Restic } from "../../repository/adapters/restic.ts";

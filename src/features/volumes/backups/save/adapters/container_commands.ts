@@ -1,14 +1,12 @@
 /** Runs the commands that labels ask for before and after a backup, such as a database dump. */
-import { pause } from "../../../../../base/abortable.ts";
-import { FleetError } from "../../../../../base/errors.ts";
-import { shellWords } from "../../../../../base/shell_words.ts";
-import { commandsAt } from "../model/backup_labels.ts";
-import type { CommandMoment, ContainerCommand } from "../model/backup_labels.ts";
-import { listAmong } from "../../../../../adapters/docker/container_lists.ts";
-import { EngineError, engineGet } from "../../../../../adapters/docker/engine.ts";
-import type { EngineApi } from "../../../../../adapters/docker/engine.ts";
-import type { Inspection } from "../../../../../adapters/docker/inspection.ts";
-import { failureOf } from "../../../../../adapters/docker/run_in_container.ts";
+import { pause } from "@/src/base/abortable.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { shellWords } from "@/src/base/shell_words.ts";
+import { type CommandMoment, commandsAt, type ContainerCommand } from "../model/backup_labels.ts";
+import { listAmong } from "@/src/adapters/docker/container_lists.ts";
+import { type EngineApi, EngineError, engineGet } from "@/src/adapters/docker/engine.ts";
+import type { Inspection } from "@/src/adapters/docker/inspection.ts";
+import { failureOf } from "@/src/adapters/docker/run_in_container.ts";
 
 const SERVICE_NAME = "com.docker.swarm.service.name";
 const MAX_COMMAND_MS = 4 * 60 * 60_000;

@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
-import { EngineError } from "../../../../../adapters/docker/engine.ts";
-import type { EngineApi } from "../../../../../adapters/docker/engine.ts";
+import { type EngineApi, EngineError } from "@/src/adapters/docker/engine.ts";
 import { runCommands } from "./container_commands.ts";
 
 /** Runs a backup's command in a container that is thawed after it was seen as paused once. */

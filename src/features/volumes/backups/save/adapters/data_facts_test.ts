@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { must } from "../../../../../adapters/lab_hosts/process.ts";
+import { must } from "@/src/adapters/lab_hosts/process.ts";
 import { lossBetween } from "../core/compare_content.ts";
 import { contentOf } from "./data_facts.ts";
 

@@ -2,7 +2,7 @@
  * A backup can fail after restic has written its snapshot, which is then incomplete or not of one
  * moment. The next restore would mistake it for the newest good snapshot, so it is removed.
  */
-import { FleetError, kindOf, messageOf } from "../../../../../base/errors.ts";
+import { FleetError, kindOf, messageOf } from "@/src/base/errors.ts";
 import { shortResticId } from "../../repository/model/restic_ids.ts";
 import { Snapshots } from "../../repository/adapters/snapshots.ts";
 import type { BackupOnNode } from "./backup_on_node.ts";

@@ -7,15 +7,14 @@
  *   "pass"). fleet freezes the containers, and copies only those paths (a "patch").
  * - The containers run, and the changes are unknown. restic reads all files during the freeze.
  */
-import { boundAdvanced, measured } from "../../../../../adapters/host/progress.ts";
-import { FleetError, kindOf, messageOf } from "../../../../../base/errors.ts";
+import { boundAdvanced, measured } from "@/src/adapters/host/progress.ts";
+import { FleetError, kindOf, messageOf } from "@/src/base/errors.ts";
 import { Gate } from "../../../freeze/adapters/restic_gate.ts";
 import { discardSnapshot } from "./discard_snapshot.ts";
 import type { LivePasses } from "./live_passes.ts";
 import { Patch } from "./patch_snapshot.ts";
 import type { Outcome, Source } from "./restic_backup.ts";
-import { namesOf } from "./backup_on_node.ts";
-import type { Backup, BackupOnNode } from "./backup_on_node.ts";
+import { type Backup, type BackupOnNode, namesOf } from "./backup_on_node.ts";
 import { checkNotEmptied, measureData } from "./measure_data.ts";
 import { checkAllRead } from "./unread_files.ts";
 

@@ -4,7 +4,7 @@
  * final snapshot can be a "patch", which reads only those paths.
  */
 import { dirname, resolve } from "node:path";
-import { maybeJson } from "../../../../../base/parse_json.ts";
+import { maybeJson } from "@/src/base/parse_json.ts";
 import { bytePath } from "../../../disks/adapters/byte_paths.ts";
 import type { Outcome, Source } from "./restic_backup.ts";
 import { Watch } from "../../../freeze/adapters/change_watch.ts";

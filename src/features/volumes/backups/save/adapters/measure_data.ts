@@ -2,7 +2,7 @@
  * Measures a backup's data on this node. The final snapshot carries the sizes in its tags, so that
  * a later backup can notice a loss of data.
  */
-import { FleetError } from "../../../../../base/errors.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import { tagsOf } from "../../repository/adapters/write_tags.ts";
 import { lossBetween } from "../core/compare_content.ts";
 import type { Content } from "../model/losses.ts";
@@ -10,8 +10,7 @@ import { contentOf } from "./data_facts.ts";
 import { isWithin } from "../../../disks/adapters/byte_paths.ts";
 import { parentsOf } from "../../../disks/adapters/parents.ts";
 import type { Outcome, Source } from "./restic_backup.ts";
-import { dataOf } from "./backup_on_node.ts";
-import type { Backup } from "./backup_on_node.ts";
+import { type Backup, dataOf } from "./backup_on_node.ts";
 
 /** Counts the data's files and bytes. Returns their sum, and the tags for the final snapshot. */
 export async function measureData(

@@ -2,9 +2,9 @@
  * Finds the volumes and folders ("parts") of this node that a backup cannot save. The leader asks
  * before each attempt, so that one broken disk does not cost an app its whole backup.
  */
-import { abortable } from "../../../../../base/abortable.ts";
-import { kindOf, messageOf } from "../../../../../base/errors.ts";
-import { dataTitle } from "../../../../../model/data/task_data.ts";
+import { abortable } from "@/src/base/abortable.ts";
+import { kindOf, messageOf } from "@/src/base/errors.ts";
+import { dataTitle } from "@/src/model/data/task_data.ts";
 import { hasEntries } from "../../../disks/adapters/folders.ts";
 import type { LocalData } from "../../../inventory/adapters/local_data.ts";
 

@@ -10,21 +10,24 @@
  *
  * The result has the same trees as a snapshot of all files during the freeze.
  */
-import { disk } from "../../../../../adapters/health/machine.ts";
-import { isOlder } from "../../../../../base/versions.ts";
+import { disk } from "@/src/adapters/health/machine.ts";
+import { isOlder } from "@/src/base/versions.ts";
 import type { RepositoryAccess } from "../../repository/model/backup_repository.ts";
 import { discardTree } from "../../../disks/adapters/folders.ts";
 import { Restic } from "../../repository/adapters/restic.ts";
 import { listSnapshots } from "../../repository/adapters/snapshot_list.ts";
-import { bytePath, foldersAbove, packed, textPath } from "../../../disks/adapters/byte_paths.ts";
-import type { BytePath } from "../../../disks/adapters/byte_paths.ts";
-import { literally, resticBackup } from "./restic_backup.ts";
-import type { Outcome, Source } from "./restic_backup.ts";
+import {
+  type BytePath,
+  bytePath,
+  foldersAbove,
+  packed,
+  textPath,
+} from "../../../disks/adapters/byte_paths.ts";
+import { literally, type Outcome, resticBackup, type Source } from "./restic_backup.ts";
 import type { Key } from "./restic_format.ts";
 import { ScratchRepository, unusable } from "./scratch_repository.ts";
 import type { Changes, Watch } from "../../../freeze/adapters/change_watch.ts";
-import { blobsOfLargeFiles, mergeTrees } from "./patch_trees.ts";
-import type { LiveTrees } from "./patch_trees.ts";
+import { blobsOfLargeFiles, type LiveTrees, mergeTrees } from "./patch_trees.ts";
 
 /** The first version with `copy --from-repo`. */
 const OLDEST_RESTIC = "0.14.0";

@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
-import { withBackups } from "../../../../../../tests/support/backup_node.ts";
+import { withBackups } from "@/tests/support/backup_node.ts";
 import {
   CHANGE_LIBRARY,
   FILL_LIBRARY,
   mapLibrary,
   withFolder,
-} from "../../../../../../tests/support/changing_trees.ts";
-import { needing } from "../../../../../../tests/support/needs.ts";
-import { must } from "../../../../../adapters/lab_hosts/process.ts";
+} from "@/tests/support/changing_trees.ts";
+import { needing } from "@/tests/support/needs.ts";
+import { must } from "@/src/adapters/lab_hosts/process.ts";
 import { namesIn } from "../../../disks/adapters/folders.ts";
 import { NodeBackups } from "../../adapters/node_backups.ts";
 

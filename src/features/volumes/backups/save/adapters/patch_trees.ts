@@ -4,14 +4,11 @@
  * of a file.
  */
 import { basename } from "node:path";
-import { foldersAbove } from "../../../disks/adapters/byte_paths.ts";
-import type { BytePath } from "../../../disks/adapters/byte_paths.ts";
-import { fieldsOf, withSubtree } from "./restic_format.ts";
-import type { Tree } from "./restic_format.ts";
-import { unusable } from "./scratch_repository.ts";
-import type { ScratchRepository } from "./scratch_repository.ts";
+import { type BytePath, foldersAbove } from "../../../disks/adapters/byte_paths.ts";
+import { fieldsOf, type Tree, withSubtree } from "./restic_format.ts";
+import { type ScratchRepository, unusable } from "./scratch_repository.ts";
 import type { Changes } from "../../../freeze/adapters/change_watch.ts";
-import { advanced } from "../../../../../adapters/host/progress.ts";
+import { advanced } from "@/src/adapters/host/progress.ts";
 
 /** restic stores a smaller file as one blob. */
 const CHUNKED_BYTES = 512 * 1024;

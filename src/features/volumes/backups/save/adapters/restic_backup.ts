@@ -1,6 +1,6 @@
 /** Runs `restic backup` for some folders of this node, and reads its result. */
 import { basename, dirname } from "node:path";
-import { FleetError } from "../../../../../base/errors.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import type { Restic } from "../../repository/adapters/restic.ts";
 import { isWorkName, WORK_PATTERNS } from "../../../disks/adapters/work_folder_names.ts";
 import { below } from "../../../disks/adapters/byte_paths.ts";

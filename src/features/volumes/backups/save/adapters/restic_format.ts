@@ -6,9 +6,8 @@
 import { Buffer } from "node:buffer";
 import { createCipheriv, hash, randomBytes } from "node:crypto";
 import { zstdDecompressSync } from "node:zlib";
-import { bytePath } from "../../../disks/adapters/byte_paths.ts";
-import type { BytePath } from "../../../disks/adapters/byte_paths.ts";
-import { giveTurn } from "../../../../../base/abortable.ts";
+import { type BytePath, bytePath } from "../../../disks/adapters/byte_paths.ts";
+import { giveTurn } from "@/src/base/abortable.ts";
 
 /** As `restic cat masterkey` prints it, in base64. */
 export interface Key {

@@ -3,14 +3,12 @@
  * the other. `readAhead` takes preliminary snapshots while tasks use the data. `save` then takes
  * the final snapshot, and has only the latest changes left to read while the app is paused.
  */
-import type { Faults } from "../../../../../base/faults.ts";
+import type { Faults } from "@/src/base/faults.ts";
 import type { NodeVolumes } from "../../../adapters/node_volumes.ts";
 import { tagsOf } from "../../repository/adapters/write_tags.ts";
 import { LivePasses } from "./live_passes.ts";
-import { BackupOnNode } from "./backup_on_node.ts";
-import type { Backup, NodeResources } from "./backup_on_node.ts";
-import { FinalSnapshot } from "./final_snapshot.ts";
-import type { Saved } from "./final_snapshot.ts";
+import { type Backup, BackupOnNode, type NodeResources } from "./backup_on_node.ts";
+import { FinalSnapshot, type Saved } from "./final_snapshot.ts";
 
 /** The maximum number of live snapshots, which are also called passes. */
 const MAX_PASSES = 4;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import { withBackups } from "../../../../../../tests/support/backup_node.ts";
-import { withFolder } from "../../../../../../tests/support/changing_trees.ts";
-import { needing } from "../../../../../../tests/support/needs.ts";
+import { withBackups } from "@/tests/support/backup_node.ts";
+import { withFolder } from "@/tests/support/changing_trees.ts";
+import { needing } from "@/tests/support/needs.ts";
 import { namesIn } from "../../../disks/adapters/folders.ts";
 import { partsOf } from "../../repository/adapters/read_tags.ts";
 

@@ -6,20 +6,22 @@
 import { Buffer } from "node:buffer";
 import { randomBytes, scryptSync } from "node:crypto";
 import { dirname } from "node:path";
-import { FleetError } from "../../../../../base/errors.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import { exists, namesIn } from "../../../disks/adapters/folders.ts";
 import { shortResticId } from "../../repository/model/restic_ids.ts";
 import {
+  type Blob,
   blobsIn,
   encodeTree,
   idOf,
+  type Key,
   packOf,
   parseTree,
   plainBlob,
   seal,
+  type Tree,
   unseal,
 } from "./restic_format.ts";
-import type { Blob, Key, Tree } from "./restic_format.ts";
 
 /** Enough for a folder with about 300,000 entries. A tree is in memory several times at once. */
 const MAX_TREE_BYTES = 128 * 1024 * 1024;

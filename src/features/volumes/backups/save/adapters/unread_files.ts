@@ -1,11 +1,10 @@
 /** A backup fails if restic could not read some files, because a restore would lack them. */
 import { resolve } from "node:path";
-import { FleetError } from "../../../../../base/errors.ts";
-import type { MissingPart } from "../../../../../model/data/volume_backup.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { MissingPart } from "@/src/model/data/volume_backup.ts";
 import { isWithin } from "../../../disks/adapters/byte_paths.ts";
 import type { Source } from "./restic_backup.ts";
-import { namesOf } from "./backup_on_node.ts";
-import type { Backup } from "./backup_on_node.ts";
+import { type Backup, namesOf } from "./backup_on_node.ts";
 
 /** How many unreadable files an error names. */
 const NAMED_FILES = 3;

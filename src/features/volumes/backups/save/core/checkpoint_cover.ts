@@ -3,19 +3,17 @@
  * checkpoint is the copy that a safe update takes first, for its rollback. A part is one volume or
  * folder on one node.
  */
-import { slotsWithDataOn } from "../../../../../core/data/location/places.ts";
-import { canLeaveReadersRunning } from "../../../../../core/data/location/readers.ts";
-import { liesIn } from "../../../../../core/data/location/real_paths.ts";
-import { serviceOfSlot } from "../../../../../core/data/location/task_data.ts";
-import type { ServiceSpec } from "../../../../../model/services/service_spec.ts";
-import { overlaps } from "../../../../../model/data/task_data.ts";
-import type { DataMount } from "../../../../../model/data/task_data.ts";
-import type { Uncovered } from "../../../../../model/data/uncovered.ts";
-import type { View } from "../../../../../model/view.ts";
+import { slotsWithDataOn } from "@/src/core/data/location/places.ts";
+import { canLeaveReadersRunning } from "@/src/core/data/location/readers.ts";
+import { liesIn } from "@/src/core/data/location/real_paths.ts";
+import { serviceOfSlot } from "@/src/core/data/location/task_data.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { type DataMount, overlaps } from "@/src/model/data/task_data.ts";
+import type { Uncovered } from "@/src/model/data/uncovered.ts";
+import type { View } from "@/src/model/view.ts";
 import type { StackPart } from "../../model/stack_backup.ts";
 import { stackOf } from "../../../inventory/core/stack_data.ts";
-import { partAround, partsOf } from "./cover.ts";
-import type { Cover, Location } from "./cover.ts";
+import { type Cover, type Location, partAround, partsOf } from "./cover.ts";
 import { applyExclusions } from "./exclusions.ts";
 import { dataOutside, mountsOf } from "./unsaved_data.ts";
 

@@ -5,7 +5,7 @@
  * folder, or an entry in it, was created. The "generation" changes with every move and restore. The
  * "origin" changes only when other data takes the place of the data.
  */
-import type { DataLoss } from "../../../../../model/data/data_loss.ts";
+import type { DataLoss } from "@/src/model/data/data_loss.ts";
 import type { Content } from "../model/losses.ts";
 
 /** Data has shrunk if less than this fraction of its bytes or files is left. */

@@ -2,9 +2,9 @@
  * What backups and checkpoints have in common when they choose the data to save. A part is one
  * volume or folder on one node.
  */
-import { liesIn } from "../../../../../core/data/location/real_paths.ts";
-import type { Uncovered } from "../../../../../model/data/uncovered.ts";
-import type { View } from "../../../../../model/view.ts";
+import { liesIn } from "@/src/core/data/location/real_paths.ts";
+import type { Uncovered } from "@/src/model/data/uncovered.ts";
+import type { View } from "@/src/model/view.ts";
 import type { StackPart } from "../../model/stack_backup.ts";
 import { stackDatasets } from "../../../inventory/core/stack_data.ts";
 

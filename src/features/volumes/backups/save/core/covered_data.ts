@@ -2,15 +2,14 @@
  * Decides which data a backup saves, and why it lacks the rest. A part is one volume or folder on
  * one node; data that is in no part is "uncovered".
  */
-import { placeOn } from "../../../../../core/data/location/places.ts";
-import { servicesMounting } from "../../../../../model/relations.ts";
-import type { ServiceSpec } from "../../../../../model/services/service_spec.ts";
-import { writtenSources } from "../../../../../model/data/task_data.ts";
-import type { Uncovered } from "../../../../../model/data/uncovered.ts";
-import type { View } from "../../../../../model/view.ts";
+import { placeOn } from "@/src/core/data/location/places.ts";
+import { servicesMounting } from "@/src/model/relations.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { writtenSources } from "@/src/model/data/task_data.ts";
+import type { Uncovered } from "@/src/model/data/uncovered.ts";
+import type { View } from "@/src/model/view.ts";
 import { servicesOf } from "../../../inventory/core/stack_data.ts";
-import { lastOfEachName, partsOf } from "./cover.ts";
-import type { Cover, Location } from "./cover.ts";
+import { type Cover, lastOfEachName, type Location, partsOf } from "./cover.ts";
 import { applyExclusions } from "./exclusions.ts";
 import { dataOutside } from "./unsaved_data.ts";
 

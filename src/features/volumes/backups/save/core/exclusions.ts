@@ -3,12 +3,11 @@
  * part is one volume or folder on one node. A folder cannot be left out while a folder around it is
  * saved.
  */
-import { FleetError } from "../../../../../base/errors.ts";
-import type { Uncovered } from "../../../../../model/data/uncovered.ts";
-import type { View } from "../../../../../model/view.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { Uncovered } from "@/src/model/data/uncovered.ts";
+import type { View } from "@/src/model/view.ts";
 import { meantName, namesOf } from "../../../inventory/core/stack_data.ts";
-import { lastOfEachName, partAround } from "./cover.ts";
-import type { Cover } from "./cover.ts";
+import { type Cover, lastOfEachName, partAround } from "./cover.ts";
 
 interface ExclusionChange {
   /** The names that were excluded so far. */

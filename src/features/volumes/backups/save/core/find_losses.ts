@@ -3,9 +3,9 @@
  * backup to the next in which the data was emptied, shrank by more than half, or was replaced by
  * other files. Keep rules never remove the last good backup before a loss, and lists point to it.
  */
-import type { DataLoss } from "../../../../../model/data/data_loss.ts";
-import { timeMs } from "../../../../../model/meta.ts";
-import { isReplica, kinship } from "../../../../../model/data/volume_backup.ts";
+import type { DataLoss } from "@/src/model/data/data_loss.ts";
+import { timeMs } from "@/src/model/meta.ts";
+import { isReplica, kinship } from "@/src/model/data/volume_backup.ts";
 import type { Content } from "../model/losses.ts";
 import { hasNewOrigin, hasShrunk, isDataBack, lossBetween } from "./compare_content.ts";
 

@@ -3,22 +3,21 @@
  * are three: data is gone since an earlier backup, the backup has paused its app for long, or some
  * of the app's data is in no backup ("uncovered").
  */
-import { shellWord } from "../../../../../base/shell_words.ts";
-import { goodBackup } from "../../../../../core/data/jobs/backup_state.ts";
-import type { DataLoss } from "../../../../../model/data/data_loss.ts";
-import { action } from "../../../../../model/problem.ts";
-import type { Problem } from "../../../../../model/problem.ts";
-import { dataTitle } from "../../../../../model/data/task_data.ts";
-import type { Uncovered } from "../../../../../model/data/uncovered.ts";
-import type { View } from "../../../../../model/view.ts";
-import type { JobResult } from "../../../../../model/data/volume_backup.ts";
+import { shellWord } from "@/src/base/shell_words.ts";
+import { goodBackup } from "@/src/core/data/jobs/backup_state.ts";
+import type { DataLoss } from "@/src/model/data/data_loss.ts";
+import { action, type Problem } from "@/src/model/problem.ts";
+import { dataTitle } from "@/src/model/data/task_data.ts";
+import type { Uncovered } from "@/src/model/data/uncovered.ts";
+import type { View } from "@/src/model/view.ts";
+import type { JobResult } from "@/src/model/data/volume_backup.ts";
 import { longPauseText } from "../../../freeze/model/long_pause.ts";
 import { lossText } from "../model/losses.ts";
 import { NEVER, newestBackup } from "../../model/stack_backup.ts";
 import { excludeFlags, unaccepted, uncoveredText } from "../model/uncovered.ts";
 import { backupCover } from "./covered_data.ts";
 import { planOf, runningStacks } from "../../schedules/core/stack_schedules.ts";
-import type { Volume } from "../../../../../model/data/volume.ts";
+import type { Volume } from "@/src/model/data/volume.ts";
 
 /** The stack or volume of a problem, and its page in the dashboard. */
 type Subject = Pick<Problem, "Subject" | "Page">;

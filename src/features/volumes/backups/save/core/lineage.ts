@@ -3,13 +3,12 @@
  * with every move and restore, and its "origin" only when other data takes the place of the data.
  * With both, a comparison of two backups can tell a harmless move from a loss.
  */
-import { placeOn, slotsWithDataOn } from "../../../../../core/data/location/places.ts";
-import { generationOf } from "../../../../../model/data/data_records.ts";
-import { nodeLevel } from "../../../../../model/levels.ts";
-import type { View } from "../../../../../model/view.ts";
-import type { Volume } from "../../../../../model/data/volume.ts";
-import type { Lineage } from "../model/losses.ts";
-import { LOSS_LEVEL } from "../model/losses.ts";
+import { placeOn, slotsWithDataOn } from "@/src/core/data/location/places.ts";
+import { generationOf } from "@/src/model/data/data_records.ts";
+import { nodeLevel } from "@/src/model/levels.ts";
+import type { View } from "@/src/model/view.ts";
+import type { Volume } from "@/src/model/data/volume.ts";
+import { type Lineage, LOSS_LEVEL } from "../model/losses.ts";
 
 /** Whether all nodes are new enough to keep the last good backup before a loss. */
 export const keepsLastGood = (view: View): boolean =>

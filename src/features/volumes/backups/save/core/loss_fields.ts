@@ -2,7 +2,7 @@
  * Describes losses of data for the lists of backups. A loss has the last backup that still had the
  * data (`good`), and the later backups that lack it (`lacking`).
  */
-import type { DataLoss } from "../../../../../model/data/data_loss.ts";
+import type { DataLoss } from "@/src/model/data/data_loss.ts";
 import type { Loss } from "./find_losses.ts";
 
 /** For each backup's id, the losses in which it is the last good backup or lacks the data. */

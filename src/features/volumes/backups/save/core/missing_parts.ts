@@ -3,15 +3,15 @@
  * unsound if it cannot be saved, for example because its node is down. The backup then saves the
  * sound parts, lists the others as missing, and is called partial.
  */
-import { factsOf, FleetError } from "../../../../../base/errors.ts";
-import { printableSentence } from "../../../../../base/printable.ts";
-import { nameOfNode } from "../../../../../core/data/waits/phrases.ts";
-import { liesIn } from "../../../../../core/data/location/real_paths.ts";
-import { serviceOfSlot } from "../../../../../core/data/location/task_data.ts";
-import { managerBelow } from "../../../../../model/levels.ts";
-import { dataTitle } from "../../../../../model/data/task_data.ts";
-import type { View } from "../../../../../model/view.ts";
-import type { MissingPart } from "../../../../../model/data/volume_backup.ts";
+import { factsOf, FleetError } from "@/src/base/errors.ts";
+import { printableSentence } from "@/src/base/printable.ts";
+import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
+import { liesIn } from "@/src/core/data/location/real_paths.ts";
+import { serviceOfSlot } from "@/src/core/data/location/task_data.ts";
+import { managerBelow } from "@/src/model/levels.ts";
+import { dataTitle } from "@/src/model/data/task_data.ts";
+import type { View } from "@/src/model/view.ts";
+import type { MissingPart } from "@/src/model/data/volume_backup.ts";
 import { PARTIAL_LEVEL } from "../model/missing_parts.ts";
 import type { StackPart } from "../../model/stack_backup.ts";
 import { datasetAt, isReady, ownPlaces, slotsOn } from "../../restore/core/data_owners.ts";

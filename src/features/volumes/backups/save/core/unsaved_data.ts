@@ -2,19 +2,19 @@
  * Lists the data that services use and that a backup or a checkpoint does not save, each with the
  * reason. A part is one saved volume or folder on one node.
  */
-import { liesIn } from "../../../../../core/data/location/real_paths.ts";
-import type { ServiceSpec } from "../../../../../model/services/service_spec.ts";
-import { isListedAsShared } from "../../../../../model/data/shared_data.ts";
+import { liesIn } from "@/src/core/data/location/real_paths.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { isListedAsShared } from "@/src/model/data/shared_data.ts";
 import {
   commonMounts,
+  type DataMount,
   innerMounts,
   isFolder,
   writtenSources,
-} from "../../../../../model/data/task_data.ts";
-import type { DataMount } from "../../../../../model/data/task_data.ts";
-import type { Uncovered } from "../../../../../model/data/uncovered.ts";
-import type { View } from "../../../../../model/view.ts";
-import { isVolumeName } from "../../../../../model/data/volume.ts";
+} from "@/src/model/data/task_data.ts";
+import type { Uncovered } from "@/src/model/data/uncovered.ts";
+import type { View } from "@/src/model/view.ts";
+import { isVolumeName } from "@/src/model/data/volume.ts";
 import { namesOf } from "../../../inventory/core/stack_data.ts";
 import type { Location } from "./cover.ts";
 

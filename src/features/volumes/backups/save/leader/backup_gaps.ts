@@ -2,16 +2,14 @@
  * Finds the data that a finished backup lacks, for the job's result. Data is "uncovered" if the
  * backup has not tried to save it, and "lost" if an earlier backup had it but it is gone now.
  */
-import { callNode } from "../../../../../model/calls/call_node.ts";
-import type { Uncovered } from "../../../../../model/data/uncovered.ts";
-import type { BackupGaps } from "../../../../../model/data/volume_backup.ts";
-import { managerBelow } from "../../../../../model/levels.ts";
-import { BACKUP_CALLS } from "../../model/backup_calls.ts";
-import type { BackupSubject } from "../../model/backup_calls.ts";
+import { callNode } from "@/src/model/calls/call_node.ts";
+import type { Uncovered } from "@/src/model/data/uncovered.ts";
+import type { BackupGaps } from "@/src/model/data/volume_backup.ts";
+import { managerBelow } from "@/src/model/levels.ts";
+import { BACKUP_CALLS, type BackupSubject } from "../../model/backup_calls.ts";
 import { LOSS_LEVEL, unusual } from "../model/losses.ts";
-import { noteFailure } from "../../../jobs/leader/volume_work.ts";
-import type { VolumeWork } from "../../../jobs/leader/volume_work.ts";
-import type { DataLoss } from "../../../../../model/data/data_loss.ts";
+import { noteFailure, type VolumeWork } from "../../../jobs/leader/volume_work.ts";
+import type { DataLoss } from "@/src/model/data/data_loss.ts";
 
 /** A result must fit in one entry of the Raft log. */
 const MAX_LOSSES = 100;

@@ -3,21 +3,15 @@
  * project files, build sources and images that no registry has. The result of a stack's backup
  * lists these "lacks", so that a person can save them by other means.
  */
-import { liesIn } from "../../../../../core/data/location/real_paths.ts";
-import { managerBelowFloor } from "../../../../../model/cluster/floor.ts";
-import {
-  cleanPath,
-  isDataName,
-  isFolder,
-  writtenSources,
-} from "../../../../../model/data/task_data.ts";
+import { liesIn } from "@/src/core/data/location/real_paths.ts";
+import { managerBelowFloor } from "@/src/model/cluster/floor.ts";
+import { cleanPath, isDataName, isFolder, writtenSources } from "@/src/model/data/task_data.ts";
 import type { Lack } from "../../restore/model/project_folder.ts";
 import type { StackPart, StackState } from "../../model/stack_backup.ts";
-import { editedOriginals } from "../../../../stacks/project_files/calls/edited_originals.ts";
+import { editedOriginals } from "@/src/features/stacks/project_files/calls/edited_originals.ts";
 import type { JobRun } from "../../../jobs/leader/job_run.ts";
 import { localImages } from "./local_images.ts";
-import { sourceFolders } from "./source_folders.ts";
-import type { SourceFolder } from "./source_folders.ts";
+import { type SourceFolder, sourceFolders } from "./source_folders.ts";
 
 /** The limit for each kind, because a result must fit in one entry of the Raft log. */
 const MAX_LACKS = 30;

@@ -1,5 +1,5 @@
 /** Has the nodes run the containers' closing commands of a backup. */
-import { messageOf } from "../../../../../base/errors.ts";
+import { messageOf } from "@/src/base/errors.ts";
 import { serviceLabels } from "../../schedules/core/service_labels.ts";
 import { BACKUP_CALLS } from "../../model/backup_calls.ts";
 import { callWithRetries, errorOn } from "../../../jobs/calls/job_link.ts";

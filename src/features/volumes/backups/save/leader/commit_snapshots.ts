@@ -2,9 +2,9 @@
  * Takes the snapshots of a backup and "commits" them, after which they count as a backup. If the
  * repository is full, this removes old snapshots and tries once more.
  */
-import { factsOf, FleetError, messageOf } from "../../../../../base/errors.ts";
-import type { ArgsOf } from "../../../../../model/calls/node_call.ts";
-import { clusterOf } from "../../../../../model/view.ts";
+import { factsOf, FleetError, messageOf } from "@/src/base/errors.ts";
+import type { ArgsOf } from "@/src/model/calls/node_call.ts";
+import { clusterOf } from "@/src/model/view.ts";
 import type { BACKUP_CALLS } from "../../model/backup_calls.ts";
 import type { JobRun } from "../../../jobs/leader/job_run.ts";
 import type { NodeBackup, PartsBackup } from "./parts_backup.ts";

@@ -2,9 +2,9 @@
  * Has all nodes of a backup take their final snapshots at one moment, while nothing writes to the
  * data. A part is one volume or folder on one node.
  */
-import { callNode } from "../../../../../model/calls/call_node.ts";
-import { timeText } from "../../../../../model/meta.ts";
-import type { JobResult } from "../../../../../model/data/volume_backup.ts";
+import { callNode } from "@/src/model/calls/call_node.ts";
+import { timeText } from "@/src/model/meta.ts";
+import type { JobResult } from "@/src/model/data/volume_backup.ts";
 import { BACKUP_CALLS } from "../../model/backup_calls.ts";
 import { whenUnused } from "../../../jobs/calls/job_link.ts";
 import type { StackPart } from "../../model/stack_backup.ts";

@@ -1,12 +1,12 @@
 /** Finds the images of a stack that may exist only in an engine, and so are in no backup. */
-import { callNode } from "../../../../../model/calls/call_node.ts";
-import { clusterImage, storedAs } from "../../../../../model/images/cluster_image.ts";
-import { taggedImage } from "../../../../../model/images/tagged_image.ts";
-import { heldName, isFromEngine } from "../../../../images/model/engine_copy.ts";
-import { STACK_CALLS } from "../../../../stacks/model/stack_calls.ts";
+import { callNode } from "@/src/model/calls/call_node.ts";
+import { clusterImage, storedAs } from "@/src/model/images/cluster_image.ts";
+import { taggedImage } from "@/src/model/images/tagged_image.ts";
+import { heldName, isFromEngine } from "@/src/features/images/model/engine_copy.ts";
+import { STACK_CALLS } from "@/src/features/stacks/model/stack_calls.ts";
 import type { StackPart, StackState } from "../../model/stack_backup.ts";
 import type { JobRun } from "../../../jobs/leader/job_run.ts";
-import { withoutDigest } from "../../../../../model/images/image_digest.ts";
+import { withoutDigest } from "@/src/model/images/image_digest.ts";
 
 /** The services' local images. `parts` is the saved data, whose first node is asked. */
 export async function localImages(

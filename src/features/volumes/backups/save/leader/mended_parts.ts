@@ -3,17 +3,15 @@
  * A part is one volume or folder on one node, and a backup that lacks a part is called partial.
  * A plain retry would pause the app and add another partial backup every hour.
  */
-import { timeMs } from "../../../../../model/meta.ts";
-import type { View } from "../../../../../model/view.ts";
-import type { BackupGaps, MissingPart } from "../../../../../model/data/volume_backup.ts";
+import { timeMs } from "@/src/model/meta.ts";
+import type { View } from "@/src/model/view.ts";
+import type { BackupGaps, MissingPart } from "@/src/model/data/volume_backup.ts";
 import { RETRY_MS } from "../../schedules/core/due_backups.ts";
 import { sortStackParts } from "../../../jobs/core/stack_jobs.ts";
 import { sortVolumeParts } from "../../../jobs/core/start_backup.ts";
-import { sortParts } from "../core/missing_parts.ts";
-import type { SortedParts } from "../core/missing_parts.ts";
+import { type SortedParts, sortParts } from "../core/missing_parts.ts";
 import { planOf, runningStacks } from "../../schedules/core/stack_schedules.ts";
-import { NEVER } from "../../model/stack_backup.ts";
-import type { StackPart } from "../../model/stack_backup.ts";
+import { NEVER, type StackPart } from "../../model/stack_backup.ts";
 import type { JobRun } from "../../../jobs/leader/job_run.ts";
 import { unsoundParts } from "./unsound_parts.ts";
 

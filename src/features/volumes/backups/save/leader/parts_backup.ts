@@ -2,9 +2,9 @@
  * Describes a running backup in one way for volumes and stacks, and divides it among the nodes.
  * A part is one volume or folder on one node. Each node saves all of its parts in one snapshot.
  */
-import { nameOfNode } from "../../../../../core/data/waits/phrases.ts";
-import type { Uncovered } from "../../../../../model/data/uncovered.ts";
-import type { KeepRules, MissingPart } from "../../../../../model/data/volume_backup.ts";
+import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
+import type { Uncovered } from "@/src/model/data/uncovered.ts";
+import type { KeepRules, MissingPart } from "@/src/model/data/volume_backup.ts";
 import { serviceLabels } from "../../schedules/core/service_labels.ts";
 import { lineagesOf } from "../core/lineage.ts";
 import { repositoryAccess } from "../../restore/core/restore_shares.ts";

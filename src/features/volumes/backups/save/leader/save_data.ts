@@ -4,16 +4,14 @@
  * A part is one volume or folder on one node. A part that cannot be saved is called unsound, and
  * the backup goes on without it.
  */
-import { clusterOf } from "../../../../../model/view.ts";
+import { clusterOf } from "@/src/model/view.ts";
 import { knowsDisks, onRepositoryDisk } from "../../repository/calls/same_disk.ts";
 import { gapsOf } from "./backup_gaps.ts";
 import type { JobRun } from "../../../jobs/leader/job_run.ts";
 import { unreadParts } from "./unsound_parts.ts";
-import { divideAmongNodes } from "./parts_backup.ts";
-import type { NodeBackup, PartsBackup } from "./parts_backup.ts";
+import { divideAmongNodes, type NodeBackup, type PartsBackup } from "./parts_backup.ts";
 import { runCommandsAfter } from "./commands_after.ts";
-import { saveMakingRoom } from "./commit_snapshots.ts";
-import type { Committed, Tidy } from "./commit_snapshots.ts";
+import { type Committed, saveMakingRoom, type Tidy } from "./commit_snapshots.ts";
 import { notesOnUnstoppedTasks, withoutUnsoundParts } from "./sound_parts.ts";
 
 /** How often a backup begins again with fewer parts. Each attempt can pause the app. */

@@ -2,7 +2,7 @@
  * Lets a backup go on without its "unsound" parts, which cannot be saved, and decides whose tasks
  * it may still stop. A part is one volume or folder on one node.
  */
-import type { MissingPart } from "../../../../../model/data/volume_backup.ts";
+import type { MissingPart } from "@/src/model/data/volume_backup.ts";
 import { hasToStop } from "../../schedules/core/service_labels.ts";
 import { allowsPartialBackups, sharesTask, sortParts } from "../core/missing_parts.ts";
 import { namesOf } from "../../../inventory/core/stack_data.ts";

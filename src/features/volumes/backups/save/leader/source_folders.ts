@@ -1,8 +1,8 @@
 /** Finds the folders of a stack's project whose files its backup lacks. */
-import { NO_NEEDS } from "../../../../../core/stack/load/unread_files.ts";
-import { clusterImage, IMAGE_REGISTRY } from "../../../../../model/images/cluster_image.ts";
-import { stackService } from "../../../../../model/stacks/compose_labels.ts";
-import { isFolder } from "../../../../../model/data/task_data.ts";
+import { NO_NEEDS } from "@/src/core/stack/load/unread_files.ts";
+import { clusterImage, IMAGE_REGISTRY } from "@/src/model/images/cluster_image.ts";
+import { stackService } from "@/src/model/stacks/compose_labels.ts";
+import { isFolder } from "@/src/model/data/task_data.ts";
 import { isOnNoNode } from "../../restore/model/project_plan.ts";
 import type { StackState } from "../../model/stack_backup.ts";
 import type { JobRun } from "../../../jobs/leader/job_run.ts";

@@ -3,23 +3,22 @@
  * record that joins them. A part is one volume or folder on one node. This file reads and writes
  * the job's state; `save_data.ts` makes the backup.
  */
-import { FleetError } from "../../../../../base/errors.ts";
-import { timeMs } from "../../../../../model/meta.ts";
-import { dataTitle } from "../../../../../model/data/task_data.ts";
-import type { View } from "../../../../../model/view.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { timeMs } from "@/src/model/meta.ts";
+import { dataTitle } from "@/src/model/data/task_data.ts";
+import type { View } from "@/src/model/view.ts";
 import { hasToStop } from "../../schedules/core/service_labels.ts";
 import { namesOf, stackDatasets } from "../../../inventory/core/stack_data.ts";
 import { backupCover } from "../core/covered_data.ts";
 import { planOf } from "../../schedules/core/stack_schedules.ts";
 import { codeOf, stateOf } from "../../restore/core/stack_state.ts";
-import { NEVER } from "../../model/stack_backup.ts";
-import type { StackJob, StackPart, StackState } from "../../model/stack_backup.ts";
-import { reservationOf } from "../../../../../core/data/jobs/reservation.ts";
+import { NEVER, type StackJob, type StackPart, type StackState } from "../../model/stack_backup.ts";
+import { reservationOf } from "@/src/core/data/jobs/reservation.ts";
 import type { JobRun } from "../../../jobs/leader/job_run.ts";
 import type { Tidy } from "./commit_snapshots.ts";
 import { saveParts } from "./save_data.ts";
 import { lacksOf } from "./backup_lacks.ts";
-import type { Uncovered } from "../../../../../model/data/uncovered.ts";
+import type { Uncovered } from "@/src/model/data/uncovered.ts";
 import type { PartsBackup } from "./parts_backup.ts";
 import { writeStackRecord } from "./write_stack_record.ts";
 

@@ -1,6 +1,6 @@
 /** Ends a backup that makes no progress while the tasks are stopped for it. */
-import { FleetError } from "../../../../../base/errors.ts";
-import type { CallWatch } from "../../../../../model/calls/call_node.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { CallWatch } from "@/src/model/calls/call_node.ts";
 import type { JobRun } from "../../../jobs/leader/job_run.ts";
 
 /**

@@ -2,19 +2,17 @@
  * Takes a backup's final snapshots if some tasks must stop for them, and lets those tasks start
  * again. A part is one volume or folder on one node; `backup.stopped` has the parts of such tasks.
  */
-import { sleep } from "../../../../../base/clock.ts";
-import { callNode } from "../../../../../model/calls/call_node.ts";
-import { timeText } from "../../../../../model/meta.ts";
+import { sleep } from "@/src/base/clock.ts";
+import { callNode } from "@/src/model/calls/call_node.ts";
+import { timeText } from "@/src/model/meta.ts";
 import { tasksWith } from "../../../inventory/core/volume_list.ts";
 import { BACKUP_CALLS } from "../../model/backup_calls.ts";
-import { onAllNodes, POLL_MS, whenUnused } from "../../../jobs/calls/job_link.ts";
+import { type JobLink, onAllNodes, POLL_MS, whenUnused } from "../../../jobs/calls/job_link.ts";
 import type { StackPart } from "../../model/stack_backup.ts";
 import type { JobRun } from "../../../jobs/leader/job_run.ts";
 import { untilOneOffsEnd } from "../../../jobs/leader/wait_for_one_offs.ts";
-import type { JobLink } from "../../../jobs/calls/job_link.ts";
 import type { NodeBackup, PartsBackup } from "./parts_backup.ts";
-import { takeFinalSnapshots } from "./final_snapshots.ts";
-import type { FinalSnapshots } from "./final_snapshots.ts";
+import { type FinalSnapshots, takeFinalSnapshots } from "./final_snapshots.ts";
 import { withStallLimit } from "./stall_limit.ts";
 
 /** How long to wait for stopped tasks to start again. A slower task does not fail the backup. */

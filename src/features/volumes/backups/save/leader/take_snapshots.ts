@@ -3,15 +3,18 @@
  * snapshots while the tasks run. Then they take the final snapshots at one moment, while the
  * containers are frozen or the tasks are stopped.
  */
-import type { ArgsOf } from "../../../../../model/calls/node_call.ts";
+import type { ArgsOf } from "@/src/model/calls/node_call.ts";
 import { BACKUP_CALLS } from "../../model/backup_calls.ts";
-import { callWithRetries, onAllNodes, retrying } from "../../../jobs/calls/job_link.ts";
+import {
+  callWithRetries,
+  type JobLink,
+  onAllNodes,
+  retrying,
+} from "../../../jobs/calls/job_link.ts";
 import type { JobRun } from "../../../jobs/leader/job_run.ts";
 import { refuseOtherNames } from "../../../inventory/leader/other_names.ts";
-import type { JobLink } from "../../../jobs/calls/job_link.ts";
 import type { NodeBackup, PartsBackup } from "./parts_backup.ts";
-import { takeFinalSnapshots } from "./final_snapshots.ts";
-import type { FinalSnapshots } from "./final_snapshots.ts";
+import { type FinalSnapshots, takeFinalSnapshots } from "./final_snapshots.ts";
 import { stopSaveAndRestart } from "./stopped_snapshots.ts";
 
 export async function takeSnapshots(

@@ -2,19 +2,18 @@
  * Finds the parts of a backup that cannot be saved, so that the backup can go on without them.
  * A part is one volume or folder on one node. It is unsound if, for example, its disk is gone.
  */
-import { factsOf, messageOf } from "../../../../../base/errors.ts";
-import { decodeFromNode } from "../../../../../model/calls/from_agent.ts";
-import { list } from "../../../../../model/json.ts";
-import { knowsCall } from "../../../../../model/calls/node_call.ts";
-import { MissingPart } from "../../../../../model/data/volume_backup.ts";
+import { factsOf, messageOf } from "@/src/base/errors.ts";
+import { decodeFromNode } from "@/src/model/calls/from_agent.ts";
+import { list } from "@/src/model/json.ts";
+import { knowsCall } from "@/src/model/calls/node_call.ts";
+import { MissingPart } from "@/src/model/data/volume_backup.ts";
 import { isReady } from "../../restore/core/data_owners.ts";
 import { isPart, missingPart, notReadyText } from "../core/missing_parts.ts";
 import { namesOf } from "../../../inventory/core/stack_data.ts";
 import { BACKUP_CALLS } from "../../model/backup_calls.ts";
-import { callWithRetries, errorOn } from "../../../jobs/calls/job_link.ts";
-import type { JobLink } from "../../../jobs/calls/job_link.ts";
+import { callWithRetries, errorOn, type JobLink } from "../../../jobs/calls/job_link.ts";
 import type { StackPart } from "../../model/stack_backup.ts";
-import type { View } from "../../../../../model/view.ts";
+import type { View } from "@/src/model/view.ts";
 
 /**
  * Asks all nodes at once, and returns the unsound parts with their reasons. All parts of a node

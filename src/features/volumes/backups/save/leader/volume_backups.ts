@@ -3,7 +3,7 @@
  * snapshot, so it can have several parts (volumes or folders). This file reads and writes the job's
  * record; `save_data.ts` makes the backup.
  */
-import type { VolumeJob } from "../../../../../model/data/volume_backup.ts";
+import type { VolumeJob } from "@/src/model/data/volume_backup.ts";
 import { hasToStop } from "../../schedules/core/service_labels.ts";
 import { isCountedApart, keepRulesOf } from "../../schedules/core/volume_keep_rules.ts";
 import { lackedByVolumes } from "../core/covered_data.ts";

@@ -3,13 +3,12 @@
  * record names the snapshot of each part (a volume or folder on one node), and has the stack's
  * services, secrets and configs. Snapshots without a record are never listed as a backup.
  */
-import { FleetError } from "../../../../../base/errors.ts";
-import { nameOfNode } from "../../../../../core/data/waits/phrases.ts";
-import { callNode } from "../../../../../model/calls/call_node.ts";
-import { nodeLevel } from "../../../../../model/levels.ts";
-import { clusterOf } from "../../../../../model/view.ts";
-import type { View } from "../../../../../model/view.ts";
-import type { MissingPart } from "../../../../../model/data/volume_backup.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
+import { callNode } from "@/src/model/calls/call_node.ts";
+import { nodeLevel } from "@/src/model/levels.ts";
+import { clusterOf, type View } from "@/src/model/view.ts";
+import type { MissingPart } from "@/src/model/data/volume_backup.ts";
 import { shortResticId } from "../../repository/model/restic_ids.ts";
 import { nodesForBackups } from "../../schedules/core/backup_nodes.ts";
 import { repositoryAccess } from "../../restore/core/restore_shares.ts";
@@ -17,8 +16,15 @@ import { namesOf } from "../../../inventory/core/stack_data.ts";
 import { BACKUP_CALLS } from "../../model/backup_calls.ts";
 import { retrying } from "../../../jobs/calls/job_link.ts";
 import { PARTIAL_LEVEL } from "../model/missing_parts.ts";
-import { MAX_RECORD_CHARS, PIECE_CHARS, sealingPassword } from "../../model/stack_backup.ts";
-import type { StackJob, StackPart, StackRecord, StackState } from "../../model/stack_backup.ts";
+import {
+  MAX_RECORD_CHARS,
+  PIECE_CHARS,
+  sealingPassword,
+  type StackJob,
+  type StackPart,
+  type StackRecord,
+  type StackState,
+} from "../../model/stack_backup.ts";
 import type { JobRun } from "../../../jobs/leader/job_run.ts";
 
 export interface SavedStack {

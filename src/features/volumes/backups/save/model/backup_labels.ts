@@ -2,8 +2,8 @@
  * Reads the labels with which a service asks for commands around its backup, such as a database
  * dump, or for a stop of its tasks while the backup reads their data.
  */
-import { withFirstSpellings } from "../../../../../model/labels/label_table.ts";
-import { ownLabel } from "../../../../../model/labels/own_labels.ts";
+import { withFirstSpellings } from "@/src/model/labels/label_table.ts";
+import { ownLabel } from "@/src/model/labels/own_labels.ts";
 
 /** Service and container labels that run hook commands or stop tasks around a backup. */
 const BACKUP_LABELS = {

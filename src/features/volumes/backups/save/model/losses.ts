@@ -2,12 +2,10 @@
  * What a snapshot records about its data, and the texts for a loss. A loss means that the data was
  * emptied, shrank or was replaced between two snapshots; `../core/find_losses.ts` detects it.
  */
-import { LOSS_TEXTS } from "../../../../../model/data/data_loss.ts";
-import type { DataLoss } from "../../../../../model/data/data_loss.ts";
-import { obj, opt, str, uint } from "../../../../../model/json.ts";
-import type { Infer } from "../../../../../model/json.ts";
-import { minuteText } from "../../../../../model/meta.ts";
-import { dataTitle } from "../../../../../model/data/task_data.ts";
+import { type DataLoss, LOSS_TEXTS } from "@/src/model/data/data_loss.ts";
+import { type Infer, obj, opt, str, uint } from "@/src/model/json.ts";
+import { minuteText } from "@/src/model/meta.ts";
+import { dataTitle } from "@/src/model/data/task_data.ts";
 
 /** From this level of the feature `volumes` on, a node keeps the last backup before a loss. */
 export const LOSS_LEVEL = 4;

@@ -2,8 +2,8 @@
  * The texts about partial backups. A partial backup has saved some of an app's volumes and folders
  * (its parts), and names the missing ones, which it could not save.
  */
-import { dataTitle } from "../../../../../model/data/task_data.ts";
-import type { MissingPart } from "../../../../../model/data/volume_backup.ts";
+import { dataTitle } from "@/src/model/data/task_data.ts";
+import type { MissingPart } from "@/src/model/data/volume_backup.ts";
 
 /**
  * The level of the feature `volumes` that brought partial backups. All managers need it to make

@@ -3,9 +3,9 @@
  * before a safe update, does not save. The command line, the dashboard and `fleet doctor` show
  * them.
  */
-import { shellWord } from "../../../../../base/shell_words.ts";
-import { dataTitle } from "../../../../../model/data/task_data.ts";
-import type { Uncovered } from "../../../../../model/data/uncovered.ts";
+import { shellWord } from "@/src/base/shell_words.ts";
+import { dataTitle } from "@/src/model/data/task_data.ts";
+import type { Uncovered } from "@/src/model/data/uncovered.ts";
 
 function reasonText(data: Uncovered): string {
   const texts: Record<Uncovered["Reason"], string> = {

@@ -3,16 +3,16 @@
  * the backup repository. A volume can have separate data on several nodes, called its "places".
  * Its "own places" are those on a node's own storage that no person has given up.
  */
-import { FleetError } from "../../../../../base/errors.ts";
-import { nodeLevel } from "../../../../../model/levels.ts";
-import type { Node } from "../../../../../model/nodes/node.ts";
-import type { View } from "../../../../../model/view.ts";
-import { dataNames, dataTitle } from "../../../../../model/data/task_data.ts";
-import type { Volume } from "../../../../../model/data/volume.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { nodeLevel } from "@/src/model/levels.ts";
+import type { Node } from "@/src/model/nodes/node.ts";
+import type { View } from "@/src/model/view.ts";
+import { dataNames, dataTitle } from "@/src/model/data/task_data.ts";
+import type { Volume } from "@/src/model/data/volume.ts";
 import { isWanted, ownPlaces } from "../../restore/core/data_owners.ts";
-import { slotsWithDataOn } from "../../../../../core/data/location/places.ts";
+import { slotsWithDataOn } from "@/src/core/data/location/places.ts";
 import { tasksWith } from "../../../inventory/core/volume_list.ts";
-import { nameOfNode } from "../../../../../core/data/waits/phrases.ts";
+import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
 
 /**
  * The nodes on which tasks use the volume, or will use it when their service starts again. Each

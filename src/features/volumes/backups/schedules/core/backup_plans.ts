@@ -2,14 +2,14 @@
  * Checks and stores plans of backups. A "plan" is the schedule of a volume's or a stack's backups,
  * with the rules for how many old backups stay.
  */
-import { FleetError } from "../../../../../base/errors.ts";
-import { cronRule } from "../../../../../model/services/cron_rule.ts";
-import { timeText } from "../../../../../model/meta.ts";
-import type { View } from "../../../../../model/view.ts";
-import type { BackupPlan } from "../../../../../model/data/volume_backup.ts";
-import type { ControlContext } from "../../../../../core/control/context.ts";
-import { findCluster } from "../../../../../core/control/lookup.ts";
-import type { ControlArgs } from "../../../../../core/control/methods.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { cronRule } from "@/src/model/services/cron_rule.ts";
+import { timeText } from "@/src/model/meta.ts";
+import type { View } from "@/src/model/view.ts";
+import type { BackupPlan } from "@/src/model/data/volume_backup.ts";
+import type { ControlContext } from "@/src/core/control/context.ts";
+import { findCluster } from "@/src/core/control/lookup.ts";
+import type { ControlArgs } from "@/src/core/control/methods.ts";
 import { findVolume } from "../../../inventory/core/volume_records.ts";
 
 const MAX_KEPT = 10_000;

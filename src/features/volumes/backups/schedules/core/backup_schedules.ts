@@ -1,14 +1,13 @@
 /**
  * Lists all stacks and volumes that are backed up at set times, with their next and last backup.
  */
-import { compareText } from "../../../../../base/compare_text.ts";
-import { nextBackupMs } from "../../../../../core/data/jobs/backup_state.ts";
-import { timeText } from "../../../../../model/meta.ts";
-import type { View } from "../../../../../model/view.ts";
-import type { BackupPlan } from "../../../../../model/data/volume_backup.ts";
+import { compareText } from "@/src/base/compare_text.ts";
+import { nextBackupMs } from "@/src/core/data/jobs/backup_state.ts";
+import { timeText } from "@/src/model/meta.ts";
+import type { View } from "@/src/model/view.ts";
+import type { BackupPlan } from "@/src/model/data/volume_backup.ts";
 import { failureOf } from "../../save/model/missing_parts.ts";
-import { NEVER } from "../../model/stack_backup.ts";
-import type { BackupSchedule, StackResult } from "../../model/stack_backup.ts";
+import { type BackupSchedule, NEVER, type StackResult } from "../../model/stack_backup.ts";
 import { backedUp, planOf } from "./stack_schedules.ts";
 
 /** The stacks, and then the volumes. Both are sorted by name. */

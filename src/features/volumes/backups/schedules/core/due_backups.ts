@@ -3,13 +3,12 @@
  * several nodes; a "round" then backs up these nodes one after the other. The schedules of whole
  * stacks are in `stack_schedules.ts`.
  */
-import { timeMs } from "../../../../../model/meta.ts";
-import { clusterOf } from "../../../../../model/view.ts";
-import type { View } from "../../../../../model/view.ts";
-import type { Volume } from "../../../../../model/data/volume.ts";
-import type { JobResult } from "../../../../../model/data/volume_backup.ts";
-import { nextBackupMs } from "../../../../../core/data/jobs/backup_state.ts";
-import { reservationOf } from "../../../../../core/data/jobs/reservation.ts";
+import { timeMs } from "@/src/model/meta.ts";
+import { clusterOf, type View } from "@/src/model/view.ts";
+import type { Volume } from "@/src/model/data/volume.ts";
+import type { JobResult } from "@/src/model/data/volume_backup.ts";
+import { nextBackupMs } from "@/src/core/data/jobs/backup_state.ts";
+import { reservationOf } from "@/src/core/data/jobs/reservation.ts";
 import { hasOwnHistories, nodesInUse } from "./backup_nodes.ts";
 
 /** How long after a failure a scheduled backup is tried again. */

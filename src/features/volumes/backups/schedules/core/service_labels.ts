@@ -2,10 +2,10 @@
  * Collects the labels with which services control the backups of their data, such as a command that
  * writes a dump first, or the request to stop the tasks.
  */
-import type { View } from "../../../../../model/view.ts";
+import type { View } from "@/src/model/view.ts";
 import { backupLabels, stopsForBackup } from "../../save/model/backup_labels.ts";
-import { isOutsideReader } from "../../../../../core/data/location/readers.ts";
-import type { Task } from "../../../../../model/tasks/task.ts";
+import { isOutsideReader } from "@/src/core/data/location/readers.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
 import { tasksWith } from "../../../inventory/core/volume_list.ts";
 
 /**

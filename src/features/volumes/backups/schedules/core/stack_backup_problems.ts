@@ -2,13 +2,12 @@
  * Reports the stacks whose backup has failed, lacks some data or is overdue, and the restores that
  * are stuck. `fleet doctor` and the dashboard show these problems, and the metrics count them.
  */
-import { lateness, oldRepositoryWarning } from "../../../../../core/data/jobs/backup_state.ts";
-import { nodesOf } from "../../../../../core/problems/absent_nodes.ts";
-import type { Figure } from "../../../../../model/metrics/figure.ts";
-import { timeMs } from "../../../../../model/meta.ts";
-import { action, fine } from "../../../../../model/problem.ts";
-import type { Check, Problem } from "../../../../../model/problem.ts";
-import type { View } from "../../../../../model/view.ts";
+import { lateness, oldRepositoryWarning } from "@/src/core/data/jobs/backup_state.ts";
+import { nodesOf } from "@/src/core/problems/absent_nodes.ts";
+import type { Figure } from "@/src/model/metrics/figure.ts";
+import { timeMs } from "@/src/model/meta.ts";
+import { action, type Check, fine, type Problem } from "@/src/model/problem.ts";
+import type { View } from "@/src/model/view.ts";
 import { missingText } from "../../save/model/missing_parts.ts";
 import type { StackResult } from "../../model/stack_backup.ts";
 import { stackDatasets } from "../../../inventory/core/stack_data.ts";

@@ -1,18 +1,21 @@
 /**
  * What the API tells of a stack's data and backups: its status, and the events for finished jobs.
  */
-import { stackNames } from "../../../../stacks/versions/model/stack_lookups.ts";
-import { nameOfNode } from "../../../../../core/data/waits/phrases.ts";
-import { timeMs } from "../../../../../model/meta.ts";
-import { clusterOf } from "../../../../../model/view.ts";
-import type { Applied, ChangeEvent, View } from "../../../../../model/view.ts";
+import { stackNames } from "@/src/features/stacks/versions/model/stack_lookups.ts";
+import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
+import { timeMs } from "@/src/model/meta.ts";
+import { type Applied, type ChangeEvent, clusterOf, type View } from "@/src/model/view.ts";
 import { failureOf } from "../../save/model/missing_parts.ts";
 import type { StackDataStatus, StackJob } from "../../model/stack_backup.ts";
 import { backupCover } from "../../save/core/covered_data.ts";
 import { stackDatasets } from "../../../inventory/core/stack_data.ts";
-import { nodeOfProject } from "../../../../../model/stacks/project_home.ts";
-import { backupCheck, checkOf, currentCheck } from "../../checks/model/repository_check.ts";
-import type { BackupCheck } from "../../checks/model/repository_check.ts";
+import { nodeOfProject } from "@/src/model/stacks/project_home.ts";
+import {
+  type BackupCheck,
+  backupCheck,
+  checkOf,
+  currentCheck,
+} from "../../checks/model/repository_check.ts";
 import { stackTrouble } from "./stack_backup_problems.ts";
 import { planOf, runningStacks } from "./stack_schedules.ts";
 

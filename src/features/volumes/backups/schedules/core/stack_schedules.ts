@@ -2,15 +2,14 @@
  * Decides when the scheduled backups of whole stacks are due. A "plan" has the schedule and the
  * keep rules; a stack has its own plan, or follows the common plan for all stacks.
  */
-import { nextBackupMs } from "../../../../../core/data/jobs/backup_state.ts";
-import { timeMs } from "../../../../../model/meta.ts";
-import { clusterOf } from "../../../../../model/view.ts";
-import type { View } from "../../../../../model/view.ts";
-import type { BackupPlan } from "../../../../../model/data/volume_backup.ts";
+import { nextBackupMs } from "@/src/core/data/jobs/backup_state.ts";
+import { timeMs } from "@/src/model/meta.ts";
+import { clusterOf, type View } from "@/src/model/view.ts";
+import type { BackupPlan } from "@/src/model/data/volume_backup.ts";
 import { ALL_STACKS, NEVER } from "../../model/stack_backup.ts";
 import { RETRY_MS } from "./due_backups.ts";
 import { servicesOf, stackDatasets, stackOf } from "../../../inventory/core/stack_data.ts";
-import { jobInTheWay } from "../../../../../core/control/jobs.ts";
+import { jobInTheWay } from "@/src/core/control/jobs.ts";
 
 /**
  * The plan that applies to the stack. A stack without a schedule of its own follows the common

@@ -2,9 +2,9 @@
  * Finds the keep rules, such as "7 daily backups", for the snapshots of single volumes, and decides
  * whether the rules count each node's snapshots separately.
  */
-import type { View } from "../../../../../model/view.ts";
-import type { Volume } from "../../../../../model/data/volume.ts";
-import type { KeepRules } from "../../../../../model/data/volume_backup.ts";
+import type { View } from "@/src/model/view.ts";
+import type { Volume } from "@/src/model/data/volume.ts";
+import type { KeepRules } from "@/src/model/data/volume_backup.ts";
 import { tasksWith } from "../../../inventory/core/volume_list.ts";
 
 /**

@@ -2,7 +2,7 @@
  * The texts about keep rules, for the command line and the dashboard. A keep rule says how many
  * backups of a kind stay, such as 7 daily ones.
  */
-import type { BackupPlan, KeepRules } from "../../../../../model/data/volume_backup.ts";
+import type { BackupPlan, KeepRules } from "@/src/model/data/volume_backup.ts";
 import { NEVER } from "../../model/stack_backup.ts";
 
 /** The rules that people are offered. None applies until a person saves it. */

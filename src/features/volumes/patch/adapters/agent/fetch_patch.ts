@@ -1,11 +1,10 @@
 /** The target's agent in a patch: it starts the helper, and clears up after a full disk. */
-import { boundAdvanced } from "../../../../../adapters/host/progress.ts";
-import { factsOf, FleetError, messageOf } from "../../../../../base/errors.ts";
+import { boundAdvanced } from "@/src/adapters/host/progress.ts";
+import { factsOf, FleetError, messageOf } from "@/src/base/errors.ts";
 import { discardTree } from "../../../disks/adapters/folders.ts";
 import type { Channel } from "../../../transfer/adapters/framed_channel.ts";
 import type { Received, ReceiveJob } from "../jobs.ts";
-import { runHelper } from "./helper_process.ts";
-import type { StartHelper } from "./helper_process.ts";
+import { runHelper, type StartHelper } from "./helper_process.ts";
 
 /** How long the source may take to store its index. The next patch needs it. */
 const COMMIT_MS = 10_000;

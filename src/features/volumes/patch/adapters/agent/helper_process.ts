@@ -2,9 +2,9 @@
  * Runs the helper process of a patch, and passes frames between it and the other node. The helper
  * does all work on files, so a slow or hung disk never stops the agent.
  */
-import type { Duplex } from "../../../../../base/duplex.ts";
-import { MeasuredCommand } from "../../../../../adapters/host/progress.ts";
-import { FleetError } from "../../../../../base/errors.ts";
+import type { Duplex } from "@/src/base/duplex.ts";
+import { MeasuredCommand } from "@/src/adapters/host/progress.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import { Channel } from "../../../transfer/adapters/framed_channel.ts";
 import {
   encodeMessage,

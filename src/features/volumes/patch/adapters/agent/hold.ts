@@ -1,5 +1,5 @@
 /** Keeps the containers of some data quiet from a helper's `hold` to its `release`. */
-import { boundAdvanced } from "../../../../../adapters/host/progress.ts";
+import { boundAdvanced } from "@/src/adapters/host/progress.ts";
 
 /** Runs `work` while the containers are quiet. It gets another signal only if they are frozen. */
 export type Quietly = (

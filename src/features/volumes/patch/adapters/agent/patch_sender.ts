@@ -1,14 +1,12 @@
 /** The source's agent in a patch: it starts the helper, and watches and freezes at its request. */
 import { hash } from "node:crypto";
-import type { Duplex } from "../../../../../base/duplex.ts";
-import { NewestWins } from "../../../../../base/newest_wins.ts";
+import type { Duplex } from "@/src/base/duplex.ts";
+import { NewestWins } from "@/src/base/newest_wins.ts";
 import { Channel } from "../../../transfer/adapters/framed_channel.ts";
 import { encodeMessage, failureOf, frameFor } from "../frames.ts";
 import type { Request, SendJob } from "../jobs.ts";
-import { runHelper } from "./helper_process.ts";
-import type { StartHelper } from "./helper_process.ts";
-import { Hold } from "./hold.ts";
-import type { Quietly } from "./hold.ts";
+import { runHelper, type StartHelper } from "./helper_process.ts";
+import { Hold, type Quietly } from "./hold.ts";
 import { IndexFiles } from "./index_files.ts";
 import { Watches } from "./watches.ts";
 

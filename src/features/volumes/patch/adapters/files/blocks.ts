@@ -3,8 +3,7 @@
  * bits, a million changed blocks a day miss one in fifty billion years.
  */
 import xxhash from "xxhash-wasm";
-import { PIECE_BYTES } from "./open_file.ts";
-import type { OpenFile, Range } from "./open_file.ts";
+import { type OpenFile, PIECE_BYTES, type Range } from "./open_file.ts";
 
 /** A changed page of a database costs one block. A gibibyte needs 512 KiB of hashes. */
 export const BLOCK_BYTES = 16 * 1024;

@@ -3,15 +3,13 @@
  * can lead elsewhere. All names are byte paths.
  */
 import { Buffer } from "node:buffer";
-import { FleetError } from "../../../../../base/errors.ts";
-import { bytePath, textPath } from "../../../disks/adapters/byte_paths.ts";
-import type { BytePath } from "../../../disks/adapters/byte_paths.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { type BytePath, bytePath, textPath } from "../../../disks/adapters/byte_paths.ts";
 import { isWorkName } from "../../../disks/adapters/work_folder_names.ts";
 import { isLocationAttribute } from "../../../disks/adapters/location_attributes.ts";
 import { AT_FDCWD, check, cText, ERRNO, libc, OPEN, scratch, SYS_MKNODAT } from "./libc.ts";
 import { OpenFile } from "./open_file.ts";
-import { statusAt } from "./status.ts";
-import type { Facts, Status } from "./status.ts";
+import { type Facts, type Status, statusAt } from "./status.ts";
 
 const FOLDER_FLAGS = OPEN.DIRECTORY | OPEN.CLOSE_ON_EXEC;
 const AT_SYMLINK_NOFOLLOW = 0x100;

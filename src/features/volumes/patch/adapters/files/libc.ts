@@ -3,9 +3,8 @@
  * descriptor, for extended attributes or for holes. They block, so only a helper process uses them.
  */
 import { Buffer } from "node:buffer";
-import { FleetError } from "../../../../../base/errors.ts";
-import { textPath } from "../../../disks/adapters/byte_paths.ts";
-import type { BytePath } from "../../../disks/adapters/byte_paths.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { type BytePath, textPath } from "../../../disks/adapters/byte_paths.ts";
 
 export const ERRNO = {
   EPERM: 1,

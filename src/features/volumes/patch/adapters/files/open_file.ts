@@ -1,8 +1,7 @@
 /** An open regular file, which is read and written at given offsets. */
 import type { BytePath } from "../../../disks/adapters/byte_paths.ts";
 import { check, ERRNO, libc } from "./libc.ts";
-import { statusAt } from "./status.ts";
-import type { Status } from "./status.ts";
+import { type Status, statusAt } from "./status.ts";
 
 const SEEK_DATA = 3;
 const SEEK_HOLE = 4;

@@ -1,6 +1,5 @@
 /** What the kernel knows about an entry of a folder, and the part of it that a copy keeps. */
-import { list, obj, oneOf, opt, str, uint } from "../../../../../model/json.ts";
-import type { Infer } from "../../../../../model/json.ts";
+import { type Infer, list, obj, oneOf, opt, str, uint } from "@/src/model/json.ts";
 import type { BytePath } from "../../../disks/adapters/byte_paths.ts";
 import { check, cText, ERRNO, libc, scratch } from "./libc.ts";
 

@@ -3,9 +3,8 @@
  * its part, as in `0/photos/a.jpg`, so it means the same entry on both nodes.
  */
 import { basename, dirname } from "node:path";
-import { FleetError } from "../../../../../base/errors.ts";
-import { below, bytePath } from "../../../disks/adapters/byte_paths.ts";
-import type { BytePath } from "../../../disks/adapters/byte_paths.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { below, type BytePath, bytePath } from "../../../disks/adapters/byte_paths.ts";
 import { isWorkName } from "../../../disks/adapters/work_folder_names.ts";
 import { Folder } from "./folder.ts";
 import type { Status } from "./status.ts";

@@ -8,8 +8,7 @@ import { partOf } from "../files/trees.ts";
 import type { Question } from "../messages.ts";
 import type { Cursor } from "./copy_index.ts";
 import { askTarget, learn, learnDoubts, MAX_QUESTIONS } from "./learn_target.ts";
-import { suspect } from "./source.ts";
-import type { Source } from "./source.ts";
+import { type Source, suspect } from "./source.ts";
 
 /** The share of the time since the last audit that the next one takes, and its limits. */
 const SHARE = 0.005;

@@ -3,9 +3,8 @@
  * file, so that it outlasts the agent and needs little memory. A patch changes it in one
  * transaction. The index is only a cache: without it, the target describes its trees again.
  */
-import { DatabaseSync } from "node:sqlite";
-import type { SQLInputValue, StatementSync } from "node:sqlite";
-import { FleetError, messageOf } from "../../../../../base/errors.ts";
+import { DatabaseSync, type SQLInputValue, type StatementSync } from "node:sqlite";
+import { FleetError, messageOf } from "@/src/base/errors.ts";
 import type { BytePath } from "../../../disks/adapters/byte_paths.ts";
 import { bytesOfHashes, hashesOfBytes } from "../files/blocks.ts";
 import type { EntryType } from "../files/status.ts";

@@ -2,8 +2,7 @@
  * Finds the paths that are due in a round. Small data is walked whole. For large data the agent
  * keeps a watch, and only the paths in its notices are walked.
  */
-import { bytePath } from "../../../disks/adapters/byte_paths.ts";
-import type { BytePath } from "../../../disks/adapters/byte_paths.ts";
+import { type BytePath, bytePath } from "../../../disks/adapters/byte_paths.ts";
 import { mountsOf, notifies } from "../../../disks/adapters/file_systems.ts";
 import { openFiles } from "../../../freeze/adapters/writable_files.ts";
 import type { Notices } from "../jobs.ts";

@@ -1,8 +1,7 @@
 /** An entry of the source that is being sent, and its rows in the index. */
 import type { BytePath } from "../../../disks/adapters/byte_paths.ts";
 import { MARGIN_MS } from "../../../disks/adapters/file_systems.ts";
-import { keyOfFacts } from "../files/status.ts";
-import type { Facts, Status } from "../files/status.ts";
+import { type Facts, keyOfFacts, type Status } from "../files/status.ts";
 import type { Row } from "./copy_index.ts";
 import type { Source } from "./source.ts";
 

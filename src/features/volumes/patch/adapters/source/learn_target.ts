@@ -2,17 +2,14 @@
  * Asks the target what its trees really hold, and corrects the index by the answers. The next round
  * then mends each difference like any other change.
  */
-import { isWithin, unpacked } from "../../../disks/adapters/byte_paths.ts";
-import type { BytePath } from "../../../disks/adapters/byte_paths.ts";
+import { type BytePath, isWithin, unpacked } from "../../../disks/adapters/byte_paths.ts";
 import { blocksIn, hashesOfBytes, NO_HASH } from "../files/blocks.ts";
 import { keyOfFacts } from "../files/status.ts";
 import { partOf } from "../files/trees.ts";
-import { Description } from "../messages.ts";
-import type { Holdings, Question } from "../messages.ts";
+import { Description, type Holdings, type Question } from "../messages.ts";
 import type { Row } from "./copy_index.ts";
 import { newCopyName } from "./found_entry.ts";
-import { suspect } from "./source.ts";
-import type { Source } from "./source.ts";
+import { type Source, suspect } from "./source.ts";
 import { markTouched } from "./walk_changes.ts";
 
 export const MAX_QUESTIONS = 200;

@@ -2,7 +2,7 @@
  * The rounds of a patch. Each sends what has changed since the one before. "Live" rounds run beside
  * the app. The last round of a standby copy runs in a freeze, and works only with the local disk.
  */
-import { FleetError } from "../../../../../base/errors.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import { textPath } from "../../../disks/adapters/byte_paths.ts";
 import { Done } from "../messages.ts";
 import { Clones } from "./clones.ts";

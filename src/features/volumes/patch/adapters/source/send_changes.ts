@@ -1,13 +1,10 @@
 /** Sends the orders that make the target's entries equal to the due ones, and updates the index. */
 import type { BytePath } from "../../../disks/adapters/byte_paths.ts";
-import { keyOfFacts } from "../files/status.ts";
-import type { Status } from "../files/status.ts";
+import { keyOfFacts, type Status } from "../files/status.ts";
 import { parentOf } from "../files/trees.ts";
 import type { Clones } from "./clones.ts";
-import { RANKS } from "./copy_index.ts";
-import type { DuePath } from "./copy_index.ts";
-import { isSettled, recordEntry, rowOf } from "./found_entry.ts";
-import type { FoundEntry } from "./found_entry.ts";
+import { type DuePath, RANKS } from "./copy_index.ts";
+import { type FoundEntry, isSettled, recordEntry, rowOf } from "./found_entry.ts";
 import { baseOf, sendFile, sendNames } from "./send_file.ts";
 import type { Source } from "./source.ts";
 import { checkRoot } from "./walk_changes.ts";

@@ -5,8 +5,7 @@ import type { OpenFile, Range } from "../files/open_file.ts";
 import { keyOfFacts } from "../files/status.ts";
 import { partOf } from "../files/trees.ts";
 import type { Row } from "./copy_index.ts";
-import { recordEntry } from "./found_entry.ts";
-import type { FoundEntry } from "./found_entry.ts";
+import { type FoundEntry, recordEntry } from "./found_entry.ts";
 import type { Source } from "./source.ts";
 
 const BLOCKS_PER_BREATH = 32;

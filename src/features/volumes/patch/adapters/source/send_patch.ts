@@ -1,24 +1,20 @@
 /** The job of a source's helper: one patch, from its first message to the commit of the index. */
 import { basename } from "node:path";
 import { birthsIn } from "../../../backups/save/adapters/data_facts.ts";
-import { bytePath } from "../../../disks/adapters/byte_paths.ts";
-import type { BytePath } from "../../../disks/adapters/byte_paths.ts";
+import { type BytePath, bytePath } from "../../../disks/adapters/byte_paths.ts";
 import { provesByTime } from "../../../disks/adapters/file_systems.ts";
 import { parentsOf } from "../../../disks/adapters/parents.ts";
 import { SINGLE_FILE } from "../../../inventory/adapters/own_folder.ts";
 import { partOf, Trees } from "../files/trees.ts";
 import type { SendJob } from "../jobs.ts";
 import type { Line } from "../line.ts";
-import { Done, Holdings, MIN_BUSY_BYTES } from "../messages.ts";
-import type { Summary } from "../messages.ts";
+import { Done, Holdings, MIN_BUSY_BYTES, type Summary } from "../messages.ts";
 import { audit, auditMsAfter, FIRST_CURSOR } from "./audit.ts";
-import { CopyIndex } from "./copy_index.ts";
-import type { IndexState } from "./copy_index.ts";
+import { CopyIndex, type IndexState } from "./copy_index.ts";
 import { ChangeFinder } from "./find_changes.ts";
 import { learnDoubts } from "./learn_target.ts";
 import { sendMoment, sendWhileUnused, sendWhileUsed } from "./rounds.ts";
-import { suspect } from "./source.ts";
-import type { Source } from "./source.ts";
+import { type Source, suspect } from "./source.ts";
 
 /** A move that builds on a standby copy first audits it for at most this long. */
 const MOVE_AUDIT_MS = 20_000;

@@ -2,14 +2,11 @@
  * Compares the source's entries with the index, without reading a file, and marks those as due that
  * may differ. Size and mtime prove nothing, so it compares stamps.
  */
-import { FleetError } from "../../../../../base/errors.ts";
-import { outermost, textPath } from "../../../disks/adapters/byte_paths.ts";
-import type { BytePath } from "../../../disks/adapters/byte_paths.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { type BytePath, outermost, textPath } from "../../../disks/adapters/byte_paths.ts";
 import type { Status } from "../files/status.ts";
-import { parentOf, partOf } from "../files/trees.ts";
-import type { Spot } from "../files/trees.ts";
-import { RANKS } from "./copy_index.ts";
-import type { Row } from "./copy_index.ts";
+import { parentOf, partOf, type Spot } from "../files/trees.ts";
+import { RANKS, type Row } from "./copy_index.ts";
 import type { Source } from "./source.ts";
 
 type Known = Pick<Row, "stamp" | "isProven">;

@@ -1,15 +1,13 @@
 /** Carries out the orders that change the trees `next`, and notes each change in its lag first. */
-import { FleetError } from "../../../../../base/errors.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import type { BytePath } from "../../../disks/adapters/byte_paths.ts";
 import type { Range } from "../files/open_file.ts";
 import type { Facts } from "../files/status.ts";
 import { partOf, Trees } from "../files/trees.ts";
-import { MIN_BUSY_BYTES } from "../messages.ts";
-import type { OrderOf } from "../messages.ts";
+import { MIN_BUSY_BYTES, type OrderOf } from "../messages.ts";
 import { IncomingFile } from "./incoming_file.ts";
 import type { Difference, Lag } from "./lag.ts";
-import { DamagedTree } from "./tree_edits.ts";
-import type { TreeEdits } from "./tree_edits.ts";
+import { DamagedTree, type TreeEdits } from "./tree_edits.ts";
 
 type Change = OrderOf<"folder" | "remove" | "link" | "special" | "begin" | "data" | "hole" | "end">;
 

@@ -6,8 +6,7 @@ import type { BytePath } from "../../../disks/adapters/byte_paths.ts";
 import type { OpenFile, Range } from "../files/open_file.ts";
 import { partOf } from "../files/trees.ts";
 import type { OrderOf } from "../messages.ts";
-import { DamagedTree } from "./tree_edits.ts";
-import type { TreeEdits } from "./tree_edits.ts";
+import { DamagedTree, type TreeEdits } from "./tree_edits.ts";
 
 export class IncomingFile {
   readonly order: OrderOf<"begin">;

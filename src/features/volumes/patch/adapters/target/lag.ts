@@ -2,7 +2,7 @@
  * The "lag" of a place: the entries in which its newer tree differs from the older one. The older
  * tree catches up by it, without a walk. After a failed patch it names the entries in doubt.
  */
-import { syncDirectory } from "../../../../../adapters/host/replace_file.ts";
+import { syncDirectory } from "@/src/adapters/host/replace_file.ts";
 import type { BytePath } from "../../../disks/adapters/byte_paths.ts";
 import { readNote, writeNote } from "../../../inventory/adapters/own_folder.ts";
 import type { Range } from "../files/open_file.ts";

@@ -2,7 +2,7 @@
  * Gets the tree `next` of a place ready for a patch, from whatever the place has. `../../DESIGN.md`
  * lists the cases. No step changes the tree `current`.
  */
-import { syncDirectory } from "../../../../../adapters/host/replace_file.ts";
+import { syncDirectory } from "@/src/adapters/host/replace_file.ts";
 import { exists, firstFolder, removeTree } from "../../../disks/adapters/folders.ts";
 import { SINGLE_FILE } from "../../../inventory/adapters/own_folder.ts";
 import { copyNote, currentCopy } from "../../../standby/adapters/kept_copies.ts";
@@ -10,8 +10,7 @@ import { Trees } from "../files/trees.ts";
 import type { Holdings } from "../messages.ts";
 import type { ReceivedPart } from "../jobs.ts";
 import { CatchUp } from "./catch_up.ts";
-import { Lag, readLag, removeLag } from "./lag.ts";
-import type { LagNote } from "./lag.ts";
+import { Lag, type LagNote, readLag, removeLag } from "./lag.ts";
 import { distrustMarker } from "./markers.ts";
 import type { TreeEdits } from "./tree_edits.ts";
 

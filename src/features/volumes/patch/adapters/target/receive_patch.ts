@@ -1,16 +1,14 @@
 /** The job of a target's helper: one patch of the trees `next`, until they are on the disk. */
-import { FleetError } from "../../../../../base/errors.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import { currentCopy } from "../../../standby/adapters/kept_copies.ts";
 import { Trees } from "../files/trees.ts";
 import type { Received, ReceiveJob } from "../jobs.ts";
 import type { Line } from "../line.ts";
-import { Hello, Order } from "../messages.ts";
-import type { Holdings, OrderOf } from "../messages.ts";
+import { Hello, type Holdings, Order, type OrderOf } from "../messages.ts";
 import { OrderApplier } from "./apply_orders.ts";
 import { describeEntry } from "./describe_entry.ts";
 import { Lag, writeLag } from "./lag.ts";
-import { prepareNext, shapeForFile } from "./next_tree.ts";
-import type { NextTree } from "./next_tree.ts";
+import { type NextTree, prepareNext, shapeForFile } from "./next_tree.ts";
 import { Room } from "./room.ts";
 import { makeSpareTrees } from "./spare_trees.ts";
 import { DamagedTree, flushDisk, TreeEdits } from "./tree_edits.ts";

@@ -2,17 +2,13 @@
  * The changes that the target makes to its trees. None of them changes a folder's time, and none
  * writes into an inode that another tree has too.
  */
-import { FleetError } from "../../../../../base/errors.ts";
-import { textPath } from "../../../disks/adapters/byte_paths.ts";
-import type { BytePath } from "../../../disks/adapters/byte_paths.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { type BytePath, textPath } from "../../../disks/adapters/byte_paths.ts";
 import { Folder } from "../files/folder.ts";
-import { piecesOf } from "../files/open_file.ts";
-import type { OpenFile, Range } from "../files/open_file.ts";
+import { type OpenFile, piecesOf, type Range } from "../files/open_file.ts";
 import type { Facts } from "../files/status.ts";
-import { partOf } from "../files/trees.ts";
-import type { Spot, Trees } from "../files/trees.ts";
-import { ENTRY_BYTES } from "./room.ts";
-import type { Room } from "./room.ts";
+import { partOf, type Spot, type Trees } from "../files/trees.ts";
+import { ENTRY_BYTES, type Room } from "./room.ts";
 
 /** An entry that an order counts on is not there. So the source's index is wrong about the tree. */
 export class DamagedTree extends FleetError {
