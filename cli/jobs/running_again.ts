@@ -11,7 +11,7 @@ import { poorHealth } from "@/src/model/tasks/task_health.ts";
 import { isUp, LONG_RUN_MS } from "@/src/model/tasks/task_restarts.ts";
 import { InterruptedError } from "../exit_codes.ts";
 import type { VerbContext } from "../verb.ts";
-import type { StackMoveAnswer } from "@/src/features/volumes/backups/model/stack_backup.ts";
+import type { StackMoveAnswer } from "@/src/features/backups/model/stack_backup.ts";
 import { projectOf } from "@/src/model/stacks/project_home.ts";
 import { followOperation } from "./operate.ts";
 

@@ -2,12 +2,12 @@
 import { FleetError, kindOf } from "@/src/base/errors.ts";
 import { shellWord } from "@/src/base/shell_words.ts";
 import type { ApiInfo } from "@/src/client/api_types.ts";
-import { shownUrl } from "@/src/features/volumes/backups/repository/model/backup_repository.ts";
+import { shownUrl } from "@/src/features/backups/repository/model/backup_repository.ts";
 import type {
   FoundState,
   RecoveredProject,
   RecoveryPlan,
-} from "@/src/features/volumes/backups/recovery/model/recovery.ts";
+} from "@/src/features/backups/recovery/model/recovery.ts";
 import { confirm } from "../confirm.ts";
 import { ensureAgent } from "../ensure_agent.ts";
 import { settledNodes } from "../node/settled.ts";

@@ -1,5 +1,5 @@
 import { FleetError } from "@/src/base/errors.ts";
-import { isRemoteRepository } from "@/src/features/volumes/backups/repository/model/backup_repository.ts";
+import { isRemoteRepository } from "@/src/features/backups/repository/model/backup_repository.ts";
 import type { CliEnvironment } from "../environment.ts";
 import { OVERWRITE } from "../volume/overwrite.ts";
 import { restoreFromRepository } from "./from_repository.ts";

@@ -7,7 +7,7 @@ import type {
   BackupFile,
   BackupListing,
   OlderFile,
-} from "@/src/features/volumes/backups/files/model/backup_files.ts";
+} from "@/src/features/backups/files/model/backup_files.ts";
 import { type ListOptions, type ListShape, renderList } from "../render/list.ts";
 import { show } from "../show.ts";
 import { ago, bytesText, timeText } from "../render/text.ts";

@@ -1,7 +1,7 @@
 /** Moves one stack to a node, for `fleet stack move` and `fleet stack home`. */
 import { FleetError } from "@/src/base/errors.ts";
 import { nodeReference } from "@/src/client/nodes.ts";
-import type { StackMoveAnswer } from "@/src/features/volumes/backups/model/stack_backup.ts";
+import type { StackMoveAnswer } from "@/src/features/backups/model/stack_backup.ts";
 import { confirm } from "../confirm.ts";
 import { movedText, moveJob } from "../jobs/data_jobs.ts";
 import { followJob } from "../jobs/follow.ts";

@@ -6,8 +6,8 @@ import {
   type BackupListing,
   type PathRestoreAnswer,
   SQLITE_ENDINGS,
-} from "@/src/features/volumes/backups/files/model/backup_files.ts";
-import { filesText, resultLines } from "@/src/features/volumes/backups/files/model/put_words.ts";
+} from "@/src/features/backups/files/model/backup_files.ts";
+import { filesText, resultLines } from "@/src/features/backups/files/model/put_words.ts";
 import { confirm } from "../confirm.ts";
 import type { VerbContext } from "../verb.ts";
 import { backupLine, fetchListing, type FoundPath, listExactPath } from "./backup_files.ts";

@@ -5,12 +5,12 @@ import {
   affectedText,
   damageText,
   damageWayOut,
-} from "@/src/features/volumes/backups/checks/model/damage_words.ts";
+} from "@/src/features/backups/checks/model/damage_words.ts";
 import type {
   BackupCheck,
   CheckStatus,
   Damage,
-} from "@/src/features/volumes/backups/checks/model/repository_check.ts";
+} from "@/src/features/backups/checks/model/repository_check.ts";
 import { leavable } from "../jobs/follow.ts";
 import { ago } from "../render/text.ts";
 import type { VerbContext } from "../verb.ts";

@@ -160,7 +160,7 @@ export const FULL_LIMITS_JOB: Job = {
 /** CI has one kind of damage for each kind of file. */
 export const DAMAGE_JOB: Job = {
   name: "each damage to a backup repository",
-  args: [...TEST, "src/features/volumes/backups/checks/adapters/inspect_test.ts"],
+  args: [...TEST, "src/features/backups/checks/adapters/inspect_test.ts"],
   env: { FLEET_FUZZ_SEED: "2" },
 };
 

@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { capture } from "@/src/adapters/lab_hosts/process.ts";
-import { Restic } from "@/src/features/volumes/backups/repository/adapters/restic.ts";
+import { Restic } from "@/src/features/backups/repository/adapters/restic.ts";
 import { BINARY, FleetLab } from "../lab/support/fleet_lab.ts";
 import { addBackups } from "../support/many_backups.ts";
 import { quickRepository } from "../support/quick_repository.ts";

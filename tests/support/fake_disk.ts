@@ -1,5 +1,5 @@
 import { FleetError } from "@/src/base/errors.ts";
-import { BACKUP_CALLS } from "@/src/features/volumes/backups/model/backup_calls.ts";
+import { BACKUP_CALLS } from "@/src/features/backups/model/backup_calls.ts";
 import type { PartResult } from "@/src/features/volumes/replace/model/replacement.ts";
 import { decodeArgs } from "@/src/model/calls/node_call.ts";
 

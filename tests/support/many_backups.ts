@@ -1,18 +1,14 @@
 /** Makes years of backups from one real backup of a stack, by writing restic's files directly. */
 import { Buffer } from "node:buffer";
-import { valuesOf } from "@/src/features/volumes/backups/repository/adapters/read_tags.ts";
-import {
-  HAS,
-  RECORD,
-  STACK,
-} from "@/src/features/volumes/backups/repository/adapters/tag_names.ts";
+import { valuesOf } from "@/src/features/backups/repository/adapters/read_tags.ts";
+import { HAS, RECORD, STACK } from "@/src/features/backups/repository/adapters/tag_names.ts";
 import {
   idOf,
   type Key,
   packOf,
   seal,
-} from "@/src/features/volumes/backups/save/adapters/restic_format.ts";
-import type { Restic } from "@/src/features/volumes/backups/repository/adapters/restic.ts";
+} from "@/src/features/backups/save/adapters/restic_format.ts";
+import type { Restic } from "@/src/features/backups/repository/adapters/restic.ts";
 
 const DAY_MS = 24 * 3_600_000;
 const NONCE_AND_MAC_BYTES = 32;

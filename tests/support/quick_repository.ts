@@ -1,7 +1,7 @@
 /** An empty restic repository that opens at once. With restic's own keys, each run takes half a second. */
 import { randomBytes } from "node:crypto";
-import { nodesPassword } from "@/src/features/volumes/backups/repository/adapters/repository_keys.ts";
-import { createRepository } from "@/src/features/volumes/backups/save/adapters/scratch_repository.ts";
+import { nodesPassword } from "@/src/features/backups/repository/adapters/repository_keys.ts";
+import { createRepository } from "@/src/features/backups/save/adapters/scratch_repository.ts";
 
 const random = (bytes: number) => randomBytes(bytes).toString("base64");
 

@@ -2,12 +2,12 @@
 import type { EngineApi } from "@/src/adapters/docker/engine.ts";
 import { must } from "@/src/adapters/lab_hosts/process.ts";
 import { silentLogger } from "@/src/base/log.ts";
-import { tagsOf } from "@/src/features/volumes/backups/repository/adapters/write_tags.ts";
+import { tagsOf } from "@/src/features/backups/repository/adapters/write_tags.ts";
 import { listAside } from "@/src/features/volumes/set_aside/adapters/entries.ts";
 import { Checkpoints } from "@/src/features/volumes/checkpoints/adapters/checkpoints.ts";
 import { NodeVolumes } from "@/src/features/volumes/adapters/node_volumes.ts";
 import { replaceStep } from "@/src/features/volumes/replace/adapters/request_sources.ts";
-import { Restic } from "@/src/features/volumes/backups/repository/adapters/restic.ts";
+import { Restic } from "@/src/features/backups/repository/adapters/restic.ts";
 import type {
   ReplaceRequest,
   ReplaceStep,

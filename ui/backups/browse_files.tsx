@@ -4,8 +4,8 @@ import {
   type BackupFile,
   type BackupListing,
   SQLITE_ENDINGS,
-} from "@/src/features/volumes/backups/files/model/backup_files.ts";
-import type { StackBackup } from "@/src/features/volumes/backups/model/stack_backup.ts";
+} from "@/src/features/backups/files/model/backup_files.ts";
+import type { StackBackup } from "@/src/features/backups/model/stack_backup.ts";
 import { getJson, send } from "../api.ts";
 import { bytes, dateTime } from "../format.ts";
 import { useLoaded } from "../hooks.ts";

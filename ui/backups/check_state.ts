@@ -1,5 +1,5 @@
 /** What the checks of the repository say of an app's backups. */
-import type { BackupCheck } from "@/src/features/volumes/backups/checks/model/repository_check.ts";
+import type { BackupCheck } from "@/src/features/backups/checks/model/repository_check.ts";
 import type { ListedVolume } from "@/src/features/volumes/inventory/model/volume_list.ts";
 import { ago, counted } from "../format.ts";
 import { type State, state } from "../states.ts";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { BackupCheck } from "@/src/features/volumes/backups/checks/model/repository_check.ts";
+import type { BackupCheck } from "@/src/features/backups/checks/model/repository_check.ts";
 import { checkState } from "./check_state.ts";
 
 Deno.test("an app's backups are only as checked as the least checked one", () => {

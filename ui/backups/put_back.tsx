@@ -1,7 +1,7 @@
 /** Asks before a file or folder of a backup goes back in its place, and shows the result. */
 import { useState } from "preact/hooks";
-import { resultLines } from "@/src/features/volumes/backups/files/model/put_words.ts";
-import type { PathRestoreAnswer } from "@/src/features/volumes/backups/files/model/backup_files.ts";
+import { resultLines } from "@/src/features/backups/files/model/put_words.ts";
+import type { PathRestoreAnswer } from "@/src/features/backups/files/model/backup_files.ts";
 import { send } from "../api.ts";
 import { Failure, Name } from "../parts/basics.tsx";
 

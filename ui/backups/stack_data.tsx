@@ -1,8 +1,8 @@
 /** A stack's data on its page: the last backup, the schedule, and the dialogs that act on all of it. */
 import { useState } from "preact/hooks";
-import { lossNote, unusual } from "@/src/features/volumes/backups/save/model/losses.ts";
-import { missingText } from "@/src/features/volumes/backups/save/model/missing_parts.ts";
-import { unaccepted, uncoveredText } from "@/src/features/volumes/backups/save/model/uncovered.ts";
+import { lossNote, unusual } from "@/src/features/backups/save/model/losses.ts";
+import { missingText } from "@/src/features/backups/save/model/missing_parts.ts";
+import { unaccepted, uncoveredText } from "@/src/features/backups/save/model/uncovered.ts";
 import {
   NEVER,
   type StackBackup,
@@ -10,7 +10,7 @@ import {
   type StackDataStatus,
   type StackMoveAnswer,
   type StackRestoreAnswer,
-} from "@/src/features/volumes/backups/model/stack_backup.ts";
+} from "@/src/features/backups/model/stack_backup.ts";
 import type { ListedVolume } from "@/src/features/volumes/inventory/model/volume_list.ts";
 import { getJson, isOperator, mayDeploy, send } from "../api.ts";
 import { ago, dateTime } from "../format.ts";
@@ -20,7 +20,7 @@ import { BrowseFiles } from "./browse_files.tsx";
 import { checkState, damagedCount } from "./check_state.ts";
 import { keptText, PlanBackups } from "./dialogs.tsx";
 import { SET_ASIDE, useOverwrite } from "./overwrite.tsx";
-import { lacksText } from "@/src/features/volumes/backups/restore/model/project_folder.ts";
+import { lacksText } from "@/src/features/backups/restore/model/project_folder.ts";
 
 const STATUS_EVERY_MS = 1_500;
 

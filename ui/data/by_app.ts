@@ -1,8 +1,5 @@
 /** Sorts the cluster's data by app, and set-aside data by the operation that has left it. */
-import type {
-  BackupSchedule,
-  StackDataStatus,
-} from "@/src/features/volumes/backups/model/stack_backup.ts";
+import type { BackupSchedule, StackDataStatus } from "@/src/features/backups/model/stack_backup.ts";
 import {
   type AsideVolume,
   type ListedVolume,

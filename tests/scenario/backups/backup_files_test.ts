@@ -1,6 +1,6 @@
 /** Single files of a backup: the real routes, with fake nodes. */
 import assert from "node:assert/strict";
-import type { OlderFile } from "@/src/features/volumes/backups/files/model/backup_files.ts";
+import type { OlderFile } from "@/src/features/backups/files/model/backup_files.ts";
 import type { Person } from "@/src/model/access/person.ts";
 import { levelsUpTo } from "../../support/levels.ts";
 import { SHOP, shopFile, stackDataWorld } from "../volumes/stack_data_world.ts";

@@ -1,8 +1,8 @@
 /** What the leader and the routes do about data that was lost between two backups. */
 import assert from "node:assert/strict";
-import { gapProblems } from "@/src/features/volumes/backups/save/core/gap_problems.ts";
-import { lineagesOf } from "@/src/features/volumes/backups/save/core/lineage.ts";
-import { planRestores } from "@/src/features/volumes/backups/restore/core/restore_plan.ts";
+import { gapProblems } from "@/src/features/backups/save/core/gap_problems.ts";
+import { lineagesOf } from "@/src/features/backups/save/core/lineage.ts";
+import { planRestores } from "@/src/features/backups/restore/core/restore_plan.ts";
 import type { DataLoss } from "@/src/model/data/data_loss.ts";
 import { timeText } from "@/src/model/meta.ts";
 import { SHOP, stackDataWorld } from "../volumes/stack_data_world.ts";

@@ -2,11 +2,11 @@
 import assert from "node:assert/strict";
 import { FleetError } from "@/src/base/errors.ts";
 import { backupTrouble } from "@/src/core/data/jobs/backup_state.ts";
-import { sortParts } from "@/src/features/volumes/backups/save/core/missing_parts.ts";
-import { noteNewestBackups } from "@/src/features/volumes/backups/recovery/core/recovered_backups.ts";
-import { planRestores } from "@/src/features/volumes/backups/restore/core/restore_plan.ts";
-import { stackProblems } from "@/src/features/volumes/backups/schedules/core/stack_backup_problems.ts";
-import type { Snapshot } from "@/src/features/volumes/backups/model/snapshot.ts";
+import { sortParts } from "@/src/features/backups/save/core/missing_parts.ts";
+import { noteNewestBackups } from "@/src/features/backups/recovery/core/recovered_backups.ts";
+import { planRestores } from "@/src/features/backups/restore/core/restore_plan.ts";
+import { stackProblems } from "@/src/features/backups/schedules/core/stack_backup_problems.ts";
+import type { Snapshot } from "@/src/features/backups/model/snapshot.ts";
 import { timeText } from "@/src/model/meta.ts";
 import { levelsUpTo } from "../../support/levels.ts";
 import { makeTask } from "../../support/make_task.ts";

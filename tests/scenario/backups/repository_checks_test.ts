@@ -1,19 +1,15 @@
 /** When the leader checks and repairs the backup repository, and what people then see. */
 import assert from "node:assert/strict";
 import { FleetError } from "@/src/base/errors.ts";
-import { checkProblems } from "@/src/features/volumes/backups/checks/core/check_problems.ts";
-import {
-  DAY_MS,
-  nextReadMs,
-  nextShare,
-} from "@/src/features/volumes/backups/checks/core/read_rounds.ts";
-import { stackProblems } from "@/src/features/volumes/backups/schedules/core/stack_backup_problems.ts";
-import type { Inspection } from "@/src/features/volumes/backups/checks/model/check_calls.ts";
+import { checkProblems } from "@/src/features/backups/checks/core/check_problems.ts";
+import { DAY_MS, nextReadMs, nextShare } from "@/src/features/backups/checks/core/read_rounds.ts";
+import { stackProblems } from "@/src/features/backups/schedules/core/stack_backup_problems.ts";
+import type { Inspection } from "@/src/features/backups/checks/model/check_calls.ts";
 import type {
   Damage,
   Inventory,
   ReadRound,
-} from "@/src/features/volumes/backups/checks/model/repository_check.ts";
+} from "@/src/features/backups/checks/model/repository_check.ts";
 import { timeMs, timeText } from "@/src/model/meta.ts";
 import { clusterOf } from "@/src/model/view.ts";
 import { SHOP, stackDataWorld } from "../volumes/stack_data_world.ts";

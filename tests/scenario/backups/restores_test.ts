@@ -1,19 +1,19 @@
 /** Whose data backups save, and where restores put it, with the orchestrator and the scheduler. */
 import assert from "node:assert/strict";
-import { doubtVolumes } from "@/src/features/volumes/backups/recovery/core/doubt_volumes.ts";
-import { dueBackups } from "@/src/features/volumes/backups/schedules/core/due_backups.ts";
+import { doubtVolumes } from "@/src/features/backups/recovery/core/doubt_volumes.ts";
+import { dueBackups } from "@/src/features/backups/schedules/core/due_backups.ts";
 import { dueCopies } from "@/src/features/volumes/standby/core/due_copies.ts";
-import { slotsOn } from "@/src/features/volumes/backups/restore/core/data_owners.ts";
-import { planAsideRestore } from "@/src/features/volumes/backups/restore/core/aside_plan.ts";
+import { slotsOn } from "@/src/features/backups/restore/core/data_owners.ts";
+import { planAsideRestore } from "@/src/features/backups/restore/core/aside_plan.ts";
 import {
   planRestores,
   type RestorePlan,
   type VolumeRestoreRequest,
-} from "@/src/features/volumes/backups/restore/core/restore_plan.ts";
+} from "@/src/features/backups/restore/core/restore_plan.ts";
 import { dueFailovers } from "@/src/core/data/failover/failovers.ts";
 import { timeText } from "@/src/model/meta.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
-import type { PlannedRestore, Snapshot } from "@/src/features/volumes/backups/model/snapshot.ts";
+import type { PlannedRestore, Snapshot } from "@/src/features/backups/model/snapshot.ts";
 import { levelsUpTo } from "../../support/levels.ts";
 import { DataCluster } from "../../support/data_cluster.ts";
 

@@ -9,18 +9,18 @@ import { specOf } from "../access/accounts_world.ts";
 import type { ControlContext } from "@/src/core/control/context.ts";
 import { placeOfSlot } from "@/src/core/data/location/places.ts";
 import { forgetVolume } from "@/src/features/volumes/inventory/core/volume_records.ts";
-import { planRestores } from "@/src/features/volumes/backups/restore/core/restore_plan.ts";
+import { planRestores } from "@/src/features/backups/restore/core/restore_plan.ts";
 import {
   stackFigures,
   stackProblems,
-} from "@/src/features/volumes/backups/schedules/core/stack_backup_problems.ts";
+} from "@/src/features/backups/schedules/core/stack_backup_problems.ts";
 import type { Person } from "@/src/model/access/person.ts";
 import { plainVolumes } from "@/src/model/data/plain_volumes.ts";
 import { makeTask } from "../../support/make_task.ts";
 import { SHOP, shopFile, stackDataWorld } from "../volumes/stack_data_world.ts";
 import { reservationOf } from "@/src/core/data/jobs/reservation.ts";
 import { until } from "../../support/until.ts";
-import { otherVersions } from "@/src/features/volumes/backups/recovery/core/other_versions.ts";
+import { otherVersions } from "@/src/features/backups/recovery/core/other_versions.ts";
 
 const HOUR_MS = 3_600_000;
 const DORA: Person = { id: "dora", name: "dora", role: "deployer", stacks: ["shop"] };

@@ -2,12 +2,12 @@
 import assert from "node:assert/strict";
 import { backupTrouble, goodBackup } from "@/src/core/data/jobs/backup_state.ts";
 import { STACK_LABEL } from "@/src/core/stack/naming.ts";
-import { stackStatus } from "@/src/features/volumes/backups/schedules/core/stack_backup_status.ts";
-import { doubtVolumes } from "@/src/features/volumes/backups/recovery/core/doubt_volumes.ts";
-import { slotsOn } from "@/src/features/volumes/backups/restore/core/data_owners.ts";
-import { planRecovery } from "@/src/features/volumes/backups/recovery/core/recovery_plan.ts";
-import { beginAfterLoss } from "@/src/features/volumes/backups/recovery/core/total_loss.ts";
-import type { PlannedRestore, Snapshot } from "@/src/features/volumes/backups/model/snapshot.ts";
+import { stackStatus } from "@/src/features/backups/schedules/core/stack_backup_status.ts";
+import { doubtVolumes } from "@/src/features/backups/recovery/core/doubt_volumes.ts";
+import { slotsOn } from "@/src/features/backups/restore/core/data_owners.ts";
+import { planRecovery } from "@/src/features/backups/recovery/core/recovery_plan.ts";
+import { beginAfterLoss } from "@/src/features/backups/recovery/core/total_loss.ts";
+import type { PlannedRestore, Snapshot } from "@/src/features/backups/model/snapshot.ts";
 import { timeText } from "@/src/model/meta.ts";
 import type { NodeData, VolumePolicy } from "@/src/model/data/volume.ts";
 import { DataCluster } from "../../support/data_cluster.ts";
@@ -15,7 +15,7 @@ import {
   formerLinks,
   formerMounts,
   unsavedPaths,
-} from "@/src/features/volumes/backups/recovery/core/former_paths.ts";
+} from "@/src/features/backups/recovery/core/former_paths.ts";
 
 /** `n1` is the manager. Each snapshot's id ends with the number of its node. */
 class Cluster extends DataCluster {

@@ -5,18 +5,18 @@
 import assert from "node:assert/strict";
 import { openBackup } from "@/src/adapters/crypto/backup_file.ts";
 import { must } from "@/src/adapters/lab_hosts/process.ts";
-import { ClusterSnapshots } from "@/src/features/volumes/backups/recovery/adapters/cluster_snapshots.ts";
-import { NodeBackups } from "@/src/features/volumes/backups/adapters/node_backups.ts";
-import { recordSeal } from "@/src/features/volumes/backups/repository/adapters/record_seal.ts";
+import { ClusterSnapshots } from "@/src/features/backups/recovery/adapters/cluster_snapshots.ts";
+import { NodeBackups } from "@/src/features/backups/adapters/node_backups.ts";
+import { recordSeal } from "@/src/features/backups/repository/adapters/record_seal.ts";
 import { snapshotSource } from "@/src/features/volumes/replace/adapters/snapshot_source.ts";
-import { recordFrom } from "@/src/features/volumes/backups/model/stack_backup.ts";
+import { recordFrom } from "@/src/features/backups/model/stack_backup.ts";
 import { readBackup } from "@/src/roles/node/backup.ts";
 import { FEATURES } from "@/src/wiring/features.ts";
 import { needing } from "../../support/needs.ts";
 import { PASSWORD, releasedNode, SAMPLES } from "./released_node.ts";
 import { readProject } from "@/src/core/stack/load/pasted_project.ts";
-import { projectItems } from "@/src/features/volumes/backups/restore/core/project_items.ts";
-import { isTrusted } from "@/src/features/volumes/backups/restore/core/project_trust.ts";
+import { projectItems } from "@/src/features/backups/restore/core/project_items.ts";
+import { isTrusted } from "@/src/features/backups/restore/core/project_trust.ts";
 import { api } from "../cluster_api.ts";
 
 const { signal } = new AbortController();

@@ -4,25 +4,22 @@ import { existsSync } from "node:fs";
 import { realClock } from "@/src/adapters/host/real_clock.ts";
 import { resultLines } from "@/src/base/http/result_lines.ts";
 import { readProject } from "@/src/core/stack/load/pasted_project.ts";
-import { isEdited } from "@/src/features/volumes/backups/restore/adapters/edited_file.ts";
-import { ProjectFolders } from "@/src/features/volumes/backups/restore/adapters/write_project.ts";
-import { returnProject } from "@/src/features/volumes/backups/restore/calls/write_project.ts";
-import {
-  isTrusted,
-  restoredFolder,
-} from "@/src/features/volumes/backups/restore/core/project_trust.ts";
-import { stateOf } from "@/src/features/volumes/backups/restore/core/stack_state.ts";
-import { lacksOf } from "@/src/features/volumes/backups/save/leader/backup_lacks.ts";
+import { isEdited } from "@/src/features/backups/restore/adapters/edited_file.ts";
+import { ProjectFolders } from "@/src/features/backups/restore/adapters/write_project.ts";
+import { returnProject } from "@/src/features/backups/restore/calls/write_project.ts";
+import { isTrusted, restoredFolder } from "@/src/features/backups/restore/core/project_trust.ts";
+import { stateOf } from "@/src/features/backups/restore/core/stack_state.ts";
+import { lacksOf } from "@/src/features/backups/save/leader/backup_lacks.ts";
 import { editedOriginals } from "@/src/features/stacks/project_files/calls/edited_originals.ts";
 import type { JobRun } from "@/src/features/volumes/jobs/leader/job_run.ts";
-import { BACKUP_CALLS } from "@/src/features/volumes/backups/model/backup_calls.ts";
-import type { StackState } from "@/src/features/volumes/backups/model/stack_backup.ts";
+import { BACKUP_CALLS } from "@/src/features/backups/model/backup_calls.ts";
+import type { StackState } from "@/src/features/backups/model/stack_backup.ts";
 import { IMAGE_REGISTRY } from "@/src/model/images/cluster_image.ts";
 import { decodeArgs } from "@/src/model/calls/node_call.ts";
 import { isMountable } from "@/src/model/project_files/originals.ts";
 import { needing } from "../../support/needs.ts";
 import { type Files, STACK, World } from "./world.ts";
-import { planProject } from "@/src/features/volumes/backups/restore/core/project_plan.ts";
+import { planProject } from "@/src/features/backups/restore/core/project_plan.ts";
 
 /** The files in the spare folder belong to root. */
 const asRoot = needing("root");

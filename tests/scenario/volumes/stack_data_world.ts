@@ -4,14 +4,14 @@ import { answerConnection } from "@/src/base/http/answer.ts";
 import { resultLines } from "@/src/base/http/result_lines.ts";
 import { silentLogger } from "@/src/base/log.ts";
 import { Moments } from "@/src/features/volumes/freeze/adapters/shared_moment.ts";
-import { VolumeBackups } from "@/src/features/volumes/backups/leader/run_jobs.ts";
+import { VolumeBackups } from "@/src/features/backups/leader/run_jobs.ts";
 import { VolumeMoves } from "@/src/features/volumes/moves/leader/run_moves.ts";
 import { VolumeWork } from "@/src/features/volumes/jobs/leader/volume_work.ts";
 import {
   PIECE_CHARS,
   type StackBackup,
   type StackRecord,
-} from "@/src/features/volumes/backups/model/stack_backup.ts";
+} from "@/src/features/backups/model/stack_backup.ts";
 import { levelsOf } from "@/src/model/levels.ts";
 import { timeText } from "@/src/model/meta.ts";
 import type { Node } from "@/src/model/nodes/node.ts";
@@ -25,7 +25,7 @@ import { api } from "../cluster_api.ts";
 import { fakeSeal } from "../../support/fake_seal.ts";
 import { JobWatch } from "@/src/roles/manager/job_watch.ts";
 import { recordStalls } from "@/src/features/jobs/leader/record_stalls.ts";
-import { RepositoryChecks } from "@/src/features/volumes/backups/checks/leader/run_checks.ts";
+import { RepositoryChecks } from "@/src/features/backups/checks/leader/run_checks.ts";
 import { readProject } from "@/src/core/stack/load/pasted_project.ts";
 
 export const SHOP = "/fleet/stacks/shop";

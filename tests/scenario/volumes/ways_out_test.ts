@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { recoveries } from "@/src/core/problems/recoveries.ts";
 import { STACK_LABEL } from "@/src/core/data/location/task_data.ts";
-import { planAsideRestore } from "@/src/features/volumes/backups/restore/core/aside_plan.ts";
+import { planAsideRestore } from "@/src/features/backups/restore/core/aside_plan.ts";
 import { timeText } from "@/src/model/meta.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { AsideData } from "@/src/model/data/volume.ts";

@@ -7,7 +7,7 @@ import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
 import { servicesMounting } from "@/src/model/relations.ts";
 import type { Applied, View } from "@/src/model/view.ts";
 import type { JobResult } from "@/src/model/data/volume_backup.ts";
-import { failureOf } from "../backups/save/model/missing_parts.ts";
+import { failureOf } from "@/src/features/backups/save/model/missing_parts.ts";
 import { appsOf } from "@/src/features/history/model/apps.ts";
 import type { News } from "@/src/features/history/model/happening.ts";
 

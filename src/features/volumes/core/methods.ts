@@ -22,20 +22,20 @@ import type {
   VolumeMove,
 } from "@/src/model/data/volume.ts";
 import type { BackupPlan, JobKind, JobResult, VolumeJob } from "@/src/model/data/volume_backup.ts";
-import type { NodesKey } from "../backups/recovery/model/recovery.ts";
-import type { RestorePart } from "../backups/model/snapshot.ts";
+import type { NodesKey } from "@/src/features/backups/recovery/model/recovery.ts";
+import type { RestorePart } from "@/src/features/backups/model/snapshot.ts";
 import type {
   StackJob,
   StackMoveAnswer,
   StackPart,
   StackResult,
-} from "../backups/model/stack_backup.ts";
+} from "@/src/features/backups/model/stack_backup.ts";
 import { planStackBackups } from "../jobs/core/stack_backup_plan.ts";
 import { endStackJob } from "../jobs/core/stack_job_ends.ts";
 import { progressStackJob } from "../jobs/core/stack_job_progress.ts";
 import { startStackBackup, startStackRestore } from "../jobs/core/stack_jobs.ts";
 import { moveStack } from "../moves/core/stack_moves.ts";
-import { planBackups } from "../backups/schedules/core/backup_plans.ts";
+import { planBackups } from "@/src/features/backups/schedules/core/backup_plans.ts";
 import {
   recordKey,
   recordKeysRemoved,
@@ -44,7 +44,7 @@ import {
   recordSwap,
   removeRepository,
   setRepository,
-} from "../backups/repository/core/repositories.ts";
+} from "@/src/features/backups/repository/core/repositories.ts";
 import { recordAside } from "../set_aside/core/records.ts";
 import { endJob, progressJob } from "../jobs/core/volume_job_ends.ts";
 import { startJob } from "../jobs/core/volume_jobs.ts";
@@ -74,8 +74,11 @@ import {
   recordCheck,
   recordInventory,
   requestCheck,
-} from "../backups/checks/core/check_records.ts";
-import type { Inventory, RepositoryCheck } from "../backups/checks/model/repository_check.ts";
+} from "@/src/features/backups/checks/core/check_records.ts";
+import type {
+  Inventory,
+  RepositoryCheck,
+} from "@/src/features/backups/checks/model/repository_check.ts";
 
 interface Methods {
   /** Records which volumes and folders a node has. */

@@ -27,7 +27,7 @@ import {
 } from "@/src/core/data/jobs/backup_state.ts";
 import type { Figure } from "@/src/model/metrics/figure.ts";
 import { action, type Check, fine, type Problem } from "@/src/model/problem.ts";
-import { areBackupsInDoubt } from "../backups/checks/model/repository_check.ts";
+import { areBackupsInDoubt } from "@/src/features/backups/checks/model/repository_check.ts";
 import { paceOfVolume } from "@/src/core/data/standby/copy_pace.ts";
 import { appsCovering } from "@/src/core/data/standby/covered_data.ts";
 import { paceProblems } from "../standby/core/pace_problems.ts";

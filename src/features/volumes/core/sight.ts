@@ -3,7 +3,7 @@ import { serviceOfSlot } from "@/src/core/data/location/task_data.ts";
 import type { Sight, SightRules } from "@/src/model/access/sight.ts";
 import type { Volume, VolumeUser } from "@/src/model/data/volume.ts";
 import { servicesMounting } from "@/src/model/relations.ts";
-import { ALL_STACKS, type StackBackups } from "../backups/model/stack_backup.ts";
+import { ALL_STACKS, type StackBackups } from "@/src/features/backups/model/stack_backup.ts";
 
 export const sight: SightRules = {
   volume: { show: showVolume, names: ({ ID }) => [ID] },

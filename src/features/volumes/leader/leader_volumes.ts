@@ -3,17 +3,17 @@
  * copies, backups, checks and failovers. All of it ends when the manager no longer leads.
  */
 import { AsideSearch } from "../set_aside/leader/search.ts";
-import { VolumeBackups } from "../backups/leader/run_jobs.ts";
+import { VolumeBackups } from "@/src/features/backups/leader/run_jobs.ts";
 import { VolumeCopies } from "../standby/leader/make_copies.ts";
 import { VolumeMoves } from "../moves/leader/run_moves.ts";
 import { VolumeReports } from "../inventory/leader/volume_reports.ts";
-import { StateBackups } from "../backups/recovery/leader/state_backups.ts";
-import type { StateSource } from "../backups/recovery/leader/save_state.ts";
+import { StateBackups } from "@/src/features/backups/recovery/leader/state_backups.ts";
+import type { StateSource } from "@/src/features/backups/recovery/leader/save_state.ts";
 import { Failovers } from "../standby/leader/failovers.ts";
 import { type LeaderVolumesOptions, VolumeWork } from "../jobs/leader/volume_work.ts";
 import type { Leader } from "@/src/roles/manager/cluster_work.ts";
-import type { RecordSeal } from "../backups/model/stack_backup.ts";
-import { RepositoryChecks } from "../backups/checks/leader/run_checks.ts";
+import type { RecordSeal } from "@/src/features/backups/model/stack_backup.ts";
+import { RepositoryChecks } from "@/src/features/backups/checks/leader/run_checks.ts";
 import { expireMovedData } from "../set_aside/leader/expire_moved.ts";
 
 /**

@@ -4,7 +4,7 @@ import { copiedSetOf, sourcesOf } from "@/src/core/data/failover/copied_sets.ts"
 import {
   planRestores,
   type VolumeRestoreRequest,
-} from "@/src/features/volumes/backups/restore/core/restore_plan.ts";
+} from "@/src/features/backups/restore/core/restore_plan.ts";
 import { usableCopy } from "@/src/core/data/failover/failovers.ts";
 import { removeVolume } from "./answers.ts";
 import { isPath } from "./history.ts";

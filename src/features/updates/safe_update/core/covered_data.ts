@@ -8,13 +8,13 @@ import { managerBelow } from "@/src/model/levels.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
-import type { StackPart } from "@/src/features/volumes/backups/model/stack_backup.ts";
+import type { StackPart } from "@/src/features/backups/model/stack_backup.ts";
 import { liesIn } from "@/src/core/data/location/real_paths.ts";
 import {
   excludeFlags,
   unaccepted,
   uncoveredText,
-} from "@/src/features/volumes/backups/save/model/uncovered.ts";
+} from "@/src/features/backups/save/model/uncovered.ts";
 import type { CheckpointShare } from "@/src/features/volumes/checkpoints/model/checkpoint.ts";
 import { checkpointHooks, servicesOf } from "./records.ts";
 import { FleetError } from "@/src/base/errors.ts";

@@ -12,7 +12,7 @@ import type { View } from "@/src/model/view.ts";
 import { type Checkpoint, KEPT_DAYS, type UpdatePlan } from "../../safe_update/model/update.ts";
 import { liesIn } from "@/src/core/data/location/real_paths.ts";
 import type { Uncovered } from "@/src/model/data/uncovered.ts";
-import { uncoveredText } from "@/src/features/volumes/backups/save/model/uncovered.ts";
+import { uncoveredText } from "@/src/features/backups/save/model/uncovered.ts";
 import { coverOf, titlesOf, uncoveredField } from "../../safe_update/core/covered_data.ts";
 import { checkpointHooks, servicesOf } from "../../safe_update/core/records.ts";
 

@@ -5,9 +5,9 @@
  */
 import type { ControlContext } from "@/src/core/control/context.ts";
 import { timeText } from "@/src/model/meta.ts";
-import type { StackPart } from "../../backups/model/stack_backup.ts";
-import { changedExclusions } from "../../backups/save/core/exclusions.ts";
-import { checkpointCover } from "../../backups/save/core/checkpoint_cover.ts";
+import type { StackPart } from "@/src/features/backups/model/stack_backup.ts";
+import { changedExclusions } from "@/src/features/backups/save/core/exclusions.ts";
+import { checkpointCover } from "@/src/features/backups/save/core/checkpoint_cover.ts";
 import { withRestoreResult } from "../../jobs/core/restore_results.ts";
 import { checkPresent, workingNode } from "../../jobs/core/job_checks.ts";
 import { findVolume } from "../../inventory/core/volume_records.ts";

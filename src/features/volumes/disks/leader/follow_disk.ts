@@ -3,8 +3,8 @@
  * asks the nodes which disk is plugged in now, and records it as the cluster's backup repository.
  */
 import { clusterOf } from "@/src/model/view.ts";
-import { nodesForBackups } from "../../backups/schedules/core/backup_nodes.ts";
-import { followSwap } from "../../backups/repository/model/known_repositories.ts";
+import { nodesForBackups } from "@/src/features/backups/schedules/core/backup_nodes.ts";
+import { followSwap } from "@/src/features/backups/repository/model/known_repositories.ts";
 import type { VolumeWork } from "../../jobs/leader/volume_work.ts";
 
 /** Makes the plugged-in disk the cluster's repository. Asks the preferred node first. */

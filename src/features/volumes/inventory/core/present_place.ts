@@ -10,7 +10,7 @@ import type { NodeData, Volume, VolumePlace } from "@/src/model/data/volume.ts";
 import { withPlace } from "@/src/core/data/location/uses.ts";
 import { COVER_LEVEL } from "@/src/model/data/uncovered.ts";
 import { DATA_CHECK_LEVEL } from "../../guard/core/data_assignment.ts";
-import { keepsLastGood } from "../../backups/save/core/lineage.ts";
+import { keepsLastGood } from "@/src/features/backups/save/core/lineage.ts";
 import { withNewStart } from "./start_without_data.ts";
 import { withOtherData } from "./volume_records.ts";
 import { type Comparison, isReplacement, type Observation } from "./observation.ts";

@@ -23,7 +23,7 @@ import {
   datasetsOf,
   isReady,
   isWanted,
-} from "../../backups/restore/core/data_owners.ts";
+} from "@/src/features/backups/restore/core/data_owners.ts";
 
 /** One volume or folder on a known node. `place` is its record there; `host` names the node. */
 export type PlacedDataset = Dataset & { readonly place: VolumePlace; readonly host: string };

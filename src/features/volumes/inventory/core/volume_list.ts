@@ -7,7 +7,7 @@ import { nodeName } from "@/src/model/nodes/node.ts";
 import { slotName, type Task } from "@/src/model/tasks/task.ts";
 import type { View } from "@/src/model/view.ts";
 import { cleanPath, commonMounts, dataNames, isFolder } from "@/src/model/data/task_data.ts";
-import { volumeBackupCheck } from "../../backups/checks/model/volume_backup_check.ts";
+import { volumeBackupCheck } from "@/src/features/backups/checks/model/volume_backup_check.ts";
 import type { ListedVolume } from "../model/volume_list.ts";
 import { backupTrouble, goodBackupAt } from "@/src/core/data/jobs/backup_state.ts";
 import { type CopiedSet, copiedSets } from "@/src/core/data/failover/copied_sets.ts";

@@ -1,6 +1,6 @@
 /** The rows of `GET /fleet/volumes`, which `fleet volume ls` and the dashboard show. */
 import type { CopyPlan, MoveResult, VolumeMove } from "@/src/model/data/volume.ts";
-import type { BackupCheck } from "../../backups/checks/model/repository_check.ts";
+import type { BackupCheck } from "@/src/features/backups/checks/model/repository_check.ts";
 
 /** The move that takes an app with a standby off a drained node. */
 export type DrainMove =

@@ -8,8 +8,8 @@
 import type { View } from "@/src/model/view.ts";
 import type { Volume } from "@/src/model/data/volume.ts";
 import { goodBackup } from "@/src/core/data/jobs/backup_state.ts";
-import { hasOwnHistories } from "../../backups/schedules/core/backup_nodes.ts";
-import { keepsLastGood } from "../../backups/save/core/lineage.ts";
+import { hasOwnHistories } from "@/src/features/backups/schedules/core/backup_nodes.ts";
+import { keepsLastGood } from "@/src/features/backups/save/core/lineage.ts";
 import { placeOn } from "@/src/core/data/location/places.ts";
 import { savedSlotsOn } from "./backup_results.ts";
 

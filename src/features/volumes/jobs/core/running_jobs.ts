@@ -10,7 +10,7 @@ import type { View } from "@/src/model/view.ts";
 import type { Volume } from "@/src/model/data/volume.ts";
 import type { VolumeJob } from "@/src/model/data/volume_backup.ts";
 import { jobOfMove, moveProgress, stackProgress, volumeProgress } from "../model/job_progress.ts";
-import type { StackJob } from "../../backups/model/stack_backup.ts";
+import type { StackJob } from "@/src/features/backups/model/stack_backup.ts";
 import { namesOf } from "../../inventory/core/stack_data.ts";
 import { endStackJob } from "./stack_job_ends.ts";
 import { endJob } from "./volume_job_ends.ts";

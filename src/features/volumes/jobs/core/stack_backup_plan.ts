@@ -8,11 +8,11 @@ import type { ControlArgs } from "@/src/core/control/methods.ts";
 import { checkFloor } from "@/src/model/cluster/floor.ts";
 import { timeText } from "@/src/model/meta.ts";
 import type { View } from "@/src/model/view.ts";
-import { ALL_STACKS, NEVER, type StackBackups } from "../../backups/model/stack_backup.ts";
-import { backupCover } from "../../backups/save/core/covered_data.ts";
-import { changedExclusions } from "../../backups/save/core/exclusions.ts";
+import { ALL_STACKS, NEVER, type StackBackups } from "@/src/features/backups/model/stack_backup.ts";
+import { backupCover } from "@/src/features/backups/save/core/covered_data.ts";
+import { changedExclusions } from "@/src/features/backups/save/core/exclusions.ts";
 import { checkStackExists, namesOf } from "../../inventory/core/stack_data.ts";
-import { mergedPlan } from "../../backups/schedules/core/backup_plans.ts";
+import { mergedPlan } from "@/src/features/backups/schedules/core/backup_plans.ts";
 import { putStackBackups } from "./stack_records.ts";
 
 type PlanRequest = ControlArgs<"stack.plan-backups">;

@@ -12,7 +12,11 @@ import type { Transaction } from "@/src/core/store/transaction.ts";
 import { timeText } from "@/src/model/meta.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
-import type { StackJob, StackPart, StackResult } from "../../backups/model/stack_backup.ts";
+import type {
+  StackJob,
+  StackPart,
+  StackResult,
+} from "@/src/features/backups/model/stack_backup.ts";
 import { namesOf } from "../../inventory/core/stack_data.ts";
 import { hasVanishedSince, sentence } from "./volume_job_ends.ts";
 import { release } from "./reservations.ts";

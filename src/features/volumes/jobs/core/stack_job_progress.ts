@@ -13,7 +13,7 @@ import { timeText } from "@/src/model/meta.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { View } from "@/src/model/view.ts";
 import { REPLACE_LEVEL } from "../../replace/model/replacement.ts";
-import type { StackJob } from "../../backups/model/stack_backup.ts";
+import type { StackJob } from "@/src/features/backups/model/stack_backup.ts";
 import { stackOf } from "../../inventory/core/stack_data.ts";
 import { sentence } from "./volume_job_ends.ts";
 import { restorerOf, stopsServices, storeStackJob } from "./stack_records.ts";

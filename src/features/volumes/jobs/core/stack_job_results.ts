@@ -5,7 +5,11 @@
 import type { ControlContext } from "@/src/core/control/context.ts";
 import { placeOn } from "@/src/core/data/location/places.ts";
 import type { Transaction } from "@/src/core/store/transaction.ts";
-import type { StackJob, StackPart, StackResult } from "../../backups/model/stack_backup.ts";
+import type {
+  StackJob,
+  StackPart,
+  StackResult,
+} from "@/src/features/backups/model/stack_backup.ts";
 import { namesOf } from "../../inventory/core/stack_data.ts";
 import { withRestoreResult } from "./restore_results.ts";
 import { withBackupResult } from "./backup_results.ts";

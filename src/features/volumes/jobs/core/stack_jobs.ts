@@ -15,19 +15,23 @@ import { timeText } from "@/src/model/meta.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
 import type { Volume } from "@/src/model/data/volume.ts";
-import { STACK_LEVEL, type StackJob, type StackPart } from "../../backups/model/stack_backup.ts";
-import { backupCover } from "../../backups/save/core/covered_data.ts";
-import { keepsLastGood } from "../../backups/save/core/lineage.ts";
-import { isReady } from "../../backups/restore/core/data_owners.ts";
+import {
+  STACK_LEVEL,
+  type StackJob,
+  type StackPart,
+} from "@/src/features/backups/model/stack_backup.ts";
+import { backupCover } from "@/src/features/backups/save/core/covered_data.ts";
+import { keepsLastGood } from "@/src/features/backups/save/core/lineage.ts";
+import { isReady } from "@/src/features/backups/restore/core/data_owners.ts";
 import {
   absentGlobalParts,
   notReadyText,
   refusedParts,
   type SortedParts,
   sortParts,
-} from "../../backups/save/core/missing_parts.ts";
+} from "@/src/features/backups/save/core/missing_parts.ts";
 import { checkStackExists, namesOf, stackDatasets } from "../../inventory/core/stack_data.ts";
-import { noRepository } from "../../backups/schedules/core/backup_plans.ts";
+import { noRepository } from "@/src/features/backups/schedules/core/backup_plans.ts";
 import { sentence } from "./volume_job_ends.ts";
 import { volumeToFill } from "./new_job.ts";
 import { checkNoFailover, checkPresent, checkSameData, workingNode } from "./job_checks.ts";

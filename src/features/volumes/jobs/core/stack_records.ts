@@ -6,7 +6,11 @@
 import { controlFeatures } from "@/src/core/control/feature.ts";
 import type { Transaction } from "@/src/core/store/transaction.ts";
 import type { View } from "@/src/model/view.ts";
-import type { StackBackups, StackJob, StackPart } from "../../backups/model/stack_backup.ts";
+import type {
+  StackBackups,
+  StackJob,
+  StackPart,
+} from "@/src/features/backups/model/stack_backup.ts";
 import { reserve } from "./reservations.ts";
 
 type Fields = {

@@ -11,24 +11,24 @@ import { timeMs } from "@/src/model/meta.ts";
 import type { View } from "@/src/model/view.ts";
 import type { Volume } from "@/src/model/data/volume.ts";
 import { nextBackupMs } from "@/src/core/data/jobs/backup_state.ts";
-import { nextInRound } from "../../backups/schedules/core/due_backups.ts";
+import { nextInRound } from "@/src/features/backups/schedules/core/due_backups.ts";
 import {
   backupNode,
   hasOwnHistories,
   nodesInUse,
-} from "../../backups/schedules/core/backup_nodes.ts";
+} from "@/src/features/backups/schedules/core/backup_nodes.ts";
 import { savedTogether } from "@/src/core/data/failover/companions.ts";
-import { slotsOn } from "../../backups/restore/core/data_owners.ts";
+import { slotsOn } from "@/src/features/backups/restore/core/data_owners.ts";
 import {
   refusedParts,
   type SortedParts,
   sortParts,
-} from "../../backups/save/core/missing_parts.ts";
-import type { StackPart } from "../../backups/model/stack_backup.ts";
+} from "@/src/features/backups/save/core/missing_parts.ts";
+import type { StackPart } from "@/src/features/backups/model/stack_backup.ts";
 import { reasonField } from "./job_reasons.ts";
 import type { ControlContext } from "@/src/core/control/context.ts";
 import { findCluster } from "@/src/core/control/lookup.ts";
-import { noRepository } from "../../backups/schedules/core/backup_plans.ts";
+import { noRepository } from "@/src/features/backups/schedules/core/backup_plans.ts";
 import { withBackupResult } from "./backup_results.ts";
 import { findVolume } from "../../inventory/core/volume_records.ts";
 import { checkIdle, reservationOf } from "@/src/core/data/jobs/reservation.ts";

@@ -6,13 +6,13 @@
 import { FleetError } from "@/src/base/errors.ts";
 import type { View } from "@/src/model/view.ts";
 import type { Volume } from "@/src/model/data/volume.ts";
-import type { RestorePart } from "../../backups/model/snapshot.ts";
+import type { RestorePart } from "@/src/features/backups/model/snapshot.ts";
 import type { VolumeJob } from "@/src/model/data/volume_backup.ts";
-import { checkNobodyElse } from "../../backups/restore/core/restore_nodes.ts";
-import { planRestores } from "../../backups/restore/core/restore_plan.ts";
+import { checkNobodyElse } from "@/src/features/backups/restore/core/restore_nodes.ts";
+import { planRestores } from "@/src/features/backups/restore/core/restore_plan.ts";
 import type { ControlContext } from "@/src/core/control/context.ts";
 import { findCluster } from "@/src/core/control/lookup.ts";
-import { noRepository } from "../../backups/schedules/core/backup_plans.ts";
+import { noRepository } from "@/src/features/backups/schedules/core/backup_plans.ts";
 import { checkIdle } from "@/src/core/data/jobs/reservation.ts";
 import {
   checkedSnapshot,

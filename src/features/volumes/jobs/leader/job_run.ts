@@ -6,9 +6,9 @@ import { factsOf } from "@/src/base/errors.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
 import type { View } from "@/src/model/view.ts";
 import type { Leader } from "@/src/roles/manager/cluster_work.ts";
-import { nodesForBackups } from "../../backups/schedules/core/backup_nodes.ts";
-import { repositoryAccess } from "../../backups/restore/core/restore_shares.ts";
-import { BACKUP_CALLS } from "../../backups/model/backup_calls.ts";
+import { nodesForBackups } from "@/src/features/backups/schedules/core/backup_nodes.ts";
+import { repositoryAccess } from "@/src/features/backups/restore/core/restore_shares.ts";
+import { BACKUP_CALLS } from "@/src/features/backups/model/backup_calls.ts";
 import type { JobLimits, JobLink } from "../calls/job_link.ts";
 import { noteFailure, type VolumeWork } from "./volume_work.ts";
 

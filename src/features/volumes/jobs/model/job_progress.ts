@@ -2,7 +2,7 @@
 import type { JobProgress } from "@/src/model/job.ts";
 import type { VolumeMove } from "@/src/model/data/volume.ts";
 import type { VolumeJob } from "@/src/model/data/volume_backup.ts";
-import type { StackJob } from "../../backups/model/stack_backup.ts";
+import type { StackJob } from "@/src/features/backups/model/stack_backup.ts";
 
 type State = "Kind" | "Phase" | "Problem";
 

@@ -8,9 +8,9 @@ import { next } from "@/src/api/routes/next.ts";
 import { endsJudging, isOnlyWatched } from "@/src/features/stacks/versions/model/stack_lookups.ts";
 import { tryStackMove } from "../../moves/core/stack_moves.ts";
 import { checkStackExists } from "../../inventory/core/stack_data.ts";
-import type { StackMoveAnswer } from "../../backups/model/stack_backup.ts";
+import type { StackMoveAnswer } from "@/src/features/backups/model/stack_backup.ts";
 import { roomForMove } from "../../replace/routes/room_in_plans.ts";
-import { rehearsal } from "../../backups/restore/routes/stack_rehearsal.ts";
+import { rehearsal } from "@/src/features/backups/restore/routes/stack_rehearsal.ts";
 import type { View } from "@/src/model/view.ts";
 
 interface RehearsedMove {

@@ -7,7 +7,7 @@
 import type { Backend } from "@/src/api/backend.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import type { Person } from "@/src/model/access/person.ts";
-import { BACKUP_CALLS } from "../../backups/model/backup_calls.ts";
+import { BACKUP_CALLS } from "@/src/features/backups/model/backup_calls.ts";
 import {
   recordFrom,
   type RecordSeal,
@@ -15,15 +15,21 @@ import {
   type StackDataPlan,
   type StackRecord,
   type StackRestoreAnswer,
-} from "../../backups/model/stack_backup.ts";
-import { shortResticId } from "../../backups/repository/model/restic_ids.ts";
-import { choiceText, lossText, unusual } from "../../backups/save/model/losses.ts";
-import { partialChoiceText, partialWarning } from "../../backups/save/model/missing_parts.ts";
-import { askAnyNode } from "../../backups/repository/routes/read_repository.ts";
+} from "@/src/features/backups/model/stack_backup.ts";
+import { shortResticId } from "@/src/features/backups/repository/model/restic_ids.ts";
+import { choiceText, lossText, unusual } from "@/src/features/backups/save/model/losses.ts";
+import {
+  partialChoiceText,
+  partialWarning,
+} from "@/src/features/backups/save/model/missing_parts.ts";
+import { askAnyNode } from "@/src/features/backups/repository/routes/read_repository.ts";
 import { roomForRestore } from "../../replace/routes/room_in_plans.ts";
-import { rehearseRestore } from "../../backups/restore/routes/stack_rehearsal.ts";
+import { rehearseRestore } from "@/src/features/backups/restore/routes/stack_rehearsal.ts";
 import { clusterOf } from "@/src/model/view.ts";
-import { damagedChoiceText, damagedWarning } from "../../backups/checks/model/damage_words.ts";
+import {
+  damagedChoiceText,
+  damagedWarning,
+} from "@/src/features/backups/checks/model/damage_words.ts";
 
 interface RestoreRequest {
   readonly name: string;

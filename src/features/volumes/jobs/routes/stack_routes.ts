@@ -11,19 +11,22 @@ import { checkStackName } from "@/src/core/stack/naming.ts";
 import { checkFloor } from "@/src/model/cluster/floor.ts";
 import { bool, list, obj, opt, str } from "@/src/model/json.ts";
 import type { Person } from "@/src/model/access/person.ts";
-import { backupSchedules } from "../../backups/schedules/core/backup_schedules.ts";
-import { stackStatus, stackStatuses } from "../../backups/schedules/core/stack_backup_status.ts";
-import { BACKUP_CALLS } from "../../backups/model/backup_calls.ts";
+import { backupSchedules } from "@/src/features/backups/schedules/core/backup_schedules.ts";
+import {
+  stackStatus,
+  stackStatuses,
+} from "@/src/features/backups/schedules/core/stack_backup_status.ts";
+import { BACKUP_CALLS } from "@/src/features/backups/model/backup_calls.ts";
 import {
   ALL_STACKS,
   type RecordSeal,
   type StackBackup,
   type StackMoveAnswer,
-} from "../../backups/model/stack_backup.ts";
-import { PlanBody } from "../../backups/routes/backup_routes.ts";
-import { askAnyNode } from "../../backups/repository/routes/read_repository.ts";
-import { isRestricted } from "../../backups/restore/routes/stack_rehearsal.ts";
-import { withChecks } from "../../backups/checks/routes/check_routes.ts";
+} from "@/src/features/backups/model/stack_backup.ts";
+import { PlanBody } from "@/src/features/backups/routes/backup_routes.ts";
+import { askAnyNode } from "@/src/features/backups/repository/routes/read_repository.ts";
+import { isRestricted } from "@/src/features/backups/restore/routes/stack_rehearsal.ts";
+import { withChecks } from "@/src/features/backups/checks/routes/check_routes.ts";
 import type { View } from "@/src/model/view.ts";
 import { planStackRestore, previewRestore, startRestore } from "./restore_request.ts";
 import { previewMove, rehearseMove, untilStable } from "./move_request.ts";

@@ -9,7 +9,7 @@
 import type { MoveContext } from "./move_context.ts";
 import { Transaction } from "@/src/core/store/transaction.ts";
 import { type Node, nodeName } from "@/src/model/nodes/node.ts";
-import type { StackMoveAnswer } from "../../backups/model/stack_backup.ts";
+import type { StackMoveAnswer } from "@/src/features/backups/model/stack_backup.ts";
 import { endMove } from "./move_ends.ts";
 import { maybeMoveHome } from "./project_moves.ts";
 import { straysOf } from "@/src/core/scheduler/gathering.ts";

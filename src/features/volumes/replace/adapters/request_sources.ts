@@ -5,7 +5,7 @@
  */
 import { checkAsideMounts } from "../../set_aside/adapters/entries.ts";
 import { FleetError } from "@/src/base/errors.ts";
-import type { RepositoryAccess } from "../../backups/repository/model/backup_repository.ts";
+import type { RepositoryAccess } from "@/src/features/backups/repository/model/backup_repository.ts";
 import type { PartResult, ReplaceRequest, ReplaceStep } from "../model/replacement.ts";
 import type { Checkpoints } from "../../checkpoints/adapters/checkpoints.ts";
 import { refuseHostWrites } from "../../guard/adapters/host_writers.ts";
@@ -13,7 +13,7 @@ import { leftoverSource } from "../../set_aside/adapters/leftover_source.ts";
 import type { NodeVolumes } from "../../adapters/node_volumes.ts";
 import { snapshotSource } from "./snapshot_source.ts";
 import type { Source } from "./source.ts";
-import type { Restic } from "../../backups/repository/adapters/restic.ts";
+import type { Restic } from "@/src/features/backups/repository/adapters/restic.ts";
 
 interface Sources {
   readonly volumes: NodeVolumes;

@@ -2,13 +2,13 @@ import assert from "node:assert/strict";
 import { needing } from "@/tests/support/needs.ts";
 import { replacingNode } from "@/tests/support/replacing_node.ts";
 import { addOddities, damageOddities } from "@/tests/support/tree_print.ts";
-import { tagsOf } from "../../backups/repository/adapters/write_tags.ts";
+import { tagsOf } from "@/src/features/backups/repository/adapters/write_tags.ts";
 import { keptNote, roomPlan } from "../model/old_data_words.ts";
 import type { PartResult } from "../model/replacement.ts";
 import { keyOf, writeNote } from "../../inventory/adapters/own_folder.ts";
 import { marker } from "../../transfer/adapters/receive_requests.ts";
 import { OpenFolder } from "./open_folder.ts";
-import { Restic } from "../../backups/repository/adapters/restic.ts";
+import { Restic } from "@/src/features/backups/repository/adapters/restic.ts";
 
 const { test } = needing(
   "mount rights",

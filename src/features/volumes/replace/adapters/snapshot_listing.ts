@@ -5,8 +5,8 @@
 import { deflateSync, inflateSync } from "node:zlib";
 import { FleetError } from "@/src/base/errors.ts";
 import { maybeJson } from "@/src/base/parse_json.ts";
-import { type Part, partsOf } from "../../backups/repository/adapters/read_tags.ts";
-import type { Restic } from "../../backups/repository/adapters/restic.ts";
+import { type Part, partsOf } from "@/src/features/backups/repository/adapters/read_tags.ts";
+import type { Restic } from "@/src/features/backups/repository/adapters/restic.ts";
 import type { Entry } from "./entries.ts";
 import {
   below,

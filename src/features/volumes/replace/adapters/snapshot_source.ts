@@ -6,12 +6,15 @@
 import { isSetIdForbidden, SET_ID_FORBIDDEN } from "@/src/adapters/host/set_id_bits.ts";
 import { FleetError, messageOf } from "@/src/base/errors.ts";
 import { cleanPath, dataTitle, isFolder } from "@/src/model/data/task_data.ts";
-import type { Restic } from "../../backups/repository/adapters/restic.ts";
+import type { Restic } from "@/src/features/backups/repository/adapters/restic.ts";
 import { literal } from "./entries.ts";
 import { isWithin, textPath } from "../../disks/adapters/byte_paths.ts";
 import { SnapshotListing } from "./snapshot_listing.ts";
 import type { Origin, Source } from "./source.ts";
-import { checkRestorable, readSnapshot } from "../../backups/checks/adapters/restorable.ts";
+import {
+  checkRestorable,
+  readSnapshot,
+} from "@/src/features/backups/checks/adapters/restorable.ts";
 
 /**
  * The most characters of patterns for one run of restic. The kernel allows about twice as many. The

@@ -7,7 +7,7 @@ import { isTemporary } from "@/src/base/retry.ts";
 import { isBelowFloor } from "@/src/model/cluster/floor.ts";
 import { callNode, type NodeLink } from "@/src/model/calls/call_node.ts";
 import { type Node, nodeName } from "@/src/model/nodes/node.ts";
-import { BACKUP_CALLS } from "../../backups/model/backup_calls.ts";
+import { BACKUP_CALLS } from "@/src/features/backups/model/backup_calls.ts";
 import { type RoomPlan, roomPlan } from "../model/old_data_words.ts";
 import type { NodeShare } from "../model/replacement.ts";
 

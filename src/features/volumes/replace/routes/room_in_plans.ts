@@ -11,15 +11,18 @@ import { isBelowFloor } from "@/src/model/cluster/floor.ts";
 import { callNode, type NodeLink } from "@/src/model/calls/call_node.ts";
 import { timeText } from "@/src/model/meta.ts";
 import { nodeName } from "@/src/model/nodes/node.ts";
-import { type RestoredPart, restoreShares } from "../../backups/restore/core/restore_shares.ts";
+import {
+  type RestoredPart,
+  restoreShares,
+} from "@/src/features/backups/restore/core/restore_shares.ts";
 import { namesOf } from "../../inventory/core/stack_data.ts";
-import { BACKUP_CALLS } from "../../backups/model/backup_calls.ts";
-import type { RepositoryAccess } from "../../backups/repository/model/backup_repository.ts";
+import { BACKUP_CALLS } from "@/src/features/backups/model/backup_calls.ts";
+import type { RepositoryAccess } from "@/src/features/backups/repository/model/backup_repository.ts";
 import { DATA_CALLS } from "../../model/data_calls.ts";
 import { roomPlan } from "../model/old_data_words.ts";
 import { planRoom } from "../calls/plan_room.ts";
-import type { PlannedRestore } from "../../backups/model/snapshot.ts";
-import type { StackPart } from "../../backups/model/stack_backup.ts";
+import type { PlannedRestore } from "@/src/features/backups/model/snapshot.ts";
+import type { StackPart } from "@/src/features/backups/model/stack_backup.ts";
 import type { View } from "@/src/model/view.ts";
 
 type DataOnNode = Pick<StackPart, "Name" | "NodeID">;

@@ -12,8 +12,8 @@ import {
   isDataBack,
   isTrifle,
   lossBetween,
-} from "../../backups/save/core/compare_content.ts";
-import type { Content } from "../../backups/save/model/losses.ts";
+} from "@/src/features/backups/save/core/compare_content.ts";
+import type { Content } from "@/src/features/backups/save/model/losses.ts";
 
 /** Files that stay longer than this do not just pass through. */
 export const PASSING_MS = 60 * 60_000;

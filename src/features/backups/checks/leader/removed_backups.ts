@@ -1,0 +1,32 @@
+/**
+ * Keeps the backups that fleet removes on purpose from counting as lost. Each check of the
+ * repository stores an inventory of the backups' ids, and the next check reports those that have
+ * vanished. So every removal of backups must take their ids out of the inventory.
+ */
+import type { JobRun } from "@/src/features/volumes/jobs/leader/job_run.ts";
+import { currentCheck } from "../model/repository_check.ts";
+
+/**
+ * Runs `remove`, which returns the short ids of the backups that it has removed. The stored
+ * inventory is empty meanwhile, and stays empty if `remove` fails or does not tell the ids. The
+ * next check then makes a new one. So a crash in the middle cannot make a removed backup look lost.
+ */
+export async function removingBackups(
+  { store, perform }: Pick<JobRun, "store" | "perform">,
+  remove: () => Promise<readonly string[] | null | undefined>,
+): Promise<void> {
+  const check = currentCheck(store);
+  if (!check?.Inventory?.length) {
+    await remove();
+    return;
+  }
+  await perform("repository.inventory", { id: check.ID, inventory: [] });
+  const removed = await remove();
+  if (!removed) return;
+  const removedIds = new Set(removed);
+  const inventory = check.Inventory.map((owner) => ({
+    ...owner,
+    Backups: owner.Backups.filter((id) => !removedIds.has(id)),
+  }));
+  await perform("repository.inventory", { id: check.ID, inventory });
+}

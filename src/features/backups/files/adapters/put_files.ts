@@ -1,0 +1,142 @@
+/**
+ * Puts a file or folder back into data that a running app may use. The steps are: fetch into a work
+ * folder that no container reaches, plan the changes, check the room, and carry the changes out.
+ */
+import { basename, dirname, relative } from "node:path";
+import { FleetError } from "@/src/base/errors.ts";
+import { isInside } from "@/src/model/data/task_data.ts";
+import type { BytePath } from "@/src/features/volumes/disks/adapters/byte_paths.ts";
+import { flush } from "@/src/features/volumes/disks/adapters/folders.ts";
+import { planChangedAside } from "@/src/features/volumes/replace/adapters/old_data.ts";
+import { OpenFolder } from "@/src/features/volumes/replace/adapters/open_folder.ts";
+import {
+  diskOf,
+  realPath,
+  roomAt,
+  zoneOf,
+} from "@/src/features/volumes/replace/adapters/places.ts";
+import { addWork, noteWork } from "@/src/features/volumes/replace/adapters/swap_records.ts";
+import type { Swaps } from "@/src/features/volumes/replace/adapters/swaps.ts";
+import {
+  newWorkPath,
+  placesOutside,
+} from "@/src/features/volumes/replace/adapters/work_folders.ts";
+import { roomText } from "@/src/features/volumes/replace/model/replacement.ts";
+import type { PutResult } from "../model/backup_files.ts";
+import { ChangeWriter } from "./apply_changes.ts";
+import { OpenForWriting } from "./databases.ts";
+import { ChangePlanner } from "./plan_changes.ts";
+
+export interface PutJob {
+  readonly stack: string;
+  /** The volume or folder under whose name the replaced files are set aside. */
+  readonly name: string;
+  /** The real path of a folder. No link below it is followed. */
+  readonly root: string;
+  /** The path below `root` to restore: empty, or such as `/a/b.txt`. */
+  readonly inner: BytePath;
+  /** The folders that the stack's containers can write to. */
+  readonly folders: readonly string[];
+  /** The room that the fetched files take. */
+  readonly bytes: number;
+  readonly hasTimes: boolean;
+  readonly isDryRun: boolean;
+  /** Writes the files into a work folder. Returns the folder in it that stands for `root`. */
+  fetch(work: string): Promise<string>;
+  /** Whether a running container can write to the data. */
+  isInUse(): Promise<boolean>;
+  /** The real paths that running containers have mounted for writing. */
+  writtenMounts(): Promise<readonly string[]>;
+}
+
+/** Where a job keeps its files. Its `record` lists the temporary ones, so no crash leaves them. */
+interface Workplace {
+  readonly ownFolder: string;
+  readonly record: string;
+  /** The folder around the fetched and the set-aside files. */
+  readonly place: string;
+}
+
+/** @throws FleetError conflict, invalid, not-found, unavailable */
+export async function putFiles(swaps: Swaps, job: PutJob, signal: AbortSignal): Promise<PutResult> {
+  const ownFolder = await swaps.ownFolderAfterRecovery(signal);
+  const place = placeWithRoom(ownFolder, job);
+  const record = swaps.open(ownFolder);
+  try {
+    const fetchedRoot = await job.fetch(addWork(record, newWorkPath(place)));
+    // A file must be on the disk before it gets its name.
+    await flush(place);
+    return await merge(job, { ownFolder, record, place }, fetchedRoot, signal);
+  } finally {
+    await swaps.close(record);
+  }
+}
+
+/** A folder outside the app's reach. One on the data's own mount is best, because renames work. */
+function placeWithRoom(ownFolder: string, { root, folders, bytes }: PutJob): string {
+  const outside = placesOutside(ownFolder, root, [root, ...folders.map(realPath)]);
+  const near = outside.filter((place) => zoneOf(place) === zoneOf(root));
+  const places = [...near, ...outside];
+  if (places.length === 0) {
+    throw new FleetError("conflict", "the app can write to fleet's own folder: add --to FOLDER");
+  }
+  const place = places.find((place) => roomAt(place).usable >= bytes);
+  if (place === undefined) throw noRoom(places[0]!, bytes);
+  return place;
+}
+
+function noRoom(folder: string, needed: number): FleetError {
+  const room = roomText({ needed, free: roomAt(folder).usable });
+  return new FleetError(
+    "invalid",
+    `the restore in ${folder} ${room}: make room, name a smaller path, or add --to FOLDER`,
+  );
+}
+
+/** Between two mounts, the new files and the old ones are copied, and take room once more. */
+function checkRoomForCopies(root: string, place: string, bytes: ChangePlanner["bytes"]): void {
+  if (zoneOf(place) === zoneOf(root)) return;
+  const isOneDisk = diskOf(place) === diskOf(root);
+  const inData = bytes.fetched + (isOneDisk ? bytes.present : 0);
+  if (roomAt(root).usable < inData) throw noRoom(root, inData);
+  if (roomAt(place).usable < bytes.present) throw noRoom(place, bytes.present);
+}
+
+async function merge(
+  job: PutJob,
+  { ownFolder, record, place }: Workplace,
+  fetchedRoot: string,
+  signal: AbortSignal,
+): Promise<PutResult> {
+  const { stack, name, root, inner, hasTimes } = job;
+  using fetched = OpenFolder.at(fetchedRoot);
+  using present = OpenFolder.at(root);
+  const isInUse = await job.isInUse();
+  const openFiles = await OpenForWriting.scan();
+  const mounted = (await job.writtenMounts()).filter((path) => isInside(path, root))
+    .map((path) => relative(root, path));
+  const planner = new ChangePlanner({ stack, isInUse, hasTimes, openFiles, mounted, signal });
+  const changes = await planner.plan(fetched, present, inner.split("/").slice(1));
+  checkRoomForCopies(root, place, planner.bytes);
+  if (job.isDryRun) return planner.counts;
+  if (!isInUse && await job.isInUse()) {
+    throw new FleetError("conflict", `${stack} has started during the restore: try again`);
+  }
+
+  let asideTree: string | undefined;
+  const draftName = basename(newWorkPath(dirname(root)));
+  const writer = new ChangeWriter({
+    openAside() {
+      asideTree ??= planChangedAside(ownFolder, name, place);
+      return OpenFolder.at(asideTree);
+    },
+    draftName,
+    onDraft: (folder) => noteWork(record, `${root}${folder}/${draftName}`),
+    signal,
+  });
+  const rootFacts = fetched.factsOf(".")!;
+  await writer.apply({ fetched, present, names: [] }, changes);
+  if (inner === "" && hasTimes) present.takeFacts(rootFacts, fetched);
+  await flush(root);
+  return { ...planner.counts, ...(asideTree && { AsideIn: asideTree }) };
+}

@@ -1,0 +1,69 @@
+/**
+ * The calls from a manager to a node about single files and folders of a stack's backup. `name` is
+ * a volume's name or a folder's path, and `inner` a path in it: empty, or such as `/a/b.txt`.
+ */
+import { callTable, textThat, UNLIMITED } from "@/src/model/calls/node_call.ts";
+import { cleanPath } from "@/src/model/data/task_data.ts";
+import { bool, list, obj, opt, str, uint } from "@/src/model/json.ts";
+import { DataName } from "@/src/features/volumes/model/data_calls.ts";
+import { access, snapshot } from "../../model/backup_calls.ts";
+import { FileFacts, FILES_LEVEL, PutResult } from "./backup_files.ts";
+
+const inner = textThat(
+  (text) => text === "" || (text !== "/" && text === cleanPath(text) && !text.includes("\0")),
+  "is not a path inside data",
+);
+const saved = { access, snapshot, name: DataName, inner };
+const search = { access, backups: list(snapshot), name: DataName, inner, slots: list(str) };
+const putting = {
+  stack: str,
+  /** All folders that the stack's containers mount. A container can plant links in them. */
+  folders: list(str),
+  isDryRun: bool,
+};
+const common = {
+  level: FILES_LEVEL,
+  isPacked: true,
+  timeoutMs: UNLIMITED,
+  silenceMs: 600_000,
+} as const;
+
+export const FILE_CALLS = callTable("volumes", {
+  /** Describes a file, or lists a folder. `Entry` is absent if the snapshot lacks the path. */
+  "backup-files": {
+    ...common,
+    args: obj({ ...saved, pattern: opt(str) }),
+    answer: obj({ Entry: opt(FileFacts), Entries: list(FileFacts), Total: uint }),
+    isVerbatim: true,
+  },
+  /** Answers with the first of the `backups` that has the path for one of the replicas `slots`. */
+  "backup-find": {
+    ...common,
+    args: obj(search),
+    answer: obj({ Backup: opt(str) }),
+  },
+  /** The versions of a file, or of a folder's entries that fit, which the first backup lacks. */
+  "backup-versions": {
+    ...common,
+    level: 7,
+    args: obj({ ...search, pattern: opt(str) }),
+    answer: obj({ Versions: list(obj({ ...FileFacts.entries, Backup: str })), IsCut: bool }),
+    isVerbatim: true,
+  },
+  /** Sends a file or folder as a tar archive, in which it has the name `as`. */
+  "backup-archive": {
+    level: FILES_LEVEL,
+    isPacked: true,
+    timeoutMs: 600_000,
+    args: obj({ ...saved, as: str }),
+    answer: "bytes",
+  },
+  /** Puts a file or folder back into the data, which containers may be using. */
+  "backup-put": { ...common, args: obj({ ...saved, ...putting }), answer: PutResult },
+  /** The same for the project's own file or folder `path`. The files arrive in pieces. */
+  "project-put": {
+    ...common,
+    args: obj({ ...putting, path: inner, offset: uint, text: str, isLast: bool }),
+    answer: obj({ Result: opt(PutResult) }),
+  },
+});

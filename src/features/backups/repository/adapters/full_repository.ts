@@ -1,0 +1,118 @@
+/**
+ * Deletes snapshots and unused data, also from a full repository. restic must write a lock and a
+ * new index before it deletes anything. If it has no room for them, this file frees the "reserve",
+ * a file that only holds room, and works in small steps.
+ */
+import { cp } from "node:fs/promises";
+import { factsOf } from "@/src/base/errors.ts";
+import type { Restic } from "./restic.ts";
+import { silentMounts } from "@/src/features/volumes/disks/adapters/silent_mounts.ts";
+import { listSnapshots } from "./snapshot_list.ts";
+import { ensureReserve, releaseReserve } from "./reserve.ts";
+
+/** The most snapshots that one restic command removes. */
+const MAX_FORGOTTEN = 1_000;
+/**
+ * A pack is a file with many pieces of data. To free a partly used pack, restic first copies the
+ * used pieces. These are the limits for that copying; each step makes room for the next.
+ */
+const REPACK_STEPS = ["20M", "40M", "80M", "250M", "1G", "4G", "16G", "64G"];
+/** Deletes only wholly unused packs. The limit is 1 byte, because 0 is no limit in restic 0.12. */
+const NO_REPACK = ["--max-repack-size", "1"];
+
+/** Whether the error says that the repository is full, and the repository is a folder. */
+function isFullFolder(url: string, error: unknown): boolean {
+  return Boolean(factsOf(error)?.isRepositoryFull) && url.startsWith("/");
+}
+
+/**
+ * Removes snapshots, but not their data. If a folder has no room for restic's lock, this deletes
+ * the snapshots' files itself, which is all that `restic forget` does.
+ */
+export async function forgetSnapshots(
+  restic: Restic,
+  { url, ids }: { readonly url: string; readonly ids: readonly string[] },
+  signal: AbortSignal,
+): Promise<void> {
+  for (let at = 0; at < ids.length; at += MAX_FORGOTTEN) {
+    const batch = ids.slice(at, at + MAX_FORGOTTEN);
+    await restic.command(["forget", ...batch], { signal }).catch((error: unknown) => {
+      if (!isFullFolder(url, error)) throw error;
+      return silentMounts.during([url], signal, async () => {
+        for (const id of batch) await Deno.remove(`${url}/snapshots/${id}`);
+      });
+    });
+  }
+}
+
+/**
+ * Deletes unused packs if the repository has no room even for a new index. restic runs on a "twin":
+ * a temporary folder with a copy of the index, and links to the rest of the repository. So it
+ * deletes the real packs, but writes its new index to the twin. The real index still serves every
+ * backup, and the next prune corrects it.
+ */
+async function pruneBesideIndex(restic: Restic, url: string, signal: AbortSignal): Promise<void> {
+  const twin = await Deno.makeTempDir({ prefix: "fleet-prune-" });
+  try {
+    for (const name of ["config", "data", "keys", "locks", "snapshots"]) {
+      await Deno.symlink(`${url}/${name}`, `${twin}/${name}`);
+    }
+    const copy = () => cp(`${url}/index`, `${twin}/index`, { recursive: true, dereference: true });
+    await silentMounts.during([url], signal, copy);
+    // A restic that saw no snapshots behind the link would delete all data.
+    const seen = await listSnapshots(restic, { args: ["--repo", twin], signal });
+    if (seen.length > 0) await restic.command(["prune", "--repo", twin, ...NO_REPACK], { signal });
+  } finally {
+    await Deno.remove(twin, { recursive: true });
+  }
+}
+
+/** Deletes the data that no snapshot needs, in steps if the room is short. */
+export async function pruneRepository(
+  restic: Restic,
+  url: string,
+  signal: AbortSignal,
+): Promise<void> {
+  if (await pruneIfRoom(restic, [], signal)) return;
+  await releaseReserve(url, signal);
+  await deleteUnusedPacks(restic, url, signal);
+  await repackInSteps(restic, signal);
+  await ensureReserve(url, signal);
+}
+
+/** Returns false if the repository had no room for the work. */
+async function pruneIfRoom(
+  restic: Restic,
+  flags: readonly string[],
+  signal: AbortSignal,
+): Promise<boolean> {
+  try {
+    await restic.command(["prune", ...flags], { signal });
+    return true;
+  } catch (error) {
+    if (!factsOf(error)?.isRepositoryFull) throw error;
+    return false;
+  }
+}
+
+/** Deletes the packs of which nothing is used. This needs room only for a new index. */
+async function deleteUnusedPacks(restic: Restic, url: string, signal: AbortSignal): Promise<void> {
+  try {
+    await restic.command(["prune", ...NO_REPACK], { signal });
+  } catch (error) {
+    if (!isFullFolder(url, error)) throw error;
+    // This node's disk may be full too. The next prune then reports the repository.
+    await pruneBesideIndex(restic, url, signal).catch(() => {});
+    await restic.command(["prune", ...NO_REPACK], { signal });
+  }
+}
+
+/** Frees partly used packs in growing steps, until a step has no room. */
+async function repackInSteps(restic: Restic, signal: AbortSignal): Promise<void> {
+  for (const size of REPACK_STEPS) {
+    if (await pruneIfRoom(restic, ["--max-repack-size", size], signal)) continue;
+    // This deletes the copies that the failed step has left.
+    await restic.command(["prune", ...NO_REPACK], { signal });
+    return;
+  }
+}

@@ -1,0 +1,51 @@
+/**
+ * Builds the requests that a restore sends to the nodes. A "part" is one volume or folder on one
+ * node, and a "share" is the request for all parts of one node.
+ */
+import { clusterOf, type View } from "@/src/model/view.ts";
+import { accessOf, type RepositoryAccess } from "../../repository/model/backup_repository.ts";
+import { type NodeShare, nodeShares } from "@/src/features/volumes/replace/model/replacement.ts";
+import type { StackJob, StackPart } from "../../model/stack_backup.ts";
+import { noRepository } from "../../schedules/core/backup_plans.ts";
+
+/**
+ * The address and key with which a node opens the backup repository.
+ * @throws FleetError conflict
+ */
+export function repositoryAccess(view: View): RepositoryAccess {
+  const cluster = clusterOf(view);
+  if (!cluster?.BackupRepository) throw noRepository();
+  return accessOf(cluster.BackupRepository, cluster.ID);
+}
+
+/** A part comes from a snapshot, or from old data that its node has set aside at `Time`. */
+export interface RestoredPart extends Pick<StackPart, "Name" | "NodeID"> {
+  readonly Snapshot?: string | undefined;
+  readonly Time?: string | undefined;
+}
+
+/** The request for each node. A dry run sends the same requests as the restore. */
+export function restoreShares(
+  view: View,
+  parts: readonly RestoredPart[],
+  job: Pick<StackJob, "StartedAt" | "Overwrite">,
+): NodeShare[] {
+  // A part's `version` tells the node what to fetch: a snapshot's id, or the time of set-aside
+  // data.
+  const versioned = parts.map((part) => ({ ...part, version: part.Snapshot ?? part.Time! }));
+  // `Awaited` marks data that a recovery still has to bring back, after the loss of all machines.
+  const isNewMachine = parts.some(({ Name }) => view.get("volume", Name)?.Awaited);
+  const common = {
+    at: job.StartedAt,
+    mayOverwrite: job.Overwrite ?? false,
+    ...(isNewMachine && { isNewMachine }),
+  };
+  if (parts.some(({ Snapshot }) => Snapshot)) {
+    return nodeShares(versioned, {
+      ...common,
+      source: "repository",
+      access: repositoryAccess(view),
+    });
+  }
+  return nodeShares(versioned, { ...common, source: "aside" });
+}

@@ -1,0 +1,98 @@
+/**
+ * Runs the job of `fleet stack restore` on the leader. `restore_data.ts` replaces the data, while
+ * the stack's services are stopped. Then they are removed, and those of the backup are created. So
+ * no task meets data of another version, and no update can roll back to one. The backup's "record"
+ * is a snapshot with the services, secrets and version that ran.
+ */
+import { isBelowFloor } from "@/src/model/cluster/floor.ts";
+import { clusterImage } from "@/src/model/images/cluster_image.ts";
+import { FleetError, kindOf, messageOf } from "@/src/base/errors.ts";
+import type { ControlArgs } from "@/src/core/control/methods.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { imagePull } from "@/src/features/updates/safe_update/model/image_pull.ts";
+import { UPDATE_CALLS } from "@/src/features/updates/safe_update/model/update_calls.ts";
+import { nodesForBackups } from "../../schedules/core/backup_nodes.ts";
+import { repositoryAccess } from "../core/restore_shares.ts";
+import { BACKUP_CALLS } from "../../model/backup_calls.ts";
+import { callWithRetries, onAllNodes } from "@/src/features/volumes/jobs/calls/job_link.ts";
+import { recordFrom, type StackJob, type StackRecord } from "../../model/stack_backup.ts";
+import { clusterOf } from "@/src/model/view.ts";
+import type { JobRun } from "@/src/features/volumes/jobs/leader/job_run.ts";
+import { restoreParts } from "./restore_data.ts";
+import { startServices } from "./start_services.ts";
+
+/** @throws FleetError if the restore failed before it has changed anything */
+export function restoreStack(run: JobRun, name: string, job: StackJob): Promise<void> {
+  const readJob = () => run.store.get("backup", name)?.Job;
+  const storeProgress = (change: ControlArgs<"stack.job-progress">["job"]) =>
+    run.perform("stack.job-progress", { name, id: job.ID, job: change });
+  let record: StackRecord | undefined;
+  return restoreParts(run, {
+    id: job.ID,
+    parts: job.Parts,
+    readJob,
+    storeProgress,
+    async prepare() {
+      record ??= await readRecord(run, job);
+      const hasFetchedData = readJob()?.Bytes !== undefined;
+      if (hasFetchedData) return;
+      for (const spec of record.State.Services) await pullImage(run, spec);
+    },
+    async finish(result) {
+      // Storing the phase `start` removes the present services.
+      if (readJob()?.Phase !== "start") await storeProgress({ ...result, Phase: "start" });
+      const current = readJob();
+      const hasEnded = current?.ID !== job.ID;
+      if (hasEnded) return;
+      // Each attempt runs `prepare` first, so the record has been read.
+      await startServices(run, name, { ...result, ...current }, record!.State);
+    },
+  });
+}
+
+/** Reads the backup's record through a node, if possible one that gets data. */
+function readRecord(run: JobRun, job: StackJob): Promise<StackRecord> {
+  const { store, work } = run;
+  const ready = nodesForBackups(store).map(({ ID }) => ID);
+  const targets = job.Parts.map(({ NodeID }) => NodeID);
+  const nodeId = targets.find((id) => ready.includes(id)) ?? ready[0] ?? targets[0]!;
+  const request = { access: repositoryAccess(store), snapshot: job.Backup! };
+  return recordFrom(
+    (offset) =>
+      callWithRetries(run, nodeId, BACKUP_CALLS["backup-recall"], {
+        ...request,
+        piece: { offset },
+      }),
+    work.options.seal!,
+    clusterOf(store)?.BackupRepository,
+  );
+}
+
+/**
+ * Pulls a service's image before anything stops. A running app must not be removed for one that
+ * cannot start, and it may also be the name server that the pull needs.
+ */
+async function pullImage(run: JobRun, spec: ServiceSpec): Promise<void> {
+  // `nodes` run the service now. The list is empty if no pull is needed or possible this early.
+  const { image = "", auth = "", nodes = [] } = imagePull(run.store, spec) ?? {};
+  // The cluster serves its own images only to nodes with a task for them. The route has already
+  // checked that this one exists.
+  if (clusterImage(image)) return;
+  const call = UPDATE_CALLS["update-image"];
+  const upgraded = nodes.filter(({ nodeId }) => !isBelowFloor(run.store.get("node", nodeId)));
+  try {
+    await onAllNodes(
+      run,
+      upgraded,
+      ({ nodeId }, link) => callWithRetries(link, nodeId, call, { image, auth }),
+    );
+  } catch (error) {
+    run.signal.throwIfAborted();
+    // The registry's long error comes last, because a stored sentence is cut at its end.
+    const cause = messageOf(error);
+    throw new FleetError(
+      kindOf(error),
+      `${spec.Name} cannot get its image of then, so nothing was changed; to restore without it, run fleet down first: ${cause}`,
+    );
+  }
+}

@@ -1,0 +1,112 @@
+/**
+ * The last step of `fleet stack restore`, after the data is in place. It brings back the `state`
+ * that the backup has saved: the project's files, the networks, secrets and configs, and then the
+ * services. The stack's history gets a new version.
+ */
+import { managerBelowFloor } from "@/src/model/cluster/floor.ts";
+import { guessedPast } from "@/src/core/orchestrator/guessed_past.ts";
+import { timeMs } from "@/src/model/meta.ts";
+import { withPlainVolumes } from "@/src/model/data/plain_volumes.ts";
+import { versionInUse } from "@/src/features/stacks/versions/model/stack_lookups.ts";
+import type { Source } from "@/src/features/stacks/model/stack.ts";
+import { fileWrites, specsToCreate } from "../core/state_writes.ts";
+import type { StackJob, StackState } from "../../model/stack_backup.ts";
+import type { JobRun } from "@/src/features/volumes/jobs/leader/job_run.ts";
+import { storedSentence } from "@/src/features/volumes/inventory/core/volume_records.ts";
+import { restoredFolder } from "../core/project_trust.ts";
+import { NO_NEEDS } from "@/src/core/stack/load/unread_files.ts";
+import { type ReturnedProject, returnProject } from "../calls/write_project.ts";
+
+/** Brings back all but the data. One write then creates the services and ends the job. */
+export async function startServices(
+  run: JobRun,
+  name: string,
+  job: StackJob,
+  state: StackState,
+): Promise<void> {
+  const { store, perform } = run;
+  const project = await writeProject(run, name, job, state);
+  // `fileWrites` are the changes that bring back the stack's networks, secrets and configs.
+  for (const { method, args } of fileWrites(store, name, state)) await perform(method, args);
+  // For a deployer, `Plain` lists each service's volumes that must have no driver options.
+  const specs = specsToCreate(store, state).map((spec) =>
+    job.Plain ? withPlainVolumes(spec, job.Plain[spec.Name!] ?? []) : spec
+  );
+  const version = versionToAdd(run, name, job, state, project);
+  const result = resultOf(run, job, project);
+  // The "past" lists the tasks that had ended at the backup, and that must not run again. Older
+  // backups lack this list. The route has then stored a guess in the job, or else the guess is made
+  // here, from the tasks that had ended when this restore stopped the services (`job.Past`).
+  const past = state.Past ?? job.GuessedPast ?? guessedPast(store, specs, 0, job.Past);
+  // For each service, the project's files that it mounts, and which of them were just written.
+  const written = project.written ?? {};
+  // The "revival" is all that the leader needs to create the services again. Its `data` names the
+  // volume or folder behind each mount whose source the compose file does not spell out.
+  const revival = { specs, past, written, data: state.Data, ...(version && { version }) };
+  await perform("stack.job-ended", { name, id: job.ID, result, revival });
+}
+
+/** Writes the missing files of the project's folder, such as its compose file. */
+async function writeProject(
+  run: JobRun,
+  stack: string,
+  job: StackJob,
+  state: StackState,
+): Promise<ReturnedProject> {
+  const { readProject: read, nodeId: managerId } = run.work.options;
+  // `Plain` is set if the person has the role "deployer", which must not write to a host's folders.
+  if (job.Plain || !read || !managerId) return {};
+  return await returnProject({ link: run, signal: run.signal }, state.Version, async (version) => {
+    // The code for YAML loads only when it is needed, to save memory.
+    const { planProject } = await import("../core/project_plan.ts");
+    // `NO_NEEDS` parses the project without requiring any service's files, such as its `env_file`.
+    const { file } = await read(stack, version, NO_NEEDS);
+    return planProject(run.store, { stack, state, managerId, isRecovery: false }, file);
+  });
+}
+
+/**
+ * The new entry in the stack's history. Undefined if the backup has no version, or if the stack
+ * stays down at its present version.
+ */
+function versionToAdd(
+  { store }: JobRun,
+  name: string,
+  job: StackJob,
+  state: StackState,
+  project: ReturnedProject,
+) {
+  const saved = state.Version;
+  if (!saved) return undefined;
+  const staysDown = state.Services.length === 0;
+  if (staysDown && versionInUse(store, name)?.Time === saved.Time) return undefined;
+  // The folder records whether the files are from people who may write to the hosts (`isVouched`).
+  // So a restore by an administrator does not make untrusted files trusted.
+  const folder = restoredFolder(store, name, state, project.isVouched);
+  return {
+    ...sourceOf(saved, folder),
+    ...(saved.Standby && { Standby: saved.Standby }),
+    Warnings: [],
+    Output: `Version ${saved.Number}, from backup ${job.Backup}.\n`,
+  };
+}
+
+function resultOf({ store, clock }: JobRun, job: StackJob, { note }: ReturnedProject) {
+  return {
+    Bytes: job.Bytes ?? 0,
+    ...(job.Note && { Note: job.Note }),
+    // Older managers do not know this field.
+    ...(note && !managerBelowFloor(store) && { ProjectNote: storedSentence(note) }),
+    PauseMs: Math.max(0, clock.now() - timeMs(job.StoppedAt)),
+  };
+}
+
+/** The files of a version, with another `Folder`. */
+function sourceOf({ File, Project, Overrides }: Source, Folder: Source["Folder"]): Source {
+  return {
+    File,
+    ...(Project && { Project }),
+    ...(Overrides && { Overrides }),
+    ...(Folder && { Folder }),
+  };
+}

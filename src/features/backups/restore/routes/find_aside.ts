@@ -1,0 +1,76 @@
+/**
+ * Finds the node that has some "set-aside data", and plans its restore. Such data is the old files
+ * that a node has kept when it replaced them. People name it as `NAME@TIME`.
+ */
+import { nodeLink } from "@/src/api/node_answer.ts";
+import { FleetError, kindOf } from "@/src/base/errors.ts";
+import { callNode } from "@/src/model/calls/call_node.ts";
+import { nodesWithVolumes } from "@/src/features/volumes/inventory/core/volume_list.ts";
+import { planAsideRestore } from "../core/aside_plan.ts";
+import type { RestorePlan } from "../core/restore_plan.ts";
+import { DATA_CALLS } from "@/src/features/volumes/model/data_calls.ts";
+import type { Backend } from "@/src/api/backend.ts";
+
+const ASIDE_TIMEOUT_MS = 30_000;
+
+/**
+ * The id of set-aside data, `NAME@TIME`. `NAME@unfinished` is incomplete data, which no restore can
+ * use. The pattern is strict, because a folder's name can contain `@` too.
+ */
+export const ASIDE = /^(.+)@(\d{4}-\d\d-\d\dT[\d:.]+Z|unfinished)$/;
+
+/** Finds the node that has the set-aside data `id`, and plans its restore there. */
+export async function asidePlan(
+  backend: Backend,
+  id: string,
+  nodeId: string | undefined,
+  caller: AbortSignal,
+): Promise<RestorePlan> {
+  const [, name = "", time = ""] = ASIDE.exec(id)!;
+  if (time === "unfinished") {
+    throw new FleetError("invalid", `${id} is only a part of the data, and cannot be used`);
+  }
+  const { value: nodes } = await backend.read(nodesWithVolumes);
+  const signal = AbortSignal.any([caller, AbortSignal.timeout(ASIDE_TIMEOUT_MS)]);
+  const asked = nodeId === undefined ? nodes : nodes.filter((node) => node.id === nodeId);
+  const answers = await Promise.all(asked.map(async (node) => ({
+    node,
+    names: await namesSetAsideAt(backend, node.id, { id, time }, signal),
+  })));
+  const [found, ...others] = answers.filter(({ names }) => names?.includes(name));
+  if (!found) {
+    const silent = answers.filter(({ names }) => !names).map(({ node }) => node.name);
+    const more = silent.length > 0 ? ` (${silent.sort().join(", ")} did not answer)` : "";
+    throw new FleetError("not-found", `no ready node has ${id}${more}: see fleet volume ls`);
+  }
+  if (others.length > 0) {
+    const hosts = [found, ...others].map(({ node }) => node.name).sort().join(", ");
+    throw new FleetError("invalid", `${id} is on ${hosts}: name one with --node`);
+  }
+  // `names` is all data that the node set aside at that time, so that it can come back together.
+  const aside = { name, time, nodeId: found.node.id, names: found.names! };
+  return (await backend.read((view) => planAsideRestore(view, aside))).value;
+}
+
+/**
+ * The names of the data that a node has set aside at `time`. Undefined if it does not answer. A
+ * copy that is not whole is left out, so that it does not hold up the restore of the others.
+ */
+async function namesSetAsideAt(
+  backend: Backend,
+  nodeId: string,
+  wanted: { readonly id: string; readonly time: string },
+  signal: AbortSignal,
+): Promise<string[] | undefined> {
+  const call = DATA_CALLS["volume-sizes"];
+  const sizes = await callNode(nodeLink(backend), nodeId, call, {}, { signal })
+    .catch((error: unknown) => {
+      if (kindOf(error) === "canceled") throw error;
+      return undefined;
+    });
+  // The answer's `Aside` lists all set-aside data of the node, with ids of the form `NAME@TIME`.
+  return sizes?.Aside
+    .filter(({ id }) => id.endsWith(`@${wanted.time}`))
+    .filter(({ id, isPartial }) => !isPartial || id === wanted.id)
+    .map(({ id }) => ASIDE.exec(id)![1]!);
+}

@@ -1,0 +1,159 @@
+/**
+ * The steps on this node that all snapshots of one backup have in common: reading data that tasks
+ * use, and running restic. A backup takes preliminary snapshots while the tasks run, and then a
+ * final snapshot while their containers are frozen or stopped.
+ */
+import { advanced } from "@/src/adapters/host/progress.ts";
+import type { Faults } from "@/src/base/faults.ts";
+import { type Origin, taggedNode } from "../../repository/adapters/write_tags.ts";
+import type { CommandLabels } from "./container_commands.ts";
+import { mountsInside, readMounts } from "@/src/features/volumes/disks/adapters/mounts.ts";
+import type { Meet } from "@/src/features/volumes/freeze/adapters/shared_moment.ts";
+import type { NodeVolumes } from "@/src/features/volumes/adapters/node_volumes.ts";
+import { bytePath } from "@/src/features/volumes/disks/adapters/byte_paths.ts";
+import { FileCalls } from "@/src/features/volumes/disks/adapters/file_calls.ts";
+import { flushAll } from "@/src/features/volumes/disks/adapters/file_systems.ts";
+import { type Outcome, resticBackup, type Source, sourceOf, targetsOf } from "./restic_backup.ts";
+import { walk } from "@/src/features/volumes/disks/adapters/walk.ts";
+import { repositoryFiles } from "../../repository/adapters/repository_files.ts";
+import { Restic } from "../../repository/adapters/restic.ts";
+import { silentMounts } from "@/src/features/volumes/disks/adapters/silent_mounts.ts";
+
+/** One backup on this node. `Origin` adds the repository's `access` and the facts for its tags. */
+export interface Backup extends Origin {
+  /** The first volume or folder. It also identifies the backup on this node. */
+  readonly name: string;
+  /** The other volumes and folders that go into the same snapshot. */
+  readonly others?: readonly string[];
+  /** The replicas that use the data, such as `shop_db.1`, by the data's name. */
+  readonly slots?: Readonly<Record<string, readonly string[]>>;
+  /** This node's name in the cluster, which can differ from its host name. */
+  readonly node?: string | undefined;
+  /** The labels that name the commands to run in the containers, such as a database's dump. */
+  readonly labels: CommandLabels;
+  /** Set if the snapshot is one part of this stack's backup. */
+  readonly stack?: string | undefined;
+  /**
+   * Set if the containers must be frozen together with those of other nodes. It resolves when all
+   * nodes have reached a step.
+   */
+  readonly meet?: Meet;
+}
+
+export const namesOf = ({ name, others = [] }: Backup): string[] => [name, ...others];
+
+/** The backup's volumes and folders, each with the slots that use it. */
+export function dataOf(backup: Backup): { name: string; slots: readonly string[] }[] {
+  const { slots = {} } = backup;
+  return namesOf(backup).map((name) => ({
+    name,
+    slots: Object.hasOwn(slots, name) ? slots[name]! : [],
+  }));
+}
+
+export interface NodeResources {
+  readonly volumes: NodeVolumes;
+  /** The agent's folder for temporary files. */
+  readonly folder: string;
+  /** restic's cache. */
+  readonly cache: string;
+  readonly faults: Faults | undefined;
+}
+
+/** One run of `restic backup`. */
+interface ResticRun {
+  readonly source: Source;
+  readonly tags: readonly string[];
+  /** The snapshot that restic compares the files with. Empty to let restic choose. */
+  readonly parent: string;
+  /** A named pipe at which restic waits before it reads any data. */
+  readonly gate?: string;
+  readonly onError?: (line: string) => void;
+}
+
+export class BackupOnNode {
+  readonly backup: Backup;
+  readonly node: NodeResources;
+
+  constructor(backup: Backup, node: NodeResources) {
+    this.backup = backup;
+    this.node = node;
+  }
+
+  /**
+   * Runs `work`, and aborts it if a mount of the data stops answering, as a network share can. Only
+   * the freeze of the containers has a time limit, so nothing else would end such a read.
+   */
+  async whileMountsAnswer<T>(
+    work: (signal: AbortSignal) => Promise<T>,
+    signal: AbortSignal,
+  ): Promise<T> {
+    const mounts = readMounts();
+    const paths: string[] = [];
+    for (const name of namesOf(this.backup)) {
+      const { folder } = await this.node.volumes.data.find(name, signal);
+      paths.push(folder, ...mountsInside(mounts, folder).map(({ path }) => path));
+    }
+    return await silentMounts.during(paths, signal, work);
+  }
+
+  /**
+   * Runs `work` on data that tasks use, and has the next restic run read all files again that
+   * changed meanwhile. A write to a memory-mapped file sets the file's time only if its page has
+   * been flushed since the last write, so the data is flushed first.
+   */
+  whileInUse<T>(work: (source: Source) => Promise<T>, signal: AbortSignal): Promise<T> {
+    // With `use`, `readAll` leaves the containers running. The empty file `mark` records the start
+    // by the file system's own clock.
+    return this.node.volumes.readAll(namesOf(this.backup), "use", async (folders) => {
+      const mark = await Deno.makeTempFile({ dir: this.node.folder, prefix: "pass-" });
+      try {
+        await flushAll(folders);
+        return await work(await this.sourceFor(folders));
+      } finally {
+        await touchFilesNewerThan(mark, folders);
+        await Deno.remove(mark).catch(() => {});
+      }
+    }, signal);
+  }
+
+  /** What restic must read to save these folders. It leaves out the repository's own files. */
+  async sourceFor(folders: readonly string[]): Promise<Source> {
+    const { stack, access } = this.backup;
+    return sourceOf(folders, stack !== undefined, await repositoryFiles(access.url));
+  }
+
+  runRestic(run: ResticRun, signal: AbortSignal): Promise<Outcome> {
+    const { source, tags, parent, gate, ...callbacks } = run;
+    const { name, stack, node } = this.backup;
+    // Older versions read a snapshot's host as a volume's name, so a stack's host must not be one.
+    const host = stack === undefined ? name : `${stack}@${taggedNode(node)}`;
+    const args = ["--host", host, ...tags.flatMap((tag) => ["--tag", tag])];
+    if (parent !== "") args.push("--parent", parent);
+    // restic reads its exclude file just before the data, so a pipe in that place makes it wait.
+    if (gate !== undefined) args.push("--exclude-file", gate);
+    args.push("--", ...targetsOf(source));
+    return resticBackup(this.restic(), source, { ...callbacks, args, signal });
+  }
+
+  restic(): Restic {
+    return new Restic(this.backup.access, this.node.cache, this.node.faults);
+  }
+}
+
+/**
+ * Forces restic to re-read all files that were modified after the file `mark` was created. File
+ * timestamps have a resolution of a few milliseconds, so a file that was written just after restic
+ * read it can look unchanged. A new ctime is enough to make restic read it again.
+ */
+async function touchFilesNewerThan(mark: string, folders: readonly string[]): Promise<void> {
+  const changed: string[] = [];
+  // This also runs after a cancellation, because the next backup can build on this run's snapshot.
+  const options = { only: ["-type", "f", "-cnewer", mark], signal: new AbortController().signal };
+  await walk(folders.map(bytePath), options, ({ path }) => changed.push(path));
+  using calls = new FileCalls();
+  for (const path of changed) {
+    // `advanced` reports progress, so that a long loop does not count as stalled.
+    if (await calls.touch(path)) advanced();
+  }
+}

@@ -1,0 +1,254 @@
+/**
+ * Makes a backup's final snapshot by patching the live snapshot, which was taken while the tasks
+ * ran, with the changes that a watch has recorded since. restic itself can make a snapshot only by
+ * a walk over all files, which takes too long while the app's containers are frozen. A "tree" is
+ * restic's listing of a folder, and a "blob" is a chunk of a file.
+ *
+ * 1. In the freeze, restic saves the changed paths into a scratch repository on this node.
+ * 2. After the thaw, their entries replace those of the live snapshot's trees.
+ * 3. `restic copy` checks these trees, and writes the snapshot to the real repository.
+ *
+ * The result has the same trees as a snapshot of all files during the freeze.
+ */
+import { disk } from "@/src/adapters/health/machine.ts";
+import { isOlder } from "@/src/base/versions.ts";
+import type { RepositoryAccess } from "../../repository/model/backup_repository.ts";
+import { discardTree } from "@/src/features/volumes/disks/adapters/folders.ts";
+import { Restic } from "../../repository/adapters/restic.ts";
+import { listSnapshots } from "../../repository/adapters/snapshot_list.ts";
+import {
+  type BytePath,
+  bytePath,
+  foldersAbove,
+  packed,
+  textPath,
+} from "@/src/features/volumes/disks/adapters/byte_paths.ts";
+import { literally, type Outcome, resticBackup, type Source } from "./restic_backup.ts";
+import type { Key } from "./restic_format.ts";
+import { ScratchRepository, unusable } from "./scratch_repository.ts";
+import type { Changes, Watch } from "@/src/features/volumes/freeze/adapters/change_watch.ts";
+import { blobsOfLargeFiles, type LiveTrees, mergeTrees } from "./patch_trees.ts";
+
+/** The first version with `copy --from-repo`. */
+const OLDEST_RESTIC = "0.14.0";
+/** The newest version of restic's repository format that this code can write. */
+const NEWEST_FORMAT = 2;
+/**
+ * The agent's disk must keep this much room, which is more than restic writes between two checks.
+ */
+const SPARE_BYTES = 256 * 1024 * 1024;
+const ROOM_CHECK_MS = 100;
+
+interface PatchOptions {
+  readonly access: RepositoryAccess;
+  /** restic's cache. */
+  readonly cache: string;
+  /** Takes the scratch repository. It must be on the cache's file system, for hard links. */
+  readonly folder: string;
+  readonly source: Source;
+  /** The id of the live snapshot. */
+  readonly parent: string;
+  /** Has recorded the changed paths since just before the live snapshot. */
+  readonly watch: Watch;
+}
+
+/** A snapshot as `restic cat snapshot` prints it. */
+interface ResticSnapshot {
+  readonly id: string;
+  readonly tree: string;
+  readonly original?: string;
+  readonly time: string;
+  readonly summary?: object;
+}
+
+/** The snapshot of the changed paths in the scratch repository. */
+export interface Captured extends Outcome {
+  readonly changes: Changes;
+}
+
+export class Patch implements AsyncDisposable {
+  readonly #options: PatchOptions;
+  readonly #scratch: ScratchRepository;
+  /** The snapshot that was taken while the tasks ran. */
+  readonly #live: ResticSnapshot;
+  /** Runs restic on the scratch repository. */
+  readonly #local: Restic;
+
+  private constructor(options: PatchOptions, scratch: ScratchRepository, live: ResticSnapshot) {
+    this.#options = options;
+    this.#scratch = scratch;
+    this.#live = live;
+    const access = { url: scratch.folder, password: scratch.password, env: {} };
+    this.#local = new Restic(access, options.cache);
+  }
+
+  /** Does the slow work before the freeze. @throws if the backup must read all files instead */
+  static async prepare(options: PatchOptions, signal: AbortSignal): Promise<Patch> {
+    const { access, cache, folder, parent } = options;
+    const restic = new Restic(access, cache);
+    const ask = <T>(...args: string[]) => restic.json<T>([...args, "--no-lock"], { signal });
+    const config = await ask<{ id: string; version: number }>("cat", "config");
+    // The id becomes a part of a path below, so it must be plain hexadecimal.
+    const isKnownFormat = config.version <= NEWEST_FORMAT && /^[0-9a-f]+$/.test(config.id);
+    if (!isKnownFormat || isOlder(await restic.version(signal), OLDEST_RESTIC)) {
+      throw unusable("restic has another format");
+    }
+    const key = await ask<Key>("cat", "masterkey");
+    const live = await ask<ResticSnapshot>("cat", "snapshot", parent);
+    // This brings all trees into the cache, and fails if the repository lacks a blob.
+    await ask("stats", "--mode", "raw-data", parent);
+    const scratch = new ScratchRepository(
+      await Deno.makeTempDir({ dir: folder, prefix: "patch-" }),
+      key,
+    );
+    const patch = new Patch(options, scratch, live);
+    try {
+      await scratch.create(config);
+      // The scratch repository gets the live snapshot's trees from restic's cache. It also lists
+      // the large files' old blobs as present, without having them.
+      await scratch.borrowPacks(`${cache}/${config.id}`);
+      await scratch.assumeBlobs(await patch.#blobsOfChangedFiles(signal));
+      return patch;
+    } catch (error) {
+      await patch[Symbol.asyncDispose]();
+      throw error;
+    }
+  }
+
+  async #blobsOfChangedFiles(signal: AbortSignal): Promise<string[]> {
+    const changes = await this.#changes(signal);
+    return await blobsOfLargeFiles(this.#liveTrees(), changes);
+  }
+
+  #liveTrees(): LiveTrees {
+    const topFolder = bytePath(this.#options.source.top);
+    return { scratch: this.#scratch, topFolder, topTreeId: this.#live.tree };
+  }
+
+  /**
+   * Saves the changes on this node. Nothing may write meanwhile.
+   * @throws if the changes are unknown, or the disk has no room for them
+   */
+  async capture(caller: AbortSignal): Promise<Captured> {
+    const { source } = this.#options;
+    const changes = await this.#changes(caller);
+    // `tops` are the topmost changed paths. Those without an entry have been deleted. `folders` are
+    // the folders above them, and those of which only the metadata has changed.
+    const present = changes.tops.filter((path) => changes.entries.has(path));
+    const bareFolders = foldersWithOnlyNewMetadata(changes, present);
+    // restic runs in the folder `source.top`, so that prefix and its slash are cut off. An empty
+    // `top` stands for `/`, and the paths then stay absolute.
+    const topLength = source.top === "" ? 0 : bytePath(source.top).length + 1;
+    const relativePaths = [...present, ...bareFolders].map((path) => path.slice(topLength));
+    const listFile = `${this.#scratch.folder}/paths`;
+    await Deno.writeFile(listFile, packed(relativePaths));
+    const args = ["--no-cache", ...excludeEntriesOf(bareFolders), "--files-from-raw", listFile];
+    const outcome = await this.#whileDiskHasRoom(
+      (signal) => resticBackup(this.#local, source, { args, signal }),
+      caller,
+    );
+    return { changes, ...outcome };
+  }
+
+  async #whileDiskHasRoom<T>(
+    work: (signal: AbortSignal) => Promise<T>,
+    caller: AbortSignal,
+  ): Promise<T> {
+    const full = new AbortController();
+    const checkRoom = () => {
+      if (disk(this.#scratch.folder).free < SPARE_BYTES) full.abort(unusable("the disk is full"));
+    };
+    checkRoom();
+    const timer = setInterval(checkRoom, ROOM_CHECK_MS);
+    try {
+      return await work(AbortSignal.any([caller, full.signal]));
+    } finally {
+      clearInterval(timer);
+    }
+  }
+
+  /**
+   * Writes the final snapshot. `isSound` is false if the live snapshot has been removed, because
+   * its data may have been pruned. The caller must then discard the final snapshot.
+   * @throws FleetError unavailable
+   */
+  async store(
+    { changes, saved }: Captured,
+    tags: readonly string[],
+    signal: AbortSignal,
+  ): Promise<{ saved: Outcome["saved"]; isSound: boolean }> {
+    const { access, cache, parent } = this.#options;
+    const scratch = this.#scratch;
+    const bytes = await this.#auditAndMeasure(signal);
+    const args = ["cat", "snapshot", saved.snapshot, "--no-lock"];
+    const captured = await this.#local.json<ResticSnapshot>(args, { signal });
+    // This makes the trees of the captured snapshot readable for the merge.
+    await scratch.readNewPacks();
+    // `restic copy` gives the snapshot a new id, and records this id as its `original`.
+    const scratchSnapshotId = await scratch.addSnapshot({
+      ...this.#live,
+      tags,
+      time: captured.time,
+      tree: await mergeTrees(this.#liveTrees(), changes, captured.tree, signal),
+      summary: captured.summary && { ...captured.summary, total_bytes_processed: bytes },
+    });
+    const env = { ...access.env, RESTIC_FROM_PASSWORD: scratch.password };
+    const restic = new Restic({ ...access, env }, cache);
+    await restic.command(["copy", "--from-repo", scratch.folder, scratchSnapshotId], { signal });
+    const snapshots = await listSnapshots(restic, { signal });
+    const copied = snapshots.find((snapshot) => snapshot.original === scratchSnapshotId);
+    if (!copied) throw unusable("restic has copied no snapshot");
+    const isSound = snapshots.some(({ id }) => id.startsWith(parent));
+    return { saved: { snapshot: copied.id, bytes, added: saved.added }, isSound };
+  }
+
+  /** Checks by a walk over all files that the watch has missed no change. Returns their size. */
+  async #auditAndMeasure(signal: AbortSignal): Promise<number> {
+    let bytes = 0;
+    const isExplained = await this.#options.watch.audit(signal, (entry) => {
+      if (entry.type === "f") bytes += entry.size;
+    });
+    if (!isExplained) throw unusable("files have changed without a notice from the kernel");
+    return bytes;
+  }
+
+  /**
+   * The changes since the live snapshot. The data's top folders always count as changed, because
+   * restic makes no empty snapshot.
+   */
+  async #changes(signal: AbortSignal): Promise<Changes> {
+    const { watch, source } = this.#options;
+    for (const path of source.folders) {
+      if (Deno.statSync(path).isDirectory) watch.addNotice(bytePath(path), "touched");
+    }
+    // With `trustsTimes`, an old ctime proves that a file is unchanged, as it does for restic.
+    const changes = await watch.changes(signal, { trustsTimes: true });
+    if (!changes) throw unusable("the changes are unknown");
+    return changes;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await discardTree(this.#scratch.folder);
+    await discardTree(`${this.#options.cache}/${this.#scratch.id}`);
+  }
+}
+
+/**
+ * The changed folders with no other saved path below them. restic's list must name these, because
+ * restic saves by itself only the folders above a listed path.
+ */
+function foldersWithOnlyNewMetadata(changes: Changes, present: readonly BytePath[]): BytePath[] {
+  const above = new Set([...present, ...changes.folders].flatMap(foldersAbove));
+  return [...changes.folders].filter((path) => !above.has(path));
+}
+
+/**
+ * The arguments that make restic save these folders without their entries. An argument must be
+ * UTF-8, so a folder with another name gets none. restic then reads its entries, which only costs
+ * time.
+ */
+function excludeEntriesOf(folders: readonly BytePath[]): string[] {
+  return folders
+    .filter((folder) => bytePath(textPath(folder)) === folder)
+    .map((folder) => `--exclude=${literally(textPath(folder))}/*`);
+}

@@ -1,0 +1,51 @@
+/**
+ * Decides which data a backup saves, and why it lacks the rest. A part is one volume or folder on
+ * one node; data that is in no part is "uncovered".
+ */
+import { placeOn } from "@/src/core/data/location/places.ts";
+import { servicesMounting } from "@/src/model/relations.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { writtenSources } from "@/src/model/data/task_data.ts";
+import type { Uncovered } from "@/src/model/data/uncovered.ts";
+import type { View } from "@/src/model/view.ts";
+import { servicesOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
+import { type Cover, lastOfEachName, type Location, partsOf } from "./cover.ts";
+import { applyExclusions } from "./exclusions.ts";
+import { dataOutside } from "./unsaved_data.ts";
+
+/** What a stack's backup saves and lacks. By default, it leaves out what a person has excluded. */
+export function backupCover(
+  view: View,
+  stack: string,
+  excluded: readonly string[] = view.get("backup", stack)?.Exclude ?? [],
+): Cover {
+  const parts = partsOf(view, stack);
+  const specs = servicesOf(view, stack).map((service) => service.Spec);
+  return applyExclusions(view, { parts, uncovered: lackedByBackup(view, specs, parts) }, excluded);
+}
+
+/** What a backup of only these volumes and folders lacks: the other data of their writers. */
+export function lackedByVolumes(view: View, names: readonly string[], nodeId: string): Uncovered[] {
+  const writers = names.flatMap((name) =>
+    servicesMounting(view, name)
+      .map((service) => service.Spec)
+      .filter((spec) => writtenSources(spec.TaskTemplate).includes(name))
+  );
+  const saved = names.map((Name) => ({ Name, NodeID: nodeId }));
+  return lackedByBackup(view, [...new Set(writers)], saved);
+}
+
+/** The data of the services `specs` that a backup of the `saved` parts lacks. */
+function lackedByBackup(
+  view: View,
+  specs: readonly ServiceSpec[],
+  saved: readonly Location[],
+): Uncovered[] {
+  // `new` stands for data that no node is known to have yet, so the backup misses nothing there.
+  const unsaved = dataOutside(view, specs, saved).filter((data) => data.Reason !== "new");
+  // If only the file of an SQLite database is mounted, its newest writes are in a log beside it.
+  const withLog = saved
+    .filter((part) => placeOn(view.get("volume", part.Name), part.NodeID)?.HasLog)
+    .map((part): Uncovered => ({ Name: part.Name, Reason: "log" }));
+  return lastOfEachName([...unsaved, ...withLog]);
+}

@@ -1,0 +1,96 @@
+/**
+ * Describes a running backup in one way for volumes and stacks, and divides it among the nodes.
+ * A part is one volume or folder on one node. Each node saves all of its parts in one snapshot.
+ */
+import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
+import type { Uncovered } from "@/src/model/data/uncovered.ts";
+import type { KeepRules, MissingPart } from "@/src/model/data/volume_backup.ts";
+import { serviceLabels } from "../../schedules/core/service_labels.ts";
+import { lineagesOf } from "../core/lineage.ts";
+import { repositoryAccess } from "../../restore/core/restore_shares.ts";
+import { namesOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
+import type { BackupSubject } from "../../model/backup_calls.ts";
+import type { StackPart } from "../../model/stack_backup.ts";
+import type { JobRun } from "@/src/features/volumes/jobs/leader/job_run.ts";
+
+/** How many slots (replicas, such as `db.1`) a snapshot names for each volume or folder. */
+const MAX_NAMED_SLOTS = 20;
+
+/** The parts to save, and the steps in which the backups of volumes and of stacks differ. */
+export interface PartsBackup {
+  readonly parts: readonly StackPart[];
+  /**
+   * The parts that cannot be saved. The backup goes on without them, so they are not in `parts`.
+   */
+  readonly missing: readonly MissingPart[];
+  /** The parts whose tasks stop for the backup. The containers of other parts are only frozen. */
+  readonly stopped: readonly StackPart[];
+  /** Set if an earlier leader has stopped those tasks already. */
+  readonly wasStopped: boolean;
+  /** The arguments that all nodes get unchanged. */
+  readonly subject: Pick<BackupSubject, "execLabel" | "isByHand">;
+  /** Stores the job's phase. `stop` makes the tasks stop, and `run` lets them start again. */
+  setPhase(phase: "stop" | "run", stopped?: readonly StackPart[]): Promise<unknown>;
+  /** When the tasks began to stop. */
+  stoppedAtMs(): number;
+  /**
+   * Runs before each attempt at the final snapshots. The returned function runs after the attempt,
+   * and throws if the snapshots must not be used.
+   */
+  watchForChanges?(): () => void;
+  /**
+   * Joins the nodes' snapshots into one backup, and returns its id. A volume's backup has no such
+   * step, because its only snapshot is the backup.
+   */
+  commit?(parts: readonly Required<StackPart>[], missing: readonly MissingPart[]): Promise<string>;
+  /** The present rules for old backups. With `ownHistory`, they apply to each node separately. */
+  retention(): { keep: KeepRules; hasSchedule: boolean; ownHistory?: boolean };
+  /** The app's data that the backup does not try to save, such as a network file system. */
+  uncovered(): readonly Uncovered[];
+}
+
+/** The work of one node in a backup. */
+export interface NodeBackup {
+  readonly nodeId: string;
+  /** The names of the node's parts. */
+  readonly names: readonly string[];
+  /** The names of those parts whose tasks stop. */
+  readonly stopped: readonly string[];
+  /** The arguments that all calls to this node have in common. */
+  readonly request: BackupSubject;
+  /** The id of the live snapshot, which the node has taken while the tasks ran. */
+  readonly parent?: string;
+}
+
+export function divideAmongNodes(run: JobRun, backup: PartsBackup): NodeBackup[] {
+  const partsByNode = Map.groupBy(backup.parts, (part) => part.NodeID);
+  return [...partsByNode].map(([nodeId, parts]) => ({
+    nodeId,
+    names: namesOf(parts),
+    request: requestFor(run, backup, nodeId, parts),
+    stopped: namesOf(backup.stopped.filter((part) => part.NodeID === nodeId)),
+  }));
+}
+
+function requestFor(
+  { store, stack }: JobRun,
+  backup: PartsBackup,
+  nodeId: string,
+  parts: readonly StackPart[],
+): BackupSubject {
+  const names = namesOf(parts);
+  return {
+    ...backup.subject,
+    access: repositoryAccess(store),
+    stack,
+    name: names[0],
+    others: names.slice(1),
+    slots: Object.fromEntries(
+      parts.map((part) => [part.Name, part.Slots.slice(0, MAX_NAMED_SLOTS)]),
+    ),
+    node: nameOfNode(store, nodeId),
+    services: serviceLabels(store, names, nodeId),
+    lineages: lineagesOf(store, names, nodeId),
+    ...(backup.missing.length > 0 && { missing: namesOf(backup.missing) }),
+  };
+}

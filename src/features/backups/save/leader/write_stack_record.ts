@@ -1,0 +1,107 @@
+/**
+ * Writes the record of a stack's backup into the repository, as the last step of that backup. The
+ * record names the snapshot of each part (a volume or folder on one node), and has the stack's
+ * services, secrets and configs. Snapshots without a record are never listed as a backup.
+ */
+import { FleetError } from "@/src/base/errors.ts";
+import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
+import { callNode } from "@/src/model/calls/call_node.ts";
+import { nodeLevel } from "@/src/model/levels.ts";
+import { clusterOf, type View } from "@/src/model/view.ts";
+import type { MissingPart } from "@/src/model/data/volume_backup.ts";
+import { shortResticId } from "../../repository/model/restic_ids.ts";
+import { nodesForBackups } from "../../schedules/core/backup_nodes.ts";
+import { repositoryAccess } from "../../restore/core/restore_shares.ts";
+import { namesOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
+import { BACKUP_CALLS } from "../../model/backup_calls.ts";
+import { retrying } from "@/src/features/volumes/jobs/calls/job_link.ts";
+import { PARTIAL_LEVEL } from "../model/missing_parts.ts";
+import {
+  MAX_RECORD_CHARS,
+  PIECE_CHARS,
+  sealingPassword,
+  type StackJob,
+  type StackPart,
+  type StackRecord,
+  type StackState,
+} from "../../model/stack_backup.ts";
+import type { JobRun } from "@/src/features/volumes/jobs/leader/job_run.ts";
+
+export interface SavedStack {
+  readonly parts: readonly Required<StackPart>[];
+  /** The parts that could not be saved. */
+  readonly missing: readonly MissingPart[];
+  /** The services, secrets and configs that the stack ran. */
+  readonly state: StackState;
+}
+
+/** Sends the encrypted record in pieces to a node, which stores it. Returns the backup's id. */
+export async function writeStackRecord(
+  run: JobRun,
+  stack: string,
+  job: StackJob,
+  saved: SavedStack,
+): Promise<string> {
+  const { store } = run.work.options;
+  const nodeId = recordingNode(store, saved);
+  const missing = namesOf(saved.missing);
+  const access = repositoryAccess(store);
+  const node = nameOfNode(store, nodeId);
+  const sealed = await sealRecord(run, recordOf(store, stack, job, saved));
+  // The last piece also tells the node which snapshots and which version the record is about.
+  const last = {
+    parts: [...new Set(saved.parts.map((part) => part.Snapshot))],
+    ...(saved.state.Version && { version: saved.state.Version.Number }),
+  };
+  return await retrying(run, nodeId, async () => {
+    // The node answers the last piece with the id of the record's snapshot.
+    let answer = "";
+    for (let offset = 0; offset < sealed.length; offset += PIECE_CHARS) {
+      const end = offset + PIECE_CHARS;
+      const isLast = end >= sealed.length;
+      const piece = { offset, text: sealed.slice(offset, end), ...(isLast && { last }) };
+      const request = { access, node, stack, piece, ...(missing.length > 0 && { missing }) };
+      answer = await callNode(run, nodeId, BACKUP_CALLS["backup-record"], request, run);
+    }
+    return shortResticId(answer);
+  });
+}
+
+/**
+ * The node that writes the record. A backup with missing parts needs an upgraded node, because an
+ * older node would record it as a whole backup.
+ */
+function recordingNode(view: View, { parts, missing }: SavedStack): string {
+  if (missing.length === 0) return parts[0]!.NodeID;
+  const candidates = [
+    ...parts.flatMap((part) => view.get("node", part.NodeID) ?? []),
+    ...nodesForBackups(view),
+  ];
+  const upgraded = candidates.find((node) => nodeLevel(node, "volumes") >= PARTIAL_LEVEL);
+  if (upgraded) return upgraded.ID;
+  throw new FleetError("unavailable", missing[0]!.Problem);
+}
+
+function recordOf(view: View, stack: string, job: StackJob, saved: SavedStack): StackRecord {
+  // A name can be missing on one node, and saved on another.
+  const savedNowhere = namesOf(saved.missing)
+    .filter((name) => !saved.parts.some((part) => part.Name === name));
+  return {
+    Stack: stack,
+    State: saved.state,
+    LeftOut: [...job.LeftOut ?? [], ...savedNowhere],
+    Parts: saved.parts.map(({ NodeID, ...part }) => ({ ...part, Node: nameOfNode(view, NodeID) })),
+  };
+}
+
+/** Encrypts the record with a password that only managers have, because it contains secrets. */
+async function sealRecord(run: JobRun, record: StackRecord): Promise<string> {
+  const { store, seal } = run.work.options;
+  const password = sealingPassword(clusterOf(store)?.BackupRepository);
+  const sealed = await seal!.seal(JSON.stringify(record), password);
+  if (sealed.length <= MAX_RECORD_CHARS) return sealed;
+  throw new FleetError(
+    "invalid",
+    `the secrets and configs of ${record.Stack} are too large for a backup`,
+  );
+}

@@ -1,0 +1,81 @@
+/**
+ * Decides when the scheduled backups of whole stacks are due. A "plan" has the schedule and the
+ * keep rules; a stack has its own plan, or follows the common plan for all stacks.
+ */
+import { nextBackupMs } from "@/src/core/data/jobs/backup_state.ts";
+import { timeMs } from "@/src/model/meta.ts";
+import { clusterOf, type View } from "@/src/model/view.ts";
+import type { BackupPlan } from "@/src/model/data/volume_backup.ts";
+import { ALL_STACKS, NEVER } from "../../model/stack_backup.ts";
+import { RETRY_MS } from "./due_backups.ts";
+import {
+  servicesOf,
+  stackDatasets,
+  stackOf,
+} from "@/src/features/volumes/inventory/core/stack_data.ts";
+import { jobInTheWay } from "@/src/core/control/jobs.ts";
+
+/**
+ * The plan that applies to the stack. A stack without a schedule of its own follows the common
+ * plan, but with its own keep rules if it has any.
+ */
+export function planOf(view: View, stack: string): BackupPlan | undefined {
+  const stackPlan = view.get("backup", stack)?.Plan;
+  const commonPlan = view.get("backup", ALL_STACKS)?.Plan;
+  const hasOwnSchedule = stackPlan?.Schedule !== undefined;
+  if (hasOwnSchedule || !commonPlan) return stackPlan;
+  return stackPlan?.Keep ? { ...commonPlan, Keep: stackPlan.Keep } : commonPlan;
+}
+
+/** The due time of a backup that never comes. It is later than every other time. */
+const NEVER_DUE = Infinity;
+
+/** The stacks that have services, sorted. A stack that is down writes no new data to back up. */
+export const runningStacks = (view: View): string[] =>
+  [...new Set([...view.all("service")].map(stackOf))].filter((name) => name !== "").sort();
+
+/**
+ * When the first backup after `time` is due; without `time`, the first since the stack's creation.
+ * Times before the plan was set do not count. `NEVER_DUE` without a schedule or a service.
+ */
+export function dueAfter(view: View, stack: string, time: string | undefined): number {
+  const plan = planOf(view, stack);
+  if (plan?.Schedule === undefined || plan.Schedule === NEVER) return NEVER_DUE;
+  const services = servicesOf(view, stack);
+  if (services.length === 0) return NEVER_DUE;
+  const createdMs = Math.min(...services.map(({ CreatedAt }) => timeMs(CreatedAt)));
+  const planSetMs = timeMs(plan.Since);
+  const sinceMs = Math.max(timeMs(time) || createdMs, planSetMs);
+  return nextBackupMs({ BackupPlan: plan }, sinceMs) ?? NEVER_DUE;
+}
+
+export function hasDataToSave(view: View, stack: string): boolean {
+  const { Exclude = [] } = view.get("backup", stack) ?? {};
+  return stackDatasets(view, stack).some(({ name }) => !Exclude.includes(name));
+}
+
+/** The stacks whose backup should start now. A stack that is busy with another job must wait. */
+export function dueStacks(view: View, nowMs: number): string[] {
+  if (!clusterOf(view)?.BackupRepository || view.count("backup") === 0) return [];
+  return runningStacks(view).filter((stack) => isStackDue(view, stack, nowMs));
+}
+
+function isStackDue(view: View, stack: string, nowMs: number): boolean {
+  const { Job, TriedAt, LastBackup } = view.get("backup", stack) ?? {};
+  if (Job) return false;
+  const dueMs = dueAfter(view, stack, TriedAt);
+  if (dueMs === NEVER_DUE) return false;
+  const isRetryDue = LastBackup?.Problem !== undefined && timeMs(LastBackup.At) + RETRY_MS <= nowMs;
+  const isTime = dueMs <= nowMs || isRetryDue;
+  return isTime && hasDataToSave(view, stack) && !jobInTheWay(view, stack, "scheduled");
+}
+
+/** The running stacks with data that have a schedule or a backup. */
+export function backedUp(view: View): string[] {
+  if (view.count("backup") === 0) return [];
+  const hasBackup = (stack: string) => view.get("backup", stack)?.LastBackup !== undefined;
+  const hasSchedule = (stack: string) => dueAfter(view, stack, undefined) < NEVER_DUE;
+  return runningStacks(view).filter((stack) =>
+    (hasBackup(stack) || hasSchedule(stack)) && hasDataToSave(view, stack)
+  );
+}

@@ -1,0 +1,253 @@
+/**
+ * Connects the leader's calls about backups and restores (`model/backup_calls.ts`) to this node's
+ * adapters. Before data is read or replaced, the node's guard checks that it is the expected data
+ * on the expected disk, and that no task uses it during a replacement.
+ */
+import type { Infer } from "@/src/model/json.ts";
+import { countingBytes, type NodeCalls, serveCalls } from "@/src/roles/exchange/node_calls.ts";
+import { checkReplaceable } from "@/src/features/volumes/replace/adapters/read_only_paths.ts";
+import type { EngineApi } from "@/src/adapters/docker/engine.ts";
+import { Moments } from "@/src/features/volumes/freeze/adapters/shared_moment.ts";
+import { partFlaws } from "../save/adapters/part_flaws.ts";
+import { isStackName } from "@/src/core/stack/naming.ts";
+import { NodeBackups } from "../adapters/node_backups.ts";
+import type { NodeVolumes } from "@/src/features/volumes/adapters/node_volumes.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { machineFamily, missingOf } from "@/src/base/installed.ts";
+import { installCommand, programsOf } from "@/src/base/programs.ts";
+import type { VolumeSupport } from "@/src/model/nodes/node.ts";
+import { BACKUP_CALLS, type BackupSubject } from "../model/backup_calls.ts";
+import type { DataGuard } from "@/src/features/volumes/guard/node/data_guard.ts";
+import type { Faults } from "@/src/base/faults.ts";
+import type { Checkpoints } from "@/src/features/volumes/checkpoints/adapters/checkpoints.ts";
+import { replaceStep } from "@/src/features/volumes/replace/adapters/request_sources.ts";
+import { inspectRepository } from "../checks/adapters/inspect.ts";
+import { forgetDamaged } from "../checks/adapters/forget_damaged.ts";
+import { repairRepository } from "../checks/adapters/repair.ts";
+import { newestOfEach } from "../repository/core/newest_snapshots.ts";
+import { CHECK_CALLS } from "../checks/model/check_calls.ts";
+import { STACKS_FOLDER } from "@/src/model/containers/bind_settings.ts";
+import { overlaps } from "@/src/model/data/task_data.ts";
+import { fileCalls } from "../files/wiring/own_files.ts";
+import { isEdited } from "../restore/adapters/edited_file.ts";
+import { ProjectFolders } from "../restore/adapters/write_project.ts";
+import type {
+  ReplaceRequest,
+  ReplaceStep,
+} from "@/src/features/volumes/replace/model/replacement.ts";
+
+const LOCATE_MS = 30_000;
+
+type AllCalls = typeof BACKUP_CALLS & typeof CHECK_CALLS;
+type SomeHandlers = Partial<Parameters<typeof serveCalls<AllCalls>>[1]>;
+
+/** Returns the reason why this node cannot back up volumes, if there is one. */
+export function backupSupport(): Pick<VolumeSupport, "BackupProblem"> {
+  const missing = missingOf(programsOf("agent").filter(({ name }) => name === "restic"));
+  return missing.length === 0 ? {} : {
+    BackupProblem: `restic is not installed: ${installCommand(missing, machineFamily())}`,
+  };
+}
+
+/** Handles the backup requests that are sent to this node. */
+export class OwnBackups {
+  readonly #backups: NodeBackups;
+  readonly #volumes: NodeVolumes;
+  readonly #guard: DataGuard;
+  readonly #faults: Faults | undefined;
+  readonly #projects: ProjectFolders;
+  readonly #moments = new Moments();
+
+  constructor(
+    engine: EngineApi,
+    volumes: NodeVolumes,
+    guard: DataGuard,
+    dataDir: string,
+    faults?: Faults,
+  ) {
+    this.#guard = guard;
+    this.#faults = faults;
+    this.#projects = new ProjectFolders(
+      `${STACKS_FOLDER}/_projects`,
+      (path) => mayWriteProjectTo(volumes, path),
+    );
+    this.#volumes = volumes;
+    this.#backups = new NodeBackups(engine, volumes, dataDir, faults);
+  }
+
+  async start(): Promise<void> {
+    await this.#backups.start();
+  }
+
+  calls(checkpoints: Checkpoints): NodeCalls {
+    return {
+      ...serveCalls({ ...BACKUP_CALLS, ...CHECK_CALLS }, {
+        ...this.#repositoryHandlers(),
+        ...this.#saveHandlers(),
+        ...this.#restoreHandlers(checkpoints),
+      }),
+      ...fileCalls({
+        volumes: this.#volumes,
+        restic: (access) => this.#backups.restic(access),
+        checkMounted: (name, signal) => this.#guard.checkTarget([name], signal),
+        mayWriteProjectTo: (path) => mayWriteProjectTo(this.#volumes, path),
+      }),
+    };
+  }
+
+  /** The calls that open, list, check and repair the repository. */
+  #repositoryHandlers() {
+    const backups = this.#backups;
+    return {
+      "backup-open": ({ access, create, oldFormat }, { signal }) =>
+        backups.open(access, create, signal, oldFormat),
+      "backup-disk": ({ folder, names }, { signal }) => backups.onDiskOf(folder, names, signal),
+      "backup-restic": ({ access }, { signal }) => backups.resticVersion(access, signal),
+      "backup-unlock": ({ access, hosts }, { signal }) =>
+        backups.clearLocks(access, hosts, Date.now(), signal),
+      "backup-stacks": ({ access, stack }, { signal }) => backups.stacks(access, signal, stack),
+      // `sets` adds the snapshots of several volumes. `newest` keeps the newest of the same data.
+      "backup-list": async ({ access, name, sets, newest }, { signal }) => {
+        const snapshots = await backups.snapshots(access, name, signal, sets);
+        return newest ? newestOfEach(snapshots) : snapshots;
+      },
+      "backup-check": async ({ access, snapshot }, { signal, say }) => {
+        // `say` sends progress to the leader, here the number of bytes that were read so far.
+        const { Bytes } = await countingBytes(
+          say,
+          (onBytes) => backups.check(access, snapshot, onBytes, signal),
+        );
+        return Bytes;
+      },
+      "backup-inspect": (request, { signal }) => inspectRepository(backups, request, signal),
+      "backup-repair": (request, { signal }) => repairRepository(backups, request, signal),
+      "backup-forget": (request, { signal }) => forgetDamaged(backups, request, signal),
+    } satisfies SomeHandlers;
+  }
+
+  /** The steps of a backup. */
+  #saveHandlers() {
+    const backups = this.#backups;
+    return {
+      "backup-examine": ({ names }, { signal }) => {
+        const checkSource = this.#guard.checkSource.bind(this.#guard);
+        return partFlaws({ data: this.#volumes.data, checkSource }, names, signal);
+      },
+      "backup-read": async ({ quiet, ...subject }, { signal }) => {
+        await this.#guard.checkSource(namesIn(subject), signal);
+        // `unused` announces that the tasks will be stopped. Fail early if the data is in use by a
+        // "stranger", a container that the cluster cannot stop. Otherwise tasks would be stopped
+        // for a backup that is bound to fail.
+        if (quiet === "unused") {
+          for (const name of namesIn(subject)) await this.#volumes.refuseStrangers(name, signal);
+        }
+        return await backups.readAhead(backupOf(subject), signal);
+      },
+      "backup-save": async ({ parent, quiet, moment, ...subject }, { signal, say }) => {
+        await this.#guard.checkSource(namesIn(subject), signal);
+        // With a `moment`, all nodes of a stack freeze their containers at the same time.
+        const sharedFreeze = moment === undefined ? {} : { meet: this.#moments.join(moment, say) };
+        return await backups.save({ ...backupOf(subject), ...sharedFreeze }, quiet, parent, signal);
+      },
+      // The leader says that all nodes have reached this step of the shared freeze.
+      "moment-pass": ({ id, step }) => this.#moments.pass(id, step),
+      "backup-record": ({ piece, ...subject }, { signal }) =>
+        backups.records.write(backupOf(subject), piece, signal),
+      "backup-after": ({ isSaved, ...subject }, { signal }) =>
+        backups.commandsAfter(backupOf(subject), isSaved, signal),
+      "backup-tidy": ({ keep, prune, isFull, hosts, ownHistory, ...subject }, { signal }) =>
+        backups.tidy(backupOf(subject), { keep, prune, isFull, hosts, ownHistory }, signal),
+    } satisfies SomeHandlers;
+  }
+
+  /** The steps of a restore, and of any other replacement of data. */
+  #restoreHandlers(checkpoints: Checkpoints) {
+    const backups = this.#backups;
+    return {
+      "data-replace": async ({ step, request }, { signal }) => {
+        const names = request.parts.map(({ name }) => name);
+        if (needsMountedDisk(step, request)) await this.#guard.checkTarget(names, signal);
+        const needsStoppedTasks = step === "complete" || step === "replace";
+        if (needsStoppedTasks) this.#guard.checkUnused(names);
+        return await replaceStep(
+          { volumes: this.#volumes, checkpoints, restic: (access) => backups.restic(access) },
+          step,
+          request,
+          signal,
+        );
+      },
+      // Whether the job has changed none of this node's data yet, and so can still be given up.
+      "data-untouched": (job, { signal }) => this.#volumes.received.isUntouched(job, signal),
+      "backup-unused": ({ name }, { signal }) => this.#checkUnused(name, signal),
+      // Only older leaders make the next two calls. They fetch the data for a restore, from old
+      // data that this node has kept, or from a snapshot.
+      "backup-aside": async ({ name, id }, { signal }) => {
+        await this.#checkRestorable(name, signal);
+        return await this.#volumes.received.fetcher.fillFromAside(name, id, signal);
+      },
+      "backup-fetch": async ({ access, name, snapshot }, { signal }) => {
+        await this.#checkRestorable(name, signal);
+        return await backups.fetch(access, name, snapshot, signal);
+      },
+      // Reads a piece of the record that describes a stack's backup.
+      "backup-recall": ({ access, snapshot, piece }, { signal }) =>
+        backups.records.read(access, snapshot, piece.offset, signal),
+      "project-edited": ({ path, digest }) => isEdited(path, digest),
+      "project-write": async (piece) => {
+        const answer = await this.#projects.receive(piece);
+        // In a recovery, the app starts on copies of its files, which is reported as a fault. The
+        // fault ends when the files are back in their own folder, and none went to a `spare` one.
+        if (answer.written.length > 0 && !answer.spare) this.#faults?.end("file-missing");
+        return answer;
+      },
+    } satisfies SomeHandlers;
+  }
+
+  /** Fails before tasks are stopped for a restore that could not put its data in place. */
+  async #checkRestorable(name: string, signal: AbortSignal): Promise<void> {
+    await this.#volumes.refuseStrangers(name, signal);
+    checkReplaceable(await this.#volumes.received.replacer.pathOf(name, signal));
+  }
+
+  /** @throws FleetError conflict while a container uses the data */
+  async #checkUnused(name: string, signal: AbortSignal): Promise<void> {
+    const data = await this.#volumes.data.locate(name, signal);
+    if (data) await this.#volumes.data.checkUnused(data, signal);
+  }
+}
+
+/** Whether this step must refuse data whose disk is not mounted. */
+function needsMountedDisk(step: ReplaceStep, request: ReplaceRequest): boolean {
+  // `aside` is old data that this node has kept when it replaced it.
+  const isRestore = request.source === "repository" || request.source === "aside";
+  // `plan`, `stage` and `complete` prepare, `replace` swaps the files, and `drop` cleans up.
+  const isPreparing = step !== "replace" && step !== "drop";
+  // After the loss of all machines, a new machine need not have the mounts of the lost one.
+  return isRestore && isPreparing && !request.isNewMachine;
+}
+
+/**
+ * A project's files may go only to a path that can hold data. The stacks' own folders are excluded,
+ * because their deployers can change them.
+ */
+async function mayWriteProjectTo(volumes: NodeVolumes, path: string): Promise<boolean> {
+  try {
+    // Only the error matters: `locate` throws for a path that cannot hold data.
+    await volumes.data.locate(path, AbortSignal.timeout(LOCATE_MS));
+  } catch {
+    return false;
+  }
+  return !overlaps(path, STACKS_FOLDER);
+}
+
+type Subject = Infer<typeof BackupSubject>;
+
+const namesIn = ({ name, others }: Subject): string[] =>
+  name === undefined ? [] : [name, ...others];
+
+function backupOf({ name = "", node, stack, services, execLabel, ...rest }: Subject) {
+  if (stack !== undefined && !isStackName(stack)) {
+    throw new FleetError("invalid", `"${stack}" is not a stack's name`);
+  }
+  return { ...rest, name, node, stack, labels: { services, execLabel } };
+}
