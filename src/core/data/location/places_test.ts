@@ -173,7 +173,7 @@ Deno.test("copies are made when due, go to one node, and take over when the data
   const task = [...world.store.all("task")].find(({ Status }) => Status.State === "running")!;
   assert.match(
     dataNote(world.store, task)!,
-    /is a copy of 2026-01-01 14:02:01 UTC, up to 90 s older/,
+    /is a copy of 2026-01-01 14:02:01 UTC, so up to 90 s of later changes are lost/,
   );
 });
 
