@@ -67,13 +67,13 @@ event("app_crashes", 1, (home) => {
 
 event("web_server_crashes_beside_its_database", 1, (home) => home.crashes.set("shop_web", EXIT_1));
 
-event("web_server_ends_without_error", 1, async (home) => {
-  const Domains = home.service("shop_web").Domains!;
-  home.change("shop_web", (spec) => (
-    { ...spec, TaskTemplate: { ...spec.TaskTemplate, RestartPolicy: { Condition: "none" } } }
-  ));
-  await home.observer.pass(1);
-  home.write((tx) => tx.update("service", { ...home.service("shop_web"), Domains }));
+event("web_server_ends_without_error", 1, (home) => {
+  const web = home.service("shop_web");
+  const TaskTemplate = { ...web.Spec.TaskTemplate, RestartPolicy: { Condition: "none" } } as const;
+  home.write((tx) => {
+    tx.update("service", { ...web, Spec: { ...web.Spec, TaskTemplate } });
+    for (const task of home.running("shop_web")) tx.update("task", { ...task, Spec: TaskTemplate });
+  });
   home.observer.log = "nothing to do, bye";
   home.tell("shop_web", { State: "complete" });
 });
