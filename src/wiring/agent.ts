@@ -1,4 +1,4 @@
-import { dirname } from "node:path";
+import { dirname, resolve } from "node:path";
 import { containerLabels } from "../adapters/docker/labels.ts";
 import { withClusterContainers } from "../api/routes/containers/cluster_containers.ts";
 import type { Duplex } from "../base/duplex.ts";
@@ -55,7 +55,9 @@ const STOP_TIMEOUT_MS = 4_500;
  * Runs this machine's agent until SIGTERM, SIGINT, an upgrade or a fatal error ends it. Resolves to
  * the exit code.
  */
-export async function runAgent(options: AgentOptions, env: CliEnvironment): Promise<number> {
+export async function runAgent(given: AgentOptions, env: CliEnvironment): Promise<number> {
+  // The agent's helper processes work in another folder.
+  const options = { ...given, dataDir: resolve(given.dataDir) };
   const { build } = env;
   const logger = processLogger(options.logLevel, options.logFormat);
   guardRejections(logger);

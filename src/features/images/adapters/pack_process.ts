@@ -7,6 +7,8 @@ export function packInProcess(
   return async function* ({ id, outline, folder }, signal) {
     await using child = new Deno.Command(own.command, {
       args: [...own.args, "__pack-layer", id, outline, folder],
+      // The runtime does not start in a folder that was deleted.
+      cwd: "/",
       stdin: "null",
       stdout: "piped",
       stderr: "piped",

@@ -33,6 +33,8 @@ export type StartHelper = () => Helper;
 export const helperStarter = (own: { command: string; args: string[] }): StartHelper => () => {
   const child = new MeasuredCommand(own.command, {
     args: [...own.args, "__patch"],
+    // The runtime does not start in a folder that was deleted.
+    cwd: "/",
     stdin: "piped",
     stdout: "piped",
     stderr: "null",
