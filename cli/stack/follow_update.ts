@@ -7,13 +7,13 @@ import {
   KEPT_DAYS,
   type UpdateResult,
   type UpdateStatus,
-} from "@/src/features/updates/safe_update/model/update.ts";
+} from "@/src/features/updates/job/model/update.ts";
 import {
   logLines,
   newFilesText,
   resultText,
   stepText,
-} from "@/src/features/updates/safe_update/model/update_texts.ts";
+} from "@/src/features/updates/job/model/update_texts.ts";
 import { offer } from "../confirm.ts";
 import { EXIT } from "../exit_codes.ts";
 import type { VerbContext } from "../verb.ts";

@@ -6,7 +6,7 @@ import { addKeptFlags, deployKept, keptFile, type KeptFlags } from "./kept_file.
 import { managersStack } from "./stack_details.ts";
 import { printableLine } from "@/src/base/printable.ts";
 import { stackPath } from "@/src/features/stacks/deploy/client/deployments.ts";
-import type { UpdateAnswer } from "@/src/features/updates/safe_update/model/update.ts";
+import type { UpdateAnswer } from "@/src/features/updates/job/model/update.ts";
 import { confirm } from "../confirm.ts";
 import { showRollback } from "./follow_update.ts";
 

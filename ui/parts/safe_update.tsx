@@ -6,13 +6,13 @@ import {
   DEFAULT_MIN_AGE_MS,
   type UpdateAnswer,
   type UpdateStatus,
-} from "@/src/features/updates/safe_update/model/update.ts";
+} from "@/src/features/updates/job/model/update.ts";
 import {
   logLines,
   newFilesText,
   resultText,
   stepText,
-} from "@/src/features/updates/safe_update/model/update_texts.ts";
+} from "@/src/features/updates/job/model/update_texts.ts";
 import { getJson, mayDeploy, send } from "../api.ts";
 import { useOverwrite } from "../backups/overwrite.tsx";
 import { ago, dateTime } from "../format.ts";

@@ -1,7 +1,7 @@
 /** A power cut in the middle of a safe update. */
 import assert from "node:assert/strict";
 import type { LabHost } from "@/src/adapters/lab_hosts/host.ts";
-import type { Job, UpdateStatus } from "@/src/features/updates/safe_update/model/update.ts";
+import type { Job, UpdateStatus } from "@/src/features/updates/job/model/update.ts";
 import { until } from "../../support/until.ts";
 import type { FleetLab } from "./fleet_lab.ts";
 import { cutPower, powerOn } from "./power_cuts.ts";

@@ -1,7 +1,7 @@
 /** A web app with PostgreSQL, whose image gets new versions in a real registry, and its visitor. */
 import assert from "node:assert/strict";
 import { capture, must } from "@/src/adapters/lab_hosts/process.ts";
-import type { UpdateStatus } from "@/src/features/updates/safe_update/model/update.ts";
+import type { UpdateStatus } from "@/src/features/updates/job/model/update.ts";
 import { until } from "../../support/until.ts";
 import { BINARY, type FleetLab } from "./fleet_lab.ts";
 import { loadPostgresImage, POSTGRES_IMAGE } from "./postgres_image.ts";

@@ -5,7 +5,7 @@ import type { Transaction } from "@/src/core/store/transaction.ts";
 import { stalledJobs } from "@/src/features/jobs/core/listing.ts";
 import type { CancelOutcome } from "@/src/features/jobs/model/listed_job.ts";
 import { findCauses } from "@/src/features/notifications/core/causes.ts";
-import { heldDeployment } from "@/src/features/updates/safe_update/model/held_deployment.ts";
+import { heldDeployment } from "@/src/features/updates/job/model/held_deployment.ts";
 import { levelsOf } from "@/src/model/levels.ts";
 import type { Person } from "@/src/model/access/person.ts";
 import { FEATURES } from "@/src/wiring/features.ts";

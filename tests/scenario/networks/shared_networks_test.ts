@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { checkChange } from "@/src/api/access/changes.ts";
 import { hostAccessOf } from "@/src/api/access/host_access.ts";
-import { openEntrances } from "@/src/features/updates/safe_update/core/open_entrances.ts";
+import { openEntrances } from "@/src/features/updates/job/core/open_entrances.ts";
 import type { Person } from "@/src/model/access/person.ts";
 import { Allocator } from "@/src/core/allocator/allocator.ts";
 import { lackOf } from "@/src/core/scheduler/dependencies.ts";
@@ -26,7 +26,7 @@ import { moveLines } from "@/src/features/volumes/moves/core/stack_move_lines.ts
 import { DataCluster } from "../../support/data_cluster.ts";
 import { assignmentsOf } from "@/src/core/dispatcher/assignments.ts";
 import { Transaction } from "@/src/core/store/transaction.ts";
-import type { StackUpdates } from "@/src/features/updates/safe_update/model/update.ts";
+import type { StackUpdates } from "@/src/features/updates/job/model/update.ts";
 import type { ClosedApp } from "@/src/model/calls/session.ts";
 
 const Labels = { "com.docker.stack.namespace": "news" };

@@ -5,7 +5,7 @@ import { newsInState } from "@/src/features/history/core/news.ts";
 import { sentenceOf } from "@/src/features/history/core/sentence.ts";
 import { currentVersion } from "@/src/features/stacks/versions/core/history.ts";
 import { versionsOf } from "@/src/features/stacks/versions/core/version_summaries.ts";
-import { resultText } from "@/src/features/updates/safe_update/model/update_texts.ts";
+import { resultText } from "@/src/features/updates/job/model/update_texts.ts";
 import { shopFile, withShop } from "../updates/update_world.ts";
 
 const SHOP = "/fleet/stacks/shop";

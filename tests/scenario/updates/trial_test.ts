@@ -4,7 +4,7 @@ import { FleetError } from "@/src/base/errors.ts";
 import { stateOf } from "@/src/core/orchestrator/service_state.ts";
 import { findingsOf } from "@/src/features/stacks/verdict/model/deployment_findings.ts";
 import { lastResult } from "@/src/features/updates/safe_update/core/update_status.ts";
-import { resultText } from "@/src/features/updates/safe_update/model/update_texts.ts";
+import { resultText } from "@/src/features/updates/job/model/update_texts.ts";
 import { timeText } from "@/src/model/meta.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import { shopFile, withShop } from "./update_world.ts";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { FleetError } from "@/src/base/errors.ts";
 import { clusterOf } from "@/src/model/view.ts";
 import { currentDeployment } from "@/src/features/stacks/versions/model/stack_lookups.ts";
-import { resultText } from "@/src/features/updates/safe_update/model/update_texts.ts";
+import { resultText } from "@/src/features/updates/job/model/update_texts.ts";
 import { shopFile, withShop } from "./update_world.ts";
 import { VIEWER_HEADER } from "@/src/api/sight/hide.ts";
 import { historyEntriesOfUpdate } from "@/src/features/updates/core/events.ts";

@@ -10,7 +10,7 @@ import type { View } from "@/src/model/view.ts";
 import { isEngineTag, isFromEngine } from "../model/engine_copy.ts";
 import { clusterImage, storedAs } from "@/src/model/images/cluster_image.ts";
 import { keptParts } from "@/src/features/stacks/versions/model/rollback_parts.ts";
-import { imagesToPull } from "@/src/features/updates/safe_update/model/image_pull.ts";
+import { imagesToPull } from "@/src/features/updates/job/model/image_pull.ts";
 import { standbyTasksOf } from "@/src/core/data/standby/app_tasks.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 

@@ -2,7 +2,7 @@
 import type { Clock } from "@/src/base/clock.ts";
 import { callNode, type NodeLink } from "@/src/model/calls/call_node.ts";
 import type { View } from "@/src/model/view.ts";
-import { UPDATE_CALLS } from "@/src/features/updates/safe_update/model/update_calls.ts";
+import { UPDATE_CALLS } from "@/src/features/updates/job/model/update_calls.ts";
 import { type Described, withLogLine } from "../core/causes.ts";
 
 /** An alert waits no longer than this for a log. */

@@ -2,7 +2,7 @@
 import type { Applied } from "@/src/model/view.ts";
 import type { News } from "@/src/features/history/model/happening.ts";
 import { withResult } from "@/src/features/stacks/verdict/model/finding.ts";
-import { resultText } from "../safe_update/model/update_texts.ts";
+import { resultText } from "../job/model/update_texts.ts";
 
 /** The events for one change of a stack's update record. Only a new result is an event. */
 export function historyEntriesOfUpdate({ object: record, previous }: Applied<"update">): News[] {

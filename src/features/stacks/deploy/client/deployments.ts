@@ -10,10 +10,7 @@ import type { DeployAnswer, DeployRequest, StackDetails } from "../model/request
 import type { Deployment } from "../../model/stack.ts";
 import { BuildError } from "@/src/core/stack/build/build_error.ts";
 import type { JobSource } from "@/src/client/until_ended.ts";
-import type {
-  UpdateResult,
-  UpdateStatus,
-} from "@/src/features/updates/safe_update/model/update.ts";
+import type { UpdateResult, UpdateStatus } from "@/src/features/updates/job/model/update.ts";
 
 /** A verdict that is this late will not come, because the cluster has no leader. */
 const MAX_LATE_MS = 120_000;

@@ -6,7 +6,7 @@ import type { ControlContext } from "@/src/core/control/context.ts";
 import { controlFeatures } from "@/src/core/control/feature.ts";
 import type { View } from "@/src/model/view.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
-import type { UpdatePlan } from "@/src/features/updates/safe_update/model/update.ts";
+import type { UpdatePlan } from "@/src/features/updates/job/model/update.ts";
 import type { CheckpointShare } from "@/src/features/volumes/checkpoints/model/checkpoint.ts";
 import type { ControlArgs } from "@/src/core/control/methods.ts";
 

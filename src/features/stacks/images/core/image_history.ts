@@ -8,7 +8,7 @@ import type { View } from "@/src/model/view.ts";
 import { servicesOf } from "../../data/core/data_list.ts";
 import { historyOf } from "../../versions/core/history.ts";
 import { imageOf } from "../../plan/core/missing_objects.ts";
-import { updatedImages } from "@/src/features/updates/safe_update/model/update.ts";
+import { updatedImages } from "@/src/features/updates/job/model/update.ts";
 import { clusterImage } from "@/src/model/images/cluster_image.ts";
 import { taggedImage } from "@/src/model/images/tagged_image.ts";
 

@@ -6,7 +6,7 @@
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { View } from "@/src/model/view.ts";
 import { hasRun, historyOf } from "../../versions/core/history.ts";
-import { hasCheckpoint } from "@/src/features/updates/safe_update/model/update.ts";
+import { hasCheckpoint } from "@/src/features/updates/job/model/update.ts";
 import {
   compareVersions,
   tagVersion,

@@ -4,7 +4,7 @@
  * data.
  */
 import { checkOwnData } from "@/src/api/access/feature.ts";
-import type { UpdatePlan } from "@/src/features/updates/safe_update/model/update.ts";
+import type { UpdatePlan } from "@/src/features/updates/job/model/update.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { View } from "@/src/model/view.ts";
 import { safeUpdatesOf } from "../../deploy/core/safe_updates.ts";

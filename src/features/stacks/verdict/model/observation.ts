@@ -5,8 +5,8 @@
  */
 import type { Task } from "@/src/model/tasks/task.ts";
 import { hasHealthCheck, poorHealth } from "@/src/model/tasks/task_health.ts";
-import type { Probe } from "@/src/features/updates/safe_update/model/update.ts";
-import type { OwnPorts } from "@/src/features/updates/safe_update/model/update_calls.ts";
+import type { Probe } from "@/src/features/updates/job/model/update.ts";
+import type { OwnPorts } from "@/src/features/updates/job/model/update_calls.ts";
 import type { Finding } from "./finding.ts";
 
 const MAX_NAMED_PORTS = 4;

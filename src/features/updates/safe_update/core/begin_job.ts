@@ -15,8 +15,8 @@ import { isUp } from "@/src/model/tasks/task_restarts.ts";
 import type { View } from "@/src/model/view.ts";
 import { usualRunMs } from "@/src/model/tasks/clean_exits.ts";
 import { storedStack, versionInUse } from "@/src/features/stacks/versions/model/stack_lookups.ts";
-import { type Checkpoint, type Job, KEPT_DAYS } from "../model/update.ts";
-import { coverOf, uncoveredField } from "./covered_data.ts";
+import { type Checkpoint, type Job, KEPT_DAYS } from "../../job/model/update.ts";
+import { coverOf, uncoveredField } from "../../job/core/covered_data.ts";
 import {
   changeRecord,
   checkpointHooks,
@@ -26,11 +26,11 @@ import {
   servicesOf,
   setHold,
   withNetworkNames,
-} from "./records.ts";
+} from "../../job/core/records.ts";
 import { usableCheckpoint } from "../../undo/core/rollback_plan.ts";
 import { checkStackFree } from "@/src/core/control/jobs.ts";
-import { specsOf } from "../model/held_deployment.ts";
-import { originalsField } from "../../undo/core/return_to_checkpoint.ts";
+import { specsOf } from "../../job/model/held_deployment.ts";
+import { originalsField } from "../../job/core/return_to_checkpoint.ts";
 import type { DeploymentOrder } from "@/src/features/stacks/deploy/model/deploy_arguments.ts";
 import { restoreServices } from "../../undo/core/restore_services.ts";
 

@@ -12,7 +12,7 @@ import type { Settled } from "@/src/core/control/feature.ts";
 import { fileIds, type FileKind } from "@/src/model/files/file_versions.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { beingUpdated } from "@/src/model/stacks/stack_hold.ts";
-import { changeRecord } from "./records.ts";
+import { changeRecord } from "../../job/core/records.ts";
 
 /**
  * Refuses a service's new spec while its stack has a safe update or a rollback under way. The job's

@@ -10,11 +10,11 @@ import { dataTitle } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
 import type { Uncovered } from "@/src/model/data/uncovered.ts";
 import { uncoveredText } from "@/src/features/backups/save/model/uncovered.ts";
-import { KEPT_DAYS, type UpdatePlan } from "../model/update.ts";
-import { servicesOf, withNetworkIds } from "./records.ts";
+import { KEPT_DAYS, type UpdatePlan } from "../../job/model/update.ts";
+import { servicesOf, withNetworkIds } from "../../job/core/records.ts";
 import { FleetError } from "@/src/base/errors.ts";
-import { coverOf, namesOf, titlesOf, withCurrentSpecs } from "./covered_data.ts";
-import { openEntrances } from "./open_entrances.ts";
+import { coverOf, namesOf, titlesOf, withCurrentSpecs } from "../../job/core/covered_data.ts";
+import { openEntrances } from "../../job/core/open_entrances.ts";
 
 /**
  * The plan, if this deployment is a safe update. Returns undefined for an ordinary deployment:

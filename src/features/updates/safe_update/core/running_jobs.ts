@@ -8,11 +8,11 @@ import { perform } from "@/src/core/control/perform.ts";
 import { CANCELLED } from "@/src/model/job.ts";
 import type { View } from "@/src/model/view.ts";
 import { currentDeployment } from "@/src/features/stacks/versions/model/stack_lookups.ts";
-import { stepText } from "../model/update_texts.ts";
-import type { Job } from "../model/update.ts";
+import { stepText } from "../../job/model/update_texts.ts";
+import type { Job } from "../../job/model/update.ts";
 import { beginUndo } from "../../undo/core/undo_steps.ts";
-import { endJob } from "./end_job.ts";
-import { hasData, servicesOf } from "./records.ts";
+import { endJob } from "../../job/core/end_job.ts";
+import { hasData, servicesOf } from "../../job/core/records.ts";
 
 export function* updateJobs(view: View): Iterable<RunningJob> {
   for (const { ID: Stack, Job: job } of view.all("update")) {

@@ -10,8 +10,8 @@ import { awaitedThrough } from "@/src/model/services/dependencies.ts";
 import { timeText } from "@/src/model/meta.ts";
 import type { Service } from "@/src/model/services/service.ts";
 import type { View } from "@/src/model/view.ts";
-import type { Job, OldVersion } from "../model/update.ts";
-import { checkCovered } from "./covered_data.ts";
+import type { Job, OldVersion } from "../../job/model/update.ts";
+import { checkCovered } from "../../job/core/covered_data.ts";
 import {
   changeRecord,
   hasData,
@@ -19,9 +19,9 @@ import {
   releaseServices,
   servicesOf,
   setHold,
-} from "./records.ts";
-import { heldDeployment, specsOf } from "../model/held_deployment.ts";
-import { pastField } from "../../undo/core/return_to_checkpoint.ts";
+} from "../../job/core/records.ts";
+import { heldDeployment, specsOf } from "../../job/model/held_deployment.ts";
+import { pastField } from "../../job/core/return_to_checkpoint.ts";
 import { beginUndo } from "../../undo/core/undo_steps.ts";
 import { beginTrial } from "./begin_trial.ts";
 import { steppedTime } from "@/src/model/cluster/clock_steps.ts";

@@ -9,13 +9,13 @@ import { cronRule } from "@/src/model/services/cron_rule.ts";
 import { timeMs, timeText } from "@/src/model/meta.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import type { View } from "@/src/model/view.ts";
-import type { StackUpdates } from "../model/update.ts";
-import { specsOf } from "../model/held_deployment.ts";
+import type { StackUpdates } from "../../job/model/update.ts";
+import { specsOf } from "../../job/model/held_deployment.ts";
 import { beginUpdate } from "./begin_job.ts";
-import { changeRecord, servicesOf, shortSentence } from "./records.ts";
+import { changeRecord, servicesOf, shortSentence } from "../../job/core/records.ts";
 import { newImages } from "./new_images.ts";
 import { versionInUse } from "@/src/features/stacks/versions/model/stack_lookups.ts";
-import { checkUnattended } from "./covered_data.ts";
+import { checkUnattended } from "../../job/core/covered_data.ts";
 import { jobInTheWay } from "@/src/core/control/jobs.ts";
 import { isStoppedAtEngine } from "@/src/model/containers/engine_stop.ts";
 

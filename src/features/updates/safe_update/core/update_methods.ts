@@ -13,14 +13,20 @@ import { timeText } from "@/src/model/meta.ts";
 import { trialChanges } from "@/src/features/stacks/verdict/model/deployment_findings.ts";
 import type { Finding } from "@/src/features/stacks/verdict/model/finding.ts";
 import { storedStack } from "@/src/features/stacks/versions/model/stack_lookups.ts";
-import { managersStoreTrials } from "../../undo/core/return_to_checkpoint.ts";
-import type { Failure, Job, OldVersion, UpdateSettings } from "../model/update.ts";
+import { managersStoreTrials } from "../../job/core/return_to_checkpoint.ts";
+import type { Failure, Job, OldVersion, UpdateSettings } from "../../job/model/update.ts";
 import { beginTrial } from "./begin_trial.ts";
 import { endPreparation, nextToStop } from "./steps.ts";
-import { endJob } from "./end_job.ts";
+import { endJob } from "../../job/core/end_job.ts";
 import { beginRollback, beginUpdate } from "./begin_job.ts";
 import { beginUndo, finishUndo } from "../../undo/core/undo_steps.ts";
-import { changeRecord, checkpointHooks, servicesOf, setHold, shortSentence } from "./records.ts";
+import {
+  changeRecord,
+  checkpointHooks,
+  servicesOf,
+  setHold,
+  shortSentence,
+} from "../../job/core/records.ts";
 import { beginScheduled } from "./unattended.ts";
 import type { UndoneNote } from "@/src/features/volumes/replace/model/old_data_words.ts";
 import type { DeploymentOrder } from "@/src/features/stacks/deploy/model/deploy_arguments.ts";

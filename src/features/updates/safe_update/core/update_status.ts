@@ -5,8 +5,8 @@
  */
 import type { View } from "@/src/model/view.ts";
 import { deploymentOf } from "@/src/features/stacks/versions/model/stack_lookups.ts";
-import type { Job, StackUpdates, UpdateResult, UpdateStatus } from "../model/update.ts";
-import { hasData } from "./records.ts";
+import type { Job, StackUpdates, UpdateResult, UpdateStatus } from "../../job/model/update.ts";
+import { hasData } from "../../job/core/records.ts";
 
 /**
  * The stack's last result. After an undo or a rollback, the old version starts in an ordinary

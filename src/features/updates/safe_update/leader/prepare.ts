@@ -12,12 +12,17 @@ import { cleanPath } from "@/src/model/data/task_data.ts";
 import { type JobLink, onAllNodes } from "@/src/features/volumes/jobs/calls/job_link.ts";
 import { lacksConsent, roomPlan } from "@/src/features/volumes/replace/model/old_data_words.ts";
 import { replaceOnNodes } from "@/src/features/volumes/replace/calls/replace_steps.ts";
-import { comingSpecs } from "../model/held_deployment.ts";
-import { servicesOf } from "../core/records.ts";
-import { heldImage, imagePull } from "../model/image_pull.ts";
-import type { OldVersion } from "../model/update.ts";
-import { UPDATE_CALLS } from "../model/update_calls.ts";
-import { callWithin, onCheckpoints, type Run, sharesToRestore } from "./update_run.ts";
+import { comingSpecs } from "../../job/model/held_deployment.ts";
+import { servicesOf } from "../../job/core/records.ts";
+import { heldImage, imagePull } from "../../job/model/image_pull.ts";
+import type { OldVersion } from "../../job/model/update.ts";
+import { UPDATE_CALLS } from "../../job/model/update_calls.ts";
+import {
+  callWithin,
+  onCheckpoints,
+  type Run,
+  sharesToRestore,
+} from "../../job/leader/update_run.ts";
 import { checkMounts } from "./check_mounts.ts";
 import { observeOldVersion } from "../../trial/leader/old_version.ts";
 

@@ -9,11 +9,11 @@ import { messageOf } from "@/src/base/errors.ts";
 import { FinalSteps } from "@/src/features/volumes/replace/calls/final_steps.ts";
 import { dropStaged } from "@/src/features/volumes/replace/calls/replace_steps.ts";
 import { dueStacks } from "../core/unattended.ts";
-import { sharesOfJob } from "../../undo/core/checkpoint_shares.ts";
-import type { Job } from "../model/update.ts";
-import { type LeaderParts, limits, onCheckpoints, type Run } from "./update_run.ts";
+import { sharesOfJob } from "../../job/core/checkpoint_shares.ts";
+import type { Job } from "../../job/model/update.ts";
+import { type LeaderParts, limits, onCheckpoints, type Run } from "../../job/leader/update_run.ts";
 import { workUntilNextStep } from "./step_work.ts";
-import { hasFailedOver } from "../core/records.ts";
+import { hasFailedOver } from "../../job/core/records.ts";
 
 const SCHEDULE_POLL_MS = 60_000;
 

@@ -8,8 +8,8 @@ import { coversStack, type Person } from "@/src/model/access/person.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { View } from "@/src/model/view.ts";
 import { planUpdate } from "../core/plan.ts";
-import { servicesOf } from "../core/records.ts";
-import type { UpdateStatus } from "../model/update.ts";
+import { servicesOf } from "../../job/core/records.ts";
+import type { UpdateStatus } from "../../job/model/update.ts";
 import { checkOwnData } from "@/src/api/access/feature.ts";
 import type { DeploymentOrder } from "@/src/features/stacks/deploy/model/deploy_arguments.ts";
 

@@ -8,7 +8,7 @@ import { textFrom } from "@/src/adapters/docker/container_text.ts";
 import { type EngineApi, engineGet } from "@/src/adapters/docker/engine.ts";
 import type { Inspection, ListedContainer } from "@/src/adapters/docker/inspection.ts";
 import { readLogFrames } from "@/src/base/log_frames.ts";
-import type { Probe } from "../../safe_update/model/update.ts";
+import type { Probe } from "../../job/model/update.ts";
 import { printable } from "@/src/base/printable.ts";
 import { lastWholeLines } from "@/src/model/containers/output_lines.ts";
 import { connectAsProbe } from "./probe_connection.ts";

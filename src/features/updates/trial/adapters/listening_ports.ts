@@ -5,7 +5,7 @@
  */
 import { type EngineApi, engineGet } from "@/src/adapters/docker/engine.ts";
 import { LISTEN, parseSockets } from "@/src/adapters/host/connections.ts";
-import { MAX_PORTS, type OwnPorts } from "../../safe_update/model/update_calls.ts";
+import { MAX_PORTS, type OwnPorts } from "../../job/model/update_calls.ts";
 
 /**
  * Linux picks random ports from here on. Such a port differs with each start, so it counts only if

@@ -7,9 +7,9 @@ import type { Service } from "@/src/model/services/service.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import { isUp } from "@/src/model/tasks/task_restarts.ts";
 import type { View } from "@/src/model/view.ts";
-import type { Probe } from "../../safe_update/model/update.ts";
-import type { OwnPorts } from "../../safe_update/model/update_calls.ts";
-import { servicesOf } from "../../safe_update/core/records.ts";
+import type { Probe } from "../../job/model/update.ts";
+import type { OwnPorts } from "../../job/model/update_calls.ts";
+import { servicesOf } from "../../job/core/records.ts";
 
 export const MAX_PROBES = 20;
 /**

@@ -11,8 +11,8 @@ import { makesSameTasks } from "@/src/model/services/significant_spec.ts";
 import type { Deployment } from "@/src/features/stacks/model/stack.ts";
 import type { Finding } from "@/src/features/stacks/verdict/model/finding.ts";
 import { findingOf } from "@/src/features/stacks/verdict/model/observation.ts";
-import { servicesOf, withNetworkIds } from "../../safe_update/core/records.ts";
-import type { Run } from "../../safe_update/leader/update_run.ts";
+import { servicesOf, withNetworkIds } from "../../job/core/records.ts";
+import type { Run } from "../../job/leader/update_run.ts";
 import { isError, sendProbes } from "./repeat_probes.ts";
 import { type Role, runningState } from "./running_state.ts";
 

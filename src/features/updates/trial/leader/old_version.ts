@@ -4,11 +4,11 @@
  */
 import { retrying } from "@/src/features/volumes/jobs/calls/job_link.ts";
 import { exposedProbes, MAX_PROBES, probesOf, servingTask } from "../core/probes.ts";
-import { servicesOf } from "../../safe_update/core/records.ts";
-import { managersStoreTrials } from "../../undo/core/return_to_checkpoint.ts";
-import type { OldVersion, Probe } from "../../safe_update/model/update.ts";
+import { servicesOf } from "../../job/core/records.ts";
+import { managersStoreTrials } from "../../job/core/return_to_checkpoint.ts";
+import type { OldVersion, Probe } from "../../job/model/update.ts";
 import { portsOfTask, statusAt } from "./probe_containers.ts";
-import type { Run } from "../../safe_update/leader/update_run.ts";
+import type { Run } from "../../job/leader/update_run.ts";
 import type { Service } from "@/src/model/services/service.ts";
 
 export async function observeOldVersion(run: Run): Promise<OldVersion> {

@@ -6,9 +6,9 @@ import { knowsCall } from "@/src/model/calls/node_call.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import { servingTask } from "../core/probes.ts";
-import type { Probe } from "../../safe_update/model/update.ts";
-import { type OwnPorts, UPDATE_CALLS } from "../../safe_update/model/update_calls.ts";
-import type { Run } from "../../safe_update/leader/update_run.ts";
+import type { Probe } from "../../job/model/update.ts";
+import { type OwnPorts, UPDATE_CALLS } from "../../job/model/update_calls.ts";
+import type { Run } from "../../job/leader/update_run.ts";
 
 const PORTS = UPDATE_CALLS["update-ports"];
 

@@ -5,9 +5,9 @@
 import type { Service } from "@/src/model/services/service.ts";
 import { type Answer, isWorse } from "@/src/features/stacks/verdict/model/observation.ts";
 import { probesOfService } from "../core/probes.ts";
-import type { Probe } from "../../safe_update/model/update.ts";
+import type { Probe } from "../../job/model/update.ts";
 import { statusAt } from "./probe_containers.ts";
-import type { Run } from "../../safe_update/leader/update_run.ts";
+import type { Run } from "../../job/leader/update_run.ts";
 
 /** Proxies and apps answer with these statuses while an app starts or migrates. */
 const STILL_STARTING = [502, 503, 504];

@@ -7,8 +7,8 @@ import type { Service } from "@/src/model/services/service.ts";
 import { hasLooped } from "@/src/model/tasks/clean_exits.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import type { Progress } from "@/src/features/stacks/model/stack.ts";
-import type { Run } from "../../safe_update/leader/update_run.ts";
-import type { OwnPorts } from "../../safe_update/model/update_calls.ts";
+import type { Run } from "../../job/leader/update_run.ts";
+import type { OwnPorts } from "../../job/model/update_calls.ts";
 import { servingTask } from "../core/probes.ts";
 import { portsOfTask } from "./probe_containers.ts";
 

@@ -12,12 +12,12 @@ import { currentDeployment } from "@/src/features/stacks/versions/model/stack_lo
 import type { Deployment } from "@/src/features/stacks/model/stack.ts";
 import { findingsOf } from "@/src/features/stacks/verdict/model/deployment_findings.ts";
 import { type Finding, findingText } from "@/src/features/stacks/verdict/model/finding.ts";
-import { shortLog } from "../../safe_update/core/records.ts";
+import { shortLog } from "../../job/core/records.ts";
 import { servingTask } from "../core/probes.ts";
-import type { Failure } from "../../safe_update/model/update.ts";
-import { UPDATE_CALLS } from "../../safe_update/model/update_calls.ts";
+import type { Failure } from "../../job/model/update.ts";
+import { UPDATE_CALLS } from "../../job/model/update_calls.ts";
 import { containerOf } from "./probe_containers.ts";
-import type { Run } from "../../safe_update/leader/update_run.ts";
+import type { Run } from "../../job/leader/update_run.ts";
 import { type Observation, observeServices } from "./observe_services.ts";
 
 const POLL_MS = 500;

@@ -6,8 +6,8 @@
 import { FleetError } from "@/src/base/errors.ts";
 import type { ControlContext } from "@/src/core/control/context.ts";
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
-import { endJob } from "../../safe_update/core/end_job.ts";
-import type { Job } from "../../safe_update/model/update.ts";
+import { endJob } from "../../job/core/end_job.ts";
+import type { Job } from "../../job/model/update.ts";
 import { beginUndo } from "./undo_steps.ts";
 
 interface Copy {

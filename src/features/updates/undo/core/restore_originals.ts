@@ -19,8 +19,8 @@ import {
   originalsAfterUndo,
   withoutEdits,
 } from "@/src/features/stacks/project_files/model/way_back.ts";
-import { servicesOf, withNetworkIds } from "../../safe_update/core/records.ts";
-import type { Checkpoint } from "../../safe_update/model/update.ts";
+import { servicesOf, withNetworkIds } from "../../job/core/records.ts";
+import type { Checkpoint } from "../../job/model/update.ts";
 
 interface WayBack {
   /** The stack as it was before the update. */

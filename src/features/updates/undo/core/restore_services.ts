@@ -12,7 +12,7 @@ import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { takenMeanwhile } from "@/src/model/access/rollback_conflicts.ts";
 import { isSameSpec } from "@/src/model/services/significant_spec.ts";
 import { storedVersion } from "@/src/features/stacks/versions/model/stack_lookups.ts";
-import type { Job } from "../../safe_update/model/update.ts";
+import type { Job } from "../../job/model/update.ts";
 import {
   checkpointHooks,
   hasData,
@@ -22,10 +22,10 @@ import {
   servicesOf,
   versionWithFilesOf,
   withNetworkIds,
-} from "../../safe_update/core/records.ts";
+} from "../../job/core/records.ts";
 import { restoreOriginals, wasOnlyEdits } from "./restore_originals.ts";
 import { withProtection } from "@/src/features/stacks/protection/model/protection.ts";
-import { pastOfCheckpoint, resumeServices } from "./return_to_checkpoint.ts";
+import { pastOfCheckpoint, resumeServices } from "../../job/core/return_to_checkpoint.ts";
 import type { View } from "@/src/model/view.ts";
 
 /** Gives the stack the services of the checkpoint, with the secrets and configs that they had. */

@@ -9,12 +9,12 @@ import { shellWord } from "@/src/base/shell_words.ts";
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
 import { minuteText, timeMs } from "@/src/model/meta.ts";
 import type { View } from "@/src/model/view.ts";
-import { type Checkpoint, KEPT_DAYS, type UpdatePlan } from "../../safe_update/model/update.ts";
+import { type Checkpoint, KEPT_DAYS, type UpdatePlan } from "../../job/model/update.ts";
 import { liesIn } from "@/src/core/data/location/real_paths.ts";
 import type { Uncovered } from "@/src/model/data/uncovered.ts";
 import { uncoveredText } from "@/src/features/backups/save/model/uncovered.ts";
-import { coverOf, titlesOf, uncoveredField } from "../../safe_update/core/covered_data.ts";
-import { checkpointHooks, servicesOf } from "../../safe_update/core/records.ts";
+import { coverOf, titlesOf, uncoveredField } from "../../job/core/covered_data.ts";
+import { checkpointHooks, servicesOf } from "../../job/core/records.ts";
 
 /**
  * The stack's checkpoint, with `Uncovered` set to the data that it lacks by now.

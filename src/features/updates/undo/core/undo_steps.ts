@@ -8,7 +8,7 @@ import type { ControlContext } from "@/src/core/control/context.ts";
 import { managerBelowFloor } from "@/src/model/cluster/floor.ts";
 import { timeText } from "@/src/model/meta.ts";
 import type { UndoneNote } from "@/src/features/volumes/replace/model/old_data_words.ts";
-import { endJob } from "../../safe_update/core/end_job.ts";
+import { endJob } from "../../job/core/end_job.ts";
 import {
   changeRecord,
   checkpointHooks,
@@ -16,8 +16,8 @@ import {
   reservationOf,
   servicesOf,
   setHold,
-} from "../../safe_update/core/records.ts";
-import type { Failure, Job } from "../../safe_update/model/update.ts";
+} from "../../job/core/records.ts";
+import type { Failure, Job } from "../../job/model/update.ts";
 import { restoreServices } from "./restore_services.ts";
 
 /** Enters the step `undo`. A stack with data is stopped, so that the nodes can restore the data. */

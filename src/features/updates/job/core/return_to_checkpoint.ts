@@ -13,8 +13,8 @@ import { hadEnded, type PastTask } from "@/src/model/tasks/past_task.ts";
 import type { Service } from "@/src/model/services/service.ts";
 import type { View } from "@/src/model/view.ts";
 import { REPLACE_LEVEL } from "@/src/features/volumes/replace/model/replacement.ts";
-import type { Checkpoint, Job } from "../../safe_update/model/update.ts";
-import { servicesOf } from "../../safe_update/core/records.ts";
+import type { Checkpoint, Job } from "../model/update.ts";
+import { servicesOf } from "./records.ts";
 
 /** Whether all managers can store the fields that 0.4.0 (level 4) has added to jobs and results. */
 export const managersStoreTrials = (view: View): boolean =>

@@ -6,7 +6,7 @@
 import type { ControlContext } from "@/src/core/control/context.ts";
 import { timeMs, timeText } from "@/src/model/meta.ts";
 import { versionInUse } from "@/src/features/stacks/versions/model/stack_lookups.ts";
-import { resumeServices } from "../../undo/core/return_to_checkpoint.ts";
+import { resumeServices } from "./return_to_checkpoint.ts";
 import type { Job, StoredResult } from "../model/update.ts";
 import { uncoveredField } from "./covered_data.ts";
 import {

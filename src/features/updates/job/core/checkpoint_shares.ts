@@ -4,7 +4,7 @@
  */
 import { timeText } from "@/src/model/meta.ts";
 import { type NodeShare, nodeShares } from "@/src/features/volumes/replace/model/replacement.ts";
-import type { Checkpoint, Job } from "../../safe_update/model/update.ts";
+import type { Checkpoint, Job } from "../model/update.ts";
 
 /**
  * The request to each node to restore its data from the checkpoint. The node does not delete the

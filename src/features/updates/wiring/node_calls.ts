@@ -2,9 +2,9 @@
 import { FleetError } from "@/src/base/errors.ts";
 import { type NodeCalls, serveCalls } from "@/src/roles/exchange/node_calls.ts";
 import type { Host } from "@/src/features/node_part.ts";
-import { lastLines, probe, volumePaths } from "../../trial/adapters/inspect_containers.ts";
-import { readOwnPorts } from "../../trial/adapters/listening_ports.ts";
-import { UPDATE_CALLS } from "../model/update_calls.ts";
+import { lastLines, probe, volumePaths } from "../trial/adapters/inspect_containers.ts";
+import { readOwnPorts } from "../trial/adapters/listening_ports.ts";
+import { UPDATE_CALLS } from "../job/model/update_calls.ts";
 
 export const updateCalls = ({ engine, tasks }: Pick<Host, "engine" | "tasks">): NodeCalls =>
   serveCalls(UPDATE_CALLS, {
