@@ -16,7 +16,7 @@ import {
   onAllNodes,
 } from "@/src/features/volumes/jobs/calls/job_link.ts";
 import type { NodeShare } from "@/src/features/volumes/replace/model/replacement.ts";
-import type { Progress } from "../../safe_update/core/update_methods.ts";
+import type { Progress } from "../model/progress.ts";
 import { checkpointShares, sharesOfJob } from "../core/checkpoint_shares.ts";
 import type { Job } from "../model/update.ts";
 

@@ -14,7 +14,7 @@ import { trialChanges } from "@/src/features/stacks/verdict/model/deployment_fin
 import type { Finding } from "@/src/features/stacks/verdict/model/finding.ts";
 import { storedStack } from "@/src/features/stacks/versions/model/stack_lookups.ts";
 import { managersStoreTrials } from "../../job/core/return_to_checkpoint.ts";
-import type { Failure, Job, OldVersion, UpdateSettings } from "../../job/model/update.ts";
+import type { Failure, Job, UpdateSettings } from "../../job/model/update.ts";
 import { beginTrial } from "./begin_trial.ts";
 import { endPreparation, nextToStop } from "./steps.ts";
 import { endJob } from "../../job/core/end_job.ts";
@@ -28,39 +28,9 @@ import {
   shortSentence,
 } from "../../job/core/records.ts";
 import { beginScheduled } from "./unattended.ts";
-import type { UndoneNote } from "@/src/features/volumes/replace/model/old_data_words.ts";
 import type { DeploymentOrder } from "@/src/features/stacks/deploy/model/deploy_arguments.ts";
 import type { ControlArgs } from "@/src/core/control/methods.ts";
-
-/** What the leader has done or found. Each belongs to one step of a job. */
-export type Progress =
-  /** The images are pulled, and the data has its first copy. `old` is how the app answers now. */
-  | { readonly kind: "prepared"; readonly old: OldVersion }
-  /** Some services have stopped, so those that they depend on can follow. */
-  | { readonly kind: "some-stopped" }
-  /** The app has stopped, and the copy of its data is complete. */
-  | { readonly kind: "saved" }
-  /** The job has failed before it changed the app. */
-  | { readonly kind: "given-up"; readonly failure: Failure }
-  /** The new version works. A finding says of one service whether it works, and why. */
-  | { readonly kind: "passed"; readonly findings: readonly Finding[] }
-  /**
-   * The new version has failed. With `rejected`, the update is undone. With `left`, the new version
-   * stays, because some of the checkpoint is gone.
-   */
-  | {
-    readonly kind: "rejected" | "left";
-    readonly failure: Failure;
-    readonly findings?: readonly Finding[];
-  }
-  /** The checkpoint cannot be restored now. The leader keeps trying. */
-  | { readonly kind: "stuck"; readonly problem: string }
-  /** A rollback has failed before it replaced any data. */
-  | { readonly kind: "untouched"; readonly failure: Failure }
-  /** A rollback has replaced no data, and must copy the checkpoint beside the live data again. */
-  | { readonly kind: "interrupted" }
-  /** The checkpoint's data is back. */
-  | { readonly kind: "restored" } & UndoneNote;
+import type { Progress } from "../../job/model/progress.ts";
 
 /** The steps in which each report is valid. A report that comes late is ignored. */
 const STEPS: Readonly<Record<Progress["kind"], readonly Job["Step"][]>> = {
