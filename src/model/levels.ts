@@ -3,25 +3,41 @@
  * 0 is release 3cc8c55, 1 is ee5c4e6, 2 is a61151d (0.2.0), 3 is b97e407 (0.3.0), 4 is 89a5b0b
  * (0.4.0), 5 is bd9fb79 (0.5.0), and 6 is 6e96b7d (0.6.0). See `src/FORMATS.md`.
  */
+import { assert } from "../base/assert.ts";
 import { FleetError } from "../base/errors.ts";
 import type { Cluster } from "./cluster/cluster.ts";
 import type { Node } from "./nodes/node.ts";
 import { clusterOf, type View } from "./view.ts";
 import { SCHEMAS, type StoredFeature, tablesIn } from "./objects.ts";
 
-const KERNEL: StoredFeature = { name: "kernel", level: 7, tables: SCHEMAS };
+/** The kernel or a feature with a level of its own, and all tables that this level covers. */
+interface LevelOwner extends StoredFeature {
+  readonly level: number;
+}
 
-/** The features together with the kernel, the part of fleet that Swarm has too. */
-export const withKernel = (
-  features: readonly StoredFeature[],
-): StoredFeature[] => [KERNEL, ...features];
+const KERNEL: LevelOwner = { name: "kernel", level: 7, tables: SCHEMAS };
+
+/** The kernel, which is the part of fleet that Swarm has too, and the features that have a level. */
+export function levelOwners(features: readonly StoredFeature[]): LevelOwner[] {
+  const owners = new Map([[KERNEL.name, KERNEL]]);
+  for (const { name, level, tables } of features) {
+    if (typeof level === "number") {
+      owners.set(name, { name, level, tables });
+    } else {
+      const owner = owners.get(level.of);
+      assert(owner, `the feature ${level.of} must be listed before ${name}`);
+      owners.set(owner.name, { ...owner, tables: { ...owner.tables, ...tables } });
+    }
+  }
+  return [...owners.values()];
+}
 
 /** Levels by the name of their feature. A missing feature has level 0. */
 export type Levels = Readonly<Record<string, number>>;
 
 /** The levels that this version of fleet has. */
 export const levelsOf = (features: readonly StoredFeature[]): Levels =>
-  Object.fromEntries(withKernel(features).map(({ name, level }) => [name, level] as const).sort());
+  Object.fromEntries(levelOwners(features).map(({ name, level }) => [name, level] as const).sort());
 
 /** The level of a feature on a node. */
 export function nodeLevel({ Description = {} }: Node, feature: string): number {
@@ -63,7 +79,7 @@ export function levelsInUse(view: View): Levels {
   const managers = managersOf(view);
   const used = { ...clusterOf(view)?.Levels };
   if (managers.length === 0) return used;
-  for (const { name, level, tables } of withKernel(view.features)) {
+  for (const { name, level, tables } of levelOwners(view.features)) {
     const common = Math.min(level, ...managers.map((node) => nodeLevel(node, name)));
     // The release of level 1 records no levels, and promotes nodes that cannot read its tables. So
     // a feature with stored objects has at least level 1 in use.

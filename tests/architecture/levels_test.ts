@@ -6,7 +6,7 @@ import { schemasOf, tablesIn } from "@/src/model/objects.ts";
 import { RECORDED_LEVELS } from "./recorded_levels.ts";
 import { fromRoot } from "./source_files.ts";
 import { FEATURES } from "@/src/wiring/features.ts";
-import { withKernel } from "@/src/model/levels.ts";
+import { levelOwners } from "@/src/model/levels.ts";
 
 type Schema = SchemaFields & { type?: string; literal?: unknown; options?: readonly unknown[] };
 
@@ -26,7 +26,7 @@ function shape(schema: Schema, path: string): string[] {
 
 Deno.test("each table belongs to the kernel or to one feature", () => {
   assert.deepEqual(
-    withKernel(FEATURES).flatMap(({ tables }) => tablesIn(tables)),
+    levelOwners(FEATURES).flatMap(({ tables }) => tablesIn(tables)),
     tablesIn(schemasOf(FEATURES)),
   );
 });

@@ -1,6 +1,6 @@
 /** Each feature's `levels.txt` has a digest of its stored schemas for each of its levels. */
 import { StackRecord } from "@/src/features/backups/model/stack_backup.ts";
-import { withKernel } from "@/src/model/levels.ts";
+import { levelOwners } from "@/src/model/levels.ts";
 import { FEATURES } from "@/src/wiring/features.ts";
 import { fromRoot } from "./source_files.ts";
 import { DeploymentOrder } from "@/src/features/stacks/deploy/model/deploy_arguments.ts";
@@ -12,7 +12,7 @@ interface Stored {
   readonly file: string;
 }
 
-const OWNERS = withKernel(FEATURES);
+const OWNERS = levelOwners(FEATURES);
 
 const TABLES = OWNERS.map(({ name, level, tables }): Stored => {
   const folder = name === "kernel" ? "src/model" : `src/features/${name}`;

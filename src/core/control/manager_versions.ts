@@ -4,12 +4,12 @@ import { upgradeRefusal } from "../../model/cluster/floor.ts";
 import { COPY_PACE_LEVEL } from "../../model/data/volume.ts";
 import {
   lacking,
+  levelOwners,
   type Levels,
   levelsInUse,
   managerBelow,
   mayManage,
   nodeLevel,
-  withKernel,
 } from "../../model/levels.ts";
 import { type Node, nodeName } from "../../model/nodes/node.ts";
 import type { ServiceSpec } from "../../model/services/service_spec.ts";
@@ -71,7 +71,7 @@ export function recordLevels(tx: Transaction, before: View): void {
   if (!tx.changes().some(isAboutManager)) return;
   const cluster = clusterOf(tx);
   const recorded = (name: string): number => cluster?.Levels?.[name] ?? 0;
-  if (!cluster || withKernel(tx.features).every(({ name, level }) => recorded(name) >= level)) {
+  if (!cluster || levelOwners(tx.features).every(({ name, level }) => recorded(name) >= level)) {
     return;
   }
   const Levels = levelsInUse(tx);
