@@ -5,7 +5,7 @@ import {
   moveProgress,
   stackProgress,
   volumeProgress,
-} from "@/src/features/volumes/jobs/model/job_progress.ts";
+} from "@/src/features/backups/jobs/model/job_progress.ts";
 import type {
   StackDataStatus,
   StackJob,

@@ -29,9 +29,9 @@ import { checkoutRoute } from "@/src/features/backups/restore/routes/checkout_ro
 import { fileRoutes } from "@/src/features/backups/files/routes/file_routes.ts";
 import { failoverRoutes } from "./standby/routes/failover_routes.ts";
 import { restoreRoutes } from "@/src/features/backups/restore/routes/restore_routes.ts";
-import { stackDataRoutes } from "./jobs/routes/stack_routes.ts";
-import { dropStackJobs } from "./jobs/core/stack_job_ends.ts";
-import { refuseDuringRestore } from "./jobs/core/stack_job_progress.ts";
+import { stackDataRoutes } from "@/src/features/backups/jobs/routes/stack_routes.ts";
+import { dropStackJobs } from "@/src/features/backups/jobs/core/stack_job_ends.ts";
+import { refuseDuringRestore } from "@/src/features/backups/jobs/core/stack_job_progress.ts";
 import { stackEvent } from "@/src/features/backups/schedules/core/stack_backup_status.ts";
 import {
   stackFigures,
@@ -46,7 +46,7 @@ import { leftTimes } from "./inventory/leader/left_times.ts";
 import { markStops } from "./standby/leader/mark_stops.ts";
 import { checkpoints } from "./checkpoints/core/checkpoint_records.ts";
 import { checkOwnData } from "@/src/features/backups/restore/routes/restore_rights.ts";
-import { dataJobs } from "./jobs/core/running_jobs.ts";
+import { dataJobs } from "@/src/features/backups/jobs/core/running_jobs.ts";
 import { Checks } from "@/src/features/backups/checks/model/repository_check.ts";
 import { checkProblems } from "@/src/features/backups/checks/core/check_problems.ts";
 import { dropCheck } from "@/src/features/backups/checks/core/check_records.ts";

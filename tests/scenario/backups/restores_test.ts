@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { doubtVolumes } from "@/src/features/backups/recovery/core/doubt_volumes.ts";
 import { dueBackups } from "@/src/features/backups/schedules/core/due_backups.ts";
 import { dueCopies } from "@/src/features/volumes/standby/core/due_copies.ts";
-import { slotsOn } from "@/src/features/backups/restore/core/data_owners.ts";
+import { slotsOn } from "@/src/features/volumes/inventory/core/data_owners.ts";
 import { planAsideRestore } from "@/src/features/backups/restore/core/aside_plan.ts";
 import {
   planRestores,

@@ -4,7 +4,7 @@ import { placeOfSlot } from "@/src/core/data/location/places.ts";
 import { dueFailovers } from "@/src/core/data/failover/failovers.ts";
 import { orchestrate } from "@/src/core/orchestrator/orchestrate.ts";
 import { waitsFor } from "@/src/core/scheduler/dependencies.ts";
-import { dropStackJobs } from "@/src/features/volumes/jobs/core/stack_job_ends.ts";
+import { dropStackJobs } from "@/src/features/backups/jobs/core/stack_job_ends.ts";
 import { planAsideRestore } from "@/src/features/backups/restore/core/aside_plan.ts";
 import { planRestores } from "@/src/features/backups/restore/core/restore_plan.ts";
 import { formerAddressOf } from "@/src/model/networks/former_addresses.ts";

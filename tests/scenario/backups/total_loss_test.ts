@@ -4,7 +4,7 @@ import { backupTrouble, goodBackup } from "@/src/core/data/jobs/backup_state.ts"
 import { STACK_LABEL } from "@/src/core/stack/naming.ts";
 import { stackStatus } from "@/src/features/backups/schedules/core/stack_backup_status.ts";
 import { doubtVolumes } from "@/src/features/backups/recovery/core/doubt_volumes.ts";
-import { slotsOn } from "@/src/features/backups/restore/core/data_owners.ts";
+import { slotsOn } from "@/src/features/volumes/inventory/core/data_owners.ts";
 import { planRecovery } from "@/src/features/backups/recovery/core/recovery_plan.ts";
 import { beginAfterLoss } from "@/src/features/backups/recovery/core/total_loss.ts";
 import type { PlannedRestore, Snapshot } from "@/src/features/backups/model/snapshot.ts";

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { planRebalance } from "@/src/core/scheduler/rebalance.ts";
 import { dueCopies } from "@/src/features/volumes/standby/core/due_copies.ts";
-import { datasetsOf } from "@/src/features/backups/restore/core/data_owners.ts";
+import { datasetsOf } from "@/src/features/volumes/inventory/core/data_owners.ts";
 import { restoreNodes } from "@/src/features/backups/restore/core/restore_nodes.ts";
 import type { Source } from "@/src/features/backups/restore/core/restore_sources.ts";
 import { FREE, on, Project, SHOP } from "./project_cluster.ts";

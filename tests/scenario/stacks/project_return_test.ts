@@ -11,7 +11,7 @@ import { isTrusted, restoredFolder } from "@/src/features/backups/restore/core/p
 import { stateOf } from "@/src/features/backups/restore/core/stack_state.ts";
 import { lacksOf } from "@/src/features/backups/save/leader/backup_lacks.ts";
 import { editedOriginals } from "@/src/features/stacks/project_files/calls/edited_originals.ts";
-import type { JobRun } from "@/src/features/volumes/jobs/leader/job_run.ts";
+import type { JobRun } from "@/src/features/backups/jobs/leader/job_run.ts";
 import { BACKUP_CALLS } from "@/src/features/backups/model/backup_calls.ts";
 import type { StackState } from "@/src/features/backups/model/stack_backup.ts";
 import { IMAGE_REGISTRY } from "@/src/model/images/cluster_image.ts";

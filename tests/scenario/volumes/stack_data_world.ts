@@ -3,7 +3,7 @@ import { FleetError } from "@/src/base/errors.ts";
 import { answerConnection } from "@/src/base/http/answer.ts";
 import { resultLines } from "@/src/base/http/result_lines.ts";
 import { silentLogger } from "@/src/base/log.ts";
-import { Moments } from "@/src/features/volumes/freeze/adapters/shared_moment.ts";
+import { Moments } from "@/src/features/backups/save/adapters/shared_moment.ts";
 import { VolumeBackups } from "@/src/features/backups/leader/run_jobs.ts";
 import { VolumeMoves } from "@/src/features/volumes/moves/leader/run_moves.ts";
 import { VolumeWork } from "@/src/features/volumes/jobs/leader/volume_work.ts";

@@ -8,7 +8,7 @@ import { repositoryAccess } from "../restore/core/restore_shares.ts";
 import { BACKUP_CALLS } from "../model/backup_calls.ts";
 import type { VolumeJob } from "@/src/model/data/volume_backup.ts";
 import { retrying } from "@/src/features/volumes/jobs/calls/job_link.ts";
-import type { JobRun } from "@/src/features/volumes/jobs/leader/job_run.ts";
+import type { JobRun } from "../jobs/leader/job_run.ts";
 
 /** The least time between two writes of the job's progress. */
 const PROGRESS_MS = 2_000;

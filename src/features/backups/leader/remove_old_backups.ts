@@ -9,7 +9,7 @@ import { timeMs } from "@/src/model/meta.ts";
 import { BACKUP_CALLS } from "../model/backup_calls.ts";
 import { retrying } from "@/src/features/volumes/jobs/calls/job_link.ts";
 import { removingBackups } from "../checks/leader/removed_backups.ts";
-import { hostsOf, type JobRun } from "@/src/features/volumes/jobs/leader/job_run.ts";
+import { hostsOf, type JobRun } from "../jobs/leader/job_run.ts";
 import { currentCheck } from "../checks/model/repository_check.ts";
 import type { BackupRepository } from "@/src/model/data/volume_backup.ts";
 

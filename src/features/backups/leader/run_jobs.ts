@@ -11,7 +11,7 @@ import { dueStacks } from "../schedules/core/stack_schedules.ts";
 import { clusterOf } from "@/src/model/view.ts";
 import type { Volume } from "@/src/model/data/volume.ts";
 import type { JobKind, VolumeJob } from "@/src/model/data/volume_backup.ts";
-import { type JobRun, jobRun, RETRY_MS } from "@/src/features/volumes/jobs/leader/job_run.ts";
+import { type JobRun, jobRun, RETRY_MS } from "../jobs/leader/job_run.ts";
 import { MendedParts } from "../save/leader/mended_parts.ts";
 import { noteFailure, type VolumeWork } from "@/src/features/volumes/jobs/leader/volume_work.ts";
 import type { CallWatch } from "@/src/model/calls/call_node.ts";

@@ -5,8 +5,8 @@
  */
 import { factsOf, FleetError, messageOf } from "@/src/base/errors.ts";
 import type { VolumeJob } from "@/src/model/data/volume_backup.ts";
-import { followDisk } from "@/src/features/volumes/disks/leader/follow_disk.ts";
-import type { JobRun } from "@/src/features/volumes/jobs/leader/job_run.ts";
+import { followDisk } from "../repository/leader/follow_disk.ts";
+import type { JobRun } from "../jobs/leader/job_run.ts";
 import { backUpStack } from "../save/leader/stack_backups.ts";
 import { restoreStack } from "../restore/leader/stack_restores.ts";
 import { backUpVolume } from "../save/leader/volume_backups.ts";

@@ -7,7 +7,7 @@ import type { Infer } from "@/src/model/json.ts";
 import { countingBytes, type NodeCalls, serveCalls } from "@/src/roles/exchange/node_calls.ts";
 import { checkReplaceable } from "@/src/features/volumes/replace/adapters/read_only_paths.ts";
 import type { EngineApi } from "@/src/adapters/docker/engine.ts";
-import { Moments } from "@/src/features/volumes/freeze/adapters/shared_moment.ts";
+import { Moments } from "../save/adapters/shared_moment.ts";
 import { partFlaws } from "../save/adapters/part_flaws.ts";
 import { isStackName } from "@/src/core/stack/naming.ts";
 import { NodeBackups } from "../adapters/node_backups.ts";

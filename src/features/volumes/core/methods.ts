@@ -30,10 +30,13 @@ import type {
   StackPart,
   StackResult,
 } from "@/src/features/backups/model/stack_backup.ts";
-import { planStackBackups } from "../jobs/core/stack_backup_plan.ts";
-import { endStackJob } from "../jobs/core/stack_job_ends.ts";
-import { progressStackJob } from "../jobs/core/stack_job_progress.ts";
-import { startStackBackup, startStackRestore } from "../jobs/core/stack_jobs.ts";
+import { planStackBackups } from "@/src/features/backups/jobs/core/stack_backup_plan.ts";
+import { endStackJob } from "@/src/features/backups/jobs/core/stack_job_ends.ts";
+import { progressStackJob } from "@/src/features/backups/jobs/core/stack_job_progress.ts";
+import {
+  startStackBackup,
+  startStackRestore,
+} from "@/src/features/backups/jobs/core/stack_jobs.ts";
 import { moveStack } from "../moves/core/stack_moves.ts";
 import { planBackups } from "@/src/features/backups/schedules/core/backup_plans.ts";
 import {
@@ -46,8 +49,8 @@ import {
   setRepository,
 } from "@/src/features/backups/repository/core/repositories.ts";
 import { recordAside } from "../set_aside/core/records.ts";
-import { endJob, progressJob } from "../jobs/core/volume_job_ends.ts";
-import { startJob } from "../jobs/core/volume_jobs.ts";
+import { endJob, progressJob } from "@/src/features/backups/jobs/core/volume_job_ends.ts";
+import { startJob } from "@/src/features/backups/jobs/core/volume_jobs.ts";
 import { beginFailover, endFailover } from "../standby/core/failover_records.ts";
 import { correctCopies, planCopies, recordCopy } from "../standby/core/copy_records.ts";
 import type { CopyStates } from "../model/data_calls.ts";

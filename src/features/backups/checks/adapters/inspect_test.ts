@@ -12,7 +12,7 @@ import { type RepositoryAccess, RESTIC } from "../../repository/model/backup_rep
 import type { Inspection } from "../model/check_calls.ts";
 import { backupCheck, type RepositoryCheck } from "../model/repository_check.ts";
 import { discardTree } from "@/src/features/volumes/disks/adapters/folders.ts";
-import { snapshotSource } from "@/src/features/volumes/replace/adapters/snapshot_source.ts";
+import { snapshotSource } from "../../restore/adapters/snapshot_source.ts";
 import { inspectRepository } from "./inspect.ts";
 import { forgetDamaged } from "./forget_damaged.ts";
 import { repairRepository } from "./repair.ts";

@@ -6,7 +6,7 @@
  */
 import type { ArgsOf } from "@/src/model/calls/node_call.ts";
 import { callWithRetries } from "@/src/features/volumes/jobs/calls/job_link.ts";
-import type { JobRun } from "@/src/features/volumes/jobs/leader/job_run.ts";
+import type { JobRun } from "../../jobs/leader/job_run.ts";
 import type { VolumeBackups } from "../../leader/run_jobs.ts";
 import { nextReadMs } from "../core/read_rounds.ts";
 import { CHECK_CALLS, type Inspection } from "../model/check_calls.ts";

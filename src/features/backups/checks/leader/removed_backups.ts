@@ -3,7 +3,7 @@
  * repository stores an inventory of the backups' ids, and the next check reports those that have
  * vanished. So every removal of backups must take their ids out of the inventory.
  */
-import type { JobRun } from "@/src/features/volumes/jobs/leader/job_run.ts";
+import type { JobRun } from "../../jobs/leader/job_run.ts";
 import { currentCheck } from "../model/repository_check.ts";
 
 /**

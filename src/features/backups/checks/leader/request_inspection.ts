@@ -10,7 +10,7 @@ import { timeText } from "@/src/model/meta.ts";
 import { type Node, nodeName } from "@/src/model/nodes/node.ts";
 import { clusterOf, type View } from "@/src/model/view.ts";
 import { callWithRetries } from "@/src/features/volumes/jobs/calls/job_link.ts";
-import type { JobRun } from "@/src/features/volumes/jobs/leader/job_run.ts";
+import type { JobRun } from "../../jobs/leader/job_run.ts";
 import { repositoryAccess } from "../../restore/core/restore_shares.ts";
 import { nodesForBackups } from "../../schedules/core/backup_nodes.ts";
 import { backupsSinceMs, expectedBackups, hasPendingBackups } from "../core/due_checks.ts";

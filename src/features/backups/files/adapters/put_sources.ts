@@ -13,7 +13,7 @@ import {
   isDirectory,
   realPath,
 } from "@/src/features/volumes/replace/adapters/places.ts";
-import { restorePaths } from "@/src/features/volumes/replace/adapters/snapshot_source.ts";
+import { restorePaths } from "../../restore/adapters/snapshot_source.ts";
 import type { Restic } from "../../repository/adapters/restic.ts";
 import { accessByPath, addItem } from "../../restore/adapters/add_item.ts";
 import { checkPaths } from "../../restore/adapters/write_project.ts";

@@ -10,7 +10,7 @@ import { readTar, type TarItem, toTarPath, writeTar } from "@/src/base/tar_strea
 import { advanced } from "@/src/adapters/host/progress.ts";
 import { cleanPath, dataTitle } from "@/src/model/data/task_data.ts";
 import { type BytePath, bytePath } from "@/src/features/volumes/disks/adapters/byte_paths.ts";
-import { entryOf, type Line } from "@/src/features/volumes/replace/adapters/snapshot_listing.ts";
+import { entryOf, type Line } from "../../restore/adapters/snapshot_listing.ts";
 import { readSnapshot } from "../../checks/adapters/restorable.ts";
 import { byteArgument } from "../../repository/adapters/byte_arguments.ts";
 import { partIdsOf, partsOf } from "../../repository/adapters/read_tags.ts";

@@ -10,7 +10,7 @@ import {
   bytePath,
   textPath,
 } from "@/src/features/volumes/disks/adapters/byte_paths.ts";
-import type { Line } from "@/src/features/volumes/replace/adapters/snapshot_listing.ts";
+import type { Line } from "../../restore/adapters/snapshot_listing.ts";
 import { byteArgument } from "../../repository/adapters/byte_arguments.ts";
 import type { Restic } from "../../repository/adapters/restic.ts";
 import { MAX_CHARS, tooLong } from "../../repository/adapters/restic_output.ts";

@@ -9,7 +9,7 @@ import type { Volume } from "@/src/model/data/volume.ts";
 import { busyWith } from "@/src/model/job.ts";
 import type { View } from "@/src/model/view.ts";
 import { servicesOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
-import { checkNoFailover } from "@/src/features/volumes/jobs/core/job_checks.ts";
+import { checkNoFailover } from "../../jobs/core/job_checks.ts";
 import type { StackRecord } from "../../model/stack_backup.ts";
 import type { SavedPart } from "./backup_paths.ts";
 

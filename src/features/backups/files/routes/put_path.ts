@@ -6,7 +6,7 @@ import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
 import { overlaps } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
-import { workingNode } from "@/src/features/volumes/jobs/core/job_checks.ts";
+import { workingNode } from "../../jobs/core/job_checks.ts";
 import { accessOf } from "../../repository/model/backup_repository.ts";
 import { repositoryInPlace } from "../../repository/routes/read_repository.ts";
 import { sendInPieces } from "../../restore/calls/write_project.ts";

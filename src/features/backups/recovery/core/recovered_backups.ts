@@ -9,8 +9,8 @@ import { timeMs, timeText } from "@/src/model/meta.ts";
 import type { JobResult } from "@/src/model/data/volume_backup.ts";
 import type { Snapshot } from "../../model/snapshot.ts";
 import { newestBackup, type StackResult } from "../../model/stack_backup.ts";
-import { putStackBackups } from "@/src/features/volumes/jobs/core/stack_records.ts";
-import { withBackupResult } from "@/src/features/volumes/jobs/core/backup_results.ts";
+import { putStackBackups } from "../../jobs/core/stack_records.ts";
+import { withBackupResult } from "../../jobs/core/backup_results.ts";
 
 /**
  * Records the newest backup of each volume and stack. If a stack's newest backup could not save

@@ -7,8 +7,8 @@ import { planRecovery } from "../core/recovery_plan.ts";
 import type { RecoveryPlan } from "../model/recovery.ts";
 import type { PlannedRestore } from "../../model/snapshot.ts";
 import { snapshotsOf } from "../../repository/routes/read_repository.ts";
-import { withRoom } from "@/src/features/volumes/replace/routes/room_in_plans.ts";
-import { stackBackups } from "@/src/features/volumes/jobs/routes/stack_routes.ts";
+import { withRoom } from "../../restore/routes/room_in_plans.ts";
+import { stackBackups } from "../../jobs/routes/stack_routes.ts";
 import { missingDisks, missingPaths } from "./missing_paths.ts";
 
 /** Plans the next restores, and adds what the nodes say about their paths, room and disks. */

@@ -10,7 +10,7 @@ import { bool, labels, obj, opt, str } from "@/src/model/json.ts";
 import { nodeName } from "@/src/model/nodes/node.ts";
 import { beginAfterLoss, readdress } from "../core/total_loss.ts";
 import type { FoundState, RecoveredProject } from "../model/recovery.ts";
-import { roomForRecovery } from "@/src/features/volumes/replace/routes/room_in_plans.ts";
+import { roomForRecovery } from "../../restore/routes/room_in_plans.ts";
 import type { View } from "@/src/model/view.ts";
 import { currentVersions } from "@/src/features/stacks/versions/model/rollback_parts.ts";
 import { stateOf } from "../../restore/core/stack_state.ts";

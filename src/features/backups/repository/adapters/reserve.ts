@@ -4,7 +4,7 @@
  * deleted when the room is needed.
  */
 import { randomBytes } from "node:crypto";
-import { RESERVE } from "./repository_files.ts";
+import { RESERVE } from "@/src/features/volumes/replace/adapters/repository_files.ts";
 import { silentMounts } from "@/src/features/volumes/disks/adapters/silent_mounts.ts";
 
 const MIB = 1024 * 1024;

@@ -10,7 +10,7 @@
  */
 import type { View } from "@/src/model/view.ts";
 import { isSetAside, type Snapshot } from "../../model/snapshot.ts";
-import { type Dataset, isLost } from "./data_owners.ts";
+import { type Dataset, isLost } from "@/src/features/volumes/inventory/core/data_owners.ts";
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
 import { type BackedUpName, datasetOn, splitReplicas } from "./restore_datasets.ts";
 import { isSnapshotOf } from "./snapshot_owners.ts";

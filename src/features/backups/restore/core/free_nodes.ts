@@ -11,7 +11,7 @@ import type { Task } from "@/src/model/tasks/task.ts";
 import type { View } from "@/src/model/view.ts";
 import { kinship } from "@/src/model/data/volume_backup.ts";
 import { nodesForBackups } from "../../schedules/core/backup_nodes.ts";
-import { slotsOn } from "./data_owners.ts";
+import { slotsOn } from "@/src/features/volumes/inventory/core/data_owners.ts";
 import { placeOn } from "@/src/core/data/location/places.ts";
 import { fitOfTasks } from "@/src/core/scheduler/fit.ts";
 import { nextTaskOf } from "@/src/core/data/location/task_data.ts";

@@ -19,7 +19,7 @@ import {
   newestFirst,
   ownPlaces,
   shareSlot,
-} from "./data_owners.ts";
+} from "@/src/features/volumes/inventory/core/data_owners.ts";
 import { placeOn } from "@/src/core/data/location/places.ts";
 
 /** One volume or folder, with its snapshots. */

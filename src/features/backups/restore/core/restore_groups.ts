@@ -5,7 +5,7 @@
  * A "source" is a snapshot with the data that it replaces (`dataset`): one volume or folder, as
  * some replicas (`slots`, such as `db.2`) use it on one node.
  */
-import { shareSlot } from "./data_owners.ts";
+import { shareSlot } from "@/src/features/volumes/inventory/core/data_owners.ts";
 import type { Source } from "./restore_sources.ts";
 
 /** Sources that one job restores. Never empty. */

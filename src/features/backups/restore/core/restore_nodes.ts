@@ -11,7 +11,12 @@ import { type Node, nodeName } from "@/src/model/nodes/node.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
 import { isReplica } from "@/src/model/data/volume_backup.ts";
-import { isReady, isWanted, shareSlot, slotsOn } from "./data_owners.ts";
+import {
+  isReady,
+  isWanted,
+  shareSlot,
+  slotsOn,
+} from "@/src/features/volumes/inventory/core/data_owners.ts";
 import { placeOfSlot } from "@/src/core/data/location/places.ts";
 import { ownerText } from "./restore_sources.ts";
 import { dataOf, nextTaskOf } from "@/src/core/data/location/task_data.ts";

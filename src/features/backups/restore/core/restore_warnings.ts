@@ -15,7 +15,7 @@ import { innerDataWarnings } from "./inner_data.ts";
 import { partialWarnings } from "./partial_restores.ts";
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
 import { damagedWarning } from "../../checks/model/damage_words.ts";
-import { type Dataset, datasetsOf } from "./data_owners.ts";
+import { type Dataset, datasetsOf } from "@/src/features/volumes/inventory/core/data_owners.ts";
 import { ownerText } from "./restore_sources.ts";
 import { isSnapshotOf } from "./snapshot_owners.ts";
 import { newerVolumeBackup } from "./snapshot_ranking.ts";

@@ -13,7 +13,7 @@ import type { View } from "@/src/model/view.ts";
 import { isReplica } from "@/src/model/data/volume_backup.ts";
 import { linkedBySlots } from "../../model/snapshot.ts";
 import type { StackDataPlan, StackPart, StackRecord } from "../../model/stack_backup.ts";
-import { type Dataset, isReady } from "./data_owners.ts";
+import { type Dataset, isReady } from "@/src/features/volumes/inventory/core/data_owners.ts";
 import { restoreNodes } from "./restore_nodes.ts";
 import type { Group } from "./restore_groups.ts";
 import { ownerText } from "./restore_sources.ts";

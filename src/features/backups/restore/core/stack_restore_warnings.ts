@@ -17,7 +17,12 @@ import { backupCover } from "../../save/core/covered_data.ts";
 import { dataTitle, writtenSources } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
 import type { StackPart, StackRecord } from "../../model/stack_backup.ts";
-import { type Dataset, datasetsOf, isReady, shareSlot } from "./data_owners.ts";
+import {
+  type Dataset,
+  datasetsOf,
+  isReady,
+  shareSlot,
+} from "@/src/features/volumes/inventory/core/data_owners.ts";
 import { innerDataWarnings } from "./inner_data.ts";
 import {
   namesOf,

@@ -9,7 +9,11 @@ import type { View } from "@/src/model/view.ts";
 import { isReplica } from "@/src/model/data/volume_backup.ts";
 import type { Snapshot } from "../../model/snapshot.ts";
 import { placeOfSlot } from "@/src/core/data/location/places.ts";
-import { type Dataset, datasetsOf, shareSlot } from "./data_owners.ts";
+import {
+  type Dataset,
+  datasetsOf,
+  shareSlot,
+} from "@/src/features/volumes/inventory/core/data_owners.ts";
 import { isSnapshotOf } from "./snapshot_owners.ts";
 import type { Source } from "./restore_sources.ts";
 import { byRank } from "./snapshot_ranking.ts";

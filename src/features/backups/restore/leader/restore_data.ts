@@ -18,7 +18,7 @@ import { keptNote } from "@/src/features/volumes/replace/model/old_data_words.ts
 import type { NodeShare, PartResult } from "@/src/features/volumes/replace/model/replacement.ts";
 import { dropStaged, replaceOnNodes } from "@/src/features/volumes/replace/calls/replace_steps.ts";
 import type { StackJob } from "../../model/stack_backup.ts";
-import type { JobRun } from "@/src/features/volumes/jobs/leader/job_run.ts";
+import type { JobRun } from "../../jobs/leader/job_run.ts";
 import { refuseOtherNames } from "@/src/features/volumes/inventory/leader/other_names.ts";
 
 /** How often a restore that is stuck halfway is tried again. It is tried until it ends. */

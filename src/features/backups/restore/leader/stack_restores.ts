@@ -17,7 +17,7 @@ import { BACKUP_CALLS } from "../../model/backup_calls.ts";
 import { callWithRetries, onAllNodes } from "@/src/features/volumes/jobs/calls/job_link.ts";
 import { recordFrom, type StackJob, type StackRecord } from "../../model/stack_backup.ts";
 import { clusterOf } from "@/src/model/view.ts";
-import type { JobRun } from "@/src/features/volumes/jobs/leader/job_run.ts";
+import type { JobRun } from "../../jobs/leader/job_run.ts";
 import { restoreParts } from "./restore_data.ts";
 import { startServices } from "./start_services.ts";
 

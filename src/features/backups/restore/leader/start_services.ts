@@ -11,7 +11,7 @@ import { versionInUse } from "@/src/features/stacks/versions/model/stack_lookups
 import type { Source } from "@/src/features/stacks/model/stack.ts";
 import { fileWrites, specsToCreate } from "../core/state_writes.ts";
 import type { StackJob, StackState } from "../../model/stack_backup.ts";
-import type { JobRun } from "@/src/features/volumes/jobs/leader/job_run.ts";
+import type { JobRun } from "../../jobs/leader/job_run.ts";
 import { storedSentence } from "@/src/features/volumes/inventory/core/volume_records.ts";
 import { restoredFolder } from "../core/project_trust.ts";
 import { NO_NEEDS } from "@/src/core/stack/load/unread_files.ts";

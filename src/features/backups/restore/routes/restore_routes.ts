@@ -11,7 +11,7 @@ import type { Backend } from "@/src/api/backend.ts";
 import { lookUp } from "@/src/api/routes/lookup.ts";
 import { plainText } from "@/src/api/routes/query.ts";
 import { type Route, route } from "@/src/api/routes/route.ts";
-import { withRoom } from "@/src/features/volumes/replace/routes/room_in_plans.ts";
+import { withRoom } from "./room_in_plans.ts";
 import { ASIDE } from "./find_aside.ts";
 import { planOf, resolveName, resolveNames } from "./plan_query.ts";
 

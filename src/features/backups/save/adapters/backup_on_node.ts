@@ -8,14 +8,14 @@ import type { Faults } from "@/src/base/faults.ts";
 import { type Origin, taggedNode } from "../../repository/adapters/write_tags.ts";
 import type { CommandLabels } from "./container_commands.ts";
 import { mountsInside, readMounts } from "@/src/features/volumes/disks/adapters/mounts.ts";
-import type { Meet } from "@/src/features/volumes/freeze/adapters/shared_moment.ts";
+import type { Meet } from "./shared_moment.ts";
 import type { NodeVolumes } from "@/src/features/volumes/adapters/node_volumes.ts";
 import { bytePath } from "@/src/features/volumes/disks/adapters/byte_paths.ts";
 import { FileCalls } from "@/src/features/volumes/disks/adapters/file_calls.ts";
 import { flushAll } from "@/src/features/volumes/disks/adapters/file_systems.ts";
 import { type Outcome, resticBackup, type Source, sourceOf, targetsOf } from "./restic_backup.ts";
 import { walk } from "@/src/features/volumes/disks/adapters/walk.ts";
-import { repositoryFiles } from "../../repository/adapters/repository_files.ts";
+import { repositoryFiles } from "@/src/features/volumes/replace/adapters/repository_files.ts";
 import { Restic } from "../../repository/adapters/restic.ts";
 import { silentMounts } from "@/src/features/volumes/disks/adapters/silent_mounts.ts";
 

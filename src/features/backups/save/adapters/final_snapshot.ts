@@ -9,7 +9,7 @@
  */
 import { boundAdvanced, measured } from "@/src/adapters/host/progress.ts";
 import { FleetError, kindOf, messageOf } from "@/src/base/errors.ts";
-import { Gate } from "@/src/features/volumes/freeze/adapters/restic_gate.ts";
+import { Gate } from "./restic_gate.ts";
 import { discardSnapshot } from "./discard_snapshot.ts";
 import type { LivePasses } from "./live_passes.ts";
 import { Patch } from "./patch_snapshot.ts";

@@ -4,9 +4,9 @@
  */
 import { FleetError } from "@/src/base/errors.ts";
 import { tagsOf } from "../../repository/adapters/write_tags.ts";
-import { lossBetween } from "../core/compare_content.ts";
+import { lossBetween } from "@/src/features/volumes/content/core/compare_content.ts";
 import type { Content } from "../model/losses.ts";
-import { contentOf } from "./data_facts.ts";
+import { contentOf } from "@/src/features/volumes/content/adapters/data_facts.ts";
 import { isWithin } from "@/src/features/volumes/disks/adapters/byte_paths.ts";
 import { parentsOf } from "@/src/features/volumes/disks/adapters/parents.ts";
 import type { Outcome, Source } from "./restic_backup.ts";

@@ -9,9 +9,14 @@ import { writtenSources } from "@/src/model/data/task_data.ts";
 import type { Uncovered } from "@/src/model/data/uncovered.ts";
 import type { View } from "@/src/model/view.ts";
 import { servicesOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
-import { type Cover, lastOfEachName, type Location, partsOf } from "./cover.ts";
-import { applyExclusions } from "./exclusions.ts";
-import { dataOutside } from "./unsaved_data.ts";
+import {
+  type Cover,
+  lastOfEachName,
+  type Location,
+  partsOf,
+} from "@/src/features/volumes/inventory/core/cover.ts";
+import { applyExclusions } from "@/src/features/volumes/inventory/core/exclusions.ts";
+import { dataOutside } from "@/src/features/volumes/inventory/core/unsaved_data.ts";
 
 /** What a stack's backup saves and lacks. By default, it leaves out what a person has excluded. */
 export function backupCover(

@@ -14,7 +14,12 @@ import type { View } from "@/src/model/view.ts";
 import type { MissingPart } from "@/src/model/data/volume_backup.ts";
 import { PARTIAL_LEVEL } from "../model/missing_parts.ts";
 import type { StackPart } from "../../model/stack_backup.ts";
-import { datasetAt, isReady, ownPlaces, slotsOn } from "../../restore/core/data_owners.ts";
+import {
+  datasetAt,
+  isReady,
+  ownPlaces,
+  slotsOn,
+} from "@/src/features/volumes/inventory/core/data_owners.ts";
 import { servicesOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
 
 /** A result must fit in one entry of the Raft log. */

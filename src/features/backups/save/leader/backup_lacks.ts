@@ -9,7 +9,7 @@ import { cleanPath, isDataName, isFolder, writtenSources } from "@/src/model/dat
 import type { Lack } from "../../restore/model/project_folder.ts";
 import type { StackPart, StackState } from "../../model/stack_backup.ts";
 import { editedOriginals } from "@/src/features/stacks/project_files/calls/edited_originals.ts";
-import type { JobRun } from "@/src/features/volumes/jobs/leader/job_run.ts";
+import type { JobRun } from "../../jobs/leader/job_run.ts";
 import { localImages } from "./local_images.ts";
 import { type SourceFolder, sourceFolders } from "./source_folders.ts";
 

@@ -3,7 +3,7 @@ import { messageOf } from "@/src/base/errors.ts";
 import { serviceLabels } from "../../schedules/core/service_labels.ts";
 import { BACKUP_CALLS } from "../../model/backup_calls.ts";
 import { callWithRetries, errorOn } from "@/src/features/volumes/jobs/calls/job_link.ts";
-import type { JobRun } from "@/src/features/volumes/jobs/leader/job_run.ts";
+import type { JobRun } from "../../jobs/leader/job_run.ts";
 import type { NodeBackup } from "./parts_backup.ts";
 
 /**

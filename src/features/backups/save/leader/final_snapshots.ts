@@ -8,8 +8,8 @@ import type { JobResult } from "@/src/model/data/volume_backup.ts";
 import { BACKUP_CALLS } from "../../model/backup_calls.ts";
 import { whenUnused } from "@/src/features/volumes/jobs/calls/job_link.ts";
 import type { StackPart } from "../../model/stack_backup.ts";
-import type { JobRun } from "@/src/features/volumes/jobs/leader/job_run.ts";
-import { atOneMoment } from "@/src/features/volumes/freeze/leader/shared_moment.ts";
+import type { JobRun } from "../../jobs/leader/job_run.ts";
+import { atOneMoment } from "./shared_moment.ts";
 import { shortResticId } from "../../repository/model/restic_ids.ts";
 import type { NodeBackup, PartsBackup } from "./parts_backup.ts";
 

@@ -7,12 +7,12 @@ import { timeMs } from "@/src/model/meta.ts";
 import type { View } from "@/src/model/view.ts";
 import type { BackupGaps, MissingPart } from "@/src/model/data/volume_backup.ts";
 import { RETRY_MS } from "../../schedules/core/due_backups.ts";
-import { sortStackParts } from "@/src/features/volumes/jobs/core/stack_jobs.ts";
-import { sortVolumeParts } from "@/src/features/volumes/jobs/core/start_backup.ts";
+import { sortStackParts } from "../../jobs/core/stack_jobs.ts";
+import { sortVolumeParts } from "../../jobs/core/start_backup.ts";
 import { type SortedParts, sortParts } from "../core/missing_parts.ts";
 import { planOf, runningStacks } from "../../schedules/core/stack_schedules.ts";
 import { NEVER, type StackPart } from "../../model/stack_backup.ts";
-import type { JobRun } from "@/src/features/volumes/jobs/leader/job_run.ts";
+import type { JobRun } from "../../jobs/leader/job_run.ts";
 import { unsoundParts } from "./unsound_parts.ts";
 
 type BackupResult = BackupGaps & { readonly ID: string; readonly At: string };

@@ -11,7 +11,7 @@ import { repositoryAccess } from "../../restore/core/restore_shares.ts";
 import { namesOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
 import type { BackupSubject } from "../../model/backup_calls.ts";
 import type { StackPart } from "../../model/stack_backup.ts";
-import type { JobRun } from "@/src/features/volumes/jobs/leader/job_run.ts";
+import type { JobRun } from "../../jobs/leader/job_run.ts";
 
 /** How many slots (replicas, such as `db.1`) a snapshot names for each volume or folder. */
 const MAX_NAMED_SLOTS = 20;

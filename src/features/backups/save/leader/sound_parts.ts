@@ -7,7 +7,7 @@ import { hasToStop } from "../../schedules/core/service_labels.ts";
 import { allowsPartialBackups, sharesTask, sortParts } from "../core/missing_parts.ts";
 import { namesOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
 import type { StackPart } from "../../model/stack_backup.ts";
-import type { JobRun } from "@/src/features/volumes/jobs/leader/job_run.ts";
+import type { JobRun } from "../../jobs/leader/job_run.ts";
 import { unsoundParts } from "./unsound_parts.ts";
 import type { PartsBackup } from "./parts_backup.ts";
 

@@ -5,7 +5,7 @@ import { stackService } from "@/src/model/stacks/compose_labels.ts";
 import { isFolder } from "@/src/model/data/task_data.ts";
 import { isOnNoNode } from "../../restore/model/project_plan.ts";
 import type { StackState } from "../../model/stack_backup.ts";
-import type { JobRun } from "@/src/features/volumes/jobs/leader/job_run.ts";
+import type { JobRun } from "../../jobs/leader/job_run.ts";
 
 /** A folder that a service needs for its build, or once its profile is turned on. */
 export interface SourceFolder {

@@ -14,7 +14,7 @@ import { planOf } from "../../schedules/core/stack_schedules.ts";
 import { codeOf, stateOf } from "../../restore/core/stack_state.ts";
 import { NEVER, type StackJob, type StackPart, type StackState } from "../../model/stack_backup.ts";
 import { reservationOf } from "@/src/core/data/jobs/reservation.ts";
-import type { JobRun } from "@/src/features/volumes/jobs/leader/job_run.ts";
+import type { JobRun } from "../../jobs/leader/job_run.ts";
 import type { Tidy } from "./commit_snapshots.ts";
 import { saveParts } from "./save_data.ts";
 import { lacksOf } from "./backup_lacks.ts";

@@ -14,8 +14,8 @@ import {
   whenUnused,
 } from "@/src/features/volumes/jobs/calls/job_link.ts";
 import type { StackPart } from "../../model/stack_backup.ts";
-import type { JobRun } from "@/src/features/volumes/jobs/leader/job_run.ts";
-import { untilOneOffsEnd } from "@/src/features/volumes/jobs/leader/wait_for_one_offs.ts";
+import type { JobRun } from "../../jobs/leader/job_run.ts";
+import { untilOneOffsEnd } from "../../jobs/leader/wait_for_one_offs.ts";
 import type { NodeBackup, PartsBackup } from "./parts_backup.ts";
 import { type FinalSnapshots, takeFinalSnapshots } from "./final_snapshots.ts";
 import { withStallLimit } from "./stall_limit.ts";

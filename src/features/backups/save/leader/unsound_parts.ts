@@ -7,7 +7,7 @@ import { decodeFromNode } from "@/src/model/calls/from_agent.ts";
 import { list } from "@/src/model/json.ts";
 import { knowsCall } from "@/src/model/calls/node_call.ts";
 import { MissingPart } from "@/src/model/data/volume_backup.ts";
-import { isReady } from "../../restore/core/data_owners.ts";
+import { isReady } from "@/src/features/volumes/inventory/core/data_owners.ts";
 import { isPart, missingPart, notReadyText } from "../core/missing_parts.ts";
 import { namesOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
 import { BACKUP_CALLS } from "../../model/backup_calls.ts";

@@ -25,7 +25,7 @@ import {
   type StackRecord,
   type StackState,
 } from "../../model/stack_backup.ts";
-import type { JobRun } from "@/src/features/volumes/jobs/leader/job_run.ts";
+import type { JobRun } from "../../jobs/leader/job_run.ts";
 
 export interface SavedStack {
   readonly parts: readonly Required<StackPart>[];

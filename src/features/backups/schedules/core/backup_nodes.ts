@@ -9,7 +9,7 @@ import type { Node } from "@/src/model/nodes/node.ts";
 import type { View } from "@/src/model/view.ts";
 import { dataNames, dataTitle } from "@/src/model/data/task_data.ts";
 import type { Volume } from "@/src/model/data/volume.ts";
-import { isWanted, ownPlaces } from "../../restore/core/data_owners.ts";
+import { isWanted, ownPlaces } from "@/src/features/volumes/inventory/core/data_owners.ts";
 import { slotsWithDataOn } from "@/src/core/data/location/places.ts";
 import { tasksWith } from "@/src/features/volumes/inventory/core/volume_list.ts";
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";

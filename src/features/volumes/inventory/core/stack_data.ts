@@ -18,12 +18,7 @@ import { storedStack } from "@/src/features/stacks/versions/model/stack_lookups.
 import { placeOn } from "@/src/core/data/location/places.ts";
 import { linkedOut } from "@/src/core/data/location/real_paths.ts";
 import { boundVolumes } from "./aliases.ts";
-import {
-  type Dataset,
-  datasetsOf,
-  isReady,
-  isWanted,
-} from "@/src/features/backups/restore/core/data_owners.ts";
+import { type Dataset, datasetsOf, isReady, isWanted } from "./data_owners.ts";
 
 /** One volume or folder on a known node. `place` is its record there; `host` names the node. */
 export type PlacedDataset = Dataset & { readonly place: VolumePlace; readonly host: string };

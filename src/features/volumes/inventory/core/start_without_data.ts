@@ -22,7 +22,7 @@ import { saveVolume, withoutOrigin, withoutPlace } from "@/src/core/control/volu
 import { checkIdle, mayBeReplaced } from "@/src/core/data/jobs/reservation.ts";
 import type { Transaction } from "@/src/core/store/transaction.ts";
 import { keepsLastGood } from "@/src/features/backups/save/core/lineage.ts";
-import { savedSlotsOn } from "../../jobs/core/backup_results.ts";
+import { savedSlotsOn } from "@/src/features/backups/jobs/core/backup_results.ts";
 import { findVolume, inNewFolder, isAway, withOtherData } from "./volume_records.ts";
 
 /**

@@ -16,7 +16,7 @@ import type { View } from "@/src/model/view.ts";
 import type { Volume } from "@/src/model/data/volume.ts";
 import type { Backend } from "@/src/api/backend.ts";
 import { foundVolume } from "./data_name.ts";
-import { checkRoomForCopies } from "../../replace/routes/room_in_plans.ts";
+import { checkRoomForCopies } from "@/src/features/backups/restore/routes/room_in_plans.ts";
 
 const ADOPT_TIMEOUT_MS = 10 * 60_000;
 const ADOPT_POLL_MS = 100;

@@ -15,7 +15,7 @@ import type { Transaction } from "@/src/core/store/transaction.ts";
 import { checkFloor } from "@/src/model/cluster/floor.ts";
 import { nodeName } from "@/src/model/nodes/node.ts";
 import type { StackMoveAnswer } from "@/src/features/backups/model/stack_backup.ts";
-import { slotsOn } from "@/src/features/backups/restore/core/data_owners.ts";
+import { slotsOn } from "../../inventory/core/data_owners.ts";
 import { checkStackExists, servicesOf, stackDatasets } from "../../inventory/core/stack_data.ts";
 import { jobInTheWay } from "@/src/core/control/jobs.ts";
 import { busyWith } from "@/src/model/job.ts";

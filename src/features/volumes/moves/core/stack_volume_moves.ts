@@ -14,7 +14,7 @@ import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
 import { Transaction } from "@/src/core/store/transaction.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";
 import { isReplica } from "@/src/model/data/volume_backup.ts";
-import { slotsOn } from "@/src/features/backups/restore/core/data_owners.ts";
+import { slotsOn } from "../../inventory/core/data_owners.ts";
 import type { stackDatasets } from "../../inventory/core/stack_data.ts";
 import { moveVolume } from "./volume_moves.ts";
 import { maybeMoveHome } from "./project_moves.ts";

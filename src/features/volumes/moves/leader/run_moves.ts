@@ -10,7 +10,7 @@ import type { VolumeMove } from "@/src/model/data/volume.ts";
 import { POLL_MS } from "../../jobs/calls/job_link.ts";
 import { MovedData } from "./moved_data.ts";
 import { noteFailure, type VolumeWork } from "../../jobs/leader/volume_work.ts";
-import { jobOfMove } from "../../jobs/model/job_progress.ts";
+import { jobOfMove } from "@/src/features/backups/jobs/model/job_progress.ts";
 import {
   copyWhileTasksRun,
   prepareMove,

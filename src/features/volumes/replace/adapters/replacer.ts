@@ -5,7 +5,7 @@
  * job's progress between the steps. `../DESIGN.md` has the rules.
  */
 import { overlaps } from "@/src/model/data/task_data.ts";
-import { repositoryFiles } from "@/src/features/backups/repository/adapters/repository_files.ts";
+import { repositoryFiles } from "./repository_files.ts";
 import type { EngineVolumes } from "../../inventory/adapters/engine_volumes.ts";
 import type { LocalData } from "../../inventory/adapters/local_data.ts";
 import type { PartResult, ReplaceStep } from "../model/replacement.ts";

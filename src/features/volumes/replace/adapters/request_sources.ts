@@ -11,7 +11,7 @@ import type { Checkpoints } from "../../checkpoints/adapters/checkpoints.ts";
 import { refuseHostWrites } from "../../guard/adapters/host_writers.ts";
 import { leftoverSource } from "../../set_aside/adapters/leftover_source.ts";
 import type { NodeVolumes } from "../../adapters/node_volumes.ts";
-import { snapshotSource } from "./snapshot_source.ts";
+import { snapshotSource } from "@/src/features/backups/restore/adapters/snapshot_source.ts";
 import type { Source } from "./source.ts";
 import type { Restic } from "@/src/features/backups/repository/adapters/restic.ts";
 

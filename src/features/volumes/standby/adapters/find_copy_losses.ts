@@ -4,8 +4,8 @@
  * copy. The trees are only read once those facts suggest a loss.
  */
 import { timeMs } from "@/src/model/meta.ts";
-import { sizesOf } from "@/src/features/backups/save/adapters/data_facts.ts";
-import { isTrifle, lossBetween } from "@/src/features/backups/save/core/compare_content.ts";
+import { sizesOf } from "../../content/adapters/data_facts.ts";
+import { isTrifle, lossBetween } from "../../content/core/compare_content.ts";
 import type { Content } from "@/src/features/backups/save/model/losses.ts";
 import { bytePath } from "../../disks/adapters/byte_paths.ts";
 import { isEmpty } from "../../disks/adapters/folders.ts";

@@ -4,7 +4,7 @@ import { must } from "@/src/adapters/lab_hosts/process.ts";
 import { silentLogger } from "@/src/base/log.ts";
 import { needing } from "@/tests/support/needs.ts";
 import { NodeVolumes } from "../../adapters/node_volumes.ts";
-import { contentOf } from "@/src/features/backups/save/adapters/data_facts.ts";
+import { contentOf } from "../../content/adapters/data_facts.ts";
 import { exists } from "../../disks/adapters/folders.ts";
 import { keyOf } from "../../inventory/adapters/own_folder.ts";
 import { listAside } from "../../set_aside/adapters/entries.ts";

@@ -12,7 +12,7 @@ import {
   isDataBack,
   isTrifle,
   lossBetween,
-} from "@/src/features/backups/save/core/compare_content.ts";
+} from "../../content/core/compare_content.ts";
 import type { Content } from "@/src/features/backups/save/model/losses.ts";
 
 /** Files that stay longer than this do not just pass through. */

@@ -1,0 +1,120 @@
+/**
+ * Lists the running moves, backups, restores and checks for the cluster's list of jobs. Each entry
+ * says what cancelling it does, and has the function that cancels it.
+ */
+import { shellWord } from "@/src/base/shell_words.ts";
+import type { RunningJob } from "@/src/core/control/jobs.ts";
+import { CANCELLED, type Job } from "@/src/model/job.ts";
+import { dataTitle } from "@/src/model/data/task_data.ts";
+import type { View } from "@/src/model/view.ts";
+import type { Volume } from "@/src/model/data/volume.ts";
+import type { VolumeJob } from "@/src/model/data/volume_backup.ts";
+import { jobOfMove, moveProgress, stackProgress, volumeProgress } from "../model/job_progress.ts";
+import type { StackJob } from "../../model/stack_backup.ts";
+import { namesOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
+import { endStackJob } from "./stack_job_ends.ts";
+import { endJob } from "./volume_job_ends.ts";
+import { endMove } from "@/src/features/volumes/moves/core/move_ends.ts";
+
+const cancelled = { Problem: CANCELLED };
+const UNCHANGED = { Effect: "the data stays as it is" };
+
+export function* dataJobs(view: View): Iterable<RunningJob> {
+  const busy = [...view.all("volume")].filter(hasOwnJob).sort((a, b) => a.ID < b.ID ? -1 : 1);
+  for (const [ID, volumes] of Map.groupBy(busy, jobIdOf)) {
+    const job = volumes[0]!.Job;
+    const Names = volumes.map((volume) => volume.ID);
+    yield job ? listedVolumeJob(view, job, Names) : { ID, Names, ...listedMove(volumes) };
+  }
+  for (const { ID: stack, Job: job } of view.all("backup")) {
+    if (job) yield listedStackJob(view, job, stack);
+  }
+}
+
+/**
+ * Whether the volume has a move or a job of its own. A `Job` with a `Stack` does not count: it only
+ * reserves the volume for that stack's job, which has its own entry.
+ */
+const hasOwnJob = ({ Move, Job }: Volume): boolean => !!Move || (!!Job && !Job.Stack);
+
+const jobIdOf = ({ Move, Job }: Volume): string => Job?.ID ?? jobOfMove(Move!);
+
+function listedVolumeJob(view: View, job: VolumeJob, Names: string[]): RunningJob {
+  return {
+    ID: job.ID,
+    Kind: job.Kind,
+    Names,
+    ...volumeProgress(job),
+    Cancel: cancelOfVolume(view, Names[0]!, job),
+    method: "volume.cancel-job",
+    end(context) {
+      // An old node's volumes are backed up one by one, under the same id.
+      for (const name of Names) endJob(context, { name, id: job.ID, result: cancelled });
+    },
+  };
+}
+
+function listedStackJob(view: View, job: StackJob, Stack: string): RunningJob {
+  return {
+    ID: job.ID,
+    Kind: job.Kind,
+    Stack,
+    Names: namesOf(job.Parts),
+    ...stackProgress(job),
+    Cancel: cancelOfStack(view, Stack, job),
+    method: "stack.cancel-job",
+    end: (context) => void endStackJob(context, { name: Stack, id: job.ID, result: cancelled }),
+  };
+}
+
+function listedMove(volumes: readonly Volume[]): Omit<RunningJob, "ID"> {
+  const moves = volumes.map(({ Move }) => Move!);
+  const { Stack } = moves[0]!;
+  return {
+    Kind: "move",
+    ...(Stack && { Stack }),
+    ...moveProgress(moves[0]!),
+    Cancel: { Effect: "the data stays where it is" },
+    method: Stack ? "stack.cancel-move" : "volume.cancel",
+    end(context) {
+      for (const id of new Set(moves.map(({ ID }) => ID))) {
+        endMove(context, { id, result: cancelled });
+      }
+    },
+  };
+}
+
+/** A restore that is `Replacing` the data can be cancelled only if its node is gone. */
+function cancelOfVolume(view: View, name: string, job: VolumeJob): Job["Cancel"] {
+  if (!job.Replacing) return UNCHANGED;
+  const again = `fleet volume restore --node NODE ${shellWord(name)}`;
+  if (!view.get("node", job.NodeID)) return { Effect: `its node is gone, so run ${again}` };
+  const alternative = job.Problem === undefined ? "" : `, or restore on another node: ${again}`;
+  return {
+    Refusal: `the restore of ${
+      dataTitle(name)
+    } has begun to replace the data, and tasks must not start with a part of it: let it finish${alternative}`,
+  };
+}
+
+/**
+ * A restore that is `Replacing` the data can be cancelled only if one of its nodes is gone, or in
+ * the phase `start`, when all data is restored and only the services are missing.
+ */
+function cancelOfStack(view: View, stack: string, job: StackJob): Job["Cancel"] {
+  if (!job.Replacing) return UNCHANGED;
+  const again = `run fleet stack restore ${stack} again`;
+  if (job.Phase === "start") {
+    return { Effect: "the data is restored, and the services stay removed until you deploy them" };
+  }
+  if (job.Parts.some(({ NodeID }) => !view.get("node", NodeID))) {
+    return {
+      Effect: `the services are removed, and the data may be restored in part, so ${again}`,
+    };
+  }
+  const alternative = job.Problem === undefined ? "" : `, or ${again}`;
+  return {
+    Refusal:
+      `the restore of ${stack} has begun to replace the data, and services must not start with a part of it: let it finish${alternative}`,
+  };
+}

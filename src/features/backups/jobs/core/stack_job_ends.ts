@@ -1,0 +1,123 @@
+/**
+ * Ends the backup or restore of a whole stack, and records its result. The job's "parts" are the
+ * volumes and folders on each node.
+ *
+ * When a restore stops the stack's services, it sets `Past` to the tasks that had ended already.
+ * Before it changes any data, it sets `Replacing`. If it fails before that, the old services
+ * resume. If it fails later, they are removed, because they must not run on half-restored data.
+ */
+import type { ControlContext } from "@/src/core/control/context.ts";
+import type { ControlArgs } from "@/src/core/control/methods.ts";
+import type { Transaction } from "@/src/core/store/transaction.ts";
+import { timeText } from "@/src/model/meta.ts";
+import { dataTitle } from "@/src/model/data/task_data.ts";
+import type { View } from "@/src/model/view.ts";
+import type { StackJob, StackPart, StackResult } from "../../model/stack_backup.ts";
+import { namesOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
+import { hasVanishedSince, sentence } from "./volume_job_ends.ts";
+import { release } from "@/src/features/volumes/jobs/core/reservations.ts";
+import { putStackBackups, restorerOf } from "./stack_records.ts";
+import { runningJob } from "./stack_job_progress.ts";
+import { recordBackup, recordPart } from "./stack_job_results.ts";
+
+type JobEnd = ControlArgs<"stack.job-ended">;
+
+/** Records a job's result. After a restore, the same entry of the log creates the services. */
+export function endStackJob(context: ControlContext, end: JobEnd): null {
+  const { tx, nowMs } = context;
+  const { name, id, saved = [] } = end;
+  const job = runningJob(tx, name, id);
+  if (!job) return null;
+  const problem = end.result.Problem ?? vanishedDataProblem(tx, job, saved);
+  putStackBackups(tx, name, { Job: undefined });
+  const stackVersion = finishServices(context, job, end);
+  const result = resultOf(job, end, { problem, stackVersion, nowMs });
+  for (const part of finishedParts(job, result, saved)) {
+    recordPart(context, name, job, part, result.At);
+  }
+  release(tx, id);
+  if (job.Kind === "restore") putStackBackups(tx, name, { LastRestore: result });
+  else recordBackup(tx, name, result, saved);
+  return null;
+}
+
+/** What the leader itself has found at the end of a job. */
+interface Outcome {
+  readonly problem: string | undefined;
+  readonly stackVersion: number | undefined;
+  readonly nowMs: number;
+}
+
+function resultOf(job: StackJob, end: JobEnd, outcome: Outcome): StackResult {
+  const { id, result: reported, saved = [] } = end;
+  const { problem, stackVersion, nowMs } = outcome;
+  // A partial backup names only the data that it has saved.
+  const isPartial = !!reported.Missing;
+  return {
+    ID: id,
+    At: timeText(nowMs),
+    ...reported,
+    Names: namesOf(isPartial ? saved : job.Parts),
+    ...(job.Backup && { Backup: job.Backup }),
+    ...(job.LeftOut?.length && { LeftOut: job.LeftOut }),
+    ...(stackVersion && { StackVersion: stackVersion }),
+    ...(problem !== undefined && { Problem: sentence(problem) }),
+    ...(reported.Note !== undefined && { Note: sentence(reported.Note) }),
+  };
+}
+
+/** A backup has failed if some of its data went missing, or was replaced, while it ran. */
+function vanishedDataProblem(
+  view: View,
+  job: StackJob,
+  saved: readonly StackPart[],
+): string | undefined {
+  const lost = saved.find(({ Name, NodeID }) =>
+    hasVanishedSince(view.get("volume", Name), NodeID, job.StartedAt)
+  );
+  return lost && `${dataTitle(lost.Name)} disappeared while it was saved`;
+}
+
+/**
+ * Removes the old services if a restore may have changed their data, and otherwise resumes those
+ * that it has stopped. Then creates the restored services, if `revival` describes any. Returns the
+ * number of the stack's version for the job's result.
+ */
+function finishServices(
+  context: ControlContext,
+  job: StackJob,
+  { name, result, revival }: JobEnd,
+): number | undefined {
+  const { tx } = context;
+  if (job.Replacing) restorerOf(tx).takeDown(context, name);
+  else if (job.Past) restorerOf(tx).resume(context, name, job.Past);
+  if (!revival) return result.StackVersion;
+  return restorerOf(tx).revive(context, name, job.Author, revival);
+}
+
+/** The parts that count as saved or restored. */
+function finishedParts(
+  job: StackJob,
+  result: StackResult,
+  saved: readonly StackPart[],
+): readonly StackPart[] {
+  // In the phase `start`, all data is restored, even if the services cannot be created.
+  if (job.Phase === "start") return job.Parts;
+  return result.Problem === undefined ? saved : [];
+}
+
+/** Drops the jobs of a cluster that has come from a backup, because they may have ended since. */
+export function dropStackJobs(tx: Transaction): void {
+  for (const { ID: stack, Job: job } of [...tx.all("backup")]) {
+    if (!job) continue;
+    // A restore that has only stopped the services lets go of them. If it may have changed their
+    // data (`Replacing`), they are removed.
+    if (job.Past) restorerOf(tx).release(tx, stack);
+    putStackBackups(tx, stack, { Job: undefined });
+    if (!job.Replacing) continue;
+    restorerOf(tx).drop(tx, stack);
+    const Problem =
+      `the cluster was saved while this restore replaced the data, so the services are removed: run fleet stack restore ${stack}`;
+    putStackBackups(tx, stack, { LastRestore: { ID: job.ID, At: timeText(tx.nowMs), Problem } });
+  }
+}

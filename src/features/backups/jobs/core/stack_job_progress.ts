@@ -1,0 +1,83 @@
+/**
+ * Records the progress of a whole stack's backup or restore, and stops or removes the services when
+ * a restore gets that far. Two fields of the job say how far that is. `Past` is set once the
+ * services are stopped, and has what their tasks need to resume. `Replacing` is set once the data
+ * may have changed, so the old services must not start again.
+ */
+import { FleetError } from "@/src/base/errors.ts";
+import type { ControlContext } from "@/src/core/control/context.ts";
+import type { Settled } from "@/src/core/control/feature.ts";
+import type { ControlArgs } from "@/src/core/control/methods.ts";
+import { managerBelow } from "@/src/model/levels.ts";
+import { timeText } from "@/src/model/meta.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import type { View } from "@/src/model/view.ts";
+import { REPLACE_LEVEL } from "@/src/features/volumes/replace/model/replacement.ts";
+import type { StackJob } from "../../model/stack_backup.ts";
+import { stackOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
+import { sentence } from "./volume_job_ends.ts";
+import { restorerOf, stopsServices, storeStackJob } from "./stack_records.ts";
+
+/**
+ * The phase `stop` of a restore stops the services, and the phase `start` removes them. With older
+ * managers, they are removed at once. Returns false if the job has ended.
+ */
+export function progressStackJob(
+  context: ControlContext,
+  { name, id, job: progress, stopped = [] }: ControlArgs<"stack.job-progress">,
+): boolean {
+  const { tx, nowMs } = context;
+  const old = runningJob(tx, name, id);
+  if (!old) return false;
+  const { Note, ...change } = progress;
+  const { Problem: _oldProblem, ...kept } = old;
+  const isStopPhase = change.Phase === "stop";
+  const mustStopServices = isStopPhase && old.Kind === "restore" && !stopsServices(old);
+  const job: StackJob = {
+    // An earlier `StoppedAt` in `kept` wins.
+    ...(isStopPhase && { StoppedAt: timeText(nowMs) }),
+    ...kept,
+    ...change,
+    ...(change.Problem !== undefined && { Problem: sentence(change.Problem) }),
+    ...(Note && !hasOldManager(tx) && { Note: sentence(Note) }),
+    ...(mustStopServices && stopServices(context, name)),
+  };
+  // Without `Past`, the services were never merely stopped, so they go as soon as data may change.
+  const mustRemoveServices = job.Replacing && (!job.Past || job.Phase === "start");
+  if (mustRemoveServices) restorerOf(tx).takeDown(context, name);
+  const partsWithoutTasks = stopsServices(job) ? job.Parts : stopped;
+  storeStackJob(tx, name, job, partsWithoutTasks);
+  return true;
+}
+
+/** Stops the services, and returns the job's new fields. With `Past`, they can resume later. */
+function stopServices(
+  context: ControlContext,
+  stack: string,
+): Pick<StackJob, "Past" | "Replacing"> {
+  // An older leader would never let stopped services go on. `Replacing` has them removed instead.
+  if (hasOldManager(context.tx)) return { Replacing: true };
+  return { Past: restorerOf(context.tx).stop(context, stack) };
+}
+
+/**
+ * Refuses a new or changed service while a restore replaces its stack's data, because the service
+ * may not fit the restored data. Otherwise returns a result that adds nothing to the service.
+ */
+export function refuseDuringRestore(
+  { tx }: Pick<ControlContext, "tx">,
+  Spec: ServiceSpec,
+): Settled {
+  const stack = stackOf({ Spec });
+  if (!stopsServices(tx.get("backup", stack)?.Job)) return { stored: {}, warnings: [] };
+  throw new FleetError("conflict", `the stack ${stack} is being restored: deploy it afterwards`);
+}
+
+/** Returns undefined if the job with this id has ended. */
+export function runningJob(view: View, stack: string, id: string): StackJob | undefined {
+  const job = view.get("backup", stack)?.Job;
+  return job?.ID === id ? job : undefined;
+}
+
+/** Whether a manager is too old for the job's fields `Past` and `Note`. */
+const hasOldManager = (view: View): boolean => !!managerBelow(view, "volumes", REPLACE_LEVEL);

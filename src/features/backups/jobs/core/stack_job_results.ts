@@ -1,0 +1,63 @@
+/**
+ * Writes the result of a whole stack's backup or restore into the records of the stack and of its
+ * volumes. A "part" of such a job is one volume or folder on one node.
+ */
+import type { ControlContext } from "@/src/core/control/context.ts";
+import { placeOn } from "@/src/core/data/location/places.ts";
+import type { Transaction } from "@/src/core/store/transaction.ts";
+import type { StackJob, StackPart, StackResult } from "../../model/stack_backup.ts";
+import { namesOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
+import { withRestoreResult } from "@/src/features/volumes/jobs/core/restore_results.ts";
+import { withBackupResult } from "./backup_results.ts";
+import { volumeToFill } from "./new_job.ts";
+import { putStackBackups } from "./stack_records.ts";
+
+/** Records in the volume's own record that the job has saved or restored this part. */
+export function recordPart(
+  context: ControlContext,
+  Stack: string,
+  job: StackJob,
+  part: StackPart,
+  At: string,
+): void {
+  const { tx } = context;
+  const { Name, NodeID, Slots, Snapshot = "" } = part;
+  const volume = volumeToFill(context, Name);
+  const result = { ID: job.ID, NodeID, At, Snapshot, Stack };
+  if (job.Kind === "backup") {
+    tx.update("volume", withBackupResult(tx, volume, result));
+    return;
+  }
+  tx.update("volume", withRestoreResult(tx, volume, result, Slots));
+  recallBackup(tx, Stack, Name, NodeID);
+}
+
+/**
+ * A volume that was removed has forgotten its backups. After its restore, it gets the stack's last
+ * good backup again, so that fleet can offer that backup if the data is lost later.
+ */
+function recallBackup(tx: Transaction, Stack: string, name: string, NodeID: string): void {
+  const volume = tx.get("volume", name);
+  if (!volume || volume.LastBackup || !placeOn(volume, NodeID)) return;
+  const good = tx.get("backup", Stack)?.GoodBackup;
+  if (!good?.Names?.includes(name)) return;
+  tx.update("volume", withBackupResult(tx, volume, { ID: good.ID, NodeID, At: good.At, Stack }));
+}
+
+/** Only a backup with all of its parts becomes the stack's `GoodBackup`. */
+export function recordBackup(
+  tx: Transaction,
+  stack: string,
+  result: StackResult,
+  saved: readonly StackPart[],
+): void {
+  if (result.Problem !== undefined || result.Missing) {
+    putStackBackups(tx, stack, { LastBackup: result });
+    return;
+  }
+  // `Filled` remembers which data had files, so that a later backup can notice that it began empty.
+  const filled = saved.filter(({ Name, NodeID }) =>
+    placeOn(tx.get("volume", Name), NodeID)?.Filled
+  );
+  putStackBackups(tx, stack, { LastBackup: result, GoodBackup: result, Filled: namesOf(filled) });
+}

@@ -1,0 +1,163 @@
+/**
+ * Offers restic's snapshots as the new data of a restore. A path in this source has the form
+ * `/SNAPSHOT/PATH`, and a "name" is a volume's name or a folder's path.
+ * restic reads without a lock, so the locks of a lost node cannot prevent a restore.
+ */
+import { isSetIdForbidden, SET_ID_FORBIDDEN } from "@/src/adapters/host/set_id_bits.ts";
+import { FleetError, messageOf } from "@/src/base/errors.ts";
+import { cleanPath, dataTitle, isFolder } from "@/src/model/data/task_data.ts";
+import type { Restic } from "../../repository/adapters/restic.ts";
+import { literal } from "@/src/features/volumes/replace/adapters/entries.ts";
+import { isWithin, textPath } from "@/src/features/volumes/disks/adapters/byte_paths.ts";
+import { SnapshotListing } from "./snapshot_listing.ts";
+import type { Origin, Source } from "@/src/features/volumes/replace/adapters/source.ts";
+import { checkRestorable, readSnapshot } from "../../checks/adapters/restorable.ts";
+
+/**
+ * The most characters of patterns for one run of restic. The kernel allows about twice as many. The
+ * limit is high, because hard links between the files of two runs are lost.
+ */
+const MAX_PATTERN_CHARS = 1_000_000;
+/** What each pattern adds to a command line, apart from its path. */
+const CHARS_PER_OPTION = 20;
+
+function parseSourcePath(sourcePath: string): { snapshot: string; path: string } {
+  const slash = sourcePath.indexOf("/", 1);
+  return { snapshot: sourcePath.slice(1, slash), path: sourcePath.slice(slash) };
+}
+
+/**
+ * Checks the snapshots and reads their lists of files. `source.ts` explains the result's methods.
+ * @param wanted the id of each name's snapshot
+ * @throws FleetError not-found, unavailable
+ */
+export async function snapshotSource(
+  restic: Restic,
+  wanted: ReadonlyMap<string, string>,
+  signal: AbortSignal,
+): Promise<Source> {
+  // If this process may not set setuid and setgid bits, restic silently restores wrong modes.
+  if (isSetIdForbidden()) throw new FleetError("unavailable", SET_ID_FORBIDDEN);
+  await checkRestorable(restic, [...new Set(wanted.values())], signal);
+  const listings = new Map<string, SnapshotListing>();
+  const origins = new Map<string, Origin>();
+  for (const [name, id] of wanted) {
+    if (!listings.has(id)) listings.set(id, await SnapshotListing.open(restic, id, signal));
+    const origin = originIn(listings.get(id)!, id, name, wanted.size === 1);
+    if (origin) origins.set(name, origin);
+  }
+  return {
+    origins,
+    isMovable: false,
+    lacks: (name) =>
+      new FleetError("not-found", `snapshot ${wanted.get(name)} has no ${dataTitle(name)}`),
+    linkTarget(name, outer) {
+      const origin = origins.get(name);
+      if (!origin || wanted.get(name) !== wanted.get(outer.name)) return undefined;
+      // Data is saved under its real path. If that is outside the outer data, a link led there.
+      if (isWithin(origin.from, origins.get(outer.name)!.from)) return undefined;
+      return parseSourcePath(origin.from).path;
+    },
+    list(from, take, signal) {
+      const { snapshot, path } = parseSourcePath(from);
+      return listings.get(snapshot)!.list(path, take, signal);
+    },
+    write: (paths, root, signal) => restorePaths(restic, paths, root, signal),
+    async archive(from, output, signal) {
+      const { snapshot, path } = parseSourcePath(from);
+      await readSnapshot(restic, ["dump", snapshot, path], { signal, output });
+    },
+    archiveDepth: (from) => parseSourcePath(from).path.split("/").length - 1,
+    leastBytes: (signal) => leastBytes(restic, [...listings.keys()], signal),
+  };
+}
+
+/**
+ * Where a snapshot has the data of a volume or folder. Undefined if it has none. The `parts` of a
+ * snapshot are the volumes and folders in it. `isFolder` only tests for an absolute path.
+ * @param isOnlyName whether the restore has no other volume or folder
+ */
+function originIn(
+  { parts }: SnapshotListing,
+  id: string,
+  name: string,
+  isOnlyName: boolean,
+): Origin | undefined {
+  // A volume with `o=bind` is another name for a folder. If a person gave that name, 0.2.0 saved
+  // the folder under it. So a snapshot of one volume can serve the restore of one folder.
+  const isAlias = isOnlyName && isFolder(name) && parts.length === 1 && !isFolder(parts[0]!.name);
+  const part = isAlias ? parts[0] : parts.find((part) => part.name === name);
+  const { path = "", parents } = part ?? {};
+  // The path comes from the repository, and must not lead out of the restored files.
+  if (!isFolder(path) || path !== cleanPath(path)) return undefined;
+  return { from: `/${id}${path}`, parents };
+}
+
+/** Restores each of the source's paths, with all below it, to `root` + path. */
+export async function restorePaths(
+  restic: Restic,
+  sourcePaths: readonly string[],
+  root: string,
+  signal: AbortSignal,
+): Promise<void> {
+  const bySnapshot = Map.groupBy(sourcePaths.map(parseSourcePath), (file) => file.snapshot);
+  for (const [snapshot, files] of bySnapshot) {
+    for (const includes of includeBatches(files.map((file) => file.path))) {
+      const target = `${root}/${snapshot}`;
+      await runRestore(restic, ["restore", snapshot, "--target", target, ...includes], signal);
+    }
+  }
+}
+
+/** Turns paths into `--include` options, in groups that fit one command line. */
+function* includeBatches(paths: readonly string[]): Iterable<string[]> {
+  let batch: string[] = [];
+  let chars = 0;
+  for (const path of paths) {
+    // restic lists a byte that is not UTF-8 as U+FFFD. The wildcard `?` matches that byte.
+    batch.push(`--include=${literal(textPath(path)).replaceAll("\ufffd", "?")}`);
+    chars += path.length + CHARS_PER_OPTION;
+    if (chars < MAX_PATTERN_CHARS) continue;
+    yield batch;
+    batch = [];
+    chars = 0;
+  }
+  if (batch.length > 0) yield batch;
+}
+
+/**
+ * A lower bound of the room that the snapshots need. A listing counts the holes in sparse files,
+ * while `raw-data` counts equal blocks once. If restic cannot restore holes, the listed sizes hold,
+ * and the result is `Infinity`.
+ */
+async function leastBytes(
+  restic: Restic,
+  ids: readonly string[],
+  signal: AbortSignal,
+): Promise<number> {
+  let keepsHoles = false;
+  const onLine = (line: string) => {
+    if (line.includes("--sparse")) keepsHoles = true;
+  };
+  await restic.command(["restore", "--help"], { signal, onLine });
+  if (!keepsHoles) return Infinity;
+  const stats = await restic.json<{ total_size: number; total_uncompressed_size?: number }>(
+    ["stats", "--no-lock", "--mode", "raw-data", ...ids],
+    { signal },
+  );
+  return stats.total_uncompressed_size ?? stats.total_size;
+}
+
+async function runRestore(
+  restic: Restic,
+  args: readonly [command: "restore", snapshot: string, ...flags: string[]],
+  signal: AbortSignal,
+): Promise<void> {
+  try {
+    await readSnapshot(restic, [...args, "--sparse"], { signal });
+  } catch (error) {
+    if (!messageOf(error).includes("unknown flag")) throw error;
+    // restic before 0.15 has no `--sparse`. Without it, the holes in files take up space.
+    await readSnapshot(restic, args, { signal });
+  }
+}
