@@ -1,6 +1,6 @@
 import { FleetError } from "@/src/base/errors.ts";
 import { shellWord } from "@/src/base/shell_words.ts";
-import { slotsOf } from "@/src/features/volumes/inventory/model/left_behind.ts";
+import { slotsOf } from "@/src/features/volumes/listing/model/left_behind.ts";
 import { ownLabel } from "@/src/model/labels/own_labels.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";

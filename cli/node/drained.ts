@@ -13,7 +13,7 @@ import type { VerbContext } from "../verb.ts";
 import { getNode } from "@/src/client/nodes.ts";
 import { kindOf } from "@/src/base/errors.ts";
 import { STACK_LABEL } from "@/src/core/stack/naming.ts";
-import { drainMovesOf, drainMoveText } from "@/src/features/volumes/inventory/model/left_behind.ts";
+import { drainMovesOf, drainMoveText } from "@/src/features/volumes/listing/model/left_behind.ts";
 import type { DrainMove } from "@/src/features/volumes/inventory/model/volume_list.ts";
 import { volumesForDrain } from "./left_data.ts";
 import { tasksBefore, untilRunningAgain } from "../jobs/running_again.ts";

@@ -6,7 +6,7 @@ import {
   drainMoveText,
   type Parting,
   wayOut,
-} from "@/src/features/volumes/inventory/model/left_behind.ts";
+} from "@/src/features/volumes/listing/model/left_behind.ts";
 import type { ListedVolume } from "@/src/features/volumes/inventory/model/volume_list.ts";
 import type { ApiClient } from "@/src/client/client.ts";
 import { confirmOnTerminal } from "../confirm.ts";

@@ -2,9 +2,9 @@
 import type { EngineApi } from "@/src/adapters/docker/engine.ts";
 import type { Duplex } from "@/src/base/duplex.ts";
 import { silentLogger } from "@/src/base/log.ts";
-import type { Quiet } from "@/src/features/volumes/adapters/consistent_reads.ts";
-import { NodeVolumes } from "@/src/features/volumes/adapters/node_volumes.ts";
-import { contentOf, keyOf } from "@/src/features/volumes/inventory/adapters/own_folder.ts";
+import type { Quiet } from "@/src/features/volumes/freeze/adapters/consistent_reads.ts";
+import { NodeVolumes } from "@/src/features/volumes/node_volumes/adapters/node_volumes.ts";
+import { contentOf, keyOf } from "@/src/features/volumes/disks/adapters/own_folder.ts";
 import type { StartHelper } from "@/src/features/volumes/patch/adapters/agent/helper_process.ts";
 import { PatchSender } from "@/src/features/volumes/patch/adapters/agent/patch_sender.ts";
 import { partnerOf } from "@/src/features/volumes/patch/adapters/frames.ts";

@@ -5,7 +5,7 @@ import {
   isOfScaledAwayReplicas,
   nextToMove,
   type Parting,
-} from "@/src/features/volumes/inventory/model/left_behind.ts";
+} from "@/src/features/volumes/listing/model/left_behind.ts";
 import type { ListedVolume } from "@/src/features/volumes/inventory/model/volume_list.ts";
 import { getJson, send } from "../api.ts";
 import { useLoaded } from "../hooks.ts";

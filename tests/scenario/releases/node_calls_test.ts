@@ -10,7 +10,7 @@ import { UPDATE_CALLS } from "@/src/features/updates/job/model/update_calls.ts";
 import { BACKUP_CALLS, STATE_CALLS } from "@/src/features/backups/model/backup_calls.ts";
 import { CHECK_CALLS } from "@/src/features/backups/checks/model/check_calls.ts";
 import { FILE_CALLS } from "@/src/features/backups/files/model/file_calls.ts";
-import { DATA_CALLS } from "@/src/features/volumes/model/data_calls.ts";
+import { DATA_CALLS } from "@/src/features/volumes/jobs/model/data_calls.ts";
 import { callNode, type NodeLink } from "@/src/model/calls/call_node.ts";
 import { DASHBOARD_CALLS, KERNEL_CALLS, MACHINE_CALLS } from "@/src/model/calls/kernel_calls.ts";
 import { LEASE_CALLS } from "@/src/model/calls/lease_calls.ts";

@@ -11,7 +11,7 @@ import type { StackBackup } from "../model/stack_backup.ts";
 import type { EngineApi } from "@/src/adapters/docker/engine.ts";
 import { type CommandHost, runCommands } from "../save/adapters/container_commands.ts";
 import { shareDrive } from "@/src/features/volumes/disks/adapters/drives.ts";
-import type { NodeVolumes } from "@/src/features/volumes/adapters/node_volumes.ts";
+import type { NodeVolumes } from "@/src/features/volumes/node_volumes/adapters/node_volumes.ts";
 import { snapshotSource } from "../restore/adapters/snapshot_source.ts";
 import { Restic } from "../repository/adapters/restic.ts";
 import { type Backup, dataOf, namesOf } from "../save/adapters/backup_on_node.ts";

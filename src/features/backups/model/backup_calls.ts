@@ -18,7 +18,7 @@ import {
 } from "@/src/model/calls/node_call.ts";
 import { KeepRules } from "@/src/model/data/volume_backup.ts";
 import { checkRepository, REPOSITORIES_LEVEL } from "../repository/model/backup_repository.ts";
-import { DataName, Time } from "@/src/features/volumes/model/data_calls.ts";
+import { DataName, Time } from "@/src/features/volumes/jobs/model/data_calls.ts";
 import { Lineage } from "../save/model/losses.ts";
 import { PARTIAL_LEVEL } from "../save/model/missing_parts.ts";
 import { NodesKey } from "../recovery/model/recovery.ts";

@@ -53,7 +53,7 @@ import { endJob, progressJob } from "@/src/features/backups/jobs/core/volume_job
 import { startJob } from "@/src/features/backups/jobs/core/volume_jobs.ts";
 import { beginFailover, endFailover } from "../standby/core/failover_records.ts";
 import { correctCopies, planCopies, recordCopy } from "../standby/core/copy_records.ts";
-import type { CopyStates } from "../model/data_calls.ts";
+import type { CopyStates } from "../jobs/model/data_calls.ts";
 import {
   endLoss,
   recordDoubt,

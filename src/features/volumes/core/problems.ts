@@ -9,7 +9,7 @@ import type { ListedVolume } from "../inventory/model/volume_list.ts";
 import { failoverProblems } from "../standby/core/failover_problems.ts";
 import { copyLossProblems } from "../standby/core/loss_problems.ts";
 import { reasonOf } from "@/src/features/backups/jobs/core/job_reasons.ts";
-import { listVolumes, tasksWith } from "../inventory/core/volume_list.ts";
+import { listVolumes, tasksWith } from "../listing/core/volume_list.ts";
 import { dataFlaw } from "@/src/core/data/waits/data_flaws.ts";
 import { shellWord } from "@/src/base/shell_words.ts";
 import { humanDuration } from "@/src/base/duration.ts";

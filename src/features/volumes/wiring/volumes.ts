@@ -5,7 +5,7 @@
 import { ownCommand } from "@/src/wiring/own_command.ts";
 import { helperStarter } from "../patch/adapters/agent/helper_process.ts";
 import { PatchSender } from "../patch/adapters/agent/patch_sender.ts";
-import type { FetchAll } from "../transfer/adapters/receive_requests.ts";
+import type { FetchAll } from "../receive/adapters/receive_requests.ts";
 import { fingerprintOf } from "../freeze/adapters/fingerprint.ts";
 import { machineFamily, missingOf } from "@/src/base/installed.ts";
 import { installCommand, programsOf } from "@/src/base/programs.ts";
@@ -15,17 +15,17 @@ import {
   type NodeCalls,
   serveCalls,
 } from "@/src/roles/exchange/node_calls.ts";
-import { AsideTimes, partialAsideIds } from "../set_aside/adapters/entry_times.ts";
-import { NodeVolumes } from "../adapters/node_volumes.ts";
+import { AsideTimes, partialAsideIds } from "../receive/adapters/entry_times.ts";
+import { NodeVolumes } from "../node_volumes/adapters/node_volumes.ts";
 import { silentMounts } from "../disks/adapters/silent_mounts.ts";
 import { plainUsers } from "../inventory/adapters/plain_users.ts";
 import { ServedPaths } from "../inventory/adapters/served_paths.ts";
-import { checkRoom, isRenamed, renameFolder } from "../inventory/adapters/renamed_folders.ts";
+import { checkRoom, isRenamed, renameFolder } from "../moves/adapters/renamed_folders.ts";
 import { TcpWitnessListener } from "../standby/adapters/witness_listener.ts";
 import type { VolumeSupport } from "@/src/model/nodes/node.ts";
 import { DATA_LEVEL } from "@/src/model/data/volume.ts";
 import type { Infer } from "@/src/model/json.ts";
-import { DATA_CALLS } from "../model/data_calls.ts";
+import { DATA_CALLS } from "../jobs/model/data_calls.ts";
 import { backupSupport, OwnBackups } from "@/src/features/backups/wiring/own_backups.ts";
 import { OwnState } from "@/src/features/backups/recovery/wiring/state_backups.ts";
 import type { Host } from "@/src/features/node_part.ts";

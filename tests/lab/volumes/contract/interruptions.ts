@@ -1,7 +1,7 @@
 /** The steps of an operation, as a node's disks show them, and a crash in each. */
 import { join } from "node:path";
 import { exists, namesIn } from "@/src/features/volumes/disks/adapters/folders.ts";
-import { readNote } from "@/src/features/volumes/inventory/adapters/own_folder.ts";
+import { readNote } from "@/src/features/volumes/disks/adapters/own_folder.ts";
 import { until } from "../../../support/until.ts";
 import { type End, freezeEngine } from "../../support/home_server/events.ts";
 import type { HomeHost } from "../../support/home_server/home_host.ts";

@@ -3,7 +3,7 @@ import { FleetError } from "@/src/base/errors.ts";
 import type { HttpAnswer } from "@/src/base/http/answer.ts";
 import { resultLines } from "@/src/base/http/result_lines.ts";
 import { BACKUP_CALLS } from "@/src/features/backups/model/backup_calls.ts";
-import { DATA_CALLS } from "@/src/features/volumes/model/data_calls.ts";
+import { DATA_CALLS } from "@/src/features/volumes/jobs/model/data_calls.ts";
 import { decodeArgs } from "@/src/model/calls/node_call.ts";
 import { answer, type Host } from "../data/answers.ts";
 import type { Machine } from "./machine.ts";

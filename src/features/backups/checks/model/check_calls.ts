@@ -5,7 +5,7 @@
 import { bool, type Infer, list, obj, oneOf, opt, str, uint } from "@/src/model/json.ts";
 import { callTable, noAnswer, UNLIMITED } from "@/src/model/calls/node_call.ts";
 import { BackupSubject } from "../../model/backup_calls.ts";
-import { Time } from "@/src/features/volumes/model/data_calls.ts";
+import { Time } from "@/src/features/volumes/jobs/model/data_calls.ts";
 import {
   BackupOwner,
   Damage,

@@ -4,8 +4,8 @@
  * files. So the app and a crash see either the old file or the new one.
  */
 import { textPath } from "@/src/features/volumes/disks/adapters/byte_paths.ts";
-import type { OpenFolder } from "@/src/features/volumes/replace/adapters/open_folder.ts";
-import { pacer } from "@/src/features/volumes/replace/adapters/pacer.ts";
+import type { OpenFolder } from "@/src/features/volumes/disks/adapters/open_folder.ts";
+import { pacer } from "@/src/features/volumes/disks/adapters/pacer.ts";
 import { copyEntry, justChanged, syncFolder } from "./file_copies.ts";
 import type { Change, FolderChange } from "./plan_changes.ts";
 

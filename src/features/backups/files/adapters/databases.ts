@@ -1,7 +1,7 @@
 /** Recognizes the files of databases, and the files that programs have open for writing. */
 import { fileKind } from "@/src/adapters/host/file_kind.ts";
 import { textPath } from "@/src/features/volumes/disks/adapters/byte_paths.ts";
-import type { OpenFolder } from "@/src/features/volumes/replace/adapters/open_folder.ts";
+import type { OpenFolder } from "@/src/features/volumes/disks/adapters/open_folder.ts";
 import { SQLITE_ENDINGS } from "../model/backup_files.ts";
 
 /**

@@ -6,7 +6,7 @@ import { Buffer } from "node:buffer";
 import { advanced } from "@/src/adapters/host/progress.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import { textPath } from "@/src/features/volumes/disks/adapters/byte_paths.ts";
-import type { OpenFolder } from "@/src/features/volumes/replace/adapters/open_folder.ts";
+import type { OpenFolder } from "@/src/features/volumes/disks/adapters/open_folder.ts";
 
 const CHUNK_BYTES = 1024 * 1024;
 const ZEROS = Buffer.alloc(CHUNK_BYTES);

@@ -6,11 +6,8 @@
 import { FleetError } from "@/src/base/errors.ts";
 import { textPath } from "@/src/features/volumes/disks/adapters/byte_paths.ts";
 import { isDataEntry } from "@/src/features/volumes/disks/adapters/folders.ts";
-import type {
-  EntryFacts,
-  OpenFolder,
-} from "@/src/features/volumes/replace/adapters/open_folder.ts";
-import { pacer } from "@/src/features/volumes/replace/adapters/pacer.ts";
+import type { EntryFacts, OpenFolder } from "@/src/features/volumes/disks/adapters/open_folder.ts";
+import { pacer } from "@/src/features/volumes/disks/adapters/pacer.ts";
 import { SQLITE_ENDINGS } from "../model/backup_files.ts";
 import {
   isDatabaseFile,

@@ -8,19 +8,11 @@ import { isInside } from "@/src/model/data/task_data.ts";
 import type { BytePath } from "@/src/features/volumes/disks/adapters/byte_paths.ts";
 import { flush } from "@/src/features/volumes/disks/adapters/folders.ts";
 import { planChangedAside } from "@/src/features/volumes/replace/adapters/old_data.ts";
-import { OpenFolder } from "@/src/features/volumes/replace/adapters/open_folder.ts";
-import {
-  diskOf,
-  realPath,
-  roomAt,
-  zoneOf,
-} from "@/src/features/volumes/replace/adapters/places.ts";
+import { OpenFolder } from "@/src/features/volumes/disks/adapters/open_folder.ts";
+import { diskOf, realPath, roomAt, zoneOf } from "@/src/features/volumes/disks/adapters/places.ts";
 import { addWork, noteWork } from "@/src/features/volumes/replace/adapters/swap_records.ts";
 import type { Swaps } from "@/src/features/volumes/replace/adapters/swaps.ts";
-import {
-  newWorkPath,
-  placesOutside,
-} from "@/src/features/volumes/replace/adapters/work_folders.ts";
+import { newWorkPath, placesOutside } from "@/src/features/volumes/disks/adapters/work_folders.ts";
 import { roomText } from "@/src/features/volumes/replace/model/replacement.ts";
 import type { PutResult } from "../model/backup_files.ts";
 import { ChangeWriter } from "./apply_changes.ts";

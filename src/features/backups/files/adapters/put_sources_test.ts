@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { needing } from "@/tests/support/needs.ts";
 import { replacingNode } from "@/tests/support/replacing_node.ts";
 import { saveArchive } from "@/src/adapters/host/save_archive.ts";
-import { OpenFolder } from "@/src/features/volumes/replace/adapters/open_folder.ts";
+import { OpenFolder } from "@/src/features/volumes/disks/adapters/open_folder.ts";
 import { Restic } from "../../repository/adapters/restic.ts";
 import { putSaved } from "./put_sources.ts";
 import { listSaved, savedArchive } from "./saved_files.ts";

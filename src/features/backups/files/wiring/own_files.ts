@@ -1,7 +1,7 @@
 /** Connects the managers' calls about single files of a backup to this node's adapters. */
 import { FleetError } from "@/src/base/errors.ts";
 import { type NodeCalls, serveCalls } from "@/src/roles/exchange/node_calls.ts";
-import type { NodeVolumes } from "@/src/features/volumes/adapters/node_volumes.ts";
+import type { NodeVolumes } from "@/src/features/volumes/node_volumes/adapters/node_volumes.ts";
 import type { Restic } from "../../repository/adapters/restic.ts";
 import type { RepositoryAccess } from "../../repository/model/backup_repository.ts";
 import { ArrivingOrders } from "../../restore/adapters/arriving_orders.ts";

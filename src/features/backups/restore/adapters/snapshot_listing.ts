@@ -15,7 +15,7 @@ import {
   isStrictlyWithin,
   isWithin,
 } from "@/src/features/volumes/disks/adapters/byte_paths.ts";
-import { pacer } from "@/src/features/volumes/replace/adapters/pacer.ts";
+import { pacer } from "@/src/features/volumes/disks/adapters/pacer.ts";
 
 const CHUNK_ENTRIES = 1_000;
 /** The usual block size of a disk, for an estimate of the room that a file takes. */

@@ -15,7 +15,7 @@ import { type RestoredPart, restoreShares } from "../core/restore_shares.ts";
 import { namesOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
 import { BACKUP_CALLS } from "../../model/backup_calls.ts";
 import type { RepositoryAccess } from "../../repository/model/backup_repository.ts";
-import { DATA_CALLS } from "@/src/features/volumes/model/data_calls.ts";
+import { DATA_CALLS } from "@/src/features/volumes/jobs/model/data_calls.ts";
 import { roomPlan } from "@/src/features/volumes/replace/model/old_data_words.ts";
 import { planRoom } from "@/src/features/volumes/replace/calls/plan_room.ts";
 import type { PlannedRestore } from "../../model/snapshot.ts";

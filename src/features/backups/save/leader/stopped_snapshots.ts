@@ -5,7 +5,7 @@
 import { sleep } from "@/src/base/clock.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
 import { timeText } from "@/src/model/meta.ts";
-import { tasksWith } from "@/src/features/volumes/inventory/core/volume_list.ts";
+import { tasksWith } from "@/src/features/volumes/listing/core/volume_list.ts";
 import { BACKUP_CALLS } from "../../model/backup_calls.ts";
 import {
   type JobLink,

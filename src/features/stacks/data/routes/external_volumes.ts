@@ -9,7 +9,7 @@ import { callNode } from "@/src/model/calls/call_node.ts";
 import { type Node, nodeName } from "@/src/model/nodes/node.ts";
 import type { View } from "@/src/model/view.ts";
 import { isAnonymous } from "@/src/model/data/volume.ts";
-import { DATA_CALLS } from "@/src/features/volumes/model/data_calls.ts";
+import { DATA_CALLS } from "@/src/features/volumes/jobs/model/data_calls.ts";
 
 const ASK_TIMEOUT_MS = 10_000;
 const MAX_NAMED_NODES = 5;

@@ -9,7 +9,7 @@ import { runPool } from "@/src/base/worker_pool.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
 import { knowsCall } from "@/src/model/calls/node_call.ts";
 import type { View } from "@/src/model/view.ts";
-import { DATA_CALLS } from "@/src/features/volumes/model/data_calls.ts";
+import { DATA_CALLS } from "@/src/features/volumes/jobs/model/data_calls.ts";
 
 const CALL = DATA_CALLS["paused-containers"];
 const NODES_AT_ONCE = 16;

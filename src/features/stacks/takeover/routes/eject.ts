@@ -10,7 +10,7 @@ import { placeOn } from "@/src/core/data/location/places.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
 import { dataTitle, isUnlisted } from "@/src/model/data/task_data.ts";
 import type { NodeData, Volume } from "@/src/model/data/volume.ts";
-import { DATA_CALLS } from "@/src/features/volumes/model/data_calls.ts";
+import { DATA_CALLS } from "@/src/features/volumes/jobs/model/data_calls.ts";
 import { withOneOffs } from "../../data/core/data_list.ts";
 import { planEject } from "../core/eject_plan.ts";
 import { refuseEject } from "../core/leaving_stack.ts";

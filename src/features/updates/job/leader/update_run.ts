@@ -7,7 +7,7 @@ import { FleetError } from "@/src/base/errors.ts";
 import { isBelowFloor, upgradeRefusal } from "@/src/model/cluster/floor.ts";
 import type { AnswerOf, ArgsOf, NodeCall } from "@/src/model/calls/node_call.ts";
 import type { Leader } from "@/src/roles/manager/cluster_work.ts";
-import { DATA_CALLS } from "@/src/features/volumes/model/data_calls.ts";
+import { DATA_CALLS } from "@/src/features/volumes/jobs/model/data_calls.ts";
 import type { FinalSteps } from "@/src/features/volumes/replace/calls/final_steps.ts";
 import {
   callWithRetries,

@@ -2,9 +2,9 @@
 import type { LocalVolume } from "../../inventory/adapters/engine_volumes.ts";
 import { discardTree } from "../../disks/adapters/folders.ts";
 import { areasOf } from "../../replace/adapters/areas.ts";
-import { OpenFolder } from "../../replace/adapters/open_folder.ts";
-import { diskOf, nearestFolder } from "../../replace/adapters/places.ts";
-import { makeWorkFolder, newWorkPath } from "../../replace/adapters/work_folders.ts";
+import { OpenFolder } from "../../disks/adapters/open_folder.ts";
+import { diskOf, nearestFolder } from "../../disks/adapters/places.ts";
+import { makeWorkFolder, newWorkPath } from "../../disks/adapters/work_folders.ts";
 import { MeasuredCommand } from "@/src/adapters/host/progress.ts";
 
 /** Whether the file system can clone all the data into `place`. It tries that with a small file. */

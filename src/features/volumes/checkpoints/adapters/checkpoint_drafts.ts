@@ -10,11 +10,11 @@ import { dirname } from "node:path";
 import { syncDirectory } from "@/src/adapters/host/replace_file.ts";
 import { FleetError, messageOf } from "@/src/base/errors.ts";
 import { copyTree, discardTree, exists, flush } from "../../disks/adapters/folders.ts";
-import { Mirrors } from "../../disks/adapters/mirror.ts";
-import { DISK_FULL } from "../../disks/adapters/space.ts";
+import { Mirrors } from "./mirror.ts";
+import { DISK_FULL } from "../../receive/adapters/space.ts";
 import { stampsOf } from "../../replace/adapters/compare_with_tree.ts";
-import { diskOf, isDirectory, roomAt } from "../../replace/adapters/places.ts";
-import { makeWorkFolder } from "../../replace/adapters/work_folders.ts";
+import { diskOf, isDirectory, roomAt } from "../../disks/adapters/places.ts";
+import { makeWorkFolder } from "../../disks/adapters/work_folders.ts";
 import { ballastsOf, draftOf, type Entry, markWhole, stampsFileOf } from "./checkpoint_entries.ts";
 
 /** The second pass catches up with the changes during the first, which can take hours. */

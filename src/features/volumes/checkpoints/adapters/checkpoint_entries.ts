@@ -9,8 +9,8 @@ import { FleetError } from "@/src/base/errors.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";
 import { type AsideNote, removeAside } from "../../set_aside/adapters/entries.ts";
 import { exists, namesIn } from "../../disks/adapters/folders.ts";
-import { keyOf, readNote, writeNote } from "../../inventory/adapters/own_folder.ts";
-import { treeOrItsWorkFolder } from "../../replace/adapters/work_folders.ts";
+import { keyOf, readNote, writeNote } from "../../disks/adapters/own_folder.ts";
+import { treeOrItsWorkFolder } from "../../disks/adapters/work_folders.ts";
 
 /** The content of an entry's `note.json`. It extends the note of all old data that a node keeps. */
 export interface Note extends AsideNote {

@@ -4,13 +4,13 @@
  * describes it. The node's `Replacer` swaps the files, with the checkpoints as its source. A "name"
  * is a volume's name or a folder's path, and a "part" of a request is one such volume or folder.
  */
-import type { NodeVolumes } from "../../adapters/node_volumes.ts";
+import type { NodeVolumes } from "../../node_volumes/adapters/node_volumes.ts";
 import { below } from "../../disks/adapters/byte_paths.ts";
 import { exists, removeTree } from "../../disks/adapters/folders.ts";
-import { refuseHostWrites } from "../../guard/adapters/host_writers.ts";
+import { refuseHostWrites } from "../../replace/adapters/host_writers.ts";
 import { HashSet } from "../../replace/adapters/hash_set.ts";
 import { earlierResult } from "../../replace/adapters/outcomes.ts";
-import { realPath } from "../../replace/adapters/places.ts";
+import { realPath } from "../../disks/adapters/places.ts";
 import type { Origin } from "../../replace/adapters/source.ts";
 import { treeSource } from "../../replace/adapters/tree_source.ts";
 import {

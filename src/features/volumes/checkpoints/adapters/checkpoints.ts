@@ -9,13 +9,13 @@
  */
 import { NewestWins } from "@/src/base/newest_wins.ts";
 import { shellWord } from "@/src/base/shell_words.ts";
-import type { NodeVolumes } from "../../adapters/node_volumes.ts";
+import type { NodeVolumes } from "../../node_volumes/adapters/node_volumes.ts";
 import { isWithin } from "../../disks/adapters/byte_paths.ts";
-import { refuseHostWrites } from "../../guard/adapters/host_writers.ts";
+import { refuseHostWrites } from "../../replace/adapters/host_writers.ts";
 import type { LocalVolume } from "../../inventory/adapters/engine_volumes.ts";
 import { checkReplaceable } from "../../replace/adapters/read_only_paths.ts";
-import { realPath } from "../../replace/adapters/places.ts";
-import { newWorkPath } from "../../replace/adapters/work_folders.ts";
+import { realPath } from "../../disks/adapters/places.ts";
+import { newWorkPath } from "../../disks/adapters/work_folders.ts";
 import type { PartResult, ReplaceStep } from "../../replace/model/replacement.ts";
 import type { CheckpointRequest } from "../model/checkpoint.ts";
 import { CheckpointDrafts, type Draft } from "./checkpoint_drafts.ts";

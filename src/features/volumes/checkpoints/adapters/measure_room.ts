@@ -5,7 +5,7 @@
 import { FOREIGN_PART } from "../../replace/core/room_for_old_data.ts";
 import type { Entry } from "./checkpoint_entries.ts";
 import { sizeOf } from "../../disks/adapters/folders.ts";
-import { diskOf, roomAt } from "../../replace/adapters/places.ts";
+import { diskOf, roomAt } from "../../disks/adapters/places.ts";
 
 /** The room that the new checkpoints of some data on one disk ask for. */
 interface Demand {

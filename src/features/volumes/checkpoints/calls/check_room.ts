@@ -7,7 +7,7 @@ import { kindOf, messageOf } from "@/src/base/errors.ts";
 import { isBelowFloor } from "@/src/model/cluster/floor.ts";
 import { callNode, type NodeLink } from "@/src/model/calls/call_node.ts";
 import { nodeName } from "@/src/model/nodes/node.ts";
-import { DATA_CALLS } from "../../model/data_calls.ts";
+import { DATA_CALLS } from "../../jobs/model/data_calls.ts";
 import type { CheckpointShare } from "../model/checkpoint.ts";
 
 /**

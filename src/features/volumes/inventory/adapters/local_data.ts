@@ -11,7 +11,7 @@ import { checkFolder, type EngineVolumes, type LocalVolume } from "./engine_volu
 import { exists } from "../../disks/adapters/folders.ts";
 import { readMounts } from "../../disks/adapters/mounts.ts";
 import type { ListedContainer } from "@/src/adapters/docker/inspection.ts";
-import { writesBelow } from "../../guard/adapters/open_files.ts";
+import { writesBelow } from "./open_files.ts";
 import { formerRefusal, type FormerUser } from "../../guard/core/data_refusals.ts";
 import { hasFormerFiles } from "./former_folders.ts";
 import { behindLink, describeData } from "./describe_data.ts";

@@ -5,7 +5,7 @@
 import { callNode, type NodeLink } from "@/src/model/calls/call_node.ts";
 import { knowsCall } from "@/src/model/calls/node_call.ts";
 import type { View } from "@/src/model/view.ts";
-import { DATA_CALLS } from "../../model/data_calls.ts";
+import { DATA_CALLS } from "../model/data_calls.ts";
 
 /**
  * The name of the first stranger. Undefined also if the node cannot tell, because the replacement of

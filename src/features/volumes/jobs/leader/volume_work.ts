@@ -10,7 +10,7 @@ import { timeMs } from "@/src/model/meta.ts";
 import { tunnelAddressOf } from "@/src/model/networks/tunnel_plan.ts";
 import type { Leader } from "@/src/roles/manager/cluster_work.ts";
 import { nodeLevel } from "@/src/model/levels.ts";
-import { DATA_CALLS, PATCH_LEVEL } from "../../model/data_calls.ts";
+import { DATA_CALLS, PATCH_LEVEL } from "../model/data_calls.ts";
 import type { RecordSeal } from "@/src/features/backups/model/stack_backup.ts";
 import type { Job } from "@/src/model/job.ts";
 import type { readProject } from "@/src/core/stack/load/pasted_project.ts";

@@ -7,7 +7,7 @@
 import * as fs from "node:fs";
 import { digestOf } from "@/src/adapters/host/deliver_files.ts";
 import { exists } from "../../disks/adapters/folders.ts";
-import { keyOf, readNote, writeNote } from "../../inventory/adapters/own_folder.ts";
+import { keyOf, readNote, writeNote } from "../../disks/adapters/own_folder.ts";
 
 const MAX_BYTES = 256 * 1024;
 const { O_NOFOLLOW, O_NONBLOCK, O_RDONLY, O_RDWR } = fs.constants;

@@ -7,7 +7,7 @@
 import { MOVED_KEPT_MS } from "@/src/model/data/volume.ts";
 import type { LocalVolume } from "../../inventory/adapters/engine_volumes.ts";
 import { FleetError } from "@/src/base/errors.ts";
-import { keyOf, readNote, writeNote } from "../../inventory/adapters/own_folder.ts";
+import { keyOf, readNote, writeNote } from "../../disks/adapters/own_folder.ts";
 import type { Swaps } from "../../replace/adapters/swaps.ts";
 import { WORK_PATTERNS } from "../../disks/adapters/work_folder_names.ts";
 import { MeasuredCommand } from "@/src/adapters/host/progress.ts";

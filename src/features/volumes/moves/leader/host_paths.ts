@@ -9,7 +9,7 @@ import { bindSources } from "@/src/core/scheduler/node_info.ts";
 import { cleanPath, isDataName, overlaps } from "@/src/model/data/task_data.ts";
 import type { VolumeMove } from "@/src/model/data/volume.ts";
 import { callWithRetries, type JobLink } from "../../jobs/calls/job_link.ts";
-import { DATA_CALLS } from "../../model/data_calls.ts";
+import { DATA_CALLS } from "../../jobs/model/data_calls.ts";
 import { runningTasksWith } from "./pull_images.ts";
 
 const MAX_PATHS = 50;

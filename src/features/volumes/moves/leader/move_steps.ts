@@ -7,7 +7,7 @@ import { FleetError } from "@/src/base/errors.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";
 import type { VolumeMove } from "@/src/model/data/volume.ts";
-import { DATA_CALLS } from "../../model/data_calls.ts";
+import { DATA_CALLS } from "../../jobs/model/data_calls.ts";
 import {
   callWithRetries,
   type JobLimits,

@@ -6,7 +6,7 @@ import { untilBeat } from "@/src/base/clock.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
 import { timeMs } from "@/src/model/meta.ts";
 import { MOVED_KEPT_MS, type Volume } from "@/src/model/data/volume.ts";
-import { DATA_CALLS } from "../../model/data_calls.ts";
+import { DATA_CALLS } from "../../jobs/model/data_calls.ts";
 import { noteFailure, type VolumeWork } from "../../jobs/leader/volume_work.ts";
 import { reservationOf } from "@/src/core/data/jobs/reservation.ts";
 

@@ -12,7 +12,7 @@ import { dependenciesOf } from "@/src/model/services/dependencies.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import type { View } from "@/src/model/view.ts";
 import { callWithRetries, type JobLink } from "../../jobs/calls/job_link.ts";
-import { DATA_CALLS } from "../../model/data_calls.ts";
+import { DATA_CALLS } from "../../jobs/model/data_calls.ts";
 
 const MAX_IMAGES = 10;
 /** The time for all pulls of one move together. */

@@ -1,5 +1,5 @@
 /** What an agent and its helper process say to each other. */
-import type { Quiet } from "../../adapters/consistent_reads.ts";
+import type { Quiet } from "../../freeze/adapters/consistent_reads.ts";
 import type { BytePath } from "../../disks/adapters/byte_paths.ts";
 import type { Summary } from "./messages.ts";
 

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { ownCommand } from "@/src/wiring/own_command.ts";
 import { exists, namesIn } from "../../disks/adapters/folders.ts";
-import { contentOf } from "../../inventory/adapters/own_folder.ts";
-import { landingOf } from "../../standby/adapters/kept_copies.ts";
+import { contentOf } from "../../disks/adapters/own_folder.ts";
+import { landingOf } from "../../copies/adapters/kept_copies.ts";
 import { helperStarter } from "./agent/helper_process.ts";
 import {
   CHANGE_LIBRARY,

@@ -6,7 +6,7 @@
  */
 import { FleetError } from "@/src/base/errors.ts";
 import { LOST_AND_FOUND } from "../../disks/adapters/folders.ts";
-import { isMountPoint, zoneOf } from "./places.ts";
+import { isMountPoint, zoneOf } from "../../disks/adapters/places.ts";
 import { below, isWithin } from "../../disks/adapters/byte_paths.ts";
 import type { Target, Targets } from "./targets.ts";
 import { checkReplaceable, lockOf, readOnlyBelow } from "./read_only_paths.ts";

@@ -11,7 +11,7 @@ import { equalFiles } from "../../transfer/adapters/local_rsync.ts";
 import type { Area } from "./areas.ts";
 import { changedAtMs, type Entry, factsOf, listTree } from "./entries.ts";
 import { HashSet } from "./hash_set.ts";
-import { pacer } from "./pacer.ts";
+import { pacer } from "../../disks/adapters/pacer.ts";
 
 /** The most new files that a result names. */
 const NAMED_FILES = 5;

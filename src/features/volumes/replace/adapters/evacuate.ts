@@ -11,8 +11,8 @@ import { type Entry, listTree } from "./entries.ts";
 import { HashSet } from "./hash_set.ts";
 import { addWork } from "./swap_records.ts";
 import { planAside } from "./old_data.ts";
-import { diskOf, roomAt } from "./places.ts";
-import { makeWorkFolder, newWorkPath } from "./work_folders.ts";
+import { diskOf, roomAt } from "../../disks/adapters/places.ts";
+import { makeWorkFolder, newWorkPath } from "../../disks/adapters/work_folders.ts";
 import { copyPaths } from "./tree_source.ts";
 import { type AreaPlan, noRoomForOldFiles } from "./area_plan.ts";
 

@@ -10,7 +10,7 @@ import { asideBytesOn } from "../../set_aside/adapters/entries.ts";
 import { chooseKept } from "../core/room_for_old_data.ts";
 import { roomText } from "../model/replacement.ts";
 import { type AreaPlan, type PlanOptions, titlesOf } from "./area_plan.ts";
-import { roomAt } from "./places.ts";
+import { roomAt } from "../../disks/adapters/places.ts";
 import { bytesToStage, changesOf } from "./changed_files.ts";
 
 const sum = (numbers: readonly number[]): number => numbers.reduce((a, b) => a + b, 0);

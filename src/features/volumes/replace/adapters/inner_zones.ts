@@ -6,10 +6,10 @@
 import { exists } from "../../disks/adapters/folders.ts";
 import { mountOf, mountsInside, readMounts } from "../../disks/adapters/mounts.ts";
 import { foldersOf } from "./entries.ts";
-import { OpenFolder } from "./open_folder.ts";
-import { isDirectory } from "./places.ts";
+import { OpenFolder } from "../../disks/adapters/open_folder.ts";
+import { isDirectory } from "../../disks/adapters/places.ts";
 import { below, textPath } from "../../disks/adapters/byte_paths.ts";
-import { pacer } from "./pacer.ts";
+import { pacer } from "../../disks/adapters/pacer.ts";
 
 /** The paths below `top` at which another zone begins. */
 export async function zonesBelow(top: string): Promise<string[]> {

@@ -7,7 +7,7 @@
 import { dirname } from "node:path";
 import { syncDirectory } from "@/src/adapters/host/replace_file.ts";
 import { exists, flush } from "../../disks/adapters/folders.ts";
-import { writeNote } from "../../inventory/adapters/own_folder.ts";
+import { writeNote } from "../../disks/adapters/own_folder.ts";
 import type { Area } from "./areas.ts";
 import type { Folders } from "./entries.ts";
 import type { HashSet } from "./hash_set.ts";

@@ -21,10 +21,15 @@ import {
   removeTree,
   sizeOf,
 } from "../../disks/adapters/folders.ts";
-import { readNote, writeNote } from "../../inventory/adapters/own_folder.ts";
+import { readNote, writeNote } from "../../disks/adapters/own_folder.ts";
 import type { Area } from "./areas.ts";
-import { diskOf, roomAt } from "./places.ts";
-import { makeWorkFolder, newWorkPath, placesOutside, treeOrItsWorkFolder } from "./work_folders.ts";
+import { diskOf, roomAt } from "../../disks/adapters/places.ts";
+import {
+  makeWorkFolder,
+  newWorkPath,
+  placesOutside,
+  treeOrItsWorkFolder,
+} from "../../disks/adapters/work_folders.ts";
 import { FOREIGN_PART } from "../core/room_for_old_data.ts";
 
 /** The tree of each piece, by the piece's path below the data. That path is "" for the top. */

@@ -16,11 +16,11 @@ import {
   namesIn,
   removeTree,
 } from "../../disks/adapters/folders.ts";
-import { readNote, writeNote } from "../../inventory/adapters/own_folder.ts";
+import { readNote, writeNote } from "../../disks/adapters/own_folder.ts";
 import { foldersOf } from "./entries.ts";
 import { HashSet } from "./hash_set.ts";
 import type { Receipt } from "./journal.ts";
-import { isMountPoint } from "./places.ts";
+import { isMountPoint } from "../../disks/adapters/places.ts";
 import { moveIn, moveOut } from "./swap_entries.ts";
 
 interface OldJournal {

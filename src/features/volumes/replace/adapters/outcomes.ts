@@ -6,7 +6,7 @@
 import { FleetError } from "@/src/base/errors.ts";
 import { dataTitle, overlaps } from "@/src/model/data/task_data.ts";
 import type { PartResult } from "../model/replacement.ts";
-import { keyOf, notesIn, readNote } from "../../inventory/adapters/own_folder.ts";
+import { keyOf, notesIn, readNote } from "../../disks/adapters/own_folder.ts";
 import type { Receipt } from "./journal.ts";
 
 export interface Outcome {

@@ -8,7 +8,7 @@
 import { FleetError } from "@/src/base/errors.ts";
 import type { EngineVolumes, LocalVolume } from "../../inventory/adapters/engine_volumes.ts";
 import type { LocalData } from "../../inventory/adapters/local_data.ts";
-import { writeNote } from "../../inventory/adapters/own_folder.ts";
+import { writeNote } from "../../disks/adapters/own_folder.ts";
 import { forgetSent } from "../../moves/adapters/moved_away.ts";
 import type { AsideNote } from "../../set_aside/adapters/entries.ts";
 import { type PartResult, withAsideTrees } from "../model/replacement.ts";
@@ -17,7 +17,7 @@ import { compareWithTree, type TreeComparison } from "./compare_with_tree.ts";
 import { evacuate, type Evacuated } from "./evacuate.ts";
 import type { Receipt } from "./journal.ts";
 import { outcomeReceipt } from "./outcomes.ts";
-import { makeParents, realPath } from "./places.ts";
+import { makeParents, realPath } from "../../disks/adapters/places.ts";
 import type { Replacement } from "./replacement_job.ts";
 import type { Staging } from "./staging.ts";
 import { moveOut } from "./swap_entries.ts";

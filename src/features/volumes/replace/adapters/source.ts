@@ -4,7 +4,7 @@
  * folder's path.
  */
 import type { Entry } from "./entries.ts";
-import type { Owner } from "./open_folder.ts";
+import type { Owner } from "../../disks/adapters/open_folder.ts";
 
 /** Where a source has the data of one name. */
 export interface Origin {

@@ -6,13 +6,13 @@
 import { dirname } from "node:path";
 import { FleetError, messageOf } from "@/src/base/errors.ts";
 import { exists } from "../../disks/adapters/folders.ts";
-import { DISK_FULL } from "../../disks/adapters/space.ts";
+import { DISK_FULL } from "../../receive/adapters/space.ts";
 import type { Area } from "./areas.ts";
 import { foldersOf } from "./entries.ts";
 import { HashSet } from "./hash_set.ts";
 import { addWork } from "./swap_records.ts";
 import { type AreaPlan, titlesOf } from "./area_plan.ts";
-import { newWorkPath, placeFor } from "./work_folders.ts";
+import { newWorkPath, placeFor } from "../../disks/adapters/work_folders.ts";
 import { bytePath, isWithin, textPath } from "../../disks/adapters/byte_paths.ts";
 import { sameFiles, stampsOfSame } from "./compare_with_fetched.ts";
 import { isAbsent } from "./selection.ts";

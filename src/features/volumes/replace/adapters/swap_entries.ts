@@ -12,8 +12,8 @@ import { isWorkName } from "../../disks/adapters/work_folder_names.ts";
 import type { Area } from "./areas.ts";
 import type { Folders } from "./entries.ts";
 import type { HashSet } from "./hash_set.ts";
-import { OpenFolder } from "./open_folder.ts";
-import { pacer } from "./pacer.ts";
+import { OpenFolder } from "../../disks/adapters/open_folder.ts";
+import { pacer } from "../../disks/adapters/pacer.ts";
 import { bytePath } from "../../disks/adapters/byte_paths.ts";
 
 /** A tree to swap. Its `holes` are paths below it that the swap leaves alone. */

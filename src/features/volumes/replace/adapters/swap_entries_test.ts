@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { needing } from "@/tests/support/needs.ts";
 import { copyFolder } from "../../transfer/adapters/local_rsync.ts";
 import { foldersOf } from "./entries.ts";
-import { OpenFolder } from "./open_folder.ts";
+import { OpenFolder } from "../../disks/adapters/open_folder.ts";
 import { moveIn } from "./swap_entries.ts";
 
 const SOURCE = "system_u:object_r:var_t:s0\0";

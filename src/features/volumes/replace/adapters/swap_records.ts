@@ -5,8 +5,8 @@
  * are swapped.
  */
 import { exists, namesIn, removeTree } from "../../disks/adapters/folders.ts";
-import { readNote, writeNote } from "../../inventory/adapters/own_folder.ts";
-import { makeWorkFolder } from "./work_folders.ts";
+import { readNote, writeNote } from "../../disks/adapters/own_folder.ts";
+import { makeWorkFolder } from "../../disks/adapters/work_folders.ts";
 
 /** The records of all replacements on this node. */
 export const recordsIn = (ownFolder: string): string[] =>

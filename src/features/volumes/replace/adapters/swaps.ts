@@ -12,7 +12,7 @@ import { dataTitle, isFolder, overlaps } from "@/src/model/data/task_data.ts";
 import type { AsideNote } from "../../set_aside/adapters/entries.ts";
 import type { EngineVolumes } from "../../inventory/adapters/engine_volumes.ts";
 import { removeTree } from "../../disks/adapters/folders.ts";
-import { notesIn } from "../../inventory/adapters/own_folder.ts";
+import { notesIn } from "../../disks/adapters/own_folder.ts";
 import { isWithin } from "../../disks/adapters/byte_paths.ts";
 import { areasOf } from "./areas.ts";
 import { type Folders, foldersOf } from "./entries.ts";
@@ -23,8 +23,8 @@ import { addWork, hasJournal, newRecord, recordsIn, removeRecord } from "./swap_
 import { tidyAsideAfterSwap } from "./old_data.ts";
 import { finishOldJournal, namesOfOldJournal } from "./old_journals.ts";
 import { outcomeReceipt } from "./outcomes.ts";
-import { realPath } from "./places.ts";
-import { newWorkPath, placeFor } from "./work_folders.ts";
+import { realPath } from "../../disks/adapters/places.ts";
+import { newWorkPath, placeFor } from "../../disks/adapters/work_folders.ts";
 import type { JobIdentity } from "./replacement_job.ts";
 import { type AreaToSwap, type JournalRequest, newJournal } from "./new_journal.ts";
 

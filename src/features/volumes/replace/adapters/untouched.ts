@@ -7,7 +7,7 @@
 import { dirname } from "node:path";
 import { syncDirectory } from "@/src/adapters/host/replace_file.ts";
 import { exists } from "../../disks/adapters/folders.ts";
-import { keyOf, readNote, writeNote } from "../../inventory/adapters/own_folder.ts";
+import { keyOf, readNote, writeNote } from "../../disks/adapters/own_folder.ts";
 import { outcomeOf } from "./outcomes.ts";
 import type { JobIdentity } from "./replacement_job.ts";
 

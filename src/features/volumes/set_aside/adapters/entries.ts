@@ -13,10 +13,10 @@ import {
   nameOfKey,
   readNote,
   writeNote,
-} from "../../inventory/adapters/own_folder.ts";
+} from "../../disks/adapters/own_folder.ts";
 import { silentMounts } from "../../disks/adapters/silent_mounts.ts";
-import { diskOf } from "../../replace/adapters/places.ts";
-import { treeOrItsWorkFolder } from "../../replace/adapters/work_folders.ts";
+import { diskOf } from "../../disks/adapters/places.ts";
+import { treeOrItsWorkFolder } from "../../disks/adapters/work_folders.ts";
 
 /** Sizes are measured only for a message about missing room, which must not wait long. */
 const MEASURE_MS = 5_000;

@@ -8,7 +8,7 @@ import { slotsWithDataOn } from "@/src/core/data/location/places.ts";
 import type { AnswerOf } from "@/src/model/calls/node_call.ts";
 import type { View } from "@/src/model/view.ts";
 import type { AsideData } from "@/src/model/data/volume.ts";
-import type { DATA_CALLS } from "../../model/data_calls.ts";
+import type { DATA_CALLS } from "../../jobs/model/data_calls.ts";
 import { nameOfAside } from "../../inventory/model/volume_list.ts";
 
 const TIME = /^\d{4}-\d\d-\d\dT[\d:.]{8,12}Z$/;

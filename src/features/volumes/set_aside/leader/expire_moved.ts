@@ -11,7 +11,7 @@ import { callNode } from "@/src/model/calls/call_node.ts";
 import { knowsCall } from "@/src/model/calls/node_call.ts";
 import type { View } from "@/src/model/view.ts";
 import { type LeaderVolumesOptions, noteFailure } from "../../jobs/leader/volume_work.ts";
-import { DATA_CALLS } from "../../model/data_calls.ts";
+import { DATA_CALLS } from "../../jobs/model/data_calls.ts";
 import { withCompanions } from "../core/entry_lists.ts";
 
 const EXPIRE_EVERY_MS = 60 * 60_000;

@@ -15,7 +15,7 @@ import type { Applied, View } from "@/src/model/view.ts";
 import { AsideData } from "@/src/model/data/volume.ts";
 import { keptAside } from "../core/records.ts";
 import { asideIn, type Found, goneNames, withCompanions } from "../core/entry_lists.ts";
-import { DATA_CALLS } from "../../model/data_calls.ts";
+import { DATA_CALLS } from "../../jobs/model/data_calls.ts";
 import { noteFailure, type VolumeWork } from "../../jobs/leader/volume_work.ts";
 
 /** How often the nodes are asked again, because set-aside data expires or is pruned. */

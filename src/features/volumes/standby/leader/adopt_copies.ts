@@ -9,7 +9,7 @@ import { timeMs, timeText } from "@/src/model/meta.ts";
 import type { View } from "@/src/model/view.ts";
 import { knowsCall } from "@/src/model/calls/node_call.ts";
 import { BACKUP_CALLS } from "@/src/features/backups/model/backup_calls.ts";
-import { DATA_CALLS } from "../../model/data_calls.ts";
+import { DATA_CALLS } from "../../jobs/model/data_calls.ts";
 import { callWithRetries, type JobLink } from "../../jobs/calls/job_link.ts";
 import { replaceOnNodes } from "../../replace/calls/replace_steps.ts";
 

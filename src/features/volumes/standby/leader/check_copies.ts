@@ -2,7 +2,7 @@
 import { callNode } from "@/src/model/calls/call_node.ts";
 import { knowsCall } from "@/src/model/calls/node_call.ts";
 import type { VolumeWork } from "../../jobs/leader/volume_work.ts";
-import { type CopyStates, DATA_CALLS } from "../../model/data_calls.ts";
+import { type CopyStates, DATA_CALLS } from "../../jobs/model/data_calls.ts";
 import { correctedVolumes } from "../core/copy_records.ts";
 
 interface Question {

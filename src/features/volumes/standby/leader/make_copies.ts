@@ -15,7 +15,7 @@ import { unwantedCopies, type UnwantedCopy } from "../core/unwanted_copies.ts";
 import { timeMs } from "@/src/model/meta.ts";
 import { nodeName } from "@/src/model/nodes/node.ts";
 import type { Applied, View } from "@/src/model/view.ts";
-import { DATA_CALLS } from "../../model/data_calls.ts";
+import { DATA_CALLS } from "../../jobs/model/data_calls.ts";
 import type { VolumeWork } from "../../jobs/leader/volume_work.ts";
 import type { CopyCost, VolumeCopy } from "@/src/model/data/volume.ts";
 import { findStranger } from "../../jobs/calls/find_stranger.ts";

@@ -8,7 +8,7 @@ import { callNode } from "@/src/model/calls/call_node.ts";
 import { knowsCall } from "@/src/model/calls/node_call.ts";
 import { timeText } from "@/src/model/meta.ts";
 import type { VolumeWork } from "../../jobs/leader/volume_work.ts";
-import { type CopyStates, DATA_CALLS } from "../../model/data_calls.ts";
+import { type CopyStates, DATA_CALLS } from "../../jobs/model/data_calls.ts";
 import { checkCopies } from "./check_copies.ts";
 import type { DueCopy } from "../core/due_copies.ts";
 import { sendCopy, type SentCopy } from "./send_copy.ts";

@@ -4,7 +4,7 @@ import { birthsIn } from "../../../content/adapters/data_facts.ts";
 import { type BytePath, bytePath } from "../../../disks/adapters/byte_paths.ts";
 import { provesByTime } from "../../../disks/adapters/file_systems.ts";
 import { parentsOf } from "../../../disks/adapters/parents.ts";
-import { SINGLE_FILE } from "../../../inventory/adapters/own_folder.ts";
+import { SINGLE_FILE } from "../../../disks/adapters/own_folder.ts";
 import { partOf, Trees } from "../files/trees.ts";
 import type { SendJob } from "../jobs.ts";
 import type { Line } from "../line.ts";

@@ -4,7 +4,7 @@
  */
 import { syncDirectory } from "@/src/adapters/host/replace_file.ts";
 import type { BytePath } from "../../../disks/adapters/byte_paths.ts";
-import { readNote, writeNote } from "../../../inventory/adapters/own_folder.ts";
+import { readNote, writeNote } from "../../../disks/adapters/own_folder.ts";
 import type { Range } from "../files/open_file.ts";
 import { partOf } from "../files/trees.ts";
 

@@ -4,8 +4,8 @@
  */
 import { syncDirectory } from "@/src/adapters/host/replace_file.ts";
 import { exists, firstFolder, removeTree } from "../../../disks/adapters/folders.ts";
-import { SINGLE_FILE } from "../../../inventory/adapters/own_folder.ts";
-import { copyNote, currentCopy } from "../../../standby/adapters/kept_copies.ts";
+import { SINGLE_FILE } from "../../../disks/adapters/own_folder.ts";
+import { copyNote, currentCopy } from "../../../copies/adapters/kept_copies.ts";
 import { Trees } from "../files/trees.ts";
 import type { Holdings } from "../messages.ts";
 import type { ReceivedPart } from "../jobs.ts";

@@ -1,6 +1,6 @@
 /** The job of a target's helper: one patch of the trees `next`, until they are on the disk. */
 import { FleetError } from "@/src/base/errors.ts";
-import { currentCopy } from "../../../standby/adapters/kept_copies.ts";
+import { currentCopy } from "../../../copies/adapters/kept_copies.ts";
 import { Trees } from "../files/trees.ts";
 import type { Received, ReceiveJob } from "../jobs.ts";
 import type { Line } from "../line.ts";

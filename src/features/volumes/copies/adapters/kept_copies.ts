@@ -1,0 +1,106 @@
+/**
+ * Reads and removes this node's standby copies, which replace another node's data if that is lost.
+ * Each volume or folder has a `place`, a directory in fleet's own folder `own`. It holds the
+ * trees `current`, `previous` (the copy before, which shares unchanged files with `current`) and
+ * `next` (a copy that is arriving). To set a copy aside is to keep it for a later restore.
+ */
+import type { CopyLoss, CopyLosses } from "@/src/model/data/data_loss.ts";
+import { newAside, timeOfAside } from "../../set_aside/adapters/entries.ts";
+import { exists, firstFolder, isEmpty, removeTree } from "../../disks/adapters/folders.ts";
+import { readNote } from "../../disks/adapters/own_folder.ts";
+import type { Parent } from "../../disks/adapters/parents.ts";
+import type { Content } from "@/src/features/backups/save/model/losses.ts";
+import type { LowMark } from "../core/copy_losses.ts";
+
+/** What the source node reported about its data at the moment of a copy. */
+export interface CopyFacts extends Content {
+  readonly at?: string;
+  /** The id of the source node. Creation times of folders on different nodes cannot be compared. */
+  readonly from?: string;
+  readonly labels?: Readonly<Record<string, string>>;
+  readonly parents?: readonly Parent[];
+  /** Names the state in which a patch has left the tree. The source's index has the same name. */
+  readonly token?: string;
+}
+
+/** A loss of data between two copies. */
+export interface NotedLoss {
+  readonly kind: CopyLoss["Kind"];
+  /** The data in the last copy before the loss. */
+  readonly good: Content;
+  readonly isDatabase: boolean;
+  /** The tree of the good copy, which was set aside. */
+  readonly aside: string;
+}
+
+/** The content of `note.json` in a place. */
+export interface CopyNote {
+  readonly current?: CopyFacts | undefined;
+  readonly previous?: CopyFacts | undefined;
+  /** The losses after which the data has not come back, oldest first. */
+  readonly losses?: readonly NotedLoss[];
+  readonly low?: LowMark;
+}
+
+export const copyNote = (place: string): CopyNote => readNote(`${place}/note.json`) ?? {};
+
+/** The noted losses whose good copies nobody has pruned. So the limit of those copies bounds them. */
+export const openLosses = (place: string): NotedLoss[] =>
+  (copyNote(place).losses ?? []).filter(({ aside }) => exists(aside));
+
+/** The oldest open loss of each copy that has one. The later good copies lack its data too. */
+export function lossesOf(copies: readonly { name: string; place: string }[]): CopyLosses {
+  return copies.flatMap(({ name, place }) => {
+    const [loss] = openLosses(place);
+    return loss ? [{ Name: name, Kind: loss.kind, GoodAt: timeOfAside(loss.aside) }] : [];
+  });
+}
+
+/**
+ * The folder that holds the tree `next` of a move. It is the place itself, unless the file
+ * `landing` there names a hidden work folder on the disk for which the data is meant.
+ */
+export const landingOf = (place: string): string => readNote(`${place}/landing`) ?? place;
+
+/**
+ * The tree of the current copy, or undefined if there is no copy. The tree is named `old` if an
+ * older agent was killed while it replaced the copy.
+ */
+export const currentCopy = (place: string): string | undefined =>
+  firstFolder(`${place}/current`, `${place}/old`);
+
+/** Like {@link currentCopy}, but undefined too if somebody has deleted all files of the copy. */
+export function presentCopy(place: string): string | undefined {
+  const copy = currentCopy(place);
+  const isEmptied = copy !== undefined && !!copyNote(place).current?.files && isEmpty(copy);
+  return isEmptied ? undefined : copy;
+}
+
+/** The file whose mtime is the end of fleet's last work on the current copy. */
+export const stampOf = (place: string): string => `${place}/kept`;
+
+/** Sets the current copy aside, and deletes the other trees of its place. */
+export async function setCopyAside(own: string, name: string, place: string): Promise<void> {
+  const copy = presentCopy(place);
+  const { at = new Date().toISOString(), labels = {} } = copyNote(place).current ?? {};
+  // The other trees share files with the copy, and must never become a volume's data.
+  await removeTree(`${place}/next`);
+  if (copy !== undefined) await Deno.rename(copy, newAside(own, name, at, { labels }));
+  await removeCopy(place);
+}
+
+/**
+ * Deletes a place with all its trees. The rename ensures that a half-deleted copy is never used.
+ */
+export async function removeCopy(place: string): Promise<void> {
+  const doomed = `${place}@deleted`;
+  const clear = async () => {
+    for (const tree of new Set([landingOf(doomed), doomed])) {
+      if (exists(tree)) await removeTree(tree);
+    }
+  };
+  // An interrupted removal can have left data under that name.
+  await clear();
+  if (exists(place)) await Deno.rename(place, doomed);
+  await clear();
+}

@@ -1,0 +1,132 @@
+/**
+ * Makes standby copies that have arrived the current ones. Each volume or folder has a `place`, a
+ * directory in fleet's own folder `own`. There the tree `next` becomes `current`, and `current`
+ * becomes `previous`. If the source seems to have lost data, the old copy is set aside instead,
+ * which keeps it for a later restore. It goes on sharing its unchanged files with the newer copies.
+ */
+import { dirname } from "node:path";
+import { syncDirectory } from "@/src/adapters/host/replace_file.ts";
+import type { CopyLosses } from "@/src/model/data/data_loss.ts";
+import { listAside, newAside, removeAside } from "../../set_aside/adapters/entries.ts";
+import { discardTree, exists, flush, removeTree } from "../../disks/adapters/folders.ts";
+import { notesIn, readNote, writeNote } from "../../disks/adapters/own_folder.ts";
+import { findLosses, lowMarkAfter, type NewLoss, remainingLosses } from "./find_copy_losses.ts";
+import {
+  type CopyFacts,
+  type CopyNote,
+  copyNote,
+  currentCopy,
+  lossesOf,
+  presentCopy,
+  stampOf,
+} from "./kept_copies.ts";
+
+/**
+ * Of the set-aside copies of each volume or folder, this many of the oldest and of the newest stay.
+ * So do the last good copies of data that is still lost.
+ */
+const OLDEST_KEPT = 2;
+const NEWEST_KEPT = 3;
+
+/** A complete copy in the tree `next` of its place. */
+export interface ArrivedCopy {
+  readonly name: string;
+  readonly place: string;
+  readonly facts: CopyFacts;
+}
+
+/**
+ * A journal entry for one volume or folder. The old copy becomes `previous`, or goes to `aside`.
+ */
+interface JournalEntry {
+  readonly place: string;
+  readonly note: CopyNote;
+  readonly aside?: string;
+}
+
+/**
+ * Makes the trees `next` the current copies: all of them, or after a crash none. If any of the
+ * sources has lost data, all old copies are set aside, because they are only of use together.
+ * Returns the losses, also earlier ones, after which the data has not come back.
+ */
+export async function keepCopies(own: string, copies: readonly ArrivedCopy[]): Promise<CopyLosses> {
+  const losses = await findLosses(copies);
+  const setsAside = losses.some((loss) => loss !== undefined);
+  for (const { place } of copies) await removeStaleTrees(place);
+  await flush(own);
+  const journal: JournalEntry[] = [];
+  for (const [index, copy] of copies.entries()) {
+    journal.push(await journalEntryOf(own, copy, { setsAside, loss: losses[index] }));
+  }
+  // Once this journal is written, `finishKeeping` does all its renames, even after a crash.
+  writeNote(`${own}/keeping/${crypto.randomUUID()}`, journal);
+  finishKeeping(own);
+  for (const { place } of copies) await discardTree(`${place}/trash`);
+  // This only frees room, so its failure does not fail the copy.
+  if (setsAside) await removeSurplusAside(own, copies).catch(() => {});
+  // The stamp comes last, because deleting a hard link changes the ctime of the file that stays.
+  for (const { place } of copies) await Deno.writeTextFile(stampOf(place), "");
+  return lossesOf(copies);
+}
+
+/**
+ * Deletes the trees that earlier transfers have left. `trash` is a former `previous`, and `before`
+ * a former `next` that a transfer has built anew. `old` stays while it is the only copy.
+ */
+async function removeStaleTrees(place: string): Promise<void> {
+  await removeTree(`${place}/trash`);
+  await removeTree(`${place}/before`);
+  if (exists(`${place}/current`)) await removeTree(`${place}/old`);
+}
+
+async function journalEntryOf(
+  own: string,
+  copy: ArrivedCopy,
+  { setsAside, loss }: { readonly setsAside: boolean; readonly loss: NewLoss | undefined },
+): Promise<JournalEntry> {
+  const { name, place, facts } = copy;
+  const now = new Date().toISOString();
+  const old = copyNote(place).current ?? { at: now };
+  const common = { current: facts, low: await lowMarkAfter(copy, facts.at ?? now) };
+  if (!setsAside || !presentCopy(place)) {
+    // Without a whole old copy, no tree is the state of the time `old.at`.
+    const previous = presentCopy(place) ? old : undefined;
+    return { place, note: { ...common, previous, losses: remainingLosses(copy) } };
+  }
+  const aside = newAside(own, name, old.at ?? now, { kind: "copy", labels: old.labels ?? {} });
+  const losses = remainingLosses(copy, loss && { ...loss, aside });
+  return { place, note: { ...common, losses }, aside };
+}
+
+async function removeSurplusAside(own: string, copies: readonly ArrivedCopy[]): Promise<void> {
+  const neededTimes = lossesOf(copies).map(({ GoodAt }) => GoodAt);
+  const entries = listAside(own).filter(({ kind }) => kind === "copy");
+  for (const { name } of copies) {
+    const surplus = entries.filter((aside) => aside.name === name)
+      .slice(OLDEST_KEPT, -NEWEST_KEPT)
+      .filter(({ id }) => !neededTimes.some((time) => id === `${name}@${time}`));
+    for (const aside of surplus) await removeAside(aside);
+  }
+}
+
+/** Finishes the journals of {@link keepCopies}. Must run before any other use of a copy. */
+export function finishKeeping(own: string): void {
+  for (const file of notesIn(`${own}/keeping`)) {
+    for (const entry of readNote<JournalEntry[]>(file)!) rotateTrees(entry);
+    Deno.removeSync(file);
+    syncDirectory(dirname(file));
+  }
+}
+
+/** Makes `next` the current copy. It is safe to repeat this after a crash at any point. */
+function rotateTrees({ place, note, aside }: JournalEntry): void {
+  const old = currentCopy(place);
+  if (exists(`${place}/next`)) {
+    if (old) {
+      if (exists(`${place}/previous`)) Deno.renameSync(`${place}/previous`, `${place}/trash`);
+      Deno.renameSync(old, aside ?? `${place}/previous`);
+    }
+    Deno.renameSync(`${place}/next`, `${place}/current`);
+  }
+  writeNote(`${place}/note.json`, note);
+}

@@ -1,0 +1,82 @@
+/**
+ * Chooses where work folders go, and creates them. A work folder is a hidden folder with the new or
+ * the old files of a replacement, and its "place" is the folder around it. It must lie in the
+ * data's "zone" (its mount or subvolume), so that renames reach the data. It should lie where
+ * neither containers nor people come across it.
+ */
+import { basename, dirname, join } from "node:path";
+import { exists } from "./folders.ts";
+import { isWorkName } from "./work_folder_names.ts";
+import { OpenFolder } from "./open_folder.ts";
+import { isWithin } from "./byte_paths.ts";
+import { nearestFolder, zoneOf } from "./places.ts";
+
+/** The entries that make a folder a project or the context of a build. */
+const PROJECT_FILES = [
+  "compose.yaml",
+  "compose.yml",
+  "docker-compose.yaml",
+  "docker-compose.yml",
+  "docker-stack.yml",
+  "Dockerfile",
+  ".dockerignore",
+  ".git",
+];
+
+/** The place for a work folder in the zone of `path`. It is inside the data only if it must be. */
+export function placeFor(ownFolder: string, path: string, dataPaths: readonly string[]): string {
+  const outside = placesOutside(ownFolder, path, dataPaths);
+  return outside.find((place) => zoneOf(place) === zoneOf(path)) ?? nearestFolder(path);
+}
+
+/**
+ * The folders that could take a copy of `path`: fleet's own folder, and a folder around `path`.
+ * A folder within one of `dataPaths` is left out.
+ */
+export function placesOutside(
+  ownFolder: string,
+  path: string,
+  dataPaths: readonly string[],
+): string[] {
+  const candidates = [ownFolder, outsideProjects(nearestFolder(dirname(path)))];
+  return candidates.filter((place) => !dataPaths.some((dataPath) => isWithin(place, dataPath)));
+}
+
+/**
+ * The folder around the outermost project that contains `start`, as far as the zone reaches.
+ * Without such a project it is `start` itself. In a project, a build would copy old data into its
+ * image, and a person would move or delete it.
+ */
+function outsideProjects(start: string): string {
+  const zone = zoneOf(start);
+  let place = start;
+  let folder = start;
+  while (folder !== "/" && zoneOf(dirname(folder)) === zone) {
+    if (isProject(folder)) place = dirname(folder);
+    folder = dirname(folder);
+  }
+  return place;
+}
+
+const isProject = (folder: string): boolean =>
+  PROJECT_FILES.some((name) => exists(join(folder, name)));
+
+export const newWorkPath = (place: string): string =>
+  join(place, `.fleet-work-${crypto.randomUUID().slice(0, 8)}`);
+
+/**
+ * Creates a work folder. Only root can enter it, and its files inherit no access list and no group.
+ * The folder around it keeps its modification time.
+ */
+export function makeWorkFolder(path: string): void {
+  using place = OpenFolder.at(dirname(path));
+  const { mtime } = place;
+  using folder = place.ensure(basename(path));
+  place.mtime = mtime;
+  folder.setAttributes(undefined);
+  folder.setOwner({ uid: Deno.uid()!, gid: Deno.gid()!, mode: 0o700 });
+}
+
+/** The path to delete with a tree: its parent if that is a work folder, or else the tree itself. */
+export const treeOrItsWorkFolder = (tree: string): string =>
+  isWorkName(basename(dirname(tree))) ? dirname(tree) : tree;

@@ -1,0 +1,274 @@
+/**
+ * The calls that the leader and routes make to a node about its volumes and folders. Each has its
+ * schemas, its time limit, and the level of `volumes` that the node needs. The node's answers are
+ * in `wiring/volumes.ts`. A `name` is a volume's name or a folder's path. To "set data aside" is to
+ * take it from its path and keep it on the disk, so that a person can bring it back.
+ */
+import { CopyLosses } from "@/src/model/data/data_loss.ts";
+import { DataRecord } from "@/src/model/data/data_records.ts";
+import { bool, type Infer, int, labels, list, obj, oneOf, opt, str } from "@/src/model/json.ts";
+import {
+  callTable,
+  maybe,
+  noAnswer,
+  noArgs,
+  textThat,
+  UNLIMITED,
+} from "@/src/model/calls/node_call.ts";
+import { PlainUser } from "@/src/model/data/plain_user.ts";
+import { isDataName } from "@/src/model/data/task_data.ts";
+import { NodeData } from "@/src/model/data/volume.ts";
+import { CHECKPOINT_STEPS, CheckpointRequest } from "../../checkpoints/model/checkpoint.ts";
+
+/** From this level on, nodes send each other patches, and no longer run rsync. */
+export const PATCH_LEVEL = 7;
+
+export const DataName = textThat(isDataName, "is neither a volume name nor a folder for data");
+/** A time in ISO form. The check is strict, because the node makes it a part of a path. */
+export const Time = textThat((text) => /^[\d:.TZ-]{24}$/.test(text), "is no time");
+
+/** The answer to `copy-state`. */
+const CopyStates = obj({
+  Copies: list(obj({ Name: str, At: opt(str), IsChanged: opt(bool) })),
+  Lost: CopyLosses,
+});
+export type CopyStates = Infer<typeof CopyStates>;
+
+// Fields that several calls have.
+const name = DataName;
+const names = maybe(list(DataName), []);
+const texts = maybe(list(str), []);
+const flag = maybe(bool, false);
+/** Whether the data's containers keep running, are paused, or must have stopped. */
+const quiet = oneOf(["use", "freeze", "unused"]);
+/** Where a node keeps received data: `incoming` for a move or restore, `copies` for standby. */
+const store = oneOf(["incoming", "copies"]);
+/** What one node needs to connect to another for a transfer. */
+const ticket = { port: int, ticket: str, certificate: str };
+const source = { ...ticket, store, address: str, first: flag };
+
+/** One hung node must not delay the work on other nodes for ever. */
+const timeoutMs = 15 * 60_000;
+/** A node that receives data reports its progress every second. */
+const receiving = { timeoutMs: UNLIMITED, silenceMs: 90_000 };
+const editing = { level: 5, timeoutMs: 15_000 };
+
+export const DATA_CALLS = callTable("volumes", {
+  /** Names the volumes that are in use or not empty. */
+  "volumes": { level: 1, timeoutMs, args: noArgs, answer: list(str) },
+  /** The sizes of these volumes, and of the data that the node has set aside. */
+  "volume-sizes": {
+    level: 1,
+    timeoutMs,
+    args: obj({ names }),
+    answer: obj({
+      Volumes: maybe(list(obj({ name: str, bytes: opt(int), createdAt: maybe(str, "") })), []),
+      Aside: list(
+        obj({ id: str, bytes: int, kind: opt(str), until: opt(str), isPartial: opt(bool) }),
+      ),
+    }),
+  },
+  /** Pulls an image. */
+  "volume-image": {
+    level: 1,
+    timeoutMs,
+    args: obj({ image: str, auth: opt(str) }),
+    answer: noAnswer,
+  },
+  /** Puts received data, or a standby copy, in the place of the volume. */
+  "volume-adopt": {
+    level: 1,
+    timeoutMs,
+    args: obj({ name, store, labels: maybe(labels, {}), at: opt(str) }),
+    answer: noAnswer,
+  },
+  /** Flushes the data to the disk. */
+  "volume-flush": { level: 1, timeoutMs, args: obj({ name }), answer: noAnswer },
+  /**
+   * Deletes received data, or a standby copy. `last` says that it may be the last copy of its data,
+   * so it is set aside instead.
+   */
+  "volume-drop": { level: 1, timeoutMs, args: obj({ name, store, last: flag }), answer: noAnswer },
+  /**
+   * Removes a volume with its data. `afterTasks` first waits for the containers of its tasks to go,
+   * because their services have just been removed.
+   */
+  "volume-remove": {
+    level: 1,
+    timeoutMs,
+    args: obj({ name, afterTasks: opt(bool) }),
+    answer: noAnswer,
+  },
+  /** Deletes old data that the node has set aside. */
+  "volume-clear": { level: 1, timeoutMs: UNLIMITED, args: noArgs, answer: noAnswer },
+
+  /** Describes all named volumes, and these folders and anonymous volumes. */
+  "data": { level: 2, timeoutMs, args: obj({ folders: texts }), answer: list(NodeData) },
+  /**
+   * Lets another node fetch the data once, with the ticket in the answer. `strangers` are the
+   * containers that use the data and are no tasks. With `to`, the id of the other node, it sends a
+   * patch. Both nodes need {@link PATCH_LEVEL} for that.
+   */
+  "data-offer": {
+    level: 2,
+    timeoutMs,
+    args: obj({ names, quiet, to: opt(str) }),
+    answer: obj({ ...ticket, sizes: list(int), strangers: list(str) }),
+    isVerbatim: true,
+  },
+  /**
+   * Fetches offered data from the node at `address`. A transfer repeats this call, and only the
+   * last one has `at`, the time of the data, and `from`, the source's id. `continues` says that the
+   * node's standby copy is an older state of this data, and `isSpare` that it may be deleted.
+   * From level 7 on, the last call of a standby copy answers with the data that the copy has `Lost`.
+   */
+  "data-fetch": {
+    level: 2,
+    ...receiving,
+    args: obj({
+      ...source,
+      parts: list(obj({ name, continues: bool, isSpare: bool })),
+      at: opt(str),
+      from: maybe(str, ""),
+      isPatch: opt(bool),
+    }),
+    answer: obj({
+      Bytes: int,
+      Labels: list(labels),
+      PauseMs: opt(int),
+      Lost: opt(CopyLosses),
+      /** The data's sizes, the time from `at` to the copied moment, and the busier node's work. */
+      Patch: opt(obj({ Sizes: list(int), AfterMs: int, WorkMs: int })),
+    }),
+  },
+  /**
+   * Tells the source that the move with the id `move` has sent all this data, which allows
+   * `data-leave`. `inProject` has the names inside a project's folder. From level 5 on, the text
+   * files among them stay where they are.
+   */
+  "data-sent": {
+    level: 2,
+    timeoutMs,
+    args: obj({ names, move: str, at: str, inProject: names }),
+    answer: noAnswer,
+  },
+  /** Whether the node has put the received data in place, for the job with the time `at`. */
+  "data-adopted": { level: 2, timeoutMs, args: obj({ name, at: str }), answer: flag },
+  /** Sets the data aside that this move has taken to another node. */
+  "data-leave": { level: 2, timeoutMs, args: obj({ name, move: str }), answer: noAnswer },
+  /** Deletes the set-aside data with these ids. Answers with the deleted ids. */
+  "data-prune": { level: 2, timeoutMs: UNLIMITED, args: obj({ ids: texts }), answer: list(str) },
+
+  /** The node's own records of its data, after a restore of the cluster. */
+  "data-recall": {
+    level: 3,
+    timeoutMs: 15_000,
+    args: obj({ node: str }),
+    answer: list(DataRecord),
+  },
+  /** The containers outside fleet that mount the data. */
+  "data-users": { level: 3, timeoutMs, args: obj({ names }), answer: list(PlainUser) },
+  /**
+   * The older states of this data that the node has set aside. `Partial` has the ids of those with
+   * only the files that a restore has changed.
+   */
+  "data-aside": {
+    level: 3,
+    timeoutMs,
+    args: obj({ names }),
+    answer: obj({
+      Aside: list(obj({ id: str, kind: opt(str), writtenAt: opt(str) })),
+      Partial: opt(list(str)),
+    }),
+  },
+  /** Deletes the expired data that moves have set aside, except that of `names`. */
+  "moved-expire": { level: 7, timeoutMs, args: obj({ names }), answer: noAnswer },
+  /** The other names of the same data. */
+  "data-aliases": {
+    level: 3,
+    timeoutMs: 10_000,
+    args: obj({ name, folders: texts }),
+    answer: list(str),
+  },
+  /** Fails if the server of one of these volumes and folders does not answer. */
+  "data-mounts": { level: 4, timeoutMs, args: obj({ names }), answer: noAnswer },
+  /** The ids of the containers that a person has paused. fleet's own freezes do not count. */
+  "paused-containers": { level: 6, timeoutMs: 2_000, args: noArgs, answer: list(str) },
+  /** A text that changes with every change of the data. Absent if the node cannot promise that. */
+  "data-fingerprint": {
+    level: 6,
+    timeoutMs,
+    args: obj({ names }),
+    answer: obj({ fingerprint: opt(str) }),
+  },
+  /**
+   * What the node really has of these standby copies. `At` is absent if the copy is gone. With
+   * `examines`, the node lists all files, and `IsChanged` says that something other than a transfer
+   * has touched one. The next transfer then compares the whole copy with its source.
+   */
+  "copy-state": {
+    level: 7,
+    timeoutMs,
+    args: obj({ names, examines: flag }),
+    answer: CopyStates,
+  },
+  /** The name of a running container that writes to some of the data, and belongs to no service. */
+  "data-stranger": { level: 6, timeoutMs, args: obj({ names }), answer: obj({ name: opt(str) }) },
+  /** The ids of the tasks that can write to the data. */
+  "data-tasks": { level: 3, timeoutMs, args: obj({ names }), answer: list(str) },
+  /** Fails unless each `name`, with this size, fits on the node under that name and as `to`. */
+  "data-room": {
+    level: 3,
+    timeoutMs,
+    args: obj({ parts: list(obj({ name, to: name, bytes: int })) }),
+    answer: noAnswer,
+  },
+  /** Gives a folder another path, for `fleet eject`. */
+  "data-rename": {
+    level: 3,
+    timeoutMs: UNLIMITED,
+    args: obj({ name, to: name }),
+    answer: noAnswer,
+  },
+  /** Whether `data-rename` has brought the folder to `to`. */
+  "data-renamed": { level: 3, timeoutMs, args: obj({ name, to: name }), answer: flag },
+  /**
+   * The three steps that bring a person's edit of a project's text file to another node: the
+   * project's node reads it, the other node applies it, and the first notes the new digest. `base`
+   * is the digest of the last text that both nodes had.
+   */
+  "edit-read": {
+    ...editing,
+    args: obj({ name }),
+    answer: obj({ isText: bool, text: opt(str), base: opt(str) }),
+    isVerbatim: true,
+  },
+  "edit-apply": {
+    ...editing,
+    args: obj({ name, text: str, base: str }),
+    answer: obj({ digest: opt(str) }),
+  },
+  "edit-sent": { ...editing, args: obj({ name, digest: str }), answer: noAnswer },
+  /** Adds labels to a volume. */
+  "volume-label": { level: 3, timeoutMs, args: obj({ name, labels }), answer: noAnswer },
+  /**
+   * Fails without room for a checkpoint, the copy of a stack's data from before a safe update. The
+   * time limit is short because a person waits, although the node must measure all the data.
+   */
+  "checkpoint-room": {
+    level: 4,
+    timeoutMs: 20_000,
+    args: obj({ stack: CheckpointRequest.entries.stack, names: list(DataName) }),
+    answer: noAnswer,
+  },
+  /** Runs one step of the work on a checkpoint. Each step has its own time limit. */
+  "checkpoint": {
+    level: 3,
+    timeoutMs: UNLIMITED,
+    args: obj({
+      step: oneOf(CHECKPOINT_STEPS),
+      request: obj({ ...CheckpointRequest.entries, names: list(DataName), at: Time }),
+    }),
+    answer: noAnswer,
+  },
+});

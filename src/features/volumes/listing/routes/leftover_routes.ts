@@ -1,0 +1,154 @@
+/**
+ * The routes of `fleet volume prune`, and the rows of set-aside data in the list of volumes.
+ * Set-aside data is old data that a node keeps after a restore, a move or an update. A prune never
+ * deletes data that a running job needs. It deletes a checkpoint, a previous copy or the last copy
+ * of lost data only if a person names its id; such data is called "spared".
+ */
+import { nodeLink } from "@/src/api/node_answer.ts";
+import { messageOf } from "@/src/base/errors.ts";
+import { checkFloor } from "@/src/model/cluster/floor.ts";
+import { callNode } from "@/src/model/calls/call_node.ts";
+import type { AnswerOf } from "@/src/model/calls/node_call.ts";
+import { dueCopies } from "../../standby/core/due_copies.ts";
+import { lossOf, nodesWithVolumes } from "../core/volume_list.ts";
+import { bool, list, obj, opt, str } from "@/src/model/json.ts";
+import type { View } from "@/src/model/view.ts";
+import { DATA_CALLS } from "../../jobs/model/data_calls.ts";
+import {
+  type AsideVolume,
+  isPrunedOnlyById,
+  nameOfAside,
+} from "../../inventory/model/volume_list.ts";
+import type { Backend } from "@/src/api/backend.ts";
+import { type Route, route } from "@/src/api/routes/route.ts";
+import { mayBeReplaced, reservationOf } from "@/src/core/data/jobs/reservation.ts";
+
+/** `Named` says that a person has named the id, and so allows the deletion of a last copy. */
+const Chosen = obj({ Aside: list(obj({ ID: str, Node: str, Named: opt(bool) })) });
+
+type NamedNode = { readonly id: string; readonly name: string };
+
+/**
+ * The rows for a node's set-aside data. `NeededBy` names the kind of running work that needs the
+ * data, and `LastBecause` says why it may be the last copy of lost data.
+ */
+export function asideRows(
+  view: View,
+  node: NamedNode,
+  { Aside }: Pick<AnswerOf<typeof DATA_CALLS["volume-sizes"]>, "Aside">,
+): AsideVolume[] {
+  // An unfinished transfer to this node is needed if a standby copy that is due can continue it.
+  const copying = dueCopies(view, Date.now()).filter(({ to }) => to === node.id);
+  return Aside.map(({ id: ID, bytes: Bytes, kind, until, isPartial }) => {
+    const name = nameOfAside(ID);
+    const volume = view.get("volume", name);
+    const isCopied = ID.endsWith("@unfinished") && copying.some((due) => due.names.includes(name));
+    const copyJob = isCopied ? "copy" : "";
+    // A running job that may replace the volume's data, such as a restore, needs its old data too.
+    const neededBy = mayBeReplaced(volume) ? reservationOf(volume)!.Kind : copyJob;
+    // A standby copy is set aside with the kind `copy` only when its source has lost data.
+    const loss = kind === "copy" ? "its source has lost data since" : lossOf(view, name);
+    return {
+      ID,
+      Node: node.name,
+      Bytes,
+      ...(kind === undefined ? {} : { Kind: kind }),
+      ...(isPartial && { IsPartial: true }),
+      ...(until === undefined ? {} : { Until: until }),
+      ...(neededBy === "" ? {} : { NeededBy: neededBy }),
+      ...(loss === undefined ? {} : { LastBecause: loss }),
+    };
+  });
+}
+
+/** Routes that delete data that was set aside, except what running work needs. */
+export const leftoverRoutes: readonly Route[] = [
+  route("POST /fleet/volumes/prune", "Delete set-aside data", {
+    async serve(c, { backend }) {
+      return c.json(await prune(backend, (row) => !isPrunedOnlyById(row), c.req.raw.signal));
+    },
+  }),
+  // A route of its own, because an older manager would ignore a list and delete everything.
+  route("POST /fleet/volumes/prune-listed", "Delete the listed set-aside data", {
+    body: [Chosen, "prune"],
+    async serve(c, { backend, body: { Aside } }) {
+      const isChosen = (row: AsideVolume) =>
+        Aside.some(({ ID, Node, Named }) =>
+          ID === row.ID && Node === row.Node && (Named || !isPrunedOnlyById(row))
+        );
+      const nodes = Aside.map(({ Node }) => Node);
+      return c.json(await prune(backend, isChosen, c.req.raw.signal, nodes));
+    },
+  }),
+];
+
+/**
+ * Deletes the chosen set-aside data on all nodes, or only on those in `nodeNames`. A node that
+ * fails becomes an entry of `Problems`, and does not stop the others.
+ */
+async function prune(
+  backend: Backend,
+  isChosen: (row: AsideVolume) => boolean,
+  signal: AbortSignal,
+  nodeNames?: readonly string[],
+): Promise<{ Deleted: AsideVolume[]; Problems: string[] }> {
+  const deleted: AsideVolume[] = [];
+  const problems: string[] = [];
+  const { value: nodes } = await backend.read(nodesWithVolumes);
+  const chosenNodes = nodeNames ? nodes.filter((node) => nodeNames.includes(node.name)) : nodes;
+  await Promise.all(chosenNodes.map(async (node) => {
+    try {
+      const rows = await readRows(backend, node, signal);
+      for (const row of rows.filter((row) => isChosen(row) && !row.NeededBy)) {
+        if (await deleteOnNode(backend, node, row, signal)) deleted.push(row);
+      }
+    } catch (error) {
+      problems.push(`${node.name}: ${messageOf(error)}`);
+    }
+  }));
+  return { Deleted: deleted.sort((a, b) => a.ID < b.ID ? -1 : 1), Problems: problems.sort() };
+}
+
+/** Asks a node for its set-aside data. @throws FleetError if the node is too old for a prune */
+async function readRows(
+  backend: Backend,
+  node: NamedNode,
+  signal: AbortSignal,
+): Promise<AsideVolume[]> {
+  const call = DATA_CALLS["volume-sizes"];
+  const answer = await callNode(nodeLink(backend), node.id, call, {}, { signal });
+  const { value: rows } = await backend.read((view) => {
+    checkFloor(view, "pruning data", [node.id]);
+    return asideRows(view, node, answer);
+  });
+  return rows;
+}
+
+/** Returns whether the node has deleted the row's data. */
+async function deleteOnNode(
+  backend: Backend,
+  node: NamedNode,
+  row: AsideVolume,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const call = DATA_CALLS["data-prune"];
+  const ids = await callNode(nodeLink(backend), node.id, call, { ids: [row.ID] }, { signal });
+  if (ids.length > 0) await endLossOf(backend, node.id, nameOfAside(row.ID), signal);
+  return ids.length > 0;
+}
+
+/** Deleting the last good copy accepts the loss. If this fails, the next copy ends the problem. */
+async function endLossOf(
+  backend: Backend,
+  nodeId: string,
+  name: string,
+  signal: AbortSignal,
+): Promise<void> {
+  const { value: hasLoss } = await backend.read((view) =>
+    view.get("volume", name)?.Copies?.some(({ NodeID, Lost }) => NodeID === nodeId && Lost)
+  );
+  if (!hasLoss) return;
+  await callNode(nodeLink(backend), nodeId, DATA_CALLS["copy-state"], { names: [name] }, { signal })
+    .then((states) => backend.call("volume.copies-checked", { nodeId, states }, signal))
+    .catch(() => {});
+}

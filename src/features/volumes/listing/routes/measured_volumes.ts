@@ -1,0 +1,109 @@
+/**
+ * Answers `GET /fleet/volumes`. The rows come from the store. The nodes then add the sizes, the
+ * volumes that they have not reported yet, and the old data that they have set aside.
+ */
+import { nodeLink } from "@/src/api/node_answer.ts";
+import { messageOf } from "@/src/base/errors.ts";
+import { callNode } from "@/src/model/calls/call_node.ts";
+import { listVolumes, nodesWithVolumes } from "../core/volume_list.ts";
+import type { View } from "@/src/model/view.ts";
+import { withDrainMoves } from "../../moves/core/drain_prospects.ts";
+import { DATA_CALLS } from "../../jobs/model/data_calls.ts";
+import type { Backend } from "@/src/api/backend.ts";
+import { foldersForRequest } from "../../inventory/routes/data_name.ts";
+import { asideRows } from "./leftover_routes.ts";
+import {
+  type AsideVolume,
+  type ListedVolume,
+  nameOfAside,
+} from "../../inventory/model/volume_list.ts";
+
+/** How long a request waits for the nodes to measure their volumes. */
+const SIZES_TIMEOUT_MS = 15_000;
+
+interface NamedNode {
+  readonly id: string;
+  readonly name: string;
+}
+
+interface ListQuery {
+  /** If set, no node is asked. */
+  readonly brief: boolean;
+  /** The id of a node. The rows then tell which data a drain of that node takes along. */
+  readonly drain?: string | undefined;
+  /** Leaves out what the nodes tell of data that has no record in the backend's view. */
+  readonly onlyRecorded?: boolean;
+}
+
+function storedRows(view: View, { drain }: ListQuery): readonly ListedVolume[] {
+  const nowMs = Date.now();
+  const rows = listVolumes(view, nowMs);
+  return drain ? withDrainMoves(view, rows, { nodeId: drain, nowMs }) : rows;
+}
+
+/** A node that fails is named in `Problems`. */
+export async function measuredVolumes(backend: Backend, query: ListQuery, caller: AbortSignal) {
+  const { value: stored } = await backend.read((view) => ({
+    rows: storedRows(view, query),
+    nodes: nodesWithVolumes(view),
+    names: new Set(Array.from(view.all("volume"), ({ ID }) => ID)),
+  }), caller);
+  const signal = AbortSignal.any([caller, AbortSignal.timeout(SIZES_TIMEOUT_MS)]);
+  const nodes = query.brief ? [] : stored.nodes;
+  const rows = new Map(stored.rows.map((row) => [rowKey(row.NodeID, row.Name), row]));
+  const isListed = (name: string) => !query.onlyRecorded || stored.names.has(name);
+  const aside: AsideVolume[] = [];
+  const problems: string[] = [];
+  await Promise.all(nodes.map(async (node) => {
+    try {
+      const answer = await askForSizes(backend, node, stored.rows, signal);
+      for (const measured of answer.Volumes.filter(({ name }) => isListed(name))) {
+        const key = rowKey(node.id, measured.name);
+        rows.set(key, withSize(rows.get(key) ?? unreportedRow(measured.name, node), measured));
+      }
+      if (answer.Aside.length === 0) return;
+      const { value: entries } = await backend.read((view) => asideRows(view, node, answer));
+      aside.push(...entries.filter(({ ID }) => isListed(nameOfAside(ID))));
+    } catch (error) {
+      // The node's own words can be about any of its data.
+      const reason = query.onlyRecorded ? "its data could not be measured" : messageOf(error);
+      problems.push(`${node.name}: ${reason}`);
+    }
+  }));
+  const sortKey = ({ Name, Node }: ListedVolume) => `${Name} ${Node}`;
+  return {
+    Volumes: [...rows.values()].sort((a, b) => sortKey(a) < sortKey(b) ? -1 : 1),
+    Aside: aside.sort((a, b) => a.ID < b.ID ? -1 : 1),
+    Problems: problems.sort(),
+  };
+}
+
+const rowKey = (nodeId: string, name: string): string => `${nodeId} ${name}`;
+
+/** A node measures its volumes, and the folders that fit in the request. Others get no size. */
+function askForSizes(
+  backend: Backend,
+  node: NamedNode,
+  rows: readonly ListedVolume[],
+  signal: AbortSignal,
+) {
+  const ownNames = rows.filter(({ NodeID }) => NodeID === node.id).map(({ Name }) => Name);
+  const args = { names: foldersForRequest(ownNames) };
+  return callNode(nodeLink(backend), node.id, DATA_CALLS["volume-sizes"], args, { signal });
+}
+
+function withSize(
+  row: ListedVolume,
+  { createdAt, bytes }: { readonly createdAt: string; readonly bytes?: number | undefined },
+): ListedVolume {
+  return {
+    ...row,
+    ...(createdAt === "" ? {} : { CreatedAt: createdAt }),
+    ...(bytes === undefined ? {} : { Bytes: bytes }),
+  };
+}
+
+/** The row for a volume that has not been reported to the managers yet. */
+function unreportedRow(Name: string, node: NamedNode): ListedVolume {
+  return { Name, Node: node.name, NodeID: node.id, Available: true, Tasks: [], Copies: [] };
+}

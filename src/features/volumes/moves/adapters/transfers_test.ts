@@ -1,0 +1,272 @@
+import assert from "node:assert/strict";
+import { silentLogger } from "@/src/base/log.ts";
+import { MOVED_KEPT_MS } from "@/src/model/data/volume.ts";
+import type { EngineApi } from "@/src/adapters/docker/engine.ts";
+import { must } from "@/src/adapters/lab_hosts/process.ts";
+import { exists, namesIn } from "../../disks/adapters/folders.ts";
+import { NodeVolumes } from "../../node_volumes/adapters/node_volumes.ts";
+import { keyOf, writeNote } from "../../disks/adapters/own_folder.ts";
+import { needing } from "@/tests/support/needs.ts";
+
+const withMounts = needing("mount rights", "rsync", "python3");
+
+const { signal } = new AbortController();
+const sh = (line: string) => must(["sh", "-ec", line]);
+const read = (path: string) => Deno.readTextFileSync(path);
+
+/** Two nodes whose engines have their own folders. Both see the folder `data`. */
+async function withNodes(run: (world: ReturnType<typeof worldIn>) => Promise<void>): Promise<void> {
+  const world = worldIn(await Deno.makeTempDir({ dir: "/var/tmp", prefix: "transfers-" }));
+  const { now } = Date;
+  // Files count as settled at once, so that the margin hides no fault of the proof.
+  Date.now = () => now() + 5_000;
+  try {
+    await sh(`cd ${world.root}; mkdir data a b`);
+    await run(world);
+  } finally {
+    Date.now = now;
+    await world.source.close();
+    // A program of the last transfer may still be ending inside the mount.
+    await sh(`umount --lazy ${world.data} 2>/dev/null || true; rm -r ${world.root}`);
+  }
+}
+
+function worldIn(root: string) {
+  const logged: unknown[] = [];
+  const logger = { ...silentLogger, log: (...line: unknown[]) => void logged.push(line) };
+  const [source, target] = ["a", "b"].map((name) => {
+    const request = (_: string, path: string) =>
+      Promise.resolve(
+        Response.json(path.startsWith("/containers") ? [] : { DockerRootDir: `${root}/${name}` }),
+      );
+    return new NodeVolumes({ request } as unknown as EngineApi, `${root}/${name}`, logger);
+  }) as [NodeVolumes, NodeVolumes];
+  const own = `${root}/b/fleet-volumes`;
+  let moments = 0;
+  const pass = async (names: string[], quiet: Quiet, store: "copies" | "incoming" = "copies") => {
+    const ticket = await source.offerAll(names, quiet, signal);
+    const last = quiet === "use" ? undefined : { at: new Date(++moments).toISOString(), from: "a" };
+    const parts = names.map((name) => ({ name, continues: true }));
+    const request = { parts, store, address: "127.0.0.1", ticket, first: !last, last };
+    await target.received.fetcher.fetchAll(request, () => {}, signal);
+  };
+  const copy = async (...names: string[]) => {
+    await pass(names, "use");
+    await pass(names, "freeze");
+  };
+  const place = (name: string) => `${own}/copies/${keyOf(own, name)}`;
+  return { root, data: `${root}/data`, own, source, target, pass, copy, place, logged };
+}
+
+const MAPPER = `
+import mmap, sys
+file = open(sys.argv[1], "r+b")
+page = mmap.mmap(file.fileno(), 0)
+for line in sys.stdin:
+    page[0:3] = line[:3].encode()
+    print(flush=True)`;
+
+for (const [type, work] of ["the disk", "tmpfs"].flatMap((t) => [[t, "copy"], [t, "move"]])) {
+  withMounts.test(`a ${work} from ${type} has mapped writes, and changes that keep size and mtime`, () =>
+    withNodes(async ({ data, own, pass, copy, place }) => {
+      if (type === "tmpfs") await sh(`mount -t tmpfs none ${data}`);
+      await sh(`cd ${data}; mkdir x y; for f in mapped '#same' still mode; do printf old >$f; done
+        printf one >x/f; printf two >y/f; touch -d @1 '#same' x/f y/f`);
+      const args = ["-c", MAPPER, `${data}/mapped`];
+      await using writer = new Deno.Command("python3", { args, stdin: "piped", stdout: "piped" })
+        .spawn();
+      const [input, output] = [writer.stdin.getWriter(), writer.stdout.getReader()];
+      const write = (text: string) =>
+        input.write(new TextEncoder().encode(`${text}\n`)).then(() => output.read());
+      const store = work === "copy" ? "copies" : "incoming";
+      await write("1st");
+      await copy(data);
+      await write("2nd");
+      await pass([data], "use", store);
+      await write("3rd");
+      await sh(`cd ${data}; printf new >'#same'; touch -d @1 '#same'; chmod 600 mode
+        mv x z; mv y x; mv z y`);
+      await pass([data], work === "copy" ? "freeze" : "unused", store);
+      await input.close();
+      await output.cancel();
+      const [now, old] = work === "copy"
+        ? [`${place(data)}/current`, `${place(data)}/previous`]
+        : [`${landingOf(`${own}/incoming/${keyOf(own, data)}`)}/next`, `${place(data)}/current`];
+      const texts = (tree: string) => ["mapped", "#same", "x/f"].map((f) => read(`${tree}/${f}`));
+      assert.deepEqual([texts(now), texts(old)], [["3rd", "new", "two"], ["1st", "old", "one"]]);
+      assert.notEqual(Deno.statSync(`${old}/mode`).mode, Deno.statSync(`${now}/mode`).mode);
+      // Moving data lands on its own disk, and no hard link leads there from the copy.
+      if (type === "tmpfs" && work === "move") return;
+      assert.equal(Deno.statSync(`${old}/still`).ino, Deno.statSync(`${now}/still`).ino);
+    }));
+}
+
+/** Fails if FIEMAP says that the file's first extent is only in memory (`FIEMAP_EXTENT_DELALLOC`). */
+const IS_ON_DISK = `
+import fcntl, struct, sys
+request = struct.pack("QQIIII", 0, 4096, 0, 0, 1, 0) + bytes(56)
+answer = fcntl.ioctl(open(sys.argv[1]), 0xC020660B, request)
+assert not struct.unpack_from("I", answer, 72)[0] & 4, "the data is only in memory"`;
+import { landingOf } from "../../copies/adapters/kept_copies.ts";
+import type { Quiet } from "../../freeze/adapters/consistent_reads.ts";
+
+withMounts.test("moved data is on the disk when the target confirms it, and so is a copy", () =>
+  withNodes(async ({ data, target, pass, place }) => {
+    const checkOnDisk = (path: string) => must(["python3", "-c", IS_ON_DISK, path]);
+    await pass([data], "use");
+    await sh(`seq 2000 >${data}/copied`);
+    await pass([data], "freeze");
+    await checkOnDisk(`${place(data)}/current/copied`);
+    await pass([data], "use", "incoming");
+    await sh(`seq 2000 >${data}/moved`);
+    await pass([data], "unused", "incoming");
+    await target.received.adopt(data, "incoming", {}, signal);
+    await checkOnDisk(`${data}/moved`);
+  }));
+
+withMounts.test("the previous copy is kept, and can be put back", () =>
+  withNodes(async ({ data, target, copy }) => {
+    for (const text of ["1st", "2nd", "3rd"]) {
+      await sh(`printf ${text} >${data}/f`);
+      await copy(data);
+    }
+    assert.deepEqual(await target.received.removeAside(signal), []);
+    const id = `${data}@${new Date(2).toISOString()}`;
+    const aside = await target.received.aside(signal);
+    assert.deepEqual(aside.map((each) => [each.id, each.kind]), [[id, "previous"]]);
+    await target.received.fetcher.fillFromAside(data, id, signal);
+    await target.received.adopt(data, "incoming", {}, signal);
+    assert.equal(read(`${data}/f`), "2nd");
+  }));
+
+for (
+  const [title, loss] of [
+    ["emptied", "rm db/*"],
+    ["deleted and made anew", "mkdir new; seq 9000 >new/1; seq 9000 >new/2; rm -r db; mv new db"],
+    ["cut to a small part", "echo >db/1; echo >db/2"],
+  ]
+) {
+  withMounts.test(`the good copy of data that was ${title} outlasts later copies and a prune`, () =>
+    withNodes(async ({ data, target, copy }) => {
+      const name = `${data}/db`;
+      await sh(`mkdir ${name}; printf good >${name}/1; seq 9000 >${name}/2`);
+      await copy(name);
+      await sh(`cd ${data}; ${loss}`);
+      await copy(name);
+      await copy(name);
+      await target.received.removeAside(signal);
+      await target.expire(Date.now() + 2 * MOVED_KEPT_MS, signal);
+      await target.received.fetcher.fillFromAside(
+        name,
+        `${name}@${new Date(1).toISOString()}`,
+        signal,
+      );
+      await target.received.adopt(name, "incoming", {}, signal);
+      assert.equal(read(`${name}/1`), "good");
+    }));
+}
+
+withMounts.test("a deleted folder is not copied, and its copy stays", () =>
+  withNodes(async ({ data, copy, place }) => {
+    const name = `${data}/db`;
+    await sh(`mkdir ${name}; printf good >${name}/f`);
+    await copy(name);
+    await sh(`rm -r ${name}`);
+    await assert.rejects(copy(name), { kind: "not-found" });
+    assert.equal(read(`${place(name)}/current/f`), "good");
+  }));
+
+withMounts.test("if one folder is emptied and filled anew, the old copies of all are set aside", () =>
+  withNodes(async ({ data, target, copy }) => {
+    const names = [`${data}/db`, `${data}/wal`];
+    const fill = (text: string) => `for f in 1 2 3 4 5; do printf ${text} >db/$f; done`;
+    await sh(`cd ${data}; mkdir db wal; ${fill("good")}; printf log >wal/1`);
+    await copy(...names);
+    await sh(`cd ${data}; rm db/*; ${fill("init")}`);
+    await copy(...names);
+    const aside = await target.received.aside(signal);
+    assert.deepEqual(
+      aside.map(({ id, kind }) => [id, kind]),
+      names.map((name) => [`${name}@${new Date(1).toISOString()}`, "copy"]),
+    );
+    await target.received.fetcher.fillFromAside(names[0]!, aside[0]!.id, signal);
+    await target.received.adopt(names[0]!, "incoming", {}, signal);
+    assert.equal(read(`${data}/db/1`), "good");
+  }));
+
+Deno.test("a failover first finishes a keep that was interrupted between two names", () =>
+  withNodes(async ({ data, own, target, place }) => {
+    const [a, b] = [place(`${data}/a`), place(`${data}/b`)];
+    await sh(`mkdir -p ${a}/current ${b}/current ${b}/next; printf new >${b}/next/f`);
+    writeNote(`${own}/keeping/1`, [a, b].map((place) => ({ place, note: {} })));
+    await target.received.adopt(`${data}/b`, "copies", {}, signal);
+    assert.equal(read(`${data}/b/f`), "new");
+  }));
+
+for (
+  const [title, path, isMounted] of [
+    ["a folder with a strange name", "new/a %HOME% [b]/f", false],
+    ["a folder on another file system", "db/f", true],
+    ["a mount point", "f", true],
+    ["a single file", "acme [1].json", true],
+  ] as const
+) {
+  withMounts.test(`${title} moves, and the source's data is kept for a week`, () =>
+    withNodes(async ({ data, source, target, pass }) => {
+      if (isMounted) await sh(`mount -t tmpfs none ${data}`);
+      const file = `${data}/${path}`;
+      const name = file.replace(/\/f$/, "");
+      await sh(
+        `mkdir -p "$(dirname '${file}')"; printf rows >'${file}'; printf x >${data}/other`,
+      );
+      await pass([name], "use", "incoming");
+      await pass([name], "unused", "incoming");
+      await source.sent([name], { move: "m", at: new Date(0).toISOString() }, signal);
+      await source.leave(name, "another move", signal);
+      assert.ok(exists(file));
+      await source.leave(name, "m", signal);
+      assert.ok(!exists(file));
+      await sh(`mkdir -p "$(dirname '${file}')"; printf there >'${file}'`);
+      await target.received.adopt(name, "incoming", {}, signal);
+      assert.equal(read(file), "rows");
+      if (name === data) assert.deepEqual(namesIn(data).sort(), ["f", "other"]);
+      const counts = [];
+      for (const afterMs of [MOVED_KEPT_MS - 600_000, MOVED_KEPT_MS]) {
+        for (const node of [source, target]) {
+          const countBefore = (await node.received.aside(signal)).length;
+          await node.expire(Date.now() + afterMs, signal);
+          await node.expireMoved(Date.now() + afterMs, [name], signal);
+          assert.equal((await node.received.aside(signal)).length, countBefore);
+          await node.expireMoved(Date.now() + afterMs, [], signal);
+          counts.push((await node.received.aside(signal)).length);
+        }
+      }
+      assert.deepEqual(counts, [1, 1, 0, 1]);
+    }));
+}
+
+Deno.test("a node describes folders, and refuses its own and the machine's", () =>
+  withNodes(async ({ root, data, source }) => {
+    await sh(`cd ${data}; mkdir -p empty/lost+found; printf x >file; mkfifo pipe; ln -s /usr link`);
+    const folders = ["empty", "file", "pipe", "missing"].map((name) => `${data}/${name}`);
+    assert.deepEqual(
+      (await source.describe(folders, signal)).map(({ isEmpty, isShared }) => [isEmpty, isShared]),
+      [[true, false], [false, false], [false, true]],
+    );
+    await assert.rejects(
+      source.offerAll([`${data}/link`], "use", signal),
+      /belongs to the machine/,
+    );
+    await assert.rejects(source.offerAll([root], "use", signal), /fleet or the engine owns/);
+  }));
+
+withMounts.test("a transfer that succeeds logs no failure, although the target hangs up first", () =>
+  withNodes(async ({ data, source: { listener }, pass, logged }) => {
+    await sh(`echo one >${data}/file`);
+    const admit = listener.admit.bind(listener);
+    const closeWrite = () => Promise.reject(new Error("not connected"));
+    listener.admit = (serve) =>
+      admit((connection) => serve(Object.assign(connection, { closeWrite })));
+    await pass([data], "unused", "incoming");
+    assert.deepEqual(logged, []);
+  }));

@@ -1,0 +1,103 @@
+/**
+ * Prepares the "landing" of a volume or folder: the directory in whose tree `next` its data
+ * arrives. In fleet's own folder (`own`), each volume or folder has a directory, its `place`. The
+ * landing is the place itself, or a hidden work folder on the data's own disk.
+ */
+import { basename } from "node:path";
+import { exists, firstFolder } from "../../disks/adapters/folders.ts";
+import { landingOf, removeCopy } from "../../copies/adapters/kept_copies.ts";
+import type { LocalData } from "../../inventory/adapters/local_data.ts";
+import { writeNote } from "../../disks/adapters/own_folder.ts";
+import type { Landing } from "../../transfer/adapters/pull_part.ts";
+import { beginCopy, beginMove, type FetchAll, marker, ownOf } from "./receive_requests.ts";
+import { checkSpace } from "./space.ts";
+import { checkReplaceable } from "../../replace/adapters/read_only_paths.ts";
+import { makeWorkFolder, newWorkPath, placeFor } from "../../disks/adapters/work_folders.ts";
+import { below } from "../../disks/adapters/byte_paths.ts";
+import type { Replacer } from "../../replace/adapters/replacer.ts";
+import { removeLag } from "../../patch/adapters/target/lag.ts";
+import type { Stores } from "./incoming_stores.ts";
+
+/** Its field `place` is the landing, which is not always the directory in fleet's own folder. */
+export interface NamedLanding extends Landing {
+  /** The volume's name, or the folder's path. */
+  readonly name: string;
+}
+
+export interface LandingContext {
+  readonly stores: Stores;
+  readonly replacer: Replacer;
+  readonly localData: LocalData;
+  /** By the path of a tree, the source's file listing that the tree was last compared with. */
+  readonly bases: Map<string, string>;
+}
+
+/** Prepares the directory in which one volume or folder arrives. */
+export async function prepareLanding(
+  context: LandingContext,
+  part: FetchAll["parts"][number],
+  { store, first, isPatch = false }: Pick<FetchAll, "store" | "first" | "isPatch">,
+  signal: AbortSignal,
+): Promise<NamedLanding> {
+  const { name, continues } = part;
+  // Refuse a path now, and not when the tasks have stopped or their node is lost.
+  const path = await context.replacer.pathOf(name, signal);
+  checkReplaceable(path);
+  const place = await context.stores.place(store, name, signal);
+  // This marker says that the received data was put in place, which is not true of the new data.
+  await Deno.remove(marker(place, "adopted")).catch(() => {});
+  // Both calls clear away earlier data that this transfer must not build on.
+  if (store === "copies" && first) await beginCopy(place, part, isPatch);
+  if (store === "incoming") await beginMove(place, continues);
+  const folder = store === "incoming"
+    ? await ensureLanding(context, place, name, path, signal)
+    : place;
+  const next = `${folder}/next`;
+  // rsync changes the trees without a note of what it does.
+  if (!isPatch) removeLag(folder);
+  const own = ownOf(place);
+  const standbyCopy = `${own}/copies/${basename(place)}/current`;
+  if (!exists(next)) context.bases.delete(next);
+  // `continues` says that this node's standby copy is an older state of the incoming data.
+  const olderCopy = continues ? firstFolder(standbyCopy) : undefined;
+  // The pass starts from what an earlier pass has brought, or else from the older copy.
+  const startingTree = firstFolder(next) ?? olderCopy;
+  return {
+    name,
+    place: folder,
+    olderCopy,
+    base: context.bases.get(startingTree ?? "") ?? "",
+    // The trees `held` have much of the data already, so that much needs no new room.
+    checkSpace: (bytes) => checkSpace(name, { own, folder, bytes, held: [next, standbyCopy] }),
+  };
+}
+
+/**
+ * Chooses and creates the landing for incoming data. It is on the disk of the data's final
+ * `path`, unless a running container would see it there. A transfer that has begun keeps its
+ * landing.
+ */
+async function ensureLanding(
+  context: LandingContext,
+  place: string,
+  name: string,
+  path: string,
+  signal: AbortSignal,
+): Promise<string> {
+  if (exists(`${landingOf(place)}/next`)) return landingOf(place);
+  // An earlier landing on another disk has no data, so it is removed and the choice is made anew.
+  if (landingOf(place) !== place) await removeCopy(place);
+  const own = ownOf(place);
+  const data = await context.localData.locate(name, signal);
+  // A folder from which renames reach `path`. It lies inside the data if there is no other.
+  const onSameDisk = placeFor(own, path, [path]);
+  const isVisibleToContainers = data && below(path, onSameDisk) !== undefined &&
+    (await context.localData.users([data], signal)).length > 0;
+  if (onSameDisk === own || isVisibleToContainers) {
+    return await context.stores.place("incoming", name, signal);
+  }
+  // From now on, `landingOf` returns the path in this note.
+  writeNote(`${place}/landing`, newWorkPath(onSameDisk));
+  makeWorkFolder(landingOf(place));
+  return landingOf(place);
+}

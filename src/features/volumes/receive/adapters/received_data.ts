@@ -1,0 +1,244 @@
+/**
+ * Puts received data in place of a volume's data. To "adopt" data is to make it the volume's data,
+ * after a move (store `incoming`) or a failover (store `copies`). Replaced data is "set aside": it
+ * is kept under a time stamp for a later restore. In fleet's own folder (`own`), each store has a
+ * directory, a `place`, for each volume or folder.
+ */
+import { FleetError } from "@/src/base/errors.ts";
+import { dataTitle } from "@/src/model/data/task_data.ts";
+import { DataFetcher } from "./incoming_data.ts";
+import { Stores } from "./incoming_stores.ts";
+import type { EngineVolumes, LocalVolume } from "../../inventory/adapters/engine_volumes.ts";
+import { exists } from "../../disks/adapters/folders.ts";
+import { copyState } from "../../copies/adapters/copy_state.ts";
+import type { CopyStates } from "../../jobs/model/data_calls.ts";
+import { lossesOf, removeCopy, setCopyAside } from "../../copies/adapters/kept_copies.ts";
+import type { LocalData } from "../../inventory/adapters/local_data.ts";
+import { readNote } from "../../disks/adapters/own_folder.ts";
+import { marker, ownOf, type Store } from "./receive_requests.ts";
+import { isWithin } from "../../disks/adapters/byte_paths.ts";
+import { checkOutcomes, earlierResult } from "../../replace/adapters/outcomes.ts";
+import { Replacer } from "../../replace/adapters/replacer.ts";
+import type { Replacement } from "../../replace/adapters/replacement_job.ts";
+import { Swaps } from "../../replace/adapters/swaps.ts";
+import type { PartResult, ReplaceRequest, ReplaceStep } from "../../replace/model/replacement.ts";
+import type { Faults } from "@/src/base/faults.ts";
+import { adoptionJob } from "./adoption_job.ts";
+import { deleteLeftovers, type ListedAside, measureLeftovers } from "./leftover_data.ts";
+
+/**
+ * The volume data that this node keeps beside the engine's volumes: incoming moves and restores,
+ * standby copies, and old data that was set aside.
+ */
+export class ReceivedData {
+  readonly replacer: Replacer;
+  readonly fetcher: DataFetcher;
+  readonly #faults: Faults | undefined;
+  readonly #stores: Stores;
+
+  constructor(engine: EngineVolumes, data: LocalData, faults?: Faults) {
+    this.#faults = faults;
+    this.replacer = new Replacer(engine, data, new Swaps(engine, faults));
+    this.#stores = new Stores(this.replacer.swaps);
+    this.fetcher = new DataFetcher(this.#stores, this.replacer, data);
+  }
+
+  /**
+   * Takes one step of a job that replaces data; `REPLACE_STEPS` explains the steps. Returns a
+   * result for each volume or folder. A newer call for the same data cancels this one.
+   */
+  async replace(
+    step: ReplaceStep,
+    job: Replacement,
+    caller: AbortSignal,
+    store: Store = "incoming",
+  ): Promise<PartResult[]> {
+    if (step === "drop") {
+      await this.replacer.drop(job);
+      return [];
+    }
+    const run = (signal: AbortSignal) => this.replacer.run(step, job, signal);
+    if (step === "plan") return await run(caller);
+    return await this.#stores.withLocks(job.names, store, caller, run);
+  }
+
+  /**
+   * Runs `work` while nothing else replaces or receives this data. A later job cancels it.
+   * @throws FleetError conflict while such work runs
+   */
+  whileIdle<T>(
+    name: string,
+    caller: AbortSignal,
+    work: (signal: AbortSignal) => Promise<T>,
+  ): Promise<T> {
+    if (this.#stores.isRunning(`incoming ${name}`)) {
+      throw new FleetError("conflict", `${dataTitle(name)} is being restored: wait for that`);
+    }
+    return this.#stores.withLock(name, "incoming", caller, work);
+  }
+
+  /** Whether the job has changed no data. Cancels its running step, so the answer stays true. */
+  isUntouched(job: Pick<Replacement, "at" | "names">, caller: AbortSignal): Promise<boolean> {
+    const ask = (signal: AbortSignal) => this.replacer.isUntouched(job, signal);
+    return this.#stores.withLocks(job.names, "incoming", caller, ask);
+  }
+
+  /**
+   * Like {@link replace}, with data from a backup or from set-aside data. This node's standby copy
+   * is set aside, because it may be the newest data of a lost node.
+   */
+  async restore(step: ReplaceStep, job: Replacement, signal: AbortSignal): Promise<PartResult[]> {
+    if (step === "plan" || step === "drop") return await this.replace(step, job, signal);
+    const names = await this.#notAdopted(job, signal);
+    // An older leader or a failed move can have left data, which only takes room.
+    for (const name of job.names) await this.drop(name, "incoming", signal);
+    const beforeSwap = async () => {
+      const mayBeLastCopy = true;
+      for (const name of names) await this.drop(name, "copies", signal, mayBeLastCopy);
+    };
+    const results = await this.replace(step, { ...job, names, beforeSwap }, signal);
+    const own = await this.#stores.ownFolder(signal);
+    // A name without a result was restored by an earlier call.
+    return job.names.map((name) =>
+      results.find((result) => result.name === name) ?? earlierResult(own, name, job.at)
+    );
+  }
+
+  /**
+   * Returns the names of the job's volumes and folders that must still be restored. It leaves out
+   * data that an older leader (below level 4) has already restored, and folders inside such data. A
+   * second replacement would set the restored data aside, as if it were the person's own.
+   */
+  async #notAdopted({ at, names }: Replacement, signal: AbortSignal): Promise<readonly string[]> {
+    const pathOf = (name: string) => this.replacer.pathOf(name, signal);
+    const adopted: string[] = [];
+    for (const name of names) {
+      if (await this.isAdopted(name, at, signal)) adopted.push(await pathOf(name));
+    }
+    if (adopted.length === 0) return names;
+    const paths = await Promise.all(names.map(pathOf));
+    const isAdopted = (path: string) => adopted.some((outer) => isWithin(path, outer));
+    return names.filter((_, i) => !isAdopted(paths[i]!));
+  }
+
+  /** Like {@link adoptAll}, for one name. */
+  async adopt(
+    name: string,
+    store: Store,
+    labels: LocalVolume["labels"],
+    signal: AbortSignal,
+    at: string = new Date().toISOString(),
+  ): Promise<void> {
+    await this.adoptAll("replace", store, { at, parts: [{ name, labels }] }, signal);
+  }
+
+  /**
+   * Like {@link replace}, with the data that this node has received into `store`. `parts` are the
+   * volumes and folders. `at` is the start time of the job, and identifies it.
+   * @throws FleetError not-found without received data
+   */
+  async adoptAll(
+    step: ReplaceStep,
+    store: Store,
+    { at, parts }: Pick<ReplaceRequest, "at" | "parts">,
+    signal: AbortSignal,
+  ): Promise<PartResult[]> {
+    const places = new Map<string, string>();
+    for (const { name } of parts) places.set(name, await this.#stores.place(store, name, signal));
+    const endCopy = (name: string, place: string) => this.#endCopy(name, place, signal);
+    const job = adoptionJob(store, { at, parts }, places, endCopy);
+    const results = await this.replace(step, job, signal, store);
+    if (step === "replace") {
+      for (const place of places.values()) await this.#cleanUp(place);
+    }
+    return parts.map(({ name }) =>
+      results.find((result) => result.name === name) ??
+        earlierResult(ownOf(places.get(name)!), name, at)
+    );
+  }
+
+  /**
+   * Deletes what is left in `place` after an adoption. The volume already has its new data, so a
+   * failure is only reported.
+   */
+  async #cleanUp(place: string): Promise<void> {
+    await removeCopy(place).catch((error) => this.#faults?.note("old-data-stays", error));
+    await Deno.remove(marker(place, "separate")).catch(() => {});
+  }
+
+  /**
+   * Whether the job that started at `at` has finished the latest adoption of this incoming data.
+   */
+  async isAdopted(name: string, at: string, signal: AbortSignal): Promise<boolean> {
+    return readNote(marker(await this.#stores.place("incoming", name, signal), "adopted")) === at;
+  }
+
+  /**
+   * Removes this node's standby copy before the data in `incoming` replaces the volume's data.
+   *
+   * If the copy is an older version of the received data, the two share hard-linked files. The copy
+   * is deleted, because writes to the volume would change it too. If the copy is unrelated, it is
+   * set aside instead, because it may be the last copy of its data.
+   */
+  async #endCopy(name: string, incoming: string, signal: AbortSignal): Promise<void> {
+    // The transfer has left this marker file if its data shares no files with the copy.
+    const isUnrelated = exists(marker(incoming, "separate"));
+    await this.drop(name, "copies", signal, isUnrelated);
+  }
+
+  /**
+   * Deletes a standby copy or an unfinished transfer from `store`.
+   * @param isLast the copy may be the last one of its data, so it is set aside and not deleted
+   */
+  async drop(name: string, store: Store, caller: AbortSignal, isLast = false): Promise<void> {
+    await this.#stores.withLock(name, store, caller, async (signal) => {
+      const place = await this.#stores.place(store, name, signal);
+      if (isLast) await setCopyAside(ownOf(place), name, place);
+      else await removeCopy(place);
+    });
+  }
+
+  /** Answers the call `copy-state`. It takes no lock, because that would cancel a transfer. */
+  async copyStates(
+    names: readonly string[],
+    examines: boolean,
+    signal: AbortSignal,
+  ): Promise<CopyStates> {
+    const copies: { name: string; place: string }[] = [];
+    for (const name of names) {
+      copies.push({ name, place: await this.#stores.place("copies", name, signal) });
+    }
+    const Copies: CopyStates["Copies"][number][] = [];
+    for (const { name, place } of copies) {
+      const state = await copyState(place, examines, signal);
+      if (state.At === undefined || state.IsChanged) this.fetcher.distrustCopy(place);
+      Copies.push({ Name: name, ...state });
+    }
+    return { Copies, Lost: lossesOf(copies) };
+  }
+
+  /** Lists the set-aside data, earlier copies and unfinished transfers, with their sizes. */
+  aside(signal: AbortSignal): Promise<ListedAside[]> {
+    return measureLeftovers(this.#stores, signal);
+  }
+
+  /** Deletes entries of {@link aside}, or a default choice of them. Returns the deleted ids. */
+  removeAside(signal: AbortSignal, ids?: readonly string[]): Promise<string[]> {
+    return deleteLeftovers(this.#stores, signal, ids);
+  }
+
+  /**
+   * Finishes the renames that a kill or a power cut has interrupted. `ownFolder` does that before
+   * it returns the folder.
+   */
+  async finishInterruptedRenames(signal: AbortSignal): Promise<void> {
+    await this.#stores.ownFolder(signal);
+  }
+
+  /** @throws FleetError unavailable while some of the data is half replaced */
+  async checkWhole(names: readonly string[], signal: AbortSignal): Promise<void> {
+    const own = await this.#stores.ownFolder(signal);
+    this.replacer.swaps.checkWhole(names);
+    checkOutcomes(own, names);
+  }
+}

@@ -1,0 +1,81 @@
+/**
+ * Finds programs outside of containers, such as Samba, that have a file of some data open for
+ * writing. fleet cannot stop them, so work that needs unchanging data is refused.
+ */
+import { FleetError } from "@/src/base/errors.ts";
+import { dataTitle } from "@/src/model/data/task_data.ts";
+import type { EngineVolumes, LocalVolume } from "../../inventory/adapters/engine_volumes.ts";
+import { below, bytePath, textPath } from "../../disks/adapters/byte_paths.ts";
+import { FileCalls } from "../../disks/adapters/file_calls.ts";
+import { writableLinks } from "../../freeze/adapters/writable_files.ts";
+import { realPath } from "../../disks/adapters/places.ts";
+import { isWorkName } from "../../disks/adapters/work_folder_names.ts";
+
+/** A file that is open for writing. */
+export interface HostWrite {
+  /** The volume or folder. */
+  readonly name: string;
+  readonly path: string;
+  /** The path below the data. */
+  readonly inner: string;
+  readonly program: string;
+}
+
+/** Empty if the process has ended. */
+const readProcFile = (path: string): Promise<string> =>
+  Deno.readTextFile(`/proc/${path}`).catch(() => "");
+
+/** The files of the data that a program of the host has open for writing. */
+export async function hostWrites(
+  engine: EngineVolumes,
+  data: readonly LocalVolume[],
+  signal: AbortSignal,
+): Promise<HostWrite[]> {
+  const roots = data.map(({ name, folder }) => ({ name, root: bytePath(realPath(folder)) }));
+  const writes: HostWrite[] = [];
+  let containers: readonly { readonly Id: string }[] | undefined;
+  using calls = new FileCalls();
+  // Each `link`, such as `/proc/PID/fd/3`, leads to a file that the process sees at `path`.
+  for (const { link, path } of await writableLinks(signal)) {
+    for (const { name, root } of roots) {
+      const inner = below(root, path);
+      if (inner === undefined) continue;
+      // fleet keeps temporary "work folders" of its own inside the data. Their files are no data.
+      if (inner.split("/").some(isWorkName)) continue;
+      // The same path can be another file in the mount namespace of the process.
+      const open = await calls.status(link, { follows: true });
+      if (!open?.isFile || open.id !== (await calls.status(path))?.id) continue;
+      containers ??= await engine.containers(true, signal);
+      const pid = link.split("/")[2];
+      const status = await readProcFile(`${pid}/status`);
+      const cgroup = await readProcFile(`${pid}/cgroup`);
+      // The agent's restic writes to a repository inside the data.
+      const isAgentOrItsChild = new RegExp(`^P?Pid:\\s+${Deno.pid}$`, "m").test(status);
+      const hasEnded = cgroup === "";
+      if (isAgentOrItsChild || hasEnded) continue;
+      const isInContainer = containers.some((container) => cgroup.includes(container.Id));
+      if (isInContainer) continue;
+      const program = `${/^Name:\s+(.*)/.exec(status)?.[1]} (process ${pid})`;
+      writes.push({ name, path: textPath(path), inner: textPath(inner), program });
+    }
+  }
+  return writes;
+}
+
+/**
+ * @param moreAdvice returns text to append to the error's advice, for the name of the data
+ * @throws FleetError invalid if the list has a write
+ */
+export function refuseHostWrites(
+  [first]: readonly HostWrite[],
+  moreAdvice: (name: string) => string = () => "",
+): void {
+  if (!first) return;
+  const { name, program } = first;
+  throw new FleetError(
+    "invalid",
+    `the host's program ${program} writes to ${dataTitle(name)}: stop it or let it finish${
+      moreAdvice(name)
+    }`,
+  );
+}
