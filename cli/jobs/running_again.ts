@@ -11,9 +11,9 @@ import { poorHealth } from "@/src/model/tasks/task_health.ts";
 import { isUp, LONG_RUN_MS } from "@/src/model/tasks/task_restarts.ts";
 import { InterruptedError } from "../exit_codes.ts";
 import type { VerbContext } from "../verb.ts";
-import type { StackMoveAnswer } from "@/src/features/backups/model/stack_backup.ts";
 import { projectOf } from "@/src/model/stacks/project_home.ts";
 import { followOperation } from "./operate.ts";
+import type { StackMoveAnswer } from "@/src/features/volumes/moves/model/stack_move.ts";
 
 /** The tasks that were meant to run before the work began. */
 export type Before = readonly ApiTask[];

@@ -2,7 +2,6 @@
 import { FleetError, kindOf } from "@/src/base/errors.ts";
 import { shellWord } from "@/src/base/shell_words.ts";
 import type { ApiInfo } from "@/src/client/api_types.ts";
-import { shownUrl } from "@/src/features/backups/repository/model/backup_repository.ts";
 import type {
   FoundState,
   RecoveredProject,
@@ -18,6 +17,7 @@ import { addRestore, restoreAll, withConsent } from "../volume/restore.ts";
 import { storageKeys } from "../volume/storage_keys.ts";
 import { factsText } from "./facts.ts";
 import { followRestores, leavable } from "../jobs/follow.ts";
+import { shownUrl } from "@/src/features/volumes/replace/model/repository_access.ts";
 
 interface Flags {
   readonly passwordFile?: string;

@@ -1,5 +1,4 @@
 import { FleetError } from "@/src/base/errors.ts";
-import { isRemoteRepository } from "@/src/features/backups/repository/model/backup_repository.ts";
 import type { CliEnvironment } from "../environment.ts";
 import { OVERWRITE } from "../volume/overwrite.ts";
 import { restoreFromRepository } from "./from_repository.ts";
@@ -12,6 +11,7 @@ import type { BackupFacts } from "@/src/model/cluster/backup.ts";
 import { isStackName } from "./named_stack.ts";
 import { addPassphraseFlag, passphrase, passphraseHeader } from "./passphrase.ts";
 import { leavable } from "../jobs/follow.ts";
+import { isRemoteRepository } from "@/src/features/volumes/replace/model/repository_access.ts";
 
 export const verb = defineVerb({
   define: (command) =>

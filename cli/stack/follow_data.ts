@@ -1,8 +1,9 @@
 /** Prints the plans of `fleet stack backup`, `restore` and `move`. */
 import { FleetError } from "@/src/base/errors.ts";
 import { segment } from "@/src/client/query.ts";
-import type { StackDataPlan, StackDataStatus } from "@/src/features/backups/model/stack_backup.ts";
+import type { StackDataStatus } from "@/src/features/backups/model/stack_backup.ts";
 import type { VerbContext } from "../verb.ts";
+import type { StackDataPlan } from "@/src/features/volumes/jobs/model/stack_data.ts";
 
 export const stackPath = (stack: string): string => `/fleet/stacks/${segment(stack)}`;
 

@@ -1,7 +1,6 @@
 /** Moves one stack to a node, for `fleet stack move` and `fleet stack home`. */
 import { FleetError } from "@/src/base/errors.ts";
 import { nodeReference } from "@/src/client/nodes.ts";
-import type { StackMoveAnswer } from "@/src/features/backups/model/stack_backup.ts";
 import { confirm } from "../confirm.ts";
 import { movedText, moveJob } from "../jobs/data_jobs.ts";
 import { followJob } from "../jobs/follow.ts";
@@ -9,6 +8,7 @@ import { tasksBefore, untilRunningAgain } from "../jobs/running_again.ts";
 import { warnOfFailure } from "../several.ts";
 import type { VerbContext } from "../verb.ts";
 import { showPlan, stackPath } from "./follow_data.ts";
+import type { StackMoveAnswer } from "@/src/features/volumes/moves/model/stack_move.ts";
 
 interface MoveFlags {
   readonly dryRun?: boolean | undefined;

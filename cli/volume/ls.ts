@@ -1,13 +1,11 @@
-import type {
-  AsideVolume,
-  ListedVolume,
-} from "@/src/features/volumes/inventory/model/volume_list.ts";
+import type { ListedVolume } from "@/src/features/volumes/inventory/model/volume_list.ts";
 import { minuteText } from "@/src/model/meta.ts";
 import { addFormatFlags } from "../list_flags.ts";
 import { type ListShape, renderList } from "../render/list.ts";
 import { ago, bytesText } from "../render/text.ts";
 import { defineVerb } from "../verb.ts";
 import { show } from "../show.ts";
+import type { AsideVolume } from "@/src/features/volumes/set_aside/model/aside_volume.ts";
 
 interface Answer {
   readonly Volumes: readonly ListedVolume[];

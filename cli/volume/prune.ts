@@ -1,14 +1,14 @@
 import { FleetError, kindOf } from "@/src/base/errors.ts";
-import {
-  type AsideVolume,
-  isPrunedOnlyById,
-  type ListedVolume,
-  nameOfAside,
-} from "@/src/features/volumes/inventory/model/volume_list.ts";
+import type { ListedVolume } from "@/src/features/volumes/inventory/model/volume_list.ts";
 import { shellWord } from "@/src/base/shell_words.ts";
 import { confirmOnTerminal } from "../confirm.ts";
 import { bytesText } from "../render/text.ts";
 import { defineVerb } from "../verb.ts";
+import {
+  type AsideVolume,
+  isPrunedOnlyById,
+  nameOfAside,
+} from "@/src/features/volumes/set_aside/model/aside_volume.ts";
 
 interface Pruned {
   /** Older managers leave it out. */

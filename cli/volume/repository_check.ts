@@ -6,14 +6,11 @@ import {
   damageText,
   damageWayOut,
 } from "@/src/features/backups/checks/model/damage_words.ts";
-import type {
-  BackupCheck,
-  CheckStatus,
-  Damage,
-} from "@/src/features/backups/checks/model/repository_check.ts";
+import type { CheckStatus, Damage } from "@/src/features/backups/checks/model/repository_check.ts";
 import { leavable } from "../jobs/follow.ts";
 import { ago } from "../render/text.ts";
 import type { VerbContext } from "../verb.ts";
+import type { BackupCheck } from "@/src/model/data/volume_backup.ts";
 
 /** @throws FleetError unavailable if it has failed; InterruptedError */
 export async function runCheck(

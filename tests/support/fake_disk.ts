@@ -1,7 +1,7 @@
 import { FleetError } from "@/src/base/errors.ts";
-import { BACKUP_CALLS } from "@/src/features/backups/model/backup_calls.ts";
 import type { PartResult } from "@/src/features/volumes/replace/model/replacement.ts";
 import { decodeArgs } from "@/src/model/calls/node_call.ts";
+import { REPLACE_CALLS } from "@/src/features/volumes/replace/model/replace_calls.ts";
 
 /** A node's answers to `data-replace`, on a disk with room for what `kept` says. */
 export class FakeDisk {
@@ -13,12 +13,12 @@ export class FakeDisk {
   readonly #untouched = new Set<string>();
 
   isUntouched(query: URLSearchParams, node = ""): boolean {
-    const { at, names } = decodeArgs(BACKUP_CALLS["data-untouched"], query);
+    const { at, names } = decodeArgs(REPLACE_CALLS["data-untouched"], query);
     return names.every((name) => this.#untouched.has(`${node} ${at} ${name}`));
   }
 
   answer(query: URLSearchParams, node = ""): PartResult[] {
-    const { step, request } = decodeArgs(BACKUP_CALLS["data-replace"], query);
+    const { step, request } = decodeArgs(REPLACE_CALLS["data-replace"], query);
     const { kept, added } = this;
     this.repository = request.repository;
     if (step === "drop") return [];

@@ -14,6 +14,7 @@ import type {
 } from "@/src/features/volumes/replace/model/replacement.ts";
 import { emptyRepository } from "./backup_node.ts";
 import { printTrees } from "./tree_print.ts";
+import { openBackup } from "@/src/features/backups/restore/adapters/snapshot_source.ts";
 
 const { signal } = new AbortController();
 
@@ -42,7 +43,13 @@ export async function replacingNode(setUp: string) {
     );
     const restic = (access: NonNullable<ReplaceRequest["access"]>) =>
       new Restic(access, `${root}/cache`);
-    return { volumes, checkpoints: new Checkpoints(volumes), restic };
+    return {
+      volumes,
+      checkpoints: new Checkpoints(volumes),
+      restic,
+      openBackup: (request: ReplaceRequest, signal: AbortSignal) =>
+        openBackup(restic, request, signal),
+    };
   };
   let [agent, seconds] = [boot(), 0];
   const now = () => new Date(1_000 * ++seconds).toISOString();

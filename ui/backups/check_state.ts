@@ -1,8 +1,8 @@
 /** What the checks of the repository say of an app's backups. */
-import type { BackupCheck } from "@/src/features/backups/checks/model/repository_check.ts";
 import type { ListedVolume } from "@/src/features/volumes/inventory/model/volume_list.ts";
 import { ago, counted } from "../format.ts";
 import { type State, state } from "../states.ts";
+import type { BackupCheck } from "@/src/model/data/volume_backup.ts";
 
 /** The worst of `checks` counts. `damaged` is the number of damaged backups, older ones included. */
 export function checkState(checks: readonly BackupCheck[], damaged = 0, now = Date.now()): State {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import type { BackupCheck } from "@/src/features/backups/checks/model/repository_check.ts";
 import { checkState } from "./check_state.ts";
+import type { BackupCheck } from "@/src/model/data/volume_backup.ts";
 
 Deno.test("an app's backups are only as checked as the least checked one", () => {
   const CheckedAt = "2026-01-01T01:00:00Z";

@@ -6,9 +6,7 @@ import { unaccepted, uncoveredText } from "@/src/features/backups/save/model/unc
 import {
   NEVER,
   type StackBackup,
-  type StackDataPlan,
   type StackDataStatus,
-  type StackMoveAnswer,
   type StackRestoreAnswer,
 } from "@/src/features/backups/model/stack_backup.ts";
 import type { ListedVolume } from "@/src/features/volumes/inventory/model/volume_list.ts";
@@ -21,6 +19,8 @@ import { checkState, damagedCount } from "./check_state.ts";
 import { keptText, PlanBackups } from "./dialogs.tsx";
 import { SET_ASIDE, useOverwrite } from "./overwrite.tsx";
 import { lacksText } from "@/src/features/backups/restore/model/project_folder.ts";
+import type { StackDataPlan } from "@/src/features/volumes/jobs/model/stack_data.ts";
+import type { StackMoveAnswer } from "@/src/features/volumes/moves/model/stack_move.ts";
 
 const STATUS_EVERY_MS = 1_500;
 

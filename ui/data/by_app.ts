@@ -1,11 +1,11 @@
 /** Sorts the cluster's data by app, and set-aside data by the operation that has left it. */
 import type { BackupSchedule, StackDataStatus } from "@/src/features/backups/model/stack_backup.ts";
+import type { ListedVolume } from "@/src/features/volumes/inventory/model/volume_list.ts";
+import type { App } from "../apps.ts";
 import {
   type AsideVolume,
-  type ListedVolume,
   nameOfAside,
-} from "@/src/features/volumes/inventory/model/volume_list.ts";
-import type { App } from "../apps.ts";
+} from "@/src/features/volumes/set_aside/model/aside_volume.ts";
 
 export interface ClusterData {
   readonly Volumes: readonly ListedVolume[];

@@ -1,15 +1,15 @@
 /** An app's volumes, and each set of its set-aside data, as folded tables. */
-import {
-  type AsideVolume,
-  type ListedVolume,
-  nameOfAside,
-} from "@/src/features/volumes/inventory/model/volume_list.ts";
+import type { ListedVolume } from "@/src/features/volumes/inventory/model/volume_list.ts";
 import { isOperator } from "../api.ts";
 import { backupsPage, DATA_PAGE } from "../backups/paths.ts";
 import { ago, bytes, counted, dateTime } from "../format.ts";
 import { showPage } from "../hooks.ts";
 import { Bar, Name, Table } from "../parts/basics.tsx";
 import type { AsideSet, DataGroup } from "./by_app.ts";
+import {
+  type AsideVolume,
+  nameOfAside,
+} from "@/src/features/volumes/set_aside/model/aside_volume.ts";
 
 const ACTIONS = { move: "Move…", copies: "Copies…", remove: "Remove…" } as const;
 

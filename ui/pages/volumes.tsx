@@ -1,4 +1,3 @@
-import { nameOfAside } from "@/src/features/volumes/inventory/model/volume_list.ts";
 import { getJson, isOperator } from "../api.ts";
 import { listApps } from "../apps.ts";
 import { AllBackups, Backups } from "../backups/backups.tsx";
@@ -18,6 +17,7 @@ import { Empty, Failure, WhenLoaded } from "../parts/basics.tsx";
 import { useProblemList, useProblems } from "../problems.ts";
 import { useStacks } from "../stack_rows.ts";
 import { store } from "../store.ts";
+import { nameOfAside } from "@/src/features/volumes/set_aside/model/aside_volume.ts";
 
 const LOOK_EVERY_MS = 5_000;
 

@@ -46,7 +46,7 @@ import { leftTimes } from "./inventory/leader/left_times.ts";
 import { markStops } from "./standby/leader/mark_stops.ts";
 import { checkpoints } from "./checkpoints/core/checkpoint_records.ts";
 import { checkOwnData } from "@/src/features/backups/restore/routes/restore_rights.ts";
-import { dataJobs } from "@/src/features/backups/jobs/core/running_jobs.ts";
+import { backupJobs } from "@/src/features/backups/jobs/core/running_jobs.ts";
 import { Checks } from "@/src/features/backups/checks/model/repository_check.ts";
 import { checkProblems } from "@/src/features/backups/checks/core/check_problems.ts";
 import { dropCheck } from "@/src/features/backups/checks/core/check_records.ts";
@@ -54,6 +54,10 @@ import { checkRoutes } from "@/src/features/backups/checks/routes/check_routes.t
 import { composeReaderOf } from "@/src/wiring/file_reader.ts";
 import { sight } from "./core/sight.ts";
 import { stepCopyTimes } from "./standby/core/copy_records.ts";
+import { moveJobs } from "./moves/core/running_moves.ts";
+import { moveRoutes } from "./moves/routes/move_routes.ts";
+import { copyRoutes } from "./standby/routes/copy_routes.ts";
+import { removalRoutes } from "./inventory/routes/removal_routes.ts";
 
 export const volumes: Feature<OwnVolumes> = {
   name: "volumes",
@@ -76,7 +80,7 @@ export const volumes: Feature<OwnVolumes> = {
   methods,
   sight,
   // Lists the backups, restores, checks and moves that are running.
-  jobs: dataJobs,
+  jobs: (view) => [...moveJobs(view), ...backupJobs(view)],
   // Lets the routes of other features ask the nodes about their data.
   nodesData,
   // Loops of the leader. They store since when no replica uses a node's data, and planned stops.
@@ -91,6 +95,9 @@ export const volumes: Feature<OwnVolumes> = {
   giveUpData: (context, data, asker) => void performNoted(context, "volume.reset", data, asker),
   routes: [
     ...volumeRoutes,
+    ...moveRoutes,
+    ...copyRoutes,
+    ...removalRoutes,
     ...leftoverRoutes,
     ...volumeBackupRoutes,
     ...checkRoutes,

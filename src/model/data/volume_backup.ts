@@ -280,3 +280,12 @@ export function kinship(
 }
 
 const serviceOfSlot = (slot: string): string => slot.slice(0, slot.lastIndexOf("."));
+
+/** What the checks say of one backup. It is empty until the first check after the backup. */
+export interface BackupCheck {
+  /** When all of its files were last found in the repository. */
+  readonly CheckedAt?: string;
+  /** All of its data was read since this time. */
+  readonly ReadAt?: string;
+  readonly Damaged?: boolean;
+}

@@ -7,11 +7,11 @@ import { reportVolumes } from "@/src/features/volumes/inventory/core/volume_repo
 import { backupCover } from "@/src/features/backups/save/core/covered_data.ts";
 import { tryStackMove } from "@/src/features/volumes/moves/core/stack_moves.ts";
 import { checkOwnData } from "@/src/features/backups/restore/routes/restore_rights.ts";
-import { rehearsal } from "@/src/features/backups/restore/routes/stack_rehearsal.ts";
 import { STACKS_FOLDER } from "@/src/model/containers/bind_settings.ts";
 import type { Person } from "@/src/model/access/person.ts";
 import type { NodeData } from "@/src/model/data/volume.ts";
 import { shopFile, withShop } from "../updates/update_world.ts";
+import { rehearsal } from "@/src/features/volumes/jobs/core/rehearsal.ts";
 
 const SHOP = "/fleet/stacks/shop";
 const DATA = "/srv/apps/shop/data";
@@ -95,7 +95,10 @@ for (const [mode, path] of [["replicated", "/srv/apps"], ["global", DATA]]) {
         Description: { ...node.Description, Hostname: "h2" },
       });
     });
-    const { Problems, Moves } = tryStackMove(rehearsal(world.store), { name: "shop", to: "node2" });
+    const { Problems, Moves } = tryStackMove(rehearsal(world.store, Date.now()), {
+      name: "shop",
+      to: "node2",
+    });
     assert.deepEqual([Problems, Moves[0]!.Names], [[], [DATA, "shop_db"]]);
   });
 }

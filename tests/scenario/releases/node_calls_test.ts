@@ -23,11 +23,14 @@ import {
 import type { OwnAnswers } from "@/src/roles/exchange/node.ts";
 import { answering, type CallContext, serveCalls } from "@/src/roles/exchange/node_calls.ts";
 import { ManualClock } from "../../support/manual_clock.ts";
+import { REPLACE_CALLS } from "@/src/features/volumes/replace/model/replace_calls.ts";
+import { CHECKPOINT_CALLS } from "@/src/features/volumes/checkpoints/model/checkpoint_calls.ts";
 
 const CALLS: Readonly<Record<string, NodeCall>> = {
   ...{ ...MACHINE_CALLS, ...KERNEL_CALLS, ...DASHBOARD_CALLS, ...LEASE_CALLS, ...STACK_CALLS },
   ...{ ...PROXY_CALLS, ...FLOATING_CALLS, ...IMAGE_CALLS, ...UPDATE_CALLS },
-  ...{ ...DATA_CALLS, ...BACKUP_CALLS, ...STATE_CALLS, ...CHECK_CALLS, ...FILE_CALLS },
+  ...{ ...DATA_CALLS, ...REPLACE_CALLS, ...CHECKPOINT_CALLS },
+  ...{ ...BACKUP_CALLS, ...STATE_CALLS, ...CHECK_CALLS, ...FILE_CALLS },
 };
 /** The transfer protocol of 0.1.0, which no leader uses between nodes at the floor. */
 const RETIRED = /^volume-(offer|fetch|keep)\?/;

@@ -393,7 +393,7 @@ Deno.test("a backup names the mounts, build sources and images that it lacks", a
     `  merged: {image: "${IMAGE_REGISTRY}/shop/merged"}\n`;
   for (const place of ["nowhere", "here"]) {
     const ask = async () => resultLines(async () => place);
-    const run = { store: world.store, clock: realClock, ask, work: { options: { readProject } } };
+    const run = { store: world.store, clock: realClock, ask, readProject };
     const lacks = await lacksOf(run as unknown as JobRun, {
       ...{ stack: "shop", state: { ...state, Version: { ...state.Version!, File } }, named: [] },
       parts: [{ Name: `${world.root}/shop/data`, NodeID: "node1", Slots: [] }],

@@ -184,16 +184,14 @@ export async function stackDataWorld(beforeCall: () => void = () => {}) {
         store,
         clock,
         logger: silentLogger,
-        seal: fakeSeal,
         jobWatch,
-        readProject,
         nodeId: "node1",
       },
       ask: (nodeId, path, signal) => Promise.resolve(answer(nodeId, path, signal)),
       perform: (method, args) => backend.call(method, args),
     });
     recordStalls({ ...work.options, jobWatch }, leading.signal).catch(() => {});
-    const jobs = new VolumeBackups(work);
+    const jobs = new VolumeBackups(work, { seal: fakeSeal, readProject });
     for (const part of [jobs, new VolumeMoves(work)]) part.start(leading.signal);
     if (answers.has("backup-inspect")) {
       new RepositoryChecks(work, jobs).start(leading.signal);

@@ -11,7 +11,7 @@ import { dueStacks } from "../schedules/core/stack_schedules.ts";
 import { clusterOf } from "@/src/model/view.ts";
 import type { Volume } from "@/src/model/data/volume.ts";
 import type { JobKind, VolumeJob } from "@/src/model/data/volume_backup.ts";
-import { type JobRun, jobRun, RETRY_MS } from "../jobs/leader/job_run.ts";
+import { type JobRun, jobRun, RETRY_MS, type StackTools } from "../jobs/leader/job_run.ts";
 import { MendedParts } from "../save/leader/mended_parts.ts";
 import { noteFailure, type VolumeWork } from "@/src/features/volumes/jobs/leader/volume_work.ts";
 import type { CallWatch } from "@/src/model/calls/call_node.ts";
@@ -41,6 +41,7 @@ interface Running {
  */
 export class VolumeBackups {
   readonly #work: VolumeWork;
+  readonly #tools: StackTools;
   /** The jobs that this leader works on now, by id. */
   readonly #running = new Map<string, Running>();
   /** Aborted when this node stops being the leader. */
@@ -65,10 +66,12 @@ export class VolumeBackups {
    */
   constructor(
     work: VolumeWork,
+    tools: StackTools = {},
     saveState: (job?: CallWatch) => Promise<void> | undefined = () => undefined,
   ) {
     this.#saveState = saveState;
     this.#work = work;
+    this.#tools = tools;
   }
 
   /**
@@ -77,7 +80,8 @@ export class VolumeBackups {
   #runOf(job: Pick<VolumeJob, "ID" | "Kind">, signal: AbortSignal, stack?: string): JobRun {
     // A retry may remove the old locks of all nodes only while no other job runs.
     const isOnlyJob = () => this.#running.size === 1;
-    return jobRun(this.#work.of(job), { signal, stack, leading: this.#leading }, isOnlyJob);
+    const fields = { ...this.#tools, signal, stack, leading: this.#leading };
+    return jobRun(this.#work.of(job), fields, isOnlyJob);
   }
 
   /** Runs the queue and the schedules until `signal` says that this manager no longer leads. */

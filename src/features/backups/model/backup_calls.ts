@@ -14,35 +14,19 @@ import {
   type Sendable,
   textThat,
   UNLIMITED,
-  withCheck,
 } from "@/src/model/calls/node_call.ts";
 import { KeepRules } from "@/src/model/data/volume_backup.ts";
-import { checkRepository, REPOSITORIES_LEVEL } from "../repository/model/backup_repository.ts";
-import { DataName, Time } from "@/src/features/volumes/jobs/model/data_calls.ts";
-import { Lineage } from "../save/model/losses.ts";
+import { REPOSITORIES_LEVEL } from "../repository/model/backup_repository.ts";
+import { DataName } from "@/src/features/volumes/jobs/model/data_calls.ts";
 import { PARTIAL_LEVEL } from "../save/model/missing_parts.ts";
 import { NodesKey } from "../recovery/model/recovery.ts";
 import { isSnapshotId } from "./snapshot.ts";
 import { StackBackup } from "./stack_backup.ts";
-import {
-  PartResult,
-  REPLACE_LEVEL,
-  REPLACE_STEPS,
-  ReplaceRequest,
-} from "@/src/features/volumes/replace/model/replacement.ts";
 import { PROJECT_LEVEL, WrittenProject } from "../restore/model/project_folder.ts";
+import { Lineage } from "@/src/features/volumes/content/model/content.ts";
+import { access } from "@/src/features/volumes/replace/model/repository_access.ts";
 
-/**
- * The repository's address and key. They are checked, because some addresses and variables make
- * restic run other programs, as root on the node.
- */
-export const access = withCheck(
-  obj({ url: str, password: str, key: opt(str), env: map(str), cluster: opt(str) }),
-  ({ url, env }) => checkRepository(url, env),
-);
 export const snapshot = textThat(isSnapshotId, "is not a snapshot");
-/** A snapshot's id or a time. It is checked, because it goes into a path or to restic. */
-const version = textThat((text) => /^\w[\w:.-]*$/.test(text), "is neither a snapshot nor a time");
 const flag = maybe(bool, false);
 const texts = maybe(list(str), []);
 /** Why no container writes during the backup: all are frozen (paused), or none uses the data. */
@@ -110,31 +94,6 @@ const listing = { ...long, resultChars: 128 * 1024 * 1024 } as const;
 const minutes = (count: number) => ({ isPacked: true, timeoutMs: count * 60_000 } as const);
 
 export const BACKUP_CALLS = callTable("volumes", {
-  /** Takes one step in the replacement of data, as for a restore, a move or a failover. */
-  "data-replace": {
-    level: REPLACE_LEVEL,
-    timeoutMs: UNLIMITED,
-    args: obj({
-      step: oneOf(REPLACE_STEPS),
-      request: obj({
-        ...ReplaceRequest.entries,
-        at: Time,
-        parts: list(obj({ name: DataName, version: opt(version), labels: opt(labels) })),
-        access: opt(access),
-      }),
-    }),
-    answer: list(PartResult),
-  },
-  /**
-   * Whether the replacement that began at `at` has fetched all new data (the step `complete`), and
-   * has changed none of the present data yet.
-   */
-  "data-untouched": {
-    level: REPLACE_LEVEL,
-    timeoutMs: 15 * 60_000,
-    args: obj({ at: Time, names: list(DataName) }),
-    answer: bool,
-  },
   /**
    * Opens the repository, or creates it. `oldFormat` asks for the format of restic before 0.14;
    * nodes before 0.3.0 ignore it.

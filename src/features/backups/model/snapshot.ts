@@ -5,7 +5,7 @@
  */
 import type { DataLoss } from "@/src/model/data/data_loss.ts";
 import { type Infer, list, obj, opt, str } from "@/src/model/json.ts";
-import type { BackupCheck } from "../checks/model/repository_check.ts";
+import type { BackupCheck } from "@/src/model/data/volume_backup.ts";
 
 /**
  * A snapshot of a volume, as lists show it. A snapshot of several volumes and folders has one entry

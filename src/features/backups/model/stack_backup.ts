@@ -30,14 +30,15 @@ import { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { Uncovered } from "@/src/model/data/uncovered.ts";
 import type { View } from "@/src/model/view.ts";
 import {
+  type BackupCheck,
   BackupGaps,
   BackupPlan,
   type BackupRepository,
   MissingPart,
 } from "@/src/model/data/volume_backup.ts";
 import { Stack, Version } from "@/src/features/stacks/model/stack.ts";
-import type { BackupCheck } from "../checks/model/repository_check.ts";
 import { Lack } from "../restore/model/project_folder.ts";
+import { type StackDataPlan, StackPart } from "@/src/features/volumes/jobs/model/stack_data.ts";
 
 /** The level of `volumes` that a stack's backup needs on managers, and on nodes with its data. */
 export const STACK_LEVEL = 3;
@@ -45,10 +46,6 @@ export const STACK_LEVEL = 3;
 export const ALL_STACKS = "*";
 /** A stack with this as its schedule is skipped by the schedule for all stacks. */
 export const NEVER = "never";
-
-/** One volume or folder on one node. Replicas have several parts with the same name. */
-export const StackPart = obj({ Name: str, NodeID: str, Slots: list(str), Snapshot: opt(str) });
-export type StackPart = Infer<typeof StackPart>;
 
 /** A backup or a restore of a stack. Its volumes are reserved meanwhile. */
 export const StackJob = obj({
@@ -258,29 +255,10 @@ export interface BackupSchedule {
   readonly Last?: Pick<StackResult, "At" | "Problem">;
 }
 
-/** What a restore or a move will do. With `Problems`, it is refused. */
-export interface StackDataPlan {
-  readonly Lines: readonly string[];
-  readonly Warnings: readonly string[];
-  readonly Problems: readonly string[];
-  /** Set if a restore needs `Overwrite`: what it would delete, and why. */
-  readonly Overwrites?: string;
-}
-
 export interface StackRestoreAnswer extends StackDataPlan {
   readonly Backup: StackBackup;
   /** The job's id; absent after a dry run. */
   readonly ID?: string;
-}
-
-export interface StackMoveAnswer extends StackDataPlan {
-  /** One move for each node that has data. Their ids mean nothing after a dry run. */
-  readonly Moves: readonly { readonly ID: string; readonly Names: readonly string[] }[];
-  /**
-   * Set if the stack's services run together on one node, and the move changes that node to
-   * `NodeID`. `Followers` are the running services that have no data, and go there too.
-   */
-  readonly Project?: { readonly NodeID: string; readonly Followers: readonly string[] };
 }
 
 /** A piece of a record, at `offset`. The last piece names the record's snapshots and version. */

@@ -9,11 +9,7 @@ import { hasOwnHistories } from "../schedules/core/backup_nodes.ts";
 import { labels, obj, opt, str } from "@/src/model/json.ts";
 import { nodeName } from "@/src/model/nodes/node.ts";
 import { clusterOf, type View } from "@/src/model/view.ts";
-import {
-  checkRepository,
-  type RepositoryAccess,
-  shownUrl,
-} from "../repository/model/backup_repository.ts";
+import type { RepositoryAccess } from "../repository/model/backup_repository.ts";
 import { KeepRules } from "@/src/model/data/volume_backup.ts";
 import { ALL_STACKS } from "../model/stack_backup.ts";
 import { plainText } from "@/src/api/routes/query.ts";
@@ -26,6 +22,10 @@ import { setRepository } from "../repository/routes/set_repository.ts";
 import { nodeIdOf } from "../restore/routes/restore_routes.ts";
 import { type Route, route } from "@/src/api/routes/route.ts";
 import type { Volume } from "@/src/model/data/volume.ts";
+import {
+  checkRepository,
+  shownUrl,
+} from "@/src/features/volumes/replace/model/repository_access.ts";
 
 const PASSWORD_BYTES = 24;
 const newPassword = (): string =>

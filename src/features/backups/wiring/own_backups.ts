@@ -35,10 +35,12 @@ import type {
   ReplaceRequest,
   ReplaceStep,
 } from "@/src/features/volumes/replace/model/replacement.ts";
+import { REPLACE_CALLS } from "@/src/features/volumes/replace/model/replace_calls.ts";
+import { openBackup } from "../restore/adapters/snapshot_source.ts";
 
 const LOCATE_MS = 30_000;
 
-type AllCalls = typeof BACKUP_CALLS & typeof CHECK_CALLS;
+type AllCalls = typeof BACKUP_CALLS & typeof CHECK_CALLS & typeof REPLACE_CALLS;
 type SomeHandlers = Partial<Parameters<typeof serveCalls<AllCalls>>[1]>;
 
 /** Returns the reason why this node cannot back up volumes, if there is one. */
@@ -81,7 +83,7 @@ export class OwnBackups {
 
   calls(checkpoints: Checkpoints): NodeCalls {
     return {
-      ...serveCalls({ ...BACKUP_CALLS, ...CHECK_CALLS }, {
+      ...serveCalls({ ...BACKUP_CALLS, ...CHECK_CALLS, ...REPLACE_CALLS }, {
         ...this.#repositoryHandlers(),
         ...this.#saveHandlers(),
         ...this.#restoreHandlers(checkpoints),
@@ -170,7 +172,12 @@ export class OwnBackups {
         const needsStoppedTasks = step === "complete" || step === "replace";
         if (needsStoppedTasks) this.#guard.checkUnused(names);
         return await replaceStep(
-          { volumes: this.#volumes, checkpoints, restic: (access) => backups.restic(access) },
+          {
+            volumes: this.#volumes,
+            checkpoints,
+            openBackup: (request, signal) =>
+              openBackup((access) => backups.restic(access), request, signal),
+          },
           step,
           request,
           signal,

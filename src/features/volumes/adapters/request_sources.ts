@@ -4,21 +4,18 @@
  * that this node has kept) or a backup.
  */
 import { checkAsideMounts } from "../set_aside/adapters/entries.ts";
-import { FleetError } from "@/src/base/errors.ts";
-import type { RepositoryAccess } from "@/src/features/backups/repository/model/backup_repository.ts";
 import type { PartResult, ReplaceRequest, ReplaceStep } from "../replace/model/replacement.ts";
 import type { Checkpoints } from "../checkpoints/adapters/checkpoints.ts";
 import { refuseHostWrites } from "../replace/adapters/host_writers.ts";
 import { leftoverSource } from "../receive/adapters/leftover_source.ts";
 import type { NodeVolumes } from "../node_volumes/adapters/node_volumes.ts";
-import { snapshotSource } from "@/src/features/backups/restore/adapters/snapshot_source.ts";
 import type { Source } from "../replace/adapters/source.ts";
-import type { Restic } from "@/src/features/backups/repository/adapters/restic.ts";
 
 interface Sources {
   readonly volumes: NodeVolumes;
   readonly checkpoints: Checkpoints;
-  readonly restic: (access: RepositoryAccess) => Restic;
+  /** Opens the snapshots that the request names. */
+  readonly openBackup: (request: ReplaceRequest, signal: AbortSignal) => Promise<Source>;
 }
 
 /**
@@ -46,13 +43,16 @@ export async function replaceStep(
   }
   // The source is set-aside data or a backup. The cluster cannot stop a host's program either.
   if (isBeforeStop) refuseHostWrites(await volumes.hostWrites(names, caller));
-  const openSource = kind === "aside" ? openSetAsideData : openBackup;
+  const openSource = (signal: AbortSignal) =>
+    kind === "aside"
+      ? openSetAsideData(volumes, request, signal)
+      : sources.openBackup(request, signal);
   return await volumes.received.restore(step, {
     at,
     names,
     mayOverwrite,
     repository,
-    source: (signal) => openSource(sources, request, signal),
+    source: openSource,
     labelsOf: (name) => parts.find((part) => part.name === name)?.labels,
     // Files that equal the restored ones stay in place.
     compares: true,
@@ -60,7 +60,7 @@ export async function replaceStep(
 }
 
 async function openSetAsideData(
-  { volumes }: Sources,
+  volumes: NodeVolumes,
   { parts }: ReplaceRequest,
   signal: AbortSignal,
 ): Promise<Source> {
@@ -71,17 +71,4 @@ async function openSetAsideData(
   // `version` is the time at which the data was set aside.
   const ids = new Map(parts.map(({ name, version }) => [name, `${name}@${version}`]));
   return leftoverSource(ownFolder, ids);
-}
-
-async function openBackup(
-  { restic }: Sources,
-  { parts, access }: ReplaceRequest,
-  signal: AbortSignal,
-): Promise<Source> {
-  if (!access) throw new FleetError("invalid", "the request names no backup repository");
-  const snapshotIds = new Map<string, string>();
-  for (const { name, version } of parts) {
-    if (version) snapshotIds.set(name, version);
-  }
-  return await snapshotSource(restic(access), snapshotIds, signal);
 }

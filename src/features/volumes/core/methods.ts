@@ -24,12 +24,7 @@ import type {
 import type { BackupPlan, JobKind, JobResult, VolumeJob } from "@/src/model/data/volume_backup.ts";
 import type { NodesKey } from "@/src/features/backups/recovery/model/recovery.ts";
 import type { RestorePart } from "@/src/features/backups/model/snapshot.ts";
-import type {
-  StackJob,
-  StackMoveAnswer,
-  StackPart,
-  StackResult,
-} from "@/src/features/backups/model/stack_backup.ts";
+import type { StackJob, StackResult } from "@/src/features/backups/model/stack_backup.ts";
 import { planStackBackups } from "@/src/features/backups/jobs/core/stack_backup_plan.ts";
 import { endStackJob } from "@/src/features/backups/jobs/core/stack_job_ends.ts";
 import { progressStackJob } from "@/src/features/backups/jobs/core/stack_job_progress.ts";
@@ -82,6 +77,8 @@ import type {
   Inventory,
   RepositoryCheck,
 } from "@/src/features/backups/checks/model/repository_check.ts";
+import type { StackPart } from "../jobs/model/stack_data.ts";
+import type { StackMoveAnswer } from "../moves/model/stack_move.ts";
 
 interface Methods {
   /** Records which volumes and folders a node has. */

@@ -9,7 +9,7 @@ import type { ListedVolume } from "../inventory/model/volume_list.ts";
 import { failoverProblems } from "../standby/core/failover_problems.ts";
 import { copyLossProblems } from "../standby/core/loss_problems.ts";
 import { reasonOf } from "@/src/features/backups/jobs/core/job_reasons.ts";
-import { listVolumes, tasksWith } from "../listing/core/volume_list.ts";
+import { listVolumes } from "../listing/core/volume_list.ts";
 import { dataFlaw } from "@/src/core/data/waits/data_flaws.ts";
 import { shellWord } from "@/src/base/shell_words.ts";
 import { humanDuration } from "@/src/base/duration.ts";
@@ -31,6 +31,7 @@ import { areBackupsInDoubt } from "@/src/features/backups/checks/model/repositor
 import { paceOfVolume } from "@/src/core/data/standby/copy_pace.ts";
 import { appsCovering } from "@/src/core/data/standby/covered_data.ts";
 import { paceProblems } from "../standby/core/pace_problems.ts";
+import { tasksWith } from "../inventory/core/volume_users.ts";
 
 /** A copy is overdue at this many times the age at which the next one should have arrived. */
 const LATE_INTERVALS = 2;

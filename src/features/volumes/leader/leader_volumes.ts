@@ -10,11 +10,12 @@ import { VolumeReports } from "../inventory/leader/volume_reports.ts";
 import { StateBackups } from "@/src/features/backups/recovery/leader/state_backups.ts";
 import type { StateSource } from "@/src/features/backups/recovery/leader/save_state.ts";
 import { Failovers } from "../standby/leader/failovers.ts";
-import { type LeaderVolumesOptions, VolumeWork } from "../jobs/leader/volume_work.ts";
+import { VolumeWork } from "../jobs/leader/volume_work.ts";
 import type { Leader } from "@/src/roles/manager/cluster_work.ts";
 import type { RecordSeal } from "@/src/features/backups/model/stack_backup.ts";
 import { RepositoryChecks } from "@/src/features/backups/checks/leader/run_checks.ts";
 import { expireMovedData } from "../set_aside/leader/expire_moved.ts";
+import type { StackTools } from "@/src/features/backups/jobs/leader/job_run.ts";
 
 /**
  * @param source provides the cluster's own state for its backups. Without it, the state is not
@@ -26,10 +27,10 @@ export function leadVolumes(
   leader: Leader,
   source?: StateSource,
   seal?: RecordSeal,
-  readProject?: LeaderVolumesOptions["readProject"],
+  readProject?: StackTools["readProject"],
 ): void {
   const { signal } = leader.group;
-  const work = new VolumeWork({ ...leader, seal, readProject });
+  const work = new VolumeWork({ ...leader });
   const reports = new VolumeReports(work);
   reports.start(signal);
   new VolumeMoves(work).start(signal);
@@ -37,7 +38,7 @@ export function leadVolumes(
   const state = source && new StateBackups(work, leader.nodeId, source);
   state?.start(signal);
   // With this callback, a job has the changes of the cluster's state saved at once.
-  const backups = new VolumeBackups(work, (job) => state?.saveChanges(job));
+  const backups = new VolumeBackups(work, { seal, readProject }, (job) => state?.saveChanges(job));
   backups.start(signal);
   // Like the state's backups, checks need a real repository.
   if (source) new RepositoryChecks(work, backups).start(signal);

@@ -35,6 +35,8 @@ import type { AgentData } from "@/src/roles/agent/agent_ports.ts";
 import { openCopyGuard, openDataGuard } from "../guard/wiring/open_guards.ts";
 import { Checkpoints } from "../checkpoints/adapters/checkpoints.ts";
 import { applyEdit, noteCommon, readEdit } from "../moves/adapters/left_files.ts";
+import { CHECKPOINT_CALLS } from "../checkpoints/model/checkpoint_calls.ts";
+import { leave, noteAllSent } from "../moves/adapters/moved_away.ts";
 
 const LIST_TIMEOUT_MS = 15_000;
 const EXPIRE_EVERY_MS = 60 * 60_000;
@@ -157,10 +159,10 @@ export class OwnVolumes {
     };
   }
 
-  /** `model/data_calls.ts` says what each of these calls is for. */
+  /** The two tables say what each of these calls is for. */
   #dataCalls(): NodeCalls {
     const volumes = this.#volumes;
-    return serveCalls(DATA_CALLS, {
+    return serveCalls({ ...DATA_CALLS, ...CHECKPOINT_CALLS }, {
       "volumes": (_, { signal }) => volumes.withData(signal),
       "data": ({ folders }, { signal }) =>
         this.guard.answer(folders, () => volumes.describe(folders, signal), signal),
@@ -211,7 +213,7 @@ export class OwnVolumes {
       },
       "data-fetch": (args, { signal, say }) => this.#fetch(args, say, signal),
       "data-sent": ({ names, move, at, inProject }, { signal }) =>
-        volumes.sent(names, { move, at }, signal, inProject),
+        noteAllSent(volumes, names, { move, at }, signal, inProject),
       "edit-read": async ({ name }, { signal }) => {
         const { folder } = await volumes.data.find(name, signal);
         return readEdit(await volumes.engine.ownFolder(signal), name, folder);
@@ -222,7 +224,7 @@ export class OwnVolumes {
       "edit-sent": async ({ name, digest }, { signal }) =>
         noteCommon(await volumes.engine.ownFolder(signal), name, digest),
       "data-adopted": ({ name, at }, { signal }) => volumes.received.isAdopted(name, at, signal),
-      "data-leave": ({ name, move }, { signal }) => volumes.leave(name, move, signal),
+      "data-leave": ({ name, move }, { signal }) => leave(volumes, name, move, signal),
       "data-room": ({ parts }, { signal }) => checkRoom(volumes, parts, signal),
       "data-rename": ({ name, to }, { signal }) => renameFolder(volumes, name, to, signal),
       "data-renamed": ({ name, to }, { signal }) => isRenamed(volumes, name, to, signal),
@@ -287,7 +289,7 @@ export class OwnVolumes {
    * must read the tasks' real data, so the data is checked before and after it.
    */
   async #runCheckpointStep(
-    { step, request }: DataCallArgs<"checkpoint">,
+    { step, request }: Infer<typeof CHECKPOINT_CALLS.checkpoint.args>,
     signal: AbortSignal,
   ): Promise<void> {
     if (step === "copy") await this.guard.checkSource(request.names, signal);

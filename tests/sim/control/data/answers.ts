@@ -4,7 +4,6 @@ import { FleetError } from "@/src/base/errors.ts";
 import type { HttpAnswer } from "@/src/base/http/answer.ts";
 import { resultLines } from "@/src/base/http/result_lines.ts";
 import type { SeededRandom } from "@/src/base/random.ts";
-import { BACKUP_CALLS } from "@/src/features/backups/model/backup_calls.ts";
 import type { PartResult } from "@/src/features/volumes/replace/model/replacement.ts";
 import { decodeArgs } from "@/src/model/calls/node_call.ts";
 import type { NodeData } from "@/src/model/data/volume.ts";
@@ -14,6 +13,7 @@ import type { FakeExecutor } from "../../../support/fake_executor.ts";
 import type { Disk } from "./disk.ts";
 import { type Dir, type History, isEmpty, isPath } from "./history.ts";
 import type { DataGuard } from "@/src/features/volumes/guard/node/data_guard.ts";
+import { REPLACE_CALLS } from "@/src/features/volumes/replace/model/replace_calls.ts";
 
 /** The longest time that a transfer, a backup or a download takes. */
 const MAX_TRANSFER_MS = 2_500;
@@ -253,7 +253,7 @@ function adopt({ machine, query, name }: Request): void {
 /** The simulated disks have room, so the steps are those of the older calls. */
 async function replace(given: Request): Promise<PartResult[]> {
   const { step, request: { at, source, parts } } = decodeArgs(
-    BACKUP_CALLS["data-replace"],
+    REPLACE_CALLS["data-replace"],
     given.query,
   );
   const { machine } = given;
@@ -278,7 +278,7 @@ async function replace(given: Request): Promise<PartResult[]> {
 }
 
 function isUntouched({ machine: { disk }, query }: Request): boolean {
-  const { at, names } = decodeArgs(BACKUP_CALLS["data-untouched"], query);
+  const { at, names } = decodeArgs(REPLACE_CALLS["data-untouched"], query);
   return names.every((name) => disk.adopted.get(`incoming ${name}`) !== at);
 }
 

@@ -2,11 +2,11 @@
 import { FleetError } from "@/src/base/errors.ts";
 import type { HttpAnswer } from "@/src/base/http/answer.ts";
 import { resultLines } from "@/src/base/http/result_lines.ts";
-import { BACKUP_CALLS } from "@/src/features/backups/model/backup_calls.ts";
-import { DATA_CALLS } from "@/src/features/volumes/jobs/model/data_calls.ts";
 import { decodeArgs } from "@/src/model/calls/node_call.ts";
 import { answer, type Host } from "../data/answers.ts";
 import type { Machine } from "./machine.ts";
+import { REPLACE_CALLS } from "@/src/features/volumes/replace/model/replace_calls.ts";
+import { CHECKPOINT_CALLS } from "@/src/features/volumes/checkpoints/model/checkpoint_calls.ts";
 
 const ANSWERS: Readonly<Record<string, (machine: Machine, query: URLSearchParams) => unknown>> = {
   "backup-record": () => "record",
@@ -56,7 +56,7 @@ function hostOf(machine: Machine): Host {
 }
 
 function checkpoint({ disk, checkpoints }: Machine, query: URLSearchParams): null {
-  const { step, request: { at, names } } = decodeArgs(DATA_CALLS.checkpoint, query);
+  const { step, request: { at, names } } = decodeArgs(CHECKPOINT_CALLS.checkpoint, query);
   for (const name of names) {
     const key = `${at} ${name}`;
     if (step === "finish") checkpoints.set(key, disk.dirs.get(name)?.history);
@@ -70,7 +70,7 @@ function checkpoint({ disk, checkpoints }: Machine, query: URLSearchParams): nul
 
 /** Makes a checkpoint the received data, which the shared answer then puts in place. */
 function stageCheckpoint({ disk, checkpoints }: Machine, query: URLSearchParams): void {
-  const { request: { at, parts } } = decodeArgs(BACKUP_CALLS["data-replace"], query);
+  const { request: { at, parts } } = decodeArgs(REPLACE_CALLS["data-replace"], query);
   for (const { name, version } of parts) {
     const key = `incoming ${name}`;
     if (!checkpoints.has(`${version} ${name}`) || disk.adopted.get(key) === at) continue;

@@ -6,6 +6,7 @@
 import { bool, type Infer, int, list, obj, oneOf, opt, str } from "@/src/model/json.ts";
 import { metaFields, timeMs } from "@/src/model/meta.ts";
 import { clusterOf, type View } from "@/src/model/view.ts";
+import type { BackupCheck } from "@/src/model/data/volume_backup.ts";
 
 /** The level of `volumes` from which nodes check and repair the backup repository. */
 export const REPOSITORY_CHECK_LEVEL = 5;
@@ -147,15 +148,6 @@ export const areBackupsInDoubt = (view: View): boolean =>
 /** The API's answer about checks. `Last` is the result for the present repository. */
 export interface CheckStatus extends Pick<Checks, "DailyBytes" | "Request" | "Answer" | "Failure"> {
   readonly Last?: RepositoryCheck;
-}
-
-/** What the checks say of one backup. It is empty until the first check after the backup. */
-export interface BackupCheck {
-  /** When all of its files were last found in the repository. */
-  readonly CheckedAt?: string;
-  /** All of its data was read since this time. */
-  readonly ReadAt?: string;
-  readonly Damaged?: boolean;
 }
 
 /** A backup of a stack or a volume, as lists show it. */

@@ -1,8 +1,8 @@
 /** Looks a volume's backup up in the results of the repository's checks. */
-import type { JobResult } from "@/src/model/data/volume_backup.ts";
+import type { BackupCheck, JobResult } from "@/src/model/data/volume_backup.ts";
 import type { View } from "@/src/model/view.ts";
 import { newestBackup } from "../../model/stack_backup.ts";
-import { type BackupCheck, backupCheck, checkOf, currentCheck } from "./repository_check.ts";
+import { backupCheck, checkOf, currentCheck } from "./repository_check.ts";
 
 /**
  * What the checks of the repository say about a volume's backup. If that was made with the backup

@@ -9,13 +9,13 @@ import { checkFloor } from "@/src/model/cluster/floor.ts";
 import { bool, obj, opt, uint } from "@/src/model/json.ts";
 import type { View } from "@/src/model/view.ts";
 import {
-  type BackupCheck,
   backupCheck,
   type CheckedBackup,
   CHECKS,
   type CheckStatus,
   currentCheck,
 } from "../model/repository_check.ts";
+import type { BackupCheck } from "@/src/model/data/volume_backup.ts";
 
 function checkStatus(view: View): CheckStatus {
   const { DailyBytes, Request, Answer, Failure } = view.get("check", CHECKS) ?? {};

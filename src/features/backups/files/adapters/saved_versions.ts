@@ -3,12 +3,12 @@
  * `restic find` searches them all, because each start of restic costs most of a second.
  */
 import { type BytePath, bytePath } from "@/src/features/volumes/disks/adapters/byte_paths.ts";
-import { literal } from "@/src/features/volumes/replace/adapters/entries.ts";
 import type { Restic } from "../../repository/adapters/restic.ts";
 import { shortResticId } from "../../repository/model/restic_ids.ts";
 import { type FileFacts, fitsPattern, MAX_LISTED } from "../model/backup_files.ts";
 import { type Search, type SearchedSnapshot, snapshotsToSearch } from "./saved_files.ts";
 import { composedName, eachByteLine, readableName } from "./saved_names.ts";
+import { literal } from "@/src/features/volumes/disks/adapters/walk.ts";
 
 /** restic also lists all that lies in a folder that fits. The search ends after this many lines. */
 const MAX_LINES = 200_000;

@@ -6,7 +6,6 @@ import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
 import { overlaps } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
-import { workingNode } from "../../jobs/core/job_checks.ts";
 import { accessOf } from "../../repository/model/backup_repository.ts";
 import { repositoryInPlace } from "../../repository/routes/read_repository.ts";
 import { sendInPieces } from "../../restore/calls/write_project.ts";
@@ -16,6 +15,7 @@ import { checkNoJob, checkNotReplaced, presentNode, writableFolders } from "../c
 import type { PathRestoreAnswer, PutResult } from "../model/backup_files.ts";
 import { FILE_CALLS } from "../model/file_calls.ts";
 import type { FoundPath, PathRequest } from "./find_path.ts";
+import { workingNode } from "@/src/features/volumes/jobs/core/job_checks.ts";
 
 /** A restore whose node is chosen. */
 interface Put {

@@ -9,9 +9,8 @@ import type { View } from "@/src/model/view.ts";
 import type { Volume } from "@/src/model/data/volume.ts";
 import { goodBackup } from "@/src/core/data/jobs/backup_state.ts";
 import { hasOwnHistories } from "../../schedules/core/backup_nodes.ts";
-import { keepsLastGood } from "../../save/core/lineage.ts";
 import { placeOn } from "@/src/core/data/location/places.ts";
-import { savedSlotsOn } from "./backup_results.ts";
+import { keepsLastGood, savedSlotsOn } from "@/src/features/volumes/inventory/core/saved_data.ts";
 
 export function mayDifferFromBackups(view: View, volume: Volume, nodeId: string): boolean {
   const { Saved, AnewAt } = placeOn(volume, nodeId)!;

@@ -4,16 +4,15 @@
  */
 import type { View } from "@/src/model/view.ts";
 import type { Volume } from "@/src/model/data/volume.ts";
-import { isReplica, type JobResult } from "@/src/model/data/volume_backup.ts";
+import type { JobResult } from "@/src/model/data/volume_backup.ts";
 import { goodBackup } from "@/src/core/data/jobs/backup_state.ts";
 import { nodesInUse } from "../../schedules/core/backup_nodes.ts";
 import { managerBelow } from "@/src/model/levels.ts";
-import { LOSS_LEVEL } from "../../save/model/losses.ts";
 import { lineageOf } from "../../save/core/lineage.ts";
-import { placeOn, slotsWithDataOn } from "@/src/core/data/location/places.ts";
-import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
-import { serviceOfSlot } from "@/src/core/data/location/task_data.ts";
+import { placeOn } from "@/src/core/data/location/places.ts";
 import { withPlace } from "@/src/core/data/location/uses.ts";
+import { savedSlotsOn } from "@/src/features/volumes/inventory/core/saved_data.ts";
+import { LOSS_LEVEL } from "@/src/features/volumes/inventory/model/levels.ts";
 
 const MAX_SAVED_SLOTS = 1_000;
 
@@ -59,13 +58,3 @@ function withPlaceBackup(view: View, volume: Volume, result: JobResult): Volume 
   });
   return { ...volume, Places };
 }
-
-/**
- * The slots whose data is on this node, in the form of the field `SavedSlots`, which lists the slots
- * that have a backup. A global service's slot becomes `SERVICE@NODE` with the node's name, because
- * a node's id does not outlast a rejoin.
- */
-export const savedSlotsOn = (view: View, volume: Volume, nodeId: string): string[] =>
-  slotsWithDataOn(volume, nodeId).map((slot) =>
-    isReplica(slot) ? slot : `${serviceOfSlot(slot)}@${nameOfNode(view, nodeId)}`
-  );

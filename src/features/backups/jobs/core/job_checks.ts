@@ -4,40 +4,14 @@
  */
 import { FleetError } from "@/src/base/errors.ts";
 import { shellWord } from "@/src/base/shell_words.ts";
-import { checkFloor } from "@/src/model/cluster/floor.ts";
-import { type Node, nodeName } from "@/src/model/nodes/node.ts";
 import { dataTitle, isDataName } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
 import type { Volume } from "@/src/model/data/volume.ts";
 import { isSnapshotId } from "../../model/snapshot.ts";
 import { hasOwnHistories } from "../../schedules/core/backup_nodes.ts";
 import { isReady } from "@/src/features/volumes/inventory/core/data_owners.ts";
-import { placeOn } from "@/src/core/data/location/places.ts";
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
-import { find } from "@/src/core/control/lookup.ts";
 import { mayDifferFromBackups } from "./backed_up_data.ts";
-
-/** Returns the node, if it can begin a job on data. @throws FleetError not-found, unavailable */
-export function workingNode(view: View, id: string, needsRestic = true): Node {
-  const node = find(view, "node", id);
-  if (node.Status.State !== "ready") {
-    throw new FleetError("unavailable", `node ${nodeName(node)} is ${node.Status.State}`);
-  }
-  checkFloor(view, "backups, restores and safe updates", [id]);
-  const problem = node.Description?.Volumes?.BackupProblem;
-  if (problem === undefined || !needsRestic) return node;
-  throw new FleetError("unavailable", `${nodeName(node)} cannot do this: ${problem}`);
-}
-
-/** @throws FleetError conflict if the node's data is gone, or a failover has yet to put it there */
-export function checkPresent(view: View, volume: Volume, nodeId: string): void {
-  const { GoneAt, Adopting } = placeOn(volume, nodeId)!;
-  if (!GoneAt && !Adopting) return;
-  throw new FleetError(
-    "conflict",
-    `${dataTitle(volume.ID)} is missing on ${nameOfNode(view, nodeId)}: see fleet volume ls`,
-  );
-}
 
 /**
  * Checks that the node holds the same data that earlier backups were made from.

@@ -1,5 +1,5 @@
 /**
- * Lists the running moves, backups, restores and checks for the cluster's list of jobs. Each entry
+ * Lists the running backups, restores and checks for the cluster's list of jobs. Each entry
  * says what cancelling it does, and has the function that cancels it.
  */
 import { shellWord } from "@/src/base/shell_words.ts";
@@ -9,22 +9,19 @@ import { dataTitle } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
 import type { Volume } from "@/src/model/data/volume.ts";
 import type { VolumeJob } from "@/src/model/data/volume_backup.ts";
-import { jobOfMove, moveProgress, stackProgress, volumeProgress } from "../model/job_progress.ts";
+import { stackProgress, volumeProgress } from "../model/job_progress.ts";
 import type { StackJob } from "../../model/stack_backup.ts";
 import { namesOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
 import { endStackJob } from "./stack_job_ends.ts";
 import { endJob } from "./volume_job_ends.ts";
-import { endMove } from "@/src/features/volumes/moves/core/move_ends.ts";
 
 const cancelled = { Problem: CANCELLED };
 const UNCHANGED = { Effect: "the data stays as it is" };
 
-export function* dataJobs(view: View): Iterable<RunningJob> {
+export function* backupJobs(view: View): Iterable<RunningJob> {
   const busy = [...view.all("volume")].filter(hasOwnJob).sort((a, b) => a.ID < b.ID ? -1 : 1);
-  for (const [ID, volumes] of Map.groupBy(busy, jobIdOf)) {
-    const job = volumes[0]!.Job;
-    const Names = volumes.map((volume) => volume.ID);
-    yield job ? listedVolumeJob(view, job, Names) : { ID, Names, ...listedMove(volumes) };
+  for (const volumes of Map.groupBy(busy, ({ Job }) => Job!.ID).values()) {
+    yield listedVolumeJob(view, volumes[0]!.Job!, volumes.map((volume) => volume.ID));
   }
   for (const { ID: stack, Job: job } of view.all("backup")) {
     if (job) yield listedStackJob(view, job, stack);
@@ -32,12 +29,10 @@ export function* dataJobs(view: View): Iterable<RunningJob> {
 }
 
 /**
- * Whether the volume has a move or a job of its own. A `Job` with a `Stack` does not count: it only
+ * Whether the volume has a job of its own. A `Job` with a `Stack` does not count: it only
  * reserves the volume for that stack's job, which has its own entry.
  */
-const hasOwnJob = ({ Move, Job }: Volume): boolean => !!Move || (!!Job && !Job.Stack);
-
-const jobIdOf = ({ Move, Job }: Volume): string => Job?.ID ?? jobOfMove(Move!);
+const hasOwnJob = ({ Job }: Volume): boolean => !!Job && !Job.Stack;
 
 function listedVolumeJob(view: View, job: VolumeJob, Names: string[]): RunningJob {
   return {
@@ -64,23 +59,6 @@ function listedStackJob(view: View, job: StackJob, Stack: string): RunningJob {
     Cancel: cancelOfStack(view, Stack, job),
     method: "stack.cancel-job",
     end: (context) => void endStackJob(context, { name: Stack, id: job.ID, result: cancelled }),
-  };
-}
-
-function listedMove(volumes: readonly Volume[]): Omit<RunningJob, "ID"> {
-  const moves = volumes.map(({ Move }) => Move!);
-  const { Stack } = moves[0]!;
-  return {
-    Kind: "move",
-    ...(Stack && { Stack }),
-    ...moveProgress(moves[0]!),
-    Cancel: { Effect: "the data stays where it is" },
-    method: Stack ? "stack.cancel-move" : "volume.cancel",
-    end(context) {
-      for (const id of new Set(moves.map(({ ID }) => ID))) {
-        endMove(context, { id, result: cancelled });
-      }
-    },
   };
 }
 

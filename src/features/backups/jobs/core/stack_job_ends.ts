@@ -12,13 +12,14 @@ import type { Transaction } from "@/src/core/store/transaction.ts";
 import { timeText } from "@/src/model/meta.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
-import type { StackJob, StackPart, StackResult } from "../../model/stack_backup.ts";
+import type { StackJob, StackResult } from "../../model/stack_backup.ts";
 import { namesOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
 import { hasVanishedSince, sentence } from "./volume_job_ends.ts";
 import { release } from "@/src/features/volumes/jobs/core/reservations.ts";
 import { putStackBackups, restorerOf } from "./stack_records.ts";
 import { runningJob } from "./stack_job_progress.ts";
 import { recordBackup, recordPart } from "./stack_job_results.ts";
+import type { StackPart } from "@/src/features/volumes/jobs/model/stack_data.ts";
 
 type JobEnd = ControlArgs<"stack.job-ended">;
 

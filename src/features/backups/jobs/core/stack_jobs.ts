@@ -15,9 +15,8 @@ import { timeText } from "@/src/model/meta.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
 import type { Volume } from "@/src/model/data/volume.ts";
-import { STACK_LEVEL, type StackJob, type StackPart } from "../../model/stack_backup.ts";
+import { STACK_LEVEL, type StackJob } from "../../model/stack_backup.ts";
 import { backupCover } from "../../save/core/covered_data.ts";
-import { keepsLastGood } from "../../save/core/lineage.ts";
 import { isReady } from "@/src/features/volumes/inventory/core/data_owners.ts";
 import {
   absentGlobalParts,
@@ -34,12 +33,15 @@ import {
 import { noRepository } from "../../schedules/core/backup_plans.ts";
 import { sentence } from "./volume_job_ends.ts";
 import { volumeToFill } from "./new_job.ts";
-import { checkNoFailover, checkPresent, checkSameData, workingNode } from "./job_checks.ts";
+import { checkNoFailover, checkSameData } from "./job_checks.ts";
 import { findVolume } from "@/src/features/volumes/inventory/core/volume_records.ts";
 import { checkIdle, reservationOf } from "@/src/core/data/jobs/reservation.ts";
 import { checkStackFree, jobInTheWay } from "@/src/core/control/jobs.ts";
 import { release } from "@/src/features/volumes/jobs/core/reservations.ts";
 import { putStackBackups, restorerOf, storeStackJob } from "./stack_records.ts";
+import type { StackPart } from "@/src/features/volumes/jobs/model/stack_data.ts";
+import { keepsLastGood } from "@/src/features/volumes/inventory/core/saved_data.ts";
+import { checkPresent, workingNode } from "@/src/features/volumes/jobs/core/job_checks.ts";
 
 /** The maximum number of parts in one job. */
 const MAX_PARTS = 500;

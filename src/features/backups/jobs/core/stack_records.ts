@@ -6,8 +6,9 @@
 import { controlFeatures } from "@/src/core/control/feature.ts";
 import type { Transaction } from "@/src/core/store/transaction.ts";
 import type { View } from "@/src/model/view.ts";
-import type { StackBackups, StackJob, StackPart } from "../../model/stack_backup.ts";
+import type { StackBackups, StackJob } from "../../model/stack_backup.ts";
 import { reserve } from "@/src/features/volumes/jobs/core/reservations.ts";
+import type { StackPart } from "@/src/features/volumes/jobs/model/stack_data.ts";
 
 type Fields = {
   readonly [K in Exclude<keyof StackBackups, "ID">]?: StackBackups[K] | undefined;

@@ -16,7 +16,6 @@ import { backupNode, hasOwnHistories, nodesInUse } from "../../schedules/core/ba
 import { savedTogether } from "@/src/core/data/failover/companions.ts";
 import { slotsOn } from "@/src/features/volumes/inventory/core/data_owners.ts";
 import { refusedParts, type SortedParts, sortParts } from "../../save/core/missing_parts.ts";
-import type { StackPart } from "../../model/stack_backup.ts";
 import { reasonField } from "./job_reasons.ts";
 import type { ControlContext } from "@/src/core/control/context.ts";
 import { findCluster } from "@/src/core/control/lookup.ts";
@@ -25,8 +24,10 @@ import { withBackupResult } from "./backup_results.ts";
 import { findVolume } from "@/src/features/volumes/inventory/core/volume_records.ts";
 import { checkIdle, reservationOf } from "@/src/core/data/jobs/reservation.ts";
 import type { Transaction } from "@/src/core/store/transaction.ts";
-import { checkPresent, checkSameData, workingNode } from "./job_checks.ts";
+import { checkSameData } from "./job_checks.ts";
 import { type JobRequest, namesField, type NewJob } from "./new_job.ts";
+import type { StackPart } from "@/src/features/volumes/jobs/model/stack_data.ts";
+import { checkPresent, workingNode } from "@/src/features/volumes/jobs/core/job_checks.ts";
 
 interface BackupStart {
   readonly job: NewJob;

@@ -14,14 +14,9 @@ import type { ControlContext } from "@/src/core/control/context.ts";
 import { findCluster } from "@/src/core/control/lookup.ts";
 import { noRepository } from "../../schedules/core/backup_plans.ts";
 import { checkIdle } from "@/src/core/data/jobs/reservation.ts";
-import {
-  checkedSnapshot,
-  checkedTime,
-  checkName,
-  checkNoFailover,
-  workingNode,
-} from "./job_checks.ts";
+import { checkedSnapshot, checkedTime, checkName, checkNoFailover } from "./job_checks.ts";
 import { type JobRequest, namesField, type NewJob, volumeToFill } from "./new_job.ts";
+import { workingNode } from "@/src/features/volumes/jobs/core/job_checks.ts";
 
 /**
  * Restores from snapshots. If no part names a snapshot, it restores set-aside data: old data that

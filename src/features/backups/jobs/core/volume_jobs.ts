@@ -12,10 +12,11 @@ import type { ControlContext } from "@/src/core/control/context.ts";
 import { findCluster } from "@/src/core/control/lookup.ts";
 import { noRepository } from "../../schedules/core/backup_plans.ts";
 import { checkIdle } from "@/src/core/data/jobs/reservation.ts";
-import { checkedSnapshot, checkName, workingNode } from "./job_checks.ts";
+import { checkedSnapshot, checkName } from "./job_checks.ts";
 import { type JobRequest, type NewJob, volumeToFill } from "./new_job.ts";
 import { startBackup } from "./start_backup.ts";
 import { startRestore } from "./start_restore.ts";
+import { workingNode } from "@/src/features/volumes/jobs/core/job_checks.ts";
 
 /**
  * Starts a job that backs up a task's data, restores it, or verifies its backup.

@@ -11,11 +11,21 @@ import { repositoryAccess } from "../../restore/core/restore_shares.ts";
 import { BACKUP_CALLS } from "../../model/backup_calls.ts";
 import type { JobLimits, JobLink } from "@/src/features/volumes/jobs/calls/job_link.ts";
 import { noteFailure, type VolumeWork } from "@/src/features/volumes/jobs/leader/volume_work.ts";
+import type { RecordSeal } from "../../model/stack_backup.ts";
+import type { readProject } from "@/src/core/stack/load/pasted_project.ts";
 
 export const RETRY_MS = 5_000;
 const LIMITS: JobLimits = { attempts: 5, retryMs: RETRY_MS, stopMs: 3 * 60_000 };
 
-export interface JobRun extends JobLink {
+/** What only the backups and restores of stacks need. */
+export interface StackTools {
+  /** Encrypts the record of a stack's backup. */
+  readonly seal?: RecordSeal | undefined;
+  /** Parses a stack's compose files. */
+  readonly readProject?: typeof readProject | undefined;
+}
+
+export interface JobRun extends JobLink, StackTools {
   readonly work: VolumeWork;
   readonly perform: Leader["perform"];
   /** Aborts only when this manager no longer leads. */
@@ -28,7 +38,7 @@ export interface JobRun extends JobLink {
  */
 export const jobRun = (
   work: VolumeWork,
-  job: Pick<JobRun, "signal" | "leading" | "stack">,
+  job: Pick<JobRun, "signal" | "leading" | "stack"> & StackTools,
   isAlone: () => boolean,
 ): JobRun => ({
   ...work.options,

@@ -1,6 +1,5 @@
-/** The words with which lists of jobs show the current step of a move, backup, restore or check. */
+/** The words with which lists of jobs show the current step of a backup, restore or check. */
 import type { JobProgress } from "@/src/model/job.ts";
-import type { VolumeMove } from "@/src/model/data/volume.ts";
 import type { VolumeJob } from "@/src/model/data/volume_backup.ts";
 import type { StackJob } from "../../model/stack_backup.ts";
 
@@ -32,13 +31,3 @@ export function stackProgress(
   const Step = isStopping ? "stopping its services, fetching the rest" : STACK_STEPS[Kind][Phase];
   return { Step, ...(Problem !== undefined && { Problem }) };
 }
-
-export function moveProgress({ Phase, Bytes = 0, Total = 0 }: VolumeMove): JobProgress {
-  if (Phase === "switch") return { Step: "its tasks are stopped, copying the rest" };
-  if (Total <= 0) return { Step: "copying" };
-  return { Step: `copying ${Math.min(99, Math.floor(100 * Bytes / Total))}%` };
-}
-
-/** The moves of one stack are one job. */
-export const jobOfMove = ({ ID, Stack }: VolumeMove): string =>
-  Stack === undefined ? ID : `${Stack}.move`;

@@ -12,7 +12,6 @@ import {
   recordFrom,
   type RecordSeal,
   type StackBackup,
-  type StackDataPlan,
   type StackRecord,
   type StackRestoreAnswer,
 } from "../../model/stack_backup.ts";
@@ -24,6 +23,7 @@ import { roomForRestore } from "../../restore/routes/room_in_plans.ts";
 import { rehearseRestore } from "../../restore/routes/stack_rehearsal.ts";
 import { clusterOf } from "@/src/model/view.ts";
 import { damagedChoiceText, damagedWarning } from "../../checks/model/damage_words.ts";
+import type { StackDataPlan } from "@/src/features/volumes/jobs/model/stack_data.ts";
 
 interface RestoreRequest {
   readonly name: string;

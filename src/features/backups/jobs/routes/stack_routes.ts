@@ -1,36 +1,25 @@
 /**
- * The routes that back up, restore and move whole stacks. `backend` acts with the person's rights,
+ * The routes that back up and restore whole stacks. `backend` acts with the person's rights,
  * and `own` with those of the node itself.
  */
-import type { Context } from "hono";
 import { checkStack } from "@/src/api/access/changes.ts";
 import type { Backend } from "@/src/api/backend.ts";
 import { read } from "@/src/api/routes/read.ts";
 import { type Route, route } from "@/src/api/routes/route.ts";
-import { checkStackName } from "@/src/core/stack/naming.ts";
 import { checkFloor } from "@/src/model/cluster/floor.ts";
 import { bool, list, obj, opt, str } from "@/src/model/json.ts";
 import type { Person } from "@/src/model/access/person.ts";
 import { backupSchedules } from "../../schedules/core/backup_schedules.ts";
 import { stackStatus, stackStatuses } from "../../schedules/core/stack_backup_status.ts";
 import { BACKUP_CALLS } from "../../model/backup_calls.ts";
-import {
-  ALL_STACKS,
-  type RecordSeal,
-  type StackBackup,
-  type StackMoveAnswer,
-} from "../../model/stack_backup.ts";
+import { ALL_STACKS, type RecordSeal, type StackBackup } from "../../model/stack_backup.ts";
 import { PlanBody } from "../../routes/backup_routes.ts";
 import { askAnyNode } from "../../repository/routes/read_repository.ts";
 import { isRestricted } from "../../restore/routes/stack_rehearsal.ts";
 import { withChecks } from "../../checks/routes/check_routes.ts";
 import type { View } from "@/src/model/view.ts";
 import { planStackRestore, previewRestore, startRestore } from "./restore_request.ts";
-import {
-  previewMove,
-  rehearseMove,
-  untilStable,
-} from "@/src/features/volumes/moves/routes/move_request.ts";
+import { stackIn } from "@/src/features/volumes/inventory/routes/data_name.ts";
 
 const checkManagersKnowStackData = (view: View): void =>
   checkFloor(view, "the data of whole stacks");
@@ -47,13 +36,6 @@ const StackPlanBody = obj({
   Include: opt(list(str)),
 });
 const RestoreBody = obj({ Backup: opt(str), DryRun: opt(bool), Overwrite: opt(bool) });
-const MoveBody = obj({ Node: str, DryRun: opt(bool) });
-
-export function stackIn(c: Context): string {
-  const stack = c.req.param("stack") ?? "";
-  checkStackName(stack);
-  return stack;
-}
 
 /**
  * Lists the repository's backups of one stack, or of all stacks without `stack`. They come newest
@@ -174,28 +156,6 @@ export const stackDataRoutes: readonly Route[] = [
     async serve(c, { backend, body: plan }) {
       await backend.read(checkManagersKnowStackData);
       await backend.call("stack.plan-backups", { name: ALL_STACKS, plan }, c.req.raw.signal);
-      return c.body(null, 204);
-    },
-  }),
-  route("POST /fleet/stacks/:stack/move", "Move all of a stack's data to a node", {
-    dashboard: "operator",
-    body: [MoveBody, "move"],
-    async serve(c, { backend, body: { Node, DryRun } }) {
-      const name = stackIn(c);
-      const { signal } = c.req.raw;
-      await untilStable(backend, name, signal);
-      const { value: move } = await backend.read((view) => rehearseMove(view, name, Node));
-      const answer: StackMoveAnswer = DryRun
-        ? await previewMove(backend, move, signal)
-        : await backend.call("stack.move", { name, to: move.to }, signal);
-      return c.json(answer);
-    },
-  }),
-  route("POST /fleet/stacks/:stack/cancel-move", "Cancel a stack's move", {
-    dashboard: "operator",
-    async serve(c, { backend }) {
-      await backend.read(checkManagersKnowStackData);
-      await backend.call("stack.cancel-move", { name: stackIn(c) }, c.req.raw.signal);
       return c.body(null, 204);
     },
   }),

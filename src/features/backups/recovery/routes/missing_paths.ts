@@ -6,10 +6,10 @@ import type { Backend } from "@/src/api/backend.ts";
 import { nodeLink } from "@/src/api/node_answer.ts";
 import { shellWord } from "@/src/base/shell_words.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
-import { nodesWithVolumes } from "@/src/features/volumes/listing/core/volume_list.ts";
 import { DATA_CALLS } from "@/src/features/volumes/jobs/model/data_calls.ts";
 import type { PlannedRestore } from "../../model/snapshot.ts";
 import { formerLinks, formerMounts, unsavedPaths } from "../core/former_paths.ts";
+import { nodesWithVolumes } from "@/src/features/volumes/inventory/core/volume_users.ts";
 
 /** The bounds of the search for the host's paths that services mount. */
 const MAX_PATHS = 100;

@@ -11,12 +11,12 @@ import { callNode } from "@/src/model/calls/call_node.ts";
 import { shortResticId } from "../../repository/model/restic_ids.ts";
 import type { Salvage } from "../core/total_loss.ts";
 import { BACKUP_CALLS, STATE_CALLS } from "../../model/backup_calls.ts";
+import type { RepositoryAccess } from "../../repository/model/backup_repository.ts";
+import type { FoundState, StateSnapshot } from "../model/recovery.ts";
 import {
   checkRepository,
-  type RepositoryAccess,
   shownUrl,
-} from "../../repository/model/backup_repository.ts";
-import type { FoundState, StateSnapshot } from "../model/recovery.ts";
+} from "@/src/features/volumes/replace/model/repository_access.ts";
 
 /** How many of the newest states are tried. Any node can add one that does not open. */
 const MAX_TRIED = 5;

@@ -1,13 +1,14 @@
 /** The keep rules and the last good backup, on a repository in memory. */
 import assert from "node:assert/strict";
 import type { KeepRules } from "@/src/model/data/volume_backup.ts";
-import { type Content, lossNote, unusual } from "../../save/model/losses.ts";
+import { lossNote, unusual } from "../../save/model/losses.ts";
 import type { Snapshot } from "../../model/snapshot.ts";
 import type { Restic } from "./restic.ts";
 import { Snapshots } from "./snapshots.ts";
 import { BackupLists } from "./backup_lists.ts";
 import { HAS, PARTIAL, RECORD } from "./tag_names.ts";
 import { missingTags, originTags, tagsOf } from "./write_tags.ts";
+import type { Content } from "@/src/features/volumes/content/model/content.ts";
 
 const signal = new AbortController().signal;
 const access = { url: "/repository", password: "", env: {} };

@@ -1,7 +1,6 @@
 /** Reads what the tags of a snapshot in restic say. `tag_names.ts` has the tags, with examples. */
 import { maybeJson } from "@/src/base/parse_json.ts";
 import { decode } from "@/src/model/json.ts";
-import { Content } from "../../save/model/losses.ts";
 import type { RepositoryAccess } from "../model/backup_repository.ts";
 import type { Parent } from "@/src/features/volumes/disks/adapters/parents.ts";
 import {
@@ -18,6 +17,7 @@ import {
   SET,
   SLOT,
 } from "./tag_names.ts";
+import { Content } from "@/src/features/volumes/content/model/content.ts";
 
 /** restic prints null, or no field, for a snapshot without tags. */
 type Tags = readonly string[] | null | undefined;

@@ -2,9 +2,10 @@
  * Turns a failed run of restic into an error that tells a person what is wrong and what helps.
  */
 import { FleetError } from "@/src/base/errors.ts";
-import { NEWER_RESTIC, type RepositoryAccess, shownUrl } from "../model/backup_repository.ts";
+import { NEWER_RESTIC, type RepositoryAccess } from "../model/backup_repository.ts";
 import type { ResticErrors } from "./restic_errors.ts";
 import { saysRepositoryIsMissing } from "./restic_words.ts";
+import { shownUrl } from "@/src/features/volumes/replace/model/repository_access.ts";
 
 /**
  * restic's exit codes for three errors, available since restic 0.17. With older versions, the

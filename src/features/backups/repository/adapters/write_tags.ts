@@ -1,5 +1,4 @@
 /** Makes the tags for a new snapshot in restic. `tag_names.ts` has the tags, with examples. */
-import type { Content, Lineage } from "../../save/model/losses.ts";
 import type { RepositoryAccess } from "../model/backup_repository.ts";
 import type { Parent } from "@/src/features/volumes/disks/adapters/parents.ts";
 import type { Part } from "./read_tags.ts";
@@ -19,6 +18,7 @@ import {
   STACK,
   WHOLE,
 } from "./tag_names.ts";
+import type { Content, Lineage } from "@/src/features/volumes/content/model/content.ts";
 
 /** The node's name in tags. An older leader sends no name, so the host name stands in for it. */
 export const taggedNode = (name: string = Deno.hostname()): string => name.replaceAll(",", "");

@@ -21,10 +21,14 @@ import { managerBelow } from "@/src/model/levels.ts";
 import { timeText } from "@/src/model/meta.ts";
 import type { View } from "@/src/model/view.ts";
 import type { BackupRepository } from "@/src/model/data/volume_backup.ts";
-import { checkRepository, REPOSITORIES_LEVEL, shownUrl } from "../model/backup_repository.ts";
+import { REPOSITORIES_LEVEL } from "../model/backup_repository.ts";
 import { disksInTurn, knownRepositories } from "../model/known_repositories.ts";
 import type { NodesKey } from "../../recovery/model/recovery.ts";
 import { sealingPassword } from "../../model/stack_backup.ts";
+import {
+  checkRepository,
+  shownUrl,
+} from "@/src/features/volumes/replace/model/repository_access.ts";
 
 const MAX_FORMER = 10;
 /** Five years of monthly changes. A restore tries each password, which takes half a second. */

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { shownUrl } from "./backup_repository.ts";
+import { shownUrl } from "@/src/features/volumes/replace/model/repository_access.ts";
 
 Deno.test("the whole password in a repository's address is hidden, also with an @ in it", () => {
   for (

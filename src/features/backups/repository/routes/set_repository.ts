@@ -8,7 +8,7 @@ import { nodeLink } from "@/src/api/node_answer.ts";
 import { FleetError, kindOf, messageOf } from "@/src/base/errors.ts";
 import { checkFloor, isBelowFloor } from "@/src/model/cluster/floor.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
-import { checkNewPassword, type RepositoryAccess, shownUrl } from "../model/backup_repository.ts";
+import { checkNewPassword, type RepositoryAccess } from "../model/backup_repository.ts";
 import { BACKUP_CALLS, STATE_CALLS } from "../../model/backup_calls.ts";
 import { knownRepositories, recognise } from "../model/known_repositories.ts";
 import { sealingPassword } from "../../model/stack_backup.ts";
@@ -23,6 +23,7 @@ import {
   tryOpening,
   versionWarnings,
 } from "./repository_warnings.ts";
+import { shownUrl } from "@/src/features/volumes/replace/model/repository_access.ts";
 
 /** What the store says before the repository is set. */
 interface ClusterFacts {

@@ -7,11 +7,13 @@ import { isSetIdForbidden, SET_ID_FORBIDDEN } from "@/src/adapters/host/set_id_b
 import { FleetError, messageOf } from "@/src/base/errors.ts";
 import { cleanPath, dataTitle, isFolder } from "@/src/model/data/task_data.ts";
 import type { Restic } from "../../repository/adapters/restic.ts";
-import { literal } from "@/src/features/volumes/replace/adapters/entries.ts";
 import { isWithin, textPath } from "@/src/features/volumes/disks/adapters/byte_paths.ts";
 import { SnapshotListing } from "./snapshot_listing.ts";
 import type { Origin, Source } from "@/src/features/volumes/replace/adapters/source.ts";
 import { checkRestorable, readSnapshot } from "../../checks/adapters/restorable.ts";
+import type { RepositoryAccess } from "../../repository/model/backup_repository.ts";
+import type { ReplaceRequest } from "@/src/features/volumes/replace/model/replacement.ts";
+import { literal } from "@/src/features/volumes/disks/adapters/walk.ts";
 
 /**
  * The most characters of patterns for one run of restic. The kernel allows about twice as many. The
@@ -160,4 +162,18 @@ async function runRestore(
     // restic before 0.15 has no `--sparse`. Without it, the holes in files take up space.
     await readSnapshot(restic, args, { signal });
   }
+}
+
+/** Opens the snapshots that a request to replace data names. @throws FleetError invalid */
+export async function openBackup(
+  restic: (access: RepositoryAccess) => Restic,
+  { parts, access }: ReplaceRequest,
+  signal: AbortSignal,
+): Promise<Source> {
+  if (!access) throw new FleetError("invalid", "the request names no backup repository");
+  const snapshotIds = new Map<string, string>();
+  for (const { name, version } of parts) {
+    if (version) snapshotIds.set(name, version);
+  }
+  return await snapshotSource(restic(access), snapshotIds, signal);
 }

@@ -5,8 +5,9 @@
 import { clusterOf, type View } from "@/src/model/view.ts";
 import { accessOf, type RepositoryAccess } from "../../repository/model/backup_repository.ts";
 import { type NodeShare, nodeShares } from "@/src/features/volumes/replace/model/replacement.ts";
-import type { StackJob, StackPart } from "../../model/stack_backup.ts";
+import type { StackJob } from "../../model/stack_backup.ts";
 import { noRepository } from "../../schedules/core/backup_plans.ts";
+import type { StackPart } from "@/src/features/volumes/jobs/model/stack_data.ts";
 
 /**
  * The address and key with which a node opens the backup repository.

@@ -12,7 +12,7 @@ import { dataTitle } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
 import { isReplica } from "@/src/model/data/volume_backup.ts";
 import { linkedBySlots } from "../../model/snapshot.ts";
-import type { StackDataPlan, StackPart, StackRecord } from "../../model/stack_backup.ts";
+import type { StackRecord } from "../../model/stack_backup.ts";
 import { type Dataset, isReady } from "@/src/features/volumes/inventory/core/data_owners.ts";
 import { restoreNodes } from "./restore_nodes.ts";
 import type { Group } from "./restore_groups.ts";
@@ -20,6 +20,7 @@ import { ownerText } from "./restore_sources.ts";
 import { fileWarnings, serviceLines } from "./stack_restore_changes.ts";
 import { dataWarnings, whyBarred } from "./stack_restore_warnings.ts";
 import type { VolumePlace } from "@/src/model/data/volume.ts";
+import type { StackDataPlan, StackPart } from "@/src/features/volumes/jobs/model/stack_data.ts";
 
 export interface StackRestorePlan extends StackDataPlan {
   readonly Parts: readonly StackPart[];

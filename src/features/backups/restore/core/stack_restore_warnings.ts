@@ -16,7 +16,7 @@ import { uncoveredText } from "../../save/model/uncovered.ts";
 import { backupCover } from "../../save/core/covered_data.ts";
 import { dataTitle, writtenSources } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
-import type { StackPart, StackRecord } from "../../model/stack_backup.ts";
+import type { StackRecord } from "../../model/stack_backup.ts";
 import {
   type Dataset,
   datasetsOf,
@@ -29,6 +29,7 @@ import {
   othersMounting,
   stackDatasets,
 } from "@/src/features/volumes/inventory/core/stack_data.ts";
+import type { StackPart } from "@/src/features/volumes/jobs/model/stack_data.ts";
 
 /** @param parts the backup's data, with the nodes that will get it */
 export function dataWarnings(

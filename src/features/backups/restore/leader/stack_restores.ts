@@ -52,7 +52,7 @@ export function restoreStack(run: JobRun, name: string, job: StackJob): Promise<
 
 /** Reads the backup's record through a node, if possible one that gets data. */
 function readRecord(run: JobRun, job: StackJob): Promise<StackRecord> {
-  const { store, work } = run;
+  const { store } = run;
   const ready = nodesForBackups(store).map(({ ID }) => ID);
   const targets = job.Parts.map(({ NodeID }) => NodeID);
   const nodeId = targets.find((id) => ready.includes(id)) ?? ready[0] ?? targets[0]!;
@@ -63,7 +63,7 @@ function readRecord(run: JobRun, job: StackJob): Promise<StackRecord> {
         ...request,
         piece: { offset },
       }),
-    work.options.seal!,
+    run.seal!,
     clusterOf(store)?.BackupRepository,
   );
 }

@@ -53,7 +53,8 @@ async function writeProject(
   job: StackJob,
   state: StackState,
 ): Promise<ReturnedProject> {
-  const { readProject: read, nodeId: managerId } = run.work.options;
+  const read = run.readProject;
+  const managerId = run.work.options.nodeId;
   // `Plain` is set if the person has the role "deployer", which must not write to a host's folders.
   if (job.Plain || !read || !managerId) return {};
   return await returnProject({ link: run, signal: run.signal }, state.Version, async (version) => {

@@ -9,7 +9,6 @@ import type { ControlContext } from "@/src/core/control/context.ts";
 import type { ControlArgs } from "@/src/core/control/methods.ts";
 import { perform } from "@/src/core/control/perform.ts";
 import { guessedPast } from "@/src/core/orchestrator/guessed_past.ts";
-import { Transaction } from "@/src/core/store/transaction.ts";
 import { timeMs } from "@/src/model/meta.ts";
 import { hadEnded, type PastTask } from "@/src/model/tasks/past_task.ts";
 import type { Person } from "@/src/model/access/person.ts";
@@ -21,10 +20,12 @@ import type { View } from "@/src/model/view.ts";
 import { servicesOf, stackOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
 import { planStackRestore } from "../core/stack_restore_plan.ts";
 import { fileWrites, specsToCreate, type Write } from "../core/state_writes.ts";
-import type { StackBackup, StackDataPlan, StackRecord } from "../../model/stack_backup.ts";
+import type { StackBackup, StackRecord } from "../../model/stack_backup.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { lostImages } from "./lost_images.ts";
 import { checkOwnData } from "./restore_rights.ts";
+import type { StackDataPlan } from "@/src/features/volumes/jobs/model/stack_data.ts";
+import { rehearsal } from "@/src/features/volumes/jobs/core/rehearsal.ts";
 
 interface StackRestoreRequest {
   readonly name: string;
@@ -37,17 +38,6 @@ interface StackRestoreRequest {
 /** Whether the request is from a person with fewer rights than an administrator. */
 export const isRestricted = (person: Person | undefined): person is Person =>
   person !== undefined && person.role !== "administrator";
-
-/** A context whose changes nobody stores. */
-export function rehearsal(view: View): ControlContext {
-  const tx = new Transaction(view, Date.now());
-  let ids = 0;
-  const newId = (): string => {
-    ids++;
-    return `planned${ids}`;
-  };
-  return { tx, nowMs: tx.nowMs, newId } as ControlContext;
-}
 
 /**
  * Returns the arguments that start the restore, and the plan that the person reads first.
@@ -78,7 +68,7 @@ export function rehearseRestore(
     ...(isRestricted(person) && { plain }),
   };
   // Rehearse the start of the job too, which throws if the cluster would refuse it.
-  if (plan.Problems.length === 0) perform(rehearsal(view), "stack.restore", args);
+  if (plan.Problems.length === 0) perform(rehearsal(view, Date.now()), "stack.restore", args);
   const Problems = [...plan.Problems, ...lostImages(view, record)];
   return { args, plan: { Lines: plan.Lines, Warnings, Problems } };
 }
@@ -107,7 +97,7 @@ function rehearseServices(
   view: View,
   { name, record: { State }, person }: StackRestoreRequest,
 ): { after: View; specs: ServiceSpec[] } {
-  const context = rehearsal(view);
+  const context = rehearsal(view, Date.now());
   const { tx } = context;
   // Makes one change with the person's rights, and returns its arguments as the leader gets them.
   const write = <W extends Write>({ method, args }: W): W["args"] => {

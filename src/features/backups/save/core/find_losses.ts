@@ -6,13 +6,13 @@
 import type { DataLoss } from "@/src/model/data/data_loss.ts";
 import { timeMs } from "@/src/model/meta.ts";
 import { isReplica, kinship } from "@/src/model/data/volume_backup.ts";
-import type { Content } from "../model/losses.ts";
 import {
   hasNewOrigin,
   hasShrunk,
   isDataBack,
   lossBetween,
 } from "@/src/features/volumes/content/core/compare_content.ts";
+import type { Content } from "@/src/features/volumes/content/model/content.ts";
 
 /** How many of the newest losses of each volume or folder count, beside its largest loss. */
 const MAX_NEWEST_LOSSES = 2;

@@ -5,16 +5,9 @@
  */
 import { placeOn, slotsWithDataOn } from "@/src/core/data/location/places.ts";
 import { generationOf } from "@/src/model/data/data_records.ts";
-import { nodeLevel } from "@/src/model/levels.ts";
 import type { View } from "@/src/model/view.ts";
 import type { Volume } from "@/src/model/data/volume.ts";
-import { type Lineage, LOSS_LEVEL } from "../model/losses.ts";
-
-/** Whether all nodes are new enough to keep the last good backup before a loss. */
-export const keepsLastGood = (view: View): boolean =>
-  [...view.all("node")].every((node) =>
-    !node.Description || nodeLevel(node, "volumes") >= LOSS_LEVEL
-  );
+import type { Lineage } from "@/src/features/volumes/content/model/content.ts";
 
 /**
  * The lineage of the volume's data on one node. Each snapshot stores the origin, so the backups of

@@ -13,7 +13,6 @@ import { dataTitle } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
 import type { MissingPart } from "@/src/model/data/volume_backup.ts";
 import { PARTIAL_LEVEL } from "../model/missing_parts.ts";
-import type { StackPart } from "../../model/stack_backup.ts";
 import {
   datasetAt,
   isReady,
@@ -21,6 +20,7 @@ import {
   slotsOn,
 } from "@/src/features/volumes/inventory/core/data_owners.ts";
 import { servicesOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
+import type { StackPart } from "@/src/features/volumes/jobs/model/stack_data.ts";
 
 /** A result must fit in one entry of the Raft log. */
 const MAX_PROBLEM_CHARS = 400;

@@ -7,9 +7,10 @@ import type { Uncovered } from "@/src/model/data/uncovered.ts";
 import type { BackupGaps } from "@/src/model/data/volume_backup.ts";
 import { managerBelow } from "@/src/model/levels.ts";
 import { BACKUP_CALLS, type BackupSubject } from "../../model/backup_calls.ts";
-import { LOSS_LEVEL, unusual } from "../model/losses.ts";
+import { unusual } from "../model/losses.ts";
 import { noteFailure, type VolumeWork } from "@/src/features/volumes/jobs/leader/volume_work.ts";
 import type { DataLoss } from "@/src/model/data/data_loss.ts";
+import { LOSS_LEVEL } from "@/src/features/volumes/inventory/model/levels.ts";
 
 /** A result must fit in one entry of the Raft log. */
 const MAX_LOSSES = 100;

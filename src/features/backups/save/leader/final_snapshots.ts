@@ -7,11 +7,11 @@ import { timeText } from "@/src/model/meta.ts";
 import type { JobResult } from "@/src/model/data/volume_backup.ts";
 import { BACKUP_CALLS } from "../../model/backup_calls.ts";
 import { whenUnused } from "@/src/features/volumes/jobs/calls/job_link.ts";
-import type { StackPart } from "../../model/stack_backup.ts";
 import type { JobRun } from "../../jobs/leader/job_run.ts";
 import { atOneMoment } from "./shared_moment.ts";
 import { shortResticId } from "../../repository/model/restic_ids.ts";
 import type { NodeBackup, PartsBackup } from "./parts_backup.ts";
+import type { StackPart } from "@/src/features/volumes/jobs/model/stack_data.ts";
 
 export interface FinalSnapshots
   extends Required<Pick<JobResult, "At" | "Bytes" | "Added" | "PauseMs">> {

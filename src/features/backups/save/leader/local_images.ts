@@ -4,9 +4,10 @@ import { clusterImage, storedAs } from "@/src/model/images/cluster_image.ts";
 import { taggedImage } from "@/src/model/images/tagged_image.ts";
 import { heldName, isFromEngine } from "@/src/features/images/model/engine_copy.ts";
 import { STACK_CALLS } from "@/src/features/stacks/model/stack_calls.ts";
-import type { StackPart, StackState } from "../../model/stack_backup.ts";
+import type { StackState } from "../../model/stack_backup.ts";
 import type { JobRun } from "../../jobs/leader/job_run.ts";
 import { withoutDigest } from "@/src/model/images/image_digest.ts";
+import type { StackPart } from "@/src/features/volumes/jobs/model/stack_data.ts";
 
 /** The services' local images. `parts` is the saved data, whose first node is asked. */
 export async function localImages(

@@ -11,9 +11,10 @@ import { sortStackParts } from "../../jobs/core/stack_jobs.ts";
 import { sortVolumeParts } from "../../jobs/core/start_backup.ts";
 import { type SortedParts, sortParts } from "../core/missing_parts.ts";
 import { planOf, runningStacks } from "../../schedules/core/stack_schedules.ts";
-import { NEVER, type StackPart } from "../../model/stack_backup.ts";
+import { NEVER } from "../../model/stack_backup.ts";
 import type { JobRun } from "../../jobs/leader/job_run.ts";
 import { unsoundParts } from "./unsound_parts.ts";
+import type { StackPart } from "@/src/features/volumes/jobs/model/stack_data.ts";
 
 type BackupResult = BackupGaps & { readonly ID: string; readonly At: string };
 

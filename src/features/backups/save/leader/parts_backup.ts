@@ -10,8 +10,8 @@ import { lineagesOf } from "../core/lineage.ts";
 import { repositoryAccess } from "../../restore/core/restore_shares.ts";
 import { namesOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
 import type { BackupSubject } from "../../model/backup_calls.ts";
-import type { StackPart } from "../../model/stack_backup.ts";
 import type { JobRun } from "../../jobs/leader/job_run.ts";
+import type { StackPart } from "@/src/features/volumes/jobs/model/stack_data.ts";
 
 /** How many slots (replicas, such as `db.1`) a snapshot names for each volume or folder. */
 const MAX_NAMED_SLOTS = 20;

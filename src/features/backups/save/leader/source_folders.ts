@@ -31,7 +31,7 @@ export async function sourceFolders(
   if (!["build", "profiles", IMAGE_REGISTRY].some((word) => text.includes(word))) return [];
   const { pathIn } = await import("../../restore/core/stored_project.ts");
   // `NO_NEEDS` parses the project without requiring any service's files, such as its `env_file`.
-  const project = await run.work.options.readProject?.(stack, version, NO_NEEDS).catch(() => {});
+  const project = await run.readProject?.(stack, version, NO_NEEDS).catch(() => {});
   const sourceFolder = (kind: SourceFolder["kind"], key: string, path: string): SourceFolder => ({
     kind,
     service: stackService(stack, key),

@@ -12,7 +12,7 @@ import { namesOf, stackDatasets } from "@/src/features/volumes/inventory/core/st
 import { backupCover } from "../core/covered_data.ts";
 import { planOf } from "../../schedules/core/stack_schedules.ts";
 import { codeOf, stateOf } from "../../restore/core/stack_state.ts";
-import { NEVER, type StackJob, type StackPart, type StackState } from "../../model/stack_backup.ts";
+import { NEVER, type StackJob, type StackState } from "../../model/stack_backup.ts";
 import { reservationOf } from "@/src/core/data/jobs/reservation.ts";
 import type { JobRun } from "../../jobs/leader/job_run.ts";
 import type { Tidy } from "./commit_snapshots.ts";
@@ -21,6 +21,7 @@ import { lacksOf } from "./backup_lacks.ts";
 import type { Uncovered } from "@/src/model/data/uncovered.ts";
 import type { PartsBackup } from "./parts_backup.ts";
 import { writeStackRecord } from "./write_stack_record.ts";
+import type { StackPart } from "@/src/features/volumes/jobs/model/stack_data.ts";
 
 interface StackBackupSteps extends PartsBackup {
   /** The stack's services, secrets and configs, as they were at the last attempt's snapshots. */

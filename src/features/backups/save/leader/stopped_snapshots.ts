@@ -5,7 +5,6 @@
 import { sleep } from "@/src/base/clock.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
 import { timeText } from "@/src/model/meta.ts";
-import { tasksWith } from "@/src/features/volumes/listing/core/volume_list.ts";
 import { BACKUP_CALLS } from "../../model/backup_calls.ts";
 import {
   type JobLink,
@@ -13,12 +12,13 @@ import {
   POLL_MS,
   whenUnused,
 } from "@/src/features/volumes/jobs/calls/job_link.ts";
-import type { StackPart } from "../../model/stack_backup.ts";
 import type { JobRun } from "../../jobs/leader/job_run.ts";
 import { untilOneOffsEnd } from "../../jobs/leader/wait_for_one_offs.ts";
 import type { NodeBackup, PartsBackup } from "./parts_backup.ts";
 import { type FinalSnapshots, takeFinalSnapshots } from "./final_snapshots.ts";
 import { withStallLimit } from "./stall_limit.ts";
+import type { StackPart } from "@/src/features/volumes/jobs/model/stack_data.ts";
+import { tasksWith } from "@/src/features/volumes/inventory/core/volume_users.ts";
 
 /** How long to wait for stopped tasks to start again. A slower task does not fail the backup. */
 const START_MS = 2 * 60_000;

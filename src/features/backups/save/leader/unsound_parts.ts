@@ -16,8 +16,8 @@ import {
   errorOn,
   type JobLink,
 } from "@/src/features/volumes/jobs/calls/job_link.ts";
-import type { StackPart } from "../../model/stack_backup.ts";
 import type { View } from "@/src/model/view.ts";
+import type { StackPart } from "@/src/features/volumes/jobs/model/stack_data.ts";
 
 /**
  * Asks all nodes at once, and returns the unsound parts with their reasons. All parts of a node

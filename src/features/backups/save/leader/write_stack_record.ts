@@ -21,11 +21,11 @@ import {
   PIECE_CHARS,
   sealingPassword,
   type StackJob,
-  type StackPart,
   type StackRecord,
   type StackState,
 } from "../../model/stack_backup.ts";
 import type { JobRun } from "../../jobs/leader/job_run.ts";
+import type { StackPart } from "@/src/features/volumes/jobs/model/stack_data.ts";
 
 export interface SavedStack {
   readonly parts: readonly Required<StackPart>[];
@@ -96,7 +96,7 @@ function recordOf(view: View, stack: string, job: StackJob, saved: SavedStack): 
 
 /** Encrypts the record with a password that only managers have, because it contains secrets. */
 async function sealRecord(run: JobRun, record: StackRecord): Promise<string> {
-  const { store, seal } = run.work.options;
+  const { store, seal } = run;
   const password = sealingPassword(clusterOf(store)?.BackupRepository);
   const sealed = await seal!.seal(JSON.stringify(record), password);
   if (sealed.length <= MAX_RECORD_CHARS) return sealed;

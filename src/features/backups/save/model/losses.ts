@@ -3,37 +3,8 @@
  * emptied, shrank or was replaced between two snapshots; `../core/find_losses.ts` detects it.
  */
 import { type DataLoss, LOSS_TEXTS } from "@/src/model/data/data_loss.ts";
-import { type Infer, obj, opt, str, uint } from "@/src/model/json.ts";
 import { minuteText } from "@/src/model/meta.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";
-
-/** From this level of the feature `volumes` on, a node keeps the last backup before a loss. */
-export const LOSS_LEVEL = 4;
-
-/** What the leader knows of the data's past. A snapshot's tags store it. */
-export const Lineage = obj({
-  /** Changes with every move and restore, which give all files new creation times. */
-  generation: opt(str),
-  /** Changes when other data takes the place of the data, and outlasts moves and restores. */
-  origin: opt(str),
-});
-export type Lineage = Infer<typeof Lineage>;
-
-/** The facts about one volume or folder that two snapshots are compared by. */
-export const Content = obj({
-  ...Lineage.entries,
-  bytes: opt(uint),
-  files: opt(uint),
-  /** The share of `bytes` and `files` that is logs which databases recycle. Since 0.7.0. */
-  logBytes: opt(uint),
-  logFiles: opt(uint),
-  /** The creation time of the data's folder. */
-  birth: opt(str),
-  /** The first and the last creation time among the entries at the top of the folder. */
-  firstBirth: opt(str),
-  lastBirth: opt(str),
-});
-export type Content = Infer<typeof Content>;
 
 /** Such as `volume shop_db was emptied after backup 1a2b3c4d of 2026-05-01 04:00 UTC`. */
 export function lossText({ Name, Kind, Good, GoodAt }: DataLoss): string {

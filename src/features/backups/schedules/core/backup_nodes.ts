@@ -11,8 +11,8 @@ import { dataNames, dataTitle } from "@/src/model/data/task_data.ts";
 import type { Volume } from "@/src/model/data/volume.ts";
 import { isWanted, ownPlaces } from "@/src/features/volumes/inventory/core/data_owners.ts";
 import { slotsWithDataOn } from "@/src/core/data/location/places.ts";
-import { tasksWith } from "@/src/features/volumes/listing/core/volume_list.ts";
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
+import { tasksWith } from "@/src/features/volumes/inventory/core/volume_users.ts";
 
 /**
  * The nodes on which tasks use the volume, or will use it when their service starts again. Each

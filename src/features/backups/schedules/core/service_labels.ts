@@ -6,7 +6,7 @@ import type { View } from "@/src/model/view.ts";
 import { backupLabels, stopsForBackup } from "../../save/model/backup_labels.ts";
 import { isOutsideReader } from "@/src/core/data/location/readers.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
-import { tasksWith } from "@/src/features/volumes/listing/core/volume_list.ts";
+import { tasksWith } from "@/src/features/volumes/inventory/core/volume_users.ts";
 
 /**
  * The tasks that use the data on the node. Tasks of other stacks that only read it are left out.

@@ -10,14 +10,10 @@ import type { StackDataStatus, StackJob } from "../../model/stack_backup.ts";
 import { backupCover } from "../../save/core/covered_data.ts";
 import { stackDatasets } from "@/src/features/volumes/inventory/core/stack_data.ts";
 import { nodeOfProject } from "@/src/model/stacks/project_home.ts";
-import {
-  type BackupCheck,
-  backupCheck,
-  checkOf,
-  currentCheck,
-} from "../../checks/model/repository_check.ts";
+import { backupCheck, checkOf, currentCheck } from "../../checks/model/repository_check.ts";
 import { stackTrouble } from "./stack_backup_problems.ts";
 import { planOf, runningStacks } from "./stack_schedules.ts";
+import type { BackupCheck } from "@/src/model/data/volume_backup.ts";
 
 /** The event for a backup or restore that this change has ended. Undefined for any other change. */
 export function stackEvent({ object, previous }: Applied<"backup">): ChangeEvent | undefined {

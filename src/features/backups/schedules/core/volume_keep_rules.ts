@@ -5,7 +5,7 @@
 import type { View } from "@/src/model/view.ts";
 import type { Volume } from "@/src/model/data/volume.ts";
 import type { KeepRules } from "@/src/model/data/volume_backup.ts";
-import { tasksWith } from "@/src/features/volumes/listing/core/volume_list.ts";
+import { tasksWith } from "@/src/features/volumes/inventory/core/volume_users.ts";
 
 /**
  * The rules for the snapshots of data that is backed up together. A snapshot stays if any of the

@@ -8,7 +8,6 @@ import { managerBelow } from "@/src/model/levels.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
-import type { StackPart } from "@/src/features/backups/model/stack_backup.ts";
 import { liesIn } from "@/src/core/data/location/real_paths.ts";
 import {
   excludeFlags,
@@ -18,6 +17,7 @@ import {
 import type { CheckpointShare } from "@/src/features/volumes/checkpoints/model/checkpoint.ts";
 import { checkpointHooks, servicesOf } from "./records.ts";
 import { FleetError } from "@/src/base/errors.ts";
+import type { StackPart } from "@/src/features/volumes/jobs/model/stack_data.ts";
 
 /**
  * The data that the stack's services write to now or with `specs`, divided into the parts that a

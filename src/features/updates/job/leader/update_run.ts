@@ -7,7 +7,6 @@ import { FleetError } from "@/src/base/errors.ts";
 import { isBelowFloor, upgradeRefusal } from "@/src/model/cluster/floor.ts";
 import type { AnswerOf, ArgsOf, NodeCall } from "@/src/model/calls/node_call.ts";
 import type { Leader } from "@/src/roles/manager/cluster_work.ts";
-import { DATA_CALLS } from "@/src/features/volumes/jobs/model/data_calls.ts";
 import type { FinalSteps } from "@/src/features/volumes/replace/calls/final_steps.ts";
 import {
   callWithRetries,
@@ -19,6 +18,7 @@ import type { NodeShare } from "@/src/features/volumes/replace/model/replacement
 import type { Progress } from "../model/progress.ts";
 import { checkpointShares, sharesOfJob } from "../core/checkpoint_shares.ts";
 import type { Job } from "../model/update.ts";
+import { CHECKPOINT_CALLS } from "@/src/features/volumes/checkpoints/model/checkpoint_calls.ts";
 
 /**
  * A call to a node is tried for 30 s, because nodes need that long to find a new leader. `stopMs`
@@ -98,7 +98,12 @@ export async function onCheckpoints(
   await onAllNodes(run, checkpointShares(run.job.Before, at), ({ nodeId }) => {
     const names = Parts.filter(({ NodeID }) => NodeID === nodeId).map(({ Name }) => Name);
     const args = { step: action, request: { stack: run.stack, names, at, until } };
-    return callWithin(run, { nodeId, limitMs: ACTION_MS[action] }, DATA_CALLS.checkpoint, args);
+    return callWithin(
+      run,
+      { nodeId, limitMs: ACTION_MS[action] },
+      CHECKPOINT_CALLS.checkpoint,
+      args,
+    );
   });
 }
 

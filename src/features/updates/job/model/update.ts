@@ -12,9 +12,9 @@ import { PastTask } from "@/src/model/tasks/past_task.ts";
 import { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { Finding } from "@/src/features/stacks/verdict/model/finding.ts";
 import { Stack } from "@/src/features/stacks/model/stack.ts";
-import { StackPart } from "@/src/features/backups/model/stack_backup.ts";
 import { Uncovered } from "@/src/model/data/uncovered.ts";
 import type { View } from "@/src/model/view.ts";
+import { StackPart } from "@/src/features/volumes/jobs/model/stack_data.ts";
 
 /** How long a checkpoint is kept. */
 export const KEPT_DAYS = 7;

@@ -9,9 +9,8 @@
 import { dirname } from "node:path";
 import { syncDirectory } from "@/src/adapters/host/replace_file.ts";
 import { FleetError, messageOf } from "@/src/base/errors.ts";
-import { copyTree, discardTree, exists, flush } from "../../disks/adapters/folders.ts";
+import { copyTree, discardTree, DISK_FULL, exists, flush } from "../../disks/adapters/folders.ts";
 import { Mirrors } from "./mirror.ts";
-import { DISK_FULL } from "../../receive/adapters/space.ts";
 import { stampsOf } from "../../replace/adapters/compare_with_tree.ts";
 import { diskOf, isDirectory, roomAt } from "../../disks/adapters/places.ts";
 import { makeWorkFolder } from "../../disks/adapters/work_folders.ts";

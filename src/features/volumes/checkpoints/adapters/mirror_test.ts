@@ -9,7 +9,7 @@ import {
 } from "@/tests/support/changing_trees.ts";
 import { disk } from "@/src/adapters/health/machine.ts";
 import { linkParts, Mirrors } from "./mirror.ts";
-import { DISK_FULL } from "../../receive/adapters/space.ts";
+import { DISK_FULL } from "../../disks/adapters/folders.ts";
 
 const { test } = needing("mount rights", "rsync", "python3", "mkfs.xfs");
 const { signal } = new AbortController();

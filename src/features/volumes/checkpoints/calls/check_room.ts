@@ -7,8 +7,8 @@ import { kindOf, messageOf } from "@/src/base/errors.ts";
 import { isBelowFloor } from "@/src/model/cluster/floor.ts";
 import { callNode, type NodeLink } from "@/src/model/calls/call_node.ts";
 import { nodeName } from "@/src/model/nodes/node.ts";
-import { DATA_CALLS } from "../../jobs/model/data_calls.ts";
 import type { CheckpointShare } from "../model/checkpoint.ts";
+import { CHECKPOINT_CALLS } from "../model/checkpoint_calls.ts";
 
 /**
  * Returns a warning for each node that lacks room or has not answered. A "share" is a node with the
@@ -32,7 +32,9 @@ async function askNode(
   signal: AbortSignal,
 ): Promise<string | undefined> {
   try {
-    await callNode(link, node.ID, DATA_CALLS["checkpoint-room"], { stack, names }, { signal });
+    await callNode(link, node.ID, CHECKPOINT_CALLS["checkpoint-room"], { stack, names }, {
+      signal,
+    });
     return undefined;
   } catch (error) {
     signal.throwIfAborted();

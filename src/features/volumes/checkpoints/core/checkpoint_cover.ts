@@ -11,11 +11,11 @@ import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { type DataMount, overlaps } from "@/src/model/data/task_data.ts";
 import type { Uncovered } from "@/src/model/data/uncovered.ts";
 import type { View } from "@/src/model/view.ts";
-import type { StackPart } from "@/src/features/backups/model/stack_backup.ts";
 import { stackOf } from "../../inventory/core/stack_data.ts";
 import { type Cover, type Location, partAround, partsOf } from "../../inventory/core/cover.ts";
 import { applyExclusions } from "../../inventory/core/exclusions.ts";
 import { dataOutside, mountsOf } from "../../inventory/core/unsaved_data.ts";
+import type { StackPart } from "../../jobs/model/stack_data.ts";
 
 /**
  * A checkpoint saves the data that the services `specs` write to. Data that is shared with

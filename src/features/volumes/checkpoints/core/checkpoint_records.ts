@@ -5,14 +5,14 @@
  */
 import type { ControlContext } from "@/src/core/control/context.ts";
 import { timeText } from "@/src/model/meta.ts";
-import type { StackPart } from "@/src/features/backups/model/stack_backup.ts";
 import { changedExclusions } from "../../inventory/core/exclusions.ts";
 import { checkpointCover } from "./checkpoint_cover.ts";
 import { withRestoreResult } from "../../jobs/core/restore_results.ts";
-import { checkPresent, workingNode } from "@/src/features/backups/jobs/core/job_checks.ts";
 import { findVolume } from "../../inventory/core/volume_records.ts";
 import { checkIdle } from "@/src/core/data/jobs/reservation.ts";
 import { release, reserve } from "../../jobs/core/reservations.ts";
+import type { StackPart } from "../../jobs/model/stack_data.ts";
+import { checkPresent, workingNode } from "../../jobs/core/job_checks.ts";
 
 interface Reservation {
   readonly stack: string;

@@ -3,13 +3,13 @@
  * creation times. A later comparison of these facts shows whether data was emptied or replaced.
  */
 import { takeLines } from "@/src/adapters/host/child_output.ts";
-import type { Content } from "@/src/features/backups/save/model/losses.ts";
 import { isRewrittenFile, isRewrittenFolder, LOG_PATTERNS } from "./database_logs.ts";
 import { LOST_AND_FOUND } from "../../disks/adapters/folders.ts";
 import { birthOf } from "../../inventory/adapters/describe_data.ts";
-import { literal } from "../../replace/adapters/entries.ts";
 import { isWorkName, WORK_PATTERNS } from "../../disks/adapters/work_folder_names.ts";
 import { MeasuredCommand } from "@/src/adapters/host/progress.ts";
+import type { Content } from "../model/content.ts";
+import { literal } from "../../disks/adapters/walk.ts";
 
 /** A folder with more entries at its top is not examined for their births. */
 const MAX_TOP_ENTRIES = 200;

@@ -6,7 +6,7 @@
  * "origin" changes only when other data takes the place of the data.
  */
 import type { DataLoss } from "@/src/model/data/data_loss.ts";
-import type { Content } from "@/src/features/backups/save/model/losses.ts";
+import type { Content } from "../model/content.ts";
 
 /** Data has shrunk if less than this fraction of its bytes or files is left. */
 const LEAST_FRACTION = 0.5;

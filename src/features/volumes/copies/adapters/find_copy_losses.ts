@@ -6,7 +6,6 @@
 import { timeMs } from "@/src/model/meta.ts";
 import { sizesOf } from "../../content/adapters/data_facts.ts";
 import { isTrifle, lossBetween } from "../../content/core/compare_content.ts";
-import type { Content } from "@/src/features/backups/save/model/losses.ts";
 import { bytePath } from "../../disks/adapters/byte_paths.ts";
 import { isEmpty } from "../../disks/adapters/folders.ts";
 import { find } from "../../disks/adapters/walk.ts";
@@ -27,6 +26,7 @@ import {
   type NotedLoss,
   openLosses,
 } from "./kept_copies.ts";
+import type { Content } from "../../content/model/content.ts";
 
 interface Arrival {
   readonly place: string;

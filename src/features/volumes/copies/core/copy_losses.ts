@@ -13,7 +13,7 @@ import {
   isTrifle,
   lossBetween,
 } from "../../content/core/compare_content.ts";
-import type { Content } from "@/src/features/backups/save/model/losses.ts";
+import type { Content } from "../../content/model/content.ts";
 
 /** Files that stay longer than this do not just pass through. */
 export const PASSING_MS = 60 * 60_000;

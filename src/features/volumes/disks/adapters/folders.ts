@@ -4,7 +4,6 @@
  * the temporary folders that fleet makes beside or inside data; they do not count as data.
  */
 import { FleetError } from "@/src/base/errors.ts";
-import type { NewFolder } from "../../guard/core/new_folders.ts";
 import { isRamDisk, mountOf, readMounts, resolvePath, withMountTimeout } from "./mounts.ts";
 import { silentMounts } from "./silent_mounts.ts";
 import { isWorkName, WORK_PATTERNS } from "./work_folder_names.ts";
@@ -13,6 +12,7 @@ import { makeOpenFolders } from "@/src/adapters/host/open_folders.ts";
 import { copyCommand, isGnu } from "./coreutils.ts";
 import { bytePath } from "./byte_paths.ts";
 import { FileCalls } from "./file_calls.ts";
+import type { NewFolder } from "../model/new_folder.ts";
 
 /** @throws if the disk cannot tell, because callers delete or replace data that seems absent */
 export function exists(path: string): boolean {
@@ -170,3 +170,6 @@ export async function hasEntries(folder: string): Promise<boolean> {
   for await (const { name } of Deno.readDir(folder)) if (isDataEntry(name)) return true;
   return false;
 }
+
+/** The operating system's error text for a full disk, which appears in rsync's output. */
+export const DISK_FULL = "No space left on device";

@@ -4,11 +4,11 @@
  */
 import { basename, dirname, join } from "node:path";
 import { statfsSync } from "node:fs";
-import { spareBytes } from "../../replace/core/room_for_old_data.ts";
 import { exists } from "./folders.ts";
 import { mountOf, readMounts } from "./mounts.ts";
 import { OpenFolder, type Owner } from "./open_folder.ts";
 import { bytePath } from "./byte_paths.ts";
+import { spareBytes } from "../core/spare_room.ts";
 
 /** The free bytes of a disk. */
 interface Room {

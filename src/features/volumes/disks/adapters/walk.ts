@@ -134,3 +134,6 @@ function eachLine(
   };
   return stream.pipeTo(new WritableStream({ write }), { signal });
 }
+
+/** Escapes a path, so that as a pattern it matches only itself. */
+export const literal = (path: string): string => path.replace(/[\\*?[\]]/g, "\\$&");

@@ -3,11 +3,13 @@
  * files. A path is "in doubt" if it may differ from its copy. A pass is "live" while programs still
  * write.
  */
-import { MAX_FRAME_BYTES } from "../../transfer/adapters/framed_channel.ts";
 import { type BytePath, bytePath, isWithin } from "../../disks/adapters/byte_paths.ts";
 import type { Link, LinkedFiles } from "../../disks/adapters/hard_links.ts";
 import type { Entry } from "../../disks/adapters/walk.ts";
 import type { Changes } from "./change_watch.ts";
+
+/** The limit for a list of changed paths, which a transfer sends as one message. */
+export const MAX_PATH_LIST_BYTES = 16 * 1024 * 1024;
 
 /**
  * What may differ between a part and its copy. Paths begin with `./`. Otherwise rsync would take a
@@ -96,4 +98,4 @@ export const hasHoles = ({ type, diskBytes, size }: Entry): boolean =>
 
 /** Whether the paths fit into one message to the receiving node. */
 const fitsFrame = (paths: ReadonlySet<BytePath>): boolean =>
-  paths.values().reduce((bytes, path) => bytes + path.length + 1, 0) <= MAX_FRAME_BYTES;
+  paths.values().reduce((bytes, path) => bytes + path.length + 1, 0) <= MAX_PATH_LIST_BYTES;

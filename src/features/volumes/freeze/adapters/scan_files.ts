@@ -10,12 +10,11 @@
  */
 import { hash as digest } from "node:crypto";
 import { basename } from "node:path";
-import { MAX_FRAME_BYTES } from "../../transfer/adapters/framed_channel.ts";
 import { type BytePath, bytePath } from "../../disks/adapters/byte_paths.ts";
 import { MARGIN_MS } from "../../disks/adapters/file_systems.ts";
 import { walk } from "../../disks/adapters/walk.ts";
 import type { Changes } from "./change_watch.ts";
-import { type AddName, type Differences, hasHoles } from "./differences.ts";
+import { type AddName, type Differences, hasHoles, MAX_PATH_LIST_BYTES } from "./differences.ts";
 
 interface ScanResult {
   /** False if the walk could not list every entry. */
@@ -74,7 +73,7 @@ export async function scan(
     const isUnchanged = known && includesSorted(known, hash) && !changes?.entries.has(entry.path);
     if (isUnchanged) return;
     doubtBytes += name.length + 1;
-    if (known && doubtBytes <= MAX_FRAME_BYTES) doubts.add(name);
+    if (known && doubtBytes <= MAX_PATH_LIST_BYTES) doubts.add(name);
   });
   return { isWhole, hashes, doubts, doubtBytes, totals, holes };
 }

@@ -7,11 +7,17 @@
  * takes too long for a pause. So a live pass over such data also starts a watch, which records the
  * changed paths, and the last pass asks that watch.
  */
-import { MAX_FRAME_BYTES } from "../../transfer/adapters/framed_channel.ts";
 import { flushAll, notifies, provesByTime } from "../../disks/adapters/file_systems.ts";
 import { LinkedFiles } from "../../disks/adapters/hard_links.ts";
 import { type Changes, Watch } from "./change_watch.ts";
-import { type AddName, changesIn, type Differences, type Draft, withLinks } from "./differences.ts";
+import {
+  type AddName,
+  changesIn,
+  type Differences,
+  type Draft,
+  MAX_PATH_LIST_BYTES,
+  withLinks,
+} from "./differences.ts";
 import { type Listing, ListingCache } from "./listing_cache.ts";
 import { scan } from "./scan_files.ts";
 
@@ -101,7 +107,7 @@ export class Listings {
     const found = await scan(path, { known, makesProof, changes, addName }, signal);
     // The "doubts" are the paths that may differ from the copy, and `doubtBytes` is their length.
     const { isWhole, doubtBytes } = found;
-    const fitsOneMessage = doubtBytes <= MAX_FRAME_BYTES;
+    const fitsOneMessage = doubtBytes <= MAX_PATH_LIST_BYTES;
     // A live pass may miss some files, because another pass follows. The last pass must miss none.
     const hasListedEnough = isWhole || isLive;
     const knowsDoubts = known && fitsOneMessage && hasListedEnough;

@@ -39,28 +39,6 @@ export function unmountedRefusal(name: string, mount: string): FleetError {
   );
 }
 
-/**
- * A container that still uses the former folder at `path`, which was renamed or covered by a mount
- * after the container's start. The container has that former folder at `target`.
- */
-export interface FormerUser {
-  readonly container: string;
-  readonly target: string;
-  readonly path: string;
-}
-
-export const formerText = ({ container, target, path }: FormerUser): string =>
-  `${target} of container ${container} is no longer ${path}`;
-
-/** Refuses to copy a folder whose container writes somewhere else. */
-export function formerRefusal(user: FormerUser): FleetError {
-  const problem = formerText(user);
-  return new FleetError(
-    "invalid",
-    `${problem}, so a copy would lack its newest writes: undo the mount or mv of that path, or restart the service to go on without those writes`,
-  );
-}
-
 export const waitsForMount = (folder: string): Wait => ({
   Kind: "data-unmounted",
   Problem: `waits, because the network file system with ${folder} is not mounted`,

@@ -6,12 +6,7 @@
 import { followsCompose } from "@/src/model/stacks/compose_labels.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import { cleanPath, isDataName, isFolder, isScratch } from "@/src/model/data/task_data.ts";
-
-export interface NewFolder {
-  readonly path: string;
-  /** Where the node may create it: on any disk, or (if false) only on a RAM disk. */
-  readonly isOnAnyDisk: boolean;
-}
+import type { NewFolder } from "../../disks/model/new_folder.ts";
 
 /** Devices, sockets and removable media come by other means, and a folder would be in their way. */
 const NOT_A_FOLDER = /^\/(dev(?!\/shm\/)|run\/media)\/|\.sock(et)?$|\{\{/;

@@ -26,15 +26,17 @@ import { compareStates } from "@/src/model/tasks/task_state.ts";
 import type { NodeData } from "@/src/model/data/volume.ts";
 import type { Wait } from "@/src/model/tasks/wait.ts";
 import type { AgentData } from "@/src/roles/agent/agent_ports.ts";
-import { flawText, formerRefusal, localMark, unmountedRefusal } from "../core/data_refusals.ts";
+import { flawText, localMark, unmountedRefusal } from "../core/data_refusals.ts";
 import { STACKS_FOLDER } from "@/src/model/containers/bind_settings.ts";
-import { type NewFolder, newFoldersOf } from "../core/new_folders.ts";
+import { newFoldersOf } from "../core/new_folders.ts";
 import { FolderMounts, type FolderPorts } from "./folder_mounts.ts";
 import { Ledger, type LedgerStorage } from "./ledger.ts";
 import { explainDatabaseInUse } from "../core/task_writers.ts";
 import { DataMonitor, type MonitorPorts } from "./data_monitor.ts";
 import { StartWaits, type Step, type WaitPorts } from "./start_waits.ts";
 import { DiskWatch } from "./disk_watch.ts";
+import type { NewFolder } from "../../disks/model/new_folder.ts";
+import { formerRefusal } from "../../inventory/core/former_user.ts";
 
 export interface DataPorts extends MonitorPorts, WaitPorts {
   readonly storage: LedgerStorage;

@@ -12,7 +12,7 @@ import type { DataTraits, NodeData } from "@/src/model/data/volume.ts";
 import { DataGuard } from "./data_guard.ts";
 import type { SecondWriter } from "./data_monitor.ts";
 import type { Entries } from "./ledger.ts";
-import type { FormerUser } from "../core/data_refusals.ts";
+import type { FormerUser } from "../../inventory/core/former_user.ts";
 
 const never = new AbortController().signal;
 const place = (NodeID: string, At: string): ToldPlace => (

@@ -12,9 +12,9 @@ import { dataMounts, dataNames, dataTitle, isFolder } from "@/src/model/data/tas
 import type { DataTraits, NodeData } from "@/src/model/data/volume.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import type { Runtime } from "@/src/roles/runtime.ts";
-import { formerText, type FormerUser } from "../core/data_refusals.ts";
 import type { FolderMounts } from "./folder_mounts.ts";
 import type { Ledger } from "./ledger.ts";
+import { formerText, type FormerUser } from "../../inventory/core/former_user.ts";
 
 const INSPECT_EVERY_MS = 60_000;
 /** One inspection covers all starts and new records within this time. */

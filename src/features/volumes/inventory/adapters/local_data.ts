@@ -12,11 +12,11 @@ import { exists } from "../../disks/adapters/folders.ts";
 import { readMounts } from "../../disks/adapters/mounts.ts";
 import type { ListedContainer } from "@/src/adapters/docker/inspection.ts";
 import { writesBelow } from "./open_files.ts";
-import { formerRefusal, type FormerUser } from "../../guard/core/data_refusals.ts";
 import { hasFormerFiles } from "./former_folders.ts";
 import { behindLink, describeData } from "./describe_data.ts";
 import { checkedRealPath } from "./checked_path.ts";
 import { type Reach, reachesByContainer, realPathOrGiven } from "./mount_reach.ts";
+import { formerRefusal, type FormerUser } from "../core/former_user.ts";
 
 /** A container that mounts some data. */
 export interface DataUser {

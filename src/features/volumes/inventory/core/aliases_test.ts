@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { DataCluster } from "@/tests/support/data_cluster.ts";
 import { boundVolumes } from "./aliases.ts";
-import { listVolumes, servicesWith } from "../../listing/core/volume_list.ts";
+import { listVolumes } from "../../listing/core/volume_list.ts";
+import { servicesWith } from "./volume_users.ts";
 
 Deno.test("a volume with o=bind is its folder, unless its name means several things", async () => {
   const cluster = new DataCluster(["n1"], "stay");

@@ -13,9 +13,9 @@ import { isReplica } from "@/src/model/data/volume_backup.ts";
 import { companions } from "@/src/core/data/failover/companions.ts";
 import { placeOfSlot, placeOn, slotsWithDataOn } from "@/src/core/data/location/places.ts";
 import { readsEverywhere } from "@/src/core/data/location/readers.ts";
-import { tasksWith } from "../../listing/core/volume_list.ts";
 import { nameOfPlace } from "@/src/core/data/waits/phrases.ts";
 import { nextTaskOf, serviceOfSlot } from "@/src/core/data/location/task_data.ts";
+import { tasksWith } from "./volume_users.ts";
 
 /** The data that some slots use under one name, on one node. */
 export interface Dataset {

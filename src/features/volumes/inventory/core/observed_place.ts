@@ -9,7 +9,6 @@ import type { View } from "@/src/model/view.ts";
 import type { Volume, VolumePlace } from "@/src/model/data/volume.ts";
 import { withPlace } from "@/src/core/data/location/uses.ts";
 import { withoutPlace } from "@/src/core/control/volume_places.ts";
-import { DATA_CHECK_LEVEL } from "../../guard/core/data_assignment.ts";
 import { type Use, useOf } from "./data_use.ts";
 import { isIdle, markedGone, mustTasksWait, withMissingData } from "./missing_place.ts";
 import {
@@ -20,6 +19,7 @@ import {
   type Observation,
 } from "./observation.ts";
 import { withPresentData } from "./present_place.ts";
+import { DATA_CHECK_LEVEL } from "../model/levels.ts";
 
 /** Adds, updates or drops the volume's place on the reporting node. */
 export function withObservedPlace(volume: Volume, observation: Observation): Volume {

@@ -9,12 +9,12 @@ import type { View } from "@/src/model/view.ts";
 import type { NodeData, Volume, VolumePlace } from "@/src/model/data/volume.ts";
 import { withPlace } from "@/src/core/data/location/uses.ts";
 import { COVER_LEVEL } from "@/src/model/data/uncovered.ts";
-import { DATA_CHECK_LEVEL } from "../../guard/core/data_assignment.ts";
-import { keepsLastGood } from "@/src/features/backups/save/core/lineage.ts";
 import { withNewStart } from "./start_without_data.ts";
 import { withOtherData } from "./volume_records.ts";
 import { type Comparison, isReplacement, type Observation } from "./observation.ts";
 import { withoutGoneMarks } from "./missing_place.ts";
+import { keepsLastGood } from "./saved_data.ts";
+import { DATA_CHECK_LEVEL } from "../model/levels.ts";
 
 /** How long users are told that a volume was made anew. */
 const ANEW_NOTICE_MS = 7 * 24 * 60 * 60_000;

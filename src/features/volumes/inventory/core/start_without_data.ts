@@ -21,9 +21,8 @@ import type { ControlArgs } from "@/src/core/control/methods.ts";
 import { saveVolume, withoutOrigin, withoutPlace } from "@/src/core/control/volume_places.ts";
 import { checkIdle, mayBeReplaced } from "@/src/core/data/jobs/reservation.ts";
 import type { Transaction } from "@/src/core/store/transaction.ts";
-import { keepsLastGood } from "@/src/features/backups/save/core/lineage.ts";
-import { savedSlotsOn } from "@/src/features/backups/jobs/core/backup_results.ts";
 import { findVolume, inNewFolder, isAway, withOtherData } from "./volume_records.ts";
+import { keepsLastGood, savedSlotsOn } from "./saved_data.ts";
 
 /**
  * Resets a volume on all nodes, or only on `nodeId`. This is a person's consent to the new data, so

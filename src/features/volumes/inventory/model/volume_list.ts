@@ -1,6 +1,6 @@
 /** The rows of `GET /fleet/volumes`, which `fleet volume ls` and the dashboard show. */
 import type { CopyPlan, MoveResult, VolumeMove } from "@/src/model/data/volume.ts";
-import type { BackupCheck } from "@/src/features/backups/checks/model/repository_check.ts";
+import type { BackupCheck } from "@/src/model/data/volume_backup.ts";
 
 /** The move that takes an app with a standby off a drained node. */
 export type DrainMove =
@@ -81,35 +81,3 @@ export interface ListedVolume {
   /** A warning to show to users about this data. */
   readonly Note?: string;
 }
-
-/**
- * Leftover data that belongs to no volume. It is either a volume's former data, which was set aside
- * when other data replaced it, or the partial result of an interrupted transfer.
- */
-export interface AsideVolume {
-  /** `VOLUME@TIME`, or `VOLUME@unfinished` after an interrupted transfer. */
-  readonly ID: string;
-  readonly Node: string;
-  readonly Bytes: number;
-  /**
-   * `moved` for the source's data after a move, `previous` for the copy before the current one,
-   * `copy` for a copy whose source has lost data, `checkpoint` for the data from before a safe
-   * update, or `unfinished`. Absent for replaced data.
-   */
-  readonly Kind?: string;
-  /** Set for a `copy` that has only the files which later copies lacked. It cannot be restored. */
-  readonly IsPartial?: boolean;
-  /** When the node deletes the data by itself. */
-  readonly Until?: string;
-  /** `move`, `restore` or `copy`, while such work may need the data. */
-  readonly NeededBy?: string;
-  /** Why this may be the only copy of a service's data. */
-  readonly LastBecause?: string;
-}
-
-/** The volume or folder in the id of an {@link AsideVolume}. */
-export const nameOfAside = (id: string): string => id.slice(0, id.lastIndexOf("@"));
-
-/** Whether a prune deletes the data only if a person names its id. */
-export const isPrunedOnlyById = ({ Kind, LastBecause }: AsideVolume): boolean =>
-  Kind === "previous" || Kind === "checkpoint" || LastBecause !== undefined;

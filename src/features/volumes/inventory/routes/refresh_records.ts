@@ -1,9 +1,9 @@
 /** Lets a request name a volume that was created so recently that no node has reported it yet. */
 import { nodeLink } from "@/src/api/node_answer.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
-import { nodesWithVolumes } from "../../listing/core/volume_list.ts";
 import type { Backend } from "@/src/api/backend.ts";
 import { DATA_CALLS } from "../../jobs/model/data_calls.ts";
+import { nodesWithVolumes } from "../core/volume_users.ts";
 
 /** How long a request waits for the nodes' lists of volumes. */
 const ASK_TIMEOUT_MS = 15_000;

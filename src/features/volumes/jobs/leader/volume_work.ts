@@ -11,19 +11,13 @@ import { tunnelAddressOf } from "@/src/model/networks/tunnel_plan.ts";
 import type { Leader } from "@/src/roles/manager/cluster_work.ts";
 import { nodeLevel } from "@/src/model/levels.ts";
 import { DATA_CALLS, PATCH_LEVEL } from "../model/data_calls.ts";
-import type { RecordSeal } from "@/src/features/backups/model/stack_backup.ts";
 import type { Job } from "@/src/model/job.ts";
-import type { readProject } from "@/src/core/stack/load/pasted_project.ts";
 
 export interface LeaderVolumesOptions
   extends
     Pick<Leader, "store" | "clock" | "logger" | "ask" | "perform">,
     Partial<Pick<Leader, "jobWatch" | "nodeId">>,
-    Pick<NodeLink, "watch"> {
-  /** Only the backups and restores of stacks need these. */
-  readonly seal?: RecordSeal | undefined;
-  readonly readProject?: typeof readProject | undefined;
-}
+    Pick<NodeLink, "watch"> {}
 
 export class VolumeWork {
   readonly options: LeaderVolumesOptions;

@@ -18,7 +18,6 @@ import {
 import { PlainUser } from "@/src/model/data/plain_user.ts";
 import { isDataName } from "@/src/model/data/task_data.ts";
 import { NodeData } from "@/src/model/data/volume.ts";
-import { CHECKPOINT_STEPS, CheckpointRequest } from "../../checkpoints/model/checkpoint.ts";
 
 /** From this level on, nodes send each other patches, and no longer run rsync. */
 export const PATCH_LEVEL = 7;
@@ -251,24 +250,4 @@ export const DATA_CALLS = callTable("volumes", {
   "edit-sent": { ...editing, args: obj({ name, digest: str }), answer: noAnswer },
   /** Adds labels to a volume. */
   "volume-label": { level: 3, timeoutMs, args: obj({ name, labels }), answer: noAnswer },
-  /**
-   * Fails without room for a checkpoint, the copy of a stack's data from before a safe update. The
-   * time limit is short because a person waits, although the node must measure all the data.
-   */
-  "checkpoint-room": {
-    level: 4,
-    timeoutMs: 20_000,
-    args: obj({ stack: CheckpointRequest.entries.stack, names: list(DataName) }),
-    answer: noAnswer,
-  },
-  /** Runs one step of the work on a checkpoint. Each step has its own time limit. */
-  "checkpoint": {
-    level: 3,
-    timeoutMs: UNLIMITED,
-    args: obj({
-      step: oneOf(CHECKPOINT_STEPS),
-      request: obj({ ...CheckpointRequest.entries, names: list(DataName), at: Time }),
-    }),
-    answer: noAnswer,
-  },
 });

@@ -3,10 +3,9 @@
  * volume. A volume's record has one "place" for each node with data, and each place becomes a row.
  * A "slot" is one replica, such as `shop_db.1`.
  */
-import { nodeName } from "@/src/model/nodes/node.ts";
-import { slotName, type Task } from "@/src/model/tasks/task.ts";
+import { slotName } from "@/src/model/tasks/task.ts";
 import type { View } from "@/src/model/view.ts";
-import { cleanPath, commonMounts, dataNames, isFolder } from "@/src/model/data/task_data.ts";
+import { isFolder } from "@/src/model/data/task_data.ts";
 import { volumeBackupCheck } from "@/src/features/backups/checks/model/volume_backup_check.ts";
 import type { ListedVolume } from "../../inventory/model/volume_list.ts";
 import { backupTrouble, goodBackupAt } from "@/src/core/data/jobs/backup_state.ts";
@@ -18,8 +17,8 @@ import { isFormerFolder } from "@/src/features/stacks/data/model/former_folders.
 import { boundVolumes } from "../../inventory/core/aliases.ts";
 import { prospects } from "../../standby/core/failover_prospects.ts";
 import { slotsInNeed } from "@/src/core/data/location/slots_in_need.ts";
-import type { Service } from "@/src/model/services/service.ts";
 import type { Volume, VolumePlace } from "@/src/model/data/volume.ts";
+import { tasksWith } from "../../inventory/core/volume_users.ts";
 
 /** Lists the volumes. A volume has one row for each node that holds data for it. */
 export function listVolumes(view: View, nowMs = 0): ListedVolume[] {
@@ -79,7 +78,7 @@ function volumeFields(view: View, volume: Volume, { bound, leftOut, nowMs }: Lis
 /**
  * The fields about the data on one node. `set` is the data that is copied together with it. In the
  * place, `GoneAt` marks missing data. `Other` adds that other files are there, and `Unmounted` that
- * a disk is not mounted. `../model/volume_list.ts` explains each field of a row.
+ * a disk is not mounted. `ListedVolume` explains each field of a row.
  */
 function placeFields(
   view: View,
@@ -121,71 +120,4 @@ function placeFields(
 function copiesOf(view: View, { Copies = [] }: Volume, place: VolumePlace): ListedVolume["Copies"] {
   return Copies.filter(({ From }) => From === place.NodeID)
     .map(({ NodeID, At, Bytes }) => ({ Node: nameOfNode(view, NodeID), At, Bytes }));
-}
-
-/** The node's running tasks that mount the volume or folder. */
-export function tasksWith(view: View, nodeId: string, name: string): Task[] {
-  return [...view.tasksOfNode(nodeId)].filter((task) =>
-    task.Status.State === "running" && dataNames(task).includes(name)
-  );
-}
-
-/** Names of the services that mount a volume, or would mount it after a rollback. */
-export function servicesWith(view: View, name: string): string[] {
-  const pastUsers = (view.get("volume", name)?.Places ?? [])
-    .flatMap(({ Users = [] }) => Users.map(({ Slot }) => Slot.slice(0, Slot.lastIndexOf("."))));
-  return [...view.all("service")].filter((service) => mayMount(service, name, pastUsers))
-    .map(({ Spec, ID }) => Spec.Name ?? ID).sort();
-}
-
-/** @param pastUsers the names of the services whose tasks have used the data */
-function mayMount(service: Service, name: string, pastUsers: readonly string[]): boolean {
-  const templates = [service.Spec.TaskTemplate, service.PreviousSpec?.TaskTemplate];
-  const sources = templates.flatMap((template) => template?.ContainerSpec?.Mounts ?? [])
-    .filter(({ Type }) => Type !== "tmpfs")
-    .map(({ Source = "" }) => isFolder(Source) ? cleanPath(Source) : Source);
-  if (sources.includes(name)) return true;
-  const mountsByAlias = templates
-    .some((template) => commonMounts(template).some((mount) => mount.name === name));
-  if (mountsByAlias) return true;
-  // A mount source can be a template, such as `data-{{.Task.Slot}}`, which cannot be compared
-  // with the volume's name. In that case, check whether the service's tasks have used the volume.
-  return pastUsers.includes(service.Spec.Name ?? service.ID) &&
-    sources.some((source) => source.includes("{{"));
-}
-
-/** Says why the data that services used under this name may be lost. Undefined if all is well. */
-export function lossOf(view: View, name: string): string | undefined {
-  const volume = view.get("volume", name);
-  const places = volume?.Places ?? [];
-  if (!volume || places.length === 0) {
-    const [service] = servicesWith(view, name);
-    return service && `no node has the data of ${service}`;
-  }
-  const usedLocalPlaces = places.filter(({ Users, Shared }) => Users?.length && !Shared);
-  for (const place of usedLocalPlaces) {
-    const trouble = troubleAt(view, volume, place);
-    if (trouble) return `the data on ${nameOfPlace(view, place)} ${trouble}`;
-  }
-  return undefined;
-}
-
-/** Completes the sentence "the data on NODE …". Undefined if that data is in order. */
-function troubleAt(view: View, volume: Volume, place: VolumePlace): string | undefined {
-  if (place.Unmounted) return `is on ${place.Unmounted}, which is not mounted`;
-  if (place.DiskFailed) return "is on a disk that has failed";
-  if (place.Other) return "was replaced by other data";
-  if (place.GoneAt) return "is missing";
-  if (place.AnewAt) return "was made anew";
-  if (view.get("node", place.NodeID)?.Status.State === "ready") return undefined;
-  // `Dismissed` marks data that still exists, although a person has let tasks start without it.
-  const stillMatters = place.Dismissed || slotsWithDataOn(volume, place.NodeID).length > 0;
-  return stillMatters ? "cannot be reached" : undefined;
-}
-
-/** Ready nodes whose version of fleet can report volumes. */
-export function nodesWithVolumes(view: View): { readonly id: string; readonly name: string }[] {
-  return [...view.all("node")]
-    .filter(({ Status, Description }) => Status.State === "ready" && Description?.Volumes)
-    .map((node) => ({ id: node.ID, name: nodeName(node) }));
 }

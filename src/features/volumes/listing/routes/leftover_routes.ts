@@ -10,18 +10,18 @@ import { checkFloor } from "@/src/model/cluster/floor.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
 import type { AnswerOf } from "@/src/model/calls/node_call.ts";
 import { dueCopies } from "../../standby/core/due_copies.ts";
-import { lossOf, nodesWithVolumes } from "../core/volume_list.ts";
 import { bool, list, obj, opt, str } from "@/src/model/json.ts";
 import type { View } from "@/src/model/view.ts";
 import { DATA_CALLS } from "../../jobs/model/data_calls.ts";
+import type { Backend } from "@/src/api/backend.ts";
+import { type Route, route } from "@/src/api/routes/route.ts";
+import { mayBeReplaced, reservationOf } from "@/src/core/data/jobs/reservation.ts";
+import { lossOf, nodesWithVolumes } from "../../inventory/core/volume_users.ts";
 import {
   type AsideVolume,
   isPrunedOnlyById,
   nameOfAside,
-} from "../../inventory/model/volume_list.ts";
-import type { Backend } from "@/src/api/backend.ts";
-import { type Route, route } from "@/src/api/routes/route.ts";
-import { mayBeReplaced, reservationOf } from "@/src/core/data/jobs/reservation.ts";
+} from "../../set_aside/model/aside_volume.ts";
 
 /** `Named` says that a person has named the id, and so allows the deletion of a last copy. */
 const Chosen = obj({ Aside: list(obj({ ID: str, Node: str, Named: opt(bool) })) });

@@ -5,18 +5,16 @@
 import { nodeLink } from "@/src/api/node_answer.ts";
 import { messageOf } from "@/src/base/errors.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
-import { listVolumes, nodesWithVolumes } from "../core/volume_list.ts";
+import { listVolumes } from "../core/volume_list.ts";
 import type { View } from "@/src/model/view.ts";
 import { withDrainMoves } from "../../moves/core/drain_prospects.ts";
 import { DATA_CALLS } from "../../jobs/model/data_calls.ts";
 import type { Backend } from "@/src/api/backend.ts";
 import { foldersForRequest } from "../../inventory/routes/data_name.ts";
 import { asideRows } from "./leftover_routes.ts";
-import {
-  type AsideVolume,
-  type ListedVolume,
-  nameOfAside,
-} from "../../inventory/model/volume_list.ts";
+import type { ListedVolume } from "../../inventory/model/volume_list.ts";
+import { nodesWithVolumes } from "../../inventory/core/volume_users.ts";
+import { type AsideVolume, nameOfAside } from "../../set_aside/model/aside_volume.ts";
 
 /** How long a request waits for the nodes to measure their volumes. */
 const SIZES_TIMEOUT_MS = 15_000;

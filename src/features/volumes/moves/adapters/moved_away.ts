@@ -7,47 +7,81 @@
 import { MOVED_KEPT_MS } from "@/src/model/data/volume.ts";
 import type { LocalVolume } from "../../inventory/adapters/engine_volumes.ts";
 import { FleetError } from "@/src/base/errors.ts";
-import { keyOf, readNote, writeNote } from "../../disks/adapters/own_folder.ts";
 import type { Swaps } from "../../replace/adapters/swaps.ts";
 import { WORK_PATTERNS } from "../../disks/adapters/work_folder_names.ts";
 import { MeasuredCommand } from "@/src/adapters/host/progress.ts";
+import {
+  forgetSent,
+  lastSent,
+  noteSent,
+  type Sent,
+  sentNotePath,
+} from "../../set_aside/adapters/sent_notes.ts";
+import { isFolder } from "@/src/model/data/task_data.ts";
+import { maybeLeave, staysInProject } from "./left_files.ts";
+import type { NodeVolumes } from "../../node_volumes/adapters/node_volumes.ts";
 
-const notePath = (ownFolder: string, name: string): string =>
-  `${ownFolder}/sent/${keyOf(ownFolder, name)}`;
-
-/** A move's id, and the time that names all data that the move sets aside. */
-export interface Sent {
-  readonly move: string;
-  readonly at: string;
-  /**
-   * The data's real path when it was sent. It is stored because a symbolic link that led there can
-   * be set aside first, as a part of other data.
-   */
-  readonly path?: string | undefined;
+/**
+ * Records that a move has sent this data, which allows {@link leave}.
+ * @param inProject those of the names that lie in a project's folder. If one is a small text
+ * file, it also stays on this node, so that the person can still edit it.
+ */
+export async function noteAllSent(
+  volumes: NodeVolumes,
+  names: readonly string[],
+  transfer: Sent,
+  signal: AbortSignal,
+  inProject: readonly string[] = [],
+): Promise<void> {
+  const ownFolder = await volumes.engine.ownFolder(signal);
+  for (const name of names) {
+    const path = (await volumes.data.locate(name, signal))?.folder;
+    // Notes whether the data is such a text file. `leave` reads that note with `staysInProject`.
+    maybeLeave(ownFolder, name, inProject.includes(name) ? path : undefined);
+    noteSent(ownFolder, name, { ...transfer, path });
+  }
 }
 
-/** Records that a move has sent all of the data. */
-export const noteSent = (ownFolder: string, name: string, sent: Sent): void =>
-  writeNote(notePath(ownFolder, name), sent);
-
-export const lastSent = (ownFolder: string, name: string): Sent | undefined =>
-  readNote(notePath(ownFolder, name));
-
-export const forgetSent = (ownFolder: string, name: string): Promise<void> =>
-  Deno.remove(notePath(ownFolder, name)).catch(() => {});
+/**
+ * Sets data aside that this move has taken to another node: the node keeps it under another name
+ * for a while. Does nothing to any other data.
+ * @throws FleetError conflict while a container uses the data
+ */
+export async function leave(
+  volumes: NodeVolumes,
+  name: string,
+  move: string,
+  signal: AbortSignal,
+): Promise<void> {
+  const ownFolder = await volumes.engine.ownFolder(signal);
+  const sent = lastSent(ownFolder, name);
+  if (sent?.move !== move) return;
+  const data = await volumes.data.locate(isFolder(name) ? sent.path ?? name : name, signal);
+  if (data !== undefined && !staysInProject(ownFolder, name)) {
+    // The result is false if the data has changed since it was sent. It then stays in place.
+    const isAside = await setMovedAside(volumes.received.replacer.swaps, { ...data, name }, sent, {
+      checkUnused: () => volumes.data.checkUnused(data, signal),
+      signal,
+    });
+    // The emptied volume goes too. `isBound` marks a person's folder, or a volume bound to one.
+    if (isAside && !data.isBound) await volumes.engine.remove(name, signal);
+  }
+  // Another move may have sent the data meanwhile, and its record must stay.
+  if (lastSent(ownFolder, name)?.move === move) await forgetSent(ownFolder, name);
+}
 
 /**
  * Sets the sent data aside until it expires. Its folder stays behind empty.
  * Returns false if the data has changed, and so stays.
  */
-export async function setMovedAside(
+async function setMovedAside(
   swaps: Swaps,
   { name, folder: path, labels }: LocalVolume,
   { move, at }: Sent,
   { checkUnused, signal }: { checkUnused: () => Promise<void>; signal: AbortSignal },
 ): Promise<boolean> {
   const ownFolder = await swaps.ownFolderAfterRecovery(signal);
-  if (await hasChanged(path, notePath(ownFolder, name))) return false;
+  if (await hasChanged(path, sentNotePath(ownFolder, name))) return false;
   // `setAside` runs this check before it takes the data away.
   const check = async () => {
     await checkUnused();

@@ -109,6 +109,8 @@ answer = fcntl.ioctl(open(sys.argv[1]), 0xC020660B, request)
 assert not struct.unpack_from("I", answer, 72)[0] & 4, "the data is only in memory"`;
 import { landingOf } from "../../copies/adapters/kept_copies.ts";
 import type { Quiet } from "../../freeze/adapters/consistent_reads.ts";
+import { leave } from "./moved_away.ts";
+import { noteAllSent } from "./moved_away.ts";
 
 withMounts.test("moved data is on the disk when the target confirms it, and so is a copy", () =>
   withNodes(async ({ data, target, pass, place }) => {
@@ -221,10 +223,10 @@ for (
       );
       await pass([name], "use", "incoming");
       await pass([name], "unused", "incoming");
-      await source.sent([name], { move: "m", at: new Date(0).toISOString() }, signal);
-      await source.leave(name, "another move", signal);
+      await noteAllSent(source, [name], { move: "m", at: new Date(0).toISOString() }, signal);
+      await leave(source, name, "another move", signal);
       assert.ok(exists(file));
-      await source.leave(name, "m", signal);
+      await leave(source, name, "m", signal);
       assert.ok(!exists(file));
       await sh(`mkdir -p "$(dirname '${file}')"; printf there >'${file}'`);
       await target.received.adopt(name, "incoming", {}, signal);

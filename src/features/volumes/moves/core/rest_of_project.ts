@@ -9,7 +9,6 @@
 import type { MoveContext } from "./move_context.ts";
 import { Transaction } from "@/src/core/store/transaction.ts";
 import { type Node, nodeName } from "@/src/model/nodes/node.ts";
-import type { StackMoveAnswer } from "@/src/features/backups/model/stack_backup.ts";
 import { endMove } from "./move_ends.ts";
 import { maybeMoveHome } from "./project_moves.ts";
 import { straysOf } from "@/src/core/scheduler/gathering.ts";
@@ -19,6 +18,7 @@ import { recordOfProject } from "@/src/model/stacks/project_home.ts";
 import { servicesOfProject } from "@/src/model/relations.ts";
 import type { View } from "@/src/model/view.ts";
 import { stoppedLine } from "./stack_move_lines.ts";
+import type { StackMoveAnswer } from "../model/stack_move.ts";
 
 interface StartedMoves extends Pick<StackMoveAnswer, "Moves"> {
   readonly stack: string;

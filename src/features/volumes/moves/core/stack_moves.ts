@@ -14,7 +14,6 @@ import { serviceOfSlot } from "@/src/core/data/location/task_data.ts";
 import type { Transaction } from "@/src/core/store/transaction.ts";
 import { checkFloor } from "@/src/model/cluster/floor.ts";
 import { nodeName } from "@/src/model/nodes/node.ts";
-import type { StackMoveAnswer } from "@/src/features/backups/model/stack_backup.ts";
 import { slotsOn } from "../../inventory/core/data_owners.ts";
 import { checkStackExists, servicesOf, stackDatasets } from "../../inventory/core/stack_data.ts";
 import { jobInTheWay } from "@/src/core/control/jobs.ts";
@@ -33,6 +32,7 @@ import {
 import { outsideWarnings } from "@/src/core/data/location/outside_containers.ts";
 import { copiesAdvice, moveLines, subnetAdvice } from "./stack_move_lines.ts";
 import { restOfProject } from "./rest_of_project.ts";
+import type { StackMoveAnswer } from "../model/stack_move.ts";
 
 /**
  * Starts one move for each node that has data, unless any of them is refused. Data stays if a

@@ -10,7 +10,6 @@ import type { VolumeMove } from "@/src/model/data/volume.ts";
 import { POLL_MS } from "../../jobs/calls/job_link.ts";
 import { MovedData } from "./moved_data.ts";
 import { noteFailure, type VolumeWork } from "../../jobs/leader/volume_work.ts";
-import { jobOfMove } from "@/src/features/backups/jobs/model/job_progress.ts";
 import {
   copyWhileTasksRun,
   prepareMove,
@@ -18,6 +17,7 @@ import {
   type RunningMove,
   switchToTarget,
 } from "./move_steps.ts";
+import { jobOfMove } from "../model/move_progress.ts";
 
 /**
  * Maximum number of concurrent moves in the cluster. Further moves wait in the store, without a

@@ -8,10 +8,10 @@ import { next } from "@/src/api/routes/next.ts";
 import { endsJudging, isOnlyWatched } from "@/src/features/stacks/versions/model/stack_lookups.ts";
 import { tryStackMove } from "../core/stack_moves.ts";
 import { checkStackExists } from "../../inventory/core/stack_data.ts";
-import type { StackMoveAnswer } from "@/src/features/backups/model/stack_backup.ts";
-import { roomForMove } from "@/src/features/backups/restore/routes/room_in_plans.ts";
-import { rehearsal } from "@/src/features/backups/restore/routes/stack_rehearsal.ts";
 import type { View } from "@/src/model/view.ts";
+import type { StackMoveAnswer } from "../model/stack_move.ts";
+import { roomForMove } from "./room_for_move.ts";
+import { rehearsal } from "../../jobs/core/rehearsal.ts";
 
 interface RehearsedMove {
   /** The id of the target node. */
@@ -43,7 +43,7 @@ export async function untilStable(
 export function rehearseMove(view: View, stack: string, node: string): RehearsedMove {
   checkStackExists(view, stack);
   const to = lookUp(view, "node", node).ID;
-  const context = rehearsal(view);
+  const context = rehearsal(view, Date.now());
   const plan = tryStackMove(context, { name: stack, to });
   const data = plan.Moves.flatMap(({ Names }) => Names)
     .map((Name) => ({ Name, NodeID: context.tx.get("volume", Name)!.Move!.From }));

@@ -18,17 +18,9 @@ import { FrozenContainers } from "../../freeze/adapters/frozen_containers.ts";
 import { type HostWrite, hostWrites } from "../../replace/adapters/host_writers.ts";
 import { Listings } from "../../freeze/adapters/unchanged_files.ts";
 import { LocalData } from "../../inventory/adapters/local_data.ts";
-import {
-  forgetSent,
-  lastSent,
-  noteSent,
-  type Sent,
-  setMovedAside,
-} from "../../moves/adapters/moved_away.ts";
 import { ReceivedData } from "../../receive/adapters/received_data.ts";
 import { SIZE_TIMEOUT_MS } from "../../receive/adapters/leftover_data.ts";
 import { sendData } from "../../transfer/adapters/send_data.ts";
-import { maybeLeave, staysInProject } from "../../moves/adapters/left_files.ts";
 import type { Quietly } from "../../patch/adapters/agent/hold.ts";
 import type { PatchSender } from "../../patch/adapters/agent/patch_sender.ts";
 import { ConsistentReads, type Quiet, stillUsed } from "../../freeze/adapters/consistent_reads.ts";
@@ -171,49 +163,6 @@ export class NodeVolumes {
     );
     const strangers = users.filter(({ isTask }) => !isTask).map(({ name }) => name);
     return { ...ticket, sizes, strangers };
-  }
-
-  /**
-   * Records that a move has sent this data, which allows {@link leave}.
-   * @param inProject those of the names that lie in a project's folder. If one is a small text
-   * file, it also stays on this node, so that the person can still edit it.
-   */
-  async sent(
-    names: readonly string[],
-    transfer: Sent,
-    signal: AbortSignal,
-    inProject: readonly string[] = [],
-  ): Promise<void> {
-    const ownFolder = await this.engine.ownFolder(signal);
-    for (const name of names) {
-      const path = (await this.data.locate(name, signal))?.folder;
-      // Notes whether the data is such a text file. `leave` reads that note with `staysInProject`.
-      maybeLeave(ownFolder, name, inProject.includes(name) ? path : undefined);
-      noteSent(ownFolder, name, { ...transfer, path });
-    }
-  }
-
-  /**
-   * Sets data aside that this move has taken to another node: the node keeps it under another name
-   * for a while. Does nothing to any other data.
-   * @throws FleetError conflict while a container uses the data
-   */
-  async leave(name: string, move: string, signal: AbortSignal): Promise<void> {
-    const ownFolder = await this.engine.ownFolder(signal);
-    const sent = lastSent(ownFolder, name);
-    if (sent?.move !== move) return;
-    const data = await this.data.locate(isFolder(name) ? sent.path ?? name : name, signal);
-    if (data !== undefined && !staysInProject(ownFolder, name)) {
-      // The result is false if the data has changed since it was sent. It then stays in place.
-      const isAside = await setMovedAside(this.received.replacer.swaps, { ...data, name }, sent, {
-        checkUnused: () => this.data.checkUnused(data, signal),
-        signal,
-      });
-      // The emptied volume goes too. `isBound` marks a person's folder, or a volume bound to one.
-      if (isAside && !data.isBound) await this.engine.remove(name, signal);
-    }
-    // Another move may have sent the data meanwhile, and its record must stay.
-    if (lastSent(ownFolder, name)?.move === move) await forgetSent(ownFolder, name);
   }
 
   /** Deletes what moves have left behind, if its time is over and it is not among `needed`. */

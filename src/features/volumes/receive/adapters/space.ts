@@ -5,7 +5,7 @@
 import { FleetError, messageOf } from "@/src/base/errors.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";
 import { asideBytesOn } from "../../set_aside/adapters/entries.ts";
-import { discardTree, sizeOf } from "../../disks/adapters/folders.ts";
+import { discardTree, DISK_FULL, sizeOf } from "../../disks/adapters/folders.ts";
 import { diskOf, roomAt } from "../../disks/adapters/places.ts";
 import { roomText } from "../../replace/model/replacement.ts";
 
@@ -14,8 +14,6 @@ import { roomText } from "../../replace/model/replacement.ts";
  * the timeout for measuring. It is short, because the transfer's ticket expires soon.
  */
 const HELD_TIMEOUT_MS = 10_000;
-/** The operating system's error text for a full disk, which appears in rsync's output. */
-export const DISK_FULL = "No space left on device";
 
 interface SpaceRequest {
   /** fleet's own folder. The error says how much room the old data in it takes. */

@@ -6,7 +6,7 @@
 import { FleetError } from "@/src/base/errors.ts";
 import { exists } from "../../disks/adapters/folders.ts";
 import { bytePath } from "../../disks/adapters/byte_paths.ts";
-import { find, IS_WORK } from "../../disks/adapters/walk.ts";
+import { find, IS_WORK, literal } from "../../disks/adapters/walk.ts";
 import type { FolderFacts } from "../../disks/adapters/open_folder.ts";
 
 export interface Entry extends FolderFacts {
@@ -36,9 +36,6 @@ interface ListOptions {
 
 /** The fields that {@link parseEntry} reads. */
 const LINE_FORMAT = "%y %s %b %U %G %m %n %D:%i %T@ %C@ /%P\\0";
-
-/** Escapes a path, so that as a pattern it matches only itself. */
-export const literal = (path: string): string => path.replace(/[\\*?[\]]/g, "\\$&");
 
 /**
  * Calls `take` for each entry of the tree, and for a folder before its entries. It skips fleet's

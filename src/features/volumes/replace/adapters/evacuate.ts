@@ -13,8 +13,8 @@ import { addWork } from "./swap_records.ts";
 import { planAside } from "./old_data.ts";
 import { diskOf, roomAt } from "../../disks/adapters/places.ts";
 import { makeWorkFolder, newWorkPath } from "../../disks/adapters/work_folders.ts";
-import { copyPaths } from "./tree_source.ts";
 import { type AreaPlan, noRoomForOldFiles } from "./area_plan.ts";
+import { copyPaths } from "../../disks/adapters/copy_paths.ts";
 
 export interface Evacuated {
   readonly area: Area;

@@ -9,7 +9,6 @@ import { FleetError } from "@/src/base/errors.ts";
 import type { EngineVolumes, LocalVolume } from "../../inventory/adapters/engine_volumes.ts";
 import type { LocalData } from "../../inventory/adapters/local_data.ts";
 import { writeNote } from "../../disks/adapters/own_folder.ts";
-import { forgetSent } from "../../moves/adapters/moved_away.ts";
 import type { AsideNote } from "../../set_aside/adapters/entries.ts";
 import { type PartResult, withAsideTrees } from "../model/replacement.ts";
 import type { AreaPlan } from "./area_plan.ts";
@@ -24,6 +23,7 @@ import { moveOut } from "./swap_entries.ts";
 import type { Swaps } from "./swaps.ts";
 import type { Targets } from "./targets.ts";
 import { forgetUntouched } from "./untouched.ts";
+import { forgetSent } from "../../set_aside/adapters/sent_notes.ts";
 
 interface LastStep {
   readonly node: {

@@ -5,8 +5,7 @@
  */
 import { dirname } from "node:path";
 import { FleetError, messageOf } from "@/src/base/errors.ts";
-import { exists } from "../../disks/adapters/folders.ts";
-import { DISK_FULL } from "../../receive/adapters/space.ts";
+import { DISK_FULL, exists } from "../../disks/adapters/folders.ts";
 import type { Area } from "./areas.ts";
 import { foldersOf } from "./entries.ts";
 import { HashSet } from "./hash_set.ts";

@@ -7,10 +7,10 @@
 import { FleetError } from "@/src/base/errors.ts";
 import { isTemporary } from "@/src/base/retry.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
-import { BACKUP_CALLS } from "@/src/features/backups/model/backup_calls.ts";
 import type { JobLink } from "../../jobs/calls/job_link.ts";
 import type { NodeShare, PartResult } from "../model/replacement.ts";
 import { replaceOnNodes } from "./replace_steps.ts";
+import { REPLACE_CALLS } from "../model/replace_calls.ts";
 
 /**
  * How often one leader lets a job return to `complete`. After that, an interrupted node fetches its
@@ -122,7 +122,7 @@ async function areAllUntouched(link: JobLink, jobs: readonly NodeJob[]): Promise
 /** @throws FleetError if the node does not answer now, so that a retry can ask again */
 async function isUntouched(link: JobLink, { nodeId, at, names }: NodeJob): Promise<boolean> {
   try {
-    return await callNode(link, nodeId, BACKUP_CALLS["data-untouched"], { at, names }, link);
+    return await callNode(link, nodeId, REPLACE_CALLS["data-untouched"], { at, names }, link);
   } catch (error) {
     if (isTemporary(error)) throw error;
     return false;

@@ -7,9 +7,9 @@ import { isTemporary } from "@/src/base/retry.ts";
 import { isBelowFloor } from "@/src/model/cluster/floor.ts";
 import { callNode, type NodeLink } from "@/src/model/calls/call_node.ts";
 import { type Node, nodeName } from "@/src/model/nodes/node.ts";
-import { BACKUP_CALLS } from "@/src/features/backups/model/backup_calls.ts";
 import { type RoomPlan, roomPlan } from "../model/old_data_words.ts";
 import type { NodeShare } from "../model/replacement.ts";
+import { REPLACE_CALLS } from "../model/replace_calls.ts";
 
 /** A plan can take long, because it lists all files of the source and of the present data. */
 const PLAN_MS = 10 * 60_000;
@@ -29,9 +29,15 @@ export async function planRoom(
   const results = await Promise.all(shares.map(async ({ nodeId, node, request }) => {
     if (!node || isBelowFloor(node)) return [];
     try {
-      return await callNode(link, nodeId, BACKUP_CALLS["data-replace"], { step: "plan", request }, {
-        signal,
-      });
+      return await callNode(
+        link,
+        nodeId,
+        REPLACE_CALLS["data-replace"],
+        { step: "plan", request },
+        {
+          signal,
+        },
+      );
     } catch (error) {
       caller.throwIfAborted();
       if (signal.aborted || isTemporary(error)) {

@@ -7,11 +7,11 @@
 import { kindOf } from "@/src/base/errors.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
 import { clusterOf, type View } from "@/src/model/view.ts";
-import { BACKUP_CALLS } from "@/src/features/backups/model/backup_calls.ts";
 import { type JobLink, onAllNodes, retrying, whenUnused } from "../../jobs/calls/job_link.ts";
 import type { NodeShare, PartResult, ReplaceRequest, ReplaceStep } from "../model/replacement.ts";
+import { REPLACE_CALLS } from "../model/replace_calls.ts";
 
-const REPLACE = BACKUP_CALLS["data-replace"];
+const REPLACE = REPLACE_CALLS["data-replace"];
 /**
  * Tells the node where the backup repository is, so that it leaves those files alone. Only a folder
  * is named, because the address of any other storage can contain a password.

@@ -5,15 +5,8 @@
  */
 import type { Kept } from "../model/replacement.ts";
 
-const MAX_SPARE_BYTES = 256 * 1024 * 1024;
-const SPARE_PART = 0.02;
-
 /** The fraction of a disk's free room that old data or a checkpoint from elsewhere may take. */
 export const FOREIGN_PART = 0.5;
-
-/** The room that must stay free on a disk of this size. */
-export const spareBytes = (total: number): number =>
-  Math.min(MAX_SPARE_BYTES, Math.round(total * SPARE_PART));
 
 /** The bytes that one folder's replacement needs. */
 export interface NeededBytes {

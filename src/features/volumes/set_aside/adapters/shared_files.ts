@@ -13,8 +13,8 @@ import { FileCalls } from "../../disks/adapters/file_calls.ts";
 import { discardTree, flush, removeTree } from "../../disks/adapters/folders.ts";
 import { find, walk } from "../../disks/adapters/walk.ts";
 import { roomAt } from "../../disks/adapters/places.ts";
-import { copyPaths } from "../../replace/adapters/tree_source.ts";
 import { type Aside, listAside, markPartial, removeAside } from "./entries.ts";
+import { copyPaths } from "../../disks/adapters/copy_paths.ts";
 
 /** An app waits for the separation. An ordinary disk copies this much in a few seconds. */
 const MAX_COPIED_BYTES = 256 * 1024 * 1024;

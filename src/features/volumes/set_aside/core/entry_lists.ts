@@ -9,7 +9,7 @@ import type { AnswerOf } from "@/src/model/calls/node_call.ts";
 import type { View } from "@/src/model/view.ts";
 import type { AsideData } from "@/src/model/data/volume.ts";
 import type { DATA_CALLS } from "../../jobs/model/data_calls.ts";
-import { nameOfAside } from "../../inventory/model/volume_list.ts";
+import { nameOfAside } from "../model/aside_volume.ts";
 
 const TIME = /^\d{4}-\d\d-\d\dT[\d:.]{8,12}Z$/;
 

@@ -27,9 +27,9 @@ import { dataTitle } from "@/src/model/data/task_data.ts";
 import { keepsAway, recordOfProject } from "@/src/model/stacks/project_home.ts";
 import { slotName } from "@/src/model/tasks/task.ts";
 import type { View } from "@/src/model/view.ts";
-import { tasksWith } from "../../listing/core/volume_list.ts";
 import { isAway } from "../../inventory/core/volume_records.ts";
 import type { AppFailoverPlan, FailoverPlans, LeaderState } from "../model/failover_plan.ts";
+import { tasksWith } from "../../inventory/core/volume_users.ts";
 
 interface Moment {
   readonly nowMs: number;

@@ -11,7 +11,7 @@ import { dataTitle } from "@/src/model/data/task_data.ts";
 import { timeMs } from "@/src/model/meta.ts";
 import type { Problem } from "@/src/model/problem.ts";
 import type { View } from "@/src/model/view.ts";
-import { tasksWith } from "../../listing/core/volume_list.ts";
+import { tasksWith } from "../../inventory/core/volume_users.ts";
 
 /** How long people are told that data has come from a copy. */
 export const COPY_WARNING_MS = 24 * 60 * 60_000;

@@ -8,10 +8,10 @@ import { overlaps } from "@/src/model/data/task_data.ts";
 import { timeMs, timeText } from "@/src/model/meta.ts";
 import type { View } from "@/src/model/view.ts";
 import { knowsCall } from "@/src/model/calls/node_call.ts";
-import { BACKUP_CALLS } from "@/src/features/backups/model/backup_calls.ts";
 import { DATA_CALLS } from "../../jobs/model/data_calls.ts";
 import { callWithRetries, type JobLink } from "../../jobs/calls/job_link.ts";
 import { replaceOnNodes } from "../../replace/calls/replace_steps.ts";
+import { REPLACE_CALLS } from "../../replace/model/replace_calls.ts";
 
 /**
  * The copies that a failover has chosen, and that a ready node must still put in place. `at` is the
@@ -40,7 +40,7 @@ export async function adoptCopies(
   { nodeId, at }: { readonly nodeId: string; readonly at: string },
   names: readonly string[],
 ): Promise<void> {
-  if (knowsCall(link.store.get("node", nodeId), BACKUP_CALLS["data-replace"])) {
+  if (knowsCall(link.store.get("node", nodeId), REPLACE_CALLS["data-replace"])) {
     const request = { at, source: "copies", parts: names.map((name) => ({ name })) } as const;
     await replaceOnNodes(link, "replace", [{ nodeId, request }]);
     return;

@@ -2,11 +2,10 @@
  * `fleet volume use-copy`: a person replaces a volume's data with its standby copy on another node.
  * This chooses the copy, orders the failover, and waits until the node has put the copy in place.
  */
-import { FleetError } from "@/src/base/errors.ts";
+import { FleetError, kindOf, messageOf } from "@/src/base/errors.ts";
 import { isAway } from "../../inventory/core/volume_records.ts";
 import { type CopiedSet, copiedSetOf, sourcesOf } from "@/src/core/data/failover/copied_sets.ts";
 import { placeOn } from "@/src/core/data/location/places.ts";
-import { tasksWith } from "../../listing/core/volume_list.ts";
 import { withFirst } from "@/src/core/data/waits/loss.ts";
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
 import { type UsableCopy, usableCopy } from "@/src/core/data/failover/failovers.ts";
@@ -16,7 +15,14 @@ import type { View } from "@/src/model/view.ts";
 import type { Volume } from "@/src/model/data/volume.ts";
 import type { Backend } from "@/src/api/backend.ts";
 import { foundVolume } from "../../inventory/routes/data_name.ts";
-import { checkRoomForCopies } from "@/src/features/backups/restore/routes/room_in_plans.ts";
+import { nodeLink } from "@/src/api/node_answer.ts";
+import { knowsCall } from "@/src/model/calls/node_call.ts";
+import { callNode } from "@/src/model/calls/call_node.ts";
+import { timeText } from "@/src/model/meta.ts";
+import { nodeName } from "@/src/model/nodes/node.ts";
+import { roomPlan } from "../../replace/model/old_data_words.ts";
+import { REPLACE_CALLS } from "../../replace/model/replace_calls.ts";
+import { tasksWith } from "../../inventory/core/volume_users.ts";
 
 const ADOPT_TIMEOUT_MS = 10 * 60_000;
 const ADOPT_POLL_MS = 100;
@@ -110,4 +116,34 @@ async function untilCopyIsInPlace(
     }
     await new Promise((resolve) => setTimeout(resolve, ADOPT_POLL_MS));
   }
+}
+
+/**
+ * Checks that a node can put its standby copies in place. This runs before a failover, because a
+ * failover cannot be cancelled.
+ * @throws FleetError invalid if the copies do not fit their disks
+ */
+async function checkRoomForCopies(
+  backend: Backend,
+  nodeId: string,
+  names: readonly string[],
+  signal: AbortSignal,
+): Promise<void> {
+  const { value: node } = await backend.read((view) => view.get("node", nodeId), signal);
+  const call = REPLACE_CALLS["data-replace"];
+  if (!knowsCall(node, call)) return;
+  const parts = names.map((name) => ({ name }));
+  const request = { at: timeText(Date.now()), source: "copies", parts } as const;
+  const args = { step: "plan", request } as const;
+  // The sentence that says which room is missing. Undefined if the copies fit.
+  let lack: string | undefined;
+  try {
+    const results = await callNode(nodeLink(backend), nodeId, call, args, { signal });
+    lack = roomPlan(results).Overwrites?.concat(": make room on it");
+  } catch (error) {
+    // Other errors refuse nothing. The failover itself records a copy that is gone.
+    if (kindOf(error) === "invalid") lack = messageOf(error);
+  }
+  signal.throwIfAborted();
+  if (lack) throw new FleetError("invalid", `${nodeName(node!)}: ${lack}`);
 }

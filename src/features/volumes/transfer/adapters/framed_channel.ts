@@ -5,8 +5,10 @@
 import { close, type Duplex, writeAll } from "@/src/base/duplex.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import { advanced } from "@/src/adapters/host/progress.ts";
+import { MAX_PATH_LIST_BYTES } from "../../freeze/adapters/differences.ts";
 
-export const MAX_FRAME_BYTES = 16 * 1024 * 1024;
+/** A list of changed paths is the largest message. */
+const MAX_FRAME_BYTES = MAX_PATH_LIST_BYTES;
 /** With more unread frames, nothing is read, which slows the sender down. */
 const MAX_UNREAD = 8;
 const KEEP_ALIVE_MS = 5_000;

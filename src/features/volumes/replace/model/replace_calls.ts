@@ -1,0 +1,37 @@
+/** The calls with which the leader has a node replace data, whatever its source. */
+import { callTable, textThat, UNLIMITED } from "@/src/model/calls/node_call.ts";
+import { bool, labels, list, obj, oneOf, opt } from "@/src/model/json.ts";
+import { DataName, Time } from "../../jobs/model/data_calls.ts";
+import { PartResult, REPLACE_LEVEL, REPLACE_STEPS, ReplaceRequest } from "./replacement.ts";
+import { access } from "./repository_access.ts";
+
+/** A snapshot's id or a time. It is checked, because it goes into a path or to restic. */
+const version = textThat((text) => /^\w[\w:.-]*$/.test(text), "is neither a snapshot nor a time");
+
+export const REPLACE_CALLS = callTable("volumes", {
+  /** Takes one step in the replacement of data, as for a restore, a move or a failover. */
+  "data-replace": {
+    level: REPLACE_LEVEL,
+    timeoutMs: UNLIMITED,
+    args: obj({
+      step: oneOf(REPLACE_STEPS),
+      request: obj({
+        ...ReplaceRequest.entries,
+        at: Time,
+        parts: list(obj({ name: DataName, version: opt(version), labels: opt(labels) })),
+        access: opt(access),
+      }),
+    }),
+    answer: list(PartResult),
+  },
+  /**
+   * Whether the replacement that began at `at` has fetched all new data (the step `complete`), and
+   * has changed none of the present data yet.
+   */
+  "data-untouched": {
+    level: REPLACE_LEVEL,
+    timeoutMs: 15 * 60_000,
+    args: obj({ at: Time, names: list(DataName) }),
+    answer: bool,
+  },
+});
