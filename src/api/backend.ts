@@ -10,6 +10,7 @@ import { bool, type Infer, list, obj, oneOf, opt, str, uint } from "../model/jso
 import type { Applied, View } from "../model/view.ts";
 import type { FoundPerson, Proof } from "../model/access/person.ts";
 import { type JoinPreview, PUBLIC_PORTS } from "../model/ports/node_mesh.ts";
+import type { ManagerState } from "../model/cluster/manager_state.ts";
 
 /** This node's state, for Docker's `Swarm` section in `GET /info`. */
 export interface LocalState {
@@ -29,23 +30,6 @@ export interface LocalState {
   /** When this node's certificate expires; only set while the node is in a cluster. */
   readonly certificateNotAfterMs?: number;
   readonly remoteManagers: readonly { readonly NodeID: string; readonly Addr: string }[];
-}
-
-/** The managers as raft sees them, for node lists and `info`. */
-export interface ManagerState {
-  readonly leaderId: string;
-  readonly managers: readonly {
-    readonly nodeId: string;
-    readonly addr: string;
-    readonly reachable: boolean;
-    /** False while the manager catches up and does not count for the quorum yet. */
-    readonly voter: boolean;
-  }[];
-  /**
-   * Nodes that have just lost their connection and are not marked down yet; only the leader has
-   * this information.
-   */
-  readonly silentNodes?: readonly string[];
 }
 
 export const InitRequest = obj({

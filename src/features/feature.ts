@@ -16,6 +16,7 @@ import type { StuckMoveFeature } from "../model/stacks/stuck_move.ts";
 import type { HomeFeature } from "../model/stacks/project_home.ts";
 import type { StandbyFeature } from "../model/stacks/standby.ts";
 import type { SightFeature } from "../model/access/sight.ts";
+import type { TokenFeature } from "../api/access/identify.ts";
 
 /** What a feature adds to the kernel. `src/wiring/features.ts` lists the features. */
 export interface Feature<Own extends object = object>
@@ -32,6 +33,7 @@ export interface Feature<Own extends object = object>
     NewsFeature,
     RouteFeature,
     AccessFeature,
+    TokenFeature,
     SightFeature,
     DataFeature,
     ProxyFeature,

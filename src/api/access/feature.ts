@@ -3,7 +3,6 @@ import type { StoredFeature } from "../../model/objects.ts";
 import type { Person } from "../../model/access/person.ts";
 import type { ServiceSpec } from "../../model/services/service_spec.ts";
 import type { View } from "../../model/view.ts";
-import type { Backend } from "../backend.ts";
 
 /** @throws FleetError forbidden if `spec` adds something that the person may not give */
 type SpecCheck = (view: View, person: Person, spec: ServiceSpec, before?: ServiceSpec) => void;
@@ -25,7 +24,6 @@ export interface AccessFeature extends StoredFeature {
   imageDigest?(view: View, name: string, reference: string, stack?: string): string | undefined;
   hasLimitedAccounts?(view: View): boolean;
   hasTokens?(view: View): boolean;
-  recordTokenUse?(backend: Backend, use: { id: string; token: string }): Promise<unknown>;
 }
 
 export const accessFeatures = (view: View): readonly AccessFeature[] => view.features;

@@ -1,7 +1,7 @@
 import { FleetError, kindOf } from "../../base/errors.ts";
 import type { Backend } from "../backend.ts";
 import type { FoundPerson, Person } from "../../model/access/person.ts";
-import { accessFeatures } from "./feature.ts";
+import type { StoredFeature } from "../../model/objects.ts";
 
 /** A client of the API: its name in the audit log, and its account if it has one. */
 export interface Client {
@@ -68,11 +68,16 @@ function clientOf({ person, disabled }: FoundPerson, way: string): Required<Clie
   return { actor: `${person.name} (${way})`, person };
 }
 
+/** What the feature that keeps the tokens adds to the API. */
+export interface TokenFeature extends StoredFeature {
+  recordTokenUse?(backend: Backend, use: { id: string; token: string }): Promise<unknown>;
+}
+
 /** Records that a token was used, at most once a day per token. Failures are ignored. */
 function recordUse(backend: Backend, { person, unrecorded }: FoundPerson): void {
   if (unrecorded === undefined) return;
   const use = { id: person.id, token: unrecorded };
-  void backend.read(accessFeatures)
+  void backend.read((view): readonly TokenFeature[] => view.features)
     .then(({ value }) => Promise.all(value.map((one) => one.recordTokenUse?.(backend, use))))
     .catch(() => {});
 }

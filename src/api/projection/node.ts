@@ -2,7 +2,7 @@ import { daysLeft } from "../../core/pki/renewal_schedule.ts";
 import { lanAddressOf } from "../../model/networks/internet_addresses.ts";
 import { metaOf, timeMs } from "../../model/meta.ts";
 import type { Node } from "../../model/nodes/node.ts";
-import type { ManagerState } from "../backend.ts";
+import type { ManagerState } from "../../model/cluster/manager_state.ts";
 import { withoutEmpty } from "./task_spec.ts";
 
 /**

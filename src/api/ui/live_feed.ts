@@ -1,6 +1,7 @@
 import type { Clock } from "../../base/clock.ts";
 import { type Applied, clusterOf, type View } from "../../model/view.ts";
-import type { Backend, ManagerState } from "../backend.ts";
+import type { Backend } from "../backend.ts";
+import type { ManagerState } from "../../model/cluster/manager_state.ts";
 import { toleranceSentence } from "../../model/cluster/tolerance.ts";
 import { type ReplicaCount, replicaCount } from "../../model/services/service_status.ts";
 import { readinessOf } from "../../core/orchestrator/readiness.ts";

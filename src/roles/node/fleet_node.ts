@@ -3,9 +3,9 @@ import type {
   InitRequest,
   JoinRequest,
   LocalState,
-  ManagerState,
   RestoreRequest,
 } from "../../api/backend.ts";
+import type { ManagerState } from "../../model/cluster/manager_state.ts";
 import { FleetError } from "../../base/errors.ts";
 import type { HttpAnswer } from "../../base/http/answer.ts";
 import { newId } from "../../base/ids.ts";

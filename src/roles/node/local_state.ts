@@ -1,4 +1,5 @@
-import type { LocalState, ManagerState } from "../../api/backend.ts";
+import type { LocalState } from "../../api/backend.ts";
+import type { ManagerState } from "../../model/cluster/manager_state.ts";
 import { parseHostPort } from "../../base/addresses.ts";
 import type { GroupView } from "../manager/group_view.ts";
 import type { Manager } from "../manager/manager.ts";

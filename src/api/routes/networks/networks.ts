@@ -6,14 +6,8 @@ import {
   networkUsers,
   predefinedNetwork,
 } from "../../../core/control/networks.ts";
-import { bool, type Infer, labels, list, obj, opt, str } from "../../../model/json.ts";
-import {
-  IPAMConfig,
-  type Network,
-  NETWORK_LABEL,
-  type NetworkSpec,
-  type ShownNetwork,
-} from "../../../model/networks/network.ts";
+import { obj, opt, str } from "../../../model/json.ts";
+import { type Network, NETWORK_LABEL, type ShownNetwork } from "../../../model/networks/network.ts";
 import type { Backend } from "../../backend.ts";
 import { askEngine, type EngineFetch, passOn } from "../../engine_fetch.ts";
 import { networkDetails, networkResource } from "../../projection/network.ts";
@@ -23,27 +17,7 @@ import { bodyOf, filtersOf, strictBoolean } from "../query.ts";
 import { type Route, route } from "../route.ts";
 import { EXTERNAL_DRIVER } from "../../../model/networks/node_networks.ts";
 import type { FindNetwork } from "../../sight/common_networks.ts";
-
-/** The body of `POST /networks/create`. */
-export const CreateRequest = obj({
-  Name: opt(str),
-  Driver: opt(str),
-  Scope: opt(str),
-  Internal: opt(bool),
-  Attachable: opt(bool),
-  Ingress: opt(bool),
-  EnableIPv4: opt(bool),
-  EnableIPv6: opt(bool),
-  ConfigOnly: opt(bool),
-  ConfigFrom: opt(obj({ Network: opt(str) })),
-  IPAM: opt(obj({
-    Driver: opt(str),
-    Options: opt(labels),
-    Config: opt(list(obj({ ...IPAMConfig.entries, AuxAddress: opt(labels) }))),
-  })),
-  Options: opt(labels),
-  Labels: opt(labels),
-});
+import { CreateRequest, specOf } from "../../../model/networks/create_request.ts";
 
 /** Routes for networks. Cluster networks are handled here; the engine handles its own networks. */
 export function networkRoutes(
@@ -228,38 +202,4 @@ async function isLeftover(
   const response = await askEngine(context, engine, `/networks/${encodeURIComponent(reference)}`);
   const { Labels } = await response.json() as Partial<ShownNetwork>;
   return response.ok && Labels?.[NETWORK_LABEL] !== undefined;
-}
-
-/** @throws FleetError invalid for options that only engine networks have */
-export function specOf(request: Infer<typeof CreateRequest>): NetworkSpec {
-  if (request.ConfigOnly || request.ConfigFrom?.Network) {
-    throw new FleetError(
-      "invalid",
-      "configuration-only networks belong to one node: leave --scope swarm and --driver overlay out",
-    );
-  }
-  if (request.EnableIPv4 === false) {
-    throw new FleetError("invalid", "IPv4 cannot be disabled in a Swarm scoped network");
-  }
-  const { Name, Driver, Internal, Attachable, Ingress, EnableIPv6, IPAM, Options, Labels } =
-    request;
-  const Config = (IPAM?.Config ?? []).map(({ AuxAddress, ...config }) => ({
-    ...config,
-    ...(AuxAddress ? { AuxiliaryAddresses: AuxAddress } : {}),
-  }));
-  return {
-    ...(Name === undefined ? {} : { Name }),
-    Labels: Labels ?? {},
-    Driver: { Name: Driver || "overlay", ...(Options ? { Options } : {}) },
-    ...(EnableIPv6 ? { IPv6Enabled: true } : {}),
-    ...(Internal ? { Internal: true } : {}),
-    ...(Attachable ? { Attachable: true } : {}),
-    ...(Ingress ? { Ingress: true } : {}),
-    IPAMOptions: {
-      Driver: IPAM?.Driver || "default",
-      ...(IPAM?.Options ? { Options: IPAM.Options } : {}),
-      ...(Config.length > 0 ? { Config } : {}),
-    },
-    Scope: "swarm",
-  };
 }

@@ -41,6 +41,7 @@ import {
   RANGES_HEADER,
 } from "../../../model/ports/port_ranges.ts";
 import { shownDesiredState } from "../../../model/containers/kept_containers.ts";
+import { withAuth } from "../../../model/images/pull_auth.ts";
 
 /** The first API version whose service lists include task counts. */
 const STATUS_VERSION = "1.41";
@@ -238,23 +239,6 @@ function isUpToDate(view: View, task: Task): boolean {
 
 function authOf(spec: ServiceSpec | undefined): string | undefined {
   return spec?.TaskTemplate?.ContainerSpec?.PullOptions?.RegistryAuth;
-}
-
-/**
- * Sets the spec's pull credentials to `auth`, or removes them. The workers get the credentials with
- * the spec, but the API never shows them.
- */
-export function withAuth(spec: ServiceSpec, auth: string | undefined): ServiceSpec {
-  const container = spec.TaskTemplate?.ContainerSpec;
-  if (!container) return spec;
-  const { PullOptions: _, ...rest } = container;
-  return {
-    ...spec,
-    TaskTemplate: {
-      ...spec.TaskTemplate,
-      ContainerSpec: auth ? { ...rest, PullOptions: { RegistryAuth: auth } } : rest,
-    },
-  };
 }
 
 const portForm = (c: Context): PortForm => c.req.header(RANGES_HEADER) ? inLongRanges : eachPort;

@@ -6,7 +6,7 @@
  */
 import type { Context } from "hono";
 import { checkStack } from "@/src/api/access/changes.ts";
-import { CreateRequest } from "@/src/api/routes/networks/networks.ts";
+import { CreateRequest } from "@/src/model/networks/create_request.ts";
 import type { RouteParts } from "@/src/api/routes/parts.ts";
 import { looseBoolean } from "@/src/api/routes/query.ts";
 import { read, readAnswer } from "@/src/api/routes/read.ts";

@@ -1,6 +1,7 @@
 /** Sends a person's requests to the real routes on one machine, in virtual time. */
 import { setImmediate } from "node:timers";
-import type { Backend, ManagerState } from "@/src/api/backend.ts";
+import type { Backend } from "@/src/api/backend.ts";
+import type { ManagerState } from "@/src/model/cluster/manager_state.ts";
 import { sleep } from "@/src/base/clock.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import { answerConnection, type HttpAnswer } from "@/src/base/http/answer.ts";

@@ -2,10 +2,10 @@
  * Imports a stack from a Docker Swarm. The request has Swarm's own specs, because a compose file
  * cannot express all of them. An import only creates objects.
  */
-import { specOf } from "@/src/api/routes/networks/networks.ts";
+import { specOf } from "@/src/model/networks/create_request.ts";
 import type { RouteParts } from "@/src/api/routes/parts.ts";
 import { withPlainData } from "@/src/api/routes/services/file_objects.ts";
-import { withAuth } from "@/src/api/routes/services/services.ts";
+import { withAuth } from "@/src/model/images/pull_auth.ts";
 import { checkNoneHidden } from "@/src/api/sight/restore.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import { STACK_LABEL } from "@/src/core/stack/naming.ts";

@@ -3,7 +3,7 @@
  * proxy variables (such as `HTTP_PROXY`) and data, the restarts, and the subnets of new networks.
  * In a "takeover", the services replace the running containers of Docker Compose.
  */
-import { specOf } from "@/src/api/routes/networks/networks.ts";
+import { specOf } from "@/src/model/networks/create_request.ts";
 import type { NetworkRequest } from "@/src/core/stack/convert/desired.ts";
 import type { ServicePlan, StackPlan } from "@/src/core/stack/plan/plan.ts";
 import { withRestarts } from "@/src/core/stack/plan/plan_restarts.ts";

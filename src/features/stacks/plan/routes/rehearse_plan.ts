@@ -3,7 +3,7 @@
  * it would be afterwards then shows which data the services need, and whether their tasks get
  * nodes.
  */
-import { withAuth } from "@/src/api/routes/services/services.ts";
+import { withAuth } from "@/src/model/images/pull_auth.ts";
 import { checkNoneHidden } from "@/src/api/sight/restore.ts";
 import type { FleetError } from "@/src/base/errors.ts";
 import type { DataOnNode } from "@/src/core/control/feature.ts";
