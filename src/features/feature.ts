@@ -10,7 +10,7 @@ import type { ReaderJobs } from "../wiring/file_reader.ts";
 import type { RouteFeature } from "../api/routes/route.ts";
 import type { DataFeature } from "../api/data_feature.ts";
 import type { ProxyFeature } from "../api/proxy_feature.ts";
-import type { AccessFeature } from "../api/access/feature.ts";
+import type { AccessFeature } from "../core/access/feature.ts";
 import type { LoopFeature } from "../roles/manager/control_loops.ts";
 import type { StuckMoveFeature } from "../model/stacks/stuck_move.ts";
 import type { HomeFeature } from "../model/stacks/project_home.ts";

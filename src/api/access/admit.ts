@@ -3,7 +3,7 @@ import type { View } from "../../model/view.ts";
 import type { Backend } from "../backend.ts";
 import { header, type RequestHead } from "../front/request_head.ts";
 import { apiPath, isClusterPath, isFleetRoute } from "../front/route_choice.ts";
-import { refusal } from "./changes.ts";
+import { refusal } from "../../core/access/changes.ts";
 import { beyondSight, checkRequest } from "./guard.ts";
 import {
   type Client,
@@ -14,7 +14,7 @@ import {
 } from "./identify.ts";
 import type { Person } from "../../model/access/person.ts";
 import type { Access } from "./actions.ts";
-import { accessFeatures } from "./feature.ts";
+import { accessFeatures } from "../../core/access/feature.ts";
 
 type App = (request: Request) => Promise<Response>;
 

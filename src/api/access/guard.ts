@@ -7,9 +7,9 @@ import type { EngineFetch } from "../engine_fetch.ts";
 import { apiPath } from "../front/route_choice.ts";
 import { lookUp } from "../routes/lookup.ts";
 import { type Access, accessOf, actionOf } from "./actions.ts";
-import { authorised, checkStack, refusal } from "./changes.ts";
+import { authorised, checkStack, refusal } from "../../core/access/changes.ts";
 import { noteRefusedChange, noteRefusedRequest } from "./refusals.ts";
-import { checkNotRepos, stackOf } from "./uses.ts";
+import { checkNotRepos, stackOf } from "../../core/access/uses.ts";
 import { type Person, seesStack } from "../../model/access/person.ts";
 
 /**

@@ -4,7 +4,7 @@
  */
 import type { Person } from "../../model/access/person.ts";
 import type { Network } from "../../model/networks/network.ts";
-import { stackOf } from "../access/uses.ts";
+import { stackOf } from "../../core/access/uses.ts";
 import type { Backend } from "../backend.ts";
 
 export type FindNetwork = (name: string) => Promise<Network | undefined>;

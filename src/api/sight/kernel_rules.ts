@@ -15,7 +15,7 @@ import { networksOfService } from "../../model/relations.ts";
 import type { Service } from "../../model/services/service.ts";
 import { isRepoSecret } from "../../model/stacks/repo_names.ts";
 import type { Task } from "../../model/tasks/task.ts";
-import { isShared, sharedPatterns, stackOf } from "../access/uses.ts";
+import { isShared, sharedPatterns, stackOf } from "../../core/access/uses.ts";
 
 type Usable = Objects["network" | "secret" | "config"];
 

@@ -1,8 +1,8 @@
 /** Tests that rights are checked on the result of a change, whichever request leads to it. */
 import assert from "node:assert/strict";
 import { STACK_LABEL } from "@/src/core/stack/naming.ts";
-import { checkChange } from "@/src/api/access/changes.ts";
-import { checkName } from "@/src/api/access/own_files.ts";
+import { checkChange } from "@/src/core/access/changes.ts";
+import { checkName } from "@/src/core/access/own_files.ts";
 import { answerConnection } from "@/src/base/http/answer.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { personOf } from "@/src/features/accounts/model/user.ts";

@@ -1,6 +1,6 @@
 /** Fixed addresses, ports with an address and the nodes' own networks, from the spec to the node. */
 import assert from "node:assert/strict";
-import { addedHostAccess } from "@/src/api/access/host_access.ts";
+import { addedHostAccess } from "@/src/core/access/host_access.ts";
 import { Allocator } from "@/src/core/allocator/allocator.ts";
 import { addNetworks, serviceOf } from "@/src/core/dispatcher/network_assignments.ts";
 import { type DesiredState, desiredState } from "@/src/core/network/desired.ts";

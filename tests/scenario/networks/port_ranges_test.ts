@@ -1,6 +1,6 @@
 /** A range of ports, from the client to the node's rules. */
 import assert from "node:assert/strict";
-import { serviceJson } from "@/src/api/projection/service.ts";
+import { serviceJson } from "@/src/core/projection/service.ts";
 import { serviceOf } from "@/src/core/dispatcher/network_assignments.ts";
 import { withoutRanges } from "@/src/core/dispatcher/older_nodes.ts";
 import { portOwners } from "@/src/core/network/balancing/balancer.ts";

@@ -1,7 +1,7 @@
 /** `fleet network share` in the store. `tests/lab/networks/own_proxy_test.ts` has real engines. */
 import assert from "node:assert/strict";
-import { checkChange } from "@/src/api/access/changes.ts";
-import { hostAccessOf } from "@/src/api/access/host_access.ts";
+import { checkChange } from "@/src/core/access/changes.ts";
+import { hostAccessOf } from "@/src/core/access/host_access.ts";
 import { openEntrances } from "@/src/features/updates/job/core/open_entrances.ts";
 import type { Person } from "@/src/model/access/person.ts";
 import { Allocator } from "@/src/core/allocator/allocator.ts";

@@ -2,7 +2,7 @@ import type { Hono } from "hono";
 import { ClusterSpec } from "../../../model/cluster/cluster.ts";
 import { obj, opt, str } from "../../../model/json.ts";
 import { type Backend, InitRequest, JoinRequest } from "../../backend.ts";
-import { swarmJson } from "../../projection/cluster.ts";
+import { swarmJson } from "../../../core/projection/cluster.ts";
 import { bodyOf, looseBoolean, specBodyOf, strictBoolean, versionOf } from "../query.ts";
 import { read } from "../read.ts";
 import { findCluster } from "../../../core/control/lookup.ts";

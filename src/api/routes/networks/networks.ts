@@ -10,7 +10,7 @@ import { obj, opt, str } from "../../../model/json.ts";
 import { type Network, NETWORK_LABEL, type ShownNetwork } from "../../../model/networks/network.ts";
 import type { Backend } from "../../backend.ts";
 import { askEngine, type EngineFetch, passOn } from "../../engine_fetch.ts";
-import { networkDetails, networkResource } from "../../projection/network.ts";
+import { networkDetails, networkResource } from "../../../core/projection/network.ts";
 import { NETWORK_FILTERS, passesFilters } from "./filters.ts";
 import { WorkerNetworks } from "./worker_networks.ts";
 import { bodyOf, filtersOf, strictBoolean } from "../query.ts";

@@ -1,7 +1,7 @@
 import type { Context } from "hono";
 import { type Network, OPTION, type ShownNetwork } from "../../../model/networks/network.ts";
 import { askEngine, type EngineFetch } from "../../engine_fetch.ts";
-import { networkResource } from "../../projection/network.ts";
+import { networkResource } from "../../../core/projection/network.ts";
 import { passesFilters } from "./filters.ts";
 import { LAN_DRIVERS } from "../../../model/networks/node_networks.ts";
 

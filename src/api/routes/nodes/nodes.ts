@@ -6,7 +6,7 @@ import { AVAILABILITIES, type Node, type NodeSpec, ROLES } from "../../../model/
 import type { View } from "../../../model/view.ts";
 import type { Backend } from "../../backend.ts";
 import type { ManagerState } from "../../../model/cluster/manager_state.ts";
-import { nodeJson } from "../../projection/node.ts";
+import { nodeJson } from "../../../core/projection/node.ts";
 import { lookUp, objectOf } from "../lookup.ts";
 import { bodyOf, filtersOf, labelMatches, looseBoolean, passes, versionOf } from "../query.ts";
 import { checkMeshLabel } from "../../../core/control/node_mesh.ts";

@@ -5,7 +5,7 @@ import { DOMAIN_LABEL, domainsIfValid, domainsIn } from "@/src/model/domains/ser
 import { replacesProxy } from "@/src/model/domains/web_ports.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { View } from "@/src/model/view.ts";
-import { stackOf } from "@/src/api/access/uses.ts";
+import { stackOf } from "@/src/core/access/uses.ts";
 import { ownLabel } from "@/src/model/labels/own_labels.ts";
 import { withCheckedDomains } from "@/src/model/access/checked_labels.ts";
 import { coversStack, type Person } from "@/src/model/access/person.ts";

@@ -1,7 +1,7 @@
 import { FleetError } from "@/src/base/errors.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { View } from "@/src/model/view.ts";
-import { stackOf } from "@/src/api/access/uses.ts";
+import { stackOf } from "@/src/core/access/uses.ts";
 import {
   clusterImage,
   clusterReference,
@@ -10,7 +10,7 @@ import {
 } from "@/src/model/images/cluster_image.ts";
 import { coversStack, type Person } from "@/src/model/access/person.ts";
 import { isEngineTag } from "../model/engine_copy.ts";
-import { otherStacks } from "@/src/api/access/other_stacks.ts";
+import { otherStacks } from "@/src/core/access/other_stacks.ts";
 import { builtFor } from "../core/builds.ts";
 
 /** Many host names lead to the loopback address, so the port identifies the cluster's registry. */

@@ -1,4 +1,4 @@
-import { refusal } from "@/src/api/access/changes.ts";
+import { refusal } from "@/src/core/access/changes.ts";
 import type { RouteParts } from "@/src/api/routes/parts.ts";
 import { read } from "@/src/api/routes/read.ts";
 import { type Route, route } from "@/src/api/routes/route.ts";

@@ -5,7 +5,7 @@
  * YAML loads with the first request that needs it, to save memory.
  */
 import type { Context } from "hono";
-import { checkStack } from "@/src/api/access/changes.ts";
+import { checkStack } from "@/src/core/access/changes.ts";
 import { CreateRequest } from "@/src/model/networks/create_request.ts";
 import type { RouteParts } from "@/src/api/routes/parts.ts";
 import { looseBoolean } from "@/src/api/routes/query.ts";

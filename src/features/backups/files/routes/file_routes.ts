@@ -1,6 +1,6 @@
 /** The routes that list, download and restore single files and folders of a stack's backup. */
 import type { Context } from "hono";
-import { checkStack } from "@/src/api/access/changes.ts";
+import { checkStack } from "@/src/core/access/changes.ts";
 import { STREAM_HEADER } from "@/src/api/front/write_response.ts";
 import type { RouteParts } from "@/src/api/routes/parts.ts";
 import { looseBoolean, plainText } from "@/src/api/routes/query.ts";

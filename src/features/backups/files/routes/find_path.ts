@@ -2,7 +2,7 @@
  * Finds a path in a stack's backups for the routes. It opens the chosen backup, checks the person's
  * rights, and searches the older backups if the path is missing.
  */
-import { refusal } from "@/src/api/access/changes.ts";
+import { refusal } from "@/src/core/access/changes.ts";
 import type { RouteParts } from "@/src/api/routes/parts.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import { shellWord } from "@/src/base/shell_words.ts";

@@ -2,7 +2,7 @@
  * The routes that back up and restore whole stacks. `backend` acts with the person's rights,
  * and `own` with those of the node itself.
  */
-import { checkStack } from "@/src/api/access/changes.ts";
+import { checkStack } from "@/src/core/access/changes.ts";
 import type { Backend } from "@/src/api/backend.ts";
 import { read } from "@/src/api/routes/read.ts";
 import { type Route, route } from "@/src/api/routes/route.ts";

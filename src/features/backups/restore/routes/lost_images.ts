@@ -1,5 +1,5 @@
 /** Finds the images that a stack's backup needs, and that the cluster no longer has. */
-import { accessFeatures } from "@/src/api/access/feature.ts";
+import { accessFeatures } from "@/src/core/access/feature.ts";
 import { clusterImage } from "@/src/model/images/cluster_image.ts";
 import type { View } from "@/src/model/view.ts";
 import type { StackRecord } from "../../model/stack_backup.ts";

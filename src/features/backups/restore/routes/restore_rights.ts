@@ -3,8 +3,8 @@
  * "place" is the record of that data on one node. It names the replicas that have used the data,
  * and the project for which Docker Compose has made it.
  */
-import { refusal } from "@/src/api/access/changes.ts";
-import { deployersReachHosts } from "@/src/api/access/host_access.ts";
+import { refusal } from "@/src/core/access/changes.ts";
+import { deployersReachHosts } from "@/src/core/access/host_access.ts";
 import { STACKS_FOLDER } from "@/src/model/containers/bind_settings.ts";
 import { coversStack, type Person } from "@/src/model/access/person.ts";
 import { isOfOtherProject } from "@/src/model/data/plain_volumes.ts";

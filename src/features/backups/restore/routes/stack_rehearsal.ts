@@ -3,7 +3,7 @@
  * transaction that is thrown away. So every refusal comes before anything is stopped or replaced.
  * The "record" describes the backup: its services, and its "parts" (each volume on each node).
  */
-import { authorised } from "@/src/api/access/changes.ts";
+import { authorised } from "@/src/core/access/changes.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import type { ControlContext } from "@/src/core/control/context.ts";
 import type { ControlArgs } from "@/src/core/control/methods.ts";

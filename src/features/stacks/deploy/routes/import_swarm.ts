@@ -6,7 +6,7 @@ import { specOf } from "@/src/model/networks/create_request.ts";
 import type { RouteParts } from "@/src/api/routes/parts.ts";
 import { withPlainData } from "@/src/api/routes/services/file_objects.ts";
 import { withAuth } from "@/src/model/images/pull_auth.ts";
-import { checkNoneHidden } from "@/src/api/sight/restore.ts";
+import { checkNoneHidden } from "@/src/model/access/restored_values.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import { STACK_LABEL } from "@/src/core/stack/naming.ts";
 import type { ConfigSpec } from "@/src/model/files/config.ts";

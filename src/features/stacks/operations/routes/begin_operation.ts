@@ -3,7 +3,7 @@
  * that lists the services (its "targets") in the order of their dependencies. The leader stores the
  * record, and changes one target after another.
  */
-import { authorised } from "@/src/api/access/changes.ts";
+import { authorised } from "@/src/core/access/changes.ts";
 import { lookUp } from "@/src/api/routes/lookup.ts";
 import type { RouteParts } from "@/src/api/routes/parts.ts";
 import { FleetError } from "@/src/base/errors.ts";

@@ -3,7 +3,7 @@
  * version for the stack's history, and the services that the deployment waits for.
  */
 import type { NewVersion } from "../../versions/core/keep_version.ts";
-import { mayMountHosts } from "@/src/api/access/service_change.ts";
+import { mayMountHosts } from "@/src/core/access/service_change.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import type { ControlArgs } from "@/src/core/control/methods.ts";
 import type { StackPlan } from "@/src/core/stack/plan/plan.ts";

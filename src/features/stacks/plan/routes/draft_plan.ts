@@ -2,7 +2,7 @@
  * The first half of a plan: converts the parsed compose file into specs, and compares them with the
  * cluster. It asks no registry and no node, so the images are not resolved yet.
  */
-import { withStoredLogins } from "@/src/api/sight/restore.ts";
+import { withStoredLogins } from "@/src/model/access/restored_values.ts";
 import { type DesiredStack, desiredStack } from "@/src/core/stack/convert/desired.ts";
 import { type ObservedStack, planStack, type StackPlan } from "@/src/core/stack/plan/plan.ts";
 import { usedFiles } from "@/src/core/stack/plan/references.ts";

@@ -3,8 +3,8 @@
  * services, the networks, and the "files", which are secrets and configs.
  */
 import { inRanges } from "@/src/model/ports/port_ranges.ts";
-import { accessFeatures } from "@/src/api/access/feature.ts";
-import { serviceSpecJson } from "@/src/api/projection/service.ts";
+import { accessFeatures } from "@/src/core/access/feature.ts";
+import { serviceSpecJson } from "@/src/core/projection/service.ts";
 import { reportedNetworks } from "@/src/core/control/node_networks.ts";
 import type { ObservedService, ObservedStack } from "@/src/core/stack/plan/plan.ts";
 import { isStoppedAtEngine } from "@/src/model/containers/engine_stop.ts";

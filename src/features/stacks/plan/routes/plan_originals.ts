@@ -3,7 +3,7 @@
  * project's own file, which a container on the project's node mounts in place of the copy that the
  * cluster stores.
  */
-import { mayMountHosts } from "@/src/api/access/service_change.ts";
+import { mayMountHosts } from "@/src/core/access/service_change.ts";
 import type { ServicePlan } from "@/src/core/stack/plan/plan.ts";
 import type { CheckContext } from "./check_context.ts";
 import type { PlanInput } from "./read_request.ts";

@@ -3,7 +3,7 @@
  * tried in a transaction that is thrown away. The order matters: a client gets only the refusals
  * that have the kind of the first one.
  */
-import { HostAccessError } from "@/src/api/access/service_change.ts";
+import { HostAccessError } from "@/src/core/access/service_change.ts";
 import type { FleetError } from "@/src/base/errors.ts";
 import { applicantsOf } from "@/src/core/stack/plan/policy_applicants.ts";
 import { missingFlags } from "@/src/model/access/host_access.ts";

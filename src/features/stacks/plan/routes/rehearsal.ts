@@ -2,7 +2,7 @@
  * A rehearsal makes a deployment's writes in a transaction that is thrown away. It runs the real
  * control methods with the person's rights, so it finds all that would refuse the writes.
  */
-import { authorised } from "@/src/api/access/changes.ts";
+import { authorised } from "@/src/core/access/changes.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import { SubnetOnNode } from "@/src/core/allocator/subnets.ts";
 import type { ControlContext } from "@/src/core/control/context.ts";

@@ -4,7 +4,7 @@
  * nodes.
  */
 import { withAuth } from "@/src/model/images/pull_auth.ts";
-import { checkNoneHidden } from "@/src/api/sight/restore.ts";
+import { checkNoneHidden } from "@/src/model/access/restored_values.ts";
 import type { FleetError } from "@/src/base/errors.ts";
 import type { DataOnNode } from "@/src/core/control/feature.ts";
 import { startingNode } from "@/src/core/scheduler/project_home.ts";

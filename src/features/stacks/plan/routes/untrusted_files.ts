@@ -3,14 +3,14 @@
  * a secret or config. A deployer may replace any of these that no service with host access reads.
  * An edit or a rollback must not give the replaced one to such a service later.
  */
-import { deployersReachHosts, hostAccessOf } from "@/src/api/access/host_access.ts";
+import { deployersReachHosts, hostAccessOf } from "@/src/core/access/host_access.ts";
 import { controlFeatures } from "@/src/core/control/feature.ts";
 import type { ServicePlan } from "@/src/core/stack/plan/plan.ts";
 import { referencesOf } from "@/src/core/stack/plan/references.ts";
 import { fileIds } from "@/src/model/files/file_versions.ts";
 import type { View } from "@/src/model/view.ts";
 import type { CheckContext } from "./check_context.ts";
-import { accessFeatures } from "@/src/api/access/feature.ts";
+import { accessFeatures } from "@/src/core/access/feature.ts";
 
 /**
  * One refusal for each secret or config of the service that was replaced after the stored version

@@ -3,7 +3,7 @@
  * checkpoint of the data before it deploys, so that it can go back to the old image and the old
  * data.
  */
-import { checkOwnData } from "@/src/api/access/feature.ts";
+import { checkOwnData } from "@/src/core/access/feature.ts";
 import type { UpdatePlan } from "@/src/features/updates/job/model/update.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { View } from "@/src/model/view.ts";

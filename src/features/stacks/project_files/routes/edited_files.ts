@@ -15,7 +15,7 @@ import type { PlannedFile } from "../../plan/core/writes.ts";
 import type { DeployRequest, FilesAnswer, ServiceFiles } from "../../deploy/model/request.ts";
 import { quickPlan } from "../../plan/routes/planner.ts";
 import { withEditedCopies } from "../core/restart_originals.ts";
-import { mayMountHosts } from "@/src/api/access/service_change.ts";
+import { mayMountHosts } from "@/src/core/access/service_change.ts";
 import { sendMovedFiles } from "./moved_files.ts";
 import { readAs } from "../../routes/read_as.ts";
 import type { Draft } from "../../plan/routes/draft_plan.ts";

@@ -3,7 +3,7 @@
  * Deployments and restarts from the project's folder do this, and warn of each edit that does not
  * arrive.
  */
-import { mayMountHosts } from "@/src/api/access/service_change.ts";
+import { mayMountHosts } from "@/src/core/access/service_change.ts";
 import { nodeLink } from "@/src/api/node_answer.ts";
 import type { RouteParts } from "@/src/api/routes/parts.ts";
 import { messageOf } from "@/src/base/errors.ts";

@@ -13,7 +13,7 @@ import { type PlannedFile, type Write, writesOf } from "../../plan/core/writes.t
 import { type ServiceFiles, withFiles } from "../../deploy/model/request.ts";
 import { joinRefusals } from "../../plan/core/joined_refusals.ts";
 import { rehearse } from "../../plan/routes/rehearsal.ts";
-import { checkChange } from "@/src/api/access/changes.ts";
+import { checkChange } from "@/src/core/access/changes.ts";
 
 export interface Restart {
   readonly stack: string;

@@ -2,8 +2,8 @@
  * Gives the API a stack's compose file. That is the stored file of a version, or a file that is
  * written from the running services if fleet has none, as after `docker stack deploy`.
  */
-import { networkResource } from "@/src/api/projection/network.ts";
-import { serviceSpecJson } from "@/src/api/projection/service.ts";
+import { networkResource } from "@/src/core/projection/network.ts";
+import { serviceSpecJson } from "@/src/core/projection/service.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import { configText } from "@/src/core/stack/write/config_text.ts";
 import { runningFile } from "@/src/core/stack/write/running_file.ts";

@@ -2,7 +2,7 @@
  * The routes behind `fleet stack outdated`: one reads the report of newer images from the store,
  * and the other asks the leader to check the registries now.
  */
-import { checkStack } from "@/src/api/access/changes.ts";
+import { checkStack } from "@/src/core/access/changes.ts";
 import { readAnswer } from "@/src/api/routes/read.ts";
 import { type Route, route } from "@/src/api/routes/route.ts";
 import { bool, list, obj, opt, str } from "@/src/model/json.ts";

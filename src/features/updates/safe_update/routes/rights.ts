@@ -3,14 +3,14 @@
  * specs without the person, so their rights are checked here first. A request without a person has
  * all rights.
  */
-import { authorised } from "@/src/api/access/changes.ts";
+import { authorised } from "@/src/core/access/changes.ts";
 import { coversStack, type Person } from "@/src/model/access/person.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { View } from "@/src/model/view.ts";
 import { planUpdate } from "../core/plan.ts";
 import { servicesOf } from "../../job/core/records.ts";
 import type { UpdateStatus } from "../../job/model/update.ts";
-import { checkOwnData } from "@/src/api/access/feature.ts";
+import { checkOwnData } from "@/src/core/access/feature.ts";
 import type { DeploymentOrder } from "@/src/features/stacks/deploy/model/deploy_arguments.ts";
 
 type Writes = NonNullable<DeploymentOrder["writes"]>;

@@ -28,7 +28,7 @@ import { planRollback } from "../../undo/core/rollback_plan.ts";
 import { checkpointShares } from "../../job/core/checkpoint_shares.ts";
 import { changeText, type ServiceUpdates, updateText } from "../../newer_images/model/outdated.ts";
 import { type UpdateAnswer, UpdateSettings, type UpdateStatus } from "../../job/model/update.ts";
-import { checkOwnData } from "@/src/api/access/feature.ts";
+import { checkOwnData } from "@/src/core/access/feature.ts";
 import { withFileLines } from "../../newer_images/routes/image_places.ts";
 import { allowedSpec, allowedWrites, checkMaySchedule, visibleStatus } from "./rights.ts";
 

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { META, VolumeWorld } from "@/tests/support/volume_world.ts";
 import { dataWait, waitsForOwnNode, waitsForPerson } from "@/src/model/data/data_waits.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
-import { taskJson } from "@/src/api/projection/task.ts";
+import { taskJson } from "@/src/core/projection/task.ts";
 import { describeDataLeftBehind, type Parting } from "../../listing/model/left_behind.ts";
 import { timeText } from "@/src/model/meta.ts";
 import { roomFor } from "@/src/core/scheduler/carry.ts";

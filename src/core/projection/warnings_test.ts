@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import { MemoryStore } from "../../core/store/memory_store.ts";
-import { Transaction } from "../../core/store/transaction.ts";
-import { infoWithWarnings } from "../routes/cluster/system.ts";
+import { MemoryStore } from "../store/memory_store.ts";
+import { Transaction } from "../store/transaction.ts";
+import { infoWithWarnings } from "../../api/routes/cluster/system.ts";
 import { clusterWarnings } from "./warnings.ts";
 import { FEATURES } from "../../wiring/features.ts";
 

@@ -5,8 +5,8 @@ import {
   isSecretVariable,
   SECRET_ENV_LABEL,
   withoutValue,
-} from "../../model/access/hidden_values.ts";
-import type { ServiceSpec } from "../../model/services/service_spec.ts";
+} from "./hidden_values.ts";
+import type { ServiceSpec } from "../services/service_spec.ts";
 
 type Labelled = Pick<ServiceSpec, "Labels">;
 

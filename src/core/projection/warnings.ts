@@ -1,4 +1,4 @@
-import { Allocator } from "../../core/allocator/allocator.ts";
+import { Allocator } from "../allocator/allocator.ts";
 import type { View } from "../../model/view.ts";
 import { toleranceSentence } from "../../model/cluster/tolerance.ts";
 import { certificateWarnings } from "./certificates.ts";

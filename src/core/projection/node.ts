@@ -1,4 +1,4 @@
-import { daysLeft } from "../../core/pki/renewal_schedule.ts";
+import { daysLeft } from "../pki/renewal_schedule.ts";
 import { lanAddressOf } from "../../model/networks/internet_addresses.ts";
 import { metaOf, timeMs } from "../../model/meta.ts";
 import type { Node } from "../../model/nodes/node.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { makeTask } from "@/tests/support/make_task.ts";
-import { MemoryStore } from "../../core/store/memory_store.ts";
+import { MemoryStore } from "../store/memory_store.ts";
 import { FEATURES } from "../../wiring/features.ts";
 import { taskJson } from "./task.ts";
 

@@ -1,5 +1,5 @@
 import { type Cluster, CLUSTER_DEFAULTS } from "../../model/cluster/cluster.ts";
-import { wantedIssuer } from "../../core/pki/root_rotation.ts";
+import { wantedIssuer } from "../pki/root_rotation.ts";
 import { metaOf } from "../../model/meta.ts";
 
 /** The cluster without tokens and keys, for `GET /info`. */

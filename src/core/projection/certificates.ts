@@ -1,4 +1,4 @@
-import { expirySentence } from "../../core/pki/renewal_schedule.ts";
+import { expirySentence } from "../pki/renewal_schedule.ts";
 import { timeMs } from "../../model/meta.ts";
 import { nodeName } from "../../model/nodes/node.ts";
 import type { View } from "../../model/view.ts";

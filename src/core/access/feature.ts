@@ -1,4 +1,4 @@
-import type { ControlMethod } from "../../core/control/methods.ts";
+import type { ControlMethod } from "../control/methods.ts";
 import type { StoredFeature } from "../../model/objects.ts";
 import type { Person } from "../../model/access/person.ts";
 import type { ServiceSpec } from "../../model/services/service_spec.ts";

@@ -1,6 +1,6 @@
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
-import { MemoryStore } from "../../core/store/memory_store.ts";
-import { Transaction } from "../../core/store/transaction.ts";
+import { MemoryStore } from "../store/memory_store.ts";
+import { Transaction } from "../store/transaction.ts";
 import type { Node } from "../../model/nodes/node.ts";
 import { networkDetails } from "./network.ts";
 import { FEATURES } from "../../wiring/features.ts";

@@ -1,5 +1,5 @@
-import { dataNote } from "../../core/data/waits/data_flaws.ts";
-import { isStranded } from "../../core/orchestrator/stranded.ts";
+import { dataNote } from "../data/waits/data_flaws.ts";
+import { isStranded } from "../orchestrator/stranded.ts";
 import { restartWait } from "../../model/tasks/restart_wait.ts";
 import { type NetworkAttachment, type Task, waitOf } from "../../model/tasks/task.ts";
 import type { View } from "../../model/view.ts";

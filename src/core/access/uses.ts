@@ -1,7 +1,7 @@
 import { FleetError } from "../../base/errors.ts";
 import { globMatcher } from "../../base/glob.ts";
 import { deployersReachHosts, hostAccessOf } from "./host_access.ts";
-import { STACK_LABEL } from "../../core/stack/naming.ts";
+import { STACK_LABEL } from "../stack/naming.ts";
 import type { ServiceSpec } from "../../model/services/service_spec.ts";
 import type { View } from "../../model/view.ts";
 import { ownLabel } from "../../model/labels/own_labels.ts";

@@ -1,12 +1,12 @@
 import { contains, parseCidr, PRIVATE_RANGES } from "../../base/cidr.ts";
 import { FleetError } from "../../base/errors.ts";
-import { findVersion } from "../../core/control/lookup.ts";
-import type { ControlArgs, ControlMethod } from "../../core/control/methods.ts";
+import { findVersion } from "../control/lookup.ts";
+import type { ControlArgs, ControlMethod } from "../control/methods.ts";
 import { fileIds } from "../../model/files/file_versions.ts";
 import type { View } from "../../model/view.ts";
 import { deployersReachHosts } from "./host_access.ts";
 import { checkName, checkNotKept, checkReaders } from "./own_files.ts";
-import { keptSubnetObstacle } from "../../core/allocator/kept_subnets.ts";
+import { keptSubnetObstacle } from "../allocator/kept_subnets.ts";
 import {
   checkEdit,
   checkFallback,
@@ -19,7 +19,7 @@ import { checkNotRepos, stackOf } from "./uses.ts";
 import { coversStack, type Person } from "../../model/access/person.ts";
 import { accessFeatures } from "./feature.ts";
 import { inRange, parseRange } from "../../base/address_range.ts";
-import { OWN_SUBNETS_6 } from "../../core/allocator/ipv6_subnets.ts";
+import { OWN_SUBNETS_6 } from "../allocator/ipv6_subnets.ts";
 import { withoutLength } from "../../model/networks/network.ts";
 
 type Labels = Readonly<Record<string, string>> | undefined;
