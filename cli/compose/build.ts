@@ -1,7 +1,7 @@
 import { filterValues, mapValues } from "@/src/base/records.ts";
 import { withContexts } from "@/src/core/stack/build/build_order.ts";
 import { buildImages } from "@/src/features/stacks/build/client/build.ts";
-import { withSources } from "@/src/features/stacks/build/client/build_sources.ts";
+import { withSources } from "@/src/features/stacks/read/client/build_sources.ts";
 import { defineVerb } from "../verb.ts";
 import { isQuiet, readProject, withDependencies } from "./project.ts";
 import { pushImages } from "./push_images.ts";

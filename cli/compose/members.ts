@@ -1,7 +1,7 @@
 /** A start of a service also restarts its members, as those with `network_mode: service:vpn`. */
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { memberNames } from "@/src/model/services/sharing.ts";
-import type { Deployment } from "@/src/features/stacks/model/stack.ts";
+import type { Deployment } from "@/src/features/stacks/records/model/stack.ts";
 import { EXIT } from "../exit_codes.ts";
 import { goesOn, ignoreInterrupt, leavable } from "../jobs/follow.ts";
 import { followDeployment } from "../stack/follow.ts";

@@ -1,7 +1,7 @@
 import type { ApiService } from "@/src/client/api_types.ts";
 import { filtersText } from "@/src/client/query.ts";
-import { stackFilter } from "@/src/features/stacks/client/stack_filter.ts";
-import type { Deployment } from "@/src/features/stacks/model/stack.ts";
+import { stackFilter } from "@/src/features/stacks/records/client/stack_filter.ts";
+import type { Deployment } from "@/src/features/stacks/records/model/stack.ts";
 import { EXIT } from "../exit_codes.ts";
 import { followDeployment } from "../stack/follow.ts";
 import type { VerbContext } from "../verb.ts";

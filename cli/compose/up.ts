@@ -4,7 +4,7 @@ import { storedImage } from "@/src/features/stacks/build/client/stored_image.ts"
 import type { BuildFlags } from "@/src/features/stacks/build/client/build_context.ts";
 import { engineImage } from "@/src/features/stacks/build/client/existing_image.ts";
 import { ownBuild } from "@/src/features/stacks/build/client/own_build.ts";
-import { unknownService } from "@/src/features/stacks/deploy/model/request.ts";
+import { unknownService } from "@/src/features/stacks/request/model/request.ts";
 import { taggedImage } from "@/src/model/images/tagged_image.ts";
 import { EXIT } from "../exit_codes.ts";
 import type { FlagsOf, FleetCommand } from "../fleet_command.ts";
@@ -19,7 +19,7 @@ import { createUnused } from "./unused.ts";
 import { linesOf, verdictsOn } from "../jobs/readiness.ts";
 import { containersOf, graceMs } from "./containers.ts";
 import { isOnlyCreated } from "@/src/model/containers/kept_containers.ts";
-import { DEFAULT_TIMEOUT_MS } from "@/src/features/stacks/model/stack.ts";
+import { DEFAULT_TIMEOUT_MS } from "@/src/features/stacks/records/model/stack.ts";
 
 export type Flags = FlagsOf<typeof define>;
 

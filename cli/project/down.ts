@@ -1,7 +1,7 @@
 import { checkStackName } from "@/src/core/stack/naming.ts";
 import { unnamedVolumes } from "@/src/core/stack/convert/unnamed_volumes.ts";
 import type { ApiService } from "@/src/client/api_types.ts";
-import type { DownRequest, KeptData } from "@/src/features/stacks/deploy/model/request.ts";
+import type { DownRequest, KeptData } from "@/src/features/stacks/request/model/request.ts";
 import { STACKS_FOLDER } from "@/src/model/containers/bind_settings.ts";
 import {
   checkNoVolumeIsLeft,

@@ -10,7 +10,7 @@ import { intToIPv4, parseCidr } from "@/src/base/cidr.ts";
 import type { OldContainer, OldNetwork } from "./compose_project.ts";
 import type { Takeover } from "./takeover_record.ts";
 import type { Proxies } from "@/src/features/stacks/docker_config/model/proxies.ts";
-import type { DeployRequest, ShownPlan } from "@/src/features/stacks/deploy/model/request.ts";
+import type { DeployRequest, ShownPlan } from "@/src/features/stacks/request/model/request.ts";
 
 /** Joins the engine's state with the record, which knows the state before an unfinished takeover. */
 export function takeoverOf(

@@ -12,7 +12,7 @@ import {
   type Selection,
   type ShownPlan,
   wholeStackPruned,
-} from "@/src/features/stacks/deploy/model/request.ts";
+} from "@/src/features/stacks/request/model/request.ts";
 import type { ResolveImage } from "@/src/core/stack/plan/plan.ts";
 import { buildImages } from "@/src/features/stacks/build/client/build.ts";
 import type { BuildFlags } from "@/src/features/stacks/build/client/build_context.ts";
@@ -25,7 +25,7 @@ import {
   readUncheckedInput,
   type StackInput,
 } from "@/src/features/stacks/read/client/stack_input.ts";
-import type { Deployment } from "@/src/features/stacks/model/stack.ts";
+import type { Deployment } from "@/src/features/stacks/records/model/stack.ts";
 import { confirmOnTerminal } from "../confirm.ts";
 import { EXIT } from "../exit_codes.ts";
 import { checkManagersReadFiles } from "../manager_floor.ts";

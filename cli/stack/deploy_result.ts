@@ -3,7 +3,7 @@ import type {
   DeployAnswer,
   ShownPlan,
   ShownService,
-} from "@/src/features/stacks/deploy/model/request.ts";
+} from "@/src/features/stacks/request/model/request.ts";
 
 export function doneLines({ Plan, Services }: DeployAnswer): string[] {
   const removed = Plan.Services.filter(({ Step }) => Step === "remove");

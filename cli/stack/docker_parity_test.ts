@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { specOf } from "@/src/model/networks/create_request.ts";
-import { withCurrentIds } from "@/src/features/stacks/plan/core/writes.ts";
+import { withCurrentIds } from "@/src/features/stacks/writes/core/writes.ts";
 import { CliCluster } from "@/tests/support/cli_cluster.ts";
 import { meaning, type Written } from "@/tests/support/stack_recorder.ts";
 

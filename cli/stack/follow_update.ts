@@ -1,8 +1,8 @@
 /** Prints the steps and the result of a safe update. */
 import { printable, printableLine } from "@/src/base/printable.ts";
 import { stackPath, updateSource } from "@/src/features/stacks/deploy/client/deployments.ts";
-import type { Deployment } from "@/src/features/stacks/model/stack.ts";
-import { findingText, withResult } from "@/src/features/stacks/verdict/model/finding.ts";
+import type { Deployment } from "@/src/features/stacks/records/model/stack.ts";
+import { findingText, withResult } from "@/src/features/stacks/records/model/finding.ts";
 import {
   KEPT_DAYS,
   type UpdateResult,

@@ -11,7 +11,7 @@ import type {
   DeployAnswer,
   StackDetails,
   StackVersion,
-} from "@/src/features/stacks/deploy/model/request.ts";
+} from "@/src/features/stacks/request/model/request.ts";
 import { followDeployment } from "./follow.ts";
 import { ACCEPT_DATA, START_EMPTY, submitter } from "./lost_data.ts";
 import { offerSafe, SAFE, showUpdate, unsafeNote } from "./follow_update.ts";

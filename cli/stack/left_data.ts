@@ -6,7 +6,7 @@ import type {
   KeptData,
   Removal,
   StackDetails,
-} from "@/src/features/stacks/deploy/model/request.ts";
+} from "@/src/features/stacks/request/model/request.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";
 import { isVolumeName } from "@/src/model/data/volume.ts";
 import type { VerbContext } from "../verb.ts";

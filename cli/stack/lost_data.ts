@@ -7,7 +7,7 @@ import {
   lostSentence,
   startWithout,
 } from "@/src/features/stacks/data/model/lost_data.ts";
-import type { DeployAnswer, DeployRequest } from "@/src/features/stacks/deploy/model/request.ts";
+import type { DeployAnswer, DeployRequest } from "@/src/features/stacks/request/model/request.ts";
 import { cleanPath } from "@/src/model/data/task_data.ts";
 import { confirm, mayAsk } from "../confirm.ts";
 import type { VerbContext } from "../verb.ts";

@@ -2,7 +2,7 @@ import type {
   DeployAnswer,
   StackDetails,
   StackVersion,
-} from "@/src/features/stacks/deploy/model/request.ts";
+} from "@/src/features/stacks/request/model/request.ts";
 import { type Answer, refusal } from "./fake_agent.ts";
 import { answerFixture, NETWORKS, NODES, SERVICES, TASKS } from "./fixture.ts";
 

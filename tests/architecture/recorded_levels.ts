@@ -3,7 +3,7 @@ import { StackRecord } from "@/src/features/backups/model/stack_backup.ts";
 import { levelOwners } from "@/src/model/levels.ts";
 import { FEATURES } from "@/src/wiring/features.ts";
 import { fromRoot } from "./source_files.ts";
-import { DeploymentOrder } from "@/src/features/stacks/deploy/model/deploy_arguments.ts";
+import { DeploymentOrder } from "@/src/features/stacks/plan/model/deploy_arguments.ts";
 
 interface Stored {
   readonly name: string;

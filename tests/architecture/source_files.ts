@@ -37,7 +37,9 @@ export function codeOnly(text: string): string {
     .replace(/"(?:[^"\\\n]|\\.)*"|'(?:[^'\\\n]|\\.)*'/g, '""');
 }
 
-export const LAYERS = "model|core|calls|leader|node|routes|adapters|client|wiring".split("|");
+export const LAYERS = "model|core|calls|leader|node|routes|handlers|adapters|client|wiring".split(
+  "|",
+);
 const SUBJECTS = new RegExp(`^(src/features/\\w+)/(?:\\w+/)*?((?:${LAYERS.join("|")})/)`);
 
 /** A feature's file without the folders of its subject, so that its layer follows the feature. */

@@ -1,7 +1,10 @@
 import { causeOf } from "@/src/features/stacks/verdict/model/deployment_findings.ts";
-import { FINDING_TITLES } from "@/src/features/stacks/verdict/model/finding.ts";
-import type { DeploymentRecord, StackVersion } from "@/src/features/stacks/deploy/model/request.ts";
-import type { Deployment as Job, Progress } from "@/src/features/stacks/model/stack.ts";
+import { FINDING_TITLES } from "@/src/features/stacks/records/model/finding.ts";
+import type {
+  DeploymentRecord,
+  StackVersion,
+} from "@/src/features/stacks/request/model/request.ts";
+import type { Deployment as Job, Progress } from "@/src/features/stacks/records/model/stack.ts";
 import { getJson, mayDeploy } from "../api.ts";
 import { useLoaded, useStore } from "../hooks.ts";
 import { Badge, Name, Table, WhenLoaded } from "../parts/basics.tsx";

@@ -10,7 +10,7 @@ import {
   Truck,
 } from "lucide";
 import type { ServiceRow } from "@/src/api/ui/rows.ts";
-import { findingText } from "@/src/features/stacks/verdict/model/finding.ts";
+import { findingText } from "@/src/features/stacks/records/model/finding.ts";
 import type { ListedVolume } from "@/src/features/volumes/inventory/model/volume_list.ts";
 import { getJson, isOperator, mayDeploy, mayMaintain } from "../api.ts";
 import {

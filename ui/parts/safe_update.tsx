@@ -1,7 +1,7 @@
 /** A stack's safe updates on its page: what is new, what happens now, and the last result. */
 import { useState } from "preact/hooks";
 import type { ServiceUpdates } from "@/src/features/updates/newer_images/model/outdated.ts";
-import { findingsText, withResult } from "@/src/features/stacks/verdict/model/finding.ts";
+import { findingsText, withResult } from "@/src/features/stacks/records/model/finding.ts";
 import {
   DEFAULT_MIN_AGE_MS,
   type UpdateAnswer,

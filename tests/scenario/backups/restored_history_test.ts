@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import type { ControlContext } from "@/src/core/control/context.ts";
 import { controlFeatures } from "@/src/core/control/feature.ts";
-import { stackRestorer } from "@/src/features/stacks/versions/core/restore_stack.ts";
-import type { Deployment } from "@/src/features/stacks/model/stack.ts";
+import { stackRestorer } from "@/src/features/stacks/deploy/core/restore_stack.ts";
+import type { Deployment } from "@/src/features/stacks/records/model/stack.ts";
 import { timeText } from "@/src/model/meta.ts";
 import { StackWorld } from "../../sim/control/stacks/world.ts";
 

@@ -8,7 +8,7 @@ import { ownProblems } from "@/src/api/sight/own_problems.ts";
 import { dueFailovers } from "@/src/core/data/failover/failovers.ts";
 import { listProblems } from "@/src/core/problems/list.ts";
 import { exitSentence } from "@/src/core/task/controller.ts";
-import { recordId } from "@/src/features/stacks/model/stack.ts";
+import { recordId } from "@/src/features/stacks/records/model/stack.ts";
 import type { Person } from "@/src/model/access/person.ts";
 import { PROXY_NAME } from "@/src/model/domains/proxy_folder.ts";
 import { timeText } from "@/src/model/meta.ts";

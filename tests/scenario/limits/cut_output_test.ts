@@ -4,7 +4,7 @@ import { diskUses } from "@/src/adapters/health/disk_use.ts";
 import { ensureMeshOpen } from "@/src/adapters/network/machine_firewall.ts";
 import { listFlows } from "@/src/adapters/network/conntrack.ts";
 import type { RouteParts } from "@/src/api/routes/parts.ts";
-import { pullImage } from "@/src/features/stacks/images/routes/pull.ts";
+import { pullImage } from "@/src/features/stacks/images/handlers/pull.ts";
 import { newAside } from "@/src/features/volumes/set_aside/adapters/entries.ts";
 import { AsideTimes } from "@/src/features/volumes/receive/adapters/entry_times.ts";
 import { contentOf } from "@/src/features/volumes/content/adapters/data_facts.ts";

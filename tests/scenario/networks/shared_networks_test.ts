@@ -19,7 +19,7 @@ import type { StackState } from "@/src/features/backups/model/stack_backup.ts";
 import { subnetOf, withoutLength } from "@/src/model/networks/network.ts";
 import type { OverlaySupport } from "@/src/model/nodes/node.ts";
 import { clusterStatus } from "@/src/features/stacks/status/core/cluster_status.ts";
-import type { Stack } from "@/src/features/stacks/model/stack.ts";
+import type { Stack } from "@/src/features/stacks/records/model/stack.ts";
 import { outsideText } from "@/src/model/networks/outside_words.ts";
 import { forced } from "@/src/model/services/service.ts";
 import { moveLines } from "@/src/features/volumes/moves/core/stack_move_lines.ts";

@@ -4,7 +4,7 @@ import { serviceChecks } from "@/src/core/problems/services.ts";
 import { desiredStack } from "@/src/core/stack/convert/desired.ts";
 import { load } from "@/src/core/stack/test_support.ts";
 import { judge } from "@/src/features/stacks/verdict/core/judge.ts";
-import { DEFAULT_TIMEOUT_MS, type Deployment } from "@/src/features/stacks/model/stack.ts";
+import { DEFAULT_TIMEOUT_MS, type Deployment } from "@/src/features/stacks/records/model/stack.ts";
 import { timeText } from "@/src/model/meta.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import { HEALTH_MESSAGES } from "@/src/model/tasks/task_health.ts";

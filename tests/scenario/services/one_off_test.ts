@@ -16,7 +16,7 @@ import {
   oneOffState,
   type Step,
 } from "@/src/features/stacks/one_offs/core/life_cycle.ts";
-import { serveOneOff } from "@/src/features/stacks/one_offs/routes/attach.ts";
+import { serveOneOff } from "@/src/features/stacks/one_offs/handlers/attach.ts";
 import { explainDatabaseInUse } from "@/src/features/volumes/guard/core/task_writers.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { Task, TaskStatus } from "@/src/model/tasks/task.ts";

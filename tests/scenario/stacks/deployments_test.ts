@@ -3,8 +3,11 @@ import assert from "node:assert/strict";
 import { forgetSuperseded } from "@/src/core/orchestrator/superseded.ts";
 import { judge } from "@/src/features/stacks/verdict/core/judge.ts";
 import { timeMs } from "@/src/model/meta.ts";
-import { MAX_ABORTED_VERSIONS, MAX_STACK_VERSIONS } from "@/src/features/stacks/model/stack.ts";
-import type { StackVersion } from "@/src/features/stacks/deploy/model/request.ts";
+import {
+  MAX_ABORTED_VERSIONS,
+  MAX_STACK_VERSIONS,
+} from "@/src/features/stacks/records/model/stack.ts";
+import type { StackVersion } from "@/src/features/stacks/request/model/request.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import { makeTask } from "../../support/make_task.ts";
 import { withContainer, world } from "../access/accounts_world.ts";

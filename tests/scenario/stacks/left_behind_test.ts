@@ -1,6 +1,6 @@
 /** An edit in the cluster leaves the files on disk behind, and `fleet up` and `eject` settle that. */
 import assert from "node:assert/strict";
-import { stackRestorer } from "@/src/features/stacks/versions/core/restore_stack.ts";
+import { stackRestorer } from "@/src/features/stacks/deploy/core/restore_stack.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { type Files, STACK, World } from "./world.ts";
 

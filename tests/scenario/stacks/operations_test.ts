@@ -6,7 +6,7 @@ import { operate } from "@/ui/operate.ts";
 import { LiveWorld } from "./live_world.ts";
 import { newsOf } from "@/src/features/history/core/news.ts";
 import type { ControlContext } from "@/src/core/control/context.ts";
-import { stackRestorer } from "@/src/features/stacks/versions/core/restore_stack.ts";
+import { stackRestorer } from "@/src/features/stacks/deploy/core/restore_stack.ts";
 import { levelsUpTo } from "../../support/levels.ts";
 
 const APP = { image: "app:1", restart: "unless-stopped" };

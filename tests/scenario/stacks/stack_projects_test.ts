@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { Transaction } from "@/src/core/store/transaction.ts";
 import { unpack } from "@/src/model/project_files/packed_files.ts";
 import type { ProjectEntry } from "@/src/model/stacks/stack_project.ts";
-import { MAX_STACK_VERSIONS } from "@/src/features/stacks/model/stack.ts";
+import { MAX_STACK_VERSIONS } from "@/src/features/stacks/records/model/stack.ts";
 import { withContainer, world } from "../access/accounts_world.ts";
 
 const SHOP = "/fleet/stacks/shop";

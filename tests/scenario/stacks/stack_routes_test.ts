@@ -3,7 +3,7 @@
  * routes.
  */
 import assert from "node:assert/strict";
-import { MAX_STACK_VERSIONS } from "@/src/features/stacks/model/stack.ts";
+import { MAX_STACK_VERSIONS } from "@/src/features/stacks/records/model/stack.ts";
 import { api } from "../cluster_api.ts";
 
 const web = (image: string, more = "") =>

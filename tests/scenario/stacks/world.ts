@@ -16,7 +16,7 @@ import type { Host } from "@/src/features/node_part.ts";
 import { OwnRepos } from "@/src/features/repos/wiring/tools.ts";
 import { advance } from "@/src/features/stacks/deploy/core/deployment_step.ts";
 import { historyOf } from "@/src/features/stacks/versions/core/history.ts";
-import type { DeployAnswer, DeployRequest } from "@/src/features/stacks/deploy/model/request.ts";
+import type { DeployAnswer, DeployRequest } from "@/src/features/stacks/request/model/request.ts";
 import type { DetachedMount } from "@/src/features/stacks/project_files/model/stale_files.ts";
 import type { PlainUser } from "@/src/model/data/plain_user.ts";
 import { DATA_LEVEL, type NodeData } from "@/src/model/data/volume.ts";

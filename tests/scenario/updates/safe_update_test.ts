@@ -7,11 +7,11 @@ import { removeFileObject } from "@/src/core/control/file_objects.ts";
 import { perform } from "@/src/core/control/perform.ts";
 import { advance } from "@/src/features/stacks/deploy/core/deployment_step.ts";
 import { reservationOf } from "@/src/core/data/jobs/reservation.ts";
-import { versionsOf } from "@/src/features/stacks/versions/core/version_summaries.ts";
-import { authorText } from "@/src/features/stacks/versions/model/author_text.ts";
+import { versionsOf } from "@/src/features/stacks/overview/core/version_summaries.ts";
+import { authorText } from "@/src/features/stacks/overview/model/author_text.ts";
 import type { View } from "@/src/model/view.ts";
 import { sentenceOf } from "@/src/features/history/core/sentence.ts";
-import { historyEntriesOfDeployment } from "@/src/features/stacks/core/events.ts";
+import { historyEntriesOfDeployment } from "@/src/features/stacks/deploy/core/events.ts";
 import { lastUndoneImages } from "@/src/features/stacks/images/core/undone_images.ts";
 
 const SHOP = "/fleet/stacks/shop";

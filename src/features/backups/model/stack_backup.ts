@@ -36,7 +36,7 @@ import {
   type BackupRepository,
   MissingPart,
 } from "@/src/model/data/volume_backup.ts";
-import { Stack, Version } from "@/src/features/stacks/model/stack.ts";
+import { Stack, Version } from "@/src/features/stacks/records/model/stack.ts";
 import { Lack } from "../restore/model/project_folder.ts";
 import { type StackDataPlan, StackPart } from "@/src/features/volumes/jobs/model/stack_data.ts";
 

@@ -3,7 +3,7 @@ import { controlContext } from "@/tests/support/control_context.ts";
 import { updatePolicy } from "@/src/core/control/policy.ts";
 import type { Cluster } from "@/src/model/cluster/cluster.ts";
 import type { Node } from "@/src/model/nodes/node.ts";
-import type { Deployment, Version } from "@/src/features/stacks/model/stack.ts";
+import type { Deployment, Version } from "@/src/features/stacks/records/model/stack.ts";
 import { neededImages } from "./needed_images.ts";
 
 Deno.test("a new cluster cleans up, and keeps what up and a rollback need", () => {

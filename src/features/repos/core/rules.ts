@@ -1,4 +1,4 @@
-import type { StackDetails, StackVersion } from "@/src/features/stacks/deploy/model/request.ts";
+import type { StackDetails, StackVersion } from "@/src/features/stacks/request/model/request.ts";
 import type { RepoSpec } from "../model/repo.ts";
 
 type Known = Pick<StackDetails, "Rules" | "Services" | "Data"> & {

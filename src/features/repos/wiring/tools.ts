@@ -21,7 +21,7 @@ import {
   submit,
   updateSource,
 } from "@/src/features/stacks/deploy/client/deployments.ts";
-import type { DeployAnswer } from "@/src/features/stacks/deploy/model/request.ts";
+import type { DeployAnswer } from "@/src/features/stacks/request/model/request.ts";
 import { stackService } from "@/src/model/stacks/compose_labels.ts";
 import { resultText } from "@/src/features/updates/job/model/update_texts.ts";
 import { untilEnded } from "@/src/client/until_ended.ts";

@@ -9,8 +9,8 @@ import { checkManagersKnow } from "@/src/core/control/manager_versions.ts";
 import { checkFloor } from "@/src/model/cluster/floor.ts";
 import { timeText } from "@/src/model/meta.ts";
 import type { View } from "@/src/model/view.ts";
-import type { Deployment } from "../model/stack.ts";
-import { noteOneOffVolumes } from "../data/core/data_list.ts";
+import type { Deployment } from "../records/model/stack.ts";
+import { noteOneOffVolumes } from "../records/core/data_list.ts";
 import { OPERATIONS_LEVEL } from "../operations/core/step.ts";
 import { findVersion } from "../versions/core/history.ts";
 import { MAX_SENTENCE_CHARS } from "../versions/core/version_limits.ts";
@@ -23,9 +23,9 @@ import {
   takeStep,
 } from "../one_offs/core/life_cycle.ts";
 import type { Service } from "@/src/model/services/service.ts";
-import { safeUpdatesOf } from "../deploy/core/safe_updates.ts";
+import { safeUpdatesOf } from "../plan/core/safe_updates.ts";
 import { cancelling, type CancelMethod } from "@/src/core/control/jobs.ts";
-import type { DeploymentOrder } from "../deploy/model/deploy_arguments.ts";
+import type { DeploymentOrder } from "../plan/model/deploy_arguments.ts";
 import { beginOperation } from "../operations/core/records.ts";
 import type { NewOperation, Operation } from "../operations/model/operation.ts";
 import {

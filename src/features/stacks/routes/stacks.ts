@@ -21,11 +21,11 @@ import { bool, int, list, obj, oneOf, opt, str } from "@/src/model/json.ts";
 import { SecretSpec } from "@/src/model/files/secret.ts";
 import { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { View } from "@/src/model/view.ts";
-import { rulesOfStack, servicesOf } from "../data/core/data_list.ts";
+import { rulesOfStack, servicesOf } from "../records/core/data_list.ts";
 import { deployedBy, differencesOf } from "../versions/core/changed_services.ts";
 import { originOf } from "../versions/core/files_origin.ts";
 import { currentVersion, findVersion, stacksWithVersions } from "../versions/core/history.ts";
-import { recordOf, versionsOf } from "../versions/core/version_summaries.ts";
+import { recordOf, versionsOf } from "../overview/core/version_summaries.ts";
 import { bounded } from "../versions/core/version_limits.ts";
 import { checkManagersDeploy } from "../core/methods.ts";
 import { checkManagersStore } from "../deploy/core/apply_writes.ts";
@@ -39,12 +39,12 @@ import {
   logFields,
   PullRequest,
   type StackDetails,
-} from "../deploy/model/request.ts";
-import { joinRefusals } from "../plan/core/joined_refusals.ts";
-import type { Planned } from "../plan/routes/planner.ts";
-import { recordId } from "../model/stack.ts";
-import { composeProjects } from "../takeover/routes/compose_projects.ts";
-import { nextMark, nextRecord } from "../deploy/routes/follow.ts";
+} from "../request/model/request.ts";
+import { joinRefusals } from "../writes/core/joined_refusals.ts";
+import type { Planned } from "../plan/handlers/planner.ts";
+import { recordId } from "../records/model/stack.ts";
+import { composeProjects } from "../takeover/handlers/compose_projects.ts";
+import { nextMark, nextRecord } from "../deploy/handlers/follow.ts";
 import { upgraded } from "@/src/api/front/upgrade.ts";
 import { clientOf } from "../one_offs/core/life_cycle.ts";
 import { STREAM_HEADER } from "@/src/api/front/front.ts";
@@ -134,7 +134,7 @@ async function withDownStacks(
   const { Name, Versions, Services, UsedData = [] } = details;
   const isRemoved = Versions.length + Services.length === 0;
   if (!isRemoved || UsedData.length === 0) return details;
-  const { dataOfDownStacks } = await import("../data/routes/file_data.ts");
+  const { dataOfDownStacks } = await import("../data/handlers/file_data.ts");
   const downStacks = await dataOfDownStacks(parts, Name, signal);
   const withApp = (data: KeptData) => ({
     ...defined({ OtherApp: downStacks.get(data.Name) }),
@@ -180,7 +180,7 @@ async function storeVersion(
     checkManagersStore(view);
     return servicesOf(view, name).map(({ Spec }) => ({ Name: Spec.Name ?? "", Changed: false }));
   });
-  const reader = parts.reader ?? (await import("./compose_reader.ts")).IN_PROCESS;
+  const reader = parts.reader ?? (await import("../request/handlers/compose_reader.ts")).IN_PROCESS;
   const version = bounded({
     File: await reader.withoutSecretValues(name, body.File),
     Warnings,
@@ -225,7 +225,7 @@ export const stackRoutes: readonly Route[] = [
     dashboard: "operator",
     body: [DeployRequest, "compose file"],
     async serve(c, parts) {
-      const { quickPlan } = await import("../plan/routes/planner.ts");
+      const { quickPlan } = await import("../plan/handlers/planner.ts");
       const plan = await quickPlan(parts, stackIn(c), parts.body, c.req.raw.signal);
       return c.json(planAnswer(plan));
     },
@@ -236,7 +236,7 @@ export const stackRoutes: readonly Route[] = [
     dashboard: "operator",
     body: [DeployRequest, "compose file"],
     async serve(c, parts) {
-      const { deployStack } = await import("../deploy/routes/deploy.ts");
+      const { deployStack } = await import("../deploy/handlers/deploy.ts");
       return c.json(await deployStack(parts, stackIn(c), parts.body, c.req.raw.signal));
     },
   }),
@@ -245,7 +245,7 @@ export const stackRoutes: readonly Route[] = [
     sight: "stack",
     body: [DeployRequest, "compose file"],
     async serve(c, parts) {
-      const { storeEditedFiles } = await import("../project_files/routes/edited_files.ts");
+      const { storeEditedFiles } = await import("../restart_files/handlers/edited_files.ts");
       return c.json(await storeEditedFiles(parts, stackIn(c), parts.body, c.req.raw.signal));
     },
   }),
@@ -257,7 +257,7 @@ export const stackRoutes: readonly Route[] = [
       const args = { name: stackIn(c), id: c.req.param("id"), client: clientOf({ person, actor }) };
       await unaudited.read(checkManagersDeploy);
       const service = await unaudited.call("stack.attach", args, c.req.raw.signal);
-      const { serveOneOff } = await import("../one_offs/routes/attach.ts");
+      const { serveOneOff } = await import("../one_offs/handlers/attach.ts");
       const stream = upgraded((client) =>
         serveOneOff(unaudited, service, client, query.detachKeys)
       );
@@ -269,7 +269,7 @@ export const stackRoutes: readonly Route[] = [
     sight: "stack",
     body: [ImportBody, "stack"],
     async serve(c, parts) {
-      const { importStack } = await import("../deploy/routes/import_swarm.ts");
+      const { importStack } = await import("../deploy/handlers/import_swarm.ts");
       return c.json({
         Version: await importStack(parts, stackIn(c), parts.body, c.req.raw.signal),
       });
@@ -281,21 +281,21 @@ export const stackRoutes: readonly Route[] = [
     dashboard: "operator",
     body: [DownRequest, "services"],
     async serve(c, parts) {
-      const { takeDown } = await import("../operations/routes/take_down.ts");
+      const { takeDown } = await import("../down/handlers/take_down.ts");
       return c.json(await takeDown(parts, stackIn(c), parts.body, c.req.raw.signal));
     },
   }),
   route("POST /fleet/stacks/:stack/eject/plan", "Plan a stack's way back to Docker Compose", {
     body: [EjectRequest, "project"],
     async serve(c, parts) {
-      const { checkedEject } = await import("../takeover/routes/eject.ts");
+      const { checkedEject } = await import("../takeover/handlers/eject.ts");
       return c.json(await checkedEject(parts, stackIn(c), parts.body, c.req.raw.signal));
     },
   }),
   route("POST /fleet/stacks/:stack/eject", "Prepare the data of a stack that is down for Compose", {
     body: [EjectRequest, "project"],
     async serve(c, parts) {
-      const { finishEject } = await import("../takeover/routes/eject.ts");
+      const { finishEject } = await import("../takeover/handlers/eject.ts");
       await finishEject(parts, stackIn(c), parts.body, c.req.raw.signal);
       return c.body(null, 204);
     },
@@ -305,7 +305,7 @@ export const stackRoutes: readonly Route[] = [
     sight: "stack",
     body: [PullRequest, "image"],
     async serve(c, parts) {
-      const { pullImage } = await import("../images/routes/pull.ts");
+      const { pullImage } = await import("../images/handlers/pull.ts");
       return c.json(await pullImage(parts, parts.body, c.req.raw.signal));
     },
   }),
@@ -347,7 +347,7 @@ export const stackRoutes: readonly Route[] = [
     sight: "stack",
     dashboard: "operator",
     async serve(c, parts) {
-      const { removeStack } = await import("../operations/routes/remove_stack.ts");
+      const { removeStack } = await import("../down/handlers/remove_stack.ts");
       await removeStack(parts, stackIn(c), c.req.raw.signal);
       return c.body(null, 204);
     },
@@ -371,7 +371,7 @@ export const stackRoutes: readonly Route[] = [
         // Somebody with more rights may deploy the file later, so this person's rights must cover
         // it. The version keeps no variables and no folder, so the file is planned without them.
         const request = { File, Folder: { Path: "/", Home: "/" } };
-        const { quickPlan } = await import("../plan/routes/planner.ts");
+        const { quickPlan } = await import("../plan/handlers/planner.ts");
         const { refusals } = await quickPlan(parts, stackIn(c), request, c.req.raw.signal);
         if (refusals[0]?.kind === "forbidden") throw joinRefusals(refusals);
       }
@@ -425,7 +425,7 @@ export const stackRoutes: readonly Route[] = [
       sight: "view",
       dashboard: "operator",
       async serve(c, { backend }) {
-        const { fileOf } = await import("../versions/routes/written_file.ts");
+        const { fileOf } = await import("../versions/core/written_file.ts");
         return await read(c, backend, (view) => ({ File: fileOf(view, stackIn(c), versionIn(c)) }));
       },
     },

@@ -1,7 +1,7 @@
 /** Turns the end of a safe update or a rollback into an event in the app's history. */
 import type { Applied } from "@/src/model/view.ts";
 import type { News } from "@/src/features/history/model/happening.ts";
-import { withResult } from "@/src/features/stacks/verdict/model/finding.ts";
+import { withResult } from "@/src/features/stacks/records/model/finding.ts";
 import { resultText } from "../job/model/update_texts.ts";
 
 /** The events for one change of a stack's update record. Only a new result is an event. */

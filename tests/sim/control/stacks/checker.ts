@@ -1,6 +1,6 @@
 import { mountsOf } from "@/src/core/stack/convert/unnamed_volumes.ts";
 import type { MemoryStore } from "@/src/core/store/memory_store.ts";
-import type { Stack } from "@/src/features/stacks/model/stack.ts";
+import type { Stack } from "@/src/features/stacks/records/model/stack.ts";
 import type { View } from "@/src/model/view.ts";
 import { stackOf } from "../workload.ts";
 import { DATA_PATH, inheritedVolume } from "./workload.ts";

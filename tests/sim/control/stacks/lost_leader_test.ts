@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { kindOf } from "@/src/base/errors.ts";
-import type { Deployment } from "@/src/features/stacks/model/stack.ts";
+import type { Deployment } from "@/src/features/stacks/records/model/stack.ts";
 import { StackChecker } from "./checker.ts";
 import { requestFor } from "./workload.ts";
 import { StackWorld } from "./world.ts";

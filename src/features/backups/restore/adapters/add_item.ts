@@ -8,7 +8,7 @@ import { type PackedEntry, unpack } from "@/src/model/project_files/packed_files
 import { cleanPath } from "@/src/model/data/task_data.ts";
 import type { ProjectItem } from "../model/project_folder.ts";
 import { foldersAbove } from "@/src/features/volumes/disks/adapters/byte_paths.ts";
-import type { PathAccess } from "@/src/features/stacks/model/stack.ts";
+import type { PathAccess } from "@/src/features/stacks/records/model/stack.ts";
 
 /** The owner and the mode that each path had at the deployment. */
 export type AccessByPath = ReadonlyMap<string, PathAccess>;

@@ -10,7 +10,7 @@ import { cleanPath } from "@/src/model/data/task_data.ts";
 import { ArrivingOrders, type Piece } from "./arriving_orders.ts";
 import type { ProjectItem, ProjectOrder, WrittenProject } from "../model/project_folder.ts";
 import { silentMounts } from "@/src/features/volumes/disks/adapters/silent_mounts.ts";
-import type { PathAccess } from "@/src/features/stacks/model/stack.ts";
+import type { PathAccess } from "@/src/features/stacks/records/model/stack.ts";
 import { type AccessByPath, accessByPath, addItem } from "./add_item.ts";
 import { findMissing, hasComposeFile, isInProject } from "./missing_items.ts";
 

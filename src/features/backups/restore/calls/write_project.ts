@@ -7,7 +7,7 @@ import { callNode, type NodeLink } from "@/src/model/calls/call_node.ts";
 import type { ArgsOf } from "@/src/model/calls/node_call.ts";
 import { NO_COPY } from "@/src/model/project_files/originals.ts";
 import type { Originals } from "@/src/model/project_files/originals_schema.ts";
-import type { Version } from "@/src/features/stacks/model/stack.ts";
+import type { Version } from "@/src/features/stacks/records/model/stack.ts";
 import { BACKUP_CALLS } from "../../model/backup_calls.ts";
 import type { ProjectOrder, WrittenProject } from "../model/project_folder.ts";
 import { isOnNoNode, type ProjectPlan } from "../model/project_plan.ts";

@@ -4,7 +4,7 @@
  * folder. Its `role` is `named` for a plain file that the compose file names, like a config.
  */
 import { nameOf } from "@/src/core/stack/naming.ts";
-import type { PathAccess } from "@/src/features/stacks/model/stack.ts";
+import type { PathAccess } from "@/src/features/stacks/records/model/stack.ts";
 import type { ProjectItem } from "../model/project_folder.ts";
 import { projectSettings } from "./project_settings.ts";
 import { pathIn, type Project } from "./stored_project.ts";

@@ -8,7 +8,7 @@ import { managerBelow } from "@/src/model/levels.ts";
 import type { View } from "@/src/model/view.ts";
 import { isOfAdministrators } from "@/src/features/accounts/model/user.ts";
 import { storedVersion } from "@/src/features/stacks/versions/model/stack_lookups.ts";
-import type { Source, Version } from "@/src/features/stacks/model/stack.ts";
+import type { Source, Version } from "@/src/features/stacks/records/model/stack.ts";
 import type { StackState } from "../../model/stack_backup.ts";
 import { isOnNoNode } from "../model/project_plan.ts";
 

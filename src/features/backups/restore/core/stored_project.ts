@@ -3,7 +3,7 @@ import { asWritten } from "@/src/core/stack/load/pasted.ts";
 import { absolutePath } from "@/src/core/stack/paths.ts";
 import type { StackFile } from "@/src/core/stack/stack_file.ts";
 import { cleanPath } from "@/src/model/data/task_data.ts";
-import type { Version } from "@/src/features/stacks/model/stack.ts";
+import type { Version } from "@/src/features/stacks/records/model/stack.ts";
 import type { StackState } from "../../model/stack_backup.ts";
 
 /** A stack that was deployed from a folder. */

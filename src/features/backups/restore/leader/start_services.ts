@@ -8,7 +8,7 @@ import { guessedPast } from "@/src/core/orchestrator/guessed_past.ts";
 import { timeMs } from "@/src/model/meta.ts";
 import { withPlainVolumes } from "@/src/model/data/plain_volumes.ts";
 import { versionInUse } from "@/src/features/stacks/versions/model/stack_lookups.ts";
-import type { Source } from "@/src/features/stacks/model/stack.ts";
+import type { Source } from "@/src/features/stacks/records/model/stack.ts";
 import { fileWrites, specsToCreate } from "../core/state_writes.ts";
 import type { StackJob, StackState } from "../../model/stack_backup.ts";
 import type { JobRun } from "../../jobs/leader/job_run.ts";

@@ -4,7 +4,7 @@
  * the things that an app needs and a backup lacks.
  */
 import { bool, type Infer, list, obj, oneOf, opt, str, uint } from "@/src/model/json.ts";
-import { PathAccess } from "@/src/features/stacks/model/stack.ts";
+import { PathAccess } from "@/src/features/stacks/records/model/stack.ts";
 
 /** The level of the feature `volumes` that a node's release needs to write a project's files. */
 export const PROJECT_LEVEL = 5;

@@ -3,7 +3,7 @@
  * manager makes it during a stack's restore or a recovery.
  */
 import type { Original } from "@/src/model/project_files/originals_schema.ts";
-import type { Version } from "@/src/features/stacks/model/stack.ts";
+import type { Version } from "@/src/features/stacks/records/model/stack.ts";
 import type { ProjectOrder } from "./project_folder.ts";
 
 export interface ProjectPlan {

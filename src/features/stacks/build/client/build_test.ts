@@ -1,7 +1,7 @@
 import { deepStrictEqual, match, rejects, strictEqual } from "node:assert/strict";
 import { loadStack } from "@/src/core/stack/load/load.ts";
 import { buildArguments } from "./build_arguments.ts";
-import { withSources } from "./build_sources.ts";
+import { withSources } from "../../read/client/build_sources.ts";
 import type { FileContext } from "../../read/client/file_context.ts";
 
 const load = (text: string) =>

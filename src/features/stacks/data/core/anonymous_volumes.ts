@@ -15,9 +15,9 @@ import {
 } from "@/src/core/stack/convert/unnamed_volumes.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { cleanPath } from "@/src/model/data/task_data.ts";
-import type { StackData } from "../../model/stack.ts";
+import type { StackData } from "../../records/model/stack.ts";
 import { followsCompose } from "@/src/model/stacks/compose_labels.ts";
-import { listedVolumes } from "./data_entries.ts";
+import { listedVolumes } from "../../records/core/data_entries.ts";
 
 /** A request to replace anonymous volumes with new, empty ones. */
 export interface Renewal {

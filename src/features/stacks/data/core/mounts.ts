@@ -13,9 +13,9 @@ import {
 import type { Mount } from "@/src/model/containers/container_spec.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { View } from "@/src/model/view.ts";
-import type { StackData } from "../../model/stack.ts";
+import type { StackData } from "../../records/model/stack.ts";
 import { type VolumeNaming, withNamedVolumes } from "./anonymous_volumes.ts";
-import { movedFolders } from "./data_entries.ts";
+import { movedFolders } from "../../records/core/data_entries.ts";
 
 interface Options extends VolumeNaming {
   /** The services as the file has them. */

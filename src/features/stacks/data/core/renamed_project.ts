@@ -5,8 +5,8 @@
 import { mountsOf } from "@/src/core/stack/convert/unnamed_volumes.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { View } from "@/src/model/view.ts";
-import type { DeployRequest } from "../../deploy/model/request.ts";
-import type { Version } from "../../model/stack.ts";
+import type { DeployRequest } from "../../request/model/request.ts";
+import type { Version } from "../../records/model/stack.ts";
 import { nodeOfFolder } from "../../project_files/core/project_folder.ts";
 import { currentVersion } from "../../versions/core/history.ts";
 import { versionsInUse } from "../../versions/model/stack_lookups.ts";

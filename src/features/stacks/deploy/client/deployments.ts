@@ -6,8 +6,8 @@
 import { FleetError, messageOf } from "@/src/base/errors.ts";
 import { type ApiClient, ApiError } from "@/src/client/client.ts";
 import { segment } from "@/src/client/query.ts";
-import type { DeployAnswer, DeployRequest, StackDetails } from "../model/request.ts";
-import type { Deployment } from "../../model/stack.ts";
+import type { DeployAnswer, DeployRequest, StackDetails } from "../../request/model/request.ts";
+import type { Deployment } from "../../records/model/stack.ts";
 import { BuildError } from "@/src/core/stack/build/build_error.ts";
 import type { JobSource } from "@/src/client/until_ended.ts";
 import type { UpdateResult, UpdateStatus } from "@/src/features/updates/job/model/update.ts";

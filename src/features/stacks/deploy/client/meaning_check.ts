@@ -4,7 +4,7 @@
  * request leaves this check to the manager: its field `Meaning` has a digest of what the client has
  * read. These functions make the check on the client, if the manager finds another digest.
  */
-import type { DeployAnswer, DeployRequest } from "../model/request.ts";
+import type { DeployAnswer, DeployRequest } from "../../request/model/request.ts";
 import type { FileEnvironment } from "../../read/client/file_context.ts";
 import { onDisk } from "../../read/client/files_on_disk.ts";
 import type { StackInput } from "../../read/client/stack_input.ts";

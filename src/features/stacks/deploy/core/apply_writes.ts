@@ -9,10 +9,10 @@ import { checkManagersKnow } from "@/src/core/control/manager_versions.ts";
 import { withoutSubnets } from "@/src/core/control/networks.ts";
 import { checkNotHeld } from "@/src/model/stacks/stack_hold.ts";
 import type { View } from "@/src/model/view.ts";
-import { storeStack, withOneOffs } from "../../data/core/data_list.ts";
+import { storeStack, withOneOffs } from "../../records/core/data_list.ts";
 import { startProjectOn } from "../../placement/core/home.ts";
-import type { DeploymentOrder } from "../model/deploy_arguments.ts";
-import { withCurrentIds } from "../../plan/core/writes.ts";
+import type { DeploymentOrder } from "../../plan/model/deploy_arguments.ts";
+import { withCurrentIds } from "../../writes/core/writes.ts";
 import { storeOriginals } from "../../project_files/core/store_originals.ts";
 import { currentVersion } from "../../versions/core/history.ts";
 

@@ -4,14 +4,14 @@
  */
 import type { Transaction } from "@/src/core/store/transaction.ts";
 import { timeText } from "@/src/model/meta.ts";
-import { storeStack } from "../../data/core/data_list.ts";
+import { storeStack } from "../../records/core/data_list.ts";
 import { advance } from "./deployment_step.ts";
 import {
   DEFAULT_TIMEOUT_MS,
   type Deployment,
   recordId,
   type StackData,
-} from "../../model/stack.ts";
+} from "../../records/model/stack.ts";
 import { giveUp } from "../../operations/core/records.ts";
 import { currentDeployment } from "../../versions/model/stack_lookups.ts";
 

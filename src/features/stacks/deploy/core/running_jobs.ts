@@ -7,7 +7,7 @@ import type { RunningJob } from "@/src/core/control/jobs.ts";
 import type { Transaction } from "@/src/core/store/transaction.ts";
 import type { View } from "@/src/model/view.ts";
 import { currentDeployment } from "../../versions/model/stack_lookups.ts";
-import type { Deployment } from "../../model/stack.ts";
+import type { Deployment } from "../../records/model/stack.ts";
 import { silenceOf } from "../../verdict/core/silent_nodes.ts";
 
 export function* deploymentJobs(view: View): Iterable<RunningJob> {

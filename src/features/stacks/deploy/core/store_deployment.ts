@@ -11,7 +11,7 @@ import { managerBelowFloor } from "@/src/model/cluster/floor.ts";
 import type { Service } from "@/src/model/services/service.ts";
 import { applyWrites, type DeployCall } from "./apply_writes.ts";
 import { newDeployment, openDeployment } from "./open_deployment.ts";
-import { type Deployment, recordId, type Version } from "../../model/stack.ts";
+import { type Deployment, recordId, type Version } from "../../records/model/stack.ts";
 import { isRepeated } from "../../plan/core/finished_services.ts";
 import { skippedField } from "../../protection/core/version_fields.ts";
 import { keepsFindings } from "../../verdict/model/deployment_findings.ts";

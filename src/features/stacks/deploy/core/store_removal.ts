@@ -4,11 +4,11 @@
  */
 import type { Asker, ControlContext } from "@/src/core/control/context.ts";
 import type { Service } from "@/src/model/services/service.ts";
-import { withOneOffs } from "../../data/core/data_list.ts";
+import { withOneOffs } from "../../records/core/data_list.ts";
 import { applyWrites } from "./apply_writes.ts";
 import { newDeployment, openDeployment } from "./open_deployment.ts";
-import type { Write } from "../model/deploy_arguments.ts";
-import { type Deployment, type Progress, recordId } from "../../model/stack.ts";
+import type { Write } from "../../plan/model/deploy_arguments.ts";
+import { type Deployment, type Progress, recordId } from "../../records/model/stack.ts";
 import { stopLimitMs } from "../../operations/core/stop_progress.ts";
 import { beginOperation } from "../../operations/core/records.ts";
 import type { NewOperation } from "../../operations/model/operation.ts";

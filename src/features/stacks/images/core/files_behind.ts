@@ -8,7 +8,7 @@ import { FleetError } from "@/src/base/errors.ts";
 import { IMAGE_LABEL } from "@/src/core/stack/naming.ts";
 import { behindSentence, type ImageBehind } from "../model/image_behind.ts";
 import { storedVersion } from "../../versions/model/stack_lookups.ts";
-import { recordId, type Version } from "../../model/stack.ts";
+import { recordId, type Version } from "../../records/model/stack.ts";
 import { changesTag, type ImageChange, tagOf } from "./image_history.ts";
 
 /** The finding that one service would go back to an older image. */

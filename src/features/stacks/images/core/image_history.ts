@@ -5,7 +5,7 @@
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { writtenSources } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
-import { servicesOf } from "../../data/core/data_list.ts";
+import { servicesOf } from "../../records/core/data_list.ts";
 import { historyOf } from "../../versions/core/history.ts";
 import { imageOf } from "../../plan/core/missing_objects.ts";
 import { updatedImages } from "@/src/features/updates/job/model/update.ts";

@@ -11,7 +11,7 @@ import {
   compareVersions,
   tagVersion,
 } from "@/src/features/updates/newer_images/model/tag_version.ts";
-import type { Version } from "../../model/stack.ts";
+import type { Version } from "../../records/model/stack.ts";
 import { fileBehindEdit, type OlderImage } from "./files_behind.ts";
 import { changesTag, type ImageChange, imageChanges, tagOf } from "./image_history.ts";
 

@@ -8,8 +8,8 @@ import { historyOf } from "../../versions/core/history.ts";
 import { runsTheSame } from "../../versions/core/same_versions.ts";
 import { imageOf } from "../../plan/core/missing_objects.ts";
 import { FleetError } from "@/src/base/errors.ts";
-import type { Source, Version } from "../../model/stack.ts";
-import { specsOf, type Write } from "../../plan/core/writes.ts";
+import type { Source, Version } from "../../records/model/stack.ts";
+import { specsOf, type Write } from "../../writes/core/writes.ts";
 import { areAlike, lastImages } from "./image_history.ts";
 
 /** One warning for each service that gets an image whose last try was undone. */

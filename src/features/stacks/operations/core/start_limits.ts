@@ -12,7 +12,7 @@ import type { Service } from "@/src/model/services/service.ts";
 import { waitOf } from "@/src/model/tasks/task.ts";
 import type { View } from "@/src/model/view.ts";
 import type { NewOperation, Target } from "../model/operation.ts";
-import { DEFAULT_TIMEOUT_MS } from "../../model/stack.ts";
+import { DEFAULT_TIMEOUT_MS } from "../../records/model/stack.ts";
 import { awaitedStates } from "./verdict.ts";
 import type { Moment } from "./moment.ts";
 import { graceMs } from "./stop_progress.ts";

@@ -7,7 +7,7 @@ import { ConfigReference, SecretReference } from "@/src/model/containers/contain
 import { bool, type Infer, int, list, obj, oneOf, opt, str, uint } from "@/src/model/json.ts";
 import { metaFields } from "@/src/model/meta.ts";
 import type { Readiness } from "@/src/model/services/readiness.ts";
-import { Goal } from "../../model/stack.ts";
+import { Goal } from "../../records/model/stack.ts";
 
 /** `wait` changes nothing. It follows services that start again after work on their data. */
 const ASKED_KINDS = ["stop", "start", "restart", "wait"] as const;

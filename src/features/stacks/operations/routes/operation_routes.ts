@@ -27,7 +27,7 @@ import {
   type ReadinessAnswer,
   type Verdict,
 } from "../model/operation.ts";
-import { operate } from "./begin_operation.ts";
+import { operate } from "../handlers/begin_operation.ts";
 
 /**
  * The readiness of the services `ids`, or of all services, and whether each has met `goal`. `Mark`

@@ -11,7 +11,7 @@ import { STACK_LABEL } from "@/src/core/stack/naming.ts";
 import { type ProjectHome, projectOf } from "@/src/model/stacks/project_home.ts";
 import type { Applied, Change, View } from "@/src/model/view.ts";
 import type { Reconciler } from "@/src/roles/manager/control_loop.ts";
-import type { Stack } from "../../model/stack.ts";
+import type { Stack } from "../../records/model/stack.ts";
 import { keepsHomes } from "../core/home.ts";
 
 const allProjects = (view: View): string[] =>

@@ -3,8 +3,8 @@
  * back. The version's `Parts` list those that it has run with.
  */
 import type { View } from "@/src/model/view.ts";
-import type { Version } from "../../model/stack.ts";
-import type { PlannedFile } from "./writes.ts";
+import type { Version } from "../../records/model/stack.ts";
+import type { PlannedFile } from "../../writes/core/writes.ts";
 
 /** @param files the secrets and configs as the rollback plans them */
 export function notRestored(

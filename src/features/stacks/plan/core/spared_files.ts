@@ -7,7 +7,7 @@ import { fileIds, SUPERSEDED_LABEL } from "@/src/model/files/file_versions.ts";
 import { PACKED_LABEL } from "@/src/model/project_files/packed_files.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { View } from "@/src/model/view.ts";
-import type { PlannedFile } from "./writes.ts";
+import type { PlannedFile } from "../../writes/core/writes.ts";
 
 /**
  * A "file" is one secret or config. Its step is `rotate` if the deployment gives it new data, and

@@ -12,9 +12,9 @@ import { commonContainerName, firstContainer } from "@/src/model/containers/repl
 import type { Service } from "@/src/model/services/service.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { View } from "@/src/model/view.ts";
-import { declaredVolumes } from "../../data/core/named_volumes.ts";
-import { recordId } from "../../model/stack.ts";
-import { servicesOf } from "../../data/core/data_list.ts";
+import { declaredVolumes } from "../../records/core/named_volumes.ts";
+import { recordId } from "../../records/model/stack.ts";
+import { servicesOf } from "../../records/core/data_list.ts";
 import { stackOf } from "../../versions/core/old_versions.ts";
 
 /**

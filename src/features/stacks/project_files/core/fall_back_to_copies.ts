@@ -11,7 +11,7 @@ import { originalsOfNextTask } from "@/src/model/project_files/originals.ts";
 import { forced, isPaused, type Service } from "@/src/model/services/service.ts";
 import { mayFinish } from "@/src/model/tasks/task_endings.ts";
 import type { View } from "@/src/model/view.ts";
-import type { Deployment, Progress } from "../../model/stack.ts";
+import type { Deployment, Progress } from "../../records/model/stack.ts";
 import { withoutEdits } from "../model/way_back.ts";
 
 /**

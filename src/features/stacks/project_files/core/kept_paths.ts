@@ -7,7 +7,7 @@ import { FleetError } from "@/src/base/errors.ts";
 import type { ProjectPath } from "@/src/core/stack/project_files/project_paths.ts";
 import type { StackFile } from "@/src/core/stack/stack_file.ts";
 import type { View } from "@/src/model/view.ts";
-import type { Source, Version } from "../../model/stack.ts";
+import type { Source, Version } from "../../records/model/stack.ts";
 import { contentOf } from "../../versions/model/stack_lookups.ts";
 
 /** What a version of the stack records of one path. */

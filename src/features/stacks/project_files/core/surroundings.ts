@@ -18,9 +18,9 @@ import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { stackService } from "@/src/model/stacks/compose_labels.ts";
 import { nodeOfProject } from "@/src/model/stacks/project_home.ts";
 import type { View } from "@/src/model/view.ts";
-import { isFolderEntry } from "../../data/core/data_entries.ts";
-import type { DeployRequest } from "../../deploy/model/request.ts";
-import type { StackData } from "../../model/stack.ts";
+import { isFolderEntry } from "../../records/core/data_entries.ts";
+import type { DeployRequest } from "../../request/model/request.ts";
+import type { StackData } from "../../records/model/stack.ts";
 
 export interface Surroundings {
   readonly stack: string;

@@ -5,8 +5,8 @@
  */
 import { UPDATED_BY_LABEL } from "@/src/model/files/file_versions.ts";
 import type { View } from "@/src/model/view.ts";
-import type { Version } from "../../model/stack.ts";
-import type { PlannedFile } from "../../plan/core/writes.ts";
+import type { Version } from "../../records/model/stack.ts";
+import type { PlannedFile } from "../../writes/core/writes.ts";
 
 /**
  * One sentence for each update that the deployment of `files` would undo. Only files with the step

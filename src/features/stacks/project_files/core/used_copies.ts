@@ -10,7 +10,7 @@ import type { Service } from "@/src/model/services/service.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import { isInside } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
-import type { Version } from "../../model/stack.ts";
+import type { Version } from "../../records/model/stack.ts";
 import { type DetachedMounts, lastingTasks, targetsOf } from "./stale_files.ts";
 
 /** A stored copy of a project's file, which a container has instead of the file itself. */

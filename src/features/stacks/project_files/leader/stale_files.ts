@@ -21,7 +21,7 @@ import { lastingTasks, replacedPaths, staleFile } from "../core/stale_files.ts";
 import { usedCopies, type UsedCopy } from "../core/used_copies.ts";
 import { askMounts, type MountAnswers, nodesWithMounts } from "../calls/ask_mounts.ts";
 import { currentVersions } from "../../versions/model/rollback_parts.ts";
-import type { Stack, Version } from "../../model/stack.ts";
+import type { Stack, Version } from "../../records/model/stack.ts";
 import { STALE_FILES_LEVEL, type StaleFile } from "../model/stale_files.ts";
 
 const CHECK_MS = 20_000;

@@ -4,7 +4,7 @@
  * Protection that somebody has given by hand stays.
  */
 import type { View } from "@/src/model/view.ts";
-import type { Version } from "../../model/stack.ts";
+import type { Version } from "../../records/model/stack.ts";
 import { hasRun, historyOf } from "../../versions/core/history.ts";
 import { runsTheSame } from "../../versions/core/same_versions.ts";
 

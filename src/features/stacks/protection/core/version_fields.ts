@@ -5,7 +5,7 @@
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { View } from "@/src/model/view.ts";
 import { isProtected } from "../model/protection.ts";
-import type { Version } from "../../model/stack.ts";
+import type { Version } from "../../records/model/stack.ts";
 import { containerLabels, routingLabels } from "../model/routing.ts";
 import { keepsCarryovers } from "./carryovers.ts";
 

@@ -3,7 +3,7 @@
  * shell, and a deployment from Git gives a checkout.
  */
 import type { FoundPath } from "@/src/core/stack/project_files/project_paths.ts";
-import type { PathAccess } from "../../model/stack.ts";
+import type { PathAccess } from "../../records/model/stack.ts";
 
 /** The part of a machine that a stack's files and variables come from. */
 export interface FileEnvironment {

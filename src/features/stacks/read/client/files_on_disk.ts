@@ -6,7 +6,7 @@ import { fileText } from "@/src/base/text_file.ts";
 import { withValues } from "@/src/core/stack/variables/env_layout.ts";
 import { absolutePath, folderOf } from "@/src/core/stack/paths.ts";
 import { rulesOf } from "@/src/core/stack/rules.ts";
-import type { OnDisk, PathAccess } from "../../model/stack.ts";
+import type { OnDisk, PathAccess } from "../../records/model/stack.ts";
 import type { FileEnvironment } from "./file_context.ts";
 import type { StackInput } from "./stack_input.ts";
 

@@ -12,7 +12,7 @@ import type { Person } from "@/src/model/access/person.ts";
 import { managerBelow } from "@/src/model/levels.ts";
 import { type AppStandby, type FileStandby, STANDBY_LEVEL } from "@/src/model/stacks/standby.ts";
 import type { View } from "@/src/model/view.ts";
-import type { Version } from "../../model/stack.ts";
+import type { Version } from "../../records/model/stack.ts";
 import { currentVersion } from "../../versions/core/history.ts";
 import { storeStandby } from "./standby_records.ts";
 

@@ -8,8 +8,8 @@ import { placeOn } from "@/src/core/data/location/places.ts";
 import { withPlace } from "@/src/core/data/location/uses.ts";
 import type { Transaction } from "@/src/core/store/transaction.ts";
 import type { Volume } from "@/src/model/data/volume.ts";
-import type { StackData } from "../../model/stack.ts";
-import { storeStack } from "../../data/core/data_list.ts";
+import type { StackData } from "../../records/model/stack.ts";
+import { storeStack } from "../../records/core/data_list.ts";
 import { keepsHomes } from "../../placement/core/home.ts";
 
 export interface HandedBack {

@@ -9,7 +9,7 @@ import { timeMs } from "@/src/model/meta.ts";
 import { awaitedBy, isOptional } from "@/src/model/services/dependencies.ts";
 import { type Task, wasRefused } from "@/src/model/tasks/task.ts";
 import { withCrashes } from "@/src/model/tasks/task_restarts.ts";
-import type { Progress } from "../../model/stack.ts";
+import type { Progress } from "../../records/model/stack.ts";
 import { MAX_SENTENCE_CHARS } from "../../versions/core/version_limits.ts";
 import { keepsFindings } from "../model/deployment_findings.ts";
 import { findingOf } from "../model/observation.ts";

@@ -5,7 +5,7 @@
 import type { ServiceState } from "@/src/core/orchestrator/service_state.ts";
 import type { Service } from "@/src/model/services/service.ts";
 import type { View } from "@/src/model/view.ts";
-import type { Deployment } from "../../model/stack.ts";
+import type { Deployment } from "../../records/model/stack.ts";
 import type { DependsOnEntry } from "../../operations/core/verdict.ts";
 
 export interface Context {

@@ -10,7 +10,7 @@ import type { Service } from "@/src/model/services/service.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import { failedForGood } from "@/src/model/tasks/task_endings.ts";
 import type { View } from "@/src/model/view.ts";
-import type { Deployment } from "../../model/stack.ts";
+import type { Deployment } from "../../records/model/stack.ts";
 import { MAX_SENTENCE_CHARS } from "../../versions/core/version_limits.ts";
 import { lacksNodeForGood, lacksNodeOfGlobal } from "../../placement/core/try_placement.ts";
 import { wantsNoTasks } from "@/src/model/services/stopped.ts";

@@ -10,7 +10,7 @@ import type { Service } from "@/src/model/services/service.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import { isDown } from "@/src/model/tasks/task_restarts.ts";
 import type { View } from "@/src/model/view.ts";
-import type { Deployment } from "../../model/stack.ts";
+import type { Deployment } from "../../records/model/stack.ts";
 import { type ServiceState, stateOf } from "@/src/core/orchestrator/service_state.ts";
 
 /** So many short runs of a container in a row are a loop. Their pauses add up to 13 s. */

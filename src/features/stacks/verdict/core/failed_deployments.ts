@@ -12,9 +12,9 @@ import {
   stacksWithVersions,
 } from "../../versions/core/history.ts";
 import { findingIn } from "../model/deployment_findings.ts";
-import { findingText } from "../model/finding.ts";
+import { findingText } from "../../records/model/finding.ts";
 import { failedServices } from "../../versions/model/rollback_parts.ts";
-import type { Progress } from "../../model/stack.ts";
+import type { Progress } from "../../records/model/stack.ts";
 
 /** One problem for each stack whose last deployment has failed, unless `others` has one for it. */
 export function* failedDeployments(view: View, others: readonly Problem[]): Iterable<Problem> {

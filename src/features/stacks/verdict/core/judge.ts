@@ -6,7 +6,7 @@
  */
 import { timeMs, timeText } from "@/src/model/meta.ts";
 import type { View } from "@/src/model/view.ts";
-import type { Deployment, Progress } from "../../model/stack.ts";
+import type { Deployment, Progress } from "../../records/model/stack.ts";
 import { needsOf } from "../../operations/core/verdict.ts";
 import { MAX_SENTENCE_CHARS } from "../../versions/core/version_limits.ts";
 import { causeOf } from "../model/deployment_findings.ts";

@@ -9,7 +9,7 @@ import { timeMs, timeText } from "@/src/model/meta.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import { isTerminal } from "@/src/model/tasks/task_state.ts";
 import type { View } from "@/src/model/view.ts";
-import type { Deployment } from "../../model/stack.ts";
+import type { Deployment } from "../../records/model/stack.ts";
 
 const isPreparing = ({ Status }: Task): boolean =>
   ["assigned", "accepted", "preparing"].includes(Status.State) && !Status.Err;

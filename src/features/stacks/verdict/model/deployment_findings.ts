@@ -5,9 +5,9 @@
  */
 import { managerBelowFloor } from "@/src/model/cluster/floor.ts";
 import type { Change, View } from "@/src/model/view.ts";
-import type { Finding } from "./finding.ts";
+import type { Finding } from "../../records/model/finding.ts";
 import { currentDeployment } from "../../versions/model/stack_lookups.ts";
-import type { Deployment, Progress } from "../../model/stack.ts";
+import type { Deployment, Progress } from "../../records/model/stack.ts";
 
 /** Whether findings may be stored. A manager of an old release would drop these fields. */
 export const keepsFindings = (view: View): boolean => !managerBelowFloor(view);

@@ -7,7 +7,7 @@ import type { Task } from "@/src/model/tasks/task.ts";
 import { hasHealthCheck, poorHealth } from "@/src/model/tasks/task_health.ts";
 import type { Probe } from "@/src/features/updates/job/model/update.ts";
 import type { OwnPorts } from "@/src/features/updates/job/model/update_calls.ts";
-import type { Finding } from "./finding.ts";
+import type { Finding } from "../../records/model/finding.ts";
 
 const MAX_NAMED_PORTS = 4;
 

@@ -6,8 +6,8 @@ import { composeNameOf } from "@/src/core/stack/plan/compose_keys.ts";
 import type { Service } from "@/src/model/services/service.ts";
 import type { View } from "@/src/model/view.ts";
 import { currentDeployment } from "../model/stack_lookups.ts";
-import type { Version } from "../../model/stack.ts";
-import { servicesOf } from "../../data/core/data_list.ts";
+import type { Version } from "../../records/model/stack.ts";
+import { servicesOf } from "../../records/core/data_list.ts";
 import { type FieldChange, isDirect, WHOLE_SERVICE } from "./edits.ts";
 
 /** Sentences about the services that are not as the stack's newest version has left them. */

@@ -13,7 +13,7 @@ import { keepScaled } from "@/src/model/services/scaling.ts";
 import { keepStopped } from "@/src/model/services/stopped.ts";
 import { isCronjob } from "@/src/model/services/schedule_labels.ts";
 import { currentDeployment } from "../model/stack_lookups.ts";
-import type { Edit } from "../../model/stack.ts";
+import type { Edit } from "../../records/model/stack.ts";
 import { stackOf } from "./old_versions.ts";
 
 /** The fields of each service that an edit of the stored file changes. */

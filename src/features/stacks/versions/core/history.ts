@@ -4,7 +4,7 @@
  */
 import { FleetError } from "@/src/base/errors.ts";
 import type { View } from "@/src/model/view.ts";
-import type { Deployment, Version } from "../../model/stack.ts";
+import type { Deployment, Version } from "../../records/model/stack.ts";
 import { isOldVersion, oldVersion, stackOf } from "./old_versions.ts";
 
 /** One entry of a stack's history. */

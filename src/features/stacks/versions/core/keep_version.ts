@@ -12,7 +12,7 @@ import {
   recordId,
   type Source,
   type Version,
-} from "../../model/stack.ts";
+} from "../../records/model/stack.ts";
 import { hasRun, historyOf, type StackHistoryEntry } from "./history.ts";
 import { runsTheSame } from "./same_versions.ts";
 import { sameValue } from "@/src/core/dispatcher/assignments.ts";

@@ -17,7 +17,7 @@ import {
   recordId,
   RESULTS,
   type Version,
-} from "../../model/stack.ts";
+} from "../../records/model/stack.ts";
 import { timeMs, timeText } from "@/src/model/meta.ts";
 import { OLD_LABELS, oldParts } from "../model/rollback_parts.ts";
 

@@ -8,7 +8,7 @@ import { fileIds } from "@/src/model/files/file_versions.ts";
 import type { Secret } from "@/src/model/files/secret.ts";
 import { PACKED_LABEL } from "@/src/model/project_files/packed_files.ts";
 import type { View } from "@/src/model/view.ts";
-import type { Version } from "../../model/stack.ts";
+import type { Version } from "../../records/model/stack.ts";
 import { hasRun, historyOf } from "./history.ts";
 import { stackOf } from "./old_versions.ts";
 import { keptParts } from "../model/rollback_parts.ts";

@@ -3,7 +3,7 @@
  * `Parts` are the images, configs and secrets that ran.
  */
 import type { ProjectEntry } from "@/src/model/stacks/stack_project.ts";
-import type { Version } from "../../model/stack.ts";
+import type { Version } from "../../records/model/stack.ts";
 
 export type Content = Pick<Version, "File" | "Project" | "Overrides" | "Parts">;
 

@@ -4,7 +4,7 @@
  */
 import { unpack } from "@/src/model/project_files/packed_files.ts";
 import type { View } from "@/src/model/view.ts";
-import type { Source, Version } from "../../model/stack.ts";
+import type { Source, Version } from "../../records/model/stack.ts";
 import { contentOf } from "../model/stack_lookups.ts";
 
 export type Texts = ReadonlyMap<string, string>;

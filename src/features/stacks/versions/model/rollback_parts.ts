@@ -3,7 +3,7 @@
  * A rollback needs them besides the compose file, so clean-ups ask here what must stay.
  */
 import type { View } from "@/src/model/view.ts";
-import type { Version } from "../../model/stack.ts";
+import type { Version } from "../../records/model/stack.ts";
 
 type Parts = NonNullable<Version["Parts"]>;
 

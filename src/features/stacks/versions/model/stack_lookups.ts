@@ -12,7 +12,7 @@ import {
   type Source,
   type Stack,
   type Version,
-} from "../../model/stack.ts";
+} from "../../records/model/stack.ts";
 import type { Originals } from "@/src/model/project_files/originals_schema.ts";
 
 /** What a restore needs to create a stack's services again. */

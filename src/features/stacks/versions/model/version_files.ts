@@ -9,7 +9,7 @@ import {
   type ProjectEntry,
   type StackProject,
 } from "@/src/model/stacks/stack_project.ts";
-import type { Version } from "../../model/stack.ts";
+import type { Version } from "../../records/model/stack.ts";
 
 const MAX_ENTRIES = 500;
 const MAX_NAME_CHARS = 200;

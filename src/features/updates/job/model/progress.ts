@@ -1,5 +1,5 @@
 /** The reports with which the leader's work moves a safe update or a rollback to its next step. */
-import type { Finding } from "@/src/features/stacks/verdict/model/finding.ts";
+import type { Finding } from "@/src/features/stacks/records/model/finding.ts";
 import type { Failure, OldVersion } from "./update.ts";
 import type { UndoneNote } from "@/src/features/volumes/replace/model/old_data_words.ts";
 

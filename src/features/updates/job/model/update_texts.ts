@@ -3,7 +3,7 @@
  * its current step, and its result. The checkpoint is the copy of the app's data from before the
  * update, and "uncovered" data is missing from that copy.
  */
-import { findingsText, withResult } from "@/src/features/stacks/verdict/model/finding.ts";
+import { findingsText, withResult } from "@/src/features/stacks/records/model/finding.ts";
 import { uncoveredText } from "@/src/features/backups/save/model/uncovered.ts";
 import type { UpdateResult, UpdateStatus } from "./update.ts";
 

@@ -8,7 +8,7 @@ import { IMAGE_LABEL } from "@/src/core/stack/naming.ts";
 import { imageVariable } from "@/src/model/images/image_variable.ts";
 import type { View } from "@/src/model/view.ts";
 import { currentVersions } from "@/src/features/stacks/versions/model/rollback_parts.ts";
-import type { Version } from "@/src/features/stacks/model/stack.ts";
+import type { Version } from "@/src/features/stacks/records/model/stack.ts";
 import type { ServiceUpdates } from "../model/outdated.ts";
 
 export interface ImageSource {

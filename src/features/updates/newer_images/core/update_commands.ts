@@ -8,7 +8,7 @@ import { taggedImage } from "@/src/model/images/tagged_image.ts";
 import type { View } from "@/src/model/view.ts";
 import { currentVersions } from "@/src/features/stacks/versions/model/rollback_parts.ts";
 import { storedStack } from "@/src/features/stacks/versions/model/stack_lookups.ts";
-import type { Version } from "@/src/features/stacks/model/stack.ts";
+import type { Version } from "@/src/features/stacks/records/model/stack.ts";
 import type { ServiceUpdates, Update } from "../model/outdated.ts";
 
 /** Adds a `Change` or a `Command` to each update. */

@@ -5,7 +5,7 @@
  */
 import type { ComposeReader } from "@/src/api/compose_reader.ts";
 import { kindOf } from "@/src/base/errors.ts";
-import type { Version } from "@/src/features/stacks/model/stack.ts";
+import type { Version } from "@/src/features/stacks/records/model/stack.ts";
 import { composeTexts, type FileLine, type ImageSource, withPlace } from "../core/image_places.ts";
 import type { ServiceUpdates } from "../model/outdated.ts";
 

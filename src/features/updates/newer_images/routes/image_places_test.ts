@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { FleetError } from "@/src/base/errors.ts";
 import { imageLines } from "@/src/core/stack/write/image_lines.ts";
-import type { Version } from "@/src/features/stacks/model/stack.ts";
+import type { Version } from "@/src/features/stacks/records/model/stack.ts";
 import { changeText, type ServiceUpdates } from "../model/outdated.ts";
 import { withFileLines } from "./image_places.ts";
 

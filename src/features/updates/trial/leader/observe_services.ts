@@ -8,8 +8,8 @@
  */
 import type { Service } from "@/src/model/services/service.ts";
 import { makesSameTasks } from "@/src/model/services/significant_spec.ts";
-import type { Deployment } from "@/src/features/stacks/model/stack.ts";
-import type { Finding } from "@/src/features/stacks/verdict/model/finding.ts";
+import type { Deployment } from "@/src/features/stacks/records/model/stack.ts";
+import type { Finding } from "@/src/features/stacks/records/model/finding.ts";
 import { findingOf } from "@/src/features/stacks/verdict/model/observation.ts";
 import { servicesOf, withNetworkIds } from "../../job/core/records.ts";
 import type { Run } from "../../job/leader/update_run.ts";

@@ -6,7 +6,7 @@ import { stateOf } from "@/src/core/orchestrator/service_state.ts";
 import type { Service } from "@/src/model/services/service.ts";
 import { hasLooped } from "@/src/model/tasks/clean_exits.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
-import type { Progress } from "@/src/features/stacks/model/stack.ts";
+import type { Progress } from "@/src/features/stacks/records/model/stack.ts";
 import type { Run } from "../../job/leader/update_run.ts";
 import type { OwnPorts } from "../../job/model/update_calls.ts";
 import { servingTask } from "../core/probes.ts";

@@ -1,0 +1,168 @@
+/**
+ * The one way to deploy a stack, for the command line, the dashboard and Git. The manager that has
+ * the request plans it, and hands the plan to the leader. If the cluster changes in between, the
+ * manager plans again.
+ */
+import { nodeLink } from "@/src/api/node_answer.ts";
+import { watchAccess } from "@/src/api/proxy_feature.ts";
+import type { RouteParts } from "@/src/api/routes/parts.ts";
+import { kindOf } from "@/src/base/errors.ts";
+import { checkCheckpointRoom } from "@/src/features/volumes/checkpoints/calls/check_room.ts";
+import { replicasOf } from "@/src/model/services/service.ts";
+import { safeUpdatesOf } from "../../plan/core/safe_updates.ts";
+import type { DeployAnswer, DeployRequest } from "../../request/model/request.ts";
+import { beginSafeUpdate, commit, commitOneOff } from "./commit.ts";
+import { refuseBehind } from "../../images/core/files_behind.ts";
+import { refusePaused } from "../../operations/calls/paused.ts";
+import { joinRefusals } from "../../writes/core/joined_refusals.ts";
+import { specsOf } from "../../writes/core/writes.ts";
+import { makePlan, MAX_PLAN_ATTEMPTS, type Planned } from "../../plan/handlers/planner.ts";
+import { beginPlanning, type Planning, readCluster } from "../../plan/handlers/planning.ts";
+import { sendMovedFiles } from "../../project_files/handlers/moved_files.ts";
+import { refuseOpening } from "../../protection/core/opened_domains.ts";
+import { stackOf } from "../../versions/core/old_versions.ts";
+import { OtherMeaningError } from "../../plan/handlers/check_meaning.ts";
+
+/**
+ * The answer if the manager reads another stack from the files than the client did. The client then
+ * checks the files itself, and may send one merged text in their place.
+ */
+const OTHER_MEANING: DeployAnswer = {
+  Version: 0,
+  Services: [],
+  Warnings: [],
+  Plan: { Networks: [], Files: [], Services: [], Mounts: {}, Lines: [], Changes: [] },
+  Pulls: [],
+  HasOtherMeaning: true,
+};
+
+/**
+ * Deploys a stack, or with `DryRun` only plans it. Returns once the leader has stored the changes,
+ * and the proxies enforce the logins and allowed addresses of its domains.
+ * @throws FleetError before any change
+ */
+export async function deployStack(
+  parts: RouteParts,
+  stack: string,
+  request: DeployRequest,
+  signal: AbortSignal,
+): Promise<DeployAnswer> {
+  let planning: Planning;
+  try {
+    planning = await beginPlanning(parts, stack, request, { signal, isQuick: false });
+  } catch (error) {
+    if (error instanceof OtherMeaningError) return OTHER_MEANING;
+    throw error;
+  }
+  for (let attempt = 1;; attempt++) {
+    const networksBefore = await countNetworks(planning);
+    try {
+      return await planAndDeploy(planning);
+    } catch (error) {
+      const isOutdated = await isPlanOutdated(planning, error, networksBefore);
+      if (!isOutdated || attempt === MAX_PLAN_ATTEMPTS) throw error;
+    }
+  }
+}
+
+/** Makes one attempt. It answers with the plan alone if the client must ask or announce first. */
+async function planAndDeploy(planning: Planning): Promise<DeployAnswer> {
+  const planned = await makePlan(planning);
+  const { request } = planning.input;
+  const { answer, refusals } = planned;
+  if (refusals.length > 0) throw joinRefusals(refusals);
+  // These two need the person's consent: new domains that lack the old ones' protection, and files
+  // that would bring back an older image.
+  if (!request.MayOpen) refuseOpening(planned.draft.opening);
+  if (!request.DryRun && !request.GoesBack) refuseBehind(planned.behind);
+  if (clientAsksFirst(request, answer)) return answer;
+  if (request.DryRun) return answer.IsSafe ? await withRoomWarnings(planning, planned) : answer;
+  // The client announces the pulls, and then sends the request again.
+  if (answer.Pulls.length > 0) return answer;
+  return await deploy(planning, planned);
+}
+
+/** Whether the client wants to ask its person about this plan before anything is deployed. */
+function clientAsksFirst(request: DeployRequest, answer: DeployAnswer): boolean {
+  if (request.AskBeforeUndo && answer.Undoes) return true;
+  return request.OfferSafe === true && answer.NewImages !== undefined && !answer.IsSafe;
+}
+
+/**
+ * Hands the plan to the leader: as a one-off container, a safe update or an ordinary deployment.
+ */
+async function deploy(planning: Planning, planned: Planned): Promise<DeployAnswer> {
+  const { parts, signal, input: { request } } = planning;
+  const { args, draft } = planned;
+  if (startsServices(request)) await refusePaused(parts.own, planned.unchanged, signal);
+  const fileWarnings = await sendMovedFiles(parts, draft, request.Folder?.Node, signal);
+  const answer = { ...planned.answer, Warnings: [...planned.answer.Warnings, ...fileWarnings] };
+  if (request.Run) {
+    const replicas = replicasOf(draft.plan.services[0]!.spec);
+    const service = await commitOneOff(parts, args, { ...request.Run, replicas }, signal);
+    return { ...answer, Services: [service] };
+  }
+  if (answer.IsSafe) return { ...answer, Update: await beginSafeUpdate(parts.own, args, signal) };
+  // No proxy has sent visitors to a new service yet.
+  const existing = answer.Plan.Services.filter(({ Step }) => Step !== "create");
+  const access = await watchAccess(parts.own, existing.map(({ Name }) => Name), signal);
+  const { number, deployment } = await commit(parts.own, args, signal);
+  const { failure, warning } = await access.confirmAll();
+  const isChanged = (name: string): boolean =>
+    args.services.some((service) => service.Name === name && service.Changed);
+  const Services = deployment.Services.map(({ ID, Name }) => ({
+    ID,
+    Name,
+    Changed: isChanged(Name),
+  }));
+  return {
+    ...answer,
+    Version: number,
+    Services,
+    Deployment: deployment,
+    Warnings: warning ? [...answer.Warnings, warning] : answer.Warnings,
+    ...(failure && { Unconfirmed: failure }),
+  };
+}
+
+/** `fleet up` and `fleet compose up` start the selected services. `create` and `run` do not. */
+function startsServices({ Selection, Run }: DeployRequest): boolean {
+  if (!Selection) return false;
+  return Selection.Start ?? !Run;
+}
+
+/**
+ * The answer to the dry run of a safe update. Such an update first saves the stack's data as a
+ * "checkpoint", so the answer warns of nodes that lack the disk space for it.
+ */
+async function withRoomWarnings(planning: Planning, planned: Planned): Promise<DeployAnswer> {
+  const { answer, args: { name: stack, writes = [] } } = planned;
+  const shares = await readCluster(
+    planning,
+    (view) => safeUpdatesOf(view)!.dataToCheckpoint(view, stack, specsOf({ writes })),
+  );
+  const link = nodeLink(planning.parts.own);
+  const warnings = await checkCheckpointRoom(link, { stack, shares }, planning.signal);
+  return { ...answer, Warnings: [...answer.Warnings, ...warnings] };
+}
+
+/**
+ * Whether `error` comes from a change of the cluster since the plan, so that a new plan can work.
+ */
+async function isPlanOutdated(
+  planning: Planning,
+  error: unknown,
+  networksBefore: number,
+): Promise<boolean> {
+  if (kindOf(error) === "out-of-sequence") return true;
+  // `fleet compose run` beside the first `fleet up`: both plan to create the stack's network.
+  return kindOf(error) === "conflict" && await countNetworks(planning) !== networksBefore;
+}
+
+async function countNetworks({ parts, signal, input }: Planning): Promise<number> {
+  const { value } = await parts.own.read(
+    (view) => [...view.all("network")].filter((network) => stackOf(network) === input.stack).length,
+    signal,
+  );
+  return value;
+}

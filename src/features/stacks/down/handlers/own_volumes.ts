@@ -1,0 +1,74 @@
+/**
+ * Finds the volumes of a stack that `fleet down --volumes` tries to delete. A "one-off container"
+ * is one of `fleet compose run`.
+ */
+import type { RouteParts } from "@/src/api/routes/parts.ts";
+import { isFolderEntry } from "../../records/core/data_entries.ts";
+import { servicesOf } from "../../records/core/data_list.ts";
+import { declaredVolumes } from "../../records/core/named_volumes.ts";
+import { currentVersion } from "../../versions/core/history.ts";
+import { dataOfStack } from "../../data/core/own_data.ts";
+import { desiredByVersion } from "../../data/handlers/file_data.ts";
+import { isAnonymous, isVolumeName } from "@/src/model/data/volume.ts";
+
+export interface OwnVolume {
+  readonly name: string;
+  /** Whether the volume stands for a host folder (`o: bind`). The folder stays as it is. */
+  readonly isBound: boolean;
+}
+
+/**
+ * The named and anonymous volumes of the stack's newest file, of its running services, and of its
+ * one-off containers. Of a stack that was removed, the volumes in `only` that it has used.
+ * @param chosen the names of the services; an empty list means all
+ * @param only if it is given, no other volume counts
+ */
+export async function ownVolumes(
+  parts: RouteParts,
+  stack: string,
+  chosen: readonly string[],
+  only: readonly string[] | undefined,
+  signal: AbortSignal,
+): Promise<OwnVolume[]> {
+  const { own, person } = parts;
+  const { value: stored } = await own.read((view) => ({
+    version: currentVersion(view, stack),
+    runningSpecs: servicesOf(view, stack).map(({ Spec }) => Spec),
+    listedVolumes: view.get("stack", stack)?.Data.filter((entry) => !isFolderEntry(entry)) ?? [],
+    oneOffVolumes: view.get("stack", stack)?.OneOffVolumes ?? [],
+    usedData: dataOfStack(view, stack).map(({ Name }) => Name),
+  }), signal);
+  const desired = stored.version && await desiredByVersion(parts, stored.version);
+  const isWholeStack = chosen.length === 0;
+  const specs = [...stored.runningSpecs, ...desired?.services ?? []]
+    .filter(({ Name = "" }) => isWholeStack || chosen.includes(Name));
+
+  // If several sources name a volume, the last source decides whether it is bound.
+  const isBoundByName = new Map<string, boolean>();
+  const isRemoved = !stored.version && stored.runningSpecs.length === 0;
+  if (isRemoved && only) {
+    // The request could name an external volume, which only an administrator may delete.
+    const isRestricted = person !== undefined && person.role !== "administrator";
+    for (const name of stored.usedData.filter(isVolumeName)) {
+      const isNamedAsOwn = name.startsWith(`${stack}_`) || isAnonymous(name);
+      if (isNamedAsOwn || !isRestricted) isBoundByName.set(name, false);
+    }
+  }
+  // The volumes of one-off containers belong to no service, so `chosen` cannot select them.
+  if (only || isWholeStack) {
+    for (const { Name, IsBound } of stored.oneOffVolumes) isBoundByName.set(Name, IsBound);
+  }
+  // The stack's list of data has the names of the anonymous volumes.
+  for (const { Service, Source } of stored.listedVolumes) {
+    if (specs.some(({ Name }) => Name === Service)) isBoundByName.set(Source, false);
+  }
+  for (const [name, isBound] of specs.flatMap((spec) => declaredVolumes(spec, stack))) {
+    isBoundByName.set(name, isBound);
+  }
+  for (const { name } of desired?.externalVolumes ?? []) isBoundByName.delete(name);
+
+  return [...isBoundByName]
+    .filter(([name]) => only?.includes(name) ?? true)
+    .sort()
+    .map(([name, isBound]) => ({ name, isBound }));
+}

@@ -1,0 +1,120 @@
+/**
+ * The manager's side of `fleet down`: removes a stack's services and networks, and keeps its
+ * history. Data stays, unless the request asks to remove the volumes. The leader tracks a `down` in
+ * a deployment record, whose step is `stop` until the tasks have ended.
+ */
+import type { Backend } from "@/src/api/backend.ts";
+import { nodesData } from "@/src/api/data_feature.ts";
+import type { RouteParts } from "@/src/api/routes/parts.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { dataOfServices } from "../../data/core/own_data.ts";
+import type { DownAnswer, DownRequest, Removal } from "../../request/model/request.ts";
+import type { Deployment } from "../../records/model/stack.ts";
+import { checkProtectionLasts } from "../../protection/handlers/check_removal.ts";
+import { IN_PROCESS } from "../../request/handlers/compose_reader.ts";
+import { nextRecord } from "../../deploy/handlers/follow.ts";
+import { type OwnVolume, ownVolumes } from "./own_volumes.ts";
+import { removeVolumes } from "./remove_volumes.ts";
+import { currentDeployment } from "../../versions/model/stack_lookups.ts";
+import { readAs } from "../../request/handlers/read_as.ts";
+import { carryOut } from "../../operations/handlers/carry_out.ts";
+import { failureOf } from "../../operations/model/operation.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { planDown } from "../core/plan_down.ts";
+
+/** If a `down` has no result this long after its timeout, no leader is working on it. */
+const LATE_MS = 120_000;
+
+/**
+ * Removes the services that the request names, or else all services and the networks. The history
+ * stays.
+ * @throws FleetError not-found, forbidden
+ */
+export async function takeDown(
+  parts: RouteParts,
+  name: string,
+  request: DownRequest,
+  signal: AbortSignal,
+): Promise<DownAnswer> {
+  const { own } = parts;
+  const { Services: keys = [], Volumes, External = [], Only, ...stopOptions } = request;
+  const { specs, stopFirst, ...downArgs } = await readAs(
+    parts,
+    (view) => planDown(view, parts, name, keys, stopOptions),
+    signal,
+  );
+
+  let volumes: OwnVolume[] = [];
+  if (Volumes) {
+    const serviceNames = keys.length > 0 ? specs.map(({ Name = "" }) => Name) : [];
+    const candidates = await ownVolumes(parts, name, serviceNames, Only, signal);
+    volumes = candidates.filter((volume) => !External.includes(volume.name));
+  } else {
+    // The data stays, so the services' logins and allowed addresses must not be forgotten.
+    await checkProtectionLasts({ own, reader: parts.reader ?? IN_PROCESS, signal }, name, specs);
+  }
+  await refreshDataRecords(own, specs, signal);
+
+  if (stopFirst) {
+    const stopped = await carryOut(parts, stopFirst, signal);
+    if (stopped.Result === "failed") throw new FleetError("conflict", failureOf(stopped));
+  }
+  let deployment: Deployment | undefined;
+  if (downArgs.services.length + downArgs.networks.length > 0) {
+    deployment = (await own.call("stack.down", downArgs, signal)).deployment;
+  }
+
+  let Removals: Removal[] = [];
+  if (volumes.length > 0) {
+    deployment = await untilStopped(own, name, deployment, signal);
+    const allHaveStopped = !deployment || deployment.Result === "converged";
+    if (allHaveStopped) Removals = await removeVolumes(parts, name, volumes, signal);
+  }
+  const Kept = await readData(own, specs, signal);
+  return { ...(deployment && { Deployment: deployment }), Kept, Removals };
+}
+
+/** The volumes and folders of these services, with their nodes. */
+async function readData(own: Backend, specs: readonly ServiceSpec[], signal: AbortSignal) {
+  const { value } = await own.read((view) => dataOfServices(view, specs), signal);
+  return value;
+}
+
+/**
+ * Asks the nodes about the services' data, and updates the cluster's records of it. The records
+ * must show which data is filled now, so that a later deployment notices if it was emptied.
+ */
+async function refreshDataRecords(
+  own: Backend,
+  specs: readonly ServiceSpec[],
+  signal: AbortSignal,
+): Promise<void> {
+  const data = await readData(own, specs, signal);
+  const nodes = await nodesData(own, signal);
+  await nodes.refresh(data.map(({ Name, NodeID }) => ({ name: Name, nodeIds: [NodeID] })));
+}
+
+/**
+ * Waits for the end of the `down` that has just `begun`, or else of an earlier `down` whose tasks
+ * are still stopping. Returns its last record, or undefined if there was nothing to wait for.
+ */
+export async function untilStopped(
+  own: Backend,
+  stack: string,
+  begun: Deployment | undefined,
+  signal: AbortSignal,
+): Promise<Deployment | undefined> {
+  let down = begun;
+  if (!down) {
+    down = (await own.read((view) => currentDeployment(view, stack), signal)).value;
+    if (down?.Step !== "stop") return undefined;
+  }
+  const untilMs = Date.now() + down.TimeoutMs + LATE_MS;
+  while (down!.Step === "stop") {
+    if (Date.now() > untilMs) {
+      throw new FleetError("timeout", `no leader has taken ${stack} down: see "fleet doctor"`);
+    }
+    down = await nextRecord(own, down!.ID, down!.Version.Index, signal);
+  }
+  return down;
+}

@@ -1,0 +1,39 @@
+/**
+ * Asks the nodes whether programs outside fleet listen at the ports that a deployment wants to
+ * publish.
+ */
+import type { Backend } from "@/src/api/backend.ts";
+import { nodeLink } from "@/src/api/node_answer.ts";
+import { isBelowFloor } from "@/src/model/cluster/floor.ts";
+import { callNode } from "@/src/model/calls/call_node.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { portsToAsk, type TakenPorts } from "../model/taken_ports.ts";
+import { STACK_CALLS } from "../../model/stack_calls.ts";
+
+const MAX_ASKED_NODES = 32;
+const CALL = STACK_CALLS["port-users"];
+
+/**
+ * Returns the programs that listen at the services' new ports, by node id and then by a key such as
+ * `tcp/80`. The ports count as free on a node that does not answer, or whose release is too old.
+ */
+export async function takenPorts(
+  backend: Backend,
+  specs: readonly ServiceSpec[],
+  signal: AbortSignal,
+): Promise<TakenPorts> {
+  const { value: { ports, nodes } } = await backend.read((view) => ({
+    ports: portsToAsk(view, specs),
+    nodes: [...view.all("node")].filter((node) =>
+      node.Status.State === "ready" && !isBelowFloor(node)
+    ),
+  }), signal);
+  const taken = new Map<string, Record<string, string>>();
+  const askedNodes = ports.length > 0 ? nodes.slice(0, MAX_ASKED_NODES) : [];
+  await Promise.allSettled(askedNodes.map(async ({ ID }) => {
+    const programs = await callNode(nodeLink(backend), ID, CALL, { ports }, { signal });
+    if (Object.keys(programs).length > 0) taken.set(ID, programs);
+  }));
+  signal.throwIfAborted();
+  return taken;
+}

@@ -1,0 +1,169 @@
+/**
+ * The last step of a plan: builds the call `stack.deploy` for the leader. It has the writes, the
+ * version for the stack's history, and the services that the deployment waits for.
+ */
+import type { NewVersion } from "../../versions/core/keep_version.ts";
+import { mayMountHosts } from "@/src/core/access/service_change.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { ControlArgs } from "@/src/core/control/methods.ts";
+import type { StackPlan } from "@/src/core/stack/plan/plan.ts";
+import { rulesOf } from "@/src/core/stack/rules.ts";
+import { hasEntries } from "@/src/model/stacks/stack_project.ts";
+import type { DeployRequest } from "../../request/model/request.ts";
+import { refuseRepeat } from "../../images/core/undone_images.ts";
+import type { Source, Version } from "../../records/model/stack.ts";
+import type { CheckedPlan } from "./check_plan.ts";
+import { appliedPlan } from "./complete_plan.ts";
+import type { Draft } from "./draft_plan.ts";
+import { type Planning, readCluster } from "../handlers/planning.ts";
+import type { PlanInput } from "../handlers/read_request.ts";
+import { withOrigin } from "../../project_files/core/project_folder.ts";
+import { baseOf } from "../../versions/core/files_origin.ts";
+import { runsTheSame } from "../../versions/core/same_versions.ts";
+import { editsOf } from "../../versions/core/undone_changes.ts";
+import { bounded, bytesOf, MAX_VERSION_BYTES } from "../../versions/core/version_limits.ts";
+
+type DeployArguments = ControlArgs<"stack.deploy">;
+
+/**
+ * The version that the deployment adds to the history.
+ * @throws FleetError invalid if it is too large; conflict if Git repeats a version that was undone
+ */
+export async function newVersion(
+  planning: Planning,
+  draft: Draft,
+  { writes }: CheckedPlan,
+  warnings: readonly string[],
+): Promise<NewVersion> {
+  const { stack, request, person, parsed, base } = planning.input;
+  const content = await versionContent(planning, draft, warnings);
+  // An unchanged checkout adds no version, so the project's folder stays the one that it had.
+  const isIdleCheckout = request.Folder?.CheckedOut !== undefined && writes.length === 0;
+  if (isIdleCheckout && draft.current && hasSameFiles(content, draft.current)) {
+    return repeated(draft.current);
+  }
+  // The version records the node of the project's folder, and whether a restore may trust its
+  // files.
+  const version = await readCluster(planning, (view) =>
+    withOrigin(view, content, {
+      sent: request.Folder,
+      base,
+      rules: rulesOf(parsed.file),
+      IsTrusted: mayMountHosts(view, person),
+    }));
+  if (request.Repo) {
+    await readCluster(planning, (view) => refuseRepeat(view, stack, version, writes));
+  }
+  if (bytesOf(version) > MAX_VERSION_BYTES) {
+    throw new FleetError("invalid", `the files of ${stack} are too large to keep: split the stack`);
+  }
+  return version;
+}
+
+/** The images, configs and secrets of `current` do not count, because the plan has compared them. */
+function hasSameFiles(next: NewVersion, { Parts: _, ...current }: Version): boolean {
+  return runsTheSame(current, next);
+}
+
+/** A version that adds nothing to `current`, so that the leader does not store it. */
+function repeated(current: Version): NewVersion {
+  const { File, Project, Overrides, Folder, Base } = current;
+  return {
+    File,
+    ...(Project && { Project }),
+    ...(Overrides && { Overrides }),
+    ...(Folder && { Folder }),
+    ...(Base && { Base }),
+    Warnings: [],
+    Output: "",
+  };
+}
+
+async function versionContent(
+  planning: Planning,
+  draft: Draft,
+  warnings: readonly string[],
+): Promise<NewVersion> {
+  const { request } = planning.input;
+  const source = storedSource(planning.input);
+  // A request without a folder changes the stored file. Its version notes the last version that
+  // came from the person's files as `Base`, so that a client can merge the change into them.
+  const Base = request.Folder
+    ? undefined
+    : await readCluster(planning, (view) => baseOf(view, draft.current, source));
+  // `bounded` shortens the warnings and the output. `declared` has the file's own logins and
+  // allowed addresses, and `paths.kept` the mounted paths with the secrets that hold their content.
+  return bounded({
+    ...source,
+    ...(Base && { Base }),
+    ...draft.declared,
+    ...(source.Folder?.Paths && { Folder: { ...source.Folder, Paths: draft.paths.kept } }),
+    Warnings: [...request.Warnings ?? [], ...warnings],
+    Output: request.Output ?? "",
+  });
+}
+
+/**
+ * The files as the version stores them. The compose file has no values of secrets, and `Project`,
+ * which has the variables and the other files, is left out if nothing needs it.
+ */
+function storedSource({ source, parsed }: PlanInput): Source {
+  const { Project, ...rest } = source;
+  const stored = { ...rest, File: parsed.kept };
+  const needsProject = Project && (hasEntries(Project) || parsed.paths.length > 0);
+  return needsProject ? { ...stored, Project } : stored;
+}
+
+/** The arguments of `stack.deploy`. `deploy/model/deploy_arguments.ts` explains each field. */
+export function deployArguments(
+  { parts, input, freedSubnets }: Planning,
+  draft: Draft,
+  checked: CheckedPlan,
+  version: NewVersion,
+): DeployArguments {
+  const { stack, request } = input;
+  const { plan, home, originals } = checked;
+  const args: DeployArguments = {
+    name: stack,
+    author: parts.actor,
+    ...(input.rollbackTo && { cause: "rollback" }),
+    version,
+    writes: checked.writes,
+    freed: freedSubnets,
+    data: draft.paths.data,
+    givenUp: checked.givenUp,
+    ...(home && { home }),
+    ...(Object.keys(originals).length > 0 && { originals }),
+    // The leader refuses the call if another version was deployed since. 0 means that none has run.
+    basedOn: draft.current?.Number ?? 0,
+    services: awaitedServices(checked),
+    others: unselectedServices(draft, plan),
+    job: deploymentSettings(request),
+  };
+  if (request.Folder) return args;
+  // The request edits the stored file, so the leader notes which fields the person's files lack.
+  return { ...args, edits: draft.current ? editsOf(appliedPlan(plan, request)) : {} };
+}
+
+/** `Held` is the constraint that keeps a service on its node during a takeover from Compose. */
+function awaitedServices({ plan, takeoverConstraints }: CheckedPlan): DeployArguments["services"] {
+  return plan.services.map(({ name, step }) => {
+    const Held = takeoverConstraints.get(name);
+    return { Name: name, Changed: step !== "none", ...(Held !== undefined && { Held }) };
+  });
+}
+
+/** The names of the file's services that this deployment leaves out. */
+function unselectedServices({ desired }: Draft, plan: StackPlan): string[] {
+  return desired.services.map(({ Name = "" }) => Name)
+    .filter((name) => !plan.services.some((service) => service.name === name));
+}
+
+function deploymentSettings(request: DeployRequest): NonNullable<DeployArguments["job"]> {
+  const { Goal, TimeoutMs, Takeover } = request;
+  return {
+    ...(Goal && { Goal }),
+    ...(TimeoutMs && { TimeoutMs }),
+    ...(Takeover && { FailsFast: true }),
+  };
+}

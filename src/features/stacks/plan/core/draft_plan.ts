@@ -1,0 +1,252 @@
+/**
+ * The first half of a plan: converts the parsed compose file into specs, and compares them with the
+ * cluster. It asks no registry and no node, so the images are not resolved yet.
+ */
+import { withStoredLogins } from "@/src/model/access/restored_values.ts";
+import { type DesiredStack, desiredStack } from "@/src/core/stack/convert/desired.ts";
+import { type ObservedStack, planStack, type StackPlan } from "@/src/core/stack/plan/plan.ts";
+import { usedFiles } from "@/src/core/stack/plan/references.ts";
+import type { Node } from "@/src/model/nodes/node.ts";
+import { partOf } from "@/src/model/project_files/packed_files.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { stackService } from "@/src/model/stacks/compose_labels.ts";
+import { REPO_LABEL } from "@/src/model/stacks/repo_names.ts";
+import type { View } from "@/src/model/view.ts";
+import type { Renewal } from "../../data/core/anonymous_volumes.ts";
+import type { DeployRequest } from "../../request/model/request.ts";
+import { withLastProxies } from "./planned_proxies.ts";
+import { earlierImages, lastImages } from "../../images/core/image_history.ts";
+import type { Version } from "../../records/model/stack.ts";
+import { FirstNodes } from "../../placement/core/first_nodes.ts";
+import { withMachines } from "../../placement/core/machine_ties.ts";
+import { withAvoided } from "../../placement/model/taken_ports.ts";
+import { plannedFile } from "./planned_files.ts";
+import { selected } from "./selection.ts";
+import { type FilesPlan, withCopies, withoutReplacements } from "./spared_files.ts";
+import type { PlannedFile } from "../../writes/core/writes.ts";
+import { observe } from "./observe_stack.ts";
+import type { PlanInput } from "../handlers/read_request.ts";
+import { lostFile } from "../../project_files/core/kept_paths.ts";
+import { type PlacedPaths, placePaths } from "../../project_files/core/place_paths.ts";
+import { protectionField } from "../../protection/core/version_fields.ts";
+import { openedDomains } from "../../protection/core/opened_domains.ts";
+import { withProtection } from "../../protection/model/protection.ts";
+import { currentVersion } from "../../versions/core/history.ts";
+import { plannedStandby } from "../../standby/core/file_standby.ts";
+
+export interface Draft {
+  /** The objects that the whole file asks for. */
+  readonly desired: DesiredStack;
+  /** For the new version: the file's standby, and the logins and allowed addresses that it gives. */
+  readonly declared: Pick<Version, "Protection" | "Standby">;
+  /**
+   * The project's files and folders that the services mount. Each is either mounted on a node, or
+   * packed into secrets so that any node can get it.
+   */
+  readonly paths: PlacedPaths;
+  /** The secrets and configs, each with what the deployment does to it. */
+  readonly files: readonly PlannedFile[];
+  /** The stack's objects in the cluster. */
+  readonly observed: ObservedStack;
+  /** The plan for the whole file. */
+  readonly whole: StackPlan;
+  /** The plan for the selected services. */
+  readonly plan: StackPlan;
+  /** The stack's newest version that has run. */
+  readonly current: Version | undefined;
+  /** The image that each service has run last. */
+  readonly ran: ReadonlyMap<string, string>;
+  /** The images of all versions of the stack, each with the time of its last deployment. */
+  readonly earlier: ReadonlyMap<string, string>;
+  /** What the deployment does to the app's standby, as lines of the plan. */
+  readonly standbyLines?: readonly string[];
+  /** Warnings for the person. */
+  readonly notes: readonly string[];
+  /**
+   * A sentence if the deployment ends logins or allowed addresses that were given by hand, and its
+   * new domains have none. The deployment then needs the person's consent.
+   */
+  readonly opening?: string | undefined;
+  /** The services that get new anonymous volumes. */
+  readonly renewal?: Renewal | undefined;
+}
+
+/** The part of a draft that does not depend on the selection of services. */
+type WholeDraft = Omit<Draft, "plan" | "current" | "notes" | "opening" | "renewal">;
+
+/** @throws FleetError invalid, conflict, not-found */
+export function draftPlan(view: View, input: PlanInput): Draft {
+  const { stack, request, parsed, base } = input;
+  const isAble = canRunProject(view, input);
+  const paths = placePaths(view, stack, parsed, { Folder: request.Folder, base, isAble });
+  const asInFile = desiredStack(stack, paths.file);
+  const filesPlan = planFiles(view, input, asInFile, paths);
+  const { files } = filesPlan;
+  const observed = observe(view, input, files);
+
+  // The file's specs get three additions. First, a service that uses its machine's paths or devices
+  // is tied to a node by a label. `hereId` is the node with the project's folder.
+  const hereId = request.Folder?.Node;
+  const tied = withMachines(view, stack, filesPlan.services, { hereId, isAble });
+  // Second, the services keep their logins and allowed addresses.
+  const guarded = withKeptSettings(view, input, tied.services, observed);
+  // Third, they keep their proxy variables, such as `HTTP_PROXY`.
+  const services = withLastProxies(view, stack, guarded.map(({ spec }) => spec));
+  if (base) checkOldFiles(view, base, services, paths);
+
+  const desired = { ...asInFile, services, files };
+  const repoLabel = request.Repo ? { [REPO_LABEL]: request.Repo } : {};
+  const whole = planStack(desired, observed, request.Resolve ?? "changed", repoLabel);
+  const ran = lastImages(view, stack);
+  const earlier = earlierImages(view, stack);
+  const standby = plannedStandby(view, stack, { file: parsed.file, person: input.person });
+  const declared = { ...protectionField(view, asInFile.services), ...standby.field };
+  const wholeDraft = { desired, declared, paths, files, observed, whole, ran, earlier };
+  if (request.Run) return oneOffDraft(stack, request.Run.Service, wholeDraft);
+
+  const plan = request.Selection ? selected(whole, observed, stack, request.Selection) : whole;
+  const protectionNotes = guarded
+    .filter(({ spec }) => plan.services.some(({ name }) => name === spec.Name))
+    .flatMap(({ notes }) => notes);
+  return {
+    ...wholeDraft,
+    plan,
+    files: knownFiles(files, plan, request),
+    current: currentVersion(view, stack),
+    standbyLines: standby.lines,
+    notes: [...filesPlan.notes, ...tied.notes, ...protectionNotes, ...standby.warnings],
+    opening: openedDomains(view, stack, {
+      inFile: services,
+      deployed: plan.services.map(({ spec }) => spec),
+      earlier: input.previousServices,
+    }),
+    renewal: volumeRenewal(input),
+  };
+}
+
+/**
+ * Returns a test whether a node can run the project. The answer is computed at the first call,
+ * because only a project that is on no node needs it, to choose the node of its folders.
+ */
+function canRunProject(view: View, input: PlanInput): (node: Node) => boolean {
+  const { stack, parsed, takenPorts = new Map() } = input;
+  let ableIds: readonly string[] | undefined;
+  return (node) => {
+    ableIds ??= new FirstNodes(view, Date.now())
+      .ableNodeIds(desiredStack(stack, parsed.file).services, takenPorts);
+    return ableIds.includes(node.ID);
+  };
+}
+
+/** Plans the secrets and configs, including the secrets that carry the project's own files. */
+function planFiles(
+  view: View,
+  { stack, request, person, rollbackTo }: PlanInput,
+  asInFile: DesiredStack,
+  paths: PlacedPaths,
+): FilesPlan {
+  // Undefined only for a request without a folder, which may not take over other stacks' files.
+  const contents = request.Folder && (request.Folder.Contents ?? {});
+  const options = { stack, person, from: rollbackTo, contents };
+  const plan = {
+    files: [...asInFile.files.map((file) => plannedFile(view, file, options)), ...paths.packed],
+    services: asInFile.services,
+    notes: paths.notes,
+  };
+  // Neither `fleet compose run` nor `--no-recreate` may change the files of running services.
+  if (request.Run) return withCopies(plan, `${stack}_run-${randomMark()}`);
+  if (request.Selection?.NoRecreate) return withoutReplacements(view, plan);
+  return plan;
+}
+
+/**
+ * Adds what a file does not say: the nodes at which a service's ports are taken, and the protection
+ * of its domains (logins, allowed addresses) that stays from before.
+ */
+function withKeptSettings(
+  view: View,
+  { stack, previousServices, rollbackTo, takenPorts = new Map() }: PlanInput,
+  specs: readonly ServiceSpec[],
+  observed: ObservedStack,
+): ReturnType<typeof withProtection> {
+  const revealed = specs.map((written) => {
+    const spec = withAvoided(view, written, takenPorts);
+    const running = observed.services.find(({ Spec }) => Spec.Name === spec.Name);
+    // A stack without a version gets a file that is written from its services, with placeholders
+    // for secret values. This puts the running service's values back.
+    return running ? withStoredLogins(spec, running.Spec) : spec;
+  });
+  const previousFile = { services: previousServices, isRollback: rollbackTo !== undefined };
+  return withProtection(view, stack, revealed, previousFile);
+}
+
+/** The draft for `fleet compose run`: only the service `key`, with the files that it uses. */
+function oneOffDraft(stack: string, key: string, draft: WholeDraft): Draft {
+  const selection = { Services: [key], Inactive: [] };
+  const withDependencies = selected(draft.whole, draft.observed, stack, selection);
+  const services = withDependencies.services.filter(({ name }) =>
+    name === stackService(stack, key)
+  );
+  const plan = { ...withDependencies, services, gone: [] };
+  return {
+    ...draft,
+    files: usedFiles(draft.files, [services[0]!.spec]),
+    // The person's rights are checked for `whole`. No version stores this file, so the file's other
+    // services need no check.
+    whole: plan,
+    plan,
+    current: undefined,
+    notes: draft.paths.notes,
+  };
+}
+
+/**
+ * The secrets and configs that the plan can handle. If the person has named services, the client
+ * has read only the files of these, so the others are left out unless their data is known.
+ */
+function knownFiles(
+  files: readonly PlannedFile[],
+  plan: StackPlan,
+  { Selection }: DeployRequest,
+): readonly PlannedFile[] {
+  if (!Selection?.Services.length) return files;
+  const used = usedFiles(files, plan.services.map(({ spec }) => spec));
+  return files.filter((file) =>
+    file.data !== undefined || file.entry.driver || used.includes(file)
+  );
+}
+
+function volumeRenewal({ stack, request: { Selection } }: PlanInput): Renewal | undefined {
+  if (!Selection?.RenewVolumes) return undefined;
+  const services = Selection.Services.map((key) => stackService(stack, key));
+  return { services, mark: randomMark() };
+}
+
+/** Makes the name of a new object unique. */
+const randomMark = (): string => crypto.randomUUID().slice(0, 6);
+
+/**
+ * Checks an edit or a rollback of a compose file that fleet 0.2.0 has stored. Such a file names the
+ * secrets that carry the project's files, and a name may stand for other data by now.
+ * @throws FleetError if somebody has replaced such a secret since the version `base`
+ */
+function checkOldFiles(
+  view: View,
+  base: Version,
+  specs: readonly ServiceSpec[],
+  paths: PlacedPaths,
+): void {
+  const currentSecrets = paths.kept.flatMap(({ Parts }) => Parts);
+  for (const spec of specs) {
+    for (const { SecretName = "", File } of spec.TaskTemplate?.ContainerSpec?.Secrets ?? []) {
+      // `target` is the mount's path in the container, and undefined for an ordinary secret.
+      const target = partOf(File?.Name)?.target;
+      const secret = view.byName("secret", SecretName);
+      if (target === undefined || currentSecrets.includes(SecretName) || !secret) continue;
+      // If the version has not recorded the secret's id, the secret's age must tell.
+      const recorded = base.Parts?.Files.find(({ Name }) => Name === SecretName);
+      const isReplaced = recorded ? recorded.ID !== secret.ID : secret.CreatedAt > base.Time;
+      if (isReplaced) throw lostFile(base, target);
+    }
+  }
+}

@@ -1,0 +1,112 @@
+/**
+ * When fleet takes a project over from Docker Compose, its networks keep their subnets. This file
+ * finds those "kept subnets", which outlive `fleet down` in the stack's record, and gives them to
+ * the networks that a deployment creates.
+ */
+import { keptSubnetObstacle } from "@/src/core/allocator/kept_subnets.ts";
+import { withoutSubnets } from "@/src/core/control/networks.ts";
+import { Transaction } from "@/src/core/store/transaction.ts";
+import { managerBelow } from "@/src/model/levels.ts";
+import {
+  canYield,
+  type KeptSubnet,
+  keptSubnetOf,
+  lossSentence,
+  withKeptSubnet,
+} from "@/src/model/networks/kept_subnets.ts";
+import type { NetworkSpec } from "@/src/model/networks/network.ts";
+import { nodeName } from "@/src/model/nodes/node.ts";
+import { isNodeNetwork } from "@/src/model/networks/node_networks.ts";
+import type { View } from "@/src/model/view.ts";
+import type { DeploymentOrder } from "../model/deploy_arguments.ts";
+import type { DeployRequest } from "../../request/model/request.ts";
+import { stackOf } from "../../versions/core/old_versions.ts";
+
+/** The most networks of one stack that keep their subnets while it is down. */
+const MAX_KEPT = 100;
+
+type NodeSubnets = NonNullable<DeploymentOrder["freed"]>;
+
+/** The stack's kept subnets by network name. A network that exists overrides the stack's record. */
+export function keptSubnets(view: View, stack: string): Record<string, KeptSubnet> {
+  const ofPresentNetworks = [...view.all("network")]
+    .filter((network) => stackOf(network) === stack)
+    .flatMap(({ Spec }) => {
+      const kept = keptSubnetOf(Spec);
+      return kept ? [[Spec.Name ?? "", kept] as const] : [];
+    })
+    .sort(([nameA], [nameB]) => nameA < nameB ? -1 : 1);
+  const ofRemovedNetworks = Object.entries(view.get("stack", stack)?.Subnets ?? {})
+    .filter(([name]) => !view.byName("network", name));
+  const entries = [...ofPresentNetworks, ...ofRemovedNetworks].slice(0, MAX_KEPT);
+  // No subnet is kept while a manager is too old to know kept subnets.
+  if (entries.length === 0 || managerBelow(view, "stacks", 5)) return {};
+  return Object.fromEntries(entries);
+}
+
+interface Deploying {
+  readonly stack: string;
+  /** The node that Compose's networks are on, in a takeover. */
+  readonly nodeId: string;
+  /** Set if the deployment takes the project over from Compose. */
+  readonly takeover: DeployRequest["Takeover"];
+  readonly isAdministrator: boolean;
+  /** The subnets that nodes still report, although they no longer have them. */
+  readonly freed: NodeSubnets;
+}
+
+interface NewNetwork {
+  readonly spec: NetworkSpec;
+  readonly warning?: string;
+  /**
+   * The nodes that report the subnet as in use. The caller can ask them again, because a report can
+   * be outdated.
+   */
+  readonly subnetsToRecheck?: NodeSubnets;
+}
+
+/**
+ * Gives a new network the subnet that it had earlier. If something prevents that, the spec stays as
+ * it is, and a warning says why.
+ * @param plain the network's spec as the compose file has it
+ */
+export function keepingSubnet(view: View, plain: NetworkSpec, deploying: Deploying): NewNetwork {
+  // In a takeover, the subnet comes from Compose's network. Later, the stack's record has it.
+  const fromCompose = entryOf(deploying.takeover?.Addresses, plain.Name!);
+  const node = view.get("node", deploying.nodeId);
+  const kept = fromCompose && node
+    ? { ...fromCompose, Node: nodeName(node) }
+    : entryOf(view.get("stack", deploying.stack)?.Subnets, plain.Name!);
+  // A LAN, or a network that stands for one of a node's engine, keeps no subnet.
+  if (!kept || isNodeNetwork(plain)) return { spec: plain };
+
+  const spec = withKeptSubnet(plain, kept);
+  const corrected = withoutFreedSubnets(view, deploying.freed);
+  const oldManager = managerBelow(view, "stacks", 5);
+  // Whose routes must leave room for the subnet. Only if an administrator brings back a recorded
+  // subnet is it enough to check the node that the subnet comes from.
+  const routesOf = fromCompose || !deploying.isAdministrator ? "all nodes" : "its node";
+  // `canYield` is false if the file names a subnet itself. Nothing is lost then, so there is no
+  // obstacle. An older manager still gets the plain spec, because it knows no kept subnets.
+  const obstacle = oldManager && canYield(spec)
+    ? `manager ${nodeName(oldManager)} has an older fleet`
+    : keptSubnetObstacle(corrected, spec, routesOf);
+  if (!obstacle) return { spec: oldManager ? plain : spec };
+
+  const subnetsToRecheck = [...corrected.nodesNamed(kept.Node)]
+    .filter(({ Description }) => Description?.Overlay?.Subnets?.includes(kept.Subnet))
+    .map(({ ID }) => ({ nodeId: ID, subnet: kept.Subnet }));
+  return { spec: plain, warning: lossSentence(spec, obstacle), subnetsToRecheck };
+}
+
+/** Ignores inherited keys, because a network can have a name such as `constructor`. */
+function entryOf<T>(byName: Readonly<Record<string, T>> | undefined, name: string): T | undefined {
+  return byName && Object.hasOwn(byName, name) ? byName[name] : undefined;
+}
+
+/** The store as if the nodes had reported the change. The transaction is never committed. */
+function withoutFreedSubnets(view: View, freed: NodeSubnets): Transaction {
+  const tx = new Transaction(view, 0);
+  for (const { nodeId, subnet } of freed) withoutSubnets(tx, nodeId, [subnet]);
+  return tx;
+}

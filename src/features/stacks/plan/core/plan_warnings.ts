@@ -1,0 +1,112 @@
+/**
+ * Lists what a person should know about a deployment, although it does not stop the deployment. Its
+ * plan is "rehearsed": the writes were tried in a transaction that is thrown away.
+ */
+import { stackWarnings } from "@/src/core/stack/check/warnings.ts";
+import { rulesOf, rulesOfServices } from "@/src/core/stack/rules.ts";
+import { openPortWarnings } from "@/src/model/domains/open_ports.ts";
+import { publicPortWarnings } from "@/src/model/ports/public_port_warnings.ts";
+import { clusterOf } from "@/src/model/view.ts";
+import type { Loss } from "../../data/core/lost_data.ts";
+import { dataChanges } from "../../data/core/data_changes.ts";
+import { renameWarning } from "../../data/core/renamed_project.ts";
+import { startWithout } from "../../data/model/lost_data.ts";
+import type { FirstNodes } from "../../placement/core/first_nodes.ts";
+import { changedNetworks } from "./changed_networks.ts";
+import { notRestored } from "./not_restored.ts";
+import type { CheckContext } from "./check_context.ts";
+import { appliedPlan } from "./complete_plan.ts";
+import { hasDeployers } from "./untrusted_files.ts";
+import type { RehearsedPlan } from "./rehearse_plan.ts";
+import { olderCopies } from "../../project_files/core/rollback_copies.ts";
+import { undoneChanges } from "../../versions/core/undone_changes.ts";
+
+/** What the check has found before it lists the warnings. */
+interface Remarks {
+  /** Sentences about the names that another stack has taken. */
+  readonly takenNames: readonly string[];
+  /** Sentences about the newer deployments and updates that the plan undoes. */
+  readonly undoes: readonly string[];
+  /**
+   * Sentences about ports at addresses that no node has. The command reports them as failures, so
+   * they are left out of the warnings.
+   */
+  readonly deadPorts: readonly string[];
+  /** The lost data without which the services start. */
+  readonly givenUp: readonly Loss[];
+}
+
+/** @param firstNodes predicts the node on which each new service begins */
+export function warningsOf(
+  context: CheckContext,
+  rehearsed: RehearsedPlan,
+  { takenNames, undoes, deadPorts, givenUp }: Remarks,
+  firstNodes: FirstNodes,
+): string[] {
+  const { view, input: { stack, request }, draft } = context;
+  const { plan, rehearsal } = rehearsed;
+  const renamed = renameWarning(view, stack, request, plan.services.map(({ spec }) => spec));
+  return [
+    ...changeOfRules(context),
+    ...draft.notes,
+    ...rehearsed.endlessWaits.warnings,
+    // If some accounts have rights to only some stacks, taken names are refusals instead.
+    ...hasDeployers(view) ? [] : takenNames,
+    ...changedNetworks(view, draft.desired),
+    ...rehearsed.newNetworks.flatMap(({ warning }) => warning ?? []),
+    ...stackWarnings(draft.desired, plan, clusterOf(view)?.Policy),
+    ...rollbackWarnings(context, rehearsed),
+    ...undoneChanges(view, {
+      plan: appliedPlan(plan, request),
+      current: draft.current,
+      fromFiles: request.Folder !== undefined,
+    }),
+    ...undoes,
+    ...rehearsed.proxyWarnings,
+    ...plan.services.flatMap(dataChanges),
+    ...renamed ? [renamed] : [],
+    ...givenUp.map((loss) => `${loss.Problem}: its services ${startWithout([loss])}`),
+    ...rehearsal.warnings.filter((warning) => !deadPorts.includes(warning)),
+    ...rehearsed.unplaced,
+    ...portWarnings(context, rehearsed, firstNodes),
+  ];
+}
+
+/** `fleet up` reads a file by the rules of Compose, also if the stack has run by those of Swarm. */
+function changeOfRules({ input: { stack, request, parsed }, draft }: CheckContext): string[] {
+  const running = draft.observed.services.map(({ Spec }) => Spec);
+  if (!request.Selection || request.Run || running.length === 0) return [];
+  if (rulesOfServices(running) !== "swarm" || rulesOf(parsed.file) !== "compose") return [];
+  return [
+    `Stack ${stack} changes to the rules of Docker Compose; "fleet stack deploy --rules swarm" changes it back.`,
+  ];
+}
+
+/** What a rollback does not bring back, and the files that it makes older than the project's. */
+function rollbackWarnings(
+  { view, input: { rollbackTo }, draft }: CheckContext,
+  { plan, rehearsal }: RehearsedPlan,
+): string[] {
+  if (!rollbackTo) return [];
+  return [
+    ...notRestored(view, draft.files, rollbackTo),
+    ...olderCopies(view, rehearsal.after, plan.services),
+  ];
+}
+
+/** The ports that become public, bypass a login, or belong to another program on their node. */
+function portWarnings(
+  { input: { takenPorts = new Map() } }: CheckContext,
+  { plan, tried, rehearsal: { after, warnings } }: RehearsedPlan,
+  firstNodes: FirstNodes,
+): string[] {
+  const services = plan.services.flatMap(({ name }) => after.byName("service", name) ?? []);
+  // The rehearsal has warned only for the services that change.
+  const bypasses = services.flatMap(({ Spec, Domains = [] }) => openPortWarnings(Spec, Domains))
+    .filter((bypass) => !warnings.some((warning) => warning.endsWith(bypass)));
+  return [
+    ...publicPortWarnings(after, services),
+    ...bypasses,
+    ...tried.flatMap((service) => firstNodes.portWarning(service, takenPorts) ?? []),
+  ];
+}

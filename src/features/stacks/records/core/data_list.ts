@@ -1,0 +1,77 @@
+/**
+ * Writes a stack's stored object, and keeps its list of data up to date: which volume or folder each
+ * mount of its services means (see `data_entries.ts`). A "one-off" is the service behind a container
+ * of `fleet compose run`.
+ */
+import { rulesOfServices } from "@/src/core/stack/rules.ts";
+import { unnamedVolumes } from "@/src/core/stack/convert/unnamed_volumes.ts";
+import type { Transaction } from "@/src/core/store/transaction.ts";
+import type { Service } from "@/src/model/services/service.ts";
+import { keptSubnets } from "../../plan/core/kept_subnets.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import type { View } from "@/src/model/view.ts";
+import type { Stack } from "../model/stack.ts";
+import { stackOf } from "../../versions/core/old_versions.ts";
+import { MAX_ENTRIES, newestForEachMount, volumeEntries } from "./data_entries.ts";
+import { declaredVolumes, oneOffVolumesBeside } from "./named_volumes.ts";
+
+/** The stack's services, including the one-offs. */
+export const withOneOffs = (view: View, stack: string): Service[] =>
+  [...view.all("service")].filter((service) => stackOf(service) === stack);
+
+/** The stack's services, without the one-offs. */
+export const servicesOf = (view: View, stack: string): Service[] =>
+  withOneOffs(view, stack).filter(({ OneOff }) => !OneOff);
+
+/**
+ * Records a one-off's volumes in the stack's object. No stored version of the stack names them, and
+ * `down --volumes` must find them.
+ */
+export function noteOneOffVolumes(tx: Transaction, name: string, spec: ServiceSpec): void {
+  const stack = tx.get("stack", name)!;
+  const isBoundByName = new Map(declaredVolumes(spec, name));
+  const mounted = [...isBoundByName].map(([Name, IsBound]) => ({ Name, IsBound }));
+  const OneOffVolumes = [...mounted, ...oneOffVolumesBeside(stack, [spec])].slice(0, MAX_ENTRIES);
+  tx.update("stack", { ...stack, OneOffVolumes });
+  storeStack(tx, name);
+}
+
+/** Whether the stack follows Compose or Swarm, by its services or else by its last deployment. */
+export function rulesOfStack(view: View, stack: string): Stack["Rules"] {
+  const specs = servicesOf(view, stack).map(({ Spec }) => Spec);
+  if (specs.length > 0) return rulesOfServices(specs);
+  return view.get("stack", stack)?.Rules ?? "swarm";
+}
+
+/**
+ * Creates or updates a stack's object, and notes the volumes of its services. An entry leaves the
+ * list only for a newer one about the same mount, because a rollback can need it again. The given
+ * `Data` is added to the list, while `Current` and `Home` replace the stored fields.
+ */
+export function storeStack(
+  tx: Transaction,
+  name: string,
+  { Data: added = [], ...change }: Partial<Pick<Stack, "Data" | "Current" | "Home">> = {},
+): void {
+  const before = tx.get("stack", name);
+  const specs = servicesOf(tx, name).map(({ Spec }) => Spec);
+  const running = specs.flatMap((spec) => volumeEntries(spec.Name ?? "", unnamedVolumes(spec)));
+  const Data = newestForEachMount([...running, ...added, ...before?.Data ?? []]);
+  // The subnets that the stack's networks have kept from a takeover from Docker Compose. An empty
+  // record is written only to replace an earlier one.
+  const Subnets = keptSubnets(tx, name);
+  const needsSubnets = before?.Subnets !== undefined || Object.keys(Subnets).length > 0;
+  const fields = {
+    Rules: rulesOfStack(tx, name),
+    Data,
+    ...(needsSubnets && { Subnets }),
+    ...change,
+  };
+  if (!before) {
+    tx.create("stack", { ID: name, ...fields });
+    return;
+  }
+  // Once a service mounts a one-off's volume, the stack's versions name it.
+  const oneOffs = before.OneOffVolumes && { OneOffVolumes: oneOffVolumesBeside(before, specs) };
+  tx.update("stack", { ...before, ...fields, ...oneOffs });
+}
