@@ -37,7 +37,7 @@ import { Finder } from "./parts/finder.tsx";
 import { Lazy, preload } from "./parts/lazy.tsx";
 import { span } from "./format.ts";
 import { KeptStacks, stacksKey } from "./stack_rows.ts";
-import type { ListedStack } from "@/src/features/stacks/request/model/request.ts";
+import type { ListedStack } from "@/src/features/stacks/overview/model/listed_stack.ts";
 import { store } from "./store.ts";
 
 /** Time alone begins and ends some problems, so the feed cannot announce them. */

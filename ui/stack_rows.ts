@@ -1,7 +1,10 @@
 import { createContext } from "preact";
 import { useContext } from "preact/hooks";
 import type { ServiceRow } from "@/src/api/ui/rows.ts";
-import type { ListedStack, StackVersion } from "@/src/features/stacks/request/model/request.ts";
+import type {
+  ListedStack,
+  StackVersion,
+} from "@/src/features/stacks/overview/model/listed_stack.ts";
 import { followsCompose } from "@/src/model/stacks/compose_labels.ts";
 import { isKeptConfig } from "@/src/model/stacks/stack_version.ts";
 import { useStore } from "./hooks.ts";

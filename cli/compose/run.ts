@@ -8,7 +8,7 @@ import {
   readUncheckedInput,
   type StackInput,
 } from "@/src/features/stacks/read/client/stack_input.ts";
-import type { RunRequest } from "@/src/features/stacks/one_offs/model/one_off.ts";
+import type { RunRequest } from "@/src/features/stacks/request/model/run_request.ts";
 import { type DeployRequest, unknownService } from "@/src/features/stacks/request/model/request.ts";
 import { taggedImage } from "@/src/model/images/tagged_image.ts";
 import type { FlagsOf, FleetCommand } from "../fleet_command.ts";

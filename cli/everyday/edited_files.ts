@@ -3,7 +3,10 @@ import { messageOf } from "@/src/base/errors.ts";
 import type { ApiService } from "@/src/client/api_types.ts";
 import { stackPath } from "@/src/features/stacks/deploy/client/deployments.ts";
 import { readStackInput } from "@/src/features/stacks/read/client/stack_input.ts";
-import type { FilesAnswer, ServiceFiles } from "@/src/features/stacks/request/model/request.ts";
+import type {
+  FilesAnswer,
+  ServiceFiles,
+} from "@/src/features/stacks/project_files/model/service_files.ts";
 import {
   followsCompose,
   projectLabels,

@@ -1,7 +1,7 @@
 /** Says which volumes the compose file in this folder calls its own, and which external. */
 import { nameOf } from "@/src/core/stack/naming.ts";
 import { NO_NEEDS } from "@/src/core/stack/load/unread_files.ts";
-import type { KeptData } from "@/src/features/stacks/request/model/request.ts";
+import type { KeptData } from "@/src/features/stacks/data/model/kept_data.ts";
 import { readCompose } from "@/src/features/stacks/read/client/read_compose.ts";
 import { isAnonymous } from "@/src/model/data/volume.ts";
 import { stackService } from "@/src/model/stacks/compose_labels.ts";

@@ -4,7 +4,7 @@ import { filtersText } from "@/src/client/query.ts";
 import { STACK_LABEL } from "@/src/core/stack/naming.ts";
 import { stackPath } from "@/src/features/stacks/deploy/client/deployments.ts";
 import { stackFilter } from "@/src/features/stacks/records/client/stack_filter.ts";
-import type { DownAnswer, DownRequest } from "@/src/features/stacks/request/model/request.ts";
+import type { DownAnswer, DownRequest } from "@/src/features/stacks/down/model/down_request.ts";
 import {
   PLACEHOLDER_LABEL,
   PROJECT_LABEL,

@@ -5,7 +5,7 @@ import { ago } from "../render/text.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
 import { hasEntries, type StackProject } from "@/src/model/stacks/stack_project.ts";
 import { keptFile, keptVersions } from "./kept_file.ts";
-import type { DeploymentRecord } from "@/src/features/stacks/request/model/request.ts";
+import type { DeploymentRecord } from "@/src/features/stacks/overview/model/listed_stack.ts";
 import { findingLines } from "@/src/features/stacks/records/model/finding.ts";
 import { authorText } from "@/src/features/stacks/overview/model/author_text.ts";
 import { printable } from "@/src/base/printable.ts";

@@ -7,7 +7,7 @@ import {
   behindSentence,
   type ImageBehind,
 } from "@/src/features/stacks/images/model/image_behind.ts";
-import type { StackDetails } from "@/src/features/stacks/request/model/request.ts";
+import type { StackDetails } from "@/src/features/stacks/overview/model/listed_stack.ts";
 import type { StackProject } from "@/src/model/stacks/stack_project.ts";
 import { confirm, mayAsk, offer } from "../confirm.ts";
 import type { VerbContext } from "../verb.ts";

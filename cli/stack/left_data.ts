@@ -2,11 +2,9 @@
 import { FleetError } from "@/src/base/errors.ts";
 import { type ApiClient, ignoreMissing } from "@/src/client/client.ts";
 import { stackPath } from "@/src/features/stacks/deploy/client/deployments.ts";
-import type {
-  KeptData,
-  Removal,
-  StackDetails,
-} from "@/src/features/stacks/request/model/request.ts";
+import type { StackDetails } from "@/src/features/stacks/overview/model/listed_stack.ts";
+import type { Removal } from "@/src/features/stacks/down/model/down_request.ts";
+import type { KeptData } from "@/src/features/stacks/data/model/kept_data.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";
 import { isVolumeName } from "@/src/model/data/volume.ts";
 import type { VerbContext } from "../verb.ts";

@@ -5,7 +5,7 @@ import { parseHost } from "@/src/client/client.ts";
 import { newFolders } from "@/src/core/stack/project_files/project_paths.ts";
 import { rulesOf } from "@/src/core/stack/rules.ts";
 import type { FilesRequest, StackInput } from "@/src/features/stacks/read/client/stack_input.ts";
-import type { StackDetails } from "@/src/features/stacks/request/model/request.ts";
+import type { StackDetails } from "@/src/features/stacks/overview/model/listed_stack.ts";
 import type { Node } from "@/src/model/nodes/node.ts";
 import { registryOf } from "@/src/model/images/registry_login.ts";
 import { registryAuth } from "../registry_auth.ts";

@@ -1,8 +1,8 @@
+import type { DeployAnswer } from "@/src/features/stacks/request/model/request.ts";
 import type {
-  DeployAnswer,
   StackDetails,
   StackVersion,
-} from "@/src/features/stacks/request/model/request.ts";
+} from "@/src/features/stacks/overview/model/listed_stack.ts";
 import { type Answer, refusal } from "./fake_agent.ts";
 import { answerFixture, NETWORKS, NODES, SERVICES, TASKS } from "./fixture.ts";
 

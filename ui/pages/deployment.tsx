@@ -3,7 +3,7 @@ import { FINDING_TITLES } from "@/src/features/stacks/records/model/finding.ts";
 import type {
   DeploymentRecord,
   StackVersion,
-} from "@/src/features/stacks/request/model/request.ts";
+} from "@/src/features/stacks/overview/model/listed_stack.ts";
 import type { Deployment as Job, Progress } from "@/src/features/stacks/records/model/stack.ts";
 import { getJson, mayDeploy } from "../api.ts";
 import { useLoaded, useStore } from "../hooks.ts";

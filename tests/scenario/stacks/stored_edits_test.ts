@@ -7,7 +7,6 @@ import { SeededRandom } from "@/src/base/random.ts";
 import { assignmentsOf } from "@/src/core/dispatcher/assignments.ts";
 import { newTask } from "@/src/core/orchestrator/new_task.ts";
 import { listProblems } from "@/src/core/problems/list.ts";
-import { STACK_CALLS } from "@/src/features/stacks/model/stack_calls.ts";
 import { readContent } from "@/src/features/stacks/project_files/adapters/read_content.ts";
 import { EditCheck } from "@/src/features/stacks/project_files/leader/store_edits.ts";
 import { storeStandby } from "@/src/features/stacks/standby/core/standby_records.ts";
@@ -18,6 +17,7 @@ import { DEFAULT_STANDBY } from "@/src/model/stacks/standby.ts";
 import type { TaskState } from "@/src/model/tasks/task_state.ts";
 import { ManualClock } from "../../support/manual_clock.ts";
 import { World } from "./world.ts";
+import { FILE_CALLS } from "@/src/features/stacks/project_files/model/file_calls.ts";
 
 const FILE = `services:
   web:
@@ -61,7 +61,7 @@ async function check(world: World): Promise<void> {
   const answer = (path: string) => {
     const [name, query] = path.split("?");
     if (name === "detached-mounts") return Promise.resolve(world.detached);
-    return readContent(decodeArgs(STACK_CALLS["project-content"], new URLSearchParams(query)));
+    return readContent(decodeArgs(FILE_CALLS["project-content"], new URLSearchParams(query)));
   };
   const leader: ConstructorParameters<typeof EditCheck>[0] = {
     store: world.store,

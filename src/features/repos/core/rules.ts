@@ -1,4 +1,7 @@
-import type { StackDetails, StackVersion } from "@/src/features/stacks/request/model/request.ts";
+import type {
+  StackDetails,
+  StackVersion,
+} from "@/src/features/stacks/overview/model/listed_stack.ts";
 import type { RepoSpec } from "../model/repo.ts";
 
 type Known = Pick<StackDetails, "Rules" | "Services" | "Data"> & {

@@ -6,9 +6,7 @@
 import { FleetError } from "@/src/base/errors.ts";
 import { type DataOnNode, giveUpData, type Handlers } from "@/src/core/control/feature.ts";
 import { checkManagersKnow } from "@/src/core/control/manager_versions.ts";
-import { checkFloor } from "@/src/model/cluster/floor.ts";
 import { timeText } from "@/src/model/meta.ts";
-import type { View } from "@/src/model/view.ts";
 import type { Deployment } from "../records/model/stack.ts";
 import { noteOneOffVolumes } from "../records/core/data_list.ts";
 import { OPERATIONS_LEVEL } from "../operations/core/step.ts";
@@ -25,15 +23,11 @@ import {
 import type { Service } from "@/src/model/services/service.ts";
 import { safeUpdatesOf } from "../plan/core/safe_updates.ts";
 import { cancelling, type CancelMethod } from "@/src/core/control/jobs.ts";
-import type { DeploymentOrder } from "../plan/model/deploy_arguments.ts";
+import type { DeployCall, DeploymentOrder } from "../plan/model/deploy_arguments.ts";
 import { beginOperation } from "../operations/core/records.ts";
 import type { NewOperation, Operation } from "../operations/model/operation.ts";
-import {
-  applyWrites,
-  checkManagersStore,
-  type DeployCall,
-  type WritesCall,
-} from "../deploy/core/apply_writes.ts";
+import { applyWrites, type WritesCall } from "../deploy/core/apply_writes.ts";
+import { checkManagersStore } from "../records/core/manager_levels.ts";
 import { storeDeployment } from "../deploy/core/store_deployment.ts";
 import { type RemovalCall, storeRemoval } from "../deploy/core/store_removal.ts";
 import {
@@ -47,12 +41,6 @@ import { find } from "@/src/core/control/lookup.ts";
 import { adoptContainers } from "../networks/core/adopt_containers.ts";
 import { shareNetwork, type ShareRequest } from "../networks/core/share.ts";
 import type { FoundNetwork, ShareAnswer } from "../networks/model/local_network.ts";
-
-/** A subnet that a node still reports, although it no longer has it. */
-export interface FreedSubnet {
-  readonly nodeId: string;
-  readonly subnet: string;
-}
 
 interface Methods {
   /** Makes the writes, stores the version and starts its deployment: all of that, or nothing. */
@@ -106,9 +94,6 @@ interface Methods {
 declare module "@/src/core/control/methods.ts" {
   interface ControlMethods extends Methods {}
 }
-
-/** Refuses a deployment while a manager's version is too old. @throws FleetError unavailable */
-export const checkManagersDeploy = (view: View): void => checkFloor(view, "deployments");
 
 export const methods: Handlers<keyof Methods> = {
   "stack.deploy": storeDeployment,

@@ -14,32 +14,22 @@ import { type Route, route } from "@/src/api/routes/route.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import { defined } from "@/src/base/records.ts";
 import { checkStackName } from "@/src/core/stack/naming.ts";
-import { mountsOf } from "@/src/core/stack/convert/unnamed_volumes.ts";
-import { managerBelowFloor } from "@/src/model/cluster/floor.ts";
 import { ConfigSpec } from "@/src/model/files/config.ts";
 import { bool, int, list, obj, oneOf, opt, str } from "@/src/model/json.ts";
 import { SecretSpec } from "@/src/model/files/secret.ts";
 import { ServiceSpec } from "@/src/model/services/service_spec.ts";
-import type { View } from "@/src/model/view.ts";
-import { rulesOfStack, servicesOf } from "../records/core/data_list.ts";
-import { deployedBy, differencesOf } from "../versions/core/changed_services.ts";
-import { originOf } from "../versions/core/files_origin.ts";
+import { servicesOf } from "../records/core/stack_services.ts";
 import { currentVersion, findVersion, stacksWithVersions } from "../versions/core/history.ts";
 import { recordOf, versionsOf } from "../overview/core/version_summaries.ts";
 import { bounded } from "../versions/core/version_limits.ts";
-import { checkManagersDeploy } from "../core/methods.ts";
-import { checkManagersStore } from "../deploy/core/apply_writes.ts";
+import { checkManagersDeploy, checkManagersStore } from "../records/core/manager_levels.ts";
 import { EjectRequest } from "../takeover/model/eject.ts";
 import { shownProject } from "../versions/model/version_files.ts";
-import {
-  DeployRequest,
-  DownRequest,
-  type KeptData,
-  type ListedStack,
-  logFields,
-  PullRequest,
-  type StackDetails,
-} from "../request/model/request.ts";
+import { DeployRequest, logFields } from "../request/model/request.ts";
+import type { StackDetails } from "../overview/model/listed_stack.ts";
+import { DownRequest } from "../down/model/down_request.ts";
+import type { KeptData } from "../data/model/kept_data.ts";
+import { PullRequest } from "../images/model/pull_request.ts";
 import { joinRefusals } from "../writes/core/joined_refusals.ts";
 import type { Planned } from "../plan/handlers/planner.ts";
 import { recordId } from "../records/model/stack.ts";
@@ -48,9 +38,7 @@ import { nextMark, nextRecord } from "../deploy/handlers/follow.ts";
 import { upgraded } from "@/src/api/front/upgrade.ts";
 import { clientOf } from "../one_offs/core/life_cycle.ts";
 import { STREAM_HEADER } from "@/src/api/front/front.ts";
-import { findingsField } from "../verdict/model/deployment_findings.ts";
-import { dataOfStack } from "../data/core/own_data.ts";
-import { otherProjectFolders } from "../data/core/renamed_project.ts";
+import { listedStack, stackDetails } from "../overview/core/stack_details.ts";
 
 /**
  * From this level on, a manager compares its own parse of the files with the client's digest of
@@ -91,39 +79,6 @@ const versionIn = (c: Context) => c.req.param("version") === "latest" ? undefine
 /** Reads a query parameter that is a whole number. */
 const queryNumber = (c: Context, name: string): number | undefined =>
   /^\d{1,15}$/.test(c.req.query(name) ?? "") ? Number(c.req.query(name)) : undefined;
-
-/**
- * A stack with its history, and with what has changed since its last deployment. `ListedStack`
- * explains the fields.
- */
-function listedStack(view: View, Name: string): ListedStack {
-  const current = currentVersion(view, Name);
-  const Differences = current ? differencesOf(view, current) : [];
-  const Deployed = current ? deployedBy(view, current) : [];
-  const origin = current && originOf(view, current);
-  const findings = findingsField(current && view.get("deployment", current.ID));
-  const withAborted = true;
-  const Versions = versionsOf(view, Name, withAborted);
-  return { Name, Versions, Differences, Deployed, ...origin, ...findings };
-}
-
-function stackDetails(view: View, name: string, NodeID: string): StackDetails {
-  const specs = servicesOf(view, name).map(({ Spec }) => Spec);
-  const Data = view.get("stack", name)?.Data ?? [];
-  const sources = [...specs.flatMap(mountsOf), ...Data].map(({ Source = "" }) => Source);
-  const OtherProjects = otherProjectFolders(view, name);
-  return {
-    ...listedStack(view, name),
-    Data,
-    NodeID,
-    Rules: rulesOfStack(view, name),
-    Services: specs.map(({ Name = "" }) => Name),
-    Folders: [...new Set(sources.filter((source) => source.startsWith("/")))],
-    UsedData: dataOfStack(view, name),
-    ...(OtherProjects.length > 0 && { OtherProjects }),
-    ...(!managerBelowFloor(view) && { ChecksMeaning: true }),
-  };
-}
 
 /** People are told how to delete the data of a removed stack, so all its users must be known. */
 async function withDownStacks(

@@ -3,11 +3,11 @@ import { callNode } from "@/src/model/calls/call_node.ts";
 import { clusterImage, storedAs } from "@/src/model/images/cluster_image.ts";
 import { taggedImage } from "@/src/model/images/tagged_image.ts";
 import { heldName, isFromEngine } from "@/src/features/images/model/engine_copy.ts";
-import { STACK_CALLS } from "@/src/features/stacks/model/stack_calls.ts";
 import type { StackState } from "../../model/stack_backup.ts";
 import type { JobRun } from "../../jobs/leader/job_run.ts";
 import { withoutDigest } from "@/src/model/images/image_digest.ts";
 import type { StackPart } from "@/src/features/volumes/jobs/model/stack_data.ts";
+import { FIND_IMAGE_CALLS } from "@/src/features/stacks/images/model/find_image_call.ts";
 
 /** The services' local images. `parts` is the saved data, whose first node is asked. */
 export async function localImages(
@@ -35,6 +35,8 @@ async function isLocal(run: JobRun, image: string, nodeId: string): Promise<bool
   // This image has a digest, which does not tell where it came from. If a deployment has found it
   // only in the engine, it has given it a second name there (`heldName`). So the node is asked.
   const args = { image: heldName(taggedImage(withoutDigest(image))), asksRegistry: false };
-  const answer = await callNode(run, nodeId, STACK_CALLS["find-image"], args, run).catch(() => {});
+  const answer = await callNode(run, nodeId, FIND_IMAGE_CALLS["find-image"], args, run).catch(
+    () => {},
+  );
   return answer === "here";
 }

@@ -20,7 +20,7 @@ import type { View } from "@/src/model/view.ts";
 import { SHARED_DATA_LABEL } from "@/src/model/data/volume.ts";
 import { currentVersion } from "../../versions/core/history.ts";
 import type { NeededMount } from "./needed_data.ts";
-import { stackOf } from "../../versions/core/old_versions.ts";
+import { stackOf } from "../../records/core/stack_services.ts";
 import { type NextWriter, nextWriter } from "./second_writers.ts";
 
 /** The stack that is deployed, and the folder of its project. */

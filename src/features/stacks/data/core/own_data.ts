@@ -13,8 +13,8 @@ import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { commonMounts } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
 import type { Volume, VolumePlace, VolumeUser } from "@/src/model/data/volume.ts";
-import type { KeptData } from "../../request/model/request.ts";
-import { stackOf } from "../../versions/core/old_versions.ts";
+import type { KeptData } from "../model/kept_data.ts";
+import { stackOf } from "../../records/core/stack_services.ts";
 import { isFormerFolder } from "../model/former_folders.ts";
 import { versionInUse } from "../../versions/model/stack_lookups.ts";
 

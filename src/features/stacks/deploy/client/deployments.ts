@@ -6,7 +6,8 @@
 import { FleetError, messageOf } from "@/src/base/errors.ts";
 import { type ApiClient, ApiError } from "@/src/client/client.ts";
 import { segment } from "@/src/client/query.ts";
-import type { DeployAnswer, DeployRequest, StackDetails } from "../../request/model/request.ts";
+import type { DeployAnswer, DeployRequest } from "../../request/model/request.ts";
+import type { StackDetails } from "../../overview/model/listed_stack.ts";
 import type { Deployment } from "../../records/model/stack.ts";
 import { BuildError } from "@/src/core/stack/build/build_error.ts";
 import type { JobSource } from "@/src/client/until_ended.ts";

@@ -5,34 +5,21 @@
 import { FleetError } from "@/src/base/errors.ts";
 import { performNoted } from "@/src/core/control/audit.ts";
 import type { Asker, ControlContext } from "@/src/core/control/context.ts";
-import { checkManagersKnow } from "@/src/core/control/manager_versions.ts";
 import { withoutSubnets } from "@/src/core/control/networks.ts";
 import { checkNotHeld } from "@/src/model/stacks/stack_hold.ts";
-import type { View } from "@/src/model/view.ts";
-import { storeStack, withOneOffs } from "../../records/core/data_list.ts";
+import { storeStack } from "../../records/core/data_list.ts";
+import { withOneOffs } from "../../records/core/stack_services.ts";
 import { startProjectOn } from "../../placement/core/home.ts";
-import type { DeploymentOrder } from "../../plan/model/deploy_arguments.ts";
+import type { DeployCall } from "../../plan/model/deploy_arguments.ts";
 import { withCurrentIds } from "../../writes/core/writes.ts";
 import { storeOriginals } from "../../project_files/core/store_originals.ts";
 import { currentVersion } from "../../versions/core/history.ts";
+import { checkManagersStore } from "../../records/core/manager_levels.ts";
 
-/**
- * The arguments of a deployment. `home` is given for a project that has no services yet: it is the
- * id of the node on which the project's services will run together.
- */
-export type DeployCall = DeploymentOrder & { readonly home?: string };
 export type WritesCall = Pick<
   DeployCall,
   "name" | "writes" | "freed" | "basedOn" | "home" | "originals"
 >;
-
-/**
- * Checks that all managers are new enough to store the tables of stacks. That is all that they need
- * to finish or cancel a deployment, or to take a stack down.
- * @throws FleetError unavailable
- */
-export const checkManagersStore = (view: View): void =>
-  checkManagersKnow(view, "stacks", "stored stacks", 3);
 
 /**
  * Performs the writes in their order.

@@ -9,13 +9,13 @@ import type { Transaction } from "@/src/core/store/transaction.ts";
 import { canonical } from "@/src/model/json.ts";
 import { timeMs } from "@/src/model/meta.ts";
 import { nodeName } from "@/src/model/nodes/node.ts";
-import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { isTerminal } from "@/src/model/tasks/task_state.ts";
 import { Deployment } from "../../records/model/stack.ts";
 import { withoutDataAdvice } from "../../verdict/core/emptied_data.ts";
 import { maybeFallBackToCopies } from "../../project_files/core/fall_back_to_copies.ts";
 import { judge } from "../../verdict/core/judge.ts";
 import { giveUp, openOperations } from "../../operations/core/records.ts";
+import { withConstraints } from "../../placement/core/constraints.ts";
 
 /**
  * Updates the deployment with this id.
@@ -66,11 +66,6 @@ export function endJudging(tx: Transaction): void {
     tx.update("deployment", { ...deployment, ...verdict, Step: "done" });
     removeTakeoverConstraints(tx, deployment);
   }
-}
-
-export function withConstraints(spec: ServiceSpec, Constraints: readonly string[]): ServiceSpec {
-  const task = spec.TaskTemplate;
-  return { ...spec, TaskTemplate: { ...task, Placement: { ...task?.Placement, Constraints } } };
 }
 
 /**

@@ -5,7 +5,7 @@
 import type { Transaction } from "@/src/core/store/transaction.ts";
 import type { Service } from "@/src/model/services/service.ts";
 import { firstRunMs, usualRunMs } from "@/src/model/tasks/clean_exits.ts";
-import type { DeployCall } from "./apply_writes.ts";
+import type { DeployCall } from "../../plan/model/deploy_arguments.ts";
 import type { Progress } from "../../records/model/stack.ts";
 import { keepsFindings } from "../../verdict/model/deployment_findings.ts";
 

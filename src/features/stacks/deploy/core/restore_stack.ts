@@ -14,8 +14,8 @@ import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { type ServicesToRestore, versionInUse } from "../../versions/model/stack_lookups.ts";
 import { withProtection } from "../../protection/model/protection.ts";
 import { carryOverRemoved } from "../../protection/core/carryovers.ts";
-import { withOneOffs } from "../../records/core/data_list.ts";
-import { imageOf } from "../../plan/core/missing_objects.ts";
+import { withOneOffs } from "../../records/core/stack_services.ts";
+import { imageOf } from "../../images/core/spec_image.ts";
 import { copyIds, NO_ORIGINALS } from "@/src/model/project_files/originals.ts";
 import { getsPlainTasks } from "@/src/model/containers/plain.ts";
 

@@ -4,10 +4,10 @@
  */
 import type { Asker, ControlContext } from "@/src/core/control/context.ts";
 import type { Service } from "@/src/model/services/service.ts";
-import { withOneOffs } from "../../records/core/data_list.ts";
+import { withOneOffs } from "../../records/core/stack_services.ts";
 import { applyWrites } from "./apply_writes.ts";
 import { newDeployment, openDeployment } from "./open_deployment.ts";
-import type { Write } from "../../plan/model/deploy_arguments.ts";
+import type { Write } from "../../writes/model/write.ts";
 import { type Deployment, type Progress, recordId } from "../../records/model/stack.ts";
 import { stopLimitMs } from "../../operations/core/stop_progress.ts";
 import { beginOperation } from "../../operations/core/records.ts";

@@ -20,7 +20,7 @@ import { makePlan, MAX_PLAN_ATTEMPTS, type Planned } from "../../plan/handlers/p
 import { beginPlanning, type Planning, readCluster } from "../../plan/handlers/planning.ts";
 import { sendMovedFiles } from "../../project_files/handlers/moved_files.ts";
 import { refuseOpening } from "../../protection/core/opened_domains.ts";
-import { stackOf } from "../../versions/core/old_versions.ts";
+import { stackOf } from "../../records/core/stack_services.ts";
 import { OtherMeaningError } from "../../plan/handlers/check_meaning.ts";
 
 /**
@@ -95,7 +95,8 @@ async function deploy(planning: Planning, planned: Planned): Promise<DeployAnswe
   const { parts, signal, input: { request } } = planning;
   const { args, draft } = planned;
   if (startsServices(request)) await refusePaused(parts.own, planned.unchanged, signal);
-  const fileWarnings = await sendMovedFiles(parts, draft, request.Folder?.Node, signal);
+  const project = { stack: args.name, paths: draft.paths, services: draft.plan.services };
+  const fileWarnings = await sendMovedFiles(parts, project, request.Folder?.Node, signal);
   const answer = { ...planned.answer, Warnings: [...planned.answer.Warnings, ...fileWarnings] };
   if (request.Run) {
     const replicas = replicasOf(draft.plan.services[0]!.spec);

@@ -9,7 +9,7 @@ import { FleetError } from "@/src/base/errors.ts";
 import { fnv32 } from "@/src/base/fnv.ts";
 import { STACK_LABEL } from "@/src/core/stack/naming.ts";
 import type { View } from "@/src/model/view.ts";
-import { withOneOffs } from "../../records/core/data_list.ts";
+import { withOneOffs } from "../../records/core/stack_services.ts";
 import type { Deployment } from "../../records/model/stack.ts";
 
 /**

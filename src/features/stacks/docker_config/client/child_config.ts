@@ -5,8 +5,14 @@
  * arguments would show a proxy's password to all users of the machine.
  */
 import { filterValues } from "@/src/base/records.ts";
-import type { BuildContext } from "../../build/client/build_context.ts";
-import { configFolder, proxyEntry, readDockerConfig, sectionOf } from "./docker_config.ts";
+import {
+  configFolder,
+  type Connection,
+  type Environment,
+  proxyEntry,
+  readDockerConfig,
+  sectionOf,
+} from "./docker_config.ts";
 
 /** Disposing of it removes the private copy. */
 export interface ChildConfig extends AsyncDisposable {
@@ -20,7 +26,7 @@ export interface ChildConfig extends AsyncDisposable {
  * no copy and no variables are needed.
  */
 export async function childConfig(
-  context: Pick<BuildContext, "env" | "client" | "via">,
+  context: Connection & { readonly env: Environment },
 ): Promise<ChildConfig> {
   const { env } = context;
   const config = await readDockerConfig(env) ?? {};

@@ -6,7 +6,7 @@ import { maybeJson } from "@/src/base/parse_json.ts";
 import { type Proxies, PROXY_KINDS } from "../model/proxies.ts";
 import type { FileEnvironment } from "../../read/client/file_context.ts";
 
-type Environment = Pick<FileEnvironment, "variable" | "readFile">;
+export type Environment = Pick<FileEnvironment, "variable" | "readFile">;
 export type Settings = Readonly<Record<string, unknown>>;
 
 export const LOCAL_ENGINE = "unix:///var/run/docker.sock";

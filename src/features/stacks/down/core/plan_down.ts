@@ -4,11 +4,10 @@
 import type { RouteParts } from "@/src/api/routes/parts.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import { stackService } from "@/src/model/stacks/compose_labels.ts";
-import { withOneOffs } from "../../records/core/data_list.ts";
-import { checkManagersStore } from "../../deploy/core/apply_writes.ts";
-import { stackOf } from "../../versions/core/old_versions.ts";
-import type { Write } from "../../writes/core/writes.ts";
-import type { DownRequest } from "../../request/model/request.ts";
+import { stackOf, withOneOffs } from "../../records/core/stack_services.ts";
+import { checkManagersStore } from "../../records/core/manager_levels.ts";
+import type { Write } from "../../writes/model/write.ts";
+import type { DownRequest } from "../model/down_request.ts";
 import { joinRefusals } from "../../writes/core/joined_refusals.ts";
 import { rehearse } from "../../writes/core/rehearsal.ts";
 import { planOperation } from "../../operations/handlers/begin_operation.ts";

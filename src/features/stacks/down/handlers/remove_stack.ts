@@ -4,7 +4,7 @@
  */
 import type { RouteParts } from "@/src/api/routes/parts.ts";
 import { FleetError, kindOf, messageOf } from "@/src/base/errors.ts";
-import { withOneOffs } from "../../records/core/data_list.ts";
+import { withOneOffs } from "../../records/core/stack_services.ts";
 import { dependencyGroups } from "@/src/model/services/dependencies.ts";
 import { takeDown, untilStopped } from "./take_down.ts";
 import { idsInStack } from "../core/plan_down.ts";

@@ -14,7 +14,7 @@ import type { NodeData, Volume } from "@/src/model/data/volume.ts";
 import { otherApp, outsideUser, wasUsedBy } from "../../data/core/own_data.ts";
 import { dataOfDownStacks } from "../../data/handlers/file_data.ts";
 import type { UsersByNode } from "@/src/model/data/plain_user.ts";
-import type { Removal } from "../../request/model/request.ts";
+import type { Removal } from "../model/down_request.ts";
 import { reservationOf } from "@/src/core/data/jobs/reservation.ts";
 import type { OwnVolume } from "./own_volumes.ts";
 

@@ -8,7 +8,7 @@ import { nodesData } from "@/src/api/data_feature.ts";
 import type { RouteParts } from "@/src/api/routes/parts.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import { dataOfServices } from "../../data/core/own_data.ts";
-import type { DownAnswer, DownRequest, Removal } from "../../request/model/request.ts";
+import type { DownAnswer, DownRequest, Removal } from "../model/down_request.ts";
 import type { Deployment } from "../../records/model/stack.ts";
 import { checkProtectionLasts } from "../../protection/handlers/check_removal.ts";
 import { IN_PROCESS } from "../../request/handlers/compose_reader.ts";

@@ -13,7 +13,7 @@ import { copyOf } from "@/src/model/images/cluster_image.ts";
 import { isImageReference } from "@/src/model/images/image_reference.ts";
 import { LOOKUP_MS } from "@/src/model/images/pinned_image.ts";
 import { pullProblem } from "@/src/model/images/pull_problem.ts";
-import type { ImagePlace } from "../../model/stack_calls.ts";
+import type { ImagePlace } from "../model/find_image_call.ts";
 
 /**
  * Says where this node can get an image: `here` in its engine, from its `registry`, or `nowhere`.

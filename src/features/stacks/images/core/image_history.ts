@@ -5,12 +5,23 @@
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { writtenSources } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
-import { servicesOf } from "../../records/core/data_list.ts";
+import { servicesOf } from "../../records/core/stack_services.ts";
 import { historyOf } from "../../versions/core/history.ts";
-import { imageOf } from "../../plan/core/missing_objects.ts";
+import { imageOf } from "./spec_image.ts";
 import { updatedImages } from "@/src/features/updates/job/model/update.ts";
 import { clusterImage } from "@/src/model/images/cluster_image.ts";
 import { taggedImage } from "@/src/model/images/tagged_image.ts";
+import type { ObservedStack } from "@/src/core/stack/plan/plan.ts";
+
+/** What a stack runs and has run, as far as the choice of its images depends on it. */
+export interface ImageHistory {
+  /** The stack's objects in the cluster. */
+  readonly observed: ObservedStack;
+  /** The image that each service has run last. */
+  readonly ran: ReadonlyMap<string, string>;
+  /** The images of all versions of the stack, each with the time of its last deployment. */
+  readonly earlier: ReadonlyMap<string, string>;
+}
 
 /** The image that has last run on the stack's present data, by the name of each service. */
 export function lastImages(view: View, stack: string): Map<string, string> {

@@ -8,7 +8,7 @@ import { rulesOfServices } from "@/src/core/stack/rules.ts";
 import { clusterImage } from "@/src/model/images/cluster_image.ts";
 import { settingsOf } from "@/src/model/containers/container_settings.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
-import { imageOf } from "../../plan/core/missing_objects.ts";
+import { imageOf } from "./spec_image.ts";
 import type { DeployRequest } from "../../request/model/request.ts";
 
 /**

@@ -20,3 +20,6 @@ export function withPolicy(spec: ServiceSpec, policy: "missing" | "never"): Serv
   const Labels = { ...task?.ContainerSpec?.Labels, ...settingLabels({ pull_policy: policy }) };
   return { ...spec, TaskTemplate: { ...task, ContainerSpec: { ...task?.ContainerSpec, Labels } } };
 }
+
+export const imageOf = (spec?: ServiceSpec): string =>
+  spec?.TaskTemplate?.ContainerSpec?.Image ?? "";

@@ -6,10 +6,11 @@ import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { View } from "@/src/model/view.ts";
 import { historyOf } from "../../versions/core/history.ts";
 import { runsTheSame } from "../../versions/core/same_versions.ts";
-import { imageOf } from "../../plan/core/missing_objects.ts";
+import { imageOf } from "./spec_image.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import type { Source, Version } from "../../records/model/stack.ts";
-import { specsOf, type Write } from "../../writes/core/writes.ts";
+import { specsOf } from "../../writes/core/writes.ts";
+import type { Write } from "../../writes/model/write.ts";
 import { areAlike, lastImages } from "./image_history.ts";
 
 /** One warning for each service that gets an image whose last try was undone. */

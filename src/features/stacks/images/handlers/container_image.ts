@@ -1,7 +1,7 @@
 /** Reads the image of a service's container on this node, and restores that image's tag. */
 import type { ServicePlan } from "@/src/core/stack/plan/plan.ts";
 import { taggedImage } from "@/src/model/images/tagged_image.ts";
-import { imageOf } from "../../plan/core/missing_objects.ts";
+import { imageOf } from "../core/spec_image.ts";
 import type { ImageSources } from "./image_sources.ts";
 
 /** The image id of the service's container on this engine. Undefined if it has none here. */

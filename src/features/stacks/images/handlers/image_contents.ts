@@ -4,7 +4,7 @@ import { hasOneReplica, mountedPaths } from "@/src/core/stack/convert/unnamed_vo
 import { clusterImage } from "@/src/model/images/cluster_image.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { sharesOf } from "@/src/model/services/sharing.ts";
-import { imageOf } from "../../plan/core/missing_objects.ts";
+import { imageOf } from "../core/spec_image.ts";
 import type { EngineImage } from "./image_sources.ts";
 import { hasComposeRules, hasPolicyNever, pullsNow } from "../core/pull_rules.ts";
 import type { ImageWork } from "./image_work.ts";

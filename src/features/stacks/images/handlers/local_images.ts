@@ -11,14 +11,20 @@ import { isImageReference } from "@/src/model/images/image_reference.ts";
 import { pinnedSpec } from "@/src/model/images/pinned_image.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { taggedImage } from "@/src/model/images/tagged_image.ts";
-import { imageOf } from "../../plan/core/missing_objects.ts";
+import {
+  digestInPin,
+  imageOf,
+  isPinOf,
+  policyOf,
+  withImage,
+  withPolicy,
+} from "../core/spec_image.ts";
 import type { DeployRequest } from "../../request/model/request.ts";
 import type { EngineImage, ImageSources } from "./image_sources.ts";
 import { forced } from "@/src/model/services/service.ts";
 import type { Choice, Local } from "./image_choice.ts";
 import { knownDigest, lastingDigest } from "./lasting_digest.ts";
 import { isLaterThanContainer, isLaterThanPin, isTaggedAfter } from "./later_image.ts";
-import { digestInPin, isPinOf, policyOf, withImage, withPolicy } from "../core/spec_image.ts";
 
 /**
  * Gives a service the engine's image of its tag, unless the service has run a later one. If the

@@ -8,7 +8,7 @@ import type { ServicePlan } from "@/src/core/stack/plan/plan.ts";
 import { clusterImage } from "@/src/model/images/cluster_image.ts";
 import type { Distribution } from "@/src/model/images/pinned_image.ts";
 import { isPullLimit, pullLimitError } from "@/src/model/images/pull_limit.ts";
-import { imageOf } from "../../plan/core/missing_objects.ts";
+import { imageOf } from "../core/spec_image.ts";
 import { digestOf } from "./image_sources.ts";
 import { pullsNow } from "../core/pull_rules.ts";
 import { mayPull } from "./image_contents.ts";

@@ -11,12 +11,12 @@ import { type Node, nodeName } from "@/src/model/nodes/node.ts";
 import { nodeOfProject, projectOf } from "@/src/model/stacks/project_home.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { View } from "@/src/model/view.ts";
-import { imageOf } from "../../plan/core/missing_objects.ts";
-import { STACK_CALLS } from "../../model/stack_calls.ts";
+import { imageOf } from "../core/spec_image.ts";
 import type { PullFailure } from "./image_sources.ts";
+import { FIND_IMAGE_CALLS } from "../model/find_image_call.ts";
 
 const MAX_ASKED_NODES = 32;
-const CALL = STACK_CALLS["find-image"];
+const CALL = FIND_IMAGE_CALLS["find-image"];
 
 /** An image that this node lacks and cannot get, with the spec of the service that needs it. */
 interface Missing {

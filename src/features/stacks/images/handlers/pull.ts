@@ -9,7 +9,7 @@ import { readLines } from "@/src/base/lines.ts";
 import { maybeJson } from "@/src/base/parse_json.ts";
 import { isImageReference } from "@/src/model/images/image_reference.ts";
 import { taggedImage } from "@/src/model/images/tagged_image.ts";
-import type { PullAnswer, PullRequest } from "../../request/model/request.ts";
+import type { PullAnswer, PullRequest } from "../model/pull_request.ts";
 
 const PULL_TIMEOUT_MS = 30 * 60_000;
 const MAX_LINE_CHARS = 64 * 1024;

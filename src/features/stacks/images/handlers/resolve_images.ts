@@ -15,7 +15,7 @@ import { clusterImage } from "@/src/model/images/cluster_image.ts";
 import { isImageReference } from "@/src/model/images/image_reference.ts";
 import { type Distribution, pinnedSpec } from "@/src/model/images/pinned_image.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
-import { imageOf } from "../../plan/core/missing_objects.ts";
+import { imageOf, withPolicy } from "../core/spec_image.ts";
 import type { DeployRequest } from "../../request/model/request.ts";
 import type { Version } from "../../records/model/stack.ts";
 import { lacksHealthCheck, newVolumesOf } from "./image_contents.ts";
@@ -24,8 +24,7 @@ import { restoreTag } from "./container_image.ts";
 import type { ImageWork } from "./image_work.ts";
 import { withLocalImage } from "./local_images.ts";
 import { lookUpImage } from "./look_up_image.ts";
-import { withPolicy } from "../core/spec_image.ts";
-import type { ImageHistory } from "./image_choice.ts";
+import type { ImageHistory } from "../core/image_history.ts";
 import { checkOtherSources } from "./missing_image.ts";
 import { withBuiltOrRestoredImage } from "../core/built_or_restored.ts";
 import {

@@ -2,7 +2,7 @@
  * Sentences about a project whose files lack an edit that was made in the cluster, for example in
  * the dashboard. Such files are "behind", and may name an older image than the one that runs.
  */
-import type { Origin } from "../../request/model/request.ts";
+import type { Origin } from "../../versions/model/origin.ts";
 
 /** A service whose files name an older image than the one that it has got in the cluster. */
 export interface ImageBehind {

@@ -9,7 +9,7 @@ import { sharingObstacle } from "@/src/model/networks/shared_networks.ts";
 import { nodeName } from "@/src/model/nodes/node.ts";
 import type { Service } from "@/src/model/services/service.ts";
 import type { View } from "@/src/model/view.ts";
-import { stackOf } from "../../versions/core/old_versions.ts";
+import { stackOf } from "../../records/core/stack_services.ts";
 import { type FoundNetwork, MAX_CONTAINERS } from "../model/local_network.ts";
 
 /** Options of a bridge with the values that a network of the cluster has too. */

@@ -7,8 +7,8 @@ import { messageOf } from "@/src/base/errors.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
 import type { Network } from "@/src/model/networks/network.ts";
 import type { Leader } from "@/src/roles/manager/cluster_work.ts";
-import { STACK_CALLS } from "../../model/stack_calls.ts";
 import { noteProblem, noteRemoval } from "../core/share_progress.ts";
+import { SHARING_CALLS } from "../model/sharing_calls.ts";
 
 const RETRY_MS = 2_000;
 
@@ -46,13 +46,13 @@ async function removeLocal(
   const node = leader.store.get("node", nodeId);
   if (node && node.Status.State !== "ready") return;
   const found = node &&
-    await callNode(leader, nodeId, STACK_CALLS["local-network"], { name }, { signal });
+    await callNode(leader, nodeId, SHARING_CALLS["local-network"], { name }, { signal });
   for (const local of found ?? []) {
     // A container may have joined since the command. Its task must be stored before it is cut off.
     const args = { id: ID, local: { ...local, NodeID: nodeId } };
     await leader.perform("network.adopt", args);
     const removal = { engineId: local.EngineID, known: local.Containers.map(({ ID }) => ID) };
-    await callNode(leader, nodeId, STACK_CALLS["remove-local-network"], removal, { signal });
+    await callNode(leader, nodeId, SHARING_CALLS["remove-local-network"], removal, { signal });
   }
   await leader.writer.write((tx) => noteRemoval(tx, ID, nodeId), signal);
 }

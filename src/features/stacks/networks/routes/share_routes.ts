@@ -9,16 +9,16 @@ import { knowsCall } from "@/src/model/calls/node_call.ts";
 import { upgradeRefusal } from "@/src/model/cluster/floor.ts";
 import { bool, obj, opt } from "@/src/model/json.ts";
 import { type Node, nodeName } from "@/src/model/nodes/node.ts";
-import { STACK_CALLS } from "../../model/stack_calls.ts";
 import { rehearseSharing, standInsOf } from "../core/share.ts";
 import { shareProgress } from "../core/share_progress.ts";
 import type { FoundNetwork, ShareAnswer, ShareProgress } from "../model/local_network.ts";
 import { next } from "@/src/api/routes/next.ts";
-import { stackOf } from "../../versions/core/old_versions.ts";
+import { stackOf } from "../../records/core/stack_services.ts";
 import { endsJudging, isOnlyWatched } from "../../versions/model/stack_lookups.ts";
+import { SHARING_CALLS } from "../model/sharing_calls.ts";
 
 const NODES_AT_ONCE = 16;
-const READ = STACK_CALLS["local-network"];
+const READ = SHARING_CALLS["local-network"];
 
 export const shareRoutes: readonly Route[] = [
   route("POST /fleet/networks/:id/share", "Make a local network one of the cluster", {

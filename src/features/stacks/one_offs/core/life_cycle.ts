@@ -20,7 +20,7 @@ import type { View } from "@/src/model/view.ts";
 import { sentenceOf } from "@/src/model/tasks/wait.ts";
 import type { RunEnd } from "../model/one_off.ts";
 import { spareParts } from "../../versions/core/packed_secrets.ts";
-import { stackOf } from "../../versions/core/old_versions.ts";
+import { stackOf } from "../../records/core/stack_services.ts";
 import { stateOf } from "@/src/core/orchestrator/service_state.ts";
 
 /** A one-off container outlives the manager that has its client by at most this time. */

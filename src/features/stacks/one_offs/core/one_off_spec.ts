@@ -23,7 +23,7 @@ import type { ServiceSpec, TaskSpec } from "@/src/model/services/service_spec.ts
 import { JOINED_BY_LABEL } from "@/src/model/services/sharing.ts";
 import { cleanPath } from "@/src/model/data/task_data.ts";
 import { VOLUMES_LABEL } from "@/src/model/data/volume.ts";
-import type { RunRequest } from "../model/one_off.ts";
+import type { RunRequest } from "../../request/model/run_request.ts";
 
 /** Labels that bring requests to a service, or that start, stop, count or back up its tasks. */
 const SERVER_LABELS =

@@ -3,32 +3,11 @@
  * `fleet compose run`. Both directions use Docker's multiplexed frames. A frame carries input,
  * output, or a `ClientMessage` or `ManagerMessage` as JSON.
  */
-import { bool, type Infer, obj, opt, str, uint } from "@/src/model/json.ts";
+import { bool, type Infer, obj, opt } from "@/src/model/json.ts";
+import { Size } from "../../request/model/run_request.ts";
 
 /** The type of a frame, which is its first byte. */
 export const FRAME = { input: 0, stdout: 1, stderr: 2, message: 3 } as const;
-
-const Size = obj({ Rows: uint, Columns: uint });
-
-/** The arguments of `fleet compose run` that the compose file cannot express. */
-export const RunRequest = obj({
-  /** The service's key in the compose file. */
-  Service: str,
-  /** The name of the one-off container, without the stack's name before it. */
-  Name: str,
-  Detach: opt(bool),
-  /** Whether the container stays for a day after its end. */
-  Keep: opt(bool),
-  /** Whether the container starts without waiting for the service's dependencies. */
-  NoDeps: opt(bool),
-  /** Whether the container publishes the service's ports. */
-  Ports: opt(bool),
-  /** Whether the container gets the service's network aliases. */
-  Aliases: opt(bool),
-  /** The size of the client's terminal, if it has one. */
-  Size: opt(Size),
-});
-export type RunRequest = Infer<typeof RunRequest>;
 
 /**
  * `End` closes the container's input, and `Size` resizes its terminal. A lost connection does not

@@ -14,7 +14,7 @@ import { isStopped } from "@/src/model/services/stopped.ts";
 import type { View } from "@/src/model/view.ts";
 import { isStop, type NewOperation, type Target } from "../model/operation.ts";
 import { updateFor } from "../model/operation_spec.ts";
-import type { Write } from "../../plan/model/deploy_arguments.ts";
+import type { Write } from "../../writes/model/write.ts";
 import { lostNodes, stopProgress } from "./stop_progress.ts";
 import { startProgress } from "./start_progress.ts";
 import { needsOf } from "./verdict.ts";

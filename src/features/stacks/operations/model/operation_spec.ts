@@ -7,7 +7,7 @@ import type { UpdateOrder } from "@/src/model/services/service.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { isStopped, stoppedSpec, withStop } from "@/src/model/services/stopped.ts";
 import { isStop, type Operation, type Target } from "./operation.ts";
-import { withFiles } from "../../request/model/request.ts";
+import { withFiles } from "../../project_files/model/service_files.ts";
 
 /**
  * Returns the service's new spec. `order` says whether an old task stops before its successor

@@ -4,7 +4,7 @@
  */
 import type { View } from "@/src/model/view.ts";
 import { findingsField } from "../../verdict/model/deployment_findings.ts";
-import type { DeploymentRecord, StackVersion } from "../../request/model/request.ts";
+import type { DeploymentRecord, StackVersion } from "../model/listed_stack.ts";
 import {
   findVersion,
   hasRun,

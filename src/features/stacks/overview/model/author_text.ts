@@ -1,4 +1,4 @@
-import type { StackVersion } from "../../request/model/request.ts";
+import type { StackVersion } from "./listed_stack.ts";
 
 /** Who has made a version, and why, as the words after "by". */
 export function authorText(

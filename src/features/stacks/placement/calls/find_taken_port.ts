@@ -14,10 +14,10 @@ import {
   type AskedPort,
   FIRST_CLIENT_PORT,
   MAX_ASKED_PORTS,
-  STACK_CALLS,
-} from "../../model/stack_calls.ts";
+  PLACEMENT_CALLS,
+} from "../model/placement_calls.ts";
 
-const CALL = STACK_CALLS["port-users"];
+const CALL = PLACEMENT_CALLS["port-users"];
 
 /**
  * A sentence about the first taken port. Undefined also if the node cannot tell.

@@ -8,10 +8,10 @@ import { isBelowFloor } from "@/src/model/cluster/floor.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { portsToAsk, type TakenPorts } from "../model/taken_ports.ts";
-import { STACK_CALLS } from "../../model/stack_calls.ts";
+import { PLACEMENT_CALLS } from "../model/placement_calls.ts";
 
 const MAX_ASKED_NODES = 32;
-const CALL = STACK_CALLS["port-users"];
+const CALL = PLACEMENT_CALLS["port-users"];
 
 /**
  * Returns the programs that listen at the services' new ports, by node id and then by a key such as

@@ -26,7 +26,7 @@ import { hostShares, ownerNames } from "@/src/model/services/sharing.ts";
 import { cleanPath, isDataName, writtenSources } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
 import { VOLUMES_LABEL } from "@/src/model/data/volume.ts";
-import { servicesOf } from "../../records/core/data_list.ts";
+import { servicesOf } from "../../records/core/stack_services.ts";
 import { isSpread, nodeOfProject } from "@/src/model/stacks/project_home.ts";
 
 /** The machine's address on the engine's default bridge. */

@@ -6,12 +6,12 @@ import type { Backend } from "@/src/api/backend.ts";
 import { nodeLink } from "@/src/api/node_answer.ts";
 import { isBelowFloor } from "@/src/model/cluster/floor.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
-import { equipmentText, STACK_CALLS } from "../../model/stack_calls.ts";
+import { equipmentText, PLACEMENT_CALLS } from "../model/placement_calls.ts";
 
 const MAX_ASKED_NODES = 32;
 /** A node's report reaches the store within this time. */
 const MAX_WAIT_MS = 3_000;
-const CALL = STACK_CALLS.equipment;
+const CALL = PLACEMENT_CALLS.equipment;
 
 /**
  * Makes the nodes report now, and resolves once the store has their reports. By themselves, they

@@ -15,7 +15,7 @@ import type { View } from "@/src/model/view.ts";
 import type { Renewal } from "../../data/core/anonymous_volumes.ts";
 import type { DeployRequest } from "../../request/model/request.ts";
 import { withLastProxies } from "./planned_proxies.ts";
-import { earlierImages, lastImages } from "../../images/core/image_history.ts";
+import { earlierImages, type ImageHistory, lastImages } from "../../images/core/image_history.ts";
 import type { Version } from "../../records/model/stack.ts";
 import { FirstNodes } from "../../placement/core/first_nodes.ts";
 import { withMachines } from "../../placement/core/machine_ties.ts";
@@ -34,7 +34,7 @@ import { withProtection } from "../../protection/model/protection.ts";
 import { currentVersion } from "../../versions/core/history.ts";
 import { plannedStandby } from "../../standby/core/file_standby.ts";
 
-export interface Draft {
+export interface Draft extends ImageHistory {
   /** The objects that the whole file asks for. */
   readonly desired: DesiredStack;
   /** For the new version: the file's standby, and the logins and allowed addresses that it gives. */
@@ -46,18 +46,12 @@ export interface Draft {
   readonly paths: PlacedPaths;
   /** The secrets and configs, each with what the deployment does to it. */
   readonly files: readonly PlannedFile[];
-  /** The stack's objects in the cluster. */
-  readonly observed: ObservedStack;
   /** The plan for the whole file. */
   readonly whole: StackPlan;
   /** The plan for the selected services. */
   readonly plan: StackPlan;
   /** The stack's newest version that has run. */
   readonly current: Version | undefined;
-  /** The image that each service has run last. */
-  readonly ran: ReadonlyMap<string, string>;
-  /** The images of all versions of the stack, each with the time of its last deployment. */
-  readonly earlier: ReadonlyMap<string, string>;
   /** What the deployment does to the app's standby, as lines of the plan. */
   readonly standbyLines?: readonly string[];
   /** Warnings for the person. */

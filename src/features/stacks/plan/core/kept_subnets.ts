@@ -1,48 +1,17 @@
-/**
- * When fleet takes a project over from Docker Compose, its networks keep their subnets. This file
- * finds those "kept subnets", which outlive `fleet down` in the stack's record, and gives them to
- * the networks that a deployment creates.
- */
+/** Gives the networks that a deployment creates the subnets that they had under Docker Compose. */
 import { keptSubnetObstacle } from "@/src/core/allocator/kept_subnets.ts";
 import { withoutSubnets } from "@/src/core/control/networks.ts";
 import { Transaction } from "@/src/core/store/transaction.ts";
 import { managerBelow } from "@/src/model/levels.ts";
-import {
-  canYield,
-  type KeptSubnet,
-  keptSubnetOf,
-  lossSentence,
-  withKeptSubnet,
-} from "@/src/model/networks/kept_subnets.ts";
+import { canYield, lossSentence, withKeptSubnet } from "@/src/model/networks/kept_subnets.ts";
 import type { NetworkSpec } from "@/src/model/networks/network.ts";
 import { nodeName } from "@/src/model/nodes/node.ts";
 import { isNodeNetwork } from "@/src/model/networks/node_networks.ts";
 import type { View } from "@/src/model/view.ts";
 import type { DeploymentOrder } from "../model/deploy_arguments.ts";
 import type { DeployRequest } from "../../request/model/request.ts";
-import { stackOf } from "../../versions/core/old_versions.ts";
-
-/** The most networks of one stack that keep their subnets while it is down. */
-const MAX_KEPT = 100;
 
 type NodeSubnets = NonNullable<DeploymentOrder["freed"]>;
-
-/** The stack's kept subnets by network name. A network that exists overrides the stack's record. */
-export function keptSubnets(view: View, stack: string): Record<string, KeptSubnet> {
-  const ofPresentNetworks = [...view.all("network")]
-    .filter((network) => stackOf(network) === stack)
-    .flatMap(({ Spec }) => {
-      const kept = keptSubnetOf(Spec);
-      return kept ? [[Spec.Name ?? "", kept] as const] : [];
-    })
-    .sort(([nameA], [nameB]) => nameA < nameB ? -1 : 1);
-  const ofRemovedNetworks = Object.entries(view.get("stack", stack)?.Subnets ?? {})
-    .filter(([name]) => !view.byName("network", name));
-  const entries = [...ofPresentNetworks, ...ofRemovedNetworks].slice(0, MAX_KEPT);
-  // No subnet is kept while a manager is too old to know kept subnets.
-  if (entries.length === 0 || managerBelow(view, "stacks", 5)) return {};
-  return Object.fromEntries(entries);
-}
 
 interface Deploying {
   readonly stack: string;

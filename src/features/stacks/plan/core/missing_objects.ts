@@ -7,13 +7,10 @@ import { standInName } from "@/src/model/networks/node_networks.ts";
 import type { ObservedStack, StackPlan } from "@/src/core/stack/plan/plan.ts";
 import { referencesOf } from "@/src/core/stack/plan/references.ts";
 import { clusterImage, isDigest } from "@/src/model/images/cluster_image.ts";
-import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { View } from "@/src/model/view.ts";
+import { imageOf } from "../../images/core/spec_image.ts";
 
 const ENGINE_NETWORKS = ["bridge", "host", "none"];
-
-export const imageOf = (spec?: ServiceSpec): string =>
-  spec?.TaskTemplate?.ContainerSpec?.Image ?? "";
 
 export function missingObjects(
   view: View,

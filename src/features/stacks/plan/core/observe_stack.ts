@@ -13,7 +13,7 @@ import type { Service } from "@/src/model/services/service.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { failedForGood } from "@/src/model/tasks/task_endings.ts";
 import type { View } from "@/src/model/view.ts";
-import { servicesOf } from "../../records/core/data_list.ts";
+import { servicesOf } from "../../records/core/stack_services.ts";
 import { finishedOf } from "./finished_services.ts";
 import type { PlannedFile } from "../../writes/core/writes.ts";
 import type { PlanInput } from "../handlers/read_request.ts";

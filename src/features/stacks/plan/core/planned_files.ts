@@ -10,7 +10,7 @@ import { coversStack, type Person } from "@/src/model/access/person.ts";
 import { isRepoSecret } from "@/src/model/stacks/repo_names.ts";
 import type { View } from "@/src/model/view.ts";
 import type { Version } from "../../records/model/stack.ts";
-import { stackOf } from "../../versions/core/old_versions.ts";
+import { stackOf } from "../../records/core/stack_services.ts";
 import { areSameFile } from "../../project_files/core/rollback_copies.ts";
 import { fileLabels, type PlannedFile } from "../../writes/core/writes.ts";
 

@@ -11,7 +11,7 @@ import type { View } from "@/src/model/view.ts";
 import { carryoversOf } from "../../protection/model/carryover.ts";
 import { type Proxies, proxiesOf, withProxies } from "../../docker_config/model/proxies.ts";
 import type { DeployRequest } from "../../request/model/request.ts";
-import { servicesOf } from "../../records/core/data_list.ts";
+import { servicesOf } from "../../records/core/stack_services.ts";
 
 const isEmpty = (proxies: Proxies = {}): boolean => Object.keys(proxies).length === 0;
 

@@ -14,8 +14,7 @@ import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { View } from "@/src/model/view.ts";
 import { declaredVolumes } from "../../records/core/named_volumes.ts";
 import { recordId } from "../../records/model/stack.ts";
-import { servicesOf } from "../../records/core/data_list.ts";
-import { stackOf } from "../../versions/core/old_versions.ts";
+import { servicesOf, stackOf } from "../../records/core/stack_services.ts";
 
 /**
  * The services of each stack's newest version that do not exist now, as after `fleet down`. Their

@@ -13,7 +13,7 @@ import type { ServicePlan } from "@/src/core/stack/plan/plan.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
 import { MACHINE_CALLS } from "@/src/model/calls/kernel_calls.ts";
 import type { NodeData } from "@/src/model/data/volume.ts";
-import type { FreedSubnet } from "../../core/methods.ts";
+import type { FreedSubnet } from "../../writes/model/write.ts";
 import { missingVolumes } from "../../data/calls/external_volumes.ts";
 import type { DeployRequest } from "../../request/model/request.ts";
 import type { Version } from "../../records/model/stack.ts";

@@ -5,7 +5,7 @@
  */
 import type { RouteParts } from "@/src/api/routes/parts.ts";
 import type { View } from "@/src/model/view.ts";
-import type { FreedSubnet } from "../../core/methods.ts";
+import type { FreedSubnet } from "../../writes/model/write.ts";
 import type { DeployRequest } from "../../request/model/request.ts";
 import { Images } from "../../images/handlers/resolve_images.ts";
 import { type PlanInput, readRequest } from "./read_request.ts";

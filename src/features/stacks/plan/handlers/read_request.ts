@@ -12,7 +12,7 @@ import type { Person } from "@/src/model/access/person.ts";
 import { NETWORK_LABEL } from "@/src/model/networks/network.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { View } from "@/src/model/view.ts";
-import { checkManagersDeploy } from "../../core/methods.ts";
+import { checkManagersDeploy } from "../../records/core/manager_levels.ts";
 import type { DeployRequest } from "../../request/model/request.ts";
 import type { Source, Version } from "../../records/model/stack.ts";
 import type { TakenPorts } from "../../placement/model/taken_ports.ts";

@@ -3,56 +3,11 @@
  * leader. A safe update stores them while it saves the stack's data as a "checkpoint", so later
  * releases must be able to read them.
  */
-import { ConfigSpec } from "@/src/model/files/config.ts";
-import {
-  bool,
-  type Infer,
-  int,
-  labels,
-  list,
-  map,
-  obj,
-  oneOf,
-  opt,
-  str,
-  variant,
-} from "@/src/model/json.ts";
-import { NetworkSpec } from "@/src/model/networks/network.ts";
-import { SecretSpec } from "@/src/model/files/secret.ts";
-import { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { bool, type Infer, int, labels, list, map, obj, opt, str } from "@/src/model/json.ts";
 import { Goal, sourceFields, Stack, VersionCause } from "../../records/model/stack.ts";
-import { UPDATE_ORDERS } from "@/src/model/services/service.ts";
 import { Originals } from "@/src/model/project_files/originals_schema.ts";
 import { FileStandby } from "@/src/model/stacks/standby.ts";
-
-const call = <const M extends string, A extends Parameters<typeof obj>[0]>(method: M, args: A) =>
-  obj({ method: oneOf([method]), args: obj(args) });
-/** The object to change, and its version at the time of the plan. */
-const existing = { id: str, version: int };
-/** Gives a secret or config new data. Its services are updated too, but not the ids in `except`. */
-const rotation = { ...existing, data: str, labels: opt(labels), except: list(str) };
-
-/** One change of a deployment. Services name their networks, secrets and configs, without ids. */
-const Write = variant("method", [
-  call("service.create", { spec: ServiceSpec }),
-  call("service.update", {
-    ...existing,
-    spec: ServiceSpec,
-    order: opt(oneOf(UPDATE_ORDERS)),
-    /** If true, new containers mount the cluster's copies in place of the project's own files. */
-    onCopies: opt(bool),
-  }),
-  call("service.remove", { id: str }),
-  call("network.create", { spec: NetworkSpec }),
-  call("network.remove", { id: str }),
-  call("secret.create", { spec: SecretSpec }),
-  call("secret.update", { ...existing, spec: SecretSpec }),
-  call("secret.rotate", rotation),
-  call("config.create", { spec: ConfigSpec }),
-  call("config.update", { ...existing, spec: ConfigSpec }),
-  call("config.rotate", rotation),
-]);
-export type Write = Infer<typeof Write>;
+import { Write } from "../../writes/model/write.ts";
 
 export const DeploymentOrder = obj({
   /** The stack's name. */
@@ -118,3 +73,9 @@ export const DeploymentOrder = obj({
   givenUp: opt(list(obj({ name: str, nodeId: str }))),
 });
 export type DeploymentOrder = Infer<typeof DeploymentOrder>;
+
+/**
+ * The arguments of a deployment. `home` is given for a project that has no services yet: it is the
+ * id of the node on which the project's services will run together.
+ */
+export type DeployCall = DeploymentOrder & { readonly home?: string };

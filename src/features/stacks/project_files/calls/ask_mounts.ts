@@ -7,10 +7,10 @@ import { callNode, type NodeLink } from "@/src/model/calls/call_node.ts";
 import { knowsCall } from "@/src/model/calls/node_call.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import type { View } from "@/src/model/view.ts";
-import { STACK_CALLS } from "../../model/stack_calls.ts";
 import { boundPaths, type DetachedMount } from "../model/stale_files.ts";
+import { FILE_CALLS } from "../model/file_calls.ts";
 
-const CALL = STACK_CALLS["detached-mounts"];
+const CALL = FILE_CALLS["detached-mounts"];
 const MAX_NODES_AT_ONCE = 16;
 
 export interface MountAnswers {

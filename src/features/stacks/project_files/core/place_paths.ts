@@ -14,7 +14,7 @@ import type { View } from "@/src/model/view.ts";
 import type { DeployRequest } from "../../request/model/request.ts";
 import type { StackData, Version } from "../../records/model/stack.ts";
 import type { PlannedFile } from "../../writes/core/writes.ts";
-import { stackOf } from "../../versions/core/old_versions.ts";
+import { stackOf } from "../../records/core/stack_services.ts";
 import { packedSecrets } from "./packed_secrets.ts";
 import { placedFile } from "./placed_file.ts";
 import { isWrittenBy } from "./gets_copy.ts";

@@ -5,7 +5,7 @@
  */
 import type { ServicePlan } from "@/src/core/stack/plan/plan.ts";
 import type { View } from "@/src/model/view.ts";
-import { servicesOf } from "../../records/core/data_list.ts";
+import { servicesOf } from "../../records/core/stack_services.ts";
 import { changedOriginals } from "../model/way_back.ts";
 
 /**

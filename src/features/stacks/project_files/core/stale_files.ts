@@ -6,7 +6,8 @@
 import { isRollingOut, type Service } from "@/src/model/services/service.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import type { View } from "@/src/model/view.ts";
-import { boundPaths, type DetachedMount, type StaleFile } from "../model/stale_files.ts";
+import { boundPaths, type DetachedMount } from "../model/stale_files.ts";
+import type { StaleFile } from "../../records/model/stale_file.ts";
 
 /** The nodes' reports by the ids of tasks. */
 export type DetachedMounts = ReadonlyMap<string, readonly DetachedMount[]>;

@@ -10,7 +10,7 @@ import type { Original, Originals } from "@/src/model/project_files/originals_sc
 import type { Service } from "@/src/model/services/service.ts";
 import { trimmed } from "@/src/model/services/significant_spec.ts";
 import type { View } from "@/src/model/view.ts";
-import { stackOf } from "../../versions/core/old_versions.ts";
+import { stackOf } from "../../records/core/stack_services.ts";
 import { originalsAfterUndo, withoutEdits } from "../model/way_back.ts";
 import type { StackOriginals } from "./planned_originals.ts";
 import { recordEdits } from "./stored_edits.ts";

@@ -25,7 +25,7 @@ import { standbyOf } from "@/src/model/stacks/standby.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import { compareStates, isTerminal } from "@/src/model/tasks/task_state.ts";
 import type { View } from "@/src/model/view.ts";
-import { stackOf } from "../../versions/core/old_versions.ts";
+import { stackOf } from "../../records/core/stack_services.ts";
 import { type DetachedMounts, targetsOf } from "./stale_files.ts";
 
 /** A project's own file or folder that a running container has mounted. */

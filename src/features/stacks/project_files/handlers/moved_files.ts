@@ -16,7 +16,16 @@ import { isBelowFloor } from "@/src/model/cluster/floor.ts";
 import { stackService } from "@/src/model/stacks/compose_labels.ts";
 import type { View } from "@/src/model/view.ts";
 import { inProjectOn, sendEdit } from "../calls/send_edits.ts";
-import type { Draft } from "../../plan/core/draft_plan.ts";
+import type { PlacedPaths } from "../core/place_paths.ts";
+import type { ServicePlan } from "@/src/core/stack/plan/plan.ts";
+
+/** The project that a deployment or a restart brings from its folder. */
+interface SentProject {
+  readonly stack: string;
+  readonly paths: PlacedPaths;
+  /** The selected services. */
+  readonly services: readonly ServicePlan[];
+}
 
 /** A path of the project whose data is on another node now. */
 interface MovedPath {
@@ -42,13 +51,13 @@ const FAILURE_TEXTS = {
  */
 export async function sendMovedFiles(
   { own, person }: RouteParts,
-  draft: Draft,
+  project: SentProject,
   from: string | undefined,
   signal: AbortSignal,
 ): Promise<string[]> {
-  if (from === undefined || draft.paths.data.length === 0) return [];
+  if (from === undefined || project.paths.data.length === 0) return [];
   const { value: moved } = await own.read(
-    (view) => mayMountHosts(view, person) ? movedPaths(view, draft, from) : [],
+    (view) => mayMountHosts(view, person) ? movedPaths(view, project, from) : [],
     signal,
   );
   const warnings: string[] = [];
@@ -77,18 +86,18 @@ async function trySendEdit(
   }
 }
 
-function movedPaths(view: View, draft: Draft, from: string): MovedPath[] {
+function movedPaths(view: View, project: SentProject, from: string): MovedPath[] {
   const moved = new Map<string, MovedPath>();
-  for (const bind of draft.paths.binds) {
+  for (const bind of project.paths.binds) {
     const { source: name, relative, state } = bind.path;
     const mountsProjectPath = bind.source === name;
     if (!relative || !mountsProjectPath || state !== "filled") continue;
-    const service = stackService(draft.desired.name, bind.service);
+    const service = stackService(project.stack, bind.service);
     const volume = view.get("volume", name);
     // The data is on the node where the service's first replica has last used it.
     const to = placeOfSlot(volume, `${service}.1`)?.NodeID ?? from;
     if (to === from || inProjectOn(view, from, [name]).length === 0) continue;
-    if (!draft.plan.services.some((plan) => plan.name === service)) continue;
+    if (!project.services.some((plan) => plan.name === service)) continue;
     const obstacle = obstacleToEdit(view, volume!, from, to);
     moved.set(name, { name, relative, to, nodeName: nameOfNode(view, to), obstacle });
   }

@@ -5,7 +5,7 @@
  */
 import { nodeLink } from "@/src/api/node_answer.ts";
 import type { RouteParts } from "@/src/api/routes/parts.ts";
-import { servicesOf } from "../../records/core/data_list.ts";
+import { servicesOf } from "../../records/core/stack_services.ts";
 import { lastingTasks, replacedPaths } from "../core/stale_files.ts";
 import { askMounts, nodesWithMounts } from "../calls/ask_mounts.ts";
 import type { DeployRequest } from "../../request/model/request.ts";

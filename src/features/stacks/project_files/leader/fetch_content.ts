@@ -1,9 +1,9 @@
 /** Fetches the content of a project's file or folder from its node, unless the cluster has it. */
 import { digestOf } from "@/src/base/digest.ts";
 import { callNode, type NodeLink } from "@/src/model/calls/call_node.ts";
-import { STACK_CALLS } from "../../model/stack_calls.ts";
 import type { SeenFile } from "../core/stored_edits.ts";
 import type { FileContent } from "../model/file_content.ts";
+import { FILE_CALLS } from "../model/file_calls.ts";
 
 /** Enough for the largest archive, with the list of its files. */
 const MAX_PIECES = 12;
@@ -24,7 +24,7 @@ export async function fetchContent(
   const pieces: string[] = [];
   for (let piece = 0; piece < (isPacked ? MAX_PIECES : 1); piece++) {
     const args = { path, isPacked, known, piece };
-    const answer = await callNode(link, nodeId, STACK_CALLS["project-content"], args, { signal });
+    const answer = await callNode(link, nodeId, FILE_CALLS["project-content"], args, { signal });
     if (answer.State !== "new") return answer;
     pieces.push(answer.Piece);
     if (!answer.IsLast) continue;

@@ -16,13 +16,14 @@ import type { Service } from "@/src/model/services/service.ts";
 import type { Applied } from "@/src/model/view.ts";
 import type { Leader } from "@/src/roles/manager/cluster_work.ts";
 import { BACKUP_CALLS } from "@/src/features/backups/model/backup_calls.ts";
-import { stackOf } from "../../versions/core/old_versions.ts";
+import { stackOf } from "../../records/core/stack_services.ts";
 import { lastingTasks, replacedPaths, staleFile } from "../core/stale_files.ts";
 import { usedCopies, type UsedCopy } from "../core/used_copies.ts";
 import { askMounts, type MountAnswers, nodesWithMounts } from "../calls/ask_mounts.ts";
 import { currentVersions } from "../../versions/model/rollback_parts.ts";
 import type { Stack, Version } from "../../records/model/stack.ts";
-import { STALE_FILES_LEVEL, type StaleFile } from "../model/stale_files.ts";
+import { STALE_FILES_LEVEL } from "../model/stale_files.ts";
+import type { StaleFile } from "../../records/model/stale_file.ts";
 
 const CHECK_MS = 20_000;
 const MAX_FILES_OF_STACK = 100;

@@ -15,7 +15,6 @@ import type { Service } from "@/src/model/services/service.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import type { Applied, View } from "@/src/model/view.ts";
 import type { Leader } from "@/src/roles/manager/cluster_work.ts";
-import { STACK_CALLS } from "../../model/stack_calls.ts";
 import { switchesStandby } from "../../versions/model/stack_lookups.ts";
 import { askMounts, nodesWithMounts } from "../calls/ask_mounts.ts";
 import { fetchContent } from "./fetch_content.ts";
@@ -30,6 +29,7 @@ import {
   unusedPieces,
 } from "../core/stored_edits.ts";
 import { STORED_EDITS_LEVEL } from "../model/file_content.ts";
+import { FILE_CALLS } from "../model/file_calls.ts";
 
 const CHECK_MS = 10_000;
 /** A path that changes all the time writes at most this much base64 to the managers' disks. */
@@ -104,7 +104,7 @@ export class EditCheck {
 
   #canAsk({ NodeID = "" }: Task): boolean {
     const node = this.#leader.store.get("node", NodeID);
-    return node?.Status.State === "ready" && knowsCall(node, STACK_CALLS["project-content"]);
+    return node?.Status.State === "ready" && knowsCall(node, FILE_CALLS["project-content"]);
   }
 
   /** Records all edits of a service at once, so that a certificate and its key stay a pair. */

@@ -4,31 +4,18 @@
  * problems.
  */
 import { followsCompose } from "@/src/model/stacks/compose_labels.ts";
-import { type Infer, int, obj, oneOf, str } from "@/src/model/json.ts";
+import { type Infer, obj, str } from "@/src/model/json.ts";
 import { originalsOn } from "@/src/model/project_files/originals.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import { cleanPath, isDataName } from "@/src/model/data/task_data.ts";
+import { StaleReason } from "../../records/model/stale_file.ts";
 
 /** The leader stores findings only when all managers have this level of the feature `stacks`. */
 export const STALE_FILES_LEVEL = 6;
 
-/**
- * - `copy`: the container has the cluster's stored copy instead of the project's own file.
- * - `replaced`: the path has become another file or folder since the container started.
- */
-const Reason = oneOf(["copy", "replaced"]);
-
 /** A node's report that a task's container does not have the node's file at its path `Target`. */
-export const DetachedMount = obj({ TaskID: str, Target: str, Reason });
+export const DetachedMount = obj({ TaskID: str, Target: str, Reason: StaleReason });
 export type DetachedMount = Infer<typeof DetachedMount>;
-
-/**
- * The leader's finding that the service named `Service` does not see the node's file `Source`.
- * `Spec` is the index of the service's spec at that time, and the finding ends when the spec
- * changes. The reason `copy` is stored only if the copy's content differs from the file.
- */
-export const StaleFile = obj({ Service: str, Spec: int, Source: str, Reason });
-export type StaleFile = Infer<typeof StaleFile>;
 
 /** A bind mount of a task. */
 export interface BoundPath {

@@ -10,7 +10,7 @@ import { LOGINS_LABEL } from "@/src/model/domains/service_domains.ts";
 import { ownLabel } from "@/src/model/labels/own_labels.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { View } from "@/src/model/view.ts";
-import { servicesOf } from "../../records/core/data_list.ts";
+import { servicesOf } from "../../records/core/stack_services.ts";
 import { currentVersion } from "../../versions/core/history.ts";
 import { lastRoutes } from "../model/carryover.ts";
 import { isRestricted } from "../model/kept_domains.ts";

@@ -3,25 +3,14 @@
  * mount of its services means (see `data_entries.ts`). A "one-off" is the service behind a container
  * of `fleet compose run`.
  */
-import { rulesOfServices } from "@/src/core/stack/rules.ts";
 import { unnamedVolumes } from "@/src/core/stack/convert/unnamed_volumes.ts";
 import type { Transaction } from "@/src/core/store/transaction.ts";
-import type { Service } from "@/src/model/services/service.ts";
-import { keptSubnets } from "../../plan/core/kept_subnets.ts";
+import { keptSubnets } from "./kept_subnets.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
-import type { View } from "@/src/model/view.ts";
 import type { Stack } from "../model/stack.ts";
-import { stackOf } from "../../versions/core/old_versions.ts";
+import { rulesOfStack, servicesOf } from "./stack_services.ts";
 import { MAX_ENTRIES, newestForEachMount, volumeEntries } from "./data_entries.ts";
 import { declaredVolumes, oneOffVolumesBeside } from "./named_volumes.ts";
-
-/** The stack's services, including the one-offs. */
-export const withOneOffs = (view: View, stack: string): Service[] =>
-  [...view.all("service")].filter((service) => stackOf(service) === stack);
-
-/** The stack's services, without the one-offs. */
-export const servicesOf = (view: View, stack: string): Service[] =>
-  withOneOffs(view, stack).filter(({ OneOff }) => !OneOff);
 
 /**
  * Records a one-off's volumes in the stack's object. No stored version of the stack names them, and
@@ -34,13 +23,6 @@ export function noteOneOffVolumes(tx: Transaction, name: string, spec: ServiceSp
   const OneOffVolumes = [...mounted, ...oneOffVolumesBeside(stack, [spec])].slice(0, MAX_ENTRIES);
   tx.update("stack", { ...stack, OneOffVolumes });
   storeStack(tx, name);
-}
-
-/** Whether the stack follows Compose or Swarm, by its services or else by its last deployment. */
-export function rulesOfStack(view: View, stack: string): Stack["Rules"] {
-  const specs = servicesOf(view, stack).map(({ Spec }) => Spec);
-  if (specs.length > 0) return rulesOfServices(specs);
-  return view.get("stack", stack)?.Rules ?? "swarm";
 }
 
 /**

@@ -13,7 +13,7 @@ import { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { KeptSubnet } from "@/src/model/networks/kept_subnets.ts";
 import { StackProject } from "@/src/model/stacks/stack_project.ts";
 import { Finding } from "./finding.ts";
-import { StaleFile } from "../../project_files/model/stale_files.ts";
+import { StaleFile } from "./stale_file.ts";
 import { ProjectHome } from "@/src/model/stacks/project_home.ts";
 import { StuckMove } from "@/src/model/stacks/stuck_move.ts";
 import { AppStandby, FileStandby } from "@/src/model/stacks/standby.ts";

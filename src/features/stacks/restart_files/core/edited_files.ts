@@ -9,7 +9,7 @@ import { UPDATED_BY_LABEL } from "@/src/model/files/file_versions.ts";
 import { partOf } from "@/src/model/project_files/packed_files.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { View } from "@/src/model/view.ts";
-import type { ServiceFiles } from "../../request/model/request.ts";
+import type { ServiceFiles } from "../../project_files/model/service_files.ts";
 import type { Version } from "../../records/model/stack.ts";
 import type { PlannedFile } from "../../writes/core/writes.ts";
 

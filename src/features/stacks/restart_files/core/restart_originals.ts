@@ -7,7 +7,7 @@
 import { copyIds, isMountable, matchingOriginals } from "@/src/model/project_files/originals.ts";
 import type { Originals } from "@/src/model/project_files/originals_schema.ts";
 import type { Service } from "@/src/model/services/service.ts";
-import type { ServiceFiles } from "../../request/model/request.ts";
+import type { ServiceFiles } from "../../project_files/model/service_files.ts";
 
 /**
  * The service's entries, with new ones for the edited files. Undefined if no original was edited.

@@ -12,7 +12,8 @@ import type { View } from "@/src/model/view.ts";
 import type { Version } from "../../records/model/stack.ts";
 import { hasCopy, withEditedFiles } from "../core/edited_files.ts";
 import type { PlannedFile } from "../../writes/core/writes.ts";
-import type { DeployRequest, FilesAnswer, ServiceFiles } from "../../request/model/request.ts";
+import type { DeployRequest } from "../../request/model/request.ts";
+import type { FilesAnswer, ServiceFiles } from "../../project_files/model/service_files.ts";
 import { quickPlan } from "../../plan/handlers/planner.ts";
 import { withEditedCopies } from "../core/restart_originals.ts";
 import { mayMountHosts } from "@/src/core/access/service_change.ts";
@@ -57,7 +58,8 @@ export async function storeEditedFiles(
   }
 
   // Writable files that have moved to another node with their service get their edits there.
-  const Warnings = await sendMovedFiles(parts, draft, folder.Node, signal);
+  const project = { stack, paths: draft.paths, services: draft.plan.services };
+  const Warnings = await sendMovedFiles(parts, project, folder.Node, signal);
   const unsent = restart.copies.filter((copy) => !sentCopies.includes(copy));
   return { Services, Warnings, Unsent: unsent.map(({ kind, name }) => `${kind} ${name}`) };
 }

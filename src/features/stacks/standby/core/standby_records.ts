@@ -15,7 +15,8 @@ import {
   type StandbyTimes,
 } from "@/src/model/stacks/standby.ts";
 import type { View } from "@/src/model/view.ts";
-import { servicesOf, storeStack } from "../../records/core/data_list.ts";
+import { storeStack } from "../../records/core/data_list.ts";
+import { servicesOf } from "../../records/core/stack_services.ts";
 import { appsCovering } from "@/src/core/data/standby/covered_data.ts";
 
 export interface StandbyCall {

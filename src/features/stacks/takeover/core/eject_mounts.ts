@@ -6,7 +6,7 @@ import { mountsOf, pathOf } from "@/src/core/stack/convert/unnamed_volumes.ts";
 import { cleanPath, dataTitle, isFolder } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
 import { isVolumeName } from "@/src/model/data/volume.ts";
-import { servicesOf } from "../../records/core/data_list.ts";
+import { servicesOf } from "../../records/core/stack_services.ts";
 import { type Leaving, refuseEject } from "./leaving_stack.ts";
 
 /** One service's mount of a volume or folder. */

@@ -9,7 +9,7 @@ import { checkFloor } from "@/src/model/cluster/floor.ts";
 import { commonMounts, dataTitle, isFolder, overlaps } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
 import type { DataForCompose } from "../model/eject.ts";
-import { stackOf } from "../../versions/core/old_versions.ts";
+import { stackOf } from "../../records/core/stack_services.ts";
 import { isBeingRestored, reservationOf } from "@/src/core/data/jobs/reservation.ts";
 import { type Leaving, refuseEject } from "./leaving_stack.ts";
 

@@ -14,7 +14,7 @@ import {
   type ComposeProjects,
   MAX_PROJECTS,
 } from "../model/compose_projects.ts";
-import { STACK_CALLS } from "../../model/stack_calls.ts";
+import { TAKEOVER_CALLS } from "../model/takeover_calls.ts";
 
 /** The time for the answers of all nodes together. */
 const ASK_TIMEOUT_MS = 5_000;
@@ -31,7 +31,7 @@ export async function composeProjects(
   const Projects: ComposeProject[] = [];
   const silent = new Set(nodes);
   await runPool(reachable, { limit: NODES_AT_ONCE, signal }, async (node) => {
-    const call = STACK_CALLS["compose-projects"];
+    const call = TAKEOVER_CALLS["compose-projects"];
     const found = await callNode(nodeLink(backend), node.ID, call, {}, { signal })
       .catch(() => undefined);
     if (!found) return;

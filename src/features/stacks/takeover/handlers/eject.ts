@@ -11,7 +11,7 @@ import { callNode } from "@/src/model/calls/call_node.ts";
 import { dataTitle, isUnlisted } from "@/src/model/data/task_data.ts";
 import type { NodeData, Volume } from "@/src/model/data/volume.ts";
 import { DATA_CALLS } from "@/src/features/volumes/jobs/model/data_calls.ts";
-import { withOneOffs } from "../../records/core/data_list.ts";
+import { withOneOffs } from "../../records/core/stack_services.ts";
 import { planEject } from "../core/eject_plan.ts";
 import { refuseEject } from "../core/leaving_stack.ts";
 import { refuseBehind } from "../../images/core/files_behind.ts";

@@ -7,7 +7,7 @@ import type { Service } from "@/src/model/services/service.ts";
 import type { View } from "@/src/model/view.ts";
 import { currentDeployment } from "../model/stack_lookups.ts";
 import type { Version } from "../../records/model/stack.ts";
-import { servicesOf } from "../../records/core/data_list.ts";
+import { servicesOf } from "../../records/core/stack_services.ts";
 import { type FieldChange, isDirect, WHOLE_SERVICE } from "./edits.ts";
 
 /** Sentences about the services that are not as the stack's newest version has left them. */

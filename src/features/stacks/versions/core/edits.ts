@@ -14,7 +14,7 @@ import { keepStopped } from "@/src/model/services/stopped.ts";
 import { isCronjob } from "@/src/model/services/schedule_labels.ts";
 import { currentDeployment } from "../model/stack_lookups.ts";
 import type { Edit } from "../../records/model/stack.ts";
-import { stackOf } from "./old_versions.ts";
+import { stackOf } from "../../records/core/stack_services.ts";
 
 /** The fields of each service that an edit of the stored file changes. */
 export type FileEdits = Readonly<Record<string, readonly string[]>>;

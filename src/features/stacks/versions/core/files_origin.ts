@@ -4,10 +4,10 @@
  */
 import type { View } from "@/src/model/view.ts";
 import { REPO_LABEL } from "@/src/model/stacks/repo_names.ts";
-import type { Origin } from "../../request/model/request.ts";
+import type { Origin } from "../model/origin.ts";
 import { storedVersion } from "../model/stack_lookups.ts";
 import type { Source, Version } from "../../records/model/stack.ts";
-import { servicesOf } from "../../records/core/data_list.ts";
+import { servicesOf } from "../../records/core/stack_services.ts";
 import { historyOf } from "./history.ts";
 import { runsTheSame } from "./same_versions.ts";
 

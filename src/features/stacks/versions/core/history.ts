@@ -5,7 +5,8 @@
 import { FleetError } from "@/src/base/errors.ts";
 import type { View } from "@/src/model/view.ts";
 import type { Deployment, Version } from "../../records/model/stack.ts";
-import { isOldVersion, oldVersion, stackOf } from "./old_versions.ts";
+import { isOldVersion, oldVersion } from "./old_versions.ts";
+import { stackOf } from "../../records/core/stack_services.ts";
 
 /** One entry of a stack's history. */
 export interface StackHistoryEntry {

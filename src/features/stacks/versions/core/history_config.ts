@@ -8,7 +8,7 @@ import type { Transaction } from "@/src/core/store/transaction.ts";
 import type { Config } from "@/src/model/files/config.ts";
 import { VERSION_LABEL } from "@/src/model/stacks/stack_version.ts";
 import type { View } from "@/src/model/view.ts";
-import { stackOf } from "./old_versions.ts";
+import { stackOf } from "../../records/core/stack_services.ts";
 
 /** A config's name has at most 64 characters. */
 const MAX_STACK_CHARS = 50;

@@ -3,7 +3,6 @@
  * as today's records. Such a config holds the compose file, with the deployment's log as a comment
  * in the last line. Everything else is in its labels.
  */
-import { STACK_LABEL } from "@/src/core/stack/naming.ts";
 import type { Config } from "@/src/model/files/config.ts";
 import { decode, list, obj, opt, str } from "@/src/model/json.ts";
 import type { Secret } from "@/src/model/files/secret.ts";
@@ -20,13 +19,10 @@ import {
 } from "../../records/model/stack.ts";
 import { timeMs, timeText } from "@/src/model/meta.ts";
 import { OLD_LABELS, oldParts } from "../model/rollback_parts.ts";
+import { stackOf } from "../../records/core/stack_services.ts";
 
 const LOG_MARK = "\n# fleet-deployment-log: ";
 const Log = obj({ Warnings: list(str), Output: str, Reason: opt(str) });
-
-/** The name of the stack that an object belongs to, or "". */
-export const stackOf = ({ Spec }: { readonly Spec: Pick<Config["Spec"], "Labels"> }): string =>
-  Spec.Labels?.[STACK_LABEL] ?? "";
 
 export const isOldVersion = (config: Config): boolean =>
   stackVersionOf(config.Spec.Labels) !== undefined && stackOf(config) !== "";

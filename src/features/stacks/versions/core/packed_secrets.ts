@@ -10,7 +10,7 @@ import { PACKED_LABEL } from "@/src/model/project_files/packed_files.ts";
 import type { View } from "@/src/model/view.ts";
 import type { Version } from "../../records/model/stack.ts";
 import { hasRun, historyOf } from "./history.ts";
-import { stackOf } from "./old_versions.ts";
+import { stackOf } from "../../records/core/stack_services.ts";
 import { keptParts } from "../model/rollback_parts.ts";
 
 /** Removes the stack's packed secrets that no remaining version and no service needs. */

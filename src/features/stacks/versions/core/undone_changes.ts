@@ -7,7 +7,7 @@ import { composeNameOf } from "@/src/core/stack/plan/compose_keys.ts";
 import type { StackPlan } from "@/src/core/stack/plan/plan.ts";
 import type { View } from "@/src/model/view.ts";
 import type { Version } from "../../records/model/stack.ts";
-import { servicesOf } from "../../records/core/data_list.ts";
+import { servicesOf } from "../../records/core/stack_services.ts";
 import { type FieldChange, type FileEdits, isDirect, WHOLE_SERVICE } from "./edits.ts";
 
 /**

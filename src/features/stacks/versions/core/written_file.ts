@@ -11,9 +11,8 @@ import type { ShownNetwork } from "@/src/model/networks/network.ts";
 import { withoutSecretVariables } from "@/src/model/access/hidden_values.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { View } from "@/src/model/view.ts";
-import { servicesOf } from "../../records/core/data_list.ts";
+import { servicesOf, stackOf } from "../../records/core/stack_services.ts";
 import { currentVersion, findVersion } from "./history.ts";
-import { stackOf } from "./old_versions.ts";
 
 /**
  * The file of a version, by default of the newest that ran. A stack that another client has

@@ -14,7 +14,8 @@ import { Transaction } from "@/src/core/store/transaction.ts";
 import type { Person } from "@/src/model/access/person.ts";
 import { modeOf } from "@/src/model/services/service.ts";
 import type { View } from "@/src/model/view.ts";
-import { withCurrentIds, type Write } from "./writes.ts";
+import { withCurrentIds } from "./writes.ts";
+import type { Write } from "../model/write.ts";
 
 export interface Rehearsal {
   /** The cluster as it would be afterwards. */

@@ -11,10 +11,8 @@ import { referencesOf, withIds } from "@/src/core/stack/plan/references.ts";
 import type { NetworkSpec } from "@/src/model/networks/network.ts";
 import type { View } from "@/src/model/view.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
-import type { Write } from "../../plan/model/deploy_arguments.ts";
+import type { Write } from "../model/write.ts";
 import { restartsInPlace } from "@/src/model/containers/kept_containers.ts";
-
-export type { Write };
 
 /** A secret or config in a compose file, and what a deployment does with it. */
 export interface PlannedFile extends FileRequest {
