@@ -87,7 +87,10 @@ function rehearseImport(
   wanted: readonly Write[],
 ): ControlArgs<"stack.deploy"> {
   checkManagersDeploy(view);
-  const { after, writes, forbidden, impossible, warnings } = rehearse(view, wanted, person);
+  const { after, writes, forbidden, impossible, warnings } = rehearse(view, wanted, {
+    person,
+    nowMs: Date.now(),
+  });
   const refusals = [...forbidden, ...impossible];
   if (refusals.length > 0) throw joinRefusals(refusals);
   // `writtenFile` makes a compose file from the services. With `[]`, it inlines no config's data.

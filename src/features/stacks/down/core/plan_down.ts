@@ -1,7 +1,6 @@
 /**
  * Chooses what `fleet down` removes, and in which order the services stop. It changes nothing.
  */
-import type { RouteParts } from "@/src/api/routes/parts.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import { stackService } from "@/src/model/stacks/compose_labels.ts";
 import { stackOf, withOneOffs } from "../../records/core/stack_services.ts";
@@ -10,7 +9,7 @@ import type { Write } from "../../writes/model/write.ts";
 import type { DownRequest } from "../model/down_request.ts";
 import { joinRefusals } from "../../writes/core/joined_refusals.ts";
 import { rehearse } from "../../writes/core/rehearsal.ts";
-import { planOperation } from "../../operations/handlers/begin_operation.ts";
+import { planOperation, type Requester } from "../../operations/core/plan_operation.ts";
 import type { NewOperation } from "../../operations/model/operation.ts";
 import { managersOperate, stopsBeforeRemoval } from "../../operations/core/step.ts";
 import { recordId } from "../../records/model/stack.ts";
@@ -40,10 +39,11 @@ interface DownPlan extends StopOrder {
 /** Chooses what to remove, and checks the person's rights for all of it before the first change. */
 export function planDown(
   view: View,
-  parts: RouteParts,
+  requester: Requester,
   stack: string,
   keys: readonly string[],
   stopOptions: StopOptions,
+  nowMs: number,
 ): DownPlan {
   checkManagersStore(view);
   const chosen = chosenServices(view, stack, keys);
@@ -53,9 +53,9 @@ export function planDown(
   const { forbidden } = rehearse(view, [
     ...services.map((id): Write => ({ method: "service.remove", args: { id } })),
     ...networks.map((id): Write => ({ method: "network.remove", args: { id } })),
-  ], parts.person);
+  ], { person: requester.person, nowMs });
   if (forbidden.length > 0) throw joinRefusals(forbidden);
-  const order = stopOrder(view, parts, stack, chosen, stopOptions);
+  const order = stopOrder(view, requester, stack, chosen, stopOptions);
   return { name: stack, services, networks, ...order, specs: chosen.map(({ Spec }) => Spec) };
 }
 
@@ -87,13 +87,17 @@ export function idsInStack(
  */
 function stopOrder(
   view: View,
-  parts: RouteParts,
+  requester: Requester,
   stack: string,
   chosen: readonly Service[],
   options: StopOptions,
 ): StopOrder {
   const plan = (Kind: "down" | "stop", services: readonly Service[]): NewOperation =>
-    planOperation(view, parts, { ...options, Kind, Services: services.map(({ ID }) => ({ ID })) });
+    planOperation(view, requester, {
+      ...options,
+      Kind,
+      Services: services.map(({ ID }) => ({ ID })),
+    });
   const turns = plan("down", chosen);
   const hasDependencies = turns.Services.some(({ Needs }) => Needs.length > 0);
   const hasStopHooks = chosen.some((service) => stopsBeforeRemoval(turns, service));

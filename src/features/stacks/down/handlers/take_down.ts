@@ -21,6 +21,7 @@ import { carryOut } from "../../operations/handlers/carry_out.ts";
 import { failureOf } from "../../operations/model/operation.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { planDown } from "../core/plan_down.ts";
+import { requesterOf } from "../../operations/handlers/begin_operation.ts";
 
 /** If a `down` has no result this long after its timeout, no leader is working on it. */
 const LATE_MS = 120_000;
@@ -40,7 +41,7 @@ export async function takeDown(
   const { Services: keys = [], Volumes, External = [], Only, ...stopOptions } = request;
   const { specs, stopFirst, ...downArgs } = await readAs(
     parts,
-    (view) => planDown(view, parts, name, keys, stopOptions),
+    (view) => planDown(view, requesterOf(parts), name, keys, stopOptions, Date.now()),
     signal,
   );
 

@@ -3,7 +3,6 @@
  * container is killed earlier than the person wants, and only administrators may shorten a
  * service's own grace period.
  */
-import type { RouteParts } from "@/src/api/routes/parts.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import { presentTasks } from "@/src/core/orchestrator/readiness.ts";
 import { nodeLevel } from "@/src/model/levels.ts";
@@ -13,6 +12,7 @@ import type { View } from "@/src/model/view.ts";
 import { graceMs } from "./stop_progress.ts";
 import { managersOperate, OPERATIONS_LEVEL } from "./step.ts";
 import { isStop, type Operation, type OperationRequest } from "../model/operation.ts";
+import type { Person } from "@/src/model/access/person.ts";
 
 const MAX_GRACE_SECONDS = 24 * 3_600;
 
@@ -24,7 +24,7 @@ type Grace = Pick<Operation, "GraceSeconds" | "Kills" | "Warnings">;
 /** Without `GraceSeconds` in the result, each service keeps its own grace period. */
 export function graceFor(
   view: View,
-  { person }: RouteParts,
+  person: Person | undefined,
   request: Request,
   services: readonly Service[],
 ): Grace {

@@ -8,7 +8,7 @@ import type { UsersByNode } from "@/src/model/data/plain_user.ts";
 import type { View } from "@/src/model/view.ts";
 import type { FreedSubnet } from "../../writes/model/write.ts";
 import type { Draft } from "./draft_plan.ts";
-import type { PlanInput } from "../handlers/read_request.ts";
+import type { PlanInput } from "./plan_input.ts";
 
 /** The answers of registries, engines and nodes about a draft. */
 export interface PlanFacts {
@@ -31,6 +31,7 @@ export interface PlanFacts {
 export interface CheckContext {
   /** The cluster before the deployment. */
   readonly view: View;
+  readonly nowMs: number;
   /** The request, with its parsed compose file. */
   readonly input: PlanInput;
   readonly draft: Draft;

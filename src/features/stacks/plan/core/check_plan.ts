@@ -24,7 +24,7 @@ import type { CheckContext } from "./check_context.ts";
 import { completePlan } from "./complete_plan.ts";
 import { refusalsOf } from "./plan_refusals.ts";
 import { warningsOf } from "./plan_warnings.ts";
-import type { PlanInput } from "../handlers/read_request.ts";
+import type { PlanInput } from "./plan_input.ts";
 import { checkSize } from "../../writes/core/rehearsal.ts";
 import { type RehearsedPlan, rehearsePlan } from "./rehearse_plan.ts";
 import type { StackOriginals } from "../../project_files/core/planned_originals.ts";
@@ -106,7 +106,7 @@ function checkWithout(context: CheckContext, givenUp: readonly Loss[]): CheckedP
   const completed = completePlan(context, givenUp);
   const rehearsed = rehearsePlan(context, completed, givenUpOnNodes);
   // Predicts the node on which each new service and its data will begin.
-  const firstNodes = new FirstNodes(rehearsed.rehearsal.after, Date.now());
+  const firstNodes = new FirstNodes(rehearsed.rehearsal.after, context.nowMs);
   // Sentences about the containers, networks and volumes whose names another stack has already.
   const takenNames = takenInAdvance(view, draft.desired, completed.plan.services);
   const refusals = refusalsOf(context, rehearsed, takenNames);

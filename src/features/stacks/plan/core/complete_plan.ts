@@ -19,7 +19,7 @@ import { oneOffPlan } from "../../one_offs/core/one_off_spec.ts";
 import { withoutEndlessWaits } from "./compose_mistakes.ts";
 import { repeatReason } from "./finished_services.ts";
 import type { CheckContext } from "./check_context.ts";
-import type { PlanInput } from "../handlers/read_request.ts";
+import type { PlanInput } from "./plan_input.ts";
 import { backToOriginals } from "../../project_files/core/back_to_originals.ts";
 import type { StackOriginals } from "../../project_files/core/planned_originals.ts";
 import { keepingSubnet } from "./kept_subnets.ts";

@@ -5,7 +5,6 @@
 import type { NewVersion } from "../../versions/core/keep_version.ts";
 import { mayMountHosts } from "@/src/core/access/service_change.ts";
 import { FleetError } from "@/src/base/errors.ts";
-import type { ControlArgs } from "@/src/core/control/methods.ts";
 import type { StackPlan } from "@/src/core/stack/plan/plan.ts";
 import { rulesOf } from "@/src/core/stack/rules.ts";
 import { hasEntries } from "@/src/model/stacks/stack_project.ts";
@@ -15,28 +14,28 @@ import type { Source, Version } from "../../records/model/stack.ts";
 import type { CheckedPlan } from "./check_plan.ts";
 import { appliedPlan } from "./complete_plan.ts";
 import type { Draft } from "./draft_plan.ts";
-import { type Planning, readCluster } from "../handlers/planning.ts";
-import type { PlanInput } from "../handlers/read_request.ts";
+import type { PlanInput } from "./plan_input.ts";
 import { withOrigin } from "../../project_files/core/project_folder.ts";
 import { baseOf } from "../../versions/core/files_origin.ts";
 import { runsTheSame } from "../../versions/core/same_versions.ts";
 import { editsOf } from "../../versions/core/undone_changes.ts";
 import { bounded, bytesOf, MAX_VERSION_BYTES } from "../../versions/core/version_limits.ts";
-
-type DeployArguments = ControlArgs<"stack.deploy">;
+import type { View } from "@/src/model/view.ts";
+import type { DeployCall } from "../model/deploy_arguments.ts";
 
 /**
  * The version that the deployment adds to the history.
  * @throws FleetError invalid if it is too large; conflict if Git repeats a version that was undone
  */
-export async function newVersion(
-  planning: Planning,
+export function newVersion(
+  view: View,
+  input: PlanInput,
   draft: Draft,
   { writes }: CheckedPlan,
   warnings: readonly string[],
-): Promise<NewVersion> {
-  const { stack, request, person, parsed, base } = planning.input;
-  const content = await versionContent(planning, draft, warnings);
+): NewVersion {
+  const { stack, request, person, parsed, base } = input;
+  const content = versionContent(view, input, draft, warnings);
   // An unchanged checkout adds no version, so the project's folder stays the one that it had.
   const isIdleCheckout = request.Folder?.CheckedOut !== undefined && writes.length === 0;
   if (isIdleCheckout && draft.current && hasSameFiles(content, draft.current)) {
@@ -44,16 +43,13 @@ export async function newVersion(
   }
   // The version records the node of the project's folder, and whether a restore may trust its
   // files.
-  const version = await readCluster(planning, (view) =>
-    withOrigin(view, content, {
-      sent: request.Folder,
-      base,
-      rules: rulesOf(parsed.file),
-      IsTrusted: mayMountHosts(view, person),
-    }));
-  if (request.Repo) {
-    await readCluster(planning, (view) => refuseRepeat(view, stack, version, writes));
-  }
+  const version = withOrigin(view, content, {
+    sent: request.Folder,
+    base,
+    rules: rulesOf(parsed.file),
+    IsTrusted: mayMountHosts(view, person),
+  });
+  if (request.Repo) refuseRepeat(view, stack, version, writes);
   if (bytesOf(version) > MAX_VERSION_BYTES) {
     throw new FleetError("invalid", `the files of ${stack} are too large to keep: split the stack`);
   }
@@ -79,18 +75,17 @@ function repeated(current: Version): NewVersion {
   };
 }
 
-async function versionContent(
-  planning: Planning,
+function versionContent(
+  view: View,
+  input: PlanInput,
   draft: Draft,
   warnings: readonly string[],
-): Promise<NewVersion> {
-  const { request } = planning.input;
-  const source = storedSource(planning.input);
+): NewVersion {
+  const { request } = input;
+  const source = storedSource(input);
   // A request without a folder changes the stored file. Its version notes the last version that
   // came from the person's files as `Base`, so that a client can merge the change into them.
-  const Base = request.Folder
-    ? undefined
-    : await readCluster(planning, (view) => baseOf(view, draft.current, source));
+  const Base = request.Folder ? undefined : baseOf(view, draft.current, source);
   // `bounded` shortens the warnings and the output. `declared` has the file's own logins and
   // allowed addresses, and `paths.kept` the mounted paths with the secrets that hold their content.
   return bounded({
@@ -114,22 +109,22 @@ function storedSource({ source, parsed }: PlanInput): Source {
   return needsProject ? { ...stored, Project } : stored;
 }
 
-/** The arguments of `stack.deploy`. `deploy/model/deploy_arguments.ts` explains each field. */
+/** The arguments of `stack.deploy`. `../model/deploy_arguments.ts` explains each field. */
 export function deployArguments(
-  { parts, input, freedSubnets }: Planning,
+  input: PlanInput,
   draft: Draft,
   checked: CheckedPlan,
-  version: NewVersion,
-): DeployArguments {
+  { author, version, freed }: Required<Pick<DeployCall, "author" | "version" | "freed">>,
+): DeployCall {
   const { stack, request } = input;
   const { plan, home, originals } = checked;
-  const args: DeployArguments = {
+  const args: DeployCall = {
     name: stack,
-    author: parts.actor,
+    author,
     ...(input.rollbackTo && { cause: "rollback" }),
     version,
     writes: checked.writes,
-    freed: freedSubnets,
+    freed,
     data: draft.paths.data,
     givenUp: checked.givenUp,
     ...(home && { home }),
@@ -146,7 +141,7 @@ export function deployArguments(
 }
 
 /** `Held` is the constraint that keeps a service on its node during a takeover from Compose. */
-function awaitedServices({ plan, takeoverConstraints }: CheckedPlan): DeployArguments["services"] {
+function awaitedServices({ plan, takeoverConstraints }: CheckedPlan): DeployCall["services"] {
   return plan.services.map(({ name, step }) => {
     const Held = takeoverConstraints.get(name);
     return { Name: name, Changed: step !== "none", ...(Held !== undefined && { Held }) };
@@ -159,7 +154,7 @@ function unselectedServices({ desired }: Draft, plan: StackPlan): string[] {
     .filter((name) => !plan.services.some((service) => service.name === name));
 }
 
-function deploymentSettings(request: DeployRequest): NonNullable<DeployArguments["job"]> {
+function deploymentSettings(request: DeployRequest): NonNullable<DeployCall["job"]> {
   const { Goal, TimeoutMs, Takeover } = request;
   return {
     ...(Goal && { Goal }),

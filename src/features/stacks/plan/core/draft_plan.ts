@@ -25,7 +25,7 @@ import { selected } from "./selection.ts";
 import { type FilesPlan, withCopies, withoutReplacements } from "./spared_files.ts";
 import type { PlannedFile } from "../../writes/core/writes.ts";
 import { observe } from "./observe_stack.ts";
-import type { PlanInput } from "../handlers/read_request.ts";
+import type { PlanInput } from "./plan_input.ts";
 import { lostFile } from "../../project_files/core/kept_paths.ts";
 import { type PlacedPaths, placePaths } from "../../project_files/core/place_paths.ts";
 import { protectionField } from "../../protection/core/version_fields.ts";
@@ -68,13 +68,19 @@ export interface Draft extends ImageHistory {
 /** The part of a draft that does not depend on the selection of services. */
 type WholeDraft = Omit<Draft, "plan" | "current" | "notes" | "opening" | "renewal">;
 
+interface Moment {
+  readonly nowMs: number;
+  /** A random text that makes the names of new objects unique. */
+  readonly mark: string;
+}
+
 /** @throws FleetError invalid, conflict, not-found */
-export function draftPlan(view: View, input: PlanInput): Draft {
+export function draftPlan(view: View, input: PlanInput, { nowMs, mark }: Moment): Draft {
   const { stack, request, parsed, base } = input;
-  const isAble = canRunProject(view, input);
+  const isAble = canRunProject(view, input, nowMs);
   const paths = placePaths(view, stack, parsed, { Folder: request.Folder, base, isAble });
   const asInFile = desiredStack(stack, paths.file);
-  const filesPlan = planFiles(view, input, asInFile, paths);
+  const filesPlan = planFiles(view, input, asInFile, paths, mark);
   const { files } = filesPlan;
   const observed = observe(view, input, files);
 
@@ -114,7 +120,7 @@ export function draftPlan(view: View, input: PlanInput): Draft {
       deployed: plan.services.map(({ spec }) => spec),
       earlier: input.previousServices,
     }),
-    renewal: volumeRenewal(input),
+    renewal: volumeRenewal(input, mark),
   };
 }
 
@@ -122,11 +128,11 @@ export function draftPlan(view: View, input: PlanInput): Draft {
  * Returns a test whether a node can run the project. The answer is computed at the first call,
  * because only a project that is on no node needs it, to choose the node of its folders.
  */
-function canRunProject(view: View, input: PlanInput): (node: Node) => boolean {
+function canRunProject(view: View, input: PlanInput, nowMs: number): (node: Node) => boolean {
   const { stack, parsed, takenPorts = new Map() } = input;
   let ableIds: readonly string[] | undefined;
   return (node) => {
-    ableIds ??= new FirstNodes(view, Date.now())
+    ableIds ??= new FirstNodes(view, nowMs)
       .ableNodeIds(desiredStack(stack, parsed.file).services, takenPorts);
     return ableIds.includes(node.ID);
   };
@@ -138,6 +144,7 @@ function planFiles(
   { stack, request, person, rollbackTo }: PlanInput,
   asInFile: DesiredStack,
   paths: PlacedPaths,
+  mark: string,
 ): FilesPlan {
   // Undefined only for a request without a folder, which may not take over other stacks' files.
   const contents = request.Folder && (request.Folder.Contents ?? {});
@@ -148,7 +155,7 @@ function planFiles(
     notes: paths.notes,
   };
   // Neither `fleet compose run` nor `--no-recreate` may change the files of running services.
-  if (request.Run) return withCopies(plan, `${stack}_run-${randomMark()}`);
+  if (request.Run) return withCopies(plan, `${stack}_run-${mark}`);
   if (request.Selection?.NoRecreate) return withoutReplacements(view, plan);
   return plan;
 }
@@ -210,14 +217,14 @@ function knownFiles(
   );
 }
 
-function volumeRenewal({ stack, request: { Selection } }: PlanInput): Renewal | undefined {
+function volumeRenewal(
+  { stack, request: { Selection } }: PlanInput,
+  mark: string,
+): Renewal | undefined {
   if (!Selection?.RenewVolumes) return undefined;
   const services = Selection.Services.map((key) => stackService(stack, key));
-  return { services, mark: randomMark() };
+  return { services, mark };
 }
-
-/** Makes the name of a new object unique. */
-const randomMark = (): string => crypto.randomUUID().slice(0, 6);
 
 /**
  * Checks an edit or a rollback of a compose file that fleet 0.2.0 has stored. Such a file names the

@@ -18,7 +18,7 @@ import { missingImages, missingObjects } from "./missing_objects.ts";
 import { missingData } from "./planned_files.ts";
 import type { CheckContext } from "./check_context.ts";
 import { appliedPlan } from "./complete_plan.ts";
-import type { PlanInput } from "../handlers/read_request.ts";
+import type { PlanInput } from "./plan_input.ts";
 import { vanishedFiles } from "../../project_files/core/project_folder.ts";
 import { lostLogin } from "../../protection/core/lost_login.ts";
 import { hasDeployers, untrustedFiles } from "./untrusted_files.ts";

@@ -8,10 +8,10 @@ import type { NetworkSpec } from "@/src/model/networks/network.ts";
 import { nodeName } from "@/src/model/nodes/node.ts";
 import { isNodeNetwork } from "@/src/model/networks/node_networks.ts";
 import type { View } from "@/src/model/view.ts";
-import type { DeploymentOrder } from "../model/deploy_arguments.ts";
 import type { DeployRequest } from "../../request/model/request.ts";
+import type { FreedSubnet } from "../../writes/model/write.ts";
 
-type NodeSubnets = NonNullable<DeploymentOrder["freed"]>;
+type NodeSubnets = readonly FreedSubnet[];
 
 interface Deploying {
   readonly stack: string;

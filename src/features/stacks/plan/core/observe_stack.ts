@@ -16,7 +16,7 @@ import type { View } from "@/src/model/view.ts";
 import { servicesOf } from "../../records/core/stack_services.ts";
 import { finishedOf } from "./finished_services.ts";
 import type { PlannedFile } from "../../writes/core/writes.ts";
-import type { PlanInput } from "../handlers/read_request.ts";
+import type { PlanInput } from "./plan_input.ts";
 import { isRefused } from "../../verdict/core/refused_tasks.ts";
 
 /** @param files the planned secrets and configs, whose changes reach the services that use them */

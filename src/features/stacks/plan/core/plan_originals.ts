@@ -6,7 +6,7 @@
 import { mayMountHosts } from "@/src/core/access/service_change.ts";
 import type { ServicePlan } from "@/src/core/stack/plan/plan.ts";
 import type { CheckContext } from "./check_context.ts";
-import type { PlanInput } from "../handlers/read_request.ts";
+import type { PlanInput } from "./plan_input.ts";
 import {
   plannedOriginals,
   type StackOriginals,

@@ -54,7 +54,7 @@ function clusterConflicts(context: CheckContext, rehearsed: RehearsedPlan): stri
   const takenOverOn = request.Takeover ? nodeId : undefined;
   const triedNames = rehearsed.tried.map(({ name }) => name);
   return [
-    ...request.Run ? [] : dataOnTwoNodesRefusals(view, after, triedNames, Date.now()),
+    ...request.Run ? [] : dataOnTwoNodesRefusals(view, after, triedNames, context.nowMs),
     ...placementRefusals(request, rehearsed),
     ...secondWriters(after, written, facts.plainUsers, { stack, folder, takenOverOn }),
     ...duplicateServiceRefusals(after, written, plan, { stack, folder }),

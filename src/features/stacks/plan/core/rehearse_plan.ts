@@ -23,7 +23,7 @@ import { imageOf } from "../../images/core/spec_image.ts";
 import { writesOf } from "../../writes/core/writes.ts";
 import type { CheckContext } from "./check_context.ts";
 import { appliedPlan, type CompletedPlan } from "./complete_plan.ts";
-import type { PlanInput } from "../handlers/read_request.ts";
+import type { PlanInput } from "./plan_input.ts";
 import { type Rehearsal, rehearse } from "../../writes/core/rehearsal.ts";
 import { onCopies } from "../../project_files/core/planned_originals.ts";
 
@@ -78,7 +78,7 @@ export function rehearsePlan(
   // Without the rights, a person learns nothing about data and other people's containers.
   const names = plan.services.map(({ name }) => name);
   const needs = forbidden.length > 0 ? [] : neededData(after, names);
-  const lost = lostData(after, needs, Date.now());
+  const lost = lostData(after, needs, context.nowMs);
   const written = newlyWritten(needs, plan.services);
   const canBePlaced = rehearsal.impossible.length === 0 && lost.length === 0;
   const placement = tryPlacement(after, canBePlaced ? plan.services : [], input.request);
@@ -86,7 +86,7 @@ export function rehearsePlan(
 }
 
 function rehearseServices(
-  { view, input, draft, facts }: CheckContext,
+  { view, nowMs, input, draft, facts }: CheckContext,
   completed: CompletedPlan,
   services: readonly ServicePlan[],
   givenUp: readonly DataOnNode[],
@@ -106,7 +106,7 @@ function rehearseServices(
   // With `getsCopies`, services stop mounting the project's own files, and get the cluster's
   // copies.
   const writes = completed.getsCopies ? planned.map((write) => onCopies(view, write)) : planned;
-  return rehearse(view, writes, person, { freed: facts.freedSubnets, givenUp });
+  return rehearse(view, writes, { person, nowMs, freed: facts.freedSubnets, givenUp });
 }
 
 function idsOfOthers(observed: ObservedStack, services: readonly ServicePlan[]): string[] {

@@ -8,7 +8,7 @@ import type { View } from "@/src/model/view.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { UpdatePlan } from "@/src/features/updates/job/model/update.ts";
 import type { CheckpointShare } from "@/src/features/volumes/checkpoints/model/checkpoint.ts";
-import type { ControlArgs } from "@/src/core/control/methods.ts";
+import type { DeployCall } from "../model/deploy_arguments.ts";
 
 interface SafeUpdates {
   /**
@@ -29,7 +29,7 @@ interface SafeUpdates {
    */
   checkUnattended(view: View, stack: string, specs: readonly ServiceSpec[]): void;
   /** Starts the job that makes the checkpoint and then the deployment. Returns the job's id. */
-  begin(context: ControlContext, deployment: ControlArgs<"stack.deploy">): { id: string };
+  begin(context: ControlContext, deployment: DeployCall): { id: string };
 }
 
 declare module "@/src/core/control/feature.ts" {

@@ -7,7 +7,7 @@ import { hasOneReplica } from "@/src/core/stack/convert/unnamed_volumes.ts";
 import type { StackPlan } from "@/src/core/stack/plan/plan.ts";
 import { commonMounts } from "@/src/model/data/task_data.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
-import type { PlanInput } from "../handlers/read_request.ts";
+import type { PlanInput } from "./plan_input.ts";
 
 /** The placement constraint of each service that needs one, by the name of the service. */
 export function takeoverConstraints(

@@ -15,7 +15,7 @@ import type { OlderImage } from "../../images/core/files_behind.ts";
 import { specsOf } from "../../writes/core/writes.ts";
 import type { PlanFacts } from "./check_context.ts";
 import type { CheckedPlan } from "./check_plan.ts";
-import type { PlanInput } from "../handlers/read_request.ts";
+import type { PlanInput } from "./plan_input.ts";
 
 export interface UpdateSafety {
   /** Set if the deployment is a safe update. */

@@ -23,7 +23,7 @@ import type { PlanFacts } from "../core/check_context.ts";
 import { type CheckedPlan, checkPlan } from "../core/check_plan.ts";
 import { type Draft, draftPlan } from "../core/draft_plan.ts";
 import { type Planning, readCluster } from "./planning.ts";
-import type { PlanInput } from "./read_request.ts";
+import type { PlanInput } from "../core/plan_input.ts";
 
 /** The number of outdated subnets that one plan can clear. */
 const MAX_FREED_SUBNETS = 32;
@@ -52,7 +52,11 @@ export async function planWithNodes(planning: Planning): Promise<PlanWithData> {
 }
 
 async function draftAndCheck(planning: Planning): Promise<CheckedDraft> {
-  const draft = await readCluster(planning, (view) => draftPlan(view, planning.input));
+  const mark = crypto.randomUUID().slice(0, 6);
+  const draft = await readCluster(
+    planning,
+    (view) => draftPlan(view, planning.input, { nowMs: Date.now(), mark }),
+  );
   checkNoNewerVersion(planning.input.request, draft.current);
   const facts = await findImagesAndVolumes(planning, draft);
   const first = await check(planning, draft, facts);
@@ -63,7 +67,10 @@ async function draftAndCheck(planning: Planning): Promise<CheckedDraft> {
 async function check(planning: Planning, draft: Draft, facts: PlanFacts): Promise<CheckedDraft> {
   if (facts.services.length > MANY_SERVICES) await giveTurn();
   const { input } = planning;
-  const checked = await readCluster(planning, (view) => checkPlan({ view, input, draft, facts }));
+  const checked = await readCluster(
+    planning,
+    (view) => checkPlan({ view, nowMs: Date.now(), input, draft, facts }),
+  );
   return { draft, facts, checked };
 }
 

@@ -6,7 +6,6 @@ import { newPorts, plannedPorts } from "@/src/core/problems/firewalls.ts";
 import { askFirewalls } from "@/src/api/node_firewalls.ts";
 import type { RouteParts } from "@/src/api/routes/parts.ts";
 import { type FleetError, kindOf } from "@/src/base/errors.ts";
-import type { ControlArgs } from "@/src/core/control/methods.ts";
 import type { StackPlan } from "@/src/core/stack/plan/plan.ts";
 import type { NodeData } from "@/src/model/data/volume.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
@@ -21,6 +20,7 @@ import type { Draft } from "../core/draft_plan.ts";
 import { planWithNodes } from "./plan_with_nodes.ts";
 import { beginPlanning, type Planning, readCluster } from "./planning.ts";
 import { type UpdateSafety, updateSafety } from "../core/update_safety.ts";
+import type { DeployCall } from "../model/deploy_arguments.ts";
 
 /** How often a request is planned, if a service changes between the plan and its writes. */
 export const MAX_PLAN_ATTEMPTS = 5;
@@ -29,7 +29,7 @@ export interface Planned {
   /** What the client gets if nothing is deployed. */
   readonly answer: DeployAnswer;
   /** The arguments with which the leader makes the deployment. */
-  readonly args: ControlArgs<"stack.deploy">;
+  readonly args: DeployCall;
   /** The comparison of the compose file with the cluster, from which the plan was made. */
   readonly draft: Draft;
   /** Why the deployment cannot be made. */
@@ -50,16 +50,20 @@ export interface Planned {
  */
 export async function makePlan(planning: Planning): Promise<Planned> {
   const { draft, facts, checked, nodeData } = await planWithNodes(planning);
+  const { input, parts, freedSubnets: freed } = planning;
   const safety = await readCluster(
     planning,
-    (view) => updateSafety(view, planning.input, facts, checked),
+    (view) => updateSafety(view, input, facts, checked),
   );
   const warnings = await allWarnings(planning, checked, nodeData, safety);
-  const version = await newVersion(planning, draft, checked, warnings);
-  const { Folder, Takeover } = planning.input.request;
+  const version = await readCluster(
+    planning,
+    (view) => newVersion(view, input, draft, checked, warnings),
+  );
+  const { Folder, Takeover } = input.request;
   return {
     answer: answerOf(planning, draft, checked, safety, warnings),
-    args: deployArguments(planning, draft, checked, version),
+    args: deployArguments(input, draft, checked, { author: parts.actor, version, freed }),
     draft,
     refusals: checked.refusals,
     // Two fields of a loss are only for the plan, and clients do not get them.

@@ -8,7 +8,8 @@ import type { View } from "@/src/model/view.ts";
 import type { FreedSubnet } from "../../writes/model/write.ts";
 import type { DeployRequest } from "../../request/model/request.ts";
 import { Images } from "../../images/handlers/resolve_images.ts";
-import { type PlanInput, readRequest } from "./read_request.ts";
+import { readRequest } from "./read_request.ts";
+import type { PlanInput } from "../core/plan_input.ts";
 import { replacedFiles } from "../../project_files/handlers/replaced_files.ts";
 import { readAs } from "../../request/handlers/read_as.ts";
 

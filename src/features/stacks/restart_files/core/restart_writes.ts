@@ -36,7 +36,7 @@ export interface CopyWrites {
 }
 
 /** Plans the writes, and tries them without storing anything. @throws FleetError */
-export function planCopyWrites(view: View, restart: Restart): CopyWrites {
+export function planCopyWrites(view: View, restart: Restart, nowMs: number): CopyWrites {
   const { stack, person, deployedVersion } = restart;
   const sentCopies = restart.copies.filter((copy) => mustSend(view, deployedVersion, copy));
   const planned = writesOf(stack, { gone: [], services: [] }, {
@@ -46,7 +46,7 @@ export function planCopyWrites(view: View, restart: Restart): CopyWrites {
     // No service gets the new copies before its restart.
     except: restart.stackServiceIds,
   });
-  const { writes, forbidden, impossible, after } = rehearse(view, planned, person);
+  const { writes, forbidden, impossible, after } = rehearse(view, planned, { person, nowMs });
   const refusals = [...forbidden, ...impossible];
   if (refusals.length > 0) throw joinRefusals(refusals);
   const neededIds = secretIdsAfterRestart(after, restart, sentCopies);

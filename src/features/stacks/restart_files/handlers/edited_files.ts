@@ -43,7 +43,7 @@ export async function storeEditedFiles(
     throw new FleetError("conflict", `${stack} was last deployed from another folder`);
   }
   const restart = restartOf(stack, person, deployedVersion, draft);
-  const planned = await readAs(parts, (view) => planCopyWrites(view, restart), signal);
+  const planned = await readAs(parts, (view) => planCopyWrites(view, restart, Date.now()), signal);
   await applyWrites(parts, stack, planned, signal);
 
   // The new copies have their ids only now.

@@ -6,7 +6,7 @@ import { authorised } from "@/src/core/access/changes.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import { SubnetOnNode } from "@/src/core/allocator/subnets.ts";
 import type { ControlContext } from "@/src/core/control/context.ts";
-import { giveUpData } from "@/src/core/control/feature.ts";
+import { type DataOnNode, giveUpData } from "@/src/core/control/feature.ts";
 import type { ControlArgs } from "@/src/core/control/methods.ts";
 import { withoutSubnets } from "@/src/core/control/networks.ts";
 import { perform } from "@/src/core/control/perform.ts";
@@ -15,7 +15,7 @@ import type { Person } from "@/src/model/access/person.ts";
 import { modeOf } from "@/src/model/services/service.ts";
 import type { View } from "@/src/model/view.ts";
 import { withCurrentIds } from "./writes.ts";
-import type { Write } from "../model/write.ts";
+import type { FreedSubnet, Write } from "../model/write.ts";
 
 export interface Rehearsal {
   /** The cluster as it would be afterwards. */
@@ -37,19 +37,26 @@ export interface Rehearsal {
   readonly clashesToRecheck: readonly SubnetOnNode[];
 }
 
+interface Circumstances {
+  /** Undefined for a client with all rights. */
+  readonly person: Person | undefined;
+  readonly nowMs: number;
+  /** The subnets that count as free, although nodes still report them. */
+  readonly freed?: readonly FreedSubnet[];
+  /** The lost data without which the person lets the services start. */
+  readonly givenUp?: readonly DataOnNode[];
+}
+
 /**
- * Tries the writes. `freed` has subnets that count as free, although nodes still report them.
- * `givenUp` has the lost data without which the person lets the services start.
- * @param person undefined for a client with all rights
+ * Tries the writes.
  * @throws FleetError out-of-sequence if an object has changed since the plan
  */
 export function rehearse(
   view: View,
   planned: readonly Write[],
-  person: Person | undefined,
-  { freed = [], givenUp = [] }: Pick<ControlArgs<"stack.deploy">, "freed" | "givenUp"> = {},
+  { person, nowMs, freed = [], givenUp = [] }: Circumstances,
 ): Rehearsal {
-  const after = new Transaction(view, Date.now());
+  const after = new Transaction(view, nowMs);
   for (const { nodeId, subnet } of freed) withoutSubnets(after, nodeId, [subnet]);
   const writes: Write[] = [];
   const forbidden: FleetError[] = [];
