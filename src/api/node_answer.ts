@@ -1,5 +1,5 @@
 import { type HttpAnswer, readAnswer } from "../base/http/answer.ts";
-import type { NodeLink } from "../model/calls/call_node.ts";
+import type { NodeLink, RequestLink } from "../model/calls/call_node.ts";
 import type { ExchangeRequest } from "../model/calls/exchange.ts";
 import type { Backend } from "./backend.ts";
 
@@ -28,8 +28,9 @@ const clock: NodeLink["clock"] = {
 export const SELF = "(self)";
 
 /** The way of routes to the nodes, for `callNode`. */
-export const nodeLink = (backend: Backend): NodeLink => ({
+export const nodeLink = (backend: Backend): RequestLink => ({
   clock,
+  read: (read, signal) => backend.read(read, signal),
   ask: (nodeId, path, signal) =>
     nodeId === SELF
       ? backend.answerSelf(path, signal)

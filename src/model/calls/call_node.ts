@@ -48,6 +48,11 @@ export interface NodeLink {
   readonly store?: View;
 }
 
+/** The link of a request to the API. It has no store, and reads the cluster as its request does. */
+export interface RequestLink extends NodeLink {
+  read<T>(read: (view: View) => T, signal: AbortSignal): Promise<{ value: T }>;
+}
+
 export interface NodeCallOptions {
   readonly signal: AbortSignal;
   readonly onProgress?: ((progress: CallProgress) => void) | undefined;

@@ -2,10 +2,8 @@
  * Checks before a deployment that some node has each volume that the compose file declares as
  * `external`. Otherwise the engine would create an empty volume of that name.
  */
-import type { Backend } from "@/src/api/backend.ts";
-import { nodeLink } from "@/src/api/node_answer.ts";
 import { shellWord } from "@/src/base/shell_words.ts";
-import { callNode } from "@/src/model/calls/call_node.ts";
+import { callNode, type RequestLink } from "@/src/model/calls/call_node.ts";
 import { type Node, nodeName } from "@/src/model/nodes/node.ts";
 import type { View } from "@/src/model/view.ts";
 import { isAnonymous } from "@/src/model/data/volume.ts";
@@ -20,11 +18,11 @@ const MAX_NAMED_NODES = 5;
  * @throws the signal's reason
  */
 export async function missingVolumes(
-  backend: Backend,
+  link: RequestLink,
   names: readonly string[],
   signal: AbortSignal,
 ): Promise<string[]> {
-  const { value: { missing, nodes } } = await backend.read((view) => ({
+  const { value: { missing, nodes } } = await link.read((view) => ({
     missing: new Set(names.filter((name) => !name.includes("{{") && !isRecorded(view, name))),
     nodes: [...view.all("node")],
   }), signal);
@@ -35,7 +33,6 @@ export async function missingVolumes(
   const silent = new Set(nodes);
   // The cluster has no record of empty volumes and those of other drivers, but the nodes list them.
   const ask = async (node: Node): Promise<void> => {
-    const link = nodeLink(backend);
     const volumes = await callNode(link, node.ID, DATA_CALLS.data, question, { signal: asking });
     for (const { name } of volumes) missing.delete(name);
     silent.delete(node);

@@ -7,6 +7,7 @@ import { load } from "@/src/core/stack/test_support.ts";
 import type { ExchangeRequest } from "@/src/model/calls/exchange.ts";
 import type { View } from "@/src/model/view.ts";
 import { missingVolumes } from "./external_volumes.ts";
+import { nodeLink } from "@/src/api/node_answer.ts";
 
 function world(faults: Record<string, "fails" | "hangs"> = {}) {
   const cluster = new DataCluster(["h1", "h2", "h3"]);
@@ -20,7 +21,7 @@ function world(faults: Record<string, "fails" | "hangs"> = {}) {
       }),
   } as unknown as Backend;
   const missing = (names: string[], signal = new AbortController().signal) =>
-    missingVolumes(backend, names, signal);
+    missingVolumes(nodeLink(backend), names, signal);
   return { cluster, missing };
 }
 

@@ -94,7 +94,7 @@ function clientAsksFirst(request: DeployRequest, answer: DeployAnswer): boolean 
 async function deploy(planning: Planning, planned: Planned): Promise<DeployAnswer> {
   const { parts, signal, input: { request } } = planning;
   const { args, draft } = planned;
-  if (startsServices(request)) await refusePaused(parts.own, planned.unchanged, signal);
+  if (startsServices(request)) await refusePaused(nodeLink(parts.own), planned.unchanged, signal);
   const project = { stack: args.name, paths: draft.paths, services: draft.plan.services };
   const fileWarnings = await sendMovedFiles(parts, project, request.Folder?.Node, signal);
   const answer = { ...planned.answer, Warnings: [...planned.answer.Warnings, ...fileWarnings] };

@@ -2,11 +2,9 @@
  * Refuses to start services that have a paused container. As with Docker Compose, a start does not
  * end a pause, so it must not report success.
  */
-import type { Backend } from "@/src/api/backend.ts";
-import { nodeLink } from "@/src/api/node_answer.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import { runPool } from "@/src/base/worker_pool.ts";
-import { callNode } from "@/src/model/calls/call_node.ts";
+import { callNode, type RequestLink } from "@/src/model/calls/call_node.ts";
 import { knowsCall } from "@/src/model/calls/node_call.ts";
 import type { View } from "@/src/model/view.ts";
 import { DATA_CALLS } from "@/src/features/volumes/jobs/model/data_calls.ts";
@@ -25,16 +23,16 @@ interface RunningContainer {
  * @throws FleetError conflict if a person has paused a container of one of these services
  */
 export async function refusePaused(
-  backend: Backend,
+  link: RequestLink,
   serviceIds: readonly string[],
   signal: AbortSignal,
 ): Promise<void> {
   if (serviceIds.length === 0) return;
-  const { value: running } = await backend.read((view) => containersOf(view, serviceIds), signal);
+  const { value: running } = await link.read((view) => containersOf(view, serviceIds), signal);
   const nodeIds = [...new Set(running.map(({ nodeId }) => nodeId))];
   const pausedIds = new Set<string>();
   await runPool(nodeIds, { limit: NODES_AT_ONCE, signal }, async (nodeId) => {
-    const ids = await callNode(nodeLink(backend), nodeId, CALL, {}, { signal }).catch(() => []);
+    const ids = await callNode(link, nodeId, CALL, {}, { signal }).catch(() => []);
     for (const id of ids) pausedIds.add(id);
   });
   signal.throwIfAborted();

@@ -10,6 +10,7 @@ import type { Request } from "../core/grace_period.ts";
 import { carryOut } from "./carry_out.ts";
 import { seenBy } from "@/src/api/sight/narrowed_view.ts";
 import { planOperation, type Requester } from "../core/plan_operation.ts";
+import { nodeLink } from "@/src/api/node_answer.ts";
 
 /**
  * Begins an operation, and returns its record for the client to follow. If a manager is too old,
@@ -26,7 +27,7 @@ export async function operate(
     leaderCarriesOut: managersOperate(view),
   }), signal);
   if (request.Kind === "start") {
-    await refusePaused(parts.own, operation.Services.map(({ ID }) => ID), signal);
+    await refusePaused(nodeLink(parts.own), operation.Services.map(({ ID }) => ID), signal);
   }
   if (!leaderCarriesOut) return await carryOut(parts, operation, signal);
   // This call is not audited, because the audit log gets the change of each service.

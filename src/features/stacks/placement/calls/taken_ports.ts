@@ -2,10 +2,8 @@
  * Asks the nodes whether programs outside fleet listen at the ports that a deployment wants to
  * publish.
  */
-import type { Backend } from "@/src/api/backend.ts";
-import { nodeLink } from "@/src/api/node_answer.ts";
 import { isBelowFloor } from "@/src/model/cluster/floor.ts";
-import { callNode } from "@/src/model/calls/call_node.ts";
+import { callNode, type RequestLink } from "@/src/model/calls/call_node.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { portsToAsk, type TakenPorts } from "../model/taken_ports.ts";
 import { PLACEMENT_CALLS } from "../model/placement_calls.ts";
@@ -18,11 +16,11 @@ const CALL = PLACEMENT_CALLS["port-users"];
  * `tcp/80`. The ports count as free on a node that does not answer, or whose release is too old.
  */
 export async function takenPorts(
-  backend: Backend,
+  link: RequestLink,
   specs: readonly ServiceSpec[],
   signal: AbortSignal,
 ): Promise<TakenPorts> {
-  const { value: { ports, nodes } } = await backend.read((view) => ({
+  const { value: { ports, nodes } } = await link.read((view) => ({
     ports: portsToAsk(view, specs),
     nodes: [...view.all("node")].filter((node) =>
       node.Status.State === "ready" && !isBelowFloor(node)
@@ -31,7 +29,7 @@ export async function takenPorts(
   const taken = new Map<string, Record<string, string>>();
   const askedNodes = ports.length > 0 ? nodes.slice(0, MAX_ASKED_NODES) : [];
   await Promise.allSettled(askedNodes.map(async ({ ID }) => {
-    const programs = await callNode(nodeLink(backend), ID, CALL, { ports }, { signal });
+    const programs = await callNode(link, ID, CALL, { ports }, { signal });
     if (Object.keys(programs).length > 0) taken.set(ID, programs);
   }));
   signal.throwIfAborted();

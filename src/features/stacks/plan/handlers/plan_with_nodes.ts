@@ -94,7 +94,7 @@ async function findImagesAndVolumes(planning: Planning, draft: Draft): Promise<P
   };
   const external = newExternalVolumes(draft);
   const [volumeRefusals, services] = await Promise.all([
-    external.length > 0 ? missingVolumes(parts.own, external, signal) : [],
+    external.length > 0 ? missingVolumes(nodeLink(parts.own), external, signal) : [],
     Promise.all(draft.plan.services.map(resolve)),
   ]);
   return {
@@ -182,7 +182,8 @@ async function maybeAskForPorts(planning: Planning, latest: CheckedDraft): Promi
   if (input.takenPorts || isQuick || latest.checked.refusals.length > 0) return false;
   // A takeover starts on this node, where Docker Compose still has its ports.
   if (input.request.Takeover) return false;
-  const taken = await takenPorts(parts.own, latest.facts.services.map(({ spec }) => spec), signal);
+  const specs = latest.facts.services.map(({ spec }) => spec);
+  const taken = await takenPorts(nodeLink(parts.own), specs, signal);
   planning.input = { ...input, takenPorts: taken };
   return taken.size > 0;
 }
