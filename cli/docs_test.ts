@@ -52,7 +52,13 @@ Deno.test("an unknown command or flag in a text is found", async () => {
   assert.deepEqual(await found("fleet exec web -- ls --nope"), [undefined]);
 });
 
-const OTHER_PAGES = ["CONTRIBUTING.md", "THREATS.md", "src/FORMATS.md", "src/GLOSSARY.md"];
+const OTHER_PAGES = [
+  "CONTRIBUTING.md",
+  "THREATS.md",
+  "src/FORMATS.md",
+  "src/GLOSSARY.md",
+  "tests/README.md",
+];
 
 Deno.test("every command and flag in the manual exists", async () => {
   const wrong: string[] = [];
