@@ -7,6 +7,7 @@ import { isAwaited, type Node } from "../../model/nodes/node.ts";
 import type { ProjectHome } from "../../model/stacks/project_home.ts";
 import { servicesOfProject } from "../../model/relations.ts";
 import type { Service } from "../../model/services/service.ts";
+import type { Task } from "../../model/tasks/task.ts";
 import type { View } from "../../model/view.ts";
 import { machineOf } from "../data/location/machine_tie.ts";
 import { firstTaskOf, usedData } from "../data/location/project_data.ts";
@@ -28,11 +29,21 @@ export const anchorsOf = (view: View, service: Service): string[] =>
   dataNodes(view, service).concat(machineOf(view, firstTaskOf(view, service))?.ID ?? []);
 
 /** The id of the node on which the service runs or starts, or has last run. */
-export const lastNode = (view: View, { ID }: Service): string | undefined =>
-  [...view.tasksOfService(ID)]
-    .filter(({ NodeID, RunningAt, Status }) =>
-      NodeID && (RunningAt || !["failed", "rejected"].includes(Status.State))
-    ).sort((a, b) => a.CreatedAt + a.ID < b.CreatedAt + b.ID ? 1 : -1)[0]?.NodeID;
+export function lastNode(view: View, { ID }: Service): string | undefined {
+  const tasks = [...view.tasksOfService(ID)];
+  const newestFirst = tasks.filter(isAcceptedByNode)
+    .sort((a, b) => a.CreatedAt + a.ID < b.CreatedAt + b.ID ? 1 : -1);
+  // The times come last, because an old task looks newest after the clock was set back.
+  const replacedIds = new Set(tasks.filter(isWanted).map(({ Replaces }) => Replaces));
+  const last = newestFirst.find(isWanted) ?? newestFirst.find((task) => replacedIds.has(task.ID));
+  return (last ?? newestFirst[0])?.NodeID;
+}
+
+const isAcceptedByNode = ({ NodeID, RunningAt, Status }: Task): boolean =>
+  Boolean(NodeID && (RunningAt || !["failed", "rejected"].includes(Status.State)));
+
+const isWanted = ({ DesiredState }: Task): boolean =>
+  DesiredState === "running" || DesiredState === "ready";
 
 /**
  * The node for a project whose services are all new: its earlier node, or else the node with its
@@ -130,9 +141,7 @@ function leaveUnavailableNode(
 /** Whether the service is tied to a node, or has a task that must run. */
 function needsNode(view: View, service: Service): boolean {
   return anchorsOf(view, service).length > 0 ||
-    [...view.tasksOfService(service.ID)].some(({ DesiredState }) =>
-      DesiredState === "running" || DesiredState === "ready"
-    );
+    [...view.tasksOfService(service.ID)].some(isWanted);
 }
 
 /** The id of the available node that has all services that belong there. */

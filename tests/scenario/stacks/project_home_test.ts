@@ -128,6 +128,17 @@ Deno.test("after the loss of its node, a refused service takes any other", async
   assert.equal(await project.nodes({ web: "" }), "n3");
 });
 
+Deno.test("a lost project does not go to a node that only looks like its last one", async () => {
+  const services = { web: "", cache: "" };
+  const project = await new Project().up(services, "n3");
+  // The clock is set back, so the tasks that have ended on n3 are newer than those on n2.
+  project.nowMs -= 3_600_000;
+  project.perform("stack.move", { name: "s", to: "n2" });
+  assert.equal(await project.nodes(services), "n2");
+  project.lose("n2");
+  assert.equal(await project.nodes(services), "n1");
+});
+
 Deno.test("single volumes go to one node, and the project follows the last", async () => {
   const project = await new Project().up(SHOP, "n2");
   const { to } = project.perform("volume.move", { name: "s_a" });
