@@ -29,6 +29,8 @@ export interface LocalState {
   readonly error: string;
   /** When this node's certificate expires; only set while the node is in a cluster. */
   readonly certificateNotAfterMs?: number;
+  /** The volumes and folders whose tasks this node keeps stopped, because their lease is over. */
+  readonly lapsedData?: readonly string[];
   readonly remoteManagers: readonly { readonly NodeID: string; readonly Addr: string }[];
 }
 

@@ -197,6 +197,7 @@ export async function startAgent(
   };
   return {
     registered: registered.promise,
+    lapsedData: () => agent.lapsedData(),
     followDataPath: () => {
       networks.sync.lookAgain();
       agent.describeAgain();

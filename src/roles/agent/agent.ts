@@ -198,6 +198,7 @@ export class Agent {
       session: () => this.#session,
       storage: options.leases?.storage,
       leasedData: () => leases?.data ?? [],
+      isWitness: () => leases?.isWitness ?? false,
     });
   }
 
@@ -279,6 +280,11 @@ export class Agent {
   /** How this node stands with the managers. */
   contact(): "session" | "none" | "removed" {
     return this.#leases?.isRemoved ? "removed" : this.#session ? "session" : "none";
+  }
+
+  /** The volumes and folders whose tasks this node keeps stopped, because their lease is over. */
+  lapsedData(): readonly string[] {
+    return this.#leases?.lapsedData ?? [];
   }
 
   /** Why the last session ended or did not open; undefined during a session. */

@@ -85,6 +85,15 @@ export class NodeLeases {
     return this.#held.terms?.data.map(({ Name }) => Name) ?? [];
   }
 
+  /** The names of the data whose lease is over. */
+  get lapsedData(): readonly string[] {
+    return this.#held.over;
+  }
+
+  get isWitness(): boolean {
+    return this.#duties.hasHolders;
+  }
+
   get isRemoved(): boolean {
     return this.#isRemoved;
   }

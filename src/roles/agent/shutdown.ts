@@ -21,6 +21,10 @@ const RECONNECT_MS = 30_000;
  * an outage, and starts no copy of this node's data by itself.
  */
 const LEADER_WAIT_MS = OUTAGE_MS + RECONNECT_MS;
+/**
+ * A witness outwaits an election, so that the new leader can withdraw the leases that depend on it.
+ */
+const ELECTION_WAIT_MS = 10_000;
 /** Any other node waits only this long. */
 const SHORT_WAIT_MS = 2_000;
 const POLL_MS = 250;
@@ -33,6 +37,8 @@ export interface ShutdownParts extends Runtime {
   readonly announce: () => Promise<Reply>;
   /** The data that can fail over without a person, as far as the node itself knows. */
   readonly leasedData: () => readonly string[];
+  /** Whether other nodes need this one to renew their leases without a leader. */
+  readonly isWitness: () => boolean;
   /** The tasks whose containers may run. The node starts none of them again. */
   readonly tasks: () => readonly Task[];
   readonly stopTask: (id: string, signal: AbortSignal, maxGraceMs?: number) => Promise<void>;
@@ -57,7 +63,9 @@ export async function stopInOrder(stop: NodeStop, parts: ShutdownParts): Promise
 async function stopAndCopy(parts: ShutdownParts, signal: AbortSignal): Promise<void> {
   const { clock, logger } = parts;
   const killAtMs = clock.monotonic() + MAX_STOPS_MS;
-  const first = await ask(parts, SHORT_WAIT_MS);
+  // A node with leased data must stop its tasks first, and waits for a leader afterwards.
+  const isOnlyWitness = parts.isWitness() && parts.leasedData().length === 0;
+  const first = await ask(parts, isOnlyWitness ? ELECTION_WAIT_MS : SHORT_WAIT_MS);
   if (first === "unsupported") return;
   // Without a leader, each further write could be lost in a failover that this node cannot prevent.
   let data = first === "silent" ? parts.leasedData() : first.data;

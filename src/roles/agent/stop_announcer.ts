@@ -17,6 +17,7 @@ interface Parts extends Runtime {
   readonly session: () => { send(message: FromAgent): Promise<void> } | undefined;
   readonly storage: LeaseStorage | undefined;
   readonly leasedData: () => readonly string[];
+  readonly isWitness: () => boolean;
 }
 
 export class StopAnnouncer {

@@ -29,6 +29,10 @@ export class WitnessDuties implements WitnessDesk {
     this.#hearsLeader = hearsLeader;
   }
 
+  get hasHolders(): boolean {
+    return this.#duties.size > 0;
+  }
+
   /** Resumes the duties of the previous agent process. */
   start(): void {
     const text = this.#ports.storage.read("duties");

@@ -30,6 +30,8 @@ export interface RunningAgent {
   prepareLeave?(): Promise<void>;
   /** Moves the networks to the node's present data path, and tells the managers. */
   followDataPath?(): void;
+  /** The volumes and folders whose lease is over. */
+  lapsedData?(): readonly string[];
   stop(): Promise<void>;
   /** Returns the network attachments of this node's standalone (non-service) containers. */
   attached(): Promise<readonly Task[]>;

@@ -28,6 +28,8 @@ export const SIMULATED_WITH_PROMISES: readonly ControlMethod[] = [
   "stack.backup",
   "stack.job-progress",
   "stack.job-ended",
+  "stack.restore",
+  "update.roll-back",
 ];
 
 /** These methods cannot touch tasks or data. */
@@ -113,7 +115,6 @@ export const REASONS: Readonly<Record<string, readonly string[]>> = {
   "tests/scenario/updates/safe_update_test.ts has a new leader at each point, and a lab has power cuts":
     [
       "update.begin",
-      "update.roll-back",
       "update.schedule",
       "update.set",
     ],
@@ -122,7 +123,6 @@ export const REASONS: Readonly<Record<string, readonly string[]>> = {
   ],
   "joins the simulated moves, backups and restores; deno task faults databases has it on real engines":
     [
-      "stack.restore",
       "stack.cancel-job",
       "stack.cancel-move",
       "stack.plan-backups",

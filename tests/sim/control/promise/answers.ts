@@ -1,22 +1,25 @@
-/** A machine's answers to node calls: those of `data/answers.ts`, and those of safe updates. */
+/** A machine's answers to node calls: those of `data/answers.ts`, and those of whole apps. */
 import { FleetError } from "@/src/base/errors.ts";
 import type { HttpAnswer } from "@/src/base/http/answer.ts";
 import { resultLines } from "@/src/base/http/result_lines.ts";
 import { decodeArgs } from "@/src/model/calls/node_call.ts";
 import { answer, type Host } from "../data/answers.ts";
+import { BACKUP_CALLS } from "@/src/features/backups/model/backup_calls.ts";
+import { DATA_CALLS } from "@/src/features/volumes/jobs/model/data_calls.ts";
 import type { Machine } from "./machine.ts";
 import { REPLACE_CALLS } from "@/src/features/volumes/replace/model/replace_calls.ts";
 import { CHECKPOINT_CALLS } from "@/src/features/volumes/checkpoints/model/checkpoint_calls.ts";
 
 const ANSWERS: Readonly<Record<string, (machine: Machine, query: URLSearchParams) => unknown>> = {
-  "backup-record": () => "record",
-  "backup-stacks": () => [],
+  "backup-recall": recallBackup,
+  "backup-record": recordBackup,
+  "backup-stacks": ({ world }) => world.repository.list(),
   "checkpoint": checkpoint,
   "checkpoint-room": () => null,
   "data-mounts": () => null,
   "data-users": () => [],
   "detached-mounts": () => [],
-  "moved-expire": () => null,
+  "moved-expire": expireMovedData,
   "update-image": () => [],
   "update-log": () => "cannot start",
   "update-ports": () => ({ Listening: [], Exposed: [] }),
@@ -33,6 +36,7 @@ export function answerOf(machine: Machine, address: string, signal: AbortSignal)
     return resultLines(() => Promise.reject(new Error("Input/output error")));
   }
   if (call === "data-replace") stageCheckpoint(machine, query);
+  if (call === "data-leave") machine.setAside.add(query.get("name")!);
   const act = ANSWERS[call];
   return act
     ? resultLines(async () => act(machine, query))
@@ -53,6 +57,24 @@ function hostOf(machine: Machine): Host {
   return Object.create(machine, {
     world: { value: { time, random, snapshots, machines, fail, trace } },
   });
+}
+
+/** A simulated record is short enough for one piece. */
+function recordBackup({ world }: Machine, query: URLSearchParams): string {
+  const { stack, piece } = decodeArgs(BACKUP_CALLS["backup-record"], query);
+  return world.repository.add(stack!, piece.text!, world.time.now());
+}
+
+function recallBackup({ world }: Machine, query: URLSearchParams): unknown {
+  const { snapshot } = decodeArgs(BACKUP_CALLS["backup-recall"], query);
+  return { Text: world.repository.recordOf(snapshot), IsLast: true };
+}
+
+/** Acts as if the seven days were over. The leader names the data that must stay. */
+function expireMovedData({ setAside }: Machine, query: URLSearchParams): null {
+  const { names } = decodeArgs(DATA_CALLS["moved-expire"], query);
+  for (const name of setAside) if (!names.includes(name)) setAside.delete(name);
+  return null;
 }
 
 function checkpoint({ disk, checkpoints }: Machine, query: URLSearchParams): null {

@@ -28,6 +28,8 @@ const A_WHILE_MS = 240_000;
 const SLOW_BOOT_MS = 5 * 60_000;
 /** A node needs this long to be sure that its disk is dead. */
 const DISK_NOTICE_MS = 30_000;
+/** Within this time, the leader lets old set-aside data expire. */
+const EXPIRY_ROUND_MS = 65 * 60_000;
 
 export const EVENTS: Readonly<Record<string, Event>> = {
   "nothing": { weight: 1, happen: nothingHappens },
@@ -47,10 +49,12 @@ export const EVENTS: Readonly<Record<string, Event>> = {
   "drain": { weight: 2, meetsJobs: true, happen: drain },
   "stop, then a power cut": { weight: 1, happen: stopThenPowerCut },
   "the others shut down": { weight: 2, happen: othersShutDown },
+  "the leader shuts down, and then the others": { weight: 0, happen: leaderShutsDownFirst },
   "the others lose their power": { weight: 1, happen: othersLosePower },
   "all shut down": { weight: 2, happen: allShutDown },
   "shutdown after a power cut of two managers": { weight: 0, happen: shutdownAfterPowerCut },
   "power cut of the house": { weight: 3, happen: housePowerCut },
+  "death after a move": { weight: 0, happen: deathAfterMove },
 };
 
 /** Mostly a machine with an app. */
@@ -82,7 +86,8 @@ async function nothingHappens(person: Person): Promise<void> {
   const readLines = async () => {
     const status = await person.status();
     return world.machines.flatMap((machine) => promisesAbout(world, status, machine))
-      .map(({ words }) => words).join("; ");
+      // A backup grows older by itself.
+      .map(({ words }) => words.replace(/; last backup .*/, "")).join("; ");
   };
   const before = await readLines();
   for (let passedMs = 0; passedMs < A_WHILE_MS; passedMs += 20_000) {
@@ -94,11 +99,18 @@ async function nothingHappens(person: Person): Promise<void> {
 }
 
 async function powerCut(person: Person, machine = victim(person.world)): Promise<void> {
+  await cutPower(person, machine, await readPromises(person, machine));
+}
+
+async function cutPower(
+  person: Person,
+  machine: Machine,
+  promises: readonly Promised[],
+): Promise<void> {
   const { world } = person;
-  const promises = await readPromises(person, machine);
   await world.passWhile(machine.losePower());
-  await checkAutomatic(world, promises, machine);
-  await checkCommands(person, promises, machine);
+  const held = await checkAutomatic(world, promises, machine);
+  await checkCommands(person, [...promises, ...held], machine);
 }
 
 /** The machine is back at any point of the failover. */
@@ -113,12 +125,16 @@ async function shortPowerCut(person: Person): Promise<void> {
 async function deathForGood(person: Person): Promise<void> {
   const { world } = person;
   const machine = victim(world);
-  await powerCut(person, machine);
+  const promises = await readPromises(person, machine);
+  await cutPower(person, machine, promises);
   await world.pass(A_WHILE_MS);
   const hasLeader = othersOf(world, machine).some((other) => world.quorum.hasLeader(other));
-  // An update without a standby waits for its machine, and giving it up removes the app.
-  const hasUpdate = [...world.managers.truth.all("update")].some(({ Job }) => Job);
-  if (hasLeader && !hasUpdate) await replaceMachine(person, machine);
+  const unprotected = world.options.apps.filter((app) =>
+    !app.standby || promises.some((each) => each.app === app && each.outlook.Kind === "stays-down")
+  );
+  // An update without a copy waits for its machine, and giving it up removes the app.
+  const hasUpdate = unprotected.some(({ name }) => world.managers.truth.get("update", name)?.Job);
+  if (hasLeader && !hasUpdate) await replaceMachine(person, machine, unprotected);
 }
 
 async function cableIsPulled(person: Person): Promise<void> {
@@ -139,6 +155,9 @@ async function partialSplit(person: Person): Promise<void> {
   }
   world.cut(machine, [other]);
   await world.pass(A_WHILE_MS);
+  const down = world.options.apps
+    .find((app) => app.name !== world.appWithJob && !isRunning(world, app));
+  world.expect(!down, `${down?.name} does not run`);
 }
 
 /** Its containers run on, so no copy may take over. */
@@ -156,9 +175,10 @@ async function dataDiskDies(person: Person): Promise<void> {
   const machine = victim(world);
   const promises = (await readPromises(person, machine))
     .filter(({ outlook }) => "Loss" in outlook && outlook.Loss);
-  allowReportedLosses(world);
+  allowReportedLosses(world, machine);
   machine.loseDataDisk();
-  await checkAutomatic(world, promises, machine, { delayMs: DISK_NOTICE_MS });
+  await world.pass(DISK_NOTICE_MS);
+  await checkAutomatic(world, promises, machine);
   await checkCommands(person, promises, machine);
 }
 
@@ -166,13 +186,29 @@ async function dataDiskDies(person: Person): Promise<void> {
 async function bootWithoutDisk(person: Person): Promise<void> {
   const { world } = person;
   const machine = victim(world);
-  allowReportedLosses(world);
+  allowReportedLosses(world, machine);
   await world.passWhile(machine.losePower());
   machine.unmountDockerDisk();
   machine.boot();
   await world.pass(A_WHILE_MS);
   await world.passWhile(machine.shutDown());
   machine.mountDockerDisk();
+}
+
+/** The old data is all that is left, so it expires only after the new machine is back. */
+async function deathAfterMove(person: Person): Promise<void> {
+  const { world } = person;
+  const { name, home } = world.options.apps[0]!;
+  const from = world.machines[home]!;
+  const to = world.pick(othersOf(world, from));
+  await person.stack(name, "move", { Node: to.name });
+  await world.pass(A_WHILE_MS);
+  await world.passWhile(to.losePower());
+  await world.pass(EXPIRY_ROUND_MS);
+  world.expect(from.setAside.size > 0, `the last data of ${name} has expired`);
+  to.boot();
+  await world.pass(EXPIRY_ROUND_MS);
+  world.expect(from.setAside.size === 0, `the old data of ${name} does not expire`);
 }
 
 async function shutdown({ world }: Person): Promise<void> {
@@ -213,6 +249,16 @@ async function othersShutDown({ world }: Person): Promise<void> {
   checkUndisturbed();
 }
 
+/** The other managers begin their shutdown during the election. The last machine stays on. */
+async function leaderShutsDownFirst({ world }: Person): Promise<void> {
+  const machine = world.machines.at(-1)!;
+  const checkUndisturbed = watchPrograms(world, [machine]);
+  await world.passWhile(world.quorum.leader!.shutDown());
+  await world.passWhile(Promise.all(othersOf(world, machine).map((other) => other.shutDown())));
+  await world.pass(A_WHILE_MS);
+  checkUndisturbed();
+}
+
 /** The machine that stays on may stop its apps, and its status must then say so. */
 async function othersLosePower(person: Person): Promise<void> {
   const { world } = person;
@@ -221,8 +267,8 @@ async function othersLosePower(person: Person): Promise<void> {
   const apps = world.options.apps.filter((app) => machinesOf(world, app).join() === machine.name);
   await world.passWhile(Promise.all(others.map((other) => other.losePower())));
   await world.pass(A_WHILE_MS);
-  // A manager cannot tell whether the workers among its witnesses answer.
-  if (world.quorum.managers.length < world.machines.length) return;
+  // A worker has no status.
+  if (!world.quorum.memberOn(machine)) return;
   const { Apps } = await person.status(machine);
   for (const app of apps) {
     const { State } = Apps.find(({ Name }) => Name === app.name)!;

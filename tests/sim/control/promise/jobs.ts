@@ -2,6 +2,13 @@
 import type { ControlMethod } from "@/src/core/control/methods.ts";
 import type { AppOptions } from "./options.ts";
 import type { Person } from "./person.ts";
+import type { World } from "./world.ts";
+
+const LONGEST_JOB_MS = 180_000;
+/** A new version runs for up to this long before the person goes back. It may get a copy. */
+const LONGEST_USE_MS = 120_000;
+/** A restore or a rollback takes about half of this time. */
+const RETURN_MS = 15_000;
 
 export interface Job {
   /** The control methods that the job calls, and that `data/` does not simulate. */
@@ -46,4 +53,37 @@ export const JOBS: Readonly<Record<string, Job>> = {
     methods: ["stack.backup", "stack.job-progress", "stack.job-ended"],
     start: (person, { name }) => person.stack(name, "backup"),
   },
+  "restore": {
+    methods: ["stack.restore"],
+    pauseMs: RETURN_MS,
+    async start(person, app) {
+      const { world } = person;
+      const backupMs = world.time.now();
+      await person.stack(app.name, "backup");
+      await untilJobsEnd(world);
+      await person.deploy(app);
+      await untilJobsEnd(world);
+      await world.pass(world.random.float() * LONGEST_USE_MS);
+      world.writes.allowReturn(app.name, backupMs);
+      await person.stack(app.name, "restore");
+    },
+  },
+  "rollback with the data": {
+    methods: ["update.roll-back"],
+    pauseMs: RETURN_MS,
+    async start(person, app) {
+      const { world } = person;
+      const updateMs = world.time.now();
+      await person.deploy(app, { isSafe: true });
+      await untilJobsEnd(world);
+      await world.pass(world.random.float() * LONGEST_USE_MS);
+      world.writes.allowReturn(app.name, updateMs);
+      await person.stack(app.name, "update/undo");
+    },
+  },
 };
+
+async function untilJobsEnd(world: World): Promise<void> {
+  const haveEnded = await world.passUntil(LONGEST_JOB_MS, () => !world.hasJob);
+  world.expect(haveEnded, "a job does not end although all is well");
+}

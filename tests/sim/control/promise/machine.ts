@@ -29,6 +29,7 @@ import type { LeaderWork } from "@/src/roles/manager/leader_work.ts";
 import type { MemoryWitnessDoors } from "../../../support/memory_witness_doors.ts";
 import type { AsyncTime } from "../async_time.ts";
 import type { Managers, Member } from "../managers.ts";
+import type { Repository } from "./repository.ts";
 
 const MAX_STOP_MS = 2_000;
 const CRASH_AFTER_MS = 3_000;
@@ -40,6 +41,7 @@ export interface Surroundings extends HostWorld {
   readonly machines: readonly Machine[];
   readonly managers: Managers;
   readonly witnessDoors: MemoryWitnessDoors;
+  readonly repository: Repository;
   readonly quorum: {
     memberOn(machine: Machine): Member | undefined;
     machineOf(work: LeaderWork): Machine;
@@ -73,6 +75,8 @@ export class Machine {
   hasDeadDisk = false;
   /** The data of safe updates' checkpoints, by `TIME NAME`. */
   readonly checkpoints = new Map<string, History>();
+  /** The names of the data that moves have left behind. */
+  readonly setAside = new Set<string>();
   readonly clock: Clock;
   /** The volumes on Docker's disk, while that is not mounted. */
   #unmounted: Dir[] = [];

@@ -47,6 +47,15 @@ const CASES: Readonly<Record<string, Partial<PromiseOptions>>> = {
   "a machine that is left alone says what it has stopped": {
     events: ["the others lose their power"],
   },
+  "a manager also says so if workers are its witnesses": {
+    machines: 5,
+    events: ["the others lose their power"],
+  },
+  "apps run on if the others shut down during an election": {
+    machines: 4,
+    apps: [{ ...SHOP, home: 3 }],
+    events: ["the leader shuts down, and then the others"],
+  },
   "a power cut of the house ends with a failover": { events: ["power cut of the house"] },
   "a machine that has outlasted a power cut loses nothing at its shutdown": {
     machines: 5,
@@ -54,6 +63,10 @@ const CASES: Readonly<Record<string, Partial<PromiseOptions>>> = {
     events: ["shutdown after a power cut of two managers"],
   },
   "a shutdown of all machines loses nothing": { events: ["all shut down"] },
+  "the data that a move has set aside does not expire while the new machine is lost": {
+    apps: [{ ...SHOP, standby: undefined }],
+    events: ["death after a move"],
+  },
 };
 
 for (const [name, options] of Object.entries(CASES)) {

@@ -52,7 +52,6 @@ export const isRunning = (world: World, app: AppOptions): boolean =>
 
 /** How much worse than a power cut another kind of loss may be. */
 export interface Allowance {
-  readonly delayMs?: number;
   /** Set if the lost machine writes on until its lease ends. */
   readonly isCutOff?: true;
 }
@@ -74,9 +73,11 @@ export function allowFailovers(
  * A machine that lives reports its lost data itself. So a failover needs no third machine, and
  * also comes for an app that would stay down with the only manager.
  */
-export function allowReportedLosses(world: World): void {
-  for (const { name, standby } of world.options.apps) {
+export function allowReportedLosses(world: World, machine: Machine): void {
+  for (const app of world.options.apps) {
+    const { name, standby } = app;
     if (!standby || standby.TakeOverMs === 0) continue;
+    if (!machinesOf(world, app).includes(machine.name)) continue;
     world.writes.allowLoss(name, (standby.EveryMs ?? 60_000) + 30_000);
   }
 }
@@ -86,32 +87,49 @@ function promisedLossMs({ outlook }: Promised): number {
   return outlook.Loss.IsGrowing ? Infinity : outlook.Loss.UpToMs;
 }
 
-/** Call this at the moment of the loss. Apps that need no person must run in time. */
+/**
+ * Call this at the moment of the loss. Apps that need no person must run in time. Returns what
+ * holds instead for an app that its job has stopped meanwhile.
+ */
 export async function checkAutomatic(
   world: World,
   promises: readonly Promised[],
   lost: Machine,
   allowance: Allowance = {},
-): Promise<void> {
+): Promise<Promised[]> {
   allowFailovers(world, promises, allowance);
-  const fromMs = world.time.now() + (allowance.delayMs ?? 0);
+  const fromMs = world.time.now();
   const open = new Map<Promised, number>();
   for (const promised of promises) {
     if ("AfterMs" in promised.outlook) open.set(promised, fromMs + promised.outlook.AfterMs);
   }
+  const held: Promised[] = [];
   await world.passUntil(Infinity, () => {
     for (const [promised, dueMs] of open) {
-      const hasStarted = isOnPromisedMachine(world, promised, lost);
-      if (hasStarted || wasStoppedOnPurpose(world, promised, lost)) open.delete(promised);
-      else world.expect(world.time.now() < dueMs, `it is late: ${promised.words}`);
+      if (isOnPromisedMachine(world, promised, lost)) open.delete(promised);
+      else if (world.time.now() >= dueMs) {
+        world.expect(wasStoppedByJob(world, promised, lost), `it is late: ${promised.words}`);
+        held.push(byCommand(promised));
+        open.delete(promised);
+      }
     }
     return open.size === 0;
   });
+  return held;
 }
 
-/** A job can stop the app before the leader knows of the loss. The app then waits for a person. */
-function wasStoppedOnPurpose(world: World, { app }: Promised, lost: Machine): boolean {
-  return [...world.managers.truth.all("volume")]
+function byCommand(promised: Promised): Promised {
+  const Command = `fleet stack failover ${promised.app.name}`;
+  const outlook = { ...promised.outlook, Kind: "needs-person", Command } as Outlook;
+  return { ...promised, outlook, words: `${promised.words}, but its job has stopped it` };
+}
+
+/**
+ * A job can stop the app before the leader knows of the loss. That counts as a planned stop, as
+ * the limits in `docs/reference/planned-stops.md` say.
+ */
+function wasStoppedByJob(world: World, { app }: Promised, lost: Machine): boolean {
+  return app.name === world.appWithJob && [...world.managers.truth.all("volume")]
     .filter(({ ID }) => ID.includes(app.name))
     .some((volume) => placeOn(volume, lost.id)?.Stop?.Cause === "tasks");
 }

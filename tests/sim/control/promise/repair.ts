@@ -5,6 +5,7 @@ import { CLUSTER_DEFAULTS } from "@/src/model/cluster/cluster.ts";
 import { levelsOf } from "@/src/model/levels.ts";
 import { FEATURES } from "@/src/wiring/features.ts";
 import type { Machine } from "./machine.ts";
+import type { AppOptions } from "./options.ts";
 import type { Person } from "./person.ts";
 import { machinesOf } from "./promises.ts";
 import { Refusal } from "./terminal.ts";
@@ -58,29 +59,32 @@ async function register(world: World, machine: Machine): Promise<void> {
   ));
 }
 
-/** Removes the node of a machine that is off, and joins a new machine under its name. */
-export async function replaceMachine(person: Person, machine: Machine): Promise<void> {
+/**
+ * Removes the node of a machine that is off, and joins a new machine under its name.
+ * @param unprotected the apps that have no copy to start from
+ */
+export async function replaceMachine(
+  person: Person,
+  machine: Machine,
+  unprotected: readonly AppOptions[],
+): Promise<void> {
   const { world } = person;
   world.trace(`${machine.name} is replaced`);
   await person.changeNode(machine, { Role: "worker" });
   world.quorum.remove(machine);
   await world.passWhile(world.managers.call("node.remove", { id: machine.id, force: true }));
-  await giveUpUnprotectedData(person, machine.id);
+  for (const app of unprotected) await giveUpData(person, app, machine.id);
   machine.install();
   await register(world, machine);
   machine.boot();
 }
 
 /** `fleet doctor` never advises this, and the status has said that such an app stays down. */
-async function giveUpUnprotectedData(person: Person, nodeId: string): Promise<void> {
-  const { options, managers } = person.world;
-  for (const app of options.apps.filter(({ standby }) => !standby)) {
-    const names = [...managers.truth.all("volume")]
-      .filter((volume) => slotsWithDataOn(volume, nodeId).some((slot) => slot.startsWith(app.name)))
-      .map(({ ID }) => ID);
-    if (names.length === 0) continue;
-    await person.type(`fleet volume reset ${names.join(" ")}`);
-  }
+async function giveUpData(person: Person, app: AppOptions, nodeId: string): Promise<void> {
+  const names = [...person.world.managers.truth.all("volume")]
+    .filter((volume) => slotsWithDataOn(volume, nodeId).some((slot) => slot.startsWith(app.name)))
+    .map(({ ID }) => ID);
+  if (names.length > 0) await person.type(`fleet volume reset ${names.join(" ")}`);
 }
 
 /** Starts all machines, in any order, and gives them their network and their roles back. */
@@ -119,7 +123,6 @@ export async function untilWell(person: Person): Promise<void> {
 
 function whatIsWrong(world: World, status: AppStatus): string | undefined {
   const { Name, State, Trouble, Home, Standby, IfMachineDies } = status;
-  const { truth } = world.managers;
   const app = world.options.apps.find(({ name }) => name === Name)!;
   if (State !== "running") return `${Name} is ${State}: ${Trouble?.Reason}`;
   if (Home?.Kind !== "at-home") return `${Name} is not at home: ${JSON.stringify(Home)}`;
@@ -129,10 +132,7 @@ function whatIsWrong(world: World, status: AppStatus): string | undefined {
   if (IfMachineDies.length === 0) return `${Name} has no outlook`;
   const isLate = IfMachineDies.some((outlook) => "Loss" in outlook && outlook.Loss?.IsGrowing);
   if (isLate) return `the copy of ${Name} is late`;
-  const hasJob = truth.get("update", Name)?.Job !== undefined ||
-    [...truth.all("deployment")].some(({ Result }) => Result === "deploying") ||
-    [...truth.all("volume")].some(({ Move, Job, Reserved }) => Move || Job || Reserved);
-  return hasJob ? "a job is under way" : undefined;
+  return world.hasJob ? "a job is under way" : undefined;
 }
 
 /** Types the first command that `fleet status` or `fleet doctor` names for the app. */

@@ -71,10 +71,13 @@ function drawEpisode(world: World): Episode {
 
 async function playEpisode(person: Person, { job, event }: Episode): Promise<void> {
   const { world } = person;
-  for (const { name } of world.options.apps) world.writes.allowLoss(name, 0);
+  for (const { name } of world.options.apps) world.writes.allowNoLoss(name);
   await world.pass(world.random.float() * 90_000);
+  world.appWithJob = undefined;
   if (job !== undefined) {
-    await JOBS[job]!.start(person, world.pick(world.options.apps)).catch((error: unknown) => {
+    const app = world.pick(world.options.apps);
+    world.appWithJob = app.name;
+    await JOBS[job]!.start(person, app).catch((error: unknown) => {
       if (!(error instanceof Refusal)) throw error;
     });
     await world.pass(world.random.float() * (JOBS[job]!.pauseMs ?? world.pick(JOB_PAUSES_MS)));

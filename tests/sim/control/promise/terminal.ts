@@ -97,6 +97,7 @@ export class Terminal {
         nodeAddr: this.#machine.address,
         error: "",
         remoteManagers: [],
+        lapsedData: this.#machine.node.agent?.lapsedData() ?? [],
       }),
       managerState: () => this.#managersSeenBy(this.#machine),
       managersHeard: async () =>

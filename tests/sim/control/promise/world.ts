@@ -9,6 +9,7 @@ import { Managers } from "../managers.ts";
 import { Machine, type Surroundings } from "./machine.ts";
 import type { PromiseOptions } from "./options.ts";
 import { Quorum } from "./quorum.ts";
+import { Repository } from "./repository.ts";
 import { Writes } from "./writes.ts";
 import { answerOf } from "./answers.ts";
 
@@ -28,6 +29,9 @@ export class World implements Surroundings {
   readonly machines: readonly Machine[];
   readonly writes: Writes;
   readonly snapshots: Saved[] = [];
+  readonly repository = new Repository();
+  /** The app whose job has begun just before the present event. */
+  appWithJob: string | undefined;
   readonly witnessDoors: MemoryWitnessDoors = new MemoryWitnessDoors((fromId, toId) =>
     this.reaches(this.machineOfNode(fromId), this.machineOfNode(toId))
   );
@@ -47,6 +51,13 @@ export class World implements Surroundings {
 
   get failure(): string | undefined {
     return this.#failure ?? this.managers.failure;
+  }
+
+  get hasJob(): boolean {
+    const { truth } = this.managers;
+    return [...truth.all("update"), ...truth.all("backup")].some(({ Job }) => Job) ||
+      [...truth.all("deployment")].some(({ Result }) => Result === "deploying") ||
+      [...truth.all("volume")].some(({ Move, Job, Reserved }) => Move || Job || Reserved);
   }
 
   fail(sentence: string): void {

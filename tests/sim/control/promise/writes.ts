@@ -2,7 +2,14 @@
  * Watches what programs write, without the code under test. Data has one writer, no program gets
  * the data of a newer version, and no more writes are lost than the event allows.
  */
-import { entriesOf, type Entry, type History, type Program, titleOf } from "../data/history.ts";
+import {
+  contains,
+  entriesOf,
+  type Entry,
+  type History,
+  type Program,
+  titleOf,
+} from "../data/history.ts";
 import type { Machine, Surroundings } from "./machine.ts";
 
 const appOfService = (service: string): string => service.split("_")[0]!;
@@ -11,12 +18,16 @@ const appOfService = (service: string): string => service.split("_")[0]!;
 const versionOf = ({ task }: Program): number =>
   parseInt(task!.Spec.ContainerSpec!.Image!.split(":")[1]!);
 
+/** Whether a restore has put `found` in place after the last write of `latest`. */
+const isRestoredSince = (latest: History, found: History): boolean =>
+  entriesOf(found).some((entry) => entry.arrival === "restore" && !contains(latest, entry));
+
 export class Writes {
-  /** The longest time of writing that each app has lost since {@link allowLoss}. */
-  readonly lostMs = new Map<string, number>();
   /** By volume or folder, the data as its last program has left it. */
   readonly #latest = new Map<string, History>();
   readonly #allowedMs = new Map<string, number>();
+  /** By app, the time to which a person has asked to take its data back. */
+  readonly #returnsToMs = new Map<string, number>();
   /** The services that visitors cannot reach, as during a safe update. */
   readonly #closed = new Set<string>();
   readonly #closedSince = new WeakMap<Program, number>();
@@ -35,7 +46,16 @@ export class Writes {
   /** From now on, a start of the app may lose the writes of this much time. */
   allowLoss(app: string, ms: number): void {
     this.#allowedMs.set(app, ms);
-    this.lostMs.delete(app);
+  }
+
+  /** A restore or a rollback may drop the app's writes since `toMs`. A failover may not. */
+  allowReturn(app: string, toMs: number): void {
+    this.#returnsToMs.set(app, toMs);
+  }
+
+  allowNoLoss(app: string): void {
+    this.#allowedMs.delete(app);
+    this.#returnsToMs.delete(app);
   }
 
   /** A person gives the app's data up, or replaces it. */
@@ -58,8 +78,12 @@ export class Writes {
       if (writer && versionOf(writer) > versionOf(program)) {
         return world.fail(`${title} starts on the data of a newer version`);
       }
-      const lostMs = this.#timeLost(this.#latest.get(name), history);
-      this.lostMs.set(app, Math.max(lostMs, this.lostMs.get(app) ?? 0));
+      const latest = this.#latest.get(name);
+      const returnsToMs = isRestoredSince(latest, history) ? this.#returnsToMs.get(app) : undefined;
+      if (returnsToMs !== undefined && writer && versionOf(writer) < versionOf(program)) {
+        return world.fail(`${title} starts on the restored data of an older version`);
+      }
+      const lostMs = this.#timeLost(latest, history, returnsToMs);
       const allowedMs = this.#allowedMs.get(app) ?? 0;
       if (lostMs <= allowedMs) continue;
       return world.fail(`${title} loses ${lostMs} ms of writes to ${name}, not ${allowedMs} ms`);
@@ -98,13 +122,16 @@ export class Writes {
     }
   }
 
-  /** For how long programs have confirmed the writes that `latest` has and `found` lacks. */
-  #timeLost(latest: History, found: History): number {
+  /**
+   * For how long programs have confirmed the writes that `latest` has and `found` lacks.
+   * @param untilMs later writes do not count
+   */
+  #timeLost(latest: History, found: History, untilMs = Infinity): number {
     const kept = new Set(entriesOf(found));
     let ms = 0;
     for (const entry of entriesOf(latest)) {
       if (kept.has(entry)) break;
-      if (!entry.writer || this.#unconfirmed.has(entry)) continue;
+      if (!entry.writer || this.#unconfirmed.has(entry) || entry.atMs > untilMs) continue;
       ms += entry.atMs - Math.max(entry.before?.atMs ?? 0, entry.writer.startedMs);
     }
     return ms;

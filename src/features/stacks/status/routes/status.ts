@@ -30,10 +30,10 @@ export const statusRoutes: readonly Route[] = [
     async serve(c, { backend, person }) {
       const { signal } = c.req.raw;
       const managers = await backend.managersHeard(signal);
-      const contacts = { ...managers, selfId: backend.localState().nodeId };
+      const local = backend.localState();
       const { value, stale } = await backend.read((view, nowMs) => {
         const status = clusterStatus(view, nowMs, managers);
-        const Apps = withCutOffApps(view, status.Apps, contacts);
+        const Apps = withCutOffApps(view, status.Apps, local);
         return ownStatus(view, person, { ...status, Apps });
       }, signal);
       return readAnswer(c, { ...value, HasLeader: !stale }, stale);
