@@ -87,7 +87,7 @@ export interface PolicyNeed {
 }
 
 /**
- * Everything that a container needs from the policy. `api/access/host_access.ts` has the longer
+ * Everything that a container needs from the policy. `core/access/host_access.ts` has the longer
  * list of settings that need the role of an administrator.
  * @throws FleetError invalid
  */

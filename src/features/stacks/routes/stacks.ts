@@ -40,11 +40,6 @@ import { clientOf } from "../one_offs/core/life_cycle.ts";
 import { STREAM_HEADER } from "@/src/api/front/front.ts";
 import { listedStack, stackDetails } from "../overview/core/stack_details.ts";
 
-/**
- * From this level on, a manager compares its own parse of the files with the client's digest of
- * them, the request's `Meaning`. The client then need not check the files itself.
- */
-
 const VersionBody = obj({
   File: str,
   Prune: opt(bool),

@@ -28,7 +28,7 @@ export const DeploymentOrder = obj({
   author: str,
   /** Set if the deployment brings back an earlier version. */
   cause: opt(VersionCause),
-  /** The new entry of the stack's history. `Version` in `model/stack.ts` explains the fields. */
+  /** The new entry of the stack's history. `Version` explains the fields. */
   version: obj({
     ...sourceFields,
     Warnings: list(str),
@@ -60,7 +60,7 @@ export const DeploymentOrder = obj({
    * the checkpoint was made. All later versions are marked as undone.
    */
   undoesAfter: opt(int),
-  /** Settings for the deployment's record. `Deployment` in `model/stack.ts` explains them. */
+  /** Settings for the deployment's record. `Deployment` explains them. */
   job: opt(obj({ Goal: opt(Goal), TimeoutMs: opt(int), FailsFast: opt(bool) })),
   /** The volume or folder behind each mount, for the stack's record. */
   data: opt(Stack.entries.Data),
