@@ -68,14 +68,14 @@ export interface Draft extends ImageHistory {
 /** The part of a draft that does not depend on the selection of services. */
 type WholeDraft = Omit<Draft, "plan" | "current" | "notes" | "opening" | "renewal">;
 
-interface Moment {
+interface DraftOptions {
   readonly nowMs: number;
   /** A random text that makes the names of new objects unique. */
   readonly mark: string;
 }
 
 /** @throws FleetError invalid, conflict, not-found */
-export function draftPlan(view: View, input: PlanInput, { nowMs, mark }: Moment): Draft {
+export function draftPlan(view: View, input: PlanInput, { nowMs, mark }: DraftOptions): Draft {
   const { stack, request, parsed, base } = input;
   const isAble = canRunProject(view, input, nowMs);
   const paths = placePaths(view, stack, parsed, { Folder: request.Folder, base, isAble });
