@@ -9,7 +9,7 @@ import { ensureReported } from "../../inventory/routes/refresh_records.ts";
 import { type Route, route } from "@/src/api/routes/route.ts";
 import { projectData, projectOfData } from "@/src/core/data/location/project_data.ts";
 import { checkFloor } from "@/src/model/cluster/floor.ts";
-import { previewMove, rehearseMove, untilStable } from "./move_request.ts";
+import { previewMove, rehearseMove, untilStable } from "../core/move_rehearsal.ts";
 import type { StackMoveAnswer } from "../model/stack_move.ts";
 
 const MoveBody = obj({ From: opt(str), To: opt(str), ForDrain: opt(bool) });

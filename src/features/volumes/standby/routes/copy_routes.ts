@@ -4,7 +4,7 @@ import type { Volume } from "@/src/model/data/volume.ts";
 import { dataNameOf } from "../../inventory/routes/data_name.ts";
 import { ensureReported } from "../../inventory/routes/refresh_records.ts";
 import { type Route, route } from "@/src/api/routes/route.ts";
-import { useCopy } from "./use_copy.ts";
+import { useCopy } from "../core/copy_choice.ts";
 
 const UpdateBody = obj({ Copies: opt(int), EveryMs: opt(int), TakeOverMs: opt(int) });
 

@@ -6,7 +6,7 @@ import { appFailover } from "@/src/core/data/failover/app_failover.ts";
 import { checkStackName } from "@/src/core/stack/naming.ts";
 import type { View } from "@/src/model/view.ts";
 import { checkStackExists } from "../../inventory/core/stack_data.ts";
-import { useCopies } from "./use_copy.ts";
+import { useCopies } from "../core/copy_choice.ts";
 import { failoverPlan, failoverPlans } from "../core/failover_plans.ts";
 import type { AppFailoverPlan } from "../model/failover_plan.ts";
 

@@ -6,11 +6,11 @@ import type { Backend } from "@/src/api/backend.ts";
 import { lookUp } from "@/src/api/routes/lookup.ts";
 import { next } from "@/src/api/routes/next.ts";
 import { endsJudging, isOnlyWatched } from "@/src/features/stacks/versions/model/stack_lookups.ts";
-import { tryStackMove } from "../core/stack_moves.ts";
+import { tryStackMove } from "./stack_moves.ts";
 import { checkStackExists } from "../../inventory/core/stack_data.ts";
 import type { View } from "@/src/model/view.ts";
 import type { StackMoveAnswer } from "../model/stack_move.ts";
-import { roomForMove } from "./room_for_move.ts";
+import { roomForMove } from "../calls/room_for_move.ts";
 import { rehearsal } from "../../jobs/core/rehearsal.ts";
 
 interface RehearsedMove {
