@@ -13,3 +13,5 @@ export interface StackDataPlan {
   /** Set if a restore needs `Overwrite`: what it would delete, and why. */
   readonly Overwrites?: string;
 }
+
+export type DataOnNode = Pick<StackPart, "Name" | "NodeID">;

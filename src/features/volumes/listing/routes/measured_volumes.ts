@@ -15,6 +15,8 @@ import { asideRows } from "./leftover_routes.ts";
 import type { ListedVolume } from "../../inventory/model/volume_list.ts";
 import { nodesWithVolumes } from "../../inventory/core/volume_users.ts";
 import { type AsideVolume, nameOfAside } from "../../set_aside/model/aside_volume.ts";
+import { looseBoolean, plainText } from "@/src/api/routes/query.ts";
+import { route } from "@/src/api/routes/route.ts";
 
 /** How long a request waits for the nodes to measure their volumes. */
 const SIZES_TIMEOUT_MS = 15_000;
@@ -33,6 +35,17 @@ interface ListQuery {
   readonly onlyRecorded?: boolean;
 }
 
+export const listRoute = route("GET /fleet/volumes", "List the volumes of all nodes", {
+  right: "see",
+  sight: "view",
+  dashboard: "read-only",
+  query: { brief: looseBoolean, drain: plainText },
+  async serve(c, { backend, query, person }) {
+    const onlyRecorded = person?.hideOthers ?? false;
+    return c.json(await measuredVolumes(backend, { ...query, onlyRecorded }, c.req.raw.signal));
+  },
+});
+
 function storedRows(view: View, { drain }: ListQuery): readonly ListedVolume[] {
   const nowMs = Date.now();
   const rows = listVolumes(view, nowMs);
@@ -40,7 +53,7 @@ function storedRows(view: View, { drain }: ListQuery): readonly ListedVolume[] {
 }
 
 /** A node that fails is named in `Problems`. */
-export async function measuredVolumes(backend: Backend, query: ListQuery, caller: AbortSignal) {
+async function measuredVolumes(backend: Backend, query: ListQuery, caller: AbortSignal) {
   const { value: stored } = await backend.read((view) => ({
     rows: storedRows(view, query),
     nodes: nodesWithVolumes(view),

@@ -11,25 +11,15 @@ import { listVolumes } from "../core/volume_list.ts";
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
 import type { View } from "@/src/model/view.ts";
 import type { Volume } from "@/src/model/data/volume.ts";
-import { looseBoolean, plainText } from "@/src/api/routes/query.ts";
 import { dataNameOf, foundVolume } from "../../inventory/routes/data_name.ts";
 import { ensureReported } from "../../inventory/routes/refresh_records.ts";
 import { type Route, route } from "@/src/api/routes/route.ts";
 import { inLevel3Form } from "@/src/core/data/jobs/reservation.ts";
-import { measuredVolumes } from "./measured_volumes.ts";
 import { servicesWith } from "../../inventory/core/volume_users.ts";
+import { listRoute } from "./measured_volumes.ts";
 
 export const volumeRoutes: readonly Route[] = [
-  route("GET /fleet/volumes", "List the volumes of all nodes", {
-    right: "see",
-    sight: "view",
-    dashboard: "read-only",
-    query: { brief: looseBoolean, drain: plainText },
-    async serve(c, { backend, query, person }) {
-      const onlyRecorded = person?.hideOthers ?? false;
-      return c.json(await measuredVolumes(backend, { ...query, onlyRecorded }, c.req.raw.signal));
-    },
-  }),
+  listRoute,
   /**
    * Returns the volume from the managers' store. The nodes are queried only if the store does not
    * know the volume. This keeps the route cheap, because clients poll it during a move.

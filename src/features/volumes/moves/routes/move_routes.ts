@@ -9,8 +9,14 @@ import { ensureReported } from "../../inventory/routes/refresh_records.ts";
 import { type Route, route } from "@/src/api/routes/route.ts";
 import { projectData, projectOfData } from "@/src/core/data/location/project_data.ts";
 import { checkFloor } from "@/src/model/cluster/floor.ts";
-import { previewMove, rehearseMove, untilStable } from "../core/move_rehearsal.ts";
+import { rehearseMove } from "../core/move_rehearsal.ts";
 import type { StackMoveAnswer } from "../model/stack_move.ts";
+import type { Backend } from "@/src/api/backend.ts";
+import { next } from "@/src/api/routes/next.ts";
+import { endsJudging, isOnlyWatched } from "@/src/features/stacks/versions/model/stack_lookups.ts";
+import { roomForMove } from "../calls/room_for_move.ts";
+import { checkStackExists } from "../../inventory/core/stack_data.ts";
+import { nodeLink } from "@/src/api/node_answer.ts";
 
 const MoveBody = obj({ From: opt(str), To: opt(str), ForDrain: opt(bool) });
 const StackMoveBody = obj({ Node: str, DryRun: opt(bool) });
@@ -46,10 +52,15 @@ export const moveRoutes: readonly Route[] = [
       const name = stackIn(c);
       const { signal } = c.req.raw;
       await untilStable(backend, name, signal);
-      const { value: move } = await backend.read((view) => rehearseMove(view, name, Node));
-      const answer: StackMoveAnswer = DryRun
-        ? await previewMove(backend, move, signal)
-        : await backend.call("stack.move", { name, to: move.to }, signal);
+      const { value: { target, plan, data } } = await backend.read((view) => {
+        checkStackExists(view, name);
+        const target = lookUp(view, "node", Node);
+        return { target, ...rehearseMove(view, name, target.ID, Date.now()) };
+      });
+      if (!DryRun) return c.json(await backend.call("stack.move", { name, to: target.ID }, signal));
+      if (plan.Problems.length > 0) return c.json(plan);
+      const Problems = await roomForMove(nodeLink(backend), data, target, signal);
+      const answer: StackMoveAnswer = { ...plan, Problems };
       return c.json(answer);
     },
   }),
@@ -85,4 +96,22 @@ function startedMove(view: View, name: string, id: string, to: string) {
     ...(source && { Kept: { Node: nameOfNode(view, source.ID), ForMs: MOVED_KEPT_MS } }),
     ...(splitsProject && project !== undefined && { Splits: project }),
   };
+}
+
+/**
+ * Waits for the end of a deployment that has reached its goal and is only being watched. `fleet up`
+ * returns at that goal, a few seconds before the end, and a move right after it must not be
+ * refused.
+ */
+async function untilStable(
+  backend: Backend,
+  stack: string,
+  signal: AbortSignal,
+): Promise<void> {
+  // Unless `isNew` accepts the value, `next` waits a limited time for a change that `matters`.
+  await next(backend, {
+    read: (view) => isOnlyWatched(view, stack),
+    isNew: (isWatched) => !isWatched,
+    matters: (change) => endsJudging(change, stack),
+  }, signal);
 }

@@ -6,9 +6,9 @@ import { appFailover } from "@/src/core/data/failover/app_failover.ts";
 import { checkStackName } from "@/src/core/stack/naming.ts";
 import type { View } from "@/src/model/view.ts";
 import { checkStackExists } from "../../inventory/core/stack_data.ts";
-import { useCopies } from "../core/copy_choice.ts";
 import { failoverPlan, failoverPlans } from "../core/failover_plans.ts";
 import type { AppFailoverPlan } from "../model/failover_plan.ts";
+import { useCopies } from "./copy_routes.ts";
 
 export const failoverRoutes: readonly Route[] = [
   route("GET /fleet/failovers", "Show what a failover would do for each stack", {
