@@ -16,7 +16,7 @@ import type { ListedVolume } from "../../inventory/model/volume_list.ts";
 import { nodesWithVolumes } from "../../inventory/core/volume_users.ts";
 import { type AsideVolume, nameOfAside } from "../../set_aside/model/aside_volume.ts";
 import { looseBoolean, plainText } from "@/src/api/routes/query.ts";
-import { route } from "@/src/api/routes/route.ts";
+import { type Route, route } from "@/src/api/routes/route.ts";
 
 /** How long a request waits for the nodes to measure their volumes. */
 const SIZES_TIMEOUT_MS = 15_000;
@@ -35,7 +35,7 @@ interface ListQuery {
   readonly onlyRecorded?: boolean;
 }
 
-export const listRoute = route("GET /fleet/volumes", "List the volumes of all nodes", {
+export const listRoute: Route = route("GET /fleet/volumes", "List the volumes of all nodes", {
   right: "see",
   sight: "view",
   dashboard: "read-only",
