@@ -13,11 +13,11 @@ import { diskOf, realPath, roomAt, zoneOf } from "@/src/features/volumes/disks/a
 import { addWork, noteWork } from "@/src/features/volumes/replace/adapters/swap_records.ts";
 import type { Swaps } from "@/src/features/volumes/replace/adapters/swaps.ts";
 import { newWorkPath, placesOutside } from "@/src/features/volumes/disks/adapters/work_folders.ts";
-import { roomText } from "@/src/features/volumes/replace/model/replacement.ts";
 import type { PutResult } from "../model/backup_files.ts";
 import { ChangeWriter } from "./apply_changes.ts";
 import { OpenForWriting } from "./databases.ts";
 import { ChangePlanner } from "./plan_changes.ts";
+import { roomText } from "@/src/features/volumes/disks/model/room_text.ts";
 
 export interface PutJob {
   readonly stack: string;

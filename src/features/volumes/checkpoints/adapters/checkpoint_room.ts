@@ -6,7 +6,6 @@
  */
 import { FleetError } from "@/src/base/errors.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";
-import { roomText } from "../../replace/model/replacement.ts";
 import { asideBytesOn } from "../../set_aside/adapters/entries.ts";
 import type { Entry } from "./checkpoint_entries.ts";
 import type { LocalVolume } from "../../inventory/adapters/engine_volumes.ts";
@@ -15,6 +14,7 @@ import { diskOf, zoneOf } from "../../disks/adapters/places.ts";
 import { placesOutside } from "../../disks/adapters/work_folders.ts";
 import { canClone } from "./can_clone.ts";
 import { measureRooms, type Room } from "./measure_room.ts";
+import { roomText } from "../../disks/model/room_text.ts";
 
 export interface CheckpointPlace {
   /** The folder that takes the checkpoint. */

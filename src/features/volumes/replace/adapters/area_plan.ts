@@ -4,11 +4,12 @@
  */
 import { FleetError } from "@/src/base/errors.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";
-import { type PartResult, roomText, type Spared } from "../model/replacement.ts";
+import type { PartResult, Spared } from "../model/replacement.ts";
 import type { Area } from "./areas.ts";
 import type { HashSet } from "./hash_set.ts";
 import type { Selection } from "./selection.ts";
 import type { Source } from "./source.ts";
+import { roomText } from "../../disks/model/room_text.ts";
 
 /**
  * `kept` says how much of the area's old data is set aside: the `whole` data, only the files that

@@ -5,7 +5,8 @@
  */
 import { FleetError } from "@/src/base/errors.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";
-import { type PartResult, roomText, type Spared } from "./replacement.ts";
+import type { PartResult, Spared } from "./replacement.ts";
+import { roomText } from "../../disks/model/room_text.ts";
 
 export interface RoomPlan {
   readonly Warnings: readonly string[];

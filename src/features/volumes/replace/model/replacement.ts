@@ -2,7 +2,6 @@
  * What the leader asks of a node to replace data, and what the node answers. A "part" is one volume
  * or folder of the job. The old data is "set aside": the node keeps it until a person prunes it.
  */
-import { gigabytes } from "@/src/base/quantities.ts";
 import {
   bool,
   type Infer,
@@ -94,20 +93,6 @@ export function withAsideTrees(result: PartResult, trees: readonly string[]): Pa
   if (!added || trees.length === 0) return result;
   const places = added.place === undefined ? trees : [added.place, ...trees];
   return { ...result, added: { ...added, place: places.join(" and ") } };
-}
-
-const sizeText = (bytes: number): string =>
-  bytes < 1e9 ? `${Math.round(bytes / 1e6)} MB` : gigabytes(bytes);
-
-/**
- * Such as `needs 3 MB, and its disk has 1 MB free`. It also gives the size of the set-aside data,
- * because that lies in hidden folders, where a person would not find it.
- */
-export function roomText({ needed, free, aside = 0 }: NonNullable<PartResult["room"]>): string {
-  const hint = aside < 1e6
-    ? ""
-    : ` (set-aside data takes ${sizeText(aside)}: see fleet volume prune)`;
-  return `needs ${sizeText(Math.max(needed, 1e6))}, and its disk has ${sizeText(free)} free${hint}`;
 }
 
 /** The request for all of a job's parts on one node. */
