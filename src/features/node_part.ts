@@ -49,10 +49,12 @@ export interface Host {
 }
 
 /** The effects that the kernel leaves to features. At most one feature provides each. */
-export interface Ports
-  extends
-    Partial<Pick<Backend, "findPerson" | "registryLogin">>,
-    Pick<DockerExecutorOptions, "imageSources" | "imageSupport" | "volumeSupport"> {
+export interface Ports extends
+  Partial<Pick<Backend, "findPerson" | "registryLogin">>,
+  Pick<
+    DockerExecutorOptions,
+    "imageSources" | "imageSupport" | "volumeSupport" | "backupSupport"
+  > {
   readonly logins?: OpenLogins;
   /** Several features can add to these. */
   readonly routeParts?: Partial<FeatureParts>;
@@ -70,10 +72,13 @@ export interface Ports
   };
 }
 
+/** What `open` has returned for another feature, which must be listed earlier. */
+export type OwnOf = <Own extends object>(feature: NodeFeature<Own>) => Own;
+
 /** What a feature does in the agent's process. `own` is what `open` has returned. */
 export interface NodeFeature<Own extends object> {
   /** If the result has `start` and `close`, they run before the node starts and stops. */
-  open?(host: Host): Own;
+  open?(host: Host, ownOf: OwnOf): Own;
   ports?(own: Own): Ports;
   /** What managers can ask of each node. */
   nodeCalls?(own: Own): NodeCalls;

@@ -1,5 +1,6 @@
 import type { Feature } from "../features/feature.ts";
 import { accounts } from "@/src/features/accounts/feature.ts";
+import { backups } from "@/src/features/backups/feature.ts";
 import { checkups } from "@/src/features/checkups/feature.ts";
 import { domains } from "@/src/features/domains/feature.ts";
 import { floating } from "@/src/features/floating/feature.ts";
@@ -17,6 +18,7 @@ import { volumes } from "@/src/features/volumes/feature.ts";
 export const FEATURES: readonly Feature[] = [
   images,
   volumes,
+  backups,
   stacks,
   repos,
   domains,

@@ -1,4 +1,5 @@
-import type { Host, Ports } from "../features/node_part.ts";
+import { must } from "@/src/base/assert.ts";
+import type { Host, NodeFeature, Ports } from "../features/node_part.ts";
 import type { NodeCalls } from "../roles/exchange/node_calls.ts";
 import type { Leader } from "../roles/manager/cluster_work.ts";
 import type { FleetNodeOptions } from "../roles/node/node_options.ts";
@@ -18,8 +19,12 @@ export interface OpenFeatures extends Life {
 }
 
 export function openFeatures(host: Host): OpenFeatures {
+  const opened = new Map<object, object>();
+  const ownOf = <Own extends object>(feature: NodeFeature<Own>) =>
+    must(opened.get(feature), "an earlier feature") as Own;
   const all = FEATURES.map((feature) => {
-    const own: Partial<Life> = feature.open?.(host) ?? {};
+    const own: Partial<Life> = feature.open?.(host, ownOf) ?? {};
+    opened.set(feature, own);
     return { feature, own };
   });
   const ports = all.map(({ feature, own }) => feature.ports?.(own));

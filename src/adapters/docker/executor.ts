@@ -71,6 +71,7 @@ export interface DockerExecutorOptions {
   readonly imageSupport?: () => ImageSupport;
   /** Reports whether this node can move and copy volumes, for the node's description. */
   readonly volumeSupport?: () => VolumeSupport;
+  readonly backupSupport?: () => Pick<VolumeSupport, "BackupProblem">;
   /** Names the user of port 80 or 443 outside the cluster, for the node's description. */
   readonly webPortUser?: (signal: AbortSignal) => Promise<string | undefined>;
   /** Without it, all containers keep the names of their tasks. */
@@ -184,7 +185,7 @@ export class DockerExecutor implements Executor {
       ...(WebPortUser ? { WebPortUser } : {}),
       ...(overlay ? { Overlay: overlay } : {}),
       ...(images ? { Images: images } : {}),
-      ...(volumes ? { Volumes: volumes } : {}),
+      ...(volumes ? { Volumes: { ...this.#options.backupSupport?.(), ...volumes } } : {}),
       Equipment: await describeEquipment(this.#info),
       ...(this.#options.levels ? { Levels: this.#options.levels } : {}),
     };

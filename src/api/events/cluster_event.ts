@@ -18,7 +18,10 @@ export interface ClusterEvent {
 }
 
 export interface EventFeature {
-  /** For a table of the feature: the event of a created or updated object, if there is one. */
+  /**
+   * For a table: the event of a created or updated object, if there is one. If several features
+   * have an event for one change, the feature that is listed last wins.
+   */
   readonly events?: { readonly [T in TableName]?: (change: Applied<T>) => ChangeEvent | undefined };
 }
 
@@ -84,8 +87,7 @@ function kernelEvent(change: Applied, nowMs: number): ChangeEvent | undefined {
 
 function featureEvent(change: Applied, features: readonly EventFeature[]): ChangeEvent | undefined {
   if (change.op === "remove") return undefined;
-  const owner = features.find(({ events }) => events?.[change.table]);
-  return owner?.events?.[change.table]?.(change as never);
+  return features.map(({ events }) => events?.[change.table]?.(change as never)).findLast(Boolean);
 }
 
 /** Undefined if the change has no event. Unlike Docker, fleet also has events for tasks. */

@@ -1,7 +1,7 @@
 /** Disks in turn, new passwords and full repositories, with the real routes and the real leader. */
 import assert from "node:assert/strict";
 import { FleetError } from "@/src/base/errors.ts";
-import { volumes } from "@/src/features/volumes/feature.ts";
+import { backups } from "@/src/features/backups/feature.ts";
 import { clusterOf } from "@/src/model/view.ts";
 import { SHOP, stackDataWorld } from "../volumes/stack_data_world.ts";
 
@@ -36,7 +36,7 @@ async function withDisks() {
     ...{ ...world, plug, choose },
     repository: () => clusterOf(world.store)!.BackupRepository!,
     doctor: () =>
-      [...volumes.problems!(world.store, world.clock.now())].map(({ Sentence }) => Sentence).join(
+      [...backups.problems!(world.store, world.clock.now())].map(({ Sentence }) => Sentence).join(
         "\n",
       ),
     /** Returns why the backup has failed. */

@@ -16,6 +16,7 @@ import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { PlannedRestore, Snapshot } from "@/src/features/backups/model/snapshot.ts";
 import { levelsUpTo } from "../../support/levels.ts";
 import { DataCluster } from "../../support/data_cluster.ts";
+import { dropJobs } from "@/src/features/volumes/jobs/core/drop_jobs.ts";
 
 const DAY_MS = 24 * 3_600_000;
 const THREE = ["n1", "n2", "n3"];
@@ -98,6 +99,7 @@ class Cluster extends DataCluster {
 
   /** Replaces all machines, as `fleet restore` on a new one does. */
   async rebuild(hosts: Readonly<Record<string, string>>): Promise<void> {
+    this.write(dropJobs);
     this.write(doubtVolumes);
     for (const { ID: id } of [...this.store.all("node")]) {
       this.lose(id);

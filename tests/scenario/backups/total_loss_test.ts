@@ -16,6 +16,7 @@ import {
   formerMounts,
   unsavedPaths,
 } from "@/src/features/backups/recovery/core/former_paths.ts";
+import { dropJobs } from "@/src/features/volumes/jobs/core/drop_jobs.ts";
 
 /** `n1` is the manager. Each snapshot's id ends with the number of its node. */
 class Cluster extends DataCluster {
@@ -34,6 +35,7 @@ class Cluster extends DataCluster {
 
   async loseAll(disk = new Map<string, NodeData>()): Promise<void> {
     this.write((tx) => {
+      dropJobs(tx);
       doubtVolumes(tx);
       beginAfterLoss(tx, "n1", { snapshots: this.snapshots, files: [] });
     });

@@ -21,6 +21,7 @@ import { leadVolumes } from "@/src/features/volumes/leader/leader_volumes.ts";
 import { leadScaling } from "@/src/features/schedules/leader/load_scaler.ts";
 import type { MachineAnswers } from "@/src/roles/manager/lost_agents.ts";
 import { ClusterClock } from "@/src/roles/manager/cluster_clock.ts";
+import { leadBackups } from "@/src/features/backups/leader/leader_backups.ts";
 
 /** This simulation needs no certificates. */
 const NO_ROOTS = {} as ControlContext["roots"];
@@ -95,7 +96,9 @@ export class Managers {
       hasMajority: () => true,
       lead: (leader) => {
         leadScaling(leader);
-        if (this.hasVolumes) leadVolumes(leader);
+        if (!this.hasVolumes) return;
+        leadVolumes(leader);
+        leadBackups(leader);
       },
       ...(this.hasVolumes && { machineAnswers: async (address) => this.machineAnswers(address) }),
     };

@@ -1,12 +1,10 @@
 /**
  * Connects the leader's calls about backups and restores (`model/backup_calls.ts`) to this node's
- * adapters. Before data is read or replaced, the node's guard checks that it is the expected data
- * on the expected disk, and that no task uses it during a replacement.
+ * adapters. Before data is read, the node's guard checks that it is the expected data.
  */
 import type { Infer } from "@/src/model/json.ts";
 import { countingBytes, type NodeCalls, serveCalls } from "@/src/roles/exchange/node_calls.ts";
 import { checkReplaceable } from "@/src/features/volumes/replace/adapters/read_only_paths.ts";
-import type { EngineApi } from "@/src/adapters/docker/engine.ts";
 import { Moments } from "../save/adapters/shared_moment.ts";
 import { partFlaws } from "../save/adapters/part_flaws.ts";
 import { isStackName } from "@/src/core/stack/naming.ts";
@@ -19,8 +17,6 @@ import type { VolumeSupport } from "@/src/model/nodes/node.ts";
 import { BACKUP_CALLS, type BackupSubject } from "../model/backup_calls.ts";
 import type { DataGuard } from "@/src/features/volumes/guard/node/data_guard.ts";
 import type { Faults } from "@/src/base/faults.ts";
-import type { Checkpoints } from "@/src/features/volumes/checkpoints/adapters/checkpoints.ts";
-import { replaceStep } from "@/src/features/volumes/adapters/request_sources.ts";
 import { inspectRepository } from "../checks/adapters/inspect.ts";
 import { forgetDamaged } from "../checks/adapters/forget_damaged.ts";
 import { repairRepository } from "../checks/adapters/repair.ts";
@@ -31,16 +27,14 @@ import { overlaps } from "@/src/model/data/task_data.ts";
 import { fileCalls } from "../files/wiring/own_files.ts";
 import { isEdited } from "../restore/adapters/edited_file.ts";
 import { ProjectFolders } from "../restore/adapters/write_project.ts";
-import type {
-  ReplaceRequest,
-  ReplaceStep,
-} from "@/src/features/volumes/replace/model/replacement.ts";
-import { REPLACE_CALLS } from "@/src/features/volumes/replace/model/replace_calls.ts";
 import { openBackup } from "../restore/adapters/snapshot_source.ts";
+import { OwnVolumes } from "@/src/features/volumes/wiring/volumes.ts";
+import { OwnState } from "../recovery/wiring/state_backups.ts";
+import type { Host } from "@/src/features/node_part.ts";
 
 const LOCATE_MS = 30_000;
 
-type AllCalls = typeof BACKUP_CALLS & typeof CHECK_CALLS & typeof REPLACE_CALLS;
+type AllCalls = typeof BACKUP_CALLS & typeof CHECK_CALLS;
 type SomeHandlers = Partial<Parameters<typeof serveCalls<AllCalls>>[1]>;
 
 /** Returns the reason why this node cannot back up volumes, if there is one. */
@@ -53,6 +47,8 @@ export function backupSupport(): Pick<VolumeSupport, "BackupProblem"> {
 
 /** Handles the backup requests that are sent to this node. */
 export class OwnBackups {
+  /** Answers the calls about backups of the cluster's own state. */
+  readonly state: OwnState;
   readonly #backups: NodeBackups;
   readonly #volumes: NodeVolumes;
   readonly #guard: DataGuard;
@@ -60,13 +56,9 @@ export class OwnBackups {
   readonly #projects: ProjectFolders;
   readonly #moments = new Moments();
 
-  constructor(
-    engine: EngineApi,
-    volumes: NodeVolumes,
-    guard: DataGuard,
-    dataDir: string,
-    faults?: Faults,
-  ) {
+  constructor({ engine, node, options: { dataDir }, logger: { faults } }: Host, own: OwnVolumes) {
+    const { volumes, guard } = own;
+    this.state = new OwnState(node, dataDir);
     this.#guard = guard;
     this.#faults = faults;
     this.#projects = new ProjectFolders(
@@ -75,19 +67,23 @@ export class OwnBackups {
     );
     this.#volumes = volumes;
     this.#backups = new NodeBackups(engine, volumes, dataDir, faults);
+    own.setBackupSource((request, signal) =>
+      openBackup((access) => this.#backups.restic(access), request, signal)
+    );
   }
 
   async start(): Promise<void> {
     await this.#backups.start();
   }
 
-  calls(checkpoints: Checkpoints): NodeCalls {
+  calls(): NodeCalls {
     return {
-      ...serveCalls({ ...BACKUP_CALLS, ...CHECK_CALLS, ...REPLACE_CALLS }, {
+      ...serveCalls({ ...BACKUP_CALLS, ...CHECK_CALLS }, {
         ...this.#repositoryHandlers(),
         ...this.#saveHandlers(),
-        ...this.#restoreHandlers(checkpoints),
+        ...this.#restoreHandlers(),
       }),
+      ...this.state.calls(),
       ...fileCalls({
         volumes: this.#volumes,
         restic: (access) => this.#backups.restic(access),
@@ -162,29 +158,10 @@ export class OwnBackups {
     } satisfies SomeHandlers;
   }
 
-  /** The steps of a restore, and of any other replacement of data. */
-  #restoreHandlers(checkpoints: Checkpoints) {
+  /** The steps of a restore, besides the replacement of the data itself. */
+  #restoreHandlers() {
     const backups = this.#backups;
     return {
-      "data-replace": async ({ step, request }, { signal }) => {
-        const names = request.parts.map(({ name }) => name);
-        if (needsMountedDisk(step, request)) await this.#guard.checkTarget(names, signal);
-        const needsStoppedTasks = step === "complete" || step === "replace";
-        if (needsStoppedTasks) this.#guard.checkUnused(names);
-        return await replaceStep(
-          {
-            volumes: this.#volumes,
-            checkpoints,
-            openBackup: (request, signal) =>
-              openBackup((access) => backups.restic(access), request, signal),
-          },
-          step,
-          request,
-          signal,
-        );
-      },
-      // Whether the job has changed none of this node's data yet, and so can still be given up.
-      "data-untouched": (job, { signal }) => this.#volumes.received.isUntouched(job, signal),
       "backup-unused": ({ name }, { signal }) => this.#checkUnused(name, signal),
       // Only older leaders make the next two calls. They fetch the data for a restore, from old
       // data that this node has kept, or from a snapshot.
@@ -221,16 +198,6 @@ export class OwnBackups {
     const data = await this.#volumes.data.locate(name, signal);
     if (data) await this.#volumes.data.checkUnused(data, signal);
   }
-}
-
-/** Whether this step must refuse data whose disk is not mounted. */
-function needsMountedDisk(step: ReplaceStep, request: ReplaceRequest): boolean {
-  // `aside` is old data that this node has kept when it replaced it.
-  const isRestore = request.source === "repository" || request.source === "aside";
-  // `plan`, `stage` and `complete` prepare, `replace` swaps the files, and `drop` cleans up.
-  const isPreparing = step !== "replace" && step !== "drop";
-  // After the loss of all machines, a new machine need not have the mounts of the lost one.
-  return isRestore && isPreparing && !request.isNewMachine;
 }
 
 /**

@@ -13,13 +13,14 @@ import type { Applied, View } from "@/src/model/view.ts";
 import { appOf, appsOf } from "../model/apps.ts";
 import type { News, NewsFeature } from "../model/happening.ts";
 
-const hooksOf = (view: View): NonNullable<NewsFeature["news"]> =>
-  Object.assign({}, ...(view.features as readonly NewsFeature[]).map(({ news }) => news));
+const hooksOf = (view: View): NonNullable<NewsFeature["news"]>[] =>
+  (view.features as readonly NewsFeature[]).flatMap(({ news }) => news ?? []);
 
 /** The tables whose changes can be news. */
-export const watchedTables = (
-  view: View,
-): TableName[] => ["task", "service", "node", ...Object.keys(hooksOf(view)) as TableName[]];
+export function watchedTables(view: View): TableName[] {
+  const ofFeatures = new Set(hooksOf(view).flatMap((hooks) => Object.keys(hooks) as TableName[]));
+  return ["task", "service", "node", ...ofFeatures];
+}
 
 /** The news in one entry of the log. `view` has the entry already. */
 export function newsOf(changes: readonly Applied[], view: View, nowMs: number): News[] {
@@ -66,7 +67,7 @@ function ofObject(change: Applied, view: View): News[] {
   if (change.op === "remove" || change.table === "service" || change.table === "audit") return [];
   if (change.table === "task") return ofTask(change, view);
   if (change.table === "node") return [...ofNode(change, view), ...ofCopies(change, view)];
-  return hooksOf(view)[change.table]?.(change as never, view) ?? [];
+  return hooksOf(view).flatMap((hooks) => hooks[change.table]?.(change as never, view) ?? []);
 }
 
 type What = Pick<News, "Kind" | "From" | "To" | "Reason">;

@@ -11,7 +11,7 @@ import { leftoverSource } from "../receive/adapters/leftover_source.ts";
 import type { NodeVolumes } from "../node_volumes/adapters/node_volumes.ts";
 import type { Source } from "../replace/adapters/source.ts";
 
-interface Sources {
+export interface Sources {
   readonly volumes: NodeVolumes;
   readonly checkpoints: Checkpoints;
   /** Opens the snapshots that the request names. */

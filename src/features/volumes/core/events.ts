@@ -1,41 +1,30 @@
 /**
- * Turns changes of the tables `volume` and `backup` into entries in the history of apps: finished
- * backups, restores and moves, and data that other files have replaced.
+ * Turns changes of the table `volume` into entries in the history of apps: finished moves, and data
+ * that other files have replaced.
  */
 import { placeOn } from "@/src/core/data/location/places.ts";
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
 import { servicesMounting } from "@/src/model/relations.ts";
 import type { Applied, View } from "@/src/model/view.ts";
-import type { JobResult } from "@/src/model/data/volume_backup.ts";
-import { failureOf } from "@/src/features/backups/save/model/missing_parts.ts";
 import { appsOf } from "@/src/features/history/model/apps.ts";
 import type { News } from "@/src/features/history/model/happening.ts";
 
-type DataChange = Applied<"backup" | "volume">;
-
 /** The history entries that one change of a record causes. */
-export function historyEntriesOfData(change: DataChange, view: View): News[] {
-  const jobs = jobEntries(change, view);
-  if (change.table !== "volume") return jobs;
-  return [...jobs, ...moveEntries(change, view), ...replacementEntries(change, view)];
-}
-
-function jobEntries(change: DataChange, view: View): News[] {
-  const entries: News[] = [];
-  for (const [field, kind] of [["LastBackup", "backup"], ["LastRestore", "restore"]] as const) {
-    const result = change.object[field];
-    // A stack's job has one entry, not one for each volume.
-    if (!result || result.ID === change.previous?.[field]?.ID || "Stack" in result) continue;
-    entries.push(entryOf(change, view, kind, result));
-  }
-  return entries;
+export function historyEntriesOfData(change: Applied<"volume">, view: View): News[] {
+  return [...moveEntries(change, view), ...replacementEntries(change, view)];
 }
 
 function moveEntries(change: Applied<"volume">, view: View): News[] {
   const move = change.object.LastMove;
   if (!move || move.ID === change.previous?.LastMove?.ID) return [];
-  const entry = entryOf(change, view, "move", move);
-  return [{ ...entry, From: nameOfNode(view, move.From), To: nameOfNode(view, move.To) }];
+  return [{
+    At: move.At,
+    Kind: "move",
+    ...aboutData(view, change.object.ID),
+    ...(move.Problem && { Reason: move.Problem }),
+    From: nameOfNode(view, move.From),
+    To: nameOfNode(view, move.To),
+  }];
 }
 
 /**
@@ -48,31 +37,19 @@ function replacementEntries(change: Applied<"volume">, view: View): News[] {
     if (!At || At === placeOn(change.previous, NodeID)?.AnewAt) continue;
     // A stack that is down has no services, so the data's users must name it.
     const stacks = Users.flatMap(({ Stack }) => Stack ?? []);
-    const Apps = [...new Set([...subjectOf(change, view).Apps, ...stacks])];
+    const { Apps, Data } = aboutData(view, change.object.ID);
     entries.push({
-      ...entryOf(change, view, "changed", { At }),
-      Apps,
+      At,
+      Kind: "changed",
+      Apps: [...new Set([...Apps, ...stacks])],
+      Data,
       Node: nameOfNode(view, NodeID),
     });
   }
   return entries;
 }
 
-function entryOf(
-  change: DataChange,
-  view: View,
-  Kind: News["Kind"],
-  result: Pick<JobResult, "At" | "Problem" | "Missing">,
-): News {
-  const Reason = failureOf(result);
-  return { At: result.At, Kind, ...subjectOf(change, view), ...(Reason && { Reason }) };
-}
-
-/** The apps that the entry belongs to. The id of a `backup` record is its stack's name. */
-function subjectOf({ table, object }: DataChange, view: View) {
-  if (table === "backup") return { Apps: [object.ID] };
-  return {
-    Apps: appsOf(servicesMounting(view, object.ID).map(({ Spec }) => Spec)),
-    Data: object.ID,
-  };
+/** The fields of an entry that name a volume or folder, and the apps that mount it. */
+export function aboutData(view: View, name: string): { Apps: string[]; Data: string } {
+  return { Apps: appsOf(servicesMounting(view, name).map(({ Spec }) => Spec)), Data: name };
 }

@@ -1,33 +1,19 @@
 /**
- * The problems and metrics of single volumes, for `fleet doctor` and the dashboard: tasks without
- * their data, late standby copies, and failed backups. Where nothing is wrong, a line says so.
- * Two notices are about the whole cluster: its state is in no backup, or its policy lets tasks
- * start without their data.
+ * The problems of single volumes, for `fleet doctor` and the dashboard: tasks without their data,
+ * late standby copies, and a policy that lets tasks start without their data.
  */
-import type { Volume } from "@/src/model/data/volume.ts";
 import type { ListedVolume } from "../inventory/model/volume_list.ts";
 import { failoverProblems } from "../standby/core/failover_problems.ts";
 import { copyLossProblems } from "../standby/core/loss_problems.ts";
-import { reasonOf } from "@/src/features/backups/jobs/core/job_reasons.ts";
 import { listVolumes } from "../listing/core/volume_list.ts";
 import { dataFlaw } from "@/src/core/data/waits/data_flaws.ts";
 import { shellWord } from "@/src/base/shell_words.ts";
 import { humanDuration } from "@/src/base/duration.ts";
 import { absentNodes, nodesOf } from "@/src/core/problems/absent_nodes.ts";
-import { managerBelow } from "@/src/model/levels.ts";
-import { nodeName } from "@/src/model/nodes/node.ts";
 import { timeMs } from "@/src/model/meta.ts";
 import { clusterOf, type View } from "@/src/model/view.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";
-import {
-  backupTrouble,
-  failedBackup,
-  goodBackup,
-  oldRepositoryWarning,
-} from "@/src/core/data/jobs/backup_state.ts";
-import type { Figure } from "@/src/model/metrics/figure.ts";
 import { action, type Check, fine, type Problem } from "@/src/model/problem.ts";
-import { areBackupsInDoubt } from "@/src/features/backups/checks/model/repository_check.ts";
 import { paceOfVolume } from "@/src/core/data/standby/copy_pace.ts";
 import { appsCovering } from "@/src/core/data/standby/covered_data.ts";
 import { paceProblems } from "../standby/core/pace_problems.ts";
@@ -37,15 +23,12 @@ import { tasksWith } from "../inventory/core/volume_users.ts";
 const LATE_INTERVALS = 2;
 /** With a short interval, a restart or an election must not be enough for a warning. */
 const MIN_LATE_MS = 2 * 60_000;
-/** Limit for the number of volumes with their own time series. */
-const MAX_SERIES = 2_000;
 
 export function* problems(view: View, nowMs: number): Iterable<Check> {
   yield* dataChecks(view, nowMs);
   yield* paceProblems(view);
   yield* copyLossProblems(view);
-  yield* backupChecks(view, nowMs);
-  yield* clusterNotices(view);
+  yield* policyNotice(view);
 }
 
 function dataChecks(view: View, nowMs: number): Check[] {
@@ -62,29 +45,7 @@ function dataChecks(view: View, nowMs: number): Check[] {
   ];
 }
 
-/**
- * The problems of backups, or a line that all is well. That line is left out if the repository may
- * be damaged, or if a volume's last backup went to an earlier repository.
- */
-function backupChecks(view: View, nowMs: number): Check[] {
-  const saved = backedUp(view);
-  const found = saved.flatMap((volume) => backupProblem(view, volume, nowMs) ?? []);
-  if (found.length > 0 || saved.length === 0) return found;
-  const isInDoubt = areBackupsInDoubt(view) ||
-    saved.some((volume) => oldRepositoryWarning(view, goodBackup(volume)));
-  return isInDoubt ? [] : [fine("cluster", `backups of volumes are up to date (${saved.length})`)];
-}
-
-function* clusterNotices(view: View): Iterable<Check> {
-  // The cluster's state goes to the repository only if all managers have level 3 of the kernel.
-  const oldManager = clusterOf(view)?.BackupRepository && managerBelow(view, "kernel", 3);
-  if (oldManager) {
-    const Sentence = `the backup repository does not get the cluster's state, because manager ${
-      nodeName(oldManager)
-    } has an older version`;
-    const WayOut = "fleet upgrade --all";
-    yield { Kind: "volume-backup", Severity: "notice", Subject: "cluster", Sentence, WayOut };
-  }
+function* policyNotice(view: View): Iterable<Check> {
   if (clusterOf(view)?.Policy?.Volumes === "stay") return;
   const Sentence = "the tasks of a lost or drained node start elsewhere with empty volumes";
   const WayOut = "fleet policy set --volumes stay";
@@ -92,7 +53,7 @@ function* clusterNotices(view: View): Iterable<Check> {
 }
 
 /** The common fields of a warning whose way out is `fleet volume VERB NAME`. */
-const warningAbout = (name: string, verb: string): Omit<Problem, "Kind" | "Sentence"> => ({
+export const warningAbout = (name: string, verb: string): Omit<Problem, "Kind" | "Sentence"> => ({
   Severity: "warning",
   Subject: dataTitle(name),
   Title: "A volume has no new copy or backup",
@@ -176,63 +137,3 @@ function* leaseProblems(
     Sentence: `there is no automatic failover, because ${Node} got no lease: ${why}`,
   };
 }
-
-/**
- * Warns if the last check could not read the volume's backup. Only a good check ends this problem,
- * because newer snapshots can share the damaged data.
- */
-function checkProblem(view: View, { ID, LastCheck }: Volume): Problem | undefined {
-  if (reasonOf(LastCheck) !== "unread" || !clusterOf(view)?.BackupRepository) return;
-  return {
-    ...warningAbout(ID, "check"),
-    Kind: "volume-backup",
-    Title: "A backup cannot be read",
-    Sentence: `the last check failed: ${LastCheck!.Problem}`,
-  };
-}
-
-/** A failed or overdue backup comes first, then a failed check, and then the last backup's note. */
-function backupProblem(view: View, volume: Volume, nowMs: number): Problem | undefined {
-  const trouble = backupTrouble(view, volume, nowMs);
-  const failedCheck = checkProblem(view, volume);
-  if (failedCheck && !trouble) return failedCheck;
-  const Sentence = trouble ?? volume.LastBackup?.Note;
-  if (Sentence === undefined) return undefined;
-  // If the backup was refused because the volume may have other data now, the advice is to list the
-  // snapshots. A backup by hand would make data that began empty the newest snapshot.
-  const isOtherData = reasonOf(failedBackup(volume)) === "other-data";
-  // `snapshots-stay` means that the backup has succeeded, and the removal of old ones has failed.
-  const onlyKeepsOldSnapshots = !trouble && volume.LastBackup?.Reason === "snapshots-stay";
-  return {
-    ...warningAbout(volume.ID, isOtherData ? "snapshots" : "backup"),
-    ...(trouble ? {} : { Title: "A step of a backup failed" }),
-    Kind: "volume-backup",
-    Severity: onlyKeepsOldSnapshots ? "notice" : "warning",
-    Sentence,
-    Nodes: nodesOf(view, [failedBackup(volume) ?? {}]),
-  };
-}
-
-/** The volumes with a schedule or a backup, sorted by name. */
-const backedUp = (view: View, limit?: number): Volume[] =>
-  [...view.all("volume")].filter(({ BackupPlan, LastBackup }) => BackupPlan ?? LastBackup)
-    .sort((a, b) => a.ID < b.ID ? -1 : 1).slice(0, limit);
-
-const goodBackupSeconds = (volume: Volume): number | undefined =>
-  timeMs(goodBackup(volume)?.At) / 1000 || undefined;
-
-export const figures: readonly Figure[] = [{
-  name: "volume_backup_timestamp_seconds",
-  help: "Time of the newest backup that can be restored",
-  label: "volume",
-  values: (view) =>
-    backedUp(view, MAX_SERIES).map((volume) => [volume.ID, goodBackupSeconds(volume)]),
-}, {
-  name: "volume_backup_missing",
-  help: "1 if the volume's last backup failed or is overdue, otherwise 0",
-  label: "volume",
-  values: (view, nowMs) =>
-    backedUp(view, MAX_SERIES).map((
-      volume,
-    ) => [volume.ID, backupTrouble(view, volume, nowMs) ? 1 : 0]),
-}];

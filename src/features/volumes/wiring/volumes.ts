@@ -2,6 +2,7 @@
  * The node's side of the feature `volumes`. It creates the adapters, starts their background work,
  * and connects each call from the leader to the adapter that answers it.
  */
+import { AssertionError } from "@/src/base/assert.ts";
 import { ownCommand } from "@/src/wiring/own_command.ts";
 import { helperStarter } from "../patch/adapters/agent/helper_process.ts";
 import { PatchSender } from "../patch/adapters/agent/patch_sender.ts";
@@ -26,8 +27,6 @@ import type { VolumeSupport } from "@/src/model/nodes/node.ts";
 import { DATA_LEVEL } from "@/src/model/data/volume.ts";
 import type { Infer } from "@/src/model/json.ts";
 import { DATA_CALLS } from "../jobs/model/data_calls.ts";
-import { backupSupport, OwnBackups } from "@/src/features/backups/wiring/own_backups.ts";
-import { OwnState } from "@/src/features/backups/recovery/wiring/state_backups.ts";
 import type { Host } from "@/src/features/node_part.ts";
 import type { DataGuard } from "../guard/node/data_guard.ts";
 import type { CopyGuard } from "../guard/node/compose_copy_guard.ts";
@@ -37,6 +36,9 @@ import { Checkpoints } from "../checkpoints/adapters/checkpoints.ts";
 import { applyEdit, noteCommon, readEdit } from "../moves/adapters/left_files.ts";
 import { CHECKPOINT_CALLS } from "../checkpoints/model/checkpoint_calls.ts";
 import { leave, noteAllSent } from "../moves/adapters/moved_away.ts";
+import { openBackup } from "@/src/features/backups/restore/adapters/snapshot_source.ts";
+import type { Sources } from "../adapters/request_sources.ts";
+import { replaceCalls } from "./replace_calls.ts";
 
 const LIST_TIMEOUT_MS = 15_000;
 const EXPIRE_EVERY_MS = 60 * 60_000;
@@ -49,30 +51,28 @@ export class OwnVolumes {
   readonly guard: DataGuard;
   /** Stops a second copy of a service that Docker Compose has started. */
   readonly #composeCopyGuard: CopyGuard;
-  /** Answers the calls about backups of the cluster's own state. */
-  readonly state: OwnState;
-  readonly #volumes: NodeVolumes;
+  readonly volumes: NodeVolumes;
   readonly #engine: Host["engine"];
   readonly #tasks: Host["tasks"];
   readonly #logger: Host["logger"];
-  readonly #backups: OwnBackups;
   readonly #checkpoints: Checkpoints;
   readonly #startHelper = helperStarter(ownCommand());
   readonly #patches = new PatchSender(this.#startHelper);
   readonly #asideTimes = new AsideTimes();
+  #openBackup: Sources["openBackup"] = () => {
+    throw new AssertionError("the feature backups is missing");
+  };
   #endWatch = (): void => {};
   #expiry: ReturnType<typeof setInterval> | undefined;
 
-  constructor({ engine, options: { dataDir }, logger, node, tasks }: Host) {
+  constructor({ engine, options: { dataDir }, logger, tasks }: Host) {
     this.#engine = engine;
-    this.state = new OwnState(node, dataDir);
     this.#tasks = tasks;
     this.#logger = logger;
-    this.#volumes = new NodeVolumes(engine, dataDir, logger);
-    this.#checkpoints = new Checkpoints(this.#volumes);
-    this.guard = openDataGuard(engine, this.#volumes, logger);
+    this.volumes = new NodeVolumes(engine, dataDir, logger);
+    this.#checkpoints = new Checkpoints(this.volumes);
+    this.guard = openDataGuard(engine, this.volumes, logger);
     this.#composeCopyGuard = openCopyGuard(engine, this.guard, logger);
-    this.#backups = new OwnBackups(engine, this.#volumes, this.guard, dataDir, logger.faults);
   }
 
   /**
@@ -80,13 +80,12 @@ export class OwnVolumes {
    * others, its witnesses, before it keeps writing to its data. They share the port of transfers.
    */
   witnessDoor(): TcpWitnessListener {
-    return new TcpWitnessListener(this.#volumes.listener);
+    return new TcpWitnessListener(this.volumes.listener);
   }
 
   /** Starts the adapters, the watch for mounts that stop answering, and the expiry of old data. */
   async start(): Promise<void> {
-    await this.#volumes.start();
-    await this.#backups.start();
+    await this.volumes.start();
     const { faults } = this.#logger;
     const served = new ServedPaths(this.#engine);
     const mounted = () => served.list(AbortSignal.timeout(LIST_TIMEOUT_MS));
@@ -101,9 +100,9 @@ export class OwnVolumes {
   }
 
   async #expire(nowMs: number, signal: AbortSignal): Promise<void> {
-    await this.#volumes.expire(nowMs, signal);
+    await this.volumes.expire(nowMs, signal);
     await this.#checkpoints.expire(nowMs, signal);
-    const own = await this.#volumes.engine.ownFolder(signal).catch(() => undefined);
+    const own = await this.volumes.engine.ownFolder(signal).catch(() => undefined);
     if (own !== undefined) await this.#patches.expire(own, nowMs);
   }
 
@@ -111,23 +110,22 @@ export class OwnVolumes {
     clearInterval(this.#expiry);
     this.#endWatch();
     await this.#patches.close();
-    await this.#volumes.close();
+    await this.volumes.close();
   }
 
   /** The names of the volumes that have data on this node. */
   names(signal: AbortSignal): Promise<string[]> {
-    return this.#volumes.withData(AbortSignal.any([signal, AbortSignal.timeout(LIST_TIMEOUT_MS)]));
+    return this.volumes.withData(AbortSignal.any([signal, AbortSignal.timeout(LIST_TIMEOUT_MS)]));
   }
 
   /**
-   * Returns any reasons why this node cannot move, copy or back up volumes. They are included in
+   * Returns any reasons why this node cannot move or copy volumes. They are included in
    * the node's description.
    */
   support(): VolumeSupport {
     const missing = missingOf(programsOf("agent").filter(({ name }) => name === "rsync"));
     const StoppedCopies = this.#composeCopyGuard.stopped();
     const support = {
-      ...backupSupport(),
       Level: DATA_LEVEL,
       ...(StoppedCopies.length > 0 && { StoppedCopies }),
     };
@@ -151,17 +149,25 @@ export class OwnVolumes {
     };
   }
 
+  /** Lets data be replaced from the backup repository, which `open` reads. */
+  setBackupSource(open: Sources["openBackup"]): void {
+    this.#openBackup = open;
+  }
+
   calls(): NodeCalls {
     return {
-      ...this.#backups.calls(this.#checkpoints),
-      ...this.state.calls(),
+      ...replaceCalls(this.guard, {
+        volumes: this.volumes,
+        checkpoints: this.#checkpoints,
+        openBackup: (request, signal) => this.#openBackup(request, signal),
+      }),
       ...this.#dataCalls(),
     };
   }
 
   /** The two tables say what each of these calls is for. */
   #dataCalls(): NodeCalls {
-    const volumes = this.#volumes;
+    const volumes = this.volumes;
     return serveCalls({ ...DATA_CALLS, ...CHECKPOINT_CALLS }, {
       "volumes": (_, { signal }) => volumes.withData(signal),
       "data": ({ folders }, { signal }) =>
@@ -264,13 +270,13 @@ export class OwnVolumes {
     };
     const { result: { labels: Labels, lost }, Bytes } = await countingBytes(
       reportProgress,
-      (onBytes) => this.#volumes.received.fetcher.fetchAll(request, onBytes, signal, onPause),
+      (onBytes) => this.volumes.received.fetcher.fetchAll(request, onBytes, signal, onPause),
     );
     return { Labels, Bytes, PauseMs, ...(lost.length > 0 && { Lost: lost }) };
   }
 
   async #fetchPatch(request: FetchAll, reportProgress: CallContext["say"], signal: AbortSignal) {
-    const { fetcher } = this.#volumes.received;
+    const { fetcher } = this.volumes.received;
     const { result: { parts, pauseMs, afterMs, workMs, lost }, Bytes } = await countingBytes(
       reportProgress,
       (onBytes) => fetcher.patchAll(request, { start: this.#startHelper, onBytes }, signal),
@@ -294,6 +300,6 @@ export class OwnVolumes {
   ): Promise<void> {
     if (step === "copy") await this.guard.checkSource(request.names, signal);
     await this.#checkpoints[step](request, signal);
-    if (step === "copy") await this.#volumes.data.checkCurrent(request.names, signal);
+    if (step === "copy") await this.volumes.data.checkCurrent(request.names, signal);
   }
 }

@@ -9,6 +9,7 @@ import type { LeaderWork } from "@/src/roles/manager/leader_work.ts";
 import { fakeSeal } from "../../../support/fake_seal.ts";
 import { Member, type Seat } from "../managers.ts";
 import type { Machine, Surroundings } from "./machine.ts";
+import { leadBackups } from "@/src/features/backups/leader/leader_backups.ts";
 
 /** Raft notices a lost leader or a lost majority within these times. */
 const NOTICE_MS = { least: 1_000, most: 4_000 };
@@ -130,7 +131,8 @@ export class Quorum {
 
 function leadFeatures(leader: Leader): void {
   const { group } = leader;
-  leadVolumes(leader, undefined, fakeSeal);
+  leadVolumes(leader);
+  leadBackups(leader, { seal: fakeSeal });
   new StandbyNodes(leader).start(group.signal);
   runUpdates(leader, group.signal);
   group.go("stalled jobs", (signal) => recordStalls(leader, signal));

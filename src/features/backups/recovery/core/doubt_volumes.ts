@@ -5,17 +5,13 @@
 import type { Transaction } from "@/src/core/store/transaction.ts";
 
 /**
- * Drops unfinished jobs and moves, because they may have completed since the store was saved.
- * Repeating such a move would overwrite the moved data with whatever is left on the source node.
- *
  * The nodes may no longer have the data that was last backed up. So each "place", the record of the
  * data on one node, loses its link to the backups. `BackupOf` names the node whose data the backups
  * have, and becomes empty for "unknown". Scheduled backups then fail, so that snapshots of the
  * wrong data cannot push out the good ones.
  */
 export function doubtVolumes(tx: Transaction): void {
-  for (const stored of [...tx.all("volume")]) {
-    const { Job: _job, Move: _move, Reserved: _reserved, ...volume } = stored;
+  for (const volume of [...tx.all("volume")]) {
     // `Backup` is the place's last backup, and `Saved` says that the newest backup has this data.
     const Places = volume.Places.map(({ Backup: _backup, Saved: _saved, ...place }) => place);
     const unknownSource = volume.BackupPlan ? { BackupOf: "" } : {};

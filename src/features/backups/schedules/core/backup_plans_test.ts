@@ -15,7 +15,8 @@ import { endJob, progressJob } from "../../jobs/core/volume_job_ends.ts";
 import { startJob } from "../../jobs/core/volume_jobs.ts";
 import { endMove } from "@/src/features/volumes/moves/core/move_ends.ts";
 import { reportVolumes } from "@/src/features/volumes/inventory/core/volume_reports.ts";
-import { methods } from "@/src/features/volumes/core/methods.ts";
+import { methods } from "../../core/methods.ts";
+import { dropJobs } from "@/src/features/volumes/jobs/core/drop_jobs.ts";
 
 const REPOSITORY = { url: "/backup", password: "a long password", env: {} };
 const HOUR_MS = 3_600_000;
@@ -101,6 +102,7 @@ Deno.test("scheduled backups never save an empty volume in place of lost data", 
   assert.equal(volume().LastBackup!.Problem, undefined);
   // After the cluster is restored from a backup, the machines may be new ones. Scheduled backups
   // therefore fail until a user accepts the data again.
+  dropJobs(tx);
   doubtVolumes(tx);
   backUp(context);
   assert.match(volume().LastBackup!.Problem!, /fleet volume restore db_data/);
@@ -160,6 +162,7 @@ Deno.test("a restored cluster does not repeat a move that has ended since its ba
   const { tx, volume } = world();
   const Move = { ID: "m", From: "node1", To: "node2", Phase: "switch", StartedAt: "" } as const;
   tx.update("volume", { ...volume(), Move });
+  dropJobs(tx);
   doubtVolumes(tx);
   assert.equal(volume().Move, undefined);
 });

@@ -19,6 +19,7 @@ import { placeOn } from "@/src/core/data/location/places.ts";
 import { linkedOut } from "@/src/core/data/location/real_paths.ts";
 import { boundVolumes } from "./aliases.ts";
 import { type Dataset, datasetsOf, isReady, isWanted } from "./data_owners.ts";
+import { backupLookups } from "./backup_lookups.ts";
 
 /** One volume or folder on a known node. `place` is its record there; `host` names the node. */
 export type PlacedDataset = Dataset & { readonly place: VolumePlace; readonly host: string };
@@ -184,6 +185,6 @@ export function meantName(
 /** A stack that is down exists as long as it has data or backups. @throws FleetError not-found */
 export function checkStackExists(view: View, stack: string): void {
   if (servicesOf(view, stack).length > 0 || storedStack(view, stack)) return;
-  if (view.get("backup", stack) || stackDatasets(view, stack).length > 0) return;
+  if (backupLookups(view).knowsStack(view, stack) || stackDatasets(view, stack).length > 0) return;
   throw new FleetError("not-found", `there is no stack ${stack}: see fleet stack ls`);
 }

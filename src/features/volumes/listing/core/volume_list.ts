@@ -6,7 +6,6 @@
 import { slotName } from "@/src/model/tasks/task.ts";
 import type { View } from "@/src/model/view.ts";
 import { isFolder } from "@/src/model/data/task_data.ts";
-import { volumeBackupCheck } from "@/src/features/backups/checks/model/volume_backup_check.ts";
 import type { ListedVolume } from "../../inventory/model/volume_list.ts";
 import { backupTrouble, goodBackupAt } from "@/src/core/data/jobs/backup_state.ts";
 import { type CopiedSet, copiedSets } from "@/src/core/data/failover/copied_sets.ts";
@@ -19,6 +18,7 @@ import { prospects } from "../../standby/core/failover_prospects.ts";
 import { slotsInNeed } from "@/src/core/data/location/slots_in_need.ts";
 import type { Volume, VolumePlace } from "@/src/model/data/volume.ts";
 import { tasksWith } from "../../inventory/core/volume_users.ts";
+import { backupLookups } from "../../inventory/core/backup_lookups.ts";
 
 /** Lists the volumes. A volume has one row for each node that holds data for it. */
 export function listVolumes(view: View, nowMs = 0): ListedVolume[] {
@@ -26,7 +26,7 @@ export function listVolumes(view: View, nowMs = 0): ListedVolume[] {
   // A "set" is the data of one node that gets its standby copies together.
   const sets = copiedSets(view);
   const bound = boundVolumes(view);
-  const leftOut = new Set([...view.all("backup")].flatMap(({ Exclude = [] }) => Exclude));
+  const leftOut = backupLookups(view).leftOut(view);
   for (const volume of [...view.all("volume")].sort((a, b) => a.ID < b.ID ? -1 : 1)) {
     if (isListedAsFolder(view, volume, bound)) continue;
     const common = volumeFields(view, volume, { bound, leftOut, nowMs });
@@ -93,7 +93,7 @@ function placeFields(
   const [Note] = tasks.flatMap((task) => dataNote(view, task) ?? []);
   const backup = goodBackupAt(volume, place);
   return {
-    ...(backup ? { BackupAt: backup.At, ...volumeBackupCheck(view, name, backup) } : {}),
+    ...(backup ? { BackupAt: backup.At, ...backupLookups(view).checkOf(view, name, backup) } : {}),
     ...(set ? { CopyPlan: set.plan } : {}),
     Node: nameOfPlace(view, place),
     NodeID: place.NodeID,

@@ -1,0 +1,84 @@
+/** Declares the feature `backups` to the kernel. It builds on the feature `volumes`. */
+import { volumes } from "@/src/features/volumes/feature.ts";
+import { methods } from "./core/methods.ts";
+import { sight } from "./core/sight.ts";
+import { doubtVolumes } from "./recovery/core/doubt_volumes.ts";
+import { StackBackups } from "./model/stack_backup.ts";
+import type { Feature } from "@/src/features/feature.ts";
+import { serveState } from "./recovery/wiring/state_backups.ts";
+import { gapProblems } from "./save/core/gap_problems.ts";
+import { repositoryProblems } from "./repository/core/repository_problems.ts";
+import { backupEvent } from "./core/backup_event.ts";
+import { volumeBackupRoutes } from "./routes/backup_routes.ts";
+import { recoveryRoutes } from "./recovery/routes/recovery_routes.ts";
+import { checkoutRoute } from "./restore/routes/checkout_route.ts";
+import { fileRoutes } from "./files/routes/file_routes.ts";
+import { restoreRoutes } from "./restore/routes/restore_routes.ts";
+import { stackDataRoutes } from "./jobs/routes/stack_routes.ts";
+import { dropStackJobs } from "./jobs/core/stack_job_ends.ts";
+import { refuseDuringRestore } from "./jobs/core/stack_job_progress.ts";
+import { stackEvent } from "./schedules/core/stack_backup_status.ts";
+import { stackFigures, stackProblems } from "./schedules/core/stack_backup_problems.ts";
+import { recordSeal } from "./repository/adapters/record_seal.ts";
+import { checkOwnData } from "./restore/routes/restore_rights.ts";
+import { backupJobs } from "./jobs/core/running_jobs.ts";
+import { Checks } from "./checks/model/repository_check.ts";
+import { checkProblems } from "./checks/core/check_problems.ts";
+import { dropCheck } from "./checks/core/check_records.ts";
+import { checkRoutes } from "./checks/routes/check_routes.ts";
+import { composeReaderOf } from "@/src/wiring/file_reader.ts";
+import { backupSupport, OwnBackups } from "./wiring/own_backups.ts";
+import { historyEntriesOfJobs } from "./core/history_entries.ts";
+import { lookups } from "./core/lookups.ts";
+import { volumeFigures, volumeProblems } from "./core/volume_problems.ts";
+import { leadBackups } from "./leader/leader_backups.ts";
+
+export const backups: Feature<OwnBackups> = {
+  name: "backups",
+  // Released nodes advertise one level for volumes and backups together.
+  level: { of: volumes.name },
+  tables: { backup: StackBackups, check: Checks },
+  // The dashboard's pages reload when these tables change.
+  liveTables: ["check"],
+  methods,
+  sight,
+  problems: (view, nowMs) => [
+    ...volumeProblems(view, nowMs),
+    ...stackProblems(view, nowMs),
+    ...repositoryProblems(view),
+    ...checkProblems(view, nowMs),
+    ...gapProblems(view),
+  ],
+  figures: [...volumeFigures, ...stackFigures],
+  jobs: backupJobs,
+  backupLookups: lookups,
+  // Refuses a deployer who wants to replace data that is not their stack's own.
+  checkOwnData,
+  routes: [
+    ...volumeBackupRoutes,
+    ...checkRoutes,
+    ...restoreRoutes,
+    checkoutRoute,
+    ...recoveryRoutes,
+    ...stackDataRoutes,
+    ...fileRoutes,
+  ],
+  settle: refuseDuringRestore,
+  // A cluster that has come from a backup cannot trust its records of jobs and saved data.
+  afterRestore(tx) {
+    dropStackJobs(tx);
+    dropCheck(tx);
+    doubtVolumes(tx);
+  },
+  events: { volume: backupEvent, backup: stackEvent },
+  news: { volume: historyEntriesOfJobs, backup: historyEntriesOfJobs },
+  open: (host, ownOf) => new OwnBackups(host, ownOf(volumes)),
+  ports: () => ({ backupSupport, routeParts: { recordSeal } }),
+  nodeCalls: (own) => own.calls(),
+  // A node fetches the cluster's encrypted state from the leader, to save it in the repository.
+  managerCalls: (table, _, own) => serveState(table, () => own.state),
+  lead(leader, own) {
+    const { readProject } = composeReaderOf("backups");
+    leadBackups(leader, { seal: recordSeal, readProject }, own.state);
+  },
+};

@@ -1,0 +1,27 @@
+/** What the feature `backups` adds to the answers about volumes and stacks. */
+import { controlFeatures } from "@/src/core/control/feature.ts";
+import type { JobResult } from "@/src/model/data/volume_backup.ts";
+import type { View } from "@/src/model/view.ts";
+import type { ListedVolume } from "../model/volume_list.ts";
+
+export interface BackupLookups {
+  /** Whether the stack has a schedule, a job or a result of backups. */
+  knowsStack(view: View, stack: string): boolean;
+  /** The volumes and folders that the backups of stacks leave out. */
+  leftOut(view: View): ReadonlySet<string>;
+  /** What the checks of the repository say about a volume's backup. */
+  checkOf(
+    view: View,
+    name: string,
+    backup: JobResult,
+  ): Pick<ListedVolume, "BackupCheck" | "DamagedBackups">;
+}
+
+declare module "@/src/core/control/feature.ts" {
+  interface ControlFeature {
+    readonly backupLookups?: BackupLookups;
+  }
+}
+
+export const backupLookups = (view: View): BackupLookups =>
+  controlFeatures(view).find((feature) => feature.backupLookups)!.backupLookups!;
