@@ -1,4 +1,4 @@
-import { must } from "@/src/base/assert.ts";
+import { must } from "../base/assert.ts";
 import type { Host, NodeFeature, Ports } from "../features/node_part.ts";
 import type { NodeCalls } from "../roles/exchange/node_calls.ts";
 import type { Leader } from "../roles/manager/cluster_work.ts";

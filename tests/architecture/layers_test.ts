@@ -34,8 +34,35 @@ async function rules(): Promise<Rule[]> {
   return out.sort((a, b) => b.folder.length - a.folder.length);
 }
 
+/** For each feature that builds on another, the name of that other feature. */
+const BUILDS_ON = new Map(
+  [...sourceText("src/README.md").matchAll(/^`(\w+)` builds on `(\w+)`/gm)]
+    .map(([, upper, lower]) => [upper!, lower!]),
+);
+
 const inside = (path: string, folder: string) => path === folder || path.startsWith(`${folder}/`);
 const featureOf = (path: string) => path.split("/")[2] ?? "";
+
+/** A feature imports the feature below it as if that were its own, and is never imported by it. */
+function mayImport({ folder, imports }: Rule, file: string, target: string): boolean {
+  const [from, to] = [featureOf(file), featureOf(target)];
+  const joinsFeatures = inside(file, "src/features") && inside(target, "src/features");
+  if (joinsFeatures && BUILDS_ON.get(to) === from) return false;
+  const name = joinsFeatures && BUILDS_ON.get(from) === to ? to : from;
+  return [folder, ...imports].some((allowed) =>
+    inside(byLayer(target), allowed.replace("NAME", name).replace("*", to))
+  );
+}
+
+Deno.test("backups imports volumes layer by layer, and volumes never imports backups", async () => {
+  const rule = (await rules()).find(({ folder }) => folder === "src/features/NAME/core")!;
+  const may = (from: string, to: string) =>
+    mayImport(rule, `src/features/${from}/file.ts`, `src/features/${to}/file.ts`);
+  assert.ok(may("backups/save/core", "volumes/inventory/core"));
+  assert.ok(!may("backups/save/core", "volumes/disks/adapters"));
+  assert.ok(!may("backups/save/core", "stacks/plan/core"));
+  assert.ok(!may("volumes/inventory/core", "backups/save/model"));
+});
 
 Deno.test("every import follows the table of src/README.md", async () => {
   const table = await rules();
@@ -55,10 +82,7 @@ Deno.test("every import follows the table of src/README.md", async () => {
       checked++;
       const target = importTarget(file, specifier);
       if (target !== undefined) {
-        const allowed = [rule.folder, ...rule.imports].some((folder) =>
-          inside(byLayer(target), own(folder).replace("*", featureOf(target)))
-        );
-        if (!allowed) wrong.push(`${file}: imports ${target}`);
+        if (!mayImport(rule, file, target)) wrong.push(`${file}: imports ${target}`);
       } else if (rule.packages !== "any") {
         const name = specifier.replace(/^npm:/, "").replace(/^(@[^/]+\/[^/]+|[^/]+).*$/, "$1");
         if (!rule.packages.includes(name)) wrong.push(`${file}: imports package ${specifier}`);
