@@ -56,9 +56,7 @@ export const verb = defineVerb({
     print("\n2. Bring managers back first, if you can:");
     print(`   ${needed} of ${total} make a majority, and then nothing is lost.`);
     print("   Start the machines, then the agents (systemctl start fleet), then check the network");
-    print(
-      "   between them (TCP 2377). Containers keep running, unless fleet status says otherwise.",
-    );
+    print("   between them (TCP 2377). fleet status shows which apps run meanwhile.");
     print("\n3. If they are lost, this manager can continue alone:");
     print("   - it keeps all services, networks, secrets, configs and tokens that it has;");
     print("   - changes that only the lost managers had are lost;");

@@ -178,7 +178,8 @@ function verdictNotes(app: AppStatus, status: ClusterStatus, isDetailed: boolean
   if (takeover && !isDetailed) return [{ tone: "busy", text: takeover }];
   const tone = STATE_WORDS[app.State].tone === "bad" ? "bad" : "busy";
   const causes = causesOf(app, isDetailed).map((text): Words => ({ tone, text }));
-  const step = takeover ?? (status.HasLeader && app.Next && stepText(app.Next));
+  const canAct = status.HasLeader || app.Problems?.[0]?.Kind === "quorum-lost";
+  const step = takeover ?? (canAct && app.Next && stepText(app.Next));
   // `fleet status APP` is the step of a failover, whose lines are on this screen already.
   const isShown = !takeover && app.Next?.Command === `fleet status ${app.Name}`;
   return step && !isShown ? [...causes, { tone: "busy", text: step }] : causes;

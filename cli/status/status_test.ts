@@ -108,3 +108,16 @@ Deno.test("a worker names its own apps and its managers", async () => {
   assert.notEqual(code, 0);
   assert.match(err, /h3 is a worker and runs blog: .* on a manager, at 192.0.2.1/);
 });
+
+Deno.test("a worker that is left alone says what it has stopped, why, and what starts it", async () => {
+  const Swarm = { LocalNodeState: "active", RemoteManagers: [{ Addr: "192.0.2.1:2377" }] };
+  const Waiting = ["shop_db.1", "wiki_db.1"].map((Name) => ({ Name, Reason: "it was cut off" }));
+  await using agent = new FakeAgent(({ path }) => {
+    if (path === "/info") return Response.json({ Name: "h3", Swarm });
+    if (path === "/fleet/status") return refusal(503, "This node is not a swarm manager.");
+    return Response.json(path === "/fleet/self/health" ? { Waiting } : []);
+  });
+  const { err } = await runFleet(["status"], { host: agent.host });
+  assert.match(err, /runs no app.*\n.*Not running: shop_db.1, wiki_db.1: it was cut off\n/);
+  assert.match(err, /If they stay off, type on a manager: fleet recover/);
+});

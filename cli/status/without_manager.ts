@@ -3,6 +3,10 @@ import { parseHostPort } from "@/src/base/addresses.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import type { ApiInfo } from "@/src/client/api_types.ts";
 import type { ApiClient } from "@/src/client/client.ts";
+import { callMachine } from "@/src/client/call_machine.ts";
+import { namesText, stepText } from "@/src/model/app_words.ts";
+import { MACHINE_CALLS } from "@/src/model/calls/kernel_calls.ts";
+import { START_WITHOUT_LEADER } from "@/src/model/cluster/tolerance.ts";
 
 interface Container {
   readonly Labels?: Readonly<Record<string, string>>;
@@ -19,10 +23,21 @@ export async function explainWithoutManager(client: ApiClient): Promise<FleetErr
   const hosts = (Swarm?.RemoteManagers ?? []).map(({ Addr }) => parseHostPort(Addr, 0).host);
   const where = hosts.length > 0 ? `, at ${hosts.join(" or ")}` : "";
   const apps = appsText(await client.get<Container[]>("/containers/json"));
-  return new FleetError(
-    "unavailable",
-    `${Name} is a worker and runs ${apps}: for all apps, run fleet status on a manager${where}`,
-  );
+  const intro =
+    `${Name} is a worker and runs ${apps}: for all apps, run fleet status on a manager${where}`;
+  return new FleetError("unavailable", [intro, ...await stoppedLines(client)].join("\n"));
+}
+
+/** Says which tasks wait for a manager, and why. Not every account may ask for that. */
+async function stoppedLines(client: ApiClient): Promise<string[]> {
+  const health = await callMachine(client, undefined, MACHINE_CALLS.health, {})
+    .catch(() => undefined);
+  if (!health?.Waiting?.length) return [];
+  const lines = [...Map.groupBy(health.Waiting, ({ Reason }) => Reason)]
+    .map(([reason, tasks]) =>
+      `Not running: ${namesText(tasks.map(({ Name }) => Name))}: ${reason}`
+    );
+  return [...lines, stepText(START_WITHOUT_LEADER)];
 }
 
 function appsText(containers: readonly Container[]): string {

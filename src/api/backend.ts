@@ -29,8 +29,6 @@ export interface LocalState {
   readonly error: string;
   /** When this node's certificate expires; only set while the node is in a cluster. */
   readonly certificateNotAfterMs?: number;
-  /** The volumes and folders whose tasks this node keeps stopped, because their lease is over. */
-  readonly lapsedData?: readonly string[];
   readonly remoteManagers: readonly { readonly NodeID: string; readonly Addr: string }[];
 }
 
@@ -132,8 +130,8 @@ export interface Backend {
 
   /**
    * Runs `read` on a linearizable view (read index). Without a quorum, it reads this node's last
-   * known state and sets `stale`. Stored times must be compared with `nowMs`, the cluster's time,
-   * because this machine's clock can differ.
+   * known state, with the tasks that have stopped here since, and sets `stale`. Stored times must be
+   * compared with `nowMs`, the cluster's time, because this machine's clock can differ.
    * @throws FleetError unavailable when this node is not a manager
    */
   read<T>(

@@ -197,7 +197,6 @@ export async function startAgent(
   };
   return {
     registered: registered.promise,
-    lapsedData: () => agent.lapsedData(),
     followDataPath: () => {
       networks.sync.lookAgain();
       agent.describeAgain();
@@ -205,6 +204,7 @@ export async function startAgent(
     stop,
     attached: () => attached.running(AbortSignal.timeout(ENGINE_TIMEOUT_MS)).catch(() => []),
     followLeader: (nodeId) => transport.followLeader(nodeId),
+    waitingStatuses: () => agent.waitingStatuses(),
     prepareLeave: () => agent.prepareStop("leave"),
     announceAbsence: async () => {
       const { promise: late, resolve } = Promise.withResolvers<void>();

@@ -72,6 +72,8 @@ export class LiveFeed {
    * objects that have changed. The feed keeps the view, because each read would ask other managers.
    */
   #view: View | undefined;
+  /** A view without a leader has fixed statuses of this node's tasks, so the next change ends it. */
+  #isViewStale = false;
   readonly #readers = new Set<FeedReader>();
   readonly #batches: { seq: number; text: string }[] = [];
   readonly #history = new Map<string, ReplicaPoint[]>();
@@ -114,10 +116,11 @@ export class LiveFeed {
   /** All rows, rebuilt from the store. @throws FleetError unavailable on a worker */
   async snapshot(): Promise<Snapshot> {
     const heard = await this.#heard();
-    await this.#backend.read((view) => {
+    const { stale } = await this.#backend.read((view) => {
       this.#fill(view);
       this.#takeCluster(this.#clusterRow(clusterOf(view)?.ID ?? "", heard));
     });
+    this.#isViewStale = stale;
     const counts = this.#notePoints(this.#rows.service.keys());
     const rows = Object.fromEntries(
       this.#tables.map((table) => [table, [...this.#rows[table].values()]]),
@@ -174,6 +177,7 @@ export class LiveFeed {
     // A node that becomes a manager again has another store.
     const last = changes.at(-1);
     if (last && this.#view && !hasApplied(this.#view, last)) this.#view = undefined;
+    if (this.#isViewStale) this.#view = undefined;
     for (const change of changes) {
       const { op, table, object } = change;
       if (!this.#tables.includes(table)) continue;
@@ -225,7 +229,8 @@ export class LiveFeed {
    */
   async #beginHistory(): Promise<void> {
     await this.#backend.read((view) => this.#fill(view)).then(
-      () => {
+      ({ stale }) => {
+        this.#isViewStale = stale;
         const counts = this.#notePoints(this.#rows.service.keys());
         if (this.#readers.size > 0) this.#publish({ put: {}, gone: {}, counts });
       },

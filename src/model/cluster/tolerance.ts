@@ -91,6 +91,12 @@ export function managerCounts({ managers, stale }: Omit<Managers, "selfId">): Ma
 const WAY_FOR_ONE_OF_TWO = "start the other manager; if it is lost, take its apps over: " +
   "fleet stack failover --all; or only continue without it: fleet recover";
 
+/** The step for an app that its machine keeps stopped until a leader answers. */
+export const START_WITHOUT_LEADER: NextStep = {
+  Aim: "It starts again when the managers are back. If they stay off, type on a manager",
+  Command: "fleet recover",
+};
+
 /** What a person types on a manager that has lost the quorum. */
 export function stepWithoutQuorum(voters: number): NextStep {
   return voters === 2

@@ -5,7 +5,6 @@ import type { Random } from "../../base/random.ts";
 import { isKnown } from "../../core/dispatcher/status_updates.ts";
 import { type NodePast, pastOf, type Stamp } from "../../model/nodes/node_past.ts";
 import type { Assignments, FromAgent, FromDispatcher } from "../../model/calls/session.ts";
-import type { TaskStatus } from "../../model/tasks/task.ts";
 import type { DialEngine } from "../exchange/engine_request.ts";
 import { NodeExchanges, type OwnAnswers } from "../exchange/node.ts";
 import { answering } from "../exchange/node_calls.ts";
@@ -38,9 +37,11 @@ import { type ListVolumes, tellVolumes } from "./volume_news.ts";
 import { type LocalTask, Worker } from "./worker.ts";
 import type { Runtime } from "../runtime.ts";
 import { Restarts } from "./restarts.ts";
-import { takesTraffic } from "../../model/tasks/task_restarts.ts";
+import { DOWN, isDown, isUp, takesTraffic } from "../../model/tasks/task_restarts.ts";
 import { withWholeAssignments } from "./whole_assignments.ts";
 import { PowerCuts } from "./power_cuts.ts";
+import { dataNames } from "../../model/data/task_data.ts";
+import { slotName, type TaskStatus } from "../../model/tasks/task.ts";
 
 export interface AgentOptions extends Runtime {
   readonly transport: SessionOpener;
@@ -274,17 +275,34 @@ export class Agent {
   /** The tasks that do not run while no manager answers, by id. */
   waitingTasks(): ReadonlyMap<string, WaitingTask> {
     const restarts = this.#isAssigned ? [] : this.#restarts.waiting;
-    return new Map([...this.#resumption?.waiting ?? [], ...restarts]);
+    return new Map([...this.#bannedTasks(), ...this.#resumption?.waiting ?? [], ...restarts]);
+  }
+
+  /** The tasks that this node has stopped, or does not start, because it has no lease. */
+  *#bannedTasks(): Iterable<[string, WaitingTask]> {
+    for (const { task, status } of this.worker.tasks()) {
+      if (task.DesiredState !== "running" || status.State === "complete" || isUp(status)) continue;
+      const names = dataNames(task);
+      const ban = names.length > 0 && this.#leases?.banOf(names);
+      if (ban) yield [task.ID, { Name: slotName(task), Reason: ban.reason }];
+    }
+  }
+
+  /** The statuses of the {@link waitingTasks}, each with the reason as its error. */
+  waitingStatuses(): Map<string, TaskStatus> {
+    const statuses = new Map<string, TaskStatus>();
+    for (const [id, { Reason }] of this.waitingTasks()) {
+      const status = this.worker.statusOf(id);
+      if (!status) continue;
+      const Message = isDown(status) ? status.Message! : DOWN.waiting;
+      statuses.set(id, { ...status, State: "running", Message, Err: Reason });
+    }
+    return statuses;
   }
 
   /** How this node stands with the managers. */
   contact(): "session" | "none" | "removed" {
     return this.#leases?.isRemoved ? "removed" : this.#session ? "session" : "none";
-  }
-
-  /** The volumes and folders whose tasks this node keeps stopped, because their lease is over. */
-  lapsedData(): readonly string[] {
-    return this.#leases?.lapsedData ?? [];
   }
 
   /** Why the last session ended or did not open; undefined during a session. */

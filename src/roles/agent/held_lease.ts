@@ -56,11 +56,6 @@ export class HeldLease {
     return this.#terms;
   }
 
-  /** The names of the data whose lease is over. */
-  get over(): readonly string[] {
-    return this.#terms ? this.#renewal.over : [];
-  }
-
   /** Resumes the lease of the previous agent process. Without a known renewal, it is over. */
   start(): void {
     const { storage, clock } = this.#parts;

@@ -43,7 +43,7 @@ export class NodeLeases {
   constructor(parts: Parts) {
     const { signal } = this.#stop;
     const hearsLeader = () => this.hearsLeader();
-    const banOf = (names: readonly string[]) => this.#isRemoved ? REMOVED : this.#held.banOf(names);
+    const banOf = (names: readonly string[]) => this.banOf(names);
     this.#parts = parts;
     this.#tasks = new LeasedTasks({ ...parts, signal, banOf });
     const enforce = () => this.#tasks.enforce();
@@ -85,17 +85,17 @@ export class NodeLeases {
     return this.#held.terms?.data.map(({ Name }) => Name) ?? [];
   }
 
-  /** The names of the data whose lease is over. */
-  get lapsedData(): readonly string[] {
-    return this.#held.over;
-  }
-
   get isWitness(): boolean {
     return this.#duties.hasHolders;
   }
 
   get isRemoved(): boolean {
     return this.#isRemoved;
+  }
+
+  /** Undefined if tasks with these volumes and folders may run now. */
+  banOf(names: readonly string[]): Ban | undefined {
+    return this.#isRemoved ? REMOVED : this.#held.banOf(names);
   }
 
   /** Whether the task cannot run elsewhere before this node's lease has stopped it here. */

@@ -33,6 +33,8 @@ import { type ContextExtras, WriteContext } from "./write_context.ts";
 import { Writer } from "./writer.ts";
 import type { MeasuredRuntime } from "../runtime.ts";
 import { ClusterClock, type MachineClocks } from "./cluster_clock.ts";
+import { withOwnStatuses } from "../../core/store/own_statuses.ts";
+import type { TaskStatus } from "../../model/tasks/task.ts";
 
 export type RaftInbox = link.RaftInbox<Message>;
 export type ManagerTransport = link.RaftTransport<Message>;
@@ -373,7 +375,10 @@ export class Manager {
    * Reads the store linearizably. When no majority answers, reads this node's own state, which may
    * be stale.
    */
-  async read<T>(readAt: (view: View, nowMs: number) => T): Promise<{ value: T; stale: boolean }> {
+  async read<T>(
+    readAt: (view: View, nowMs: number) => T,
+    ownStatuses?: () => ReadonlyMap<string, TaskStatus> | undefined,
+  ): Promise<{ value: T; stale: boolean }> {
     const read = (view: View) => readAt(view, this.clock.now());
     let stale = false;
     try {
@@ -382,16 +387,16 @@ export class Manager {
       if (!(error instanceof FleetError && error.kind === "unavailable")) throw error;
       stale = true;
     }
-    return { value: stale ? this.#readStale(read) : read(this.store), stale };
+    return { value: stale ? this.#readStale(read, ownStatuses?.()) : read(this.store), stale };
   }
 
   /**
    * Reads this node's copy of the store, which may be stale. If `read` throws, the error gets a
    * note that the copy may be stale, because an object that is missing here may exist by now.
    */
-  #readStale<T>(read: (view: View) => T): T {
+  #readStale<T>(read: (view: View) => T, own: ReadonlyMap<string, TaskStatus> | undefined): T {
     try {
-      return read(this.store);
+      return read(withOwnStatuses(this.store, own, this.clock.now()));
     } catch (error) {
       if (!(error instanceof FleetError)) throw error;
       throw new FleetError(

@@ -145,7 +145,7 @@ export class FleetNode implements Backend {
   }
 
   async read<T>(read: (view: View, nowMs: number) => T): Promise<{ value: T; stale: boolean }> {
-    return await this.#manager().read(read);
+    return await this.#manager().read(read, () => this.running?.agent?.waitingStatuses?.());
   }
 
   async call<M extends ControlMethod>(

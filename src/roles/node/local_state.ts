@@ -21,7 +21,6 @@ export function memberState(running: Running, error: string, trust: Trust): Loca
     manager: running.manager !== undefined,
     error,
     certificateNotAfterMs: trust.inspect(running.credentials.current().certPem).notAfterMs,
-    lapsedData: running.agent?.lapsedData?.() ?? [],
     // Managers dial each other only at their advertised addresses.
     managersVia: new Map(
       running.manager ? [] : running.identity.managers.map(({ addr, via }) => [addr, via]),

@@ -2,7 +2,7 @@ import { formatHostPort, parseHostPort } from "../../base/addresses.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
 import type { RpcDialer, RpcListener } from "../../model/calls/rpc.ts";
-import type { Task } from "../../model/tasks/task.ts";
+import type { Task, TaskStatus } from "../../model/tasks/task.ts";
 import type { BulkStreams } from "../bulk_streams.ts";
 import type { Manager } from "../manager/manager.ts";
 import { DEFAULT_PORT } from "./addresses.ts";
@@ -30,8 +30,8 @@ export interface RunningAgent {
   prepareLeave?(): Promise<void>;
   /** Moves the networks to the node's present data path, and tells the managers. */
   followDataPath?(): void;
-  /** The volumes and folders whose lease is over. */
-  lapsedData?(): readonly string[];
+  /** The statuses of the tasks that do not run while no manager answers, by id. */
+  waitingStatuses?(): ReadonlyMap<string, TaskStatus>;
   stop(): Promise<void>;
   /** Returns the network attachments of this node's standalone (non-service) containers. */
   attached(): Promise<readonly Task[]>;

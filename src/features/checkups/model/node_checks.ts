@@ -216,7 +216,8 @@ function waiting(name: string, { Waiting = [] }: Health): Check[] {
       "task-unresumed",
       name,
       `${Name} waits: ${Reason}`,
-      `start a manager, or let ${name} reach one; if it was removed from the cluster, fleet leave --force on ${name}`,
+      `start a manager, or let ${name} reach one; if most managers stay off, fleet recover on one that is left; ` +
+        `if ${name} was removed from the cluster, fleet leave --force there`,
     )
   );
 }

@@ -271,8 +271,10 @@ async function othersLosePower(person: Person): Promise<void> {
   if (!world.quorum.memberOn(machine)) return;
   const { Apps } = await person.status(machine);
   for (const app of apps) {
-    const { State } = Apps.find(({ Name }) => Name === app.name)!;
-    world.expect((State === "running") === isRunning(world, app), `${app.name} is not ${State}`);
+    const { State, Next } = Apps.find(({ Name }) => Name === app.name)!;
+    const runs = isRunning(world, app);
+    world.expect((State === "running") === runs, `${app.name} is not ${State}`);
+    world.expect(runs || Next?.Command === "fleet recover", `nothing starts ${app.name}`);
   }
 }
 

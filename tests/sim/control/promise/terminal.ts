@@ -10,6 +10,7 @@ import { api } from "../../../scenario/cluster_api.ts";
 import { answerOf } from "./answers.ts";
 import type { Machine } from "./machine.ts";
 import type { World } from "./world.ts";
+import { withOwnStatuses } from "@/src/core/store/own_statuses.ts";
 
 const LONGEST_REQUEST_MS = 15 * 60_000;
 
@@ -97,7 +98,6 @@ export class Terminal {
         nodeAddr: this.#machine.address,
         error: "",
         remoteManagers: [],
-        lapsedData: this.#machine.node.agent?.lapsedData() ?? [],
       }),
       managerState: () => this.#managersSeenBy(this.#machine),
       managersHeard: async () =>
@@ -106,10 +106,10 @@ export class Terminal {
         const member = quorum.memberOn(this.#machine);
         if (!member) throw new FleetError("unavailable", "this node is no manager");
         quorum.replicate();
-        return {
-          value: read(member.store, member.clock.now()),
-          stale: !quorum.hasLeader(this.#machine),
-        };
+        const stale = !quorum.hasLeader(this.#machine);
+        const nowMs = member.clock.now();
+        const own = stale ? this.#machine.node.agent?.waitingStatuses() : undefined;
+        return { value: read(withOwnStatuses(member.store, own, nowMs), nowMs), stale };
       },
       call: async (method, args) => {
         if (!quorum.hasLeader(this.#machine)) throw new FleetError("unavailable", "no leader");

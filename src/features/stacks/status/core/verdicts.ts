@@ -14,6 +14,7 @@ import { appAddress } from "@/src/features/floating/model/app_address.ts";
 import { currentDeployment } from "../../versions/model/stack_lookups.ts";
 import { stateOfApp } from "./app_state.ts";
 import { type App, listApps, serviceName } from "./apps.ts";
+import { START_WITHOUT_LEADER } from "@/src/model/cluster/tolerance.ts";
 
 /** The facts that the verdicts of all apps share. */
 interface Evidence {
@@ -54,7 +55,7 @@ function verdictOf(evidence: Evidence, app: App): AppVerdict {
   const problems = [...causes, ...own];
   const Address = problems.length > 0 && appAddress(view, app.services);
   const Rollout = rolloutOf(app);
-  const Next = problems[0] && nextStep(evidence, app, problems[0]);
+  const Next = problems[0] && nextStep(evidence, app, state.State, problems[0]);
   return {
     Name: app.name,
     Kind: app.kind,
@@ -104,13 +105,16 @@ function outerCauses(
     const proxy = isProxyDown && proxyOf(view);
     return proxy ? [...about(serviceName(proxy))] : [];
   }
-  const awaited = own.flatMap(({ Tasks, Nodes = [] }) => Tasks ? Nodes : []);
-  if (state !== "unknown") {
-    return [...new Set(awaited)].flatMap(about)
-      .filter((problem) => isNodeLoss(problem) || problem.Kind === "node-inactive");
-  }
   const quorum = about("cluster").filter(({ Kind }) => Kind === "quorum-lost");
-  return quorum.length > 0 ? quorum : nodesOf(view, app.tasks).flatMap(about).filter(isNodeLoss);
+  if (state === "unknown") {
+    return quorum.length > 0 ? quorum : nodesOf(view, app.tasks).flatMap(about).filter(isNodeLoss);
+  }
+  // Tasks that are down without a failure of their own wait for a leader.
+  const hasOwnCause = own.some(({ Tasks, IsDown, LacksData }) => Tasks || IsDown || LacksData);
+  if (!hasOwnCause) return quorum;
+  const awaited = own.flatMap(({ Tasks, Nodes = [] }) => Tasks ? Nodes : []);
+  return [...new Set(awaited)].flatMap(about)
+    .filter((problem) => isNodeLoss(problem) || problem.Kind === "node-inactive");
 }
 
 function rolloutOf({ services }: App): AppVerdict["Rollout"] {
@@ -120,7 +124,13 @@ function rolloutOf({ services }: App): AppVerdict["Rollout"] {
 }
 
 /** A step for the whole app is better than the problem's own, which is for one service or machine. */
-function nextStep(evidence: Evidence, app: App, problem: Problem): NextStep | undefined {
+function nextStep(
+  evidence: Evidence,
+  app: App,
+  state: AppVerdict["State"],
+  problem: Problem,
+): NextStep | undefined {
+  if (problem.Kind === "quorum-lost" && state !== "unknown") return START_WITHOUT_LEADER;
   if (app.kind !== "stack") return problem.Next;
   if (problem.Kind === "node-down") {
     return standbyStep(evidence, app, problem.Subject) ?? problem.Next;

@@ -5,7 +5,6 @@ import { withoutHiddenNames } from "@/src/api/sight/narrowed_view.ts";
 import { withoutHiddenStep } from "@/src/api/sight/own_problems.ts";
 import { type Person, seesStack } from "@/src/model/access/person.ts";
 import type { View } from "@/src/model/view.ts";
-import { withCutOffApps } from "../core/cut_off_apps.ts";
 
 type Status = ReturnType<typeof clusterStatus>;
 
@@ -30,12 +29,10 @@ export const statusRoutes: readonly Route[] = [
     async serve(c, { backend, person }) {
       const { signal } = c.req.raw;
       const managers = await backend.managersHeard(signal);
-      const local = backend.localState();
-      const { value, stale } = await backend.read((view, nowMs) => {
-        const status = clusterStatus(view, nowMs, managers);
-        const Apps = withCutOffApps(view, status.Apps, local);
-        return ownStatus(view, person, { ...status, Apps });
-      }, signal);
+      const { value, stale } = await backend.read(
+        (view, nowMs) => ownStatus(view, person, clusterStatus(view, nowMs, managers)),
+        signal,
+      );
       return readAnswer(c, { ...value, HasLeader: !stale }, stale);
     },
   }),
