@@ -1,6 +1,7 @@
 /**
  * Tells whether this machine has just come back from a power cut. A running agent keeps the id of
- * the boot on the disk, and removes it when it ends on purpose.
+ * the boot on the disk, and removes it when it ends on purpose. After a power cut, the old id stays
+ * until a leader has heard of it, because the agent may start again first, as for a new address.
  */
 import type { LeasePorts } from "./lease_ports.ts";
 
@@ -25,14 +26,17 @@ export class PowerCuts {
     const { storage, bootId } = this.#ports;
     const stored = storage.read("boot");
     this.#hasLostPower = stored !== undefined && stored !== bootId();
-    this.#store(bootId());
+    if (!this.#hasLostPower) this.#store(bootId());
   }
 
   noteSession(): void {
-    this.#firstSessionMs = Math.min(this.#firstSessionMs, this.#ports.uptimeMs());
+    if (this.#firstSessionMs < Infinity) return;
+    this.#firstSessionMs = this.#ports.uptimeMs();
+    if (this.#hasLostPower) this.#store(this.#ports.bootId());
   }
 
   noteEnd(): void {
+    this.#hasLostPower = false;
     this.#store(undefined);
   }
 

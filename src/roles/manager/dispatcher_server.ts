@@ -38,7 +38,8 @@ import { NewerNodes, type NewerNodesOptions } from "./newer_nodes.ts";
 import { withDifferences } from "../../core/dispatcher/newer_state.ts";
 import type { Writer } from "./writer.ts";
 import { assignedTables, type Part } from "../../core/dispatcher/assignments.ts";
-import { type NodeStop, SLOW_BOOT_MS } from "../../model/data/planned_stop.ts";
+import { type NodeStop } from "../../model/data/planned_stop.ts";
+import { SlowBoots } from "./slow_boots.ts";
 
 /** Maximum number of changes in one transaction; the same as in SwarmKit. */
 const MAX_CHANGES = 200;
@@ -113,14 +114,14 @@ export class DispatcherServer implements LeaderWork {
   #lookAtDeadlines: () => void = () => {};
   /** The settings that all sessions have in common, as they were last sent to every node. */
   #toldAll = "";
-  /** Whether a node has connected to this leader that has not just lost its power. */
-  #hasSurvivor = false;
+  readonly #slowBoots: SlowBoots;
   #group: Group | undefined;
 
   constructor(options: DispatcherOptions) {
     this.#options = options;
     this.#exchanges = new LeaderExchanges(options.clock, () => newId(options.random));
     this.#newer = new NewerNodes(options);
+    this.#slowBoots = new SlowBoots(options.clock);
     this.#lost = new LostAgents({
       sessions: this.#sessions,
       machineAnswers: options.machineAnswers,
@@ -254,7 +255,7 @@ export class DispatcherServer implements LeaderWork {
         }
         session.hold = await this.#newer.examine(session.nodeId, message.past, this.#group?.signal);
         session.open = true;
-        if (!message.isAfterPowerCut) this.#hasSurvivor = true;
+        this.#slowBoots.noteHello(session.nodeId, message.isAfterPowerCut === true);
         this.#connected.get(session.nodeId)?.end("the node opened another session");
         this.#connected.set(session.nodeId, session);
         const description = withDifferences(message.description, session.hold?.differences);
@@ -388,15 +389,18 @@ export class DispatcherServer implements LeaderWork {
    * all other nodes have lost their power, so have these, and they only get the time to boot.
    */
   async #recordOutage(signal: AbortSignal): Promise<void> {
-    const { store, clock } = this.#options;
-    const places = placesStoppedByOutage(store);
+    const { store } = this.#options;
+    const placesByNode = Map.groupBy(
+      placesStoppedByOutage(store),
+      ({ nodeId }) => store.get("node", nodeId)!,
+    );
     while (await this.#commitSome(stopsAfterOutage(store), signal));
-    if (places.length === 0) return;
-    this.#group?.go("slow boots", async (inner) => {
-      await sleep(clock, SLOW_BOOT_MS, inner);
-      if (this.#hasSurvivor) return;
-      while (await this.#commitSome(withoutOutageStops(store, places), inner));
-    });
+    for (const [node, places] of placesByNode) {
+      this.#group?.go("slow boot", async (inner) => {
+        if (!await this.#slowBoots.hasLostPower(node, inner)) return;
+        while (await this.#commitSome(withoutOutageStops(store, places), inner));
+      });
+    }
   }
 
   async #watchDeadlines(signal: AbortSignal): Promise<void> {

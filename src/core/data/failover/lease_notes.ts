@@ -78,10 +78,9 @@ export function whyCopyIsTooOld(view: View, set: CopiedSet): string | undefined 
   if (!cause) return undefined;
   const formerName = placeOn(view.get("volume", set.names[0]!), set.from)?.NodeName;
   const text = olderCopyText(cause, node ? nodeName(node) : formerName ?? "its node");
-  if (cause !== "managers") return text;
-  return `${text} (after a power cut of all machines, it comes within ${
-    SLOW_BOOT_MS / 60_000
-  } min)`;
+  if (cause !== "managers" || leasedMs(view, set) === undefined) return text;
+  const minutes = SLOW_BOOT_MS / 60_000;
+  return `${text} (after a power cut of all machines, it comes ${minutes} min after the others are back)`;
 }
 
 /** Says that the set's copy is of emptied data, unless no automatic failover is wanted. */

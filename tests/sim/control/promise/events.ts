@@ -53,8 +53,13 @@ export const EVENTS: Readonly<Record<string, Event>> = {
   "the others lose their power": { weight: 1, happen: othersLosePower },
   "all shut down": { weight: 2, happen: allShutDown },
   "shutdown after a power cut of two managers": { weight: 0, happen: shutdownAfterPowerCut },
+  "shutdown after a power cut of the only manager": { weight: 0, happen: shutdownAfterManager },
   "power cut of the house": { weight: 3, happen: housePowerCut },
   "death after a move": { weight: 0, happen: deathAfterMove },
+  "power cut of the house, and the agents start twice": {
+    weight: 0,
+    happen: (person) => housePowerCut(person, bootWithTwoStarts),
+  },
 };
 
 /** Mostly a machine with an app. */
@@ -299,6 +304,25 @@ async function shutdownAfterPowerCut({ world }: Person): Promise<void> {
   await world.pass(SLOW_BOOT_MS + A_WHILE_MS);
 }
 
+/** The workers run on, and are shut down. The manager is back first, and the app's machine last. */
+async function shutdownAfterManager({ world }: Person): Promise<void> {
+  const [manager, ...workers] = world.machines;
+  await world.passWhile(manager!.losePower());
+  await world.pass(A_WHILE_MS);
+  await shutDownInAnyOrder(world, workers);
+  manager!.boot();
+  await world.pass(SLOW_BOOT_MS + A_WHILE_MS);
+  for (const worker of workers.filter(({ disk }) => disk.dirs.size === 0)) worker.boot();
+  await world.pass(SLOW_BOOT_MS + A_WHILE_MS);
+}
+
+/** The router is slower than the machine, whose agent starts again when it gets a new address. */
+async function bootWithTwoStarts(machine: Machine): Promise<void> {
+  machine.boot();
+  await machine.stopAgent();
+  machine.startAgent();
+}
+
 async function shutDownInAnyOrder(world: World, machines: readonly Machine[]): Promise<void> {
   const longestPauseMs = world.pick([0, 10_000, 120_000]);
   const shutdowns: Promise<void>[] = [];
@@ -310,14 +334,17 @@ async function shutDownInAnyOrder(world: World, machines: readonly Machine[]): P
 }
 
 /** One machine stays dead. Its apps wait for a slow boot, and then start as promised. */
-async function housePowerCut(person: Person): Promise<void> {
+async function housePowerCut(
+  person: Person,
+  boot = async (machine: Machine) => machine.boot(),
+): Promise<void> {
   const { world } = person;
   const dead = victim(world);
   const promises = (await readPromises(person, dead))
     .filter(({ outlook }) => outlook.Kind === "fails-over");
   await world.passWhile(Promise.all(world.machines.map((machine) => machine.losePower())));
   await world.pass(A_WHILE_MS);
-  for (const machine of othersOf(world, dead)) machine.boot();
+  await world.passWhile(Promise.all(othersOf(world, dead).map(boot)));
   await world.pass(SLOW_BOOT_MS);
   const early = promises.find(({ app }) => isRunning(world, app));
   world.expect(!early, `${early?.app.name} has not waited for a slow boot`);

@@ -62,6 +62,14 @@ const CASES: Readonly<Record<string, Partial<PromiseOptions>>> = {
     apps: [{ ...SHOP, home: 4 }],
     events: ["shutdown after a power cut of two managers"],
   },
+  "a second start of the agents does not hide a power cut of the house": {
+    events: ["power cut of the house, and the agents start twice"],
+  },
+  "a manager's power cut loses nothing if its workers shut down and come back late": {
+    managers: 1,
+    apps: [{ ...SHOP, home: 2 }],
+    events: ["shutdown after a power cut of the only manager"],
+  },
   "a shutdown of all machines loses nothing": { events: ["all shut down"] },
   "the data that a move has set aside does not expire while the new machine is lost": {
     apps: [{ ...SHOP, standby: undefined }],
