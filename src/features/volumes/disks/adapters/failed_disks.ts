@@ -1,10 +1,14 @@
-/** Recognises a local disk that is still mounted, but has failed. It writes nothing to the disk. */
+/** Recognises a local disk that has failed. It writes nothing to the disk. */
 import { hasServer, mountOf, parseMounts, withMountTimeout } from "./mounts.ts";
 
-/** Those of the paths whose disk has failed. The paths must have no symbolic links. */
-export async function onFailedDisks(paths: readonly string[]): Promise<string[]> {
+/**
+ * Those of the paths whose disk is mounted, but has failed. The paths must have no symbolic links.
+ * @param pid a container's process, if the paths are those in the container
+ */
+export async function onFailedDisks(paths: readonly string[], pid?: number): Promise<string[]> {
   if (paths.length === 0) return [];
-  const mountInfo = Deno.readTextFileSync("/proc/self/mountinfo");
+  const mountInfo = Deno.readTextFileSync(`/proc/${pid ?? "self"}/mountinfo`);
+  const root = pid === undefined ? "" : `/proc/${pid}/root`;
   const mounts = parseMounts(mountInfo);
   const stoppedIds = stoppedMountIds(mountInfo);
   const failed: string[] = [];
@@ -12,7 +16,7 @@ export async function onFailedDisks(paths: readonly string[]): Promise<string[]>
     const { id = "", type } = mountOf(mounts, path);
     // A server can come back, and an access to an automounter's path would mount its disk.
     if (hasServer(type) || type === "autofs") continue;
-    if (stoppedIds.includes(id) || await givesIoError(path)) failed.push(path);
+    if (stoppedIds.includes(id) || await givesIoError(root + path)) failed.push(path);
   }
   return failed;
 }

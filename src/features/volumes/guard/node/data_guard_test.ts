@@ -38,6 +38,8 @@ class Node {
   /** The mounts around the path of missing data. */
   mounts = DISK;
   former: FormerUser | undefined;
+  /** Whether the containers' mounts of the data answer with errors. */
+  failsInContainers = false;
   guard = this.newGuard();
   #tasks = 0;
 
@@ -60,6 +62,8 @@ class Node {
           : [],
       vacancyOf: async () => on(this.mounts).traits,
       formerUser: async () => this.former,
+      mountPoints: () => this.mounts,
+      onFailedDisks: async (paths, pid) => pid && this.failsInContainers ? [...paths] : [],
       secondWriters: async (tasks) => tasks.length > 0 ? this.writers : [],
     });
   }
@@ -411,4 +415,32 @@ Deno.test("a path that no longer leads to a container's files is reported, and n
   }
   end.abort();
   await running;
+});
+
+Deno.test("a disk that is unmounted under its task has failed only if the container gets errors", async () => {
+  const node = new Node();
+  const stop = new AbortController();
+  const watching = node.guard.run(node.executor, stop.signal);
+  const task = await node.start();
+  // The fake engine gives a process id from the second run on.
+  await node.end(task);
+  await task.resume!(never, {});
+  const exit = task.wait(never);
+  await node.clock.advance(5_000);
+  node.mounts = [];
+  node.data = undefined;
+  await node.clock.advance(20_000);
+  assert.equal(node.executor.running().length, 1);
+
+  node.failsInContainers = true;
+  await node.clock.advance(20_000);
+  assert.deepEqual(node.executor.running(), []);
+  assert.match((await exit).reason!, /the disk with volume rows has failed/);
+  await assert.rejects(node.task().prepare(never), isHeld(/the disk with .* has failed/));
+
+  node.mounts = DISK;
+  node.data = FILES;
+  await node.task().prepare(never);
+  stop.abort();
+  await watching;
 });

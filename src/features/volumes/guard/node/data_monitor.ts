@@ -8,7 +8,13 @@ import { sleep, untilBeat } from "@/src/base/clock.ts";
 import type { Executor } from "@/src/core/task/controller.ts";
 import { keepsDatabase } from "@/src/model/data/database_writers.ts";
 import { writerAt } from "@/src/model/data/writer.ts";
-import { dataMounts, dataNames, dataTitle, isFolder } from "@/src/model/data/task_data.ts";
+import {
+  type DataMount,
+  dataMounts,
+  dataNames,
+  dataTitle,
+  isFolder,
+} from "@/src/model/data/task_data.ts";
 import type { DataTraits, NodeData } from "@/src/model/data/volume.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import type { Runtime } from "@/src/roles/runtime.ts";
@@ -33,8 +39,13 @@ export interface MonitorPorts extends Runtime {
   vacancyOf?(name: string, signal: AbortSignal): Promise<DataTraits | undefined>;
   /** Finds a container whose folder was renamed or covered by a mount after its start. */
   formerUser?(names: readonly string[], signal: AbortSignal): Promise<FormerUser | undefined>;
-  /** Those of the paths whose local disk answers with errors, or takes no writes any more. */
-  onFailedDisks?(paths: readonly string[]): Promise<string[]>;
+  /**
+   * Those of the paths whose local disk answers with errors, or takes no writes any more.
+   * @param pid a container's process, if the paths are those in the container
+   */
+  onFailedDisks?(paths: readonly string[], pid?: number): Promise<string[]>;
+  /** The paths at which something is mounted now. */
+  mountPoints?(): readonly string[];
   /** Those of the folders that are on a network file system now. */
   onNetwork(folders: readonly string[]): Promise<string[]>;
   secondWriters(
@@ -57,6 +68,8 @@ export class DataMonitor {
    * creation time and mounts. The engine is asked about a folder again only if that text changes.
    */
   #confirmedStates: ReadonlySet<string> = new Set();
+  /** The data whose disk was unmounted after its failure, with the generation that it had then. */
+  readonly #pulled = new Map<string, string>();
 
   constructor(ports: MonitorPorts, ledger: Ledger, folders: FolderMounts | undefined) {
     this.#ports = ports;
@@ -148,7 +161,31 @@ export class DataMonitor {
     const pathOf = (name: string) => this.#ledger.last(name)?.traits?.Path;
     const paths = names.flatMap((name) => pathOf(name) ?? []);
     const failed = await this.#ports.onFailedDisks?.(paths) ?? [];
-    return names.filter((name) => failed.includes(pathOf(name) ?? ""));
+    const unmounted = this.unmounted([...this.#pulled.keys()]);
+    for (const [name, generation] of this.#pulled) {
+      const isSameData = this.#ledger.last(name)?.generation === generation;
+      if (!isSameData || !unmounted.includes(name)) this.#pulled.delete(name);
+    }
+    return names.filter((name) => failed.includes(pathOf(name) ?? "") || this.#pulled.has(name));
+  }
+
+  /** Those of the volumes and folders that have lost one of their mounts. */
+  unmounted(names: readonly string[]): string[] {
+    const mountsOf = (name: string) => this.#ledger.last(name)?.traits?.Mounts ?? [];
+    const onMounts = names.filter((name) => mountsOf(name).length > 0);
+    const points = onMounts.length > 0 && this.#ports.mountPoints?.();
+    if (!points) return [];
+    return onMounts.filter((name) => mountsOf(name).some((point) => !points.includes(point)));
+  }
+
+  /**
+   * systemd unmounts a disk that has dropped off its cable. Then only a container that still has the
+   * disk shows the failure. The data counts as failed until its disk is mounted again.
+   */
+  async checkInContainer({ name, target }: DataMount, pid: number): Promise<void> {
+    const generation = this.#ledger.last(name)?.generation;
+    const failed = await this.#ports.onFailedDisks?.([target], pid).catch(() => []);
+    if (failed?.length && generation !== undefined) this.#pulled.set(name, generation);
   }
 
   #usedNames(): string[] {

@@ -60,6 +60,7 @@ export class DiskWatch {
     if (this.#watched.size === 0) return;
     await this.#ledger.open(signal);
     const names = new Set([...this.#watched].flatMap(({ task }) => this.#writtenBy(task)));
+    await this.#checkInContainers(this.#monitor.unmounted([...names]));
     const failed = await this.#monitor.onFailedDisks([...names]);
     await Promise.all([...this.#watched].map(async (watched) => {
       const name = this.#writtenBy(watched.task).find((name) => failed.includes(name));
@@ -67,6 +68,16 @@ export class DiskWatch {
       watched.reason = flawText(name, { kind: "missing", hasDiskFailed: true });
       await watched.controller.shutdown(signal, CHECK_EVERY_MS);
     }));
+  }
+
+  async #checkInContainers(names: readonly string[]): Promise<void> {
+    if (names.length === 0) return;
+    for (const { task, controller } of [...this.#watched]) {
+      for (const mount of dataMounts(task).filter(({ name }) => names.includes(name))) {
+        const pid = (await controller.facts().catch(() => undefined))?.container?.PID;
+        if (pid) await this.#monitor.checkInContainer(mount, pid);
+      }
+    }
   }
 
   /** The data that the task writes to, and without which it may not start. */

@@ -68,6 +68,7 @@ export function openDataGuard(engine: EngineApi, volumes: NodeVolumes, logger: L
         .then((path) => traitsOf(path, readMounts()), () => undefined),
     formerUser: (names, signal) => volumes.data.formerUser(names, signal),
     onFailedDisks,
+    mountPoints: () => readMounts().map(({ path }) => path),
     onNetwork,
     folders: { traitsOf: traitsOfFolder, remainsOf },
     ensureFolder,
