@@ -146,6 +146,8 @@ const RELEASE_TESTS: readonly string[] = [
   "home/standby",
   "home/standby_databases",
   "home/standby_faults",
+  // CI has these events in the simulator of promises.
+  "home/others_off",
 ];
 
 /** CI has the same inputs at an eighth of their size. */

@@ -16,6 +16,7 @@ import { DOCKER_SETTINGS, MOUNT_FOLDERS, PROJECTS } from "./folders.ts";
 import { HomeHost } from "./home_host.ts";
 import { addLayout, type Layout, LAYOUTS } from "./layouts.ts";
 import { ENGINE_DNS, type Neighbour, NEIGHBOURS } from "./neighbours.ts";
+import type { RouterSpec } from "@/src/adapters/lab_hosts/topology.ts";
 
 export { PROJECTS };
 
@@ -33,6 +34,7 @@ export interface HomeServerOptions {
   readonly systemFileSystem?: FileSystem;
   readonly dataDisk?: { readonly mib?: number; readonly fileSystem?: FileSystem };
   readonly agentArgs?: readonly string[];
+  readonly routers?: readonly RouterSpec[];
   /** More settings for every engine's `daemon.json`. */
   readonly engineSettings?: Readonly<Record<string, unknown>>;
 }
@@ -58,6 +60,7 @@ export class HomeServer {
     const boot = `host=$1; umask 022\n${systemDisk}\n${MOUNT_FOLDERS}\n`;
     const lab = await FleetLab.up(name, hosts, {
       agentArgs: [...options.agentArgs ?? []],
+      routers: options.routers ?? [],
       engineSettings: {
         features: { "containerd-snapshotter": true },
         ...parts.includes("engine dns") && ENGINE_DNS,
