@@ -7,6 +7,9 @@ import { exists, namesIn } from "../../disks/adapters/folders.ts";
 import { NodeVolumes } from "../../node_volumes/adapters/node_volumes.ts";
 import { keyOf, writeNote } from "../../disks/adapters/own_folder.ts";
 import { needing } from "@/tests/support/needs.ts";
+import { landingOf } from "../../copies/adapters/kept_copies.ts";
+import type { Quiet } from "../../freeze/adapters/consistent_reads.ts";
+import { leave, noteAllSent } from "./moved_away.ts";
 
 const withMounts = needing("mount rights", "rsync", "python3");
 
@@ -107,10 +110,6 @@ import fcntl, struct, sys
 request = struct.pack("QQIIII", 0, 4096, 0, 0, 1, 0) + bytes(56)
 answer = fcntl.ioctl(open(sys.argv[1]), 0xC020660B, request)
 assert not struct.unpack_from("I", answer, 72)[0] & 4, "the data is only in memory"`;
-import { landingOf } from "../../copies/adapters/kept_copies.ts";
-import type { Quiet } from "../../freeze/adapters/consistent_reads.ts";
-import { leave } from "./moved_away.ts";
-import { noteAllSent } from "./moved_away.ts";
 
 withMounts.test("moved data is on the disk when the target confirms it, and so is a copy", () =>
   withNodes(async ({ data, target, pass, place }) => {

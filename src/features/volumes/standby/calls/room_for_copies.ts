@@ -15,13 +15,13 @@ import { REPLACE_CALLS } from "../../replace/model/replace_calls.ts";
 export async function checkRoomForCopies(
   link: NodeLink,
   node: Node,
-  names: readonly string[],
+  { names, nowMs }: { readonly names: readonly string[]; readonly nowMs: number },
   signal: AbortSignal,
 ): Promise<void> {
   const call = REPLACE_CALLS["data-replace"];
   if (!knowsCall(node, call)) return;
   const parts = names.map((name) => ({ name }));
-  const request = { at: timeText(Date.now()), source: "copies", parts } as const;
+  const request = { at: timeText(nowMs), source: "copies", parts } as const;
   const args = { step: "plan", request } as const;
   // The sentence that says which room is missing. Undefined if the copies fit.
   let lack: string | undefined;

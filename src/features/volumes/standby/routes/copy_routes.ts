@@ -68,8 +68,8 @@ export async function useCopies(
 ): Promise<void> {
   for (const [nodeId, onNode] of Map.groupBy(copies, (copy) => copy.nodeId)) {
     const { value: node } = await backend.read((view) => view.get("node", nodeId), signal);
-    const names = onNode.flatMap((copy) => copy.names);
-    if (node) await checkRoomForCopies(nodeLink(backend), node, names, signal);
+    const request = { names: onNode.flatMap(({ names }) => names), nowMs: Date.now() };
+    if (node) await checkRoomForCopies(nodeLink(backend), node, request, signal);
   }
   // One name stands for its whole set.
   for (const { names, nodeId } of copies) {
