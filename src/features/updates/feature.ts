@@ -6,7 +6,7 @@
 import type { NodeCalls } from "@/src/roles/exchange/node_calls.ts";
 import type { Feature } from "@/src/features/feature.ts";
 import { registriesOf } from "./newer_images/adapters/registries.ts";
-import { forgetJobs, stepTrialTimes } from "./safe_update/core/steps.ts";
+import { forgetJobs, stepJobTimes } from "./safe_update/core/steps.ts";
 import { beginUpdate } from "./safe_update/core/begin_job.ts";
 import { methods } from "./core/methods.ts";
 import { checkUnattended, sharesOfPlan } from "./job/core/covered_data.ts";
@@ -59,7 +59,7 @@ export const updates: Feature<{ readonly registries: Registries; readonly calls:
   beforeFailover: yieldToFailover,
   // Runs when the whole cluster has come from a backup.
   afterRestore: forgetJobs,
-  afterClockStep: stepTrialTimes,
+  afterClockStep: stepJobTimes,
   problems: (view, nowMs) => [...problems(view, nowMs), ...updateProblems(view, nowMs)],
   // The notification about newer images.
   notice,

@@ -4,6 +4,7 @@ import type { Person } from "./person.ts";
 import {
   allowFailovers,
   allowReportedLosses,
+  allowUsualLoss,
   checkAutomatic,
   checkCommands,
   isRunning,
@@ -38,6 +39,7 @@ export const EVENTS: Readonly<Record<string, Event>> = {
     weight: 1,
     happen: (person) => powerCut(person, person.world.machines[0]),
   },
+  "power cut and a step of all clocks": { weight: 0, meetsJobs: true, happen: powerCutWithStep },
   "short power cut": { weight: 2, meetsJobs: true, happen: shortPowerCut },
   "machine dies for good": { weight: 2, meetsJobs: true, happen: deathForGood },
   "cable is pulled": { weight: 3, meetsJobs: true, happen: cableIsPulled },
@@ -72,7 +74,13 @@ const othersOf = (world: World, machine: Machine): Machine[] =>
   world.machines.filter((other) => other !== machine);
 
 async function readPromises(person: Person, machine: Machine): Promise<Promised[]> {
-  return promisesAbout(person.world, await person.status(), machine);
+  const { world } = person;
+  const status = await person.status();
+  // An app that its job has just stopped runs on no machine, so the status has no line for it.
+  const busy = world.options.apps.find(({ name }) => name === world.appWithJob);
+  const outlooks = status.Apps.find(({ Name }) => Name === busy?.name)?.IfMachineDies ?? [];
+  if (busy && outlooks.length === 0) allowUsualLoss(world, busy);
+  return promisesAbout(world, status, machine);
 }
 
 /** Returns a check that the programs of these machines have run ever since. */
@@ -116,6 +124,11 @@ async function cutPower(
   await world.passWhile(machine.losePower());
   const held = await checkAutomatic(world, promises, machine);
   await checkCommands(person, [...promises, ...held], machine);
+}
+
+function powerCutWithStep(person: Person): Promise<void> {
+  for (const machine of person.world.machines) machine.aheadMs += 3_600_000;
+  return powerCut(person, person.world.machines[0]);
 }
 
 /** The machine is back at any point of the failover. */

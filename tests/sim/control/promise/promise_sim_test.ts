@@ -23,6 +23,10 @@ const CASES: Readonly<Record<string, Partial<PromiseOptions>>> = {
     jobs: ["safe update in its trial"],
     events: ["power cut"],
   },
+  "a step of the clock during a safe update prevents no failover": {
+    jobs: ["safe update in its trial"],
+    events: ["power cut and a step of all clocks"],
+  },
   "a boot without Docker's disk obeys --failover 0": {
     apps: [{ ...SHOP, standby: { TakeOverMs: 0 } }],
     events: ["boot without Docker's disk"],

@@ -75,11 +75,14 @@ export function allowFailovers(
  */
 export function allowReportedLosses(world: World, machine: Machine): void {
   for (const app of world.options.apps) {
-    const { name, standby } = app;
-    if (!standby || standby.TakeOverMs === 0) continue;
-    if (!machinesOf(world, app).includes(machine.name)) continue;
-    world.writes.allowLoss(name, (standby.EveryMs ?? 60_000) + 30_000);
+    if (machinesOf(world, app).includes(machine.name)) allowUsualLoss(world, app);
   }
+}
+
+/** The loss of an automatic failover, for a case in which the status names none. */
+export function allowUsualLoss(world: World, { name, standby }: AppOptions): void {
+  if (!standby || standby.TakeOverMs === 0) return;
+  world.writes.allowLoss(name, (standby.EveryMs ?? 60_000) + 30_000);
 }
 
 function promisedLossMs({ outlook }: Promised): number {

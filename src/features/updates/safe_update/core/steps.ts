@@ -89,10 +89,27 @@ export function forgetJobs(tx: Transaction): void {
   }
 }
 
-/** Keeps the time limits of trials as long as they were, when the cluster's time steps. */
-export function stepTrialTimes(tx: Transaction, stepMs: number): void {
+/** Moves the times of the running jobs along with the cluster's time, when that steps. */
+export function stepJobTimes(tx: Transaction, stepMs: number): void {
   for (const { ID: stack, Job } of [...tx.all("update")]) {
-    if (!Job?.JudgedUntil) continue;
-    changeRecord(tx, stack, { Job: { ...Job, JudgedUntil: steppedTime(Job.JudgedUntil, stepMs) } });
+    if (Job) changeRecord(tx, stack, { Job: steppedJob(Job, stepMs) });
   }
+}
+
+/**
+ * A trial keeps its time limit. The time at which the app stopped keeps its order with the times of
+ * the standby copies, because a failover tells a copy's version by that order.
+ */
+function steppedJob(job: Job, stepMs: number): Job {
+  const { JudgedUntil, ClosedAt, StartedAt, Before, IsRollback } = job;
+  const stepped = (time: string) => steppedTime(time, stepMs);
+  return {
+    ...job,
+    ...(JudgedUntil && { JudgedUntil: stepped(JudgedUntil) }),
+    // Without `StartedAt`, the nodes know the job by its `ClosedAt`.
+    ...(ClosedAt && StartedAt && { ClosedAt: stepped(ClosedAt) }),
+    // A rollback's checkpoint is a record of the past.
+    ...(Before.StoppedAt && !IsRollback &&
+      { Before: { ...Before, StoppedAt: stepped(Before.StoppedAt) } }),
+  };
 }
