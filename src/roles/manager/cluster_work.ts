@@ -18,7 +18,7 @@ type Ask = (id: string, path: string, signal: AbortSignal) => Promise<HttpAnswer
 export interface Leader extends
   Pick<
     ClusterWorkOptions,
-    "store" | "writer" | "clock" | "random" | "logger" | "machineAnswers"
+    "store" | "writer" | "clock" | "random" | "logger" | "machineAnswers" | "followsOutage"
   > {
   readonly nodeId: string;
   /** Ends when this manager no longer leads. */

@@ -17,7 +17,7 @@ export function leadVolumes(leader: Leader): void {
   const reports = new VolumeReports(work);
   reports.start(signal);
   new VolumeMoves(work).start(signal);
-  new VolumeCopies(work).start(signal);
+  new VolumeCopies(work).start(signal, leader.followsOutage);
   // For lost data, this searches the nodes for older states that they have set aside.
   new AsideSearch(work).start(signal);
   leader.group.go("moved data", (inner) => expireMovedData(work.options, inner));

@@ -58,6 +58,8 @@ export class VolumeCopies {
   readonly #dropping = new Set<string>();
   /** By {@link keyOf}, the monotonic time since which a due copy waits for another one. */
   #waitingSince = new Map<string, number>();
+  /** The data whose copies were made before an outage of the managers. */
+  #ofUnknownAge = new Set<string>();
   /** The monotonic time of the next poll, and the function that cancels it. */
   #nextPoll = { atMs: Infinity, cancel: () => {} };
   /** By {@link keyOf}: the last pause between retries, and when a copy may start again. */
@@ -70,7 +72,12 @@ export class VolumeCopies {
     this.#sender = sender;
   }
 
-  start(signal: AbortSignal): void {
+  /**
+   * @param followsOutage makes all copies due at once. Only a wall clock tells how long the managers
+   * were off, and it can be behind after a boot. So a copy can be older than its time says.
+   */
+  start(signal: AbortSignal, followsOutage = false): void {
+    if (followsOutage) this.#ofUnknownAge = copiedNames(this.#work.options.store);
     // The last copy of data that has just stopped does not wait for the next poll.
     const unsubscribe = this.#work.options.store.onApply((changes) => {
       if (changes.some(hasStoppedData)) this.#pollWithin(0, signal);
@@ -118,7 +125,8 @@ export class VolumeCopies {
       const key = keyOf(copy);
       if (this.#running.get(copy.names[0]!)?.key === key) continue;
       const untilRetryMs = (this.#backoffs.get(key)?.untilMs ?? nowMs) - nowMs;
-      const untilDueMs = Math.max(startMs - clock.now(), untilRetryMs);
+      const untilStartMs = this.#ofUnknownAge.has(copy.names[0]!) ? 0 : startMs - clock.now();
+      const untilDueMs = Math.max(untilStartMs, untilRetryMs);
       if (untilDueMs > TIMER_ERROR_MS) {
         this.#pollWithin(Math.max(untilDueMs, MIN_POLL_MS), signal);
         continue;
@@ -234,6 +242,7 @@ export class VolumeCopies {
       losses,
     };
     this.#backoffs.delete(key);
+    this.#ofUnknownAge.delete(record.name);
     await this.#work.options.perform("volume.copied", record);
   }
 
@@ -271,6 +280,9 @@ export class VolumeCopies {
     await this.#work.options.perform("volume.copied", { name, lost: nodeId });
   }
 }
+
+const copiedNames = (view: View): Set<string> =>
+  new Set([...view.all("volume")].filter(({ Copies }) => Copies?.length).map(({ ID }) => ID));
 
 /** The time of the copy that the target has; undefined unless it has one of the whole set. */
 const copiedAt = (view: View, due: DueCopy): string | undefined =>
