@@ -80,7 +80,7 @@ const SIMULATORS = [
     short: 60,
     all: 100,
   },
-  { subject: "promises", args: ["tests/sim/control/main.ts", "--promise"], short: 4, all: 100 },
+  { subject: "promises", args: ["tests/sim/control/main.ts", "--promise"], short: 4, all: 1000 },
 ];
 
 export function simulationJobs(length: "short" | "long"): Job[] {
@@ -89,7 +89,7 @@ export function simulationJobs(length: "short" | "long"): Job[] {
     return {
       name: `simulation of ${subject}, seeds ${from} to ${to}`,
       args: ["run", "-A", "--no-check", ...args, `--from=${from}`, `--seeds=${to - from + 1}`],
-      deadlineSeconds: 1_800,
+      deadlineSeconds: 3_600,
     };
   });
 }

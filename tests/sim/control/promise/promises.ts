@@ -152,7 +152,7 @@ export async function checkCommands(
     world.writes.allowLoss(app.name, promisedLossMs(promised));
     // A move from the lost machine fails only a moment after a leader has found it down.
     const typeAgain = async (error: unknown) => {
-      if (!(error instanceof Refusal)) throw error;
+      if (!(error instanceof Refusal) || app.name !== world.appWithJob) throw error;
       await world.pass(RETRY_MS);
       await person.type(outlook.Command);
     };
