@@ -37,36 +37,75 @@ export function readinessOf(view: View, service: Service, sinceMs = 0): Readines
 
 /** One entry for each replica that has a task, and one for all that lack it. */
 export function replicaReadiness(view: View, service: Service, sinceMs = 0): Readiness[] {
-  const { ID, Spec, Schedule, Hold } = service;
-  if (isStopped(Spec) || Hold === "stopped") {
-    const stops = presentTasks(view, ID).some(({ CreateOnly }) => !CreateOnly);
-    return [{ State: stops ? "stopping" : "stopped" }];
-  }
-  const live = [...view.tasksOfService(ID)].filter(isLive);
-  if (replicasOf(Spec) === 0 || Schedule && live.length === 0) return [];
+  if (isStopped(service.Spec) || service.Hold === "stopped") return [stopReadiness(view, service)];
+  const live = [...view.tasksOfService(service.ID)].filter(isLive);
+  const isBetweenRuns = service.Schedule && live.length === 0;
+  if (replicasOf(service.Spec) === 0 || isBetweenRuns) return [];
+
   const { tasks, hasOldTasks } = stateOf(view, service, false, firstRunMs(service));
   const own = tasks.filter((task) => counts(view, service, task));
-  const slots = slotsOf(own, ({ Slot, NodeID }) => String(Slot ?? NodeID));
-  // The orchestrator shuts a task down together with its decision, but a new spec can change that.
-  const isDecided = (task: Task): boolean =>
-    isOfVersion(service, task) && task.Status.State !== "shutdown";
-  const isRenewed = slots.some(({ tasks }) => !tasks.some(isWanted) && !isDecided(tasks[0]!)) &&
-    getsTasks(view, service);
-  const all = slots.map(({ tasks }): Readiness => {
-    const task = tasks.find(isWanted) ?? tasks[0]!;
-    const isReplaced = isWanted(task)
-      ? isStranded(view, service, task)
-      : isRenewed || task.Renew === "start";
-    const refusal = isReplaced ? undefined : lastingRefusal(task, tasks, sinceMs);
-    const State = isReplaced ? "starting" : refusal ? "blocked" : stateOfTask(task, tasks);
-    const cause = refusal ?? (State === "restarting" && !task.RunningAt && tasks[1] || task);
-    const Reason = task.Renew ? undefined : errorWithRestarts(cause.Status);
-    return { State, Task: task.ID, ...(Reason && { Reason }) };
+  const replicas = readinessOfSlots(view, service, own, sinceMs);
+  if (replicas.length >= replicasOf(service.Spec) && !hasOldTasks) return replicas;
+  return [...replicas, readinessOfMissing(service, live, own)];
+}
+
+function stopReadiness(view: View, service: Service): Readiness {
+  const isStopping = presentTasks(view, service.ID).some(({ CreateOnly }) => !CreateOnly);
+  return { State: isStopping ? "stopping" : "stopped" };
+}
+
+function readinessOfSlots(
+  view: View,
+  service: Service,
+  own: readonly Task[],
+  sinceMs: number,
+): Readiness[] {
+  const slots = slotsOf(own, ({ Slot, NodeID }) => String(Slot ?? NodeID))
+    .map(({ tasks }) => tasks);
+  const isRenewed = slots.some((slot) => awaitsDecision(service, slot)) && getsTasks(view, service);
+  const getsSuccessor = (task: Task): boolean =>
+    isWanted(task) ? isStranded(view, service, task) : isRenewed || task.Renew === "start";
+  return slots.map((slot) => {
+    const task = slot.find(isWanted) ?? slot[0]!;
+    return getsSuccessor(task) ? entry("starting", task) : readinessOfTask(task, slot, sinceMs);
   });
-  if (slots.length >= replicasOf(Spec) && !hasOldTasks) return all;
+}
+
+/**
+ * Whether the orchestrator has yet to decide on a slot without a wanted task. It shuts a task down
+ * together with its decision, but a new spec can change that.
+ */
+function awaitsDecision(service: Service, slot: readonly Task[]): boolean {
+  if (slot.some(isWanted)) return false;
+  const newest = slot[0]!;
+  return !isOfVersion(service, newest) || newest.Status.State === "shutdown";
+}
+
+/** @param slot newest first */
+function readinessOfTask(task: Task, slot: readonly Task[], sinceMs: number): Readiness {
+  const refused = lastingRefusal(task, slot, sinceMs);
+  if (refused) return entry("blocked", task, refused);
+  const state = stateOfTask(task, slot);
+  // A task that has not run yet restarts because the task before it has crashed.
+  const followsCrash = state === "restarting" && !task.RunningAt;
+  return entry(state, task, followsCrash ? slot[1] : task);
+}
+
+/** @param cause the task whose error explains the state */
+function entry(State: ReadinessState, task: Task, cause = task): Readiness {
+  const Reason = task.Renew ? undefined : errorWithRestarts(cause.Status);
+  return { State, Task: task.ID, ...(Reason && { Reason }) };
+}
+
+/** Replicas without a task are on their way, unless a paused update keeps other tasks in place. */
+function readinessOfMissing(
+  service: Service,
+  live: readonly Task[],
+  own: readonly Task[],
+): Readiness {
   const isStuck = isPaused(service) && live.length > own.filter(isLive).length;
-  const Reason = service.UpdateStatus?.Message ?? "";
-  return [...all, isStuck ? { State: "blocked", Reason } : { State: "starting" }];
+  if (!isStuck) return { State: "starting" };
+  return { State: "blocked", Reason: service.UpdateStatus?.Message ?? "" };
 }
 
 /** A global service has no replica on a node that it has left, or that cannot run its image. */

@@ -41,162 +41,263 @@ const reasonsOf = (tasks: readonly Task[]): string =>
 const failureText = (task: Task): string =>
   reasonOf(task).replace(/^task: non-zero exit \((\d+)\)/, "its program ends with exit code $1");
 
+/** What the checks of one service read. */
+interface Survey {
+  readonly service: Service;
+  readonly nowMs: number;
+  readonly tasks: readonly Task[];
+  /** The tasks that wait for a node or for their data, and not by plan. */
+  readonly pending: readonly Task[];
+  readonly failed: readonly Task[];
+  /** The tasks that fail their health check. */
+  readonly sick: readonly Task[];
+  readonly count: ReturnType<typeof replicaCount>;
+  readonly isDown: boolean;
+}
+
 /** Whether enough tasks of a service run and, if not, why. */
 export function* serviceChecks(view: View, service: Service, nowMs: number): Iterable<Check> {
-  const { ID, Spec, UpdateStatus: update } = service;
   // A safe update tells its own result.
   if (isClosed(service)) return;
-  const [Subject, Page] = [Spec.Name ?? ID, `#/service/${ID}`];
-  const WayOut = `fleet diagnose ${shellWord(Subject)}`;
-  const own = { Subject, Page, Severity: "warning", WayOut } as const;
-  const diagnose = { Aim: "To see why", Command: WayOut };
-  const Stack = Spec.Labels?.[STACK_LABEL] ?? "";
-  const change = { ...action("Change…", `${Page}/change`, "deployer"), Stack };
-  const back = service.PreviousSpec && update?.State !== "rollback_paused"
-    ? [{ ...action("Roll back…", `${Page}/rollback`, "maintainer"), Stack }]
-    : [];
-  const tasks = withCrashes(view.tasksOfService(ID));
-  const isLate = (task: Task) => nowMs - sinceMs(task) > PENDING_MS;
-  const pending = tasks.filter((task) =>
-    task.Status.State === "pending" && isWanted(task) && !waitsForStart(view, task, nowMs) &&
-    !waitsForJob(view, task) && (isLate(task) || (task.Status.Err && task.DesiredState !== "ready"))
-  );
-  const late = pending.filter(isLate);
-  const waits = (some: readonly Task[]) => waiting(view, service, some, change);
+  const survey = surveyOf(view, service, nowMs);
+  if (survey.pending.length > 0) yield waitProblem(view, survey);
+  const check = mainCheck(survey);
+  if (check) yield check;
+}
+
+function surveyOf(view: View, service: Service, nowMs: number): Survey {
+  const tasks = withCrashes(view.tasksOfService(service.ID));
+  const pending = tasks.filter((task) => waitsUnplanned(view, task, nowMs));
   const failed = failures(view, service, nowMs);
-  const { running, wanted, finished, stopped = 0 } = replicaCount(view, service);
+  const count = replicaCount(view, service);
   const sick = tasks.filter((task) => isWanted(task) && poorHealth(task.Status) === "unhealthy");
   // A task in a crash loop runs now and then, so the failing slots count too.
-  const servesNothing = running + finished === 0 || failed.length + sick.length >= wanted;
-  const isDown = servesNothing && wanted > 0 && !modeOf(Spec).endsWith("-job") && !service.Schedule;
-  const failing = isDown ? { ...own, IsDown: true } as const : own;
-  if (late.length > 0) yield { ...failing, ...waits(late), Severity: "error" };
-  // A short wait gets no advice that may cost data.
-  else if (pending.length > 0) yield { ...waits(pending), ...failing };
-  if (update?.State?.endsWith("paused")) {
-    const task = failed[0] ?? tasks.filter(isFailed).sort(newestFirst)
-      .find(({ SpecVersion }) => SpecVersion?.Index === service.SpecVersion?.Index);
-    return yield {
-      ...failing,
-      Kind: "update-paused",
-      Title: update.State === "paused" ? "The new version fails" : "The former version fails",
-      Sentence: [update.Message || update.State, task?.Status.Err].filter(Boolean).join(": "),
-      ...(task?.Status.Err && {
-        Plain: `its ${update.State === "paused" ? "new" : "former"} version fails: ${
-          failureText(task)
-        }`,
-      }),
-      Next: back.length > 0
-        ? {
-          Aim: "To go back to the version before",
-          Command: `fleet service rollback ${shellWord(Subject)}`,
-        }
-        : diagnose,
-      WayOut: `${back.length > 0 ? "roll back, or " : ""}update again with a spec that works`,
-      Tasks: failed.length,
-      Actions: [...back, change],
-      LogOf: logOf(task),
-    };
-  }
+  const servesNothing = count.running + count.finished === 0 ||
+    failed.length + sick.length >= count.wanted;
+  const isDown = servesNothing && count.wanted > 0 && !isJobOrScheduled(service);
+  return { service, nowMs, tasks, pending, failed, sick, count, isDown };
+}
+
+/** The first check that applies. Undefined if the service's wait or its last run says all. */
+function mainCheck(survey: Survey): Check | undefined {
+  const { service, failed } = survey;
+  const { Spec } = service;
+  if (service.UpdateStatus?.State?.endsWith("paused")) return pausedUpdate(survey);
   // A scheduled job has no tasks between its runs, so it is judged by its last run.
-  if (service.Schedule && (isStopped(Spec) || restartPolicyOf(Spec).Condition !== "any")) return;
-  const count = `${running} of ${wanted} run`;
-  const last = failed[0] ?? tasks.filter(({ Status }) => Status.Err).sort(newestFirst)[0];
-  const ago = last && humanDuration(Math.max(0, nowMs - sinceMs(last)));
-  const Sentence = last ? `${count}; last: ${reasonOf(last)} (${ago} ago)` : count;
-  if (failed.length > 0) {
-    const said = { ...failing, Sentence, Cause: reasonsOf(failed), Tasks: failed.length };
-    const Plain = failureText(failed[0]!);
-    const LogOf = logOf(last);
-    const logs = LogOf ? [action("Logs", `#/logs/service/${ID}`, "viewer")] : [];
-    return yield failed.some(({ Status }) => Status.Fault?.Pull)
-      ? {
-        ...said,
-        Kind: "image-missing",
-        Title: "Image cannot be pulled",
-        Plain: `its image cannot be pulled: ${Plain}`,
-        WayOut:
-          'check the image\'s name and that the machine reaches its registry, or log in with "fleet registry login"',
-        Next: changeStep(
-          service,
-          'A private image needs "fleet registry login". To correct a wrong name',
-          `fleet service update --image IMAGE ${shellWord(Subject)}`,
-        ),
-        Actions: [{ ...change, Label: "Change image…" }],
-      }
-      : {
-        ...said,
-        Kind: "tasks-fail",
-        Title: "Tasks fail",
-        Plain,
-        Next: diagnose,
-        Actions: [...logs, ...back, change],
-        LogOf,
-      };
+  if (service.Schedule && (isStopped(Spec) || restartPolicyOf(Spec).Condition !== "any")) {
+    return undefined;
   }
-  if (sick.length > 0) {
-    return yield {
-      ...failing,
-      Kind: "tasks-fail",
-      Title: "Health check fails",
-      Sentence: `${count}; ${reasonsOf(sick)}`,
-      Plain: `its health check fails: ${reasonsOf(sick)}`,
-      Next: diagnose,
-      WayOut:
-        `see why with "${WayOut}", and mend the app or its health check; if the app hangs: fleet restart ${
-          shellWord(Subject)
-        }`,
-      Tasks: sick.length,
-      Actions: [change],
-      LogOf: logOf(sick[0]),
-    };
+  if (failed.some(({ Status }) => Status.Fault?.Pull)) return missingImage(survey);
+  if (failed.length > 0) return failingTasks(survey);
+  if (survey.sick.length > 0) return failingHealthCheck(survey);
+  if (survey.pending.length > 0) return undefined;
+  return stopCheck(survey) ?? finishCheck(survey) ?? startCheck(survey);
+}
+
+function waitProblem(view: View, survey: Survey): Problem {
+  const { service, pending, nowMs } = survey;
+  const change = changeAction(service);
+  const late = pending.filter((task) => isLate(task, nowMs));
+  // A short wait gets no advice that may cost data.
+  if (late.length === 0) return { ...waiting(view, service, pending, change), ...faultOf(survey) };
+  return { ...faultOf(survey), ...waiting(view, service, late, change), Severity: "error" };
+}
+
+function pausedUpdate(survey: Survey): Problem {
+  const { service, tasks, failed } = survey;
+  const { State, Message } = service.UpdateStatus!;
+  const version = State === "paused" ? "new" : "former";
+  const task = failed[0] ?? tasks.filter(isFailed).sort(newestFirst)
+    .find(({ SpecVersion }) => SpecVersion?.Index === service.SpecVersion?.Index);
+  const back = rollbackActions(service);
+  const rollBack = {
+    Aim: "To go back to the version before",
+    Command: commandFor(service, "service rollback"),
+  };
+  return {
+    ...faultOf(survey),
+    Kind: "update-paused",
+    Title: `The ${version} version fails`,
+    Sentence: [Message || State, task?.Status.Err].filter(Boolean).join(": "),
+    ...(task?.Status.Err && { Plain: `its ${version} version fails: ${failureText(task)}` }),
+    Next: back.length > 0 ? rollBack : diagnoseStep(service),
+    WayOut: `${back.length > 0 ? "roll back, or " : ""}update again with a spec that works`,
+    Tasks: failed.length,
+    Actions: [...back, changeAction(service)],
+    LogOf: logOf(task),
+  };
+}
+
+function missingImage(survey: Survey): Problem {
+  const { service, failed } = survey;
+  return {
+    ...failuresOf(survey),
+    Kind: "image-missing",
+    Title: "Image cannot be pulled",
+    Plain: `its image cannot be pulled: ${failureText(failed[0]!)}`,
+    WayOut:
+      'check the image\'s name and that the machine reaches its registry, or log in with "fleet registry login"',
+    Next: changeStep(
+      service,
+      'A private image needs "fleet registry login". To correct a wrong name',
+      commandFor(service, "service update --image IMAGE"),
+    ),
+    Actions: [{ ...changeAction(service), Label: "Change image…" }],
+  };
+}
+
+function failingTasks(survey: Survey): Problem {
+  const { service, failed } = survey;
+  const LogOf = logOf(failed[0]);
+  const logs = LogOf ? [action("Logs", `#/logs/service/${service.ID}`, "viewer")] : [];
+  return {
+    ...failuresOf(survey),
+    Kind: "tasks-fail",
+    Title: "Tasks fail",
+    Plain: failureText(failed[0]!),
+    Next: diagnoseStep(service),
+    Actions: [...logs, ...rollbackActions(service), changeAction(service)],
+    LogOf,
+  };
+}
+
+function failingHealthCheck(survey: Survey): Problem {
+  const { service, sick } = survey;
+  const diagnose = commandFor(service, "diagnose");
+  const restart = commandFor(service, "restart");
+  return {
+    ...faultOf(survey),
+    Kind: "tasks-fail",
+    Title: "Health check fails",
+    Sentence: `${countText(survey)}; ${reasonsOf(sick)}`,
+    Plain: `its health check fails: ${reasonsOf(sick)}`,
+    Next: diagnoseStep(service),
+    WayOut:
+      `see why with "${diagnose}", and mend the app or its health check; if the app hangs: ${restart}`,
+    Tasks: sick.length,
+    Actions: [changeAction(service)],
+    LogOf: logOf(sick[0]),
+  };
+}
+
+/** Undefined unless a person has stopped the replicas that do not run. */
+function stopCheck(survey: Survey): Check | undefined {
+  const { service, count: { running, wanted, finished, stopped = 0 } } = survey;
+  const start = commandFor(service, "start");
+  if (isStopped(service.Spec) && running === 0) {
+    return fine(nameOf(service), `stopped until: ${start}`);
   }
-  if (pending.length > 0) return;
-  if (isStopped(Spec) && running === 0) {
-    return yield fine(Subject, `stopped until: fleet start ${shellWord(Subject)}`);
+  if (stopped === 0 || running + finished + stopped < wanted) return undefined;
+  return {
+    ...warningOf(service),
+    Kind: "tasks-stopped",
+    Severity: "notice",
+    Sentence: `${countText(survey)}, ${stopped} stopped at the engine, as by "docker stop"`,
+    WayOut: start,
+  };
+}
+
+/** Undefined unless the replicas that do not run have finished. */
+function finishCheck(survey: Survey): Check | undefined {
+  const { service, tasks, count: { running, wanted, finished } } = survey;
+  if (finished === 0 || running + finished < wanted) return undefined;
+  const isServer = isEntrance(service) && !isJobOrScheduled(service);
+  if (running > 0 || !isServer || service.Hold) {
+    return fine(nameOf(service), `${countText(survey)}, ${finished} finished`);
   }
-  if (stopped > 0 && running + finished + stopped >= wanted) {
-    return yield {
-      ...own,
-      Kind: "tasks-stopped",
-      Severity: "notice",
-      Sentence: `${count}, ${stopped} stopped at the engine, as by "docker stop"`,
-      WayOut: `fleet start ${shellWord(Subject)}`,
-    };
-  }
-  if (finished > 0 && running + finished >= wanted) {
-    const isServer = isEntrance(service) && !modeOf(Spec).endsWith("-job") && !service.Schedule;
-    if (running > 0 || !isServer || service.Hold) {
-      return yield fine(Subject, `${count}, ${finished} finished`);
-    }
-    const Command = `fleet restart ${shellWord(Subject)}`;
-    return yield {
-      ...own,
-      Kind: "tasks-fail",
-      Title: "A server has ended",
-      Sentence: "its program has ended with exit code 0, and no restart policy starts it again",
-      WayOut: Command,
-      Next: { Aim: "To start it again", Command },
-      IsDown: true,
-      Tasks: finished,
-      Actions: [change],
-      LogOf: logOf(tasks.toSorted(newestFirst)[0]),
-    };
-  }
-  const starting = tasks.filter(isWanted);
-  const isOverdue = (task: Task) => nowMs - sinceMs(task) > START_MS;
-  if (isDown && starting.length > 0 && starting.every(isOverdue) && !starting.some(waitsByPlan)) {
-    return yield {
-      ...failing,
+  const Command = commandFor(service, "restart");
+  return {
+    ...warningOf(service),
+    Kind: "tasks-fail",
+    Title: "A server has ended",
+    Sentence: "its program has ended with exit code 0, and no restart policy starts it again",
+    WayOut: Command,
+    Next: { Aim: "To start it again", Command },
+    IsDown: true,
+    Tasks: finished,
+    Actions: [changeAction(service)],
+    LogOf: logOf(tasks.toSorted(newestFirst)[0]),
+  };
+}
+
+/** Whether the replicas have started, are on their way, or are overdue. */
+function startCheck(survey: Survey): Check {
+  const { service, nowMs, count: { running, wanted } } = survey;
+  const starting = survey.tasks.filter(isWanted);
+  const isOverdue = (task: Task) => nowMs - sinceMs(task) > START_MS && !waitsByPlan(task);
+  const Sentence = countAndLastError(survey);
+  if (survey.isDown && starting.length > 0 && starting.every(isOverdue)) {
+    return {
+      ...faultOf(survey),
       Kind: "tasks-missing",
       Title: "Tasks do not start",
       Sentence,
-      Next: diagnose,
+      Next: diagnoseStep(service),
     };
   }
-  yield running < wanted
-    ? { ...own, Kind: "tasks-missing", Severity: "notice", Sentence }
-    : fine(Subject, wanted === 0 && Spec.Mode?.ReplicatedJob ? "its job is complete" : count);
+  if (running < wanted) {
+    return { ...warningOf(service), Kind: "tasks-missing", Severity: "notice", Sentence };
+  }
+  const isComplete = wanted === 0 && service.Spec.Mode?.ReplicatedJob;
+  return fine(nameOf(service), isComplete ? "its job is complete" : countText(survey));
+}
+
+const nameOf = ({ ID, Spec }: Service): string => Spec.Name ?? ID;
+const pageOf = ({ ID }: Service): string => `#/service/${ID}`;
+const commandFor = (service: Service, verb: string): string =>
+  `fleet ${verb} ${shellWord(nameOf(service))}`;
+const diagnoseStep = (service: Service): NextStep => ({
+  Aim: "To see why",
+  Command: commandFor(service, "diagnose"),
+});
+
+/** The fields that all problems of a service begin with. */
+function warningOf(service: Service) {
+  const WayOut = commandFor(service, "diagnose");
+  return { Subject: nameOf(service), Page: pageOf(service), Severity: "warning", WayOut } as const;
+}
+
+/** Like {@link warningOf}, for a problem that can take the service down. */
+function faultOf({ service, isDown }: Survey) {
+  return isDown ? { ...warningOf(service), IsDown: true } as const : warningOf(service);
+}
+
+function failuresOf(survey: Survey) {
+  const { failed } = survey;
+  const Sentence = countAndLastError(survey);
+  return { ...faultOf(survey), Sentence, Cause: reasonsOf(failed), Tasks: failed.length };
+}
+
+function changeAction(service: Service): Action {
+  const Stack = service.Spec.Labels?.[STACK_LABEL] ?? "";
+  return { ...action("Change…", `${pageOf(service)}/change`, "deployer"), Stack };
+}
+
+function rollbackActions(service: Service): Action[] {
+  if (!service.PreviousSpec || service.UpdateStatus?.State === "rollback_paused") return [];
+  const Stack = service.Spec.Labels?.[STACK_LABEL] ?? "";
+  return [{ ...action("Roll back…", `${pageOf(service)}/rollback`, "maintainer"), Stack }];
+}
+
+const countText = ({ count }: Survey): string => `${count.running} of ${count.wanted} run`;
+
+function countAndLastError(survey: Survey): string {
+  const { failed, tasks, nowMs } = survey;
+  const last = failed[0] ?? tasks.filter(({ Status }) => Status.Err).sort(newestFirst)[0];
+  if (!last) return countText(survey);
+  const ago = humanDuration(Math.max(0, nowMs - sinceMs(last)));
+  return `${countText(survey)}; last: ${reasonOf(last)} (${ago} ago)`;
+}
+
+const isJobOrScheduled = ({ Spec, Schedule }: Service): boolean =>
+  modeOf(Spec).endsWith("-job") || Boolean(Schedule);
+
+const isLate = (task: Task, nowMs: number): boolean => nowMs - sinceMs(task) > PENDING_MS;
+
+function waitsUnplanned(view: View, task: Task, nowMs: number): boolean {
+  if (task.Status.State !== "pending" || !isWanted(task)) return false;
+  if (waitsForStart(view, task, nowMs) || waitsForJob(view, task)) return false;
+  return isLate(task, nowMs) || (Boolean(task.Status.Err) && task.DesiredState !== "ready");
 }
 
 /** A task that is held back, or waits for a job or for other services, is not slow to start. */
