@@ -32,6 +32,24 @@ export interface AfterExit {
   readonly stoppedAt?: string | undefined;
 }
 
+interface StepOptions {
+  readonly now: () => number;
+  readonly signal: AbortSignal;
+  /** Called periodically with a progress message while the task is being prepared. */
+  readonly report?: (sentence: string) => void;
+  /**
+   * Called each time the container starts, including after `docker restart`, with a status that
+   * contains the container's details.
+   */
+  readonly runs?: (status: TaskStatus) => void;
+  /** Called before a running task is stopped; resolves once no more traffic is sent to it. */
+  readonly drain?: (task: Task, status: TaskStatus, signal: AbortSignal) => Promise<void>;
+  /** Called before a prepared task is started; resolves once the task may use its data. */
+  readonly untilFree?: (task: Task, signal: AbortSignal) => Promise<void>;
+  /** Called when the program has ended. It can start the program again. */
+  readonly afterExit?: (exit: Exit, signal: AbortSignal) => Promise<AfterExit>;
+}
+
 /**
  * Advances a task by exactly one lifecycle step and returns its new status, or `undefined` when
  * there is nothing to do until the task changes. States and messages match SwarmKit's, except for
@@ -44,110 +62,141 @@ export async function step(
   task: Task,
   status: TaskStatus,
   controller: Controller,
-  options: {
-    readonly now: () => number;
-    readonly signal: AbortSignal;
-    /** Called periodically with a progress message while the task is being prepared. */
-    readonly report?: (sentence: string) => void;
-    /**
-     * Called each time the container starts, including after `docker restart`, with a status that
-     * contains the container's details.
-     */
-    readonly runs?: (status: TaskStatus) => void;
-    /** Called before a running task is stopped; resolves once no more traffic is sent to it. */
-    readonly drain?: (task: Task, status: TaskStatus, signal: AbortSignal) => Promise<void>;
-    /** Called before a prepared task is started; resolves once the task may use its data. */
-    readonly untilFree?: (task: Task, signal: AbortSignal) => Promise<void>;
-    /** Called when the program has ended. It can start the program again. */
-    readonly afterExit?: (exit: Exit, signal: AbortSignal) => Promise<AfterExit>;
-  },
+  options: StepOptions,
 ): Promise<TaskStatus | undefined> {
-  const state: TaskState = status.State;
-  const { signal, now } = options;
-  const { Err: _, StoppedAt: __, ...healthy } = status;
-  const base = poorHealth(status) ? { ...healthy, Message: "started" } : released(status);
-  const next = (to: TaskState, message: string, more: Partial<TaskStatus> = {}): TaskStatus => ({
-    ...withoutHook(base),
-    Message: message,
-    ...more,
-    State: to,
-    Timestamp: timeText(now()),
-  });
-  // The engine forgets the health of a program that has ended, and the next step reports the end.
-  const started = (facts: Partial<TaskStatus>): TaskStatus => {
-    const { HasCheck, PID } = facts.ContainerStatus ?? {};
-    return next("running", HasCheck && PID === 0 ? HEALTH_MESSAGES.starting : "started", facts);
-  };
-  const runs = (facts: TaskFacts) => {
-    const isBack = isDown(status) && facts.container !== undefined;
-    options.runs?.({ ...isBack ? { ...healthy, Message: "started" } : base, ...inStatus(facts) });
-  };
-  if (isTerminal(state)) return undefined;
-
-  if (compareStates(task.DesiredState, "shutdown") >= 0) {
-    if (state === "running" && !task.StopGrace?.Kills) await options.drain?.(task, status, signal);
-    await controller.shutdown(signal, undefined, task.StopGrace);
-    const hasFacts = compareStates(state, task.CreateOnly ? "ready" : "starting") >= 0;
-    return next("shutdown", "shutdown", hasFacts ? await factsOf(controller) : {});
-  }
-  switch (state) {
+  if (isTerminal(status.State)) return undefined;
+  const current = { task, status, controller, options };
+  if (compareStates(task.DesiredState, "shutdown") >= 0) return await shutDown(current);
+  switch (status.State) {
     case "new":
     case "allocated":
     case "pending":
     case "assigned":
-      return next("accepted", "accepted");
+      return next(current, "accepted", "accepted");
     case "accepted":
-      return next("preparing", "preparing");
+      return next(current, "preparing", "preparing");
     case "preparing":
-      return await attempt(() => controller.prepare(signal, options.report), signal, {
-        done: () => next("ready", "prepared"),
-        failed: (error) =>
-          error instanceof InterruptedError
-            ? next("failed", INTERRUPTED, failure(error))
-            : next("rejected", "preparing", failure(error)),
-      });
+      return await prepare(current);
     case "ready":
       if (compareStates(task.DesiredState, "running") < 0) return undefined;
-      await options.untilFree?.(task, signal);
-      return next("starting", "starting");
-    case "starting": {
-      const stoppedAt = stopOf(task);
-      const found = stoppedAt && await controller.facts();
-      if (found && !wasStartedSince(stoppedAt, found)) {
-        return stoppedStatus(next("running", "", inStatus(found)), stoppedAt);
-      }
-      return await attempt(() => controller.start(signal, runs), signal, {
-        done: async () => started(await factsOf(controller)),
-        failed: async (error) =>
-          next("failed", error instanceof InterruptedError ? INTERRUPTED : "starting", {
-            ...await factsOf(controller),
-            ...failure(error),
-          }),
-      });
-    }
-    case "running": {
-      // A reboot must not turn the program's own end into an interruption, which is resumed.
-      const ended: Promise<Exit> = status.Message === DOWN.exited
-        ? Promise.resolve({ code: status.ContainerStatus?.ExitCode || 1 })
-        : controller.wait(signal, runs);
+      await options.untilFree?.(task, options.signal);
+      return next(current, "starting", "starting");
+    case "starting":
+      return await start(current);
+    case "running":
       // No `await`: a task runs for long, and the memory of this call is freed meanwhile.
-      return ended.then(async (first) => {
-        const { exit, restarts, isOpen, stoppedAt }: AfterExit =
-          await options.afterExit?.(first, signal) ?? { exit: first };
-        const facts = { ...await factsOf(controller), ...(restarts && { Restarts: restarts }) };
-        if (isOpen) return next("running", DOWN.waiting, facts);
-        if (!exit) return started(facts);
-        if (exit.interrupted) {
-          const stop = stoppedAt && { StoppedAt: stoppedAt };
-          return next("failed", INTERRUPTED, { ...facts, ...stop, Err: exitSentence(exit) });
-        }
-        if (isSuccess(exit)) return next("complete", "finished", facts);
-        return next("failed", "started", { ...facts, Err: exitSentence(exit) });
-      });
-    }
+      return untilExit(current).then((exit) => statusAfterExit(current, exit));
     default:
       return undefined;
   }
+}
+
+/** The arguments of one call of {@link step}. */
+interface Step {
+  readonly task: Task;
+  readonly status: TaskStatus;
+  readonly controller: Controller;
+  readonly options: StepOptions;
+}
+
+async function shutDown(current: Step): Promise<TaskStatus> {
+  const { task, status, controller, options } = current;
+  if (status.State === "running" && !task.StopGrace?.Kills) {
+    await options.drain?.(task, status, options.signal);
+  }
+  await controller.shutdown(options.signal, undefined, task.StopGrace);
+  const hasFacts = compareStates(status.State, task.CreateOnly ? "ready" : "starting") >= 0;
+  return next(current, "shutdown", "shutdown", hasFacts ? await factsOf(controller) : {});
+}
+
+function prepare(current: Step): Promise<TaskStatus> {
+  const { controller, options: { signal, report } } = current;
+  return attempt(() => controller.prepare(signal, report), signal, {
+    done: () => next(current, "ready", "prepared"),
+    failed: (error) =>
+      error instanceof InterruptedError
+        ? next(current, "failed", INTERRUPTED, failure(error))
+        : next(current, "rejected", "preparing", failure(error)),
+  });
+}
+
+async function start(current: Step): Promise<TaskStatus> {
+  const { task, controller, options: { signal } } = current;
+  const stoppedAt = stopOf(task);
+  const found = stoppedAt && await controller.facts();
+  if (found && !wasStartedSince(stoppedAt, found)) {
+    return stoppedStatus(next(current, "running", "", inStatus(found)), stoppedAt);
+  }
+  const onRun = (facts: TaskFacts) => reportRun(current, facts);
+  return await attempt(() => controller.start(signal, onRun), signal, {
+    done: async () => started(current, await factsOf(controller)),
+    failed: async (error) =>
+      next(current, "failed", error instanceof InterruptedError ? INTERRUPTED : "starting", {
+        ...await factsOf(controller),
+        ...failure(error),
+      }),
+  });
+}
+
+function untilExit(current: Step): Promise<Exit> {
+  const { status, controller, options } = current;
+  // A reboot must not turn the program's own end into an interruption, which is resumed.
+  if (status.Message === DOWN.exited) {
+    return Promise.resolve({ code: status.ContainerStatus?.ExitCode || 1 });
+  }
+  return controller.wait(options.signal, (facts) => reportRun(current, facts));
+}
+
+async function statusAfterExit(current: Step, first: Exit): Promise<TaskStatus> {
+  const { controller, options } = current;
+  const { exit, restarts, isOpen, stoppedAt }: AfterExit =
+    await options.afterExit?.(first, options.signal) ?? { exit: first };
+  const facts = { ...await factsOf(controller), ...(restarts && { Restarts: restarts }) };
+  if (isOpen) return next(current, "running", DOWN.waiting, facts);
+  if (!exit) return started(current, facts);
+  if (exit.interrupted) {
+    const stop = stoppedAt && { StoppedAt: stoppedAt };
+    return next(current, "failed", INTERRUPTED, { ...facts, ...stop, Err: exitSentence(exit) });
+  }
+  if (isSuccess(exit)) return next(current, "complete", "finished", facts);
+  return next(current, "failed", "started", { ...facts, Err: exitSentence(exit) });
+}
+
+/** The status with which a step ends. */
+function next(
+  { status, options }: Step,
+  to: TaskState,
+  message: string,
+  more: Partial<TaskStatus> = {},
+): TaskStatus {
+  return {
+    ...withoutHook(carriedOver(status)),
+    Message: message,
+    ...more,
+    State: to,
+    Timestamp: timeText(options.now()),
+  };
+}
+
+/** The engine forgets the health of a program that has ended, and the next step reports the end. */
+function started(current: Step, facts: Partial<TaskStatus>): TaskStatus {
+  const { HasCheck, PID } = facts.ContainerStatus ?? {};
+  const message = HasCheck && PID === 0 ? HEALTH_MESSAGES.starting : "started";
+  return next(current, "running", message, facts);
+}
+
+function reportRun({ status, options }: Step, facts: TaskFacts): void {
+  const isBack = isDown(status) && facts.container !== undefined;
+  options.runs?.({ ...isBack ? recovered(status) : carriedOver(status), ...inStatus(facts) });
+}
+
+/** The part of a status that the next status keeps. */
+const carriedOver = (status: TaskStatus): TaskStatus =>
+  poorHealth(status) ? recovered(status) : released(status);
+
+function recovered(status: TaskStatus): TaskStatus {
+  const { Err: _, StoppedAt: __, ...rest } = status;
+  return { ...rest, Message: "started" };
 }
 
 /** The status without the reason for which the node has held the task back. */

@@ -69,6 +69,30 @@ interface PassReport {
   readonly balancing: Balancing;
 }
 
+/** What a pass has read and planned, before it changes any network. */
+interface Pass {
+  readonly audit: boolean;
+  readonly picture: Picture;
+  /** The node's state as the pass before has left it. */
+  readonly known: ObservedState | undefined;
+  readonly observed: ObservedState;
+  readonly desired: DesiredState;
+  readonly plan: Plan;
+  readonly taken: Awaited<ReturnType<TakenPorts["look"]>>;
+  /** The problems of networks whose subnet would take a route from the machine, by id. */
+  readonly refused: ReadonlyMap<string, string>;
+}
+
+/** The groups of operations that run in this pass, and those that wait for a later one. */
+interface Portion {
+  readonly now: Plan["groups"];
+  readonly later: Plan["groups"];
+  /** The networks that wait, by id. */
+  readonly queued: ReadonlySet<string>;
+}
+
+type Failures = Awaited<ReturnType<NetworkHost["execute"]>>;
+
 const TASK_PORTS_TIMEOUT_MS = 5_000;
 
 /** Maximum number of repairs listed in one log message. Further repairs are only counted. */
@@ -248,95 +272,143 @@ export class NetworkPasses {
    * Returns false when a part failed and must be tried again.
    */
   async run(audit: boolean, signal: AbortSignal): Promise<boolean> {
-    const { host, dataPathAddr } = this.#options;
     const picture = this.#loop.wanted();
     const known = this.#observed;
-    const fresh = known === undefined;
-    // Skip the pass if the node needs no networks, has none left to remove, and has no old problems
-    // to clear.
-    if (known === undefined && picture.networks.size === 0 && this.#problems.size === 0) {
-      const found = await host.observe(signal, this.#leaving);
-      if (
-        found.engineNetworks.length === 0 && found.links.size === 0 && found.ruleset === "" &&
-        !ownIpvs(found)
-      ) {
-        this.#rules.observe(found);
-        await this.#guard({ published: [], networks: [] }, found, true, signal);
-        this.#observed = found;
-        this.#loop.onInForce(picture);
-        this.#balancing = NOTHING_BALANCED;
-        this.#options.bridgePorts?.update(false, audit);
-        this.#options.hardware?.update([], audit);
-        return true;
-      }
-    }
-    const mtu = picture.networks.size > 0 ? await this.#mtu(dataPathAddr, audit, signal) : 1500;
-    const observed = audit || known === undefined
-      ? await host.observe(signal, this.#leaving)
-      : known;
-    const { allowed, refused } = await guardRoutes(picture, observed, this.#options, signal);
-    const whole = desiredState(allowed, {
-      nodeId: this.#options.nodeId,
-      dataPathAddr,
-      dataPathMtu: mtu,
-      apiPort: this.#options.apiPort,
-    });
-    const taken = await this.#taken.look(whole.published, audit);
-    const forwarded = await this.#guard(
-      { ...whole, published: taken.free },
-      observed,
-      audit,
-      signal,
-    );
-    const desired = { ...whole, published: taken.free.filter(isKernels), forwarded };
-    if (observed !== known) this.#areEngineRulesGone = observed.engineRulesGone === true;
-    const plan = planOperations(desired, observed);
+    const mayBeIdle = !known && picture.networks.size === 0 && this.#problems.size === 0;
+    if (mayBeIdle && await this.#maybeSkip(picture, audit, signal)) return true;
+
+    const pass = await this.#plan(picture, known, audit, signal);
+    const { observed, desired, plan } = pass;
     // What was in the way at the last audit may be gone, as after `docker compose down`.
     if (observed === known && plan.problems.keys().some((id) => !this.#problems.has(id))) {
       return await this.run(true, signal);
     }
-    const rulesetLost = audit && !fresh && !await this.#rules.isIntact(observed, signal);
-    if (audit && known !== undefined && !this.#rules.isReweighed) {
-      this.#countDrift(repairsOf(plan, rulesetLost, desired, known, observed));
+    if (audit) await this.#noteAudit(pass, signal);
+    this.#notePorts(pass);
+
+    // Each of the next steps adds the networks that it cannot set up.
+    const problems = new Map([...plan.problems, ...pass.refused]);
+    const portion = this.#portionOf(plan);
+    const next = { ...plan, operations: portion.now.flatMap((group) => group.operations) };
+    const operations = await this.#encryption.apply(desired, audit, next, problems, signal);
+    const failures = await this.#execute(operations, picture, problems, signal);
+    const inForce = await this.#balance(pass, signal);
+    const networks = desired.networks.filter(({ id }) => !portion.queued.has(id));
+    const made = { ...desired, networks };
+    const mesh = networks.find(({ ingress }) => ingress);
+    const isMeshNew = operations.flatMap(bridgeMadeBy).some((id) => id === mesh?.id);
+    await this.#openMesh(made, audit || isMeshNew, problems, signal);
+    await this.#listen(made, next, problems);
+
+    this.#lasting = new Set([...plan.problems.keys(), ...pass.refused.keys()]);
+    this.#planRetries(portion, failures, problems);
+    this.#noteResults(networks, portion, problems);
+    this.#observed = { ...assume(desired, observed, portion.later), ...inForce };
+    this.#look(desired, picture, signal);
+    this.#options.bridgePorts?.update(this.#usable.length > 0, audit, mesh, this.#usable);
+    this.#options.hardware?.update(this.#usable, audit);
+    return failures.length === 0 && problems.size === 0;
+  }
+
+  /** Ends the pass of a node that needs no networks, and returns true, if none is left to remove. */
+  async #maybeSkip(picture: Picture, audit: boolean, signal: AbortSignal): Promise<boolean> {
+    const found = await this.#options.host.observe(signal, this.#leaving);
+    if (hasLeftovers(found)) return false;
+    this.#rules.observe(found);
+    await this.#guard({ published: [], networks: [] }, found, true, signal);
+    this.#observed = found;
+    this.#loop.onInForce(picture);
+    this.#balancing = NOTHING_BALANCED;
+    this.#options.bridgePorts?.update(false, audit);
+    this.#options.hardware?.update([], audit);
+    return true;
+  }
+
+  /** Reads the node's state if necessary, guards its ports, and plans the operations. */
+  async #plan(
+    picture: Picture,
+    known: ObservedState | undefined,
+    audit: boolean,
+    signal: AbortSignal,
+  ): Promise<Pass> {
+    const { host, nodeId, dataPathAddr, apiPort } = this.#options;
+    const mtu = picture.networks.size > 0 ? await this.#mtu(dataPathAddr, audit, signal) : 1500;
+    const observed = audit || !known ? await host.observe(signal, this.#leaving) : known;
+    const { allowed, refused } = await guardRoutes(picture, observed, this.#options, signal);
+    const whole = desiredState(allowed, { nodeId, dataPathAddr, dataPathMtu: mtu, apiPort });
+    const taken = await this.#taken.look(whole.published, audit);
+    const free = { ...whole, published: taken.free };
+    const forwarded = await this.#guard(free, observed, audit, signal);
+    const desired = { ...whole, published: taken.free.filter(isKernels), forwarded };
+    if (observed !== known) this.#areEngineRulesGone = observed.engineRulesGone === true;
+    const plan = planOperations(desired, observed);
+    return { audit, picture, known, observed, desired, plan, taken, refused };
+  }
+
+  /** Counts the audit, and the changes by other programs that it has found. */
+  async #noteAudit({ known, observed, desired, plan }: Pass, signal: AbortSignal): Promise<void> {
+    if (known) {
+      const rulesetLost = !await this.#rules.isIntact(observed, signal);
+      if (!this.#rules.isReweighed) {
+        this.#countDrift(repairsOf(plan, rulesetLost, desired, known, observed));
+      }
     }
-    if (audit) this.#audits++;
-    const problems = new Map([...plan.problems, ...refused]);
+    this.#audits++;
+  }
+
+  #notePorts({ taken, picture }: Pass): void {
     this.#portProblems = taken.problems;
     this.#passingPorts = taken.passing;
     this.#portClashes = portOwners(picture).clashes;
+  }
+
+  #portionOf({ groups }: Plan): Portion {
     // A node that is leaving the cluster runs all operations now, because there is no later pass.
-    const { now, later } = this.#leaving
-      ? { now: plan.groups, later: [] }
-      : portionOf(plan.groups, this.#failed);
-    const queued = new Set(later.flatMap(({ network }) => network ?? []));
-    const next = { ...plan, operations: now.flatMap((group) => group.operations) };
-    const operations = await this.#encryption.apply(desired, audit, next, problems, signal);
-    const failures = operations.length > 0 ? await host.execute(operations, signal) : [];
+    if (this.#leaving) return { now: groups, later: [], queued: new Set() };
+    const { now, later } = portionOf(groups, this.#failed);
+    return { now, later, queued: new Set(later.flatMap(({ network }) => network ?? [])) };
+  }
+
+  async #execute(
+    operations: Plan["operations"],
+    picture: Picture,
+    problems: Map<string, string>,
+    signal: AbortSignal,
+  ): Promise<Failures> {
+    if (operations.length === 0) return [];
+    const failures = await this.#options.host.execute(operations, signal);
     for (const { operation, reason } of failures) {
       if (!("network" in operation) || problems.has(operation.network)) continue;
       const name = picture.networks.get(operation.network)?.name ?? operation.network;
       problems.set(operation.network, `network ${name}: ${reason}`);
     }
+    return failures;
+  }
+
+  /** Puts the rules, the load balancer and the relays in force, and returns what the kernel has. */
+  async #balance(pass: Pass, signal: AbortSignal): ReturnType<MeshRules["apply"]> {
+    const { audit, picture, observed, desired } = pass;
     this.#balanced = desired;
     // A peer may have fallen silent since this pass began.
     const newest = this.#loop.wanted();
     const weighed = newest.avoided === picture.avoided ? desired : reweighed(desired, newest);
+    const fresh = pass.known === undefined;
     const inForce = await this.#rules.apply(weighed, observed, { fresh, audit }, signal);
     this.#closed = new Set(closedPorts(desired.engineTasks ?? []).map(serverKey));
-    this.#relayProblems = relayAll(this.#options.relays, taken);
+    this.#relayProblems = relayAll(this.#options.relays, pass.taken);
     await this.#rules.letGo(desired, audit, signal);
     this.#balancing = countBalancing(desired);
     this.#loop.onInForce(picture);
     await this.#rules.after(desired, audit, signal, this.#options.bridgePorts?.onMesh);
-    const made = {
-      ...desired,
-      networks: desired.networks.filter(({ id }) => !queued.has(id)),
-    };
-    const mesh = made.networks.find(({ ingress }) => ingress)?.id;
-    const isMeshNew = operations.flatMap(bridgeMadeBy).some((id) => id === mesh);
-    await this.#openMesh(made, audit || isMeshNew, problems, signal);
-    await this.#listen(made, next, problems);
-    this.#lasting = new Set([...plan.problems.keys(), ...refused.keys()]);
+    return inForce;
+  }
+
+  /** Notes what the next passes must try again, and asks for the next pass if work is left. */
+  #planRetries(
+    { now, later, queued }: Portion,
+    failures: Failures,
+    problems: Map<string, string>,
+  ): void {
     const failed = this.#failed;
     const waiting = later.flatMap(subjectsOf);
     // If this pass deferred work that has not been tried yet, start the next pass at once. Work
@@ -356,23 +428,19 @@ export class NetworkPasses {
       const problem = failed.has(id) ? this.#problems.get(id) : undefined;
       if (problem !== undefined) problems.set(id, problem);
     }
+  }
+
+  #noteResults(
+    made: DesiredState["networks"],
+    { queued }: Portion,
+    problems: Map<string, string>,
+  ): void {
     this.#note(problems);
     this.#queued = new Set([...queued].filter((id) => !problems.has(id)));
     this.#movedMs = this.#options.clock.monotonic();
-    const usable = made.networks.filter(({ id }) => !problems.has(id));
-    this.#usable = usable;
-    this.#ready = new Map(usable.map(({ id, gateway }) => [id, { gateway }]));
+    this.#usable = made.filter(({ id }) => !problems.has(id));
+    this.#ready = new Map(this.#usable.map(({ id, gateway }) => [id, { gateway }]));
     this.dropUnwanted();
-    this.#observed = { ...assume(desired, observed, later), ...inForce };
-    this.#look(desired, picture, signal);
-    this.#options.bridgePorts?.update(
-      usable.length > 0,
-      audit,
-      made.networks.find(({ ingress }) => ingress),
-      usable,
-    );
-    this.#options.hardware?.update(usable, audit);
-    return failures.length === 0 && problems.size === 0;
   }
 
   /** Probes the paths to other nodes, in the background because an answer may take seconds. */
@@ -469,6 +537,7 @@ const bridgeMadeBy = (operation: Plan["operations"][number]): string[] =>
     ? [operation.network]
     : [];
 
-function ownIpvs({ ipvs = [] }: ObservedState): boolean {
-  return ipvs.some(({ mark }) => isOwnMark(mark));
+function hasLeftovers({ engineNetworks, links, ruleset, ipvs = [] }: ObservedState): boolean {
+  return engineNetworks.length > 0 || links.size > 0 || ruleset !== "" ||
+    ipvs.some(({ mark }) => isOwnMark(mark));
 }
