@@ -11,17 +11,36 @@ type BindOptions = Writable<NonNullable<Mount["BindOptions"]>>;
 type VolumeOptions = Writable<NonNullable<Mount["VolumeOptions"]>>;
 type TmpfsOptions = Writable<NonNullable<Mount["TmpfsOptions"]>>;
 
+/** The fields of a mount, sorted by the type of mount that they belong to. */
+interface Fields {
+  readonly mount: Writable<Mount>;
+  readonly bind: BindOptions;
+  readonly volume: VolumeOptions;
+  readonly tmpfs: TmpfsOptions;
+  readonly image: { Subpath?: string };
+  readonly labels: Record<string, string>;
+  readonly driverOptions: Record<string, string>;
+  driver?: string;
+}
+
 /** Parses a service's mount, `type=…,source=…,target=…,…`. @throws FleetError invalid */
 export function parseMount(text: string): Mount {
-  const mount: Writable<Mount> = { Type: "volume" };
-  const bind: BindOptions = {};
-  const volume: VolumeOptions = {};
-  const tmpfs: TmpfsOptions = {};
-  const labels: Record<string, string> = {};
-  const driverOptions: Record<string, string> = {};
-  let driver: string | undefined;
-  let imageSubpath: string | undefined;
+  const mount = mountOf(text, readFields(text));
+  check(text, mount);
+  return mount;
+}
 
+function readFields(text: string): Fields {
+  const fields: Fields = {
+    mount: { Type: "volume" },
+    bind: {},
+    volume: {},
+    tmpfs: {},
+    image: {},
+    labels: {},
+    driverOptions: {},
+  };
+  const { mount, bind, volume, tmpfs, image, labels, driverOptions } = fields;
   for (const { key, value } of parseFields(text)) {
     const need = () => needValue(`mount "${text}"`, key, value);
     switch (key) {
@@ -68,7 +87,7 @@ export function parseMount(text: string): Mount {
         break;
       }
       case "volume-driver":
-        driver = need();
+        fields.driver = need();
         break;
       case "volume-opt": {
         const [name, option] = parsePair(need());
@@ -76,7 +95,7 @@ export function parseMount(text: string): Mount {
         break;
       }
       case "image-subpath":
-        imageSubpath = need();
+        image.Subpath = need();
         break;
       case "tmpfs-size":
         tmpfs.SizeBytes = parseBytes(need());
@@ -88,18 +107,17 @@ export function parseMount(text: string): Mount {
         throw new FleetError("invalid", `mount "${text}": unknown field "${key}"`);
     }
   }
-  if (Object.keys(labels).length > 0) volume.Labels = labels;
-  if (driver !== undefined || Object.keys(driverOptions).length > 0) {
-    volume.DriverConfig = {
-      ...(driver === undefined ? {} : { Name: driver }),
-      ...(Object.keys(driverOptions).length > 0 ? { Options: driverOptions } : {}),
-    };
-  }
+  return fields;
+}
+
+/** @throws FleetError invalid if a field belongs to another type of mount */
+function mountOf(text: string, fields: Fields): Mount {
+  const { mount } = fields;
   const used: [string, object, string][] = [
-    ["bind", bind, "BindOptions"],
-    ["volume", volume, "VolumeOptions"],
-    ["tmpfs", tmpfs, "TmpfsOptions"],
-    ["image", imageSubpath === undefined ? {} : { Subpath: imageSubpath }, "ImageOptions"],
+    ["bind", fields.bind, "BindOptions"],
+    ["volume", volumeOptionsOf(fields), "VolumeOptions"],
+    ["tmpfs", fields.tmpfs, "TmpfsOptions"],
+    ["image", fields.image, "ImageOptions"],
   ];
   const result: Record<string, unknown> = { ...mount };
   for (const [type, options, field] of used) {
@@ -112,8 +130,20 @@ export function parseMount(text: string): Mount {
     }
     result[field] = options;
   }
-  check(text, result as Mount);
   return result as Mount;
+}
+
+function volumeOptionsOf({ volume, labels, driver, driverOptions }: Fields): VolumeOptions {
+  const options = { ...volume };
+  if (Object.keys(labels).length > 0) options.Labels = labels;
+  const hasDriverOptions = Object.keys(driverOptions).length > 0;
+  if (driver !== undefined || hasDriverOptions) {
+    options.DriverConfig = {
+      ...(driver === undefined ? {} : { Name: driver }),
+      ...(hasDriverOptions ? { Options: driverOptions } : {}),
+    };
+  }
+  return options;
 }
 
 function check(text: string, mount: Mount): void {

@@ -136,58 +136,8 @@ export class Manager {
     }
     const snapshot = log.snapshot();
     if (snapshot) machine.restore(snapshot);
-    this.#transport = options.openTransport({
-      enquire: (id, run) => this.#door.enquire(id, run.joinedIndex),
-      admit: (id, run, abilities = { understandsPauses: false }) => {
-        this.#door.assertMember(id);
-        this.#memory.admit(id, run);
-        this.runner.peerConnected(id, abilities);
-      },
-      refused: (error) => this.#refused(error),
-      receive: (message) => {
-        this.#door.assertMember(message.from);
-        this.#membership.noteHeard(message.from);
-        this.runner.step(message);
-      },
-      peerClosed: (id) => this.runner.peerClosed(id),
-      unreachable: (id) => this.runner.unreachable(id),
-      snapshotSent: (id, ok) => this.runner.snapshotSent(id, ok),
-    }, this.#memory.own);
-    const node = new RaftNode({
-      id: options.nodeId,
-      electionTicks: CLUSTER_DEFAULTS.electionTick,
-      heartbeatTicks: CLUSTER_DEFAULTS.heartbeatTick,
-      random: options.random,
-      applied: snapshot?.meta.index ?? 0,
-      joinedIndex,
-      remembered: this.#memory.remembered(),
-    }, log);
-    this.#membership.conf = node.status().conf;
-    this.runner = new RaftRunner({
-      ...options,
-      id: options.nodeId,
-      run: this.#memory.own.name,
-      node,
-      transport: this.#transport,
-      machine,
-      expectsEntry: () => this.writer.isBusy,
-      snapshotInterval: () =>
-        clusterOf(this.store)?.Spec.Raft?.SnapshotInterval || CLUSTER_DEFAULTS.snapshotInterval,
-      entriesForSlowFollowers: () =>
-        clusterOf(this.store)?.Spec.Raft?.LogEntriesForSlowFollowers ||
-        CLUSTER_DEFAULTS.logEntriesForSlowFollowers,
-      events: {
-        onLeadership: (leader, leading) => {
-          this.#membership.noteLeader(leader);
-          this.#outages.noteChange({ hasLeader: leader !== "" });
-          this.#onLeadership(leading);
-          if (leader !== "") options.onElected?.(leader);
-        },
-        onMembers: (conf) => this.#onMembers(conf),
-        onRegression: (index) => this.#keepQuietly(() => this.#memory.noteOwnConfirmed(index)),
-        onFailure: (error) => options.onFailure(error),
-      },
-    });
+    this.#transport = options.openTransport(this.#inbox(), this.#memory.own);
+    this.runner = this.#newRunner(machine, snapshot?.meta.index ?? 0);
     const { tracer, defer } = options;
     const { clock } = this;
     this.writer = new Writer({ store: this.store, proposer: this.runner, clock, tracer, defer });
@@ -215,6 +165,67 @@ export class Manager {
       this.#takeTiming();
     }, ["cluster"]);
     this.store.onApply(() => this.#updatePeers(), ["node"]);
+  }
+
+  /** Handles what the transport receives from the other members. */
+  #inbox(): RaftInbox {
+    return {
+      enquire: (id, run) => this.#door.enquire(id, run.joinedIndex),
+      admit: (id, run, abilities = { understandsPauses: false }) => {
+        this.#door.assertMember(id);
+        this.#memory.admit(id, run);
+        this.runner.peerConnected(id, abilities);
+      },
+      refused: (error) => this.#refused(error),
+      receive: (message) => {
+        this.#door.assertMember(message.from);
+        this.#membership.noteHeard(message.from);
+        this.runner.step(message);
+      },
+      peerClosed: (id) => this.runner.peerClosed(id),
+      unreachable: (id) => this.runner.unreachable(id),
+      snapshotSent: (id, ok) => this.runner.snapshotSent(id, ok),
+    };
+  }
+
+  /** Builds this member's raft node and the loop that drives it. `applied` is the store's index. */
+  #newRunner(machine: StoreMachine, applied: number): RaftRunner {
+    const options = this.#options;
+    const node = new RaftNode({
+      id: options.nodeId,
+      electionTicks: CLUSTER_DEFAULTS.electionTick,
+      heartbeatTicks: CLUSTER_DEFAULTS.heartbeatTick,
+      random: options.random,
+      applied,
+      joinedIndex: options.joinedIndex,
+      remembered: this.#memory.remembered(),
+    }, options.log);
+    this.#membership.conf = node.status().conf;
+    return new RaftRunner({
+      ...options,
+      id: options.nodeId,
+      run: this.#memory.own.name,
+      node,
+      transport: this.#transport,
+      machine,
+      expectsEntry: () => this.writer.isBusy,
+      snapshotInterval: () =>
+        clusterOf(this.store)?.Spec.Raft?.SnapshotInterval || CLUSTER_DEFAULTS.snapshotInterval,
+      entriesForSlowFollowers: () =>
+        clusterOf(this.store)?.Spec.Raft?.LogEntriesForSlowFollowers ||
+        CLUSTER_DEFAULTS.logEntriesForSlowFollowers,
+      events: {
+        onLeadership: (leader, leading) => {
+          this.#membership.noteLeader(leader);
+          this.#outages.noteChange({ hasLeader: leader !== "" });
+          this.#onLeadership(leading);
+          if (leader !== "") options.onElected?.(leader);
+        },
+        onMembers: (conf) => this.#onMembers(conf),
+        onRegression: (index) => this.#keepQuietly(() => this.#memory.noteOwnConfirmed(index)),
+        onFailure: (error) => options.onFailure(error),
+      },
+    });
   }
 
   /** Prepares the empty log of a cluster's first manager, so that it can elect itself. */

@@ -50,60 +50,8 @@ const isDockerClient = (c: Context): boolean =>
   c.req.header("user-agent")?.startsWith("Docker-Client/") ?? false;
 
 export function serviceRoutes(app: Hono, backend: Backend, engine: EngineFetch): void {
-  app.get("/services", (c) =>
-    read(c, backend, (view) => {
-      const filters = filtersOf(c, ["id", "name", "label", "mode", "runtime"]);
-      const withStatus = strictBoolean(c, "status") && isAtLeast(c, STATUS_VERSION);
-      return [...view.all("service")].filter((service) =>
-        passes(service, filters, {
-          id: (s, value) => s.ID.startsWith(value),
-          name: (s, value) => (s.Spec.Name ?? "").startsWith(value),
-          label: (s, value) => labelMatches(s.Spec.Labels, value),
-          mode: (s, value) => modeOf(s.Spec) === value,
-          runtime: (s, value) => (s.Spec.TaskTemplate?.Runtime || "container") === value,
-        })
-      ).map((service) => ({
-        ...serviceJson(service, portForm(c)),
-        ...(withStatus ? { ServiceStatus: serviceStatus(view, service) } : {}),
-      }));
-    }));
-
-  const logins = (c: Context, given: string | undefined) =>
-    lookupLogins(backend, given, c.req.raw.signal);
-
-  /** An older leader does not make these checks. */
-  const checkVersions = async (spec: ServiceSpec): Promise<void> => {
-    if (hasRanges(spec.EndpointSpec?.Ports)) {
-      await backend.read((view) => checkManagersKnow(view, "kernel", "ranges of ports", 3));
-    }
-    if (hasNewSettings(spec)) await backend.read((view) => checkSettingsKnown(view, spec));
-  };
-
-  /**
-   * `docker stack deploy` replaces all labels, also a login that its file never had. Unlike
-   * `docker service update`, which can remove a label on purpose, it names no source of credentials.
-   */
-  const keepLogin = async (c: Context, spec: ServiceSpec) =>
-    isDockerClient(c) && !c.req.query("registryAuthFrom") && STACK_LABEL in (spec.Labels ?? {})
-      ? await withLastLogin(backend, spec, c.req.raw.signal)
-      : { spec, notes: [] };
-
-  app.post("/services/create", async (c) => {
-    const auth = c.req.header("x-registry-auth");
-    const sent = await specBodyOf(c, ServiceSpec, "service spec");
-    const given = withAuth(await withKnownTargets(sent.body, backend, engine), auth);
-    checkNoneHidden(given);
-    const { spec, warnings } = await pinImage(c, engine, given, logins(c, auth));
-    await checkVersions(spec);
-    const kept = await keepLogin(c, spec);
-    const created = await backend.call("service.create", { spec: kept.spec }, c.req.raw.signal);
-    warnings.push(...sent.warnings, ...kept.notes, ...created.warnings);
-    return c.json({
-      ID: created.id,
-      ...(warnings.length > 0 ? { Warnings: warnings } : {}),
-    }, 201);
-  });
-
+  app.get("/services", (c) => read(c, backend, (view) => listServices(c, view)));
+  app.post("/services/create", (c) => createService(c, backend, engine));
   app.get("/services/:id", (c) =>
     read(c, backend, (view) => {
       const service = lookUp(view, "service", c.req.param("id"));
@@ -112,115 +60,176 @@ export function serviceRoutes(app: Hono, backend: Backend, engine: EngineFetch):
         : service;
       return serviceJson(shown, portForm(c));
     }));
-
-  app.post("/services/:id/update", async (c) => {
-    const version = versionOf(c, "service");
-    const auth = c.req.header("x-registry-auth");
-    const sent = await specBodyOf(c, ServiceSpec, "service spec");
-    const given = withAuth(await withKnownTargets(sent.body, backend, engine), auth);
-    const from = c.req.query("registryAuthFrom") || "spec";
-    if (from !== "spec" && from !== "previous-spec") {
-      throw new FleetError(
-        "invalid",
-        `unsupported registryAuthFrom value "${from}"; use spec or previous-spec`,
-      );
-    }
-    const rollback = c.req.query("rollback") || "none";
-    if (rollback !== "previous" && rollback !== "none") {
-      throw new FleetError("internal", `unrecognized rollback option ${rollback}`);
-    }
-    const order = UPDATE_ORDERS.find((word) => word === c.req.query("order"));
-    if (c.req.query("order") && order === undefined) {
-      throw new FleetError(
-        "invalid",
-        `unknown order "${c.req.query("order")}"; use ${UPDATE_ORDERS.join(" or ")}`,
-      );
-    }
-    const service = await objectOf(c, backend, "service");
-    const stored = from === "spec" ? service.Spec : service.PreviousSpec;
-    const { spec, warnings } = rollback === "previous"
-      ? { spec: given, warnings: [] }
-      : await pinImage(
-        c,
-        engine,
-        withoutStalePlatforms(given, service.Spec),
-        logins(c, auth ?? authOf(stored)),
-        service.Spec,
-      );
-    // `docker stack deploy` drops the label of a stop, and `docker service scale` keeps it. Only the
-    // client's name tells that deployment from `fleet start`.
-    const isDeployment = isDockerClient(c) && spec.Labels?.[STOPPED] === undefined;
-    const next = isDeployment ? keepStopped(spec, service.Spec) : spec;
-    if (isDeployment) warnings.push(...stopWarnings(next));
-    const { spec: whole, notes } = await keepLogin(c, withStoredLogins(next, service.Spec));
-    if (rollback !== "previous") {
-      checkNoneHidden(whole);
-      await checkVersions(spec);
-    }
-    const access = await watchAccess(backend, [service.Spec.Name ?? ""], c.req.raw.signal);
-    const updated = await backend.call("service.update", {
-      id: service.ID,
-      version,
-      spec: whole,
-      registryAuthFrom: from,
-      ...(rollback === "previous" ? { rollback } : {}),
-      ...(order ? { order } : {}),
-    }, c.req.raw.signal);
-    warnings.push(...sent.warnings, ...notes, ...updated.warnings);
-    // An error would tell Docker's clients that nothing has changed.
-    const { failure, warning } = await access.confirmChanged();
-    warnings.push(...[failure, warning].filter((text) => text !== undefined));
-    // If there are no warnings, an update response has `Warnings: null`, whereas a create response
-    // omits the field. Docker does the same.
-    return c.json({ Warnings: warnings.length > 0 ? warnings : null });
-  });
-
+  app.post("/services/:id/update", (c) => updateService(c, backend, engine));
   app.delete("/services/:id", async (c) => {
     const service = await objectOf(c, backend, "service");
     await backend.call("service.remove", { id: service.ID }, c.req.raw.signal);
     return c.body(null, 200);
   });
-
-  app.get("/tasks", (c) =>
-    read(c, backend, (view) => {
-      const filters = filtersOf(c, [
-        "id",
-        "name",
-        "label",
-        "service",
-        "node",
-        "desired-state",
-        "_up-to-date",
-        "runtime",
-      ]);
-      const ids = (table: "service" | "node", values: readonly string[]) =>
-        new Set(values.map((value) => lookUp(view, table, value).ID));
-      for (const state of filters.get("desired-state") ?? []) {
-        if ((TASK_STATES as readonly string[]).includes(state)) continue;
-        throw new FleetError("internal", `invalid desired-state filter: '${state}'`);
-      }
-      const services = ids("service", filters.get("service") ?? []);
-      const nodes = ids("node", filters.get("node") ?? []);
-      // By default, omit attachment tasks, as Docker does. They only reserve the addresses of
-      // standalone containers.
-      const runtimes = filters.get("runtime") ?? ["container"];
-      return candidates(view, services, filters.has("service")).filter((task) =>
-        runtimes.includes(task.Spec.Runtime || "container") && passes(task, filters, {
-          id: (t, value) => t.ID.startsWith(value),
-          name: (t, value) => slotName(t).startsWith(value),
-          label: (t, value) => labelMatches(t.ServiceAnnotations?.Labels, value),
-          service: (t) => services.has(t.ServiceID ?? ""),
-          node: (t) => nodes.has(t.NodeID ?? ""),
-          "desired-state": (t, value) => shownDesiredState(view, t) === value,
-          "_up-to-date": (t, value) => isUpToDate(view, t) === (value !== "false"),
-        })
-      ).map((task) => taskJson(view, task));
-    }));
-
+  app.get("/tasks", (c) => read(c, backend, (view) => listTasks(c, view)));
   app.get(
     "/tasks/:id",
     (c) => read(c, backend, (view) => taskJson(view, lookUp(view, "task", c.req.param("id")))),
   );
+}
+
+function listServices(c: Context, view: View) {
+  const filters = filtersOf(c, ["id", "name", "label", "mode", "runtime"]);
+  const withStatus = strictBoolean(c, "status") && isAtLeast(c, STATUS_VERSION);
+  return [...view.all("service")].filter((service) =>
+    passes(service, filters, {
+      id: (s, value) => s.ID.startsWith(value),
+      name: (s, value) => (s.Spec.Name ?? "").startsWith(value),
+      label: (s, value) => labelMatches(s.Spec.Labels, value),
+      mode: (s, value) => modeOf(s.Spec) === value,
+      runtime: (s, value) => (s.Spec.TaskTemplate?.Runtime || "container") === value,
+    })
+  ).map((service) => ({
+    ...serviceJson(service, portForm(c)),
+    ...(withStatus ? { ServiceStatus: serviceStatus(view, service) } : {}),
+  }));
+}
+
+async function createService(c: Context, backend: Backend, engine: EngineFetch): Promise<Response> {
+  const auth = c.req.header("x-registry-auth");
+  const sent = await specBodyOf(c, ServiceSpec, "service spec");
+  const given = withAuth(await withKnownTargets(sent.body, backend, engine), auth);
+  checkNoneHidden(given);
+  const { spec, warnings } = await pinImage(
+    c,
+    engine,
+    given,
+    lookupLogins(backend, auth, c.req.raw.signal),
+  );
+  await checkVersions(backend, spec);
+  const kept = await keepLogin(c, backend, spec);
+  const created = await backend.call("service.create", { spec: kept.spec }, c.req.raw.signal);
+  warnings.push(...sent.warnings, ...kept.notes, ...created.warnings);
+  return c.json({
+    ID: created.id,
+    ...(warnings.length > 0 ? { Warnings: warnings } : {}),
+  }, 201);
+}
+
+async function updateService(c: Context, backend: Backend, engine: EngineFetch): Promise<Response> {
+  const version = versionOf(c, "service");
+  const auth = c.req.header("x-registry-auth");
+  const sent = await specBodyOf(c, ServiceSpec, "service spec");
+  const given = withAuth(await withKnownTargets(sent.body, backend, engine), auth);
+  const { from, rollback, order } = updateQuery(c);
+  const service = await objectOf(c, backend, "service");
+  const stored = from === "spec" ? service.Spec : service.PreviousSpec;
+  const { spec, warnings } = rollback === "previous"
+    ? { spec: given, warnings: [] }
+    : await pinImage(
+      c,
+      engine,
+      withoutStalePlatforms(given, service.Spec),
+      lookupLogins(backend, auth ?? authOf(stored), c.req.raw.signal),
+      service.Spec,
+    );
+  // `docker stack deploy` drops the label of a stop, and `docker service scale` keeps it. Only the
+  // client's name tells that deployment from `fleet start`.
+  const isDeployment = isDockerClient(c) && spec.Labels?.[STOPPED] === undefined;
+  const next = isDeployment ? keepStopped(spec, service.Spec) : spec;
+  if (isDeployment) warnings.push(...stopWarnings(next));
+  const { spec: whole, notes } = await keepLogin(c, backend, withStoredLogins(next, service.Spec));
+  if (rollback !== "previous") {
+    checkNoneHidden(whole);
+    await checkVersions(backend, spec);
+  }
+  const access = await watchAccess(backend, [service.Spec.Name ?? ""], c.req.raw.signal);
+  const updated = await backend.call("service.update", {
+    id: service.ID,
+    version,
+    spec: whole,
+    registryAuthFrom: from,
+    ...(rollback === "previous" ? { rollback } : {}),
+    ...(order ? { order } : {}),
+  }, c.req.raw.signal);
+  warnings.push(...sent.warnings, ...notes, ...updated.warnings);
+  // An error would tell Docker's clients that nothing has changed.
+  const { failure, warning } = await access.confirmChanged();
+  warnings.push(...[failure, warning].filter((text) => text !== undefined));
+  // If there are no warnings, an update response has `Warnings: null`, whereas a create response
+  // omits the field. Docker does the same.
+  return c.json({ Warnings: warnings.length > 0 ? warnings : null });
+}
+
+/** @throws FleetError if a parameter of an update has an unknown value */
+function updateQuery(c: Context) {
+  const from = c.req.query("registryAuthFrom") || "spec";
+  if (from !== "spec" && from !== "previous-spec") {
+    throw new FleetError(
+      "invalid",
+      `unsupported registryAuthFrom value "${from}"; use spec or previous-spec`,
+    );
+  }
+  const rollback = c.req.query("rollback") || "none";
+  if (rollback !== "previous" && rollback !== "none") {
+    throw new FleetError("internal", `unrecognized rollback option ${rollback}`);
+  }
+  const order = UPDATE_ORDERS.find((word) => word === c.req.query("order"));
+  if (c.req.query("order") && order === undefined) {
+    throw new FleetError(
+      "invalid",
+      `unknown order "${c.req.query("order")}"; use ${UPDATE_ORDERS.join(" or ")}`,
+    );
+  }
+  return { from, rollback, order } as const;
+}
+
+/** An older leader does not make these checks. */
+async function checkVersions(backend: Backend, spec: ServiceSpec): Promise<void> {
+  if (hasRanges(spec.EndpointSpec?.Ports)) {
+    await backend.read((view) => checkManagersKnow(view, "kernel", "ranges of ports", 3));
+  }
+  if (hasNewSettings(spec)) await backend.read((view) => checkSettingsKnown(view, spec));
+}
+
+/**
+ * `docker stack deploy` replaces all labels, also a login that its file never had. Unlike
+ * `docker service update`, which can remove a label on purpose, it names no source of credentials.
+ */
+async function keepLogin(c: Context, backend: Backend, spec: ServiceSpec) {
+  const isDeployment = isDockerClient(c) && !c.req.query("registryAuthFrom") &&
+    STACK_LABEL in (spec.Labels ?? {});
+  return isDeployment ? await withLastLogin(backend, spec, c.req.raw.signal) : { spec, notes: [] };
+}
+
+function listTasks(c: Context, view: View) {
+  const filters = filtersOf(c, [
+    "id",
+    "name",
+    "label",
+    "service",
+    "node",
+    "desired-state",
+    "_up-to-date",
+    "runtime",
+  ]);
+  const ids = (table: "service" | "node", values: readonly string[]) =>
+    new Set(values.map((value) => lookUp(view, table, value).ID));
+  for (const state of filters.get("desired-state") ?? []) {
+    if ((TASK_STATES as readonly string[]).includes(state)) continue;
+    throw new FleetError("internal", `invalid desired-state filter: '${state}'`);
+  }
+  const services = ids("service", filters.get("service") ?? []);
+  const nodes = ids("node", filters.get("node") ?? []);
+  // By default, omit attachment tasks, as Docker does. They only reserve the addresses of
+  // standalone containers.
+  const runtimes = filters.get("runtime") ?? ["container"];
+  return candidates(view, services, filters.has("service")).filter((task) =>
+    runtimes.includes(task.Spec.Runtime || "container") && passes(task, filters, {
+      id: (t, value) => t.ID.startsWith(value),
+      name: (t, value) => slotName(t).startsWith(value),
+      label: (t, value) => labelMatches(t.ServiceAnnotations?.Labels, value),
+      service: (t) => services.has(t.ServiceID ?? ""),
+      node: (t) => nodes.has(t.NodeID ?? ""),
+      "desired-state": (t, value) => shownDesiredState(view, t) === value,
+      "_up-to-date": (t, value) => isUpToDate(view, t) === (value !== "false"),
+    })
+  ).map((task) => taskJson(view, task));
 }
 
 /**
