@@ -8,7 +8,7 @@ import type { Assignment } from "@/src/model/calls/session.ts";
 import { DATA_LEVEL } from "@/src/model/data/volume.ts";
 import { levelsOf } from "@/src/model/levels.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
-import type { AgentOptions } from "@/src/roles/agent/agent.ts";
+import type { AgentOptions } from "@/src/roles/agent/agent_options.ts";
 import { MemoryLeaseStorage } from "@/src/roles/agent/lease_ports.ts";
 import { Outages } from "@/src/roles/manager/outages.ts";
 import { FEATURES } from "@/src/wiring/features.ts";
