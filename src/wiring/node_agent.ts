@@ -22,11 +22,13 @@ import { ANNOUNCE_TIMEOUT_MS, type NodeParts, workerPath } from "./node_parts.ts
 import { levelsOf } from "../model/levels.ts";
 import { FEATURES } from "./features.ts";
 import { callLeader } from "../roles/node/leader_dial.ts";
-import type { Awaited } from "../core/task/start_order.ts";
+import type { Awaited as AwaitedServices } from "../core/task/start_order.ts";
 import { WebPorts } from "../adapters/docker/web_ports.ts";
 import { Aliases } from "../adapters/docker/aliases.ts";
 import type { Task } from "../model/tasks/task.ts";
 import { bootId, uptimeMs } from "../adapters/host/uptime.ts";
+import type { Worker } from "../roles/agent/worker.ts";
+import type { RunningTasks } from "../features/node_part.ts";
 
 const ASK_TIMEOUT_MS = 10_000;
 
@@ -36,9 +38,50 @@ const ENGINE_TIMEOUT_MS = 5_000;
 /** Starts the part of this node that runs tasks. */
 export async function startAgent(
   host: AgentHost,
-  { options, engine, upgrader, savedLogs, answers, features, logger, local }: NodeParts,
+  parts: NodeParts,
   databases: DataKeys,
 ): Promise<RunningAgent> {
+  // The worker's own parts are made first, and ask it only once it runs.
+  const worker = (): Worker => agent.worker;
+  const stores = await openStores(host, parts, databases, worker);
+  const networks = openNetworks(host, parts, stores);
+  const containers = openContainers(host, parts, { stores, networks, worker });
+  const leaseFiles = new LeaseFiles(parts.options.dataDir, host.nodeId);
+  const registered = Promise.withResolvers<void>();
+  const transport = new SessionTransport({
+    dialer: host.dialer,
+    bulk: host.bulk,
+    managers: () => host.managers(),
+    onUnreached: () => host.onUnreached(),
+  });
+  const own = { stores, networks, containers, leaseFiles, transport };
+  const agent: Agent = newAgent(host, parts, own, registered.resolve);
+  // `fleet up` chooses the addresses that it prints within a second.
+  networks.sync.onTakenPorts(() => agent.describeAgain());
+  parts.local.tasks = runningTasks(agent, own);
+  await agent.start();
+  parts.local.announceRestart = () => agent.announceRestart();
+  parts.local.prepareStop = (stop) => agent.prepareStop(stop);
+  parts.local.sessionError = () => agent.sessionError;
+  return runningAgent(agent, parts, own, registered.promise);
+}
+
+/** The adapters that an agent drives. */
+interface Adapters {
+  readonly stores: Awaited<ReturnType<typeof openStores>>;
+  readonly networks: ReturnType<typeof overlayNetworks>;
+  readonly containers: ReturnType<typeof openContainers>;
+  readonly leaseFiles: LeaseFiles;
+  readonly transport: SessionTransport;
+}
+
+/** Opens what the node keeps for its tasks: their records, files, sockets and assignments. */
+async function openStores(
+  host: AgentHost,
+  { options, engine, features, logger, local }: NodeParts,
+  databases: DataKeys,
+  worker: () => Worker,
+) {
   const path = workerPath(options.dataDir);
   const store = await WorkerTaskStore.openOrRebuild(path, databases.keys(), logger);
   const folder = `${dirname(options.socket)}/fleet-tasks-${host.nodeId}`;
@@ -52,11 +95,11 @@ export async function startAgent(
     logger,
   });
   await sockets.resume();
-  const files: TaskFiles = new TaskFiles(
+  const files = new TaskFiles(
     folder,
     {
-      secret: (id) => agent.worker.secret(id),
-      config: (id) => agent.worker.config(id),
+      secret: (id) => worker().secret(id),
+      config: (id) => worker().config(id),
     },
     folders,
     [new ProjectMounts(options.dataDir, logger), sockets],
@@ -74,15 +117,32 @@ export async function startAgent(
     },
     reseal: () => storage.reseal().then(() => store.reseal()),
   });
+  return { path, store, proxy, sockets, files, storage };
+}
+
+function openNetworks(
+  host: AgentHost,
+  { options, engine, logger, local }: NodeParts,
+  { proxy }: Adapters["stores"],
+): Adapters["networks"] {
   const networks = overlayNetworks(host, options, engine, logger, () => proxy?.problems);
   networks.sync.onSilence((silent) => proxy?.avoid(silent));
   local.networks = networks.sync;
   local.figures.agent = networks.facts;
   local.support = networks.support;
+  return networks;
+}
+
+/** Makes the executor, and the watches of the engine's containers. */
+function openContainers(
+  host: AgentHost,
+  { options, engine, savedLogs, features, logger, local }: NodeParts,
+  { stores, networks, worker }: Pick<Adapters, "stores" | "networks"> & { worker: () => Worker },
+) {
   let toldHostname: string | undefined;
   const webPorts = new WebPorts(engine);
   const tasks = (): Task[] =>
-    agent.worker.tasks().map(({ task, status }) => ({ ...task, Status: status }));
+    worker().tasks().map(({ task, status }) => ({ ...task, Status: status }));
   const aliases = new Aliases({ engine, logger, overlays: networks.sync, tasks });
   const names = new ContainerNames(engine, logger, host.nodeId, () => networks.sync.hides());
   networks.sync.onNames(() => {
@@ -90,13 +150,13 @@ export async function startAgent(
     names.wake();
   });
   local.renamed = () => names.renamed();
-  const executor: DockerExecutor = new DockerExecutor({
+  const executor = new DockerExecutor({
     engine,
     logger,
     nodeId: host.nodeId,
     hostname: options.hostname,
     toldHostname: () => toldHostname,
-    files,
+    files: stores.files,
     names,
     overlays: networks.sync,
     aliases,
@@ -104,7 +164,7 @@ export async function startAgent(
     webPortUser: (signal) => webPorts.user(signal),
     levels: levelsOf(FEATURES),
     savedLogs,
-    ...ports,
+    ...features().ports,
   });
   if (local.tracer) tracedExecutor(executor, host.nodeId, local.tracer);
   const look = new SeenContainers(engine);
@@ -115,31 +175,14 @@ export async function startAgent(
     clock: realClock,
     logger,
   });
-  const leaseFiles = new LeaseFiles(options.dataDir, host.nodeId);
-  const registered = Promise.withResolvers<void>();
-  const transport = new SessionTransport({
-    dialer: host.dialer,
-    bulk: host.bulk,
-    managers: () => host.managers(),
-    onUnreached: () => host.onUnreached(),
-  });
-  const agent: Agent = new Agent({
-    transport,
-    askAwaited: async () => {
-      const limits = { signal: AbortSignal.timeout(ASK_TIMEOUT_MS) };
-      return await callLeader(host.dialer, host.managers(), "tasks.awaited", {}, limits) as Awaited;
-    },
+  return {
     executor,
-    store,
-    storage,
-    floating: ports.floating,
-    clock: realClock,
-    random: realRandom,
-    logger: logger.with({ node: host.nodeId }),
-    networks: networks.sync,
-    proxy,
-    attached: async (signal) => {
-      const watching = webPorts.watch(() => agent.describeAgain(), signal);
+    attached,
+    /** Takes the name by which the leader knows this node. */
+    setHostname: (hostname: string | undefined) => void (toldHostname = hostname),
+    /** Runs the watches until the signal aborts. */
+    async watch(onWebPorts: () => void, signal: AbortSignal): Promise<void> {
+      const watching = webPorts.watch(onWebPorts, signal);
       await Promise.all([
         aliases.run(signal),
         look.run(signal),
@@ -148,6 +191,39 @@ export async function startAgent(
         names.run(signal),
       ]);
     },
+  };
+}
+
+function newAgent(
+  host: AgentHost,
+  { engine, upgrader, answers, features, logger }: NodeParts,
+  { stores, networks, containers, leaseFiles, transport }: Adapters,
+  onSession: () => void,
+): Agent {
+  const { ports } = features();
+  const { store, storage, proxy } = stores;
+  const agent: Agent = new Agent({
+    transport,
+    askAwaited: async () => {
+      const limits = { signal: AbortSignal.timeout(ASK_TIMEOUT_MS) };
+      return await callLeader(
+        host.dialer,
+        host.managers(),
+        "tasks.awaited",
+        {},
+        limits,
+      ) as AwaitedServices;
+    },
+    executor: containers.executor,
+    store,
+    storage,
+    floating: ports.floating,
+    clock: realClock,
+    random: realRandom,
+    logger: logger.with({ node: host.nodeId }),
+    networks: networks.sync,
+    proxy,
+    attached: (signal) => containers.watch(() => agent.describeAgain(), signal),
     dialEngine: () => engine.dial(),
     connections: { inbound: inboundConnections, remembered: networks.remembered },
     answers,
@@ -163,15 +239,18 @@ export async function startAgent(
     onTime: (steadyMs) => host.onTime(steadyMs),
     onSession: (session) => {
       upgrader.confirm();
-      toldHostname = session.hostname;
+      containers.setHostname(session.hostname);
       host.onSession(session);
-      registered.resolve();
+      onSession();
     },
     tls: { info: () => host.tlsInfo(), onChange: (listener) => host.onTlsChange(listener) },
   });
-  // `fleet up` chooses the addresses that it prints within a second.
-  networks.sync.onTakenPorts(() => agent.describeAgain());
-  local.tasks = {
+  return agent;
+}
+
+function runningTasks(agent: Agent, { networks, containers }: Adapters): RunningTasks {
+  const { executor } = containers;
+  return {
     worker: agent.worker,
     waitingTasks: () => agent.waitingTasks(),
     contact: () => agent.contact(),
@@ -180,10 +259,16 @@ export async function startAgent(
     describe: (signal) => (agent.describeAgain(), executor.describe(signal)),
     fetchImage: (...args) => executor.fetchImage(...args),
   };
-  await agent.start();
-  local.announceRestart = () => agent.announceRestart();
-  local.prepareStop = (stop) => agent.prepareStop(stop);
-  local.sessionError = () => agent.sessionError;
+}
+
+function runningAgent(
+  agent: Agent,
+  parts: NodeParts,
+  adapters: Adapters,
+  registered: Promise<void>,
+): RunningAgent {
+  const { local } = parts;
+  const { stores: { sockets, store }, networks, containers: { attached }, transport } = adapters;
   let open = true;
   const stop = async () => {
     if (!open) return;
@@ -196,7 +281,7 @@ export async function startAgent(
     store.close();
   };
   return {
-    registered: registered.promise,
+    registered,
     followDataPath: () => {
       networks.sync.lookAgain();
       agent.describeAgain();
@@ -214,21 +299,29 @@ export async function startAgent(
     },
     removeTasks: async () => {
       await stop();
-      const signal = AbortSignal.timeout(30_000);
-      try {
-        try {
-          await executor.removeAll(signal);
-        } finally {
-          await networks.sync.removeAll(signal);
-        }
-      } finally {
-        // A node that has left the cluster must not keep secrets.
-        storage.remove();
-        await savedLogs.removeAll();
-        await files.dispose();
-        WorkerTaskStore.remove(path);
-        leaseFiles.removeAll();
-      }
+      await removeAll(parts, adapters);
     },
   };
+}
+
+/** Removes the containers, networks and files of a node that leaves the cluster. */
+async function removeAll(
+  { savedLogs }: NodeParts,
+  { stores: { storage, files, path }, networks, containers: { executor }, leaseFiles }: Adapters,
+): Promise<void> {
+  const signal = AbortSignal.timeout(30_000);
+  try {
+    try {
+      await executor.removeAll(signal);
+    } finally {
+      await networks.sync.removeAll(signal);
+    }
+  } finally {
+    // A node that has left the cluster must not keep secrets.
+    storage.remove();
+    await savedLogs.removeAll();
+    await files.dispose();
+    WorkerTaskStore.remove(path);
+    leaseFiles.removeAll();
+  }
 }
