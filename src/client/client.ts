@@ -185,34 +185,42 @@ export function connect(
     get: (path, options) => json("GET", path, options),
     post: (path, options) => json("POST", path, options),
     remove: async (path, options) => void await answerText("DELETE", path, options),
-    async upgradeConnection(path, body) {
-      const { requestUpgrade } = await import("./http_upgrade.ts");
-      const connection = await dial();
-      let kept = false;
-      try {
-        const answer = await requestUpgrade(connection, path, body, token);
-        if (answer.kind === "refused") {
-          throw new ApiError(answer.status, refusalText(answer.status, answer.text));
-        }
-        kept = true;
-        return answer;
-      } finally {
-        if (!kept) close(connection);
-      }
-    },
-    async ping() {
-      try {
-        const response = await request("GET", "/_ping");
-        await response.body?.cancel();
-        return true;
-      } catch (error) {
-        if (error instanceof ApiError) return true;
-        if (error instanceof ConnectError && !isPermission(error.cause)) return false;
-        throw error;
-      }
-    },
+    upgradeConnection: (path, body) => upgradeConnection(dial, { path, body, token }),
+    ping: () => ping(request),
     close: () => http?.close(),
   };
+}
+
+async function upgradeConnection(
+  dial: () => Promise<Duplex>,
+  { path, body, token }: { path: string; body: unknown; token: string | undefined },
+): Promise<UpgradedConnection> {
+  const { requestUpgrade } = await import("./http_upgrade.ts");
+  const connection = await dial();
+  let kept = false;
+  try {
+    const answer = await requestUpgrade(connection, path, body, token);
+    if (answer.kind === "refused") {
+      throw new ApiError(answer.status, refusalText(answer.status, answer.text));
+    }
+    kept = true;
+    return answer;
+  } finally {
+    if (!kept) close(connection);
+  }
+}
+
+/** Whether an agent answers, even with an error. */
+async function ping(request: ApiClient["request"]): Promise<boolean> {
+  try {
+    const response = await request("GET", "/_ping");
+    await response.body?.cancel();
+    return true;
+  } catch (error) {
+    if (error instanceof ApiError) return true;
+    if (error instanceof ConnectError && !isPermission(error.cause)) return false;
+    throw error;
+  }
 }
 
 function tlsClient(tls: (() => ClientTls) | undefined): Deno.HttpClient {

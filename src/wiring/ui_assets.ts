@@ -1,4 +1,4 @@
-import type { UiAsset } from "../api/ui/app.ts";
+import type { UiAsset } from "../api/ui/ui_options.ts";
 import { FleetError } from "../base/errors.ts";
 import { ownFolder } from "./own_command.ts";
 
