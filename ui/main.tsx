@@ -39,6 +39,7 @@ import { span } from "./format.ts";
 import { KeptStacks, stacksKey } from "./stack_rows.ts";
 import type { ListedStack } from "@/src/features/stacks/overview/model/listed_stack.ts";
 import { store } from "./store.ts";
+import type { Loaded } from "./loading.ts";
 
 /** Time alone begins and ends some problems, so the feed cannot announce them. */
 const PROBLEMS_EVERY_MS = 2_000;
@@ -96,6 +97,55 @@ function Shell() {
   const current = BELONGS[page] ?? page;
   const [isMenuOpen, setMenuOpen] = useState(false);
   const isOver = link.kind === "expired";
+  const { floating, problems, stacks, jobs } = useSharedData(route, isOver);
+  useEffect(() => {
+    store.start();
+    return () => store.stop();
+  }, []);
+  useAnotherManager(link.kind);
+  usePreloadedPages(link.kind);
+  useEffect(() => {
+    document.title = [pageName(current), "fleet"].filter(Boolean).join(" – ");
+    scrollTo(0, 0);
+  }, [page]);
+  const running = jobs.kind === "there" ? jobs.value : [];
+  const health = clusterState(
+    problems,
+    link.kind === "live",
+    cluster?.quorum ?? false,
+    running.length > 0,
+  );
+  if (isOver) return <LoggedOut message="Your session has ended." />;
+  const shell = (
+    <div class={link.kind === "lost" || link.kind === "refused" ? "shell stale" : "shell"}>
+      <a class="skip" href="#main" onClick={focusMain}>To the content</a>
+      <Header
+        health={health}
+        isMenuOpen={isMenuOpen}
+        onMenu={() =>
+          setMenuOpen(!isMenuOpen)}
+      />
+      <Menu current={current} isOpen={isMenuOpen} onChosen={() => setMenuOpen(false)} />
+      <main id="main" tabIndex={-1}>
+        <Banner />
+        <Tabs page={page} />
+        {content(route, problems, stacks)}
+      </main>
+    </div>
+  );
+  const kept = stacks.kind === "there" ? stacks.value : [];
+  return (
+    <KeptStacks.Provider value={kept}>
+      <KnownJobs.Provider value={running}>
+        <KnownFloating.Provider value={floating}>{shell}</KnownFloating.Provider>
+      </KnownJobs.Provider>
+    </KeptStacks.Provider>
+  );
+}
+
+/** Loads what several pages show. Nothing is requested once the session is over. */
+function useSharedData(route: readonly string[], isOver: boolean) {
+  const page = route[0] ?? "";
   const floating = useLoadedFloating(isOver);
   const problems = useLoaded<ProblemList>(
     `${page} ${isOver}`,
@@ -112,106 +162,93 @@ function Shell() {
     async (signal) => isOver ? [] : await getJson("/api/fleet/jobs", signal),
     JOBS_EVERY_MS,
   );
-  const session = currentSession();
+  return { floating, problems, stacks, jobs };
+}
+
+function usePreloadedPages(kind: typeof store.link.kind): void {
   useEffect(() => {
-    store.start();
-    return () => store.stop();
-  }, []);
-  useAnotherManager(link.kind);
-  useEffect(() => {
-    if (link.kind !== "live") return;
+    if (kind !== "live") return;
     // Preload all pages, so that they open instantly, even if the agent goes down. Preload the
     // log-in form too: an upgrade ends the session, and the upgraded agent no longer serves this
     // version's form.
     preload(loadPages).catch(() => {});
     loadLogIn().catch(() => {});
-  }, [link.kind]);
-  useEffect(() => {
-    document.title = [pageName(current), "fleet"].filter(Boolean).join(" – ");
-    scrollTo(0, 0);
-  }, [page]);
-  const running = jobs.kind === "there" ? jobs.value : [];
-  const health = clusterState(
-    problems,
-    link.kind === "live",
-    cluster?.quorum ?? false,
-    running.length > 0,
-  );
-  if (isOver) return <LoggedOut message="Your session has ended." />;
-  const shell = (
-    <div class={link.kind === "lost" || link.kind === "refused" ? "shell stale" : "shell"}>
-      <a class="skip" href="#main" onClick={focusMain}>To the content</a>
-      <header class="top">
-        <button
-          type="button"
-          class="quiet fold"
-          aria-controls="menu"
-          aria-expanded={isMenuOpen}
-          onClick={() =>
-            setMenuOpen(!isMenuOpen)}
-        >
-          <Icon of={Bars} />Menu
-        </button>
-        <p class="health">
-          <a href="#/">
-            <Badge {...health} />
-          </a>
-        </p>
-        <span class="live" role="status" data-link={link.kind}>
-          {link.kind === "live" ? "live" : link.kind === "loading" ? "loading" : "offline"}
-        </span>
-        {isReadOnly() && (
-          <span class="chip read-only" title="This session cannot change anything">
-            read-only
-          </span>
-        )}
-        <Finder />
-        {session?.person && (
-          <a class="button quiet" href="#/account" title={`Your account: ${session.person.role}`}>
-            <Icon of={CircleUser} />
-            {session.person.name}
-          </a>
-        )}
-        <button type="button" class="quiet" title={session?.user} onClick={() => void logOut()}>
-          <Icon of={LogOut} />Log out <span class="hidden-text">({session?.user})</span>
-        </button>
-      </header>
-      <Menu current={current} isOpen={isMenuOpen} onChosen={() => setMenuOpen(false)} />
-      <main id="main" tabIndex={-1}>
-        <Banner />
-        <Tabs page={page} />
-        {store.cluster === undefined && link.kind !== "refused"
-          ? <Skeleton rows={8} />
-          : store.cluster === undefined
-          ? (
-            <Empty title="There is nothing to show yet">
-              {link.kind === "refused" ? link.message : ""}
-            </Empty>
-          )
-          : (
-            <Guarded key={route.slice(0, BELONGS[route[0] ?? ""] ? 2 : 1).join("/")}>
-              <KnownProblems.Provider value={problems}>
-                {page === ""
-                  ? <Overview />
-                  : page === "topology"
-                  ? <Topology />
-                  : NEED_STACKS.includes(page) && stacks.kind !== "there"
-                  ? <WhenLoaded of={stacks} rows={8}>{() => null}</WhenLoaded>
-                  : <Lazy load={loadPages} route={route} />}
-              </KnownProblems.Provider>
-            </Guarded>
-          )}
-      </main>
-    </div>
-  );
-  const kept = stacks.kind === "there" ? stacks.value : [];
+  }, [kind]);
+}
+
+function Header(
+  { health, isMenuOpen, onMenu }: {
+    health: ReturnType<typeof clusterState>;
+    isMenuOpen: boolean;
+    onMenu: () => void;
+  },
+) {
+  const { link } = store;
+  const session = currentSession();
   return (
-    <KeptStacks.Provider value={kept}>
-      <KnownJobs.Provider value={running}>
-        <KnownFloating.Provider value={floating}>{shell}</KnownFloating.Provider>
-      </KnownJobs.Provider>
-    </KeptStacks.Provider>
+    <header class="top">
+      <button
+        type="button"
+        class="quiet fold"
+        aria-controls="menu"
+        aria-expanded={isMenuOpen}
+        onClick={onMenu}
+      >
+        <Icon of={Bars} />Menu
+      </button>
+      <p class="health">
+        <a href="#/">
+          <Badge {...health} />
+        </a>
+      </p>
+      <span class="live" role="status" data-link={link.kind}>
+        {link.kind === "live" ? "live" : link.kind === "loading" ? "loading" : "offline"}
+      </span>
+      {isReadOnly() && (
+        <span class="chip read-only" title="This session cannot change anything">
+          read-only
+        </span>
+      )}
+      <Finder />
+      {session?.person && (
+        <a class="button quiet" href="#/account" title={`Your account: ${session.person.role}`}>
+          <Icon of={CircleUser} />
+          {session.person.name}
+        </a>
+      )}
+      <button type="button" class="quiet" title={session?.user} onClick={() => void logOut()}>
+        <Icon of={LogOut} />Log out <span class="hidden-text">({session?.user})</span>
+      </button>
+    </header>
   );
+}
+
+/** The route's page, or what stands in for it until the cluster's state has arrived. */
+function content(
+  route: readonly string[],
+  problems: Loaded<ProblemList>,
+  stacks: Loaded<ListedStack[]>,
+) {
+  const { cluster, link } = store;
+  if (cluster === undefined) {
+    if (link.kind !== "refused") return <Skeleton rows={8} />;
+    return <Empty title="There is nothing to show yet">{link.message}</Empty>;
+  }
+  return (
+    <Guarded key={route.slice(0, BELONGS[route[0] ?? ""] ? 2 : 1).join("/")}>
+      <KnownProblems.Provider value={problems}>{pageOf(route, stacks)}</KnownProblems.Provider>
+    </Guarded>
+  );
+}
+
+function pageOf(route: readonly string[], stacks: Loaded<ListedStack[]>) {
+  const page = route[0] ?? "";
+  if (page === "") return <Overview />;
+  if (page === "topology") return <Topology />;
+  if (NEED_STACKS.includes(page) && stacks.kind !== "there") {
+    return <WhenLoaded of={stacks} rows={8}>{() => null}</WhenLoaded>;
+  }
+  return <Lazy load={loadPages} route={route} />;
 }
 
 function focusMain(event: Event): void {

@@ -111,87 +111,14 @@ export function Logs({ kind, id }: { kind: string; id: string }) {
 function LogView(
   { sources, name, tasks }: { sources: readonly Source[]; name: string; tasks: readonly TaskRow[] },
 ) {
-  const [held, setHeld] = useState<Held>(NOTHING);
-  const [following, setFollowing] = useState<Following>({ kind: "reading" });
   const [text, setText] = useParameter("search");
   const [task, setTask] = useParameter("task");
   const [from, setFrom] = useParameter("from");
   const [to, setTo] = useParameter("to");
-  /**
-   * A snapshot of the lines, taken when the user scrolled back or pressed Pause. Undefined while
-   * the view follows new lines.
-   */
-  const [frozen, setFrozen] = useState<readonly LogLine[]>();
-  /** `tail` is the number of lines to request, and `room` the number of lines to draw. */
-  const [tail, setTail] = useState(FIRST_LINES);
-  const [room, setRoom] = useState(FIRST_LINES);
-  const box = useRef<HTMLDivElement>(null);
-  /**
-   * Distance from the top of the viewport to the end of the log. Set only while older lines are
-   * being prepended, to preserve the scroll position.
-   */
-  const below = useRef<number | undefined>(undefined);
-  const newest = useRef(held);
-  newest.current = held;
-  useEffect(
-    () => followAll(sources, { tail, from, to }, setHeld, setFollowing),
-    [sources.map(({ path }) => path).join(), tail, from, to],
-  );
-  const lines = frozen ?? held.lines;
-  const found = useMemo(() => {
-    const wanted = text.toLowerCase();
-    if (wanted === "" && task === "") return lines;
-    return lines.filter((line) =>
-      (task === "" || line.task === task) && line.text.toLowerCase().includes(wanted)
-    );
-  }, [lines, text, task]);
-  const drawn = found.slice(-room);
-  /** When true, the next render scrolls to the bottom, regardless of the current position. */
-  const jump = useRef(true);
-  const isAtEnd = () => {
-    const { scrollHeight = 0, scrollTop = 0, clientHeight = 0 } = box.current ?? {};
-    return scrollHeight - scrollTop - clientHeight < AT_END_PX;
-  };
-  // Read the scroll position before drawing, because the scroll event may not have fired yet.
-  const wasAtEnd = isAtEnd();
-  useLayoutEffect(() => {
-    const element = box.current;
-    if (!element) return;
-    if (below.current !== undefined) element.scrollTop = element.scrollHeight - below.current;
-    else if (!frozen && (wasAtEnd || jump.current)) element.scrollTop = element.scrollHeight;
-    if (!frozen) jump.current = false;
-  }, [drawn, frozen]);
-  useEffect(() => goOn(), [from, to]);
-  const onScroll = () => {
-    // The last scroll event can arrive after the user has left the page.
-    if (!box.current || below.current !== undefined) return;
-    if (!isAtEnd()) setFrozen((now) => now ?? newest.current.lines);
-    else if (frozen) goOn();
-  };
-  const goOn = () => {
-    jump.current = true;
-    setFrozen(undefined);
-    setRoom(FIRST_LINES);
-  };
-  const older = () => {
-    const { scrollHeight, scrollTop } = box.current!;
-    below.current = scrollHeight - scrollTop;
-    const isHeld = found.length > room;
-    setRoom(isHeld ? room + FIRST_LINES : MAX_LINES);
-    if (!isHeld) {
-      setTail(MAX_LINES);
-      setFrozen(undefined);
-    }
-    // The scroll position is held while older lines are prepended. Once those lines have had time
-    // to arrive, release the position and pause the view.
-    setTimeout(() => {
-      setFrozen((now) => now ?? newest.current.lines);
-      below.current = undefined;
-    }, isHeld ? DRAW_MS : SETTLE_MS);
-  };
+  const log = useLog(sources, { text, task, from, to });
+  const { held, following, frozen, found, drawn } = log;
   const lastKey = (some: readonly LogLine[]) => Math.max(0, ...some.map(({ key }) => key));
   const missed = frozen ? lastKey(held.lines) - lastKey(frozen) : 0;
-  const hasOlder = found.length > room || (tail < MAX_LINES && lines.length >= tail);
   return (
     <>
       <div class="page-head">
@@ -210,26 +137,14 @@ function LogView(
           <button
             type="button"
             aria-pressed={frozen !== undefined}
-            onClick={() => frozen ? goOn() : setFrozen(held.lines)}
+            onClick={() => frozen ? log.goOn() : log.pause()}
           >
             {frozen ? `To the newest${missed > 0 ? ` (${missed} more)` : ""}` : "Pause"}
           </button>
         </div>
       </div>
       <div class="filters">
-        {tasks.length > 1 && (
-          <label>
-            Task
-            <select value={task} onChange={(event) => setTask(event.currentTarget.value)}>
-              <option value="">all</option>
-              {tasks.slice(0, MAX_TASKS).map((each) => (
-                <option key={each.id} value={each.id}>
-                  {taskLabel(each)} on {nodeLabel(each.node)}, {each.state}
-                </option>
-              ))}
-            </select>
-          </label>
-        )}
+        {tasks.length > 1 && <TaskChoice tasks={tasks} value={task} onChange={setTask} />}
         <TimeRange {...{ from, to, setFrom, setTo }} />
       </div>
       {following.kind === "failed" && <Failure message={following.message} />}
@@ -237,14 +152,16 @@ function LogView(
       <MissingLines tasks={tasks} />
       <div
         class="log"
-        ref={box}
+        ref={log.box}
         role="log"
         aria-label={`Logs of ${name}`}
         aria-live="off"
         tabIndex={0}
-        onScroll={onScroll}
+        onScroll={log.onScroll}
       >
-        {hasOlder && <button type="button" class="older" onClick={older}>Show older lines</button>}
+        {log.hasOlder && (
+          <button type="button" class="older" onClick={log.showOlder}>Show older lines</button>
+        )}
         {drawn.length === 0 && (
           <p class="soft">
             {text || task
@@ -264,6 +181,128 @@ function LogView(
       </p>
     </>
   );
+}
+
+function TaskChoice(
+  { tasks, value, onChange }: {
+    tasks: readonly TaskRow[];
+    value: string;
+    onChange: (task: string) => void;
+  },
+) {
+  return (
+    <label>
+      Task
+      <select value={value} onChange={(event) => onChange(event.currentTarget.value)}>
+        <option value="">all</option>
+        {tasks.slice(0, MAX_TASKS).map((each) => (
+          <option key={each.id} value={each.id}>
+            {taskLabel(each)} on {nodeLabel(each.node)}, {each.state}
+          </option>
+        ))}
+      </select>
+    </label>
+  );
+}
+
+/** Follows the sources, and chooses the lines to draw: the newest, unless the user has paused. */
+function useLog(
+  sources: readonly Source[],
+  { text, task, from, to }: Record<"text" | "task" | "from" | "to", string>,
+) {
+  const [held, setHeld] = useState<Held>(NOTHING);
+  const [following, setFollowing] = useState<Following>({ kind: "reading" });
+  /**
+   * A snapshot of the lines, taken when the user scrolled back or pressed Pause. Undefined while
+   * the view follows new lines.
+   */
+  const [frozen, setFrozen] = useState<readonly LogLine[]>();
+  /** `tail` is the number of lines to request, and `room` the number of lines to draw. */
+  const [tail, setTail] = useState(FIRST_LINES);
+  const [room, setRoom] = useState(FIRST_LINES);
+  const newest = useRef(held);
+  newest.current = held;
+  useEffect(
+    () => followAll(sources, { tail, from, to }, setHeld, setFollowing),
+    [sources.map(({ path }) => path).join(), tail, from, to],
+  );
+  const lines = frozen ?? held.lines;
+  const found = useMemo(() => matching(lines, text, task), [lines, text, task]);
+  const drawn = found.slice(-room);
+  const scroll = useScroll(drawn, frozen);
+  const freeze = () => setFrozen((now) => now ?? newest.current.lines);
+  const goOn = () => {
+    scroll.jumpToEnd();
+    setFrozen(undefined);
+    setRoom(FIRST_LINES);
+  };
+  useEffect(() => goOn(), [from, to]);
+  const onScroll = () => {
+    if (!scroll.isFree()) return;
+    if (!scroll.isAtEnd()) freeze();
+    else if (frozen) goOn();
+  };
+  const showOlder = () => {
+    scroll.hold();
+    const isHeld = found.length > room;
+    setRoom(isHeld ? room + FIRST_LINES : MAX_LINES);
+    if (!isHeld) {
+      setTail(MAX_LINES);
+      setFrozen(undefined);
+    }
+    // The scroll position is held while older lines are prepended. Once those lines have had time
+    // to arrive, release the position and pause the view.
+    setTimeout(() => {
+      freeze();
+      scroll.release();
+    }, isHeld ? DRAW_MS : SETTLE_MS);
+  };
+  const hasOlder = found.length > room || (tail < MAX_LINES && lines.length >= tail);
+  const pause = () => setFrozen(held.lines);
+  const { box } = scroll;
+  return { held, following, frozen, found, drawn, hasOlder, box, pause, goOn, onScroll, showOlder };
+}
+
+function matching(lines: readonly LogLine[], text: string, task: string): readonly LogLine[] {
+  const wanted = text.toLowerCase();
+  if (wanted === "" && task === "") return lines;
+  return lines.filter((line) =>
+    (task === "" || line.task === task) && line.text.toLowerCase().includes(wanted)
+  );
+}
+
+/** Keeps the log's box at its end while it follows, and in its place while older lines arrive. */
+function useScroll(drawn: readonly LogLine[], frozen: readonly LogLine[] | undefined) {
+  const box = useRef<HTMLDivElement>(null);
+  /**
+   * Distance from the top of the viewport to the end of the log. Set only while older lines are
+   * being prepended, to preserve the scroll position.
+   */
+  const below = useRef<number | undefined>(undefined);
+  /** When true, the next render scrolls to the bottom, regardless of the current position. */
+  const jump = useRef(true);
+  const isAtEnd = () => {
+    const { scrollHeight = 0, scrollTop = 0, clientHeight = 0 } = box.current ?? {};
+    return scrollHeight - scrollTop - clientHeight < AT_END_PX;
+  };
+  // Read the scroll position before drawing, because the scroll event may not have fired yet.
+  const wasAtEnd = isAtEnd();
+  useLayoutEffect(() => {
+    const element = box.current;
+    if (!element) return;
+    if (below.current !== undefined) element.scrollTop = element.scrollHeight - below.current;
+    else if (!frozen && (wasAtEnd || jump.current)) element.scrollTop = element.scrollHeight;
+    if (!frozen) jump.current = false;
+  }, [drawn, frozen]);
+  return {
+    box,
+    isAtEnd,
+    // The last scroll event can arrive after the user has left the page.
+    isFree: () => box.current !== null && below.current === undefined,
+    jumpToEnd: () => void (jump.current = true),
+    hold: () => void (below.current = box.current!.scrollHeight - box.current!.scrollTop),
+    release: () => void (below.current = undefined),
+  };
 }
 
 /** Names the nodes that have logs of these tasks and cannot be asked. */

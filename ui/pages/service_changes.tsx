@@ -253,32 +253,19 @@ interface Typed {
   readonly text: string;
 }
 
+type TypedFields = { readonly [K in keyof SpecFields]?: Typed };
+
 function Change(props: Props) {
   const { service, full, running, onClose } = props;
   // Store only the fields that the user has edited, so that the other fields keep updating when
   // someone else changes the service. `opened` is the value that a field had when the user started
   // editing it.
-  const [typed, setTyped] = useState<{ readonly [K in keyof SpecFields]?: Typed }>({});
+  const [typed, setTyped] = useState<TypedFields>({});
   const newest = fieldsOf(full.Spec);
-  const [isShown, showValues] = useValuesShown();
-  const hidesEnv = !isShown && newest.env !== "" && !typed.env;
-  const fields = { ...newest };
-  for (const [name, , , rows] of FIELDS) {
-    const { opened, text } = typed[name] ?? {};
-    if (opened === undefined || text === undefined) continue;
-    fields[name] = rows > 1 ? mergedLines(newest[name], opened, text) : text;
-  }
-  let next = full.Spec;
-  let fault = "";
-  try {
-    next = withFields(full.Spec, fields);
-  } catch (error) {
-    fault = error instanceof Error ? error.message : String(error);
-  }
+  const fields = withTyped(newest, typed);
+  const { next, fault } = specWith(full.Spec, fields);
   const same = JSON.stringify(next) === JSON.stringify(full.Spec);
-  const { Labels: _, ...rest } = next;
-  const { Labels: __, ...was } = full.Spec;
-  const replaces = JSON.stringify(rest) !== JSON.stringify(was);
+  const replaces = replacesTasks(full.Spec, next);
   const image = next.TaskTemplate?.ContainerSpec?.Image;
   const isNewImage = image !== full.Spec.TaskTemplate?.ContainerSpec?.Image;
   const stack = useApps().apps.find(({ path }) => path === `stack/${service.stack}`);
@@ -305,39 +292,7 @@ function Change(props: Props) {
           ? draftImages(service.stack, file, [[service.name, image!]])
           : update(props, next, `&registryAuthFrom=spec${isNewImage ? "&resolveImage=true" : ""}`)}
     >
-      <div class="form">
-        {FIELDS.map(([name, label, example, rows]) => {
-          if (name === "env" && hidesEnv) {
-            const names = newest.env.split("\n").map(withoutValue).join("\n");
-            return (
-              <div class="field whole" key={name}>
-                Environment: show its values to change it
-                <textarea aria-label="Environment" rows={rows} readOnly value={names} />
-                <div>{showValues}</div>
-              </div>
-            );
-          }
-          const common = {
-            value: typed[name]?.text ?? newest[name],
-            placeholder: example,
-            ...VERBATIM,
-            onInput: (event: { currentTarget: { value: string } }) =>
-              setTyped({
-                ...typed,
-                [name]: {
-                  opened: typed[name]?.opened ?? newest[name],
-                  text: event.currentTarget.value,
-                },
-              }),
-          };
-          return (
-            <label class={`field${rows > 1 || name === "image" ? " whole" : ""}`} key={name}>
-              {label}
-              {rows > 1 ? <textarea rows={rows} {...common} /> : <input {...common} />}
-            </label>
-          );
-        })}
-      </div>
+      <Form newest={newest} typed={typed} setTyped={setTyped} />
       {isNewImage && file && (
         <Check
           label="Safe update: write the image into the app's file, and make a checkpoint first"
@@ -357,6 +312,77 @@ function Change(props: Props) {
         </div>
       )}
     </Dialog>
+  );
+}
+
+/** The newest values of the fields, with the user's edits. */
+function withTyped(newest: SpecFields, typed: TypedFields): SpecFields {
+  const fields = { ...newest };
+  for (const [name, , , rows] of FIELDS) {
+    const { opened, text } = typed[name] ?? {};
+    if (opened === undefined || text === undefined) continue;
+    fields[name] = rows > 1 ? mergedLines(newest[name], opened, text) : text;
+  }
+  return fields;
+}
+
+/** If a field is invalid, `fault` says why, and `next` is the unchanged spec. */
+function specWith(spec: ServiceSpec, fields: SpecFields): { next: ServiceSpec; fault: string } {
+  try {
+    return { next: withFields(spec, fields), fault: "" };
+  } catch (error) {
+    return { next: spec, fault: error instanceof Error ? error.message : String(error) };
+  }
+}
+
+function replacesTasks(before: ServiceSpec, after: ServiceSpec): boolean {
+  const withoutLabels = ({ Labels: _, ...rest }: ServiceSpec) => JSON.stringify(rest);
+  return withoutLabels(before) !== withoutLabels(after);
+}
+
+function Form(
+  { newest, typed, setTyped }: {
+    newest: SpecFields;
+    typed: TypedFields;
+    setTyped: (typed: TypedFields) => void;
+  },
+) {
+  const [isShown, showValues] = useValuesShown();
+  const hidesEnv = !isShown && newest.env !== "" && !typed.env;
+  return (
+    <div class="form">
+      {FIELDS.map(([name, label, example, rows]) => {
+        if (name === "env" && hidesEnv) {
+          const names = newest.env.split("\n").map(withoutValue).join("\n");
+          return (
+            <div class="field whole" key={name}>
+              Environment: show its values to change it
+              <textarea aria-label="Environment" rows={rows} readOnly value={names} />
+              <div>{showValues}</div>
+            </div>
+          );
+        }
+        const common = {
+          value: typed[name]?.text ?? newest[name],
+          placeholder: example,
+          ...VERBATIM,
+          onInput: (event: { currentTarget: { value: string } }) =>
+            setTyped({
+              ...typed,
+              [name]: {
+                opened: typed[name]?.opened ?? newest[name],
+                text: event.currentTarget.value,
+              },
+            }),
+        };
+        return (
+          <label class={`field${rows > 1 || name === "image" ? " whole" : ""}`} key={name}>
+            {label}
+            {rows > 1 ? <textarea rows={rows} {...common} /> : <input {...common} />}
+          </label>
+        );
+      })}
+    </div>
   );
 }
 
