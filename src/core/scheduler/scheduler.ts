@@ -1,4 +1,4 @@
-import { type Node } from "../../model/nodes/node.ts";
+import type { Node } from "../../model/nodes/node.ts";
 import type { Service } from "../../model/services/service.ts";
 import type { Task } from "../../model/tasks/task.ts";
 import type { Applied, View } from "../../model/view.ts";

@@ -2,7 +2,7 @@
 import type { Random } from "../../base/random.ts";
 import type { FromDispatcher } from "../../model/calls/session.ts";
 import type { DialEngine } from "../exchange/engine_request.ts";
-import { type OwnAnswers } from "../exchange/node.ts";
+import type { OwnAnswers } from "../exchange/node.ts";
 import type {
   AgentData,
   AgentExecutor,
@@ -11,13 +11,13 @@ import type {
   AgentProxy,
   SessionOpener,
 } from "./agent_ports.ts";
-import { type OwnCertificate } from "./description_news.ts";
-import { type ConnectionCounter } from "./draining.ts";
+import type { OwnCertificate } from "./description_news.ts";
+import type { ConnectionCounter } from "./draining.ts";
 import type { LeasePorts } from "./lease_ports.ts";
-import { type AssignmentStorage } from "./last_assignments.ts";
+import type { AssignmentStorage } from "./last_assignments.ts";
 import type { Awaited } from "../../core/task/start_order.ts";
 import type { TaskStore } from "./task_store.ts";
-import { type ListVolumes } from "./volume_news.ts";
+import type { ListVolumes } from "./volume_news.ts";
 import type { Runtime } from "../runtime.ts";
 
 export interface AgentOptions extends Runtime {

@@ -1,5 +1,5 @@
 import type { Group } from "@/src/base/group.ts";
-import { type LeaderReposOptions } from "./tools.ts";
+import type { LeaderReposOptions } from "./tools.ts";
 import { Follower } from "./follower.ts";
 
 /** Checks all Git repositories in the store regularly, and deploys their stacks. */
