@@ -4,6 +4,7 @@ import { SCHEDULE_LABEL } from "@/src/model/services/schedule_labels.ts";
 import type { PortConfig, ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { otherSpelling, ownLabel, withOwnLabel } from "@/src/model/labels/own_labels.ts";
 import { inLongRanges, inRanges, mappingText } from "@/src/model/ports/port_ranges.ts";
+import { withoutDigest } from "@/src/model/images/image_digest.ts";
 
 /** The most commonly edited settings of a service, as text. Lists have one entry per line. */
 export interface SpecFields {
@@ -238,8 +239,4 @@ function sizeText(bytes: number): string {
     if (bytes % size === 0) return `${bytes / size}${unit}`;
   }
   return String(bytes);
-}
-
-function withoutDigest(image: string): string {
-  return image.replace(/@sha256:[0-9a-f]+$/, "");
 }

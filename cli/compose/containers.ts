@@ -21,6 +21,7 @@ import {
 import { NS_PER_MS } from "@/src/base/duration.ts";
 import { DEFAULT_STOP_GRACE_NS } from "@/src/model/services/defaults.ts";
 import type { VerbContext } from "../verb.ts";
+import { withoutDigest } from "@/src/model/images/image_digest.ts";
 
 export interface Container extends ProjectService {
   /** Such as `shop-db-1`. */
@@ -162,7 +163,7 @@ export const oneOffsOf = ({ name, oneOffs }: Project, keys: readonly string[]): 
 export function writtenImage({ service, task }: Container): string {
   const { Image = "" } = (task?.Spec ?? service.Spec.TaskTemplate)?.ContainerSpec ?? {};
   const written = service.Spec.Labels?.[IMAGE_LABEL];
-  const [tag = ""] = Image.split("@");
+  const tag = withoutDigest(Image);
   return written && (written === Image || taggedImage(written) === tag) ? written : tag;
 }
 

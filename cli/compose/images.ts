@@ -7,6 +7,7 @@ import { defineVerb } from "../verb.ts";
 import { listContainers, writtenImage } from "./containers.ts";
 import { openProject } from "./project.ts";
 import { show } from "../show.ts";
+import { digestIn, withoutDigest } from "@/src/model/images/image_digest.ts";
 
 interface EngineImage {
   readonly Id: string;
@@ -40,10 +41,10 @@ export const verb = defineVerb({
       const image = await client.get<EngineImage>(`/images/${ran?.Image ?? Image}/json`).catch(
         unknown,
       );
-      const [tagged = ""] = taggedImage(writtenImage(container)).split("@");
+      const tagged = withoutDigest(taggedImage(writtenImage(container)));
       const [, Repository = tagged, Tag = ""] = /^(.*):([^:/]+)$/.exec(tagged) ?? [];
       rows.push({
-        ID: ran?.Image ?? image?.Id ?? Image.split("@")[1] ?? "",
+        ID: ran?.Image ?? image?.Id ?? digestIn(Image) ?? "",
         ...{ ContainerName: name, Repository, Tag },
         Platform: image ? `${image.Os}/${image.Architecture}` : "",
         ...{ Size: image?.Size ?? 0, Created: image?.Created ?? "" },

@@ -13,6 +13,7 @@ import { stackService } from "@/src/model/stacks/compose_labels.ts";
 import { taggedImage } from "@/src/model/images/tagged_image.ts";
 import type { VerbContext } from "../verb.ts";
 import type { EjectPlan } from "@/src/features/stacks/takeover/model/eject.ts";
+import { digestIn, withoutDigest } from "@/src/model/images/image_digest.ts";
 
 type Context = Pick<VerbContext, "client" | "env">;
 
@@ -41,7 +42,7 @@ export function tagUses(
     const [tag, image] = [taggedImage(localImage(stack, key, entry)), images[service]];
     if (!image || tag.includes("@")) return [];
     const names = [tag, taggedImage(builtImage(stack, key, entry))];
-    if (!names.includes(taggedImage(image.split("@")[0]!))) return [];
+    if (!names.includes(taggedImage(withoutDigest(image)))) return [];
     return { service, tag, image, ...(Object.hasOwn(Undone, service) && { wasUndone: true }) };
   });
 }
@@ -52,7 +53,7 @@ export function checkNoUndoneTag(
   { services }: Pick<StackFile, "services">,
   { Images, Undone = {} }: Pick<EjectPlan, "Images" | "Undone">,
 ): void {
-  const tagOf = (image = "") => image && taggedImage(image.split("@")[0]!);
+  const tagOf = (image = "") => image && taggedImage(withoutDigest(image));
   for (const [key, entry] of Object.entries(services)) {
     const service = stackService(stack, key);
     const named = tagOf(localImage(stack, key, entry));
@@ -128,7 +129,7 @@ const find = ({ client }: Context, name: string): Promise<EngineImage | undefine
   client.get<EngineImage>(`/images/${name}/json`).catch(ignoreMissing);
 
 async function findRan(context: Context, use: TagUse): Promise<EngineImage | undefined> {
-  const [, digest] = use.image.split("@");
+  const digest = digestIn(use.image);
   if (!digest) {
     const filters = filtersText([], { label: [`com.docker.swarm.service.name=${use.service}`] });
     const [container] = await context.client.get<{ ImageID: string }[]>("/containers/json", {

@@ -7,6 +7,7 @@ import { ago, ellipsis, shortId, title } from "./text.ts";
 import { errorWithRestarts, shownState } from "@/src/model/tasks/task_restarts.ts";
 import { portTexts } from "@/src/model/ports/port_texts.ts";
 import type { Output } from "./table.ts";
+import { withoutDigest } from "@/src/model/images/image_digest.ts";
 
 const TASK_LIST: ListShape = {
   headers: {
@@ -100,9 +101,9 @@ function taskRow(
 
 /** The image reference without its digest; a reference without a tag keeps the digest. */
 export function imageText(image: string): string {
-  const [name = "", digest] = image.split("@", 2);
+  const name = withoutDigest(image);
   const hasTag = /:[^/:]+$/.test(name);
-  return digest !== undefined && !hasTag ? image : name;
+  return hasTag ? name : image;
 }
 
 function hostPorts(task: ApiTask): string {

@@ -16,6 +16,7 @@ import {
   readDockerConfig,
 } from "@/src/features/stacks/docker_config/client/docker_config.ts";
 import { onDisk } from "@/src/features/stacks/read/client/files_on_disk.ts";
+import { withoutDigest } from "@/src/model/images/image_digest.ts";
 
 export async function thisMachine(
   context: VerbContext,
@@ -30,7 +31,7 @@ export async function thisMachine(
   const entry = rulesOf(file) === "compose" && await proxyEntry(env, config, context);
   const Folder = { ...input.request.Folder, ...(entry && { Proxies: proxyVariables(entry) }) };
   const images = desired.services.map((spec) => spec.TaskTemplate?.ContainerSpec?.Image ?? "")
-    .map((image) => image.split("@", 1)[0]!);
+    .map(withoutDigest);
   const Logins: Record<string, string> = {};
   for (const same of Map.groupBy(images, registryOf).values()) {
     const login = await registryAuth(env, same[0]!);

@@ -19,6 +19,7 @@ import { restartsInPlace } from "@/src/model/containers/kept_containers.ts";
 import { operate } from "../operate.ts";
 import type { Upkeep } from "../stack_upkeep.ts";
 import { forced } from "@/src/model/services/service.ts";
+import { withoutDigest } from "@/src/model/images/image_digest.ts";
 
 /** A service as returned by Docker's API. */
 export interface FullService {
@@ -171,7 +172,7 @@ function Restart(props: Props) {
 function Renew(props: Props) {
   const { service, full, running, onClose } = props;
   const template = full.Spec.TaskTemplate ?? {};
-  const Image = template.ContainerSpec?.Image?.split("@", 1)[0] ?? "";
+  const Image = withoutDigest(template.ContainerSpec?.Image ?? "");
   const isMajor = useUpdates().get(service.id)?.Updates
     .some(({ Kind, Step }) => Kind === "digest" && Step === "major");
   const next = {

@@ -22,6 +22,7 @@ import { type ContainerSettings, settingsOf } from "../../model/containers/conta
 import { StartError } from "../../core/task/controller.ts";
 import { sampling } from "../host/progress.ts";
 import { PullProgress, REPORT_MS } from "./pull_progress.ts";
+import { digestIn, withoutDigest } from "../../model/images/image_digest.ts";
 
 /**
  * After a pull, the image is not pulled again for this long, because a service's replicas tend to
@@ -327,7 +328,8 @@ export class Images {
   /** Compose's pull moves the file's tag, but a pull by digest does not. `found` is from `ensure`. */
   async maybeMoveTag(task: Task, found: string, signal: AbortSignal): Promise<void> {
     const spec = task.Spec.ContainerSpec;
-    const [tag = "", digest] = spec?.Image?.split("@") ?? [];
+    const tag = withoutDigest(spec?.Image ?? "");
+    const digest = digestIn(spec?.Image ?? "");
     if (!digest || clusterImage(tag) || settingsOf(spec).pull_policy === "never") return;
     if (!composeImages(task).map(taggedImage).includes(tag)) return;
     const project = task.ServiceAnnotations?.Labels?.["com.docker.stack.namespace"];
@@ -376,7 +378,7 @@ export class Images {
   async #usualName(image: string, found: string, signal: AbortSignal): Promise<string> {
     // A pushed image gets no local tag, which would hide the next push and the public image.
     if (!image.includes("@")) return found;
-    const [usual = ""] = image.split("@", 1);
+    const usual = withoutDigest(image);
     return await this.#tagging.run(async () => {
       const wanted = await this.#find(found, signal);
       const tagged = await this.#find(usual, signal);
@@ -485,9 +487,9 @@ export class Images {
 
 /** Splits an image reference into name and tag or digest; the default tag is `latest`. */
 export function splitTag(image: string): { name: string; tag: string } {
-  const at = image.indexOf("@");
-  if (at >= 0) {
-    return { name: image.slice(0, at).replace(/:[^/:]+$/, ""), tag: image.slice(at + 1) };
+  const tagged = withoutDigest(image);
+  if (tagged !== image) {
+    return { name: tagged.replace(/:[^/:]+$/, ""), tag: image.slice(tagged.length + 1) };
   }
   const colon = image.lastIndexOf(":");
   return colon > image.lastIndexOf("/")

@@ -21,6 +21,7 @@ import { errorWithRestarts, shownState } from "../../model/tasks/task_restarts.t
 import { inRanges, mappingText } from "../../model/ports/port_ranges.ts";
 import { servedPorts } from "../../model/ports/served_ports.ts";
 import { joinedNetworks } from "../../model/ports/mesh_attachment.ts";
+import { withoutDigest } from "../../model/images/image_digest.ts";
 
 /**
  * A node as the dashboard shows it. The dashboard receives one small row for each object in the
@@ -177,7 +178,7 @@ function serviceRow(service: Service) {
     replicas: modeOf(spec) === "replicated"
       ? replicasOf(spec)
       : spec.Mode?.ReplicatedJob?.TotalCompletions ?? 0,
-    image: imageName(template?.ContainerSpec?.Image),
+    image: withoutDigest(template?.ContainerSpec?.Image ?? ""),
     labels,
     ports: ports.map(portText),
     /** Those of `ports` that bypass the routing mesh, and answer only where a task runs. */
@@ -239,7 +240,7 @@ function taskRow(task: Task) {
     message: cut(restartWait(task) ?? status.Message),
     since: timeMs(status.Timestamp ?? task.UpdatedAt),
     created: timeMs(task.CreatedAt),
-    image: imageName(task.Spec.ContainerSpec?.Image),
+    image: withoutDigest(task.Spec.ContainerSpec?.Image ?? ""),
     spec: task.SpecVersion?.Index ?? 0,
     container: status.ContainerStatus?.ContainerID?.slice(0, 12) ?? "",
     /** The first of the ports that it has published on its node. */
@@ -287,9 +288,4 @@ function fileRow(object: Objects["secret"] | Objects["config"]) {
 
 function cut(sentence: string | undefined): string {
   return (sentence ?? "").slice(0, MAX_SENTENCE);
-}
-
-/** The image name without the digest, which is of no use to human readers. */
-function imageName(image: string | undefined): string {
-  return (image ?? "").replace(/@sha256:[0-9a-f]+$/, "");
 }

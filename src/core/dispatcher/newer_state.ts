@@ -13,6 +13,7 @@ import { wantsNoTasks } from "../../model/services/stopped.ts";
 import type { Task } from "../../model/tasks/task.ts";
 import { isTerminal } from "../../model/tasks/task_state.ts";
 import type { View } from "../../model/view.ts";
+import { withoutDigest } from "../../model/images/image_digest.ts";
 
 /** The leader adds this fault to the node's description, where the next leader finds it. */
 const NEWER_STATE: FaultKind = "newer-state";
@@ -79,13 +80,11 @@ function changeOf(
 
 function specDifference({ name, image }: ServiceOnNode, storedImage: string): string {
   if (image === storedImage) return `${name} has other settings there`;
-  const tag = tagOf(image);
-  return tag === tagOf(storedImage)
+  const tag = withoutDigest(image);
+  return tag === withoutDigest(storedImage)
     ? `${name} has another version of ${tag} there`
-    : `${name} has ${tag} there, and ${tagOf(storedImage)} on the managers`;
+    : `${name} has ${tag} there, and ${withoutDigest(storedImage)} on the managers`;
 }
-
-const tagOf = (image: string): string => image.split("@")[0]!;
 
 /** A job ends by itself, so its end is no change. */
 const countsAsRunning = ({ Spec }: Service, tasks: readonly Task[]): boolean =>

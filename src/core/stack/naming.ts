@@ -7,6 +7,7 @@ import type { ServiceSpec } from "../../model/services/service_spec.ts";
 import { taggedImage } from "../../model/images/tagged_image.ts";
 import type { ServiceEntry, StackFile } from "./stack_file.ts";
 import { clusterReference } from "../../model/images/cluster_image.ts";
+import { withoutDigest } from "../../model/images/image_digest.ts";
 
 /**
  * Every object of a stack has this label, set to the stack's name. Docker's clients use it, too.
@@ -20,7 +21,7 @@ export function runsLabelledImage({ Labels, TaskTemplate }: ServiceSpec): boolea
   const label = Labels?.[IMAGE_LABEL];
   const runs = TaskTemplate?.ContainerSpec?.Image;
   if (!label || !runs) return true;
-  return taggedImage(label) === (label.includes("@") ? runs : runs.split("@", 1)[0]);
+  return taggedImage(label) === (label.includes("@") ? runs : withoutDigest(runs));
 }
 
 /**

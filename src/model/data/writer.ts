@@ -8,6 +8,7 @@
 import type { TaskSpec } from "../services/service_spec.ts";
 import { commonMounts } from "./task_data.ts";
 import { isAnonymous } from "./volume.ts";
+import { withoutDigest } from "../images/image_digest.ts";
 
 /** A container's writable mount of some data. Nodes of 0.3.0 name only the image and the target. */
 export interface Writer {
@@ -58,8 +59,7 @@ export function writerAt(
  * `library/postgres:17`.
  */
 export function programOf(image: string): string {
-  const withoutDigest = image.replace(/@.*/, "");
-  const lastPart = withoutDigest.replace(/.*\//, "");
+  const lastPart = withoutDigest(image).replace(/.*\//, "");
   return lastPart.replace(/:[^/]*$/, "");
 }
 

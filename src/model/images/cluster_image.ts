@@ -3,6 +3,7 @@
  * or build, and copies of images from other registries.
  */
 import { repositoryOf } from "./registry_login.ts";
+import { digestIn } from "./image_digest.ts";
 
 /**
  * The address at which each node's agent serves the cluster's images to the engine on the same
@@ -58,7 +59,7 @@ export function storedAs(
 ): { readonly name: string; readonly reference: string } | undefined {
   const own = clusterImage(image);
   if (own) return own;
-  const [, digest = ""] = image.split("@");
+  const digest = digestIn(image) ?? "";
   if (!isDigest(digest)) return undefined;
   const { registry, name } = repositoryOf(image);
   return { name: `${registry.replace(":", "-")}/${name}`, reference: digest };

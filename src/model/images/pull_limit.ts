@@ -6,6 +6,7 @@ import { FleetError } from "../../base/errors.ts";
 import { registryOf } from "./registry_login.ts";
 import type { ServiceSpec } from "../services/service_spec.ts";
 import { taggedImage } from "./tagged_image.ts";
+import { withoutDigest } from "./image_digest.ts";
 
 /**
  * Whether an engine's error is such a refusal. Only the text shows it: Docker's API has no status
@@ -39,7 +40,7 @@ export function withRunningImage(
   const task = spec.TaskTemplate;
   const image = task?.ContainerSpec?.Image ?? "";
   const runningImage = running?.TaskTemplate?.ContainerSpec?.Image;
-  if (!runningImage || taggedImage(runningImage.split("@", 1)[0]!) !== taggedImage(image)) {
+  if (!runningImage || taggedImage(withoutDigest(runningImage)) !== taggedImage(image)) {
     throw pullLimitError(
       image,
       "; if the nodes have the image, fleet service create and update take --no-resolve-image",

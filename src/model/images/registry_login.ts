@@ -3,6 +3,7 @@
  * the registry that an image's name refers to.
  */
 import { type Infer, obj, opt, str } from "../json.ts";
+import { withoutDigest } from "./image_digest.ts";
 
 /**
  * The default registry. Docker's clients and engines store its login under the key
@@ -36,7 +37,7 @@ export function registryOf(image: string): string {
 /** An image's registry and its repository in that registry, without the tag or digest. */
 export function repositoryOf(image: string): { readonly registry: string; readonly name: string } {
   const registry = registryOf(image);
-  const [whole = ""] = image.split("@", 1);
+  const whole = withoutDigest(image);
   const path = whole.startsWith(`${registry}/`) ? whole.slice(registry.length + 1) : whole;
   const name = path.replace(/:[^/:]+$/, "");
   return { registry, name: registry === HUB && !name.includes("/") ? `library/${name}` : name };

@@ -7,6 +7,7 @@ import { settingsOf } from "@/src/model/containers/container_settings.ts";
 import type { RemoteRepository } from "@/src/model/images/remote_image.ts";
 import { type EngineImage, fullName } from "../core/cleanup.ts";
 import { SavedMap } from "./saved_map.ts";
+import { digestIn } from "@/src/model/images/image_digest.ts";
 
 /** Of the digests of a tag's present image, the registry is asked for this many. */
 const MAX_DIGESTS = 3;
@@ -85,7 +86,7 @@ export class MovedTags {
 
 /** False for a build. In containerd's store it has a digest too, so the registry must tell. */
 function isServed(image: EngineImage, remote: Pick<RemoteRepository, "head">): Promise<boolean> {
-  const digests = [...new Set(image.RepoDigests?.map((name) => name.split("@")[1]!))];
+  const digests = [...new Set(image.RepoDigests?.map((name) => digestIn(name)!))];
   return Promise.any(digests.slice(0, MAX_DIGESTS).map((digest) => remote.head(digest)))
     .then(() => true, () => false);
 }

@@ -13,6 +13,7 @@ import { keptParts } from "@/src/features/stacks/versions/model/rollback_parts.t
 import { imagesToPull } from "@/src/features/updates/job/model/image_pull.ts";
 import { standbyTasksOf } from "@/src/core/data/standby/app_tasks.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
+import { digestIn, withoutDigest } from "@/src/model/images/image_digest.ts";
 
 /** The image with this tag or digest. */
 export function findImage(view: View, name: string, reference: string): Image | undefined {
@@ -77,7 +78,7 @@ export function usedImages(view: View): Map<string, string[]> {
   for (const { Services } of keptParts(view)) {
     // Versions of stacks keep no copies of public images: their registries have the digests.
     for (const { Name, Image } of Services) {
-      if (clusterImage(Image) || fromEngines.has(Image.split("@")[1])) use(Image, Name);
+      if (clusterImage(Image) || fromEngines.has(digestIn(Image))) use(Image, Name);
     }
   }
   return users;
@@ -95,7 +96,7 @@ export function ownImages(view: View): OwnImage[] {
       if (!image) continue;
       const others = found.get(image.Digest)?.services ?? [];
       found.set(image.Digest, {
-        name: name.replace(/@.*/, ""),
+        name: withoutDigest(name),
         digest: image.Digest,
         files: [...filesOf(view, image)],
         nodes: image.Nodes.filter((id) => parts.every(({ Nodes }) => Nodes.includes(id))),

@@ -1,6 +1,7 @@
 import { timeMs } from "@/src/model/meta.ts";
 import { repositoryOf } from "@/src/model/images/registry_login.ts";
 import { taggedImage } from "@/src/model/images/tagged_image.ts";
+import { digestIn, withoutDigest } from "@/src/model/images/image_digest.ts";
 
 /** An image, as the engine's API lists it. */
 export interface EngineImage {
@@ -57,8 +58,8 @@ const byFullName = (times: ReadonlyMap<string, number>): Map<string, number> =>
  */
 export function dispensable(images: readonly EngineImage[], facts: CleanupFacts): EngineImage[] {
   const { used, needed, pulled, nowMs } = facts;
-  const tags = new Set(needed.map((image) => fullName(image.split("@", 1)[0]!)));
-  const digests = new Set(needed.flatMap((image) => image.split("@")[1] ?? []));
+  const tags = new Set(needed.map((image) => fullName(withoutDigest(image))));
+  const digests = new Set(needed.flatMap((image) => digestIn(image) ?? []));
   const pulls = byFullName(pulled);
   const isOfPerson = pulledByPerson(facts);
   const found: { image: EngineImage; ms: number }[] = [];
@@ -72,7 +73,7 @@ export function dispensable(images: readonly EngineImage[], facts: CleanupFacts)
     // In containerd's store the id is the digest, and an earlier build has no other name.
     const isFree = !used.has(image.Id) && times.length > 0 && nowMs - ms > KEEP_MS &&
       !names.some(isOfPerson) && own.every((tag) => pulls.has(tag) && !tags.has(tag)) &&
-      ![image.Id, ...exact].some((name) => digests.has(name.split("@").at(-1)!));
+      ![image.Id, ...exact].some((name) => digests.has(digestIn(name) ?? name));
     if (isFree) found.push({ image, ms });
   }
   return found.sort((a, b) => a.ms - b.ms || (a.image.Id < b.image.Id ? -1 : 1))

@@ -13,6 +13,7 @@ import { checkStackName } from "@/src/core/stack/naming.ts";
 import { clusterImage } from "@/src/model/images/cluster_image.ts";
 import { obj, str } from "@/src/model/json.ts";
 import { managersKnowBuilds } from "../core/builds.ts";
+import { withoutDigest } from "@/src/model/images/image_digest.ts";
 
 /**
  * Images younger than this are not pruned. A deployment stores its images before it creates its
@@ -58,7 +59,7 @@ export const imageRoutes: readonly Route[] = [
       const { value: [{ image }, isKnown] } = await unaudited.read((view) =>
         [lookUpImage(view, Image), managersKnowBuilds(view)] as const
       );
-      const tag = clusterImage(Image.split("@", 1)[0]!)?.reference ?? "latest";
+      const tag = clusterImage(withoutDigest(Image))?.reference ?? "latest";
       const note = { stack, name: image.Name, tag, digest: image.Digest };
       if (isKnown) await unaudited.call("image.built", note, c.req.raw.signal);
       return c.body(null, 204);

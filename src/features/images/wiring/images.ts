@@ -35,6 +35,7 @@ import { isOnPath } from "@/src/base/installed.ts";
 import { helperProgram, isHelperName } from "../model/logins.ts";
 import { engineCopy, heldName } from "../model/engine_copy.ts";
 import { engineJson } from "@/src/adapters/docker/engine.ts";
+import { digestIn, withoutDigest } from "@/src/model/images/image_digest.ts";
 
 /**
  * Time limit for a Docker credential helper to return a registry login. Tasks on any node may be
@@ -185,7 +186,8 @@ export class OwnImages {
     { image, onlyHeld }: { readonly image: string; readonly onlyHeld: boolean },
     signal: AbortSignal,
   ): Promise<boolean> {
-    const [tag = "", digest = ""] = image.split("@");
+    const tag = withoutDigest(image);
+    const digest = digestIn(image) ?? "";
     const target = isDigest(digest) ? engineCopy(tag, digest) : undefined;
     if (!target) return false;
     const path = `/images/${encodeURIComponent(onlyHeld ? heldName(tag) : digest)}/json`;
