@@ -2,6 +2,7 @@ import { FleetError } from "@/src/base/errors.ts";
 import { agentOptions } from "./agent_flags.ts";
 import { parseHost } from "@/src/client/client.ts";
 import type { VerbContext } from "./verb.ts";
+import { AGAIN, poll } from "./poll.ts";
 
 /** An agent that does not answer within this time has failed to start. */
 const START_TIMEOUT_MS = 15_000;
@@ -34,14 +35,12 @@ export async function ensureAgent(context: VerbContext): Promise<boolean> {
     `No agent was running: started one in the background (pid ${agent.pid}, log ${agent.logFile}).`,
   );
   const deadline = env.now() + START_TIMEOUT_MS;
-  while (!await client.ping()) {
-    if (env.now() >= deadline) {
-      throw new FleetError(
-        "timeout",
-        `the agent did not answer within ${START_TIMEOUT_MS / 1000} s; its log is ${agent.logFile}`,
-      );
-    }
-    await env.sleep(POLL_MS);
-  }
-  return true;
+  return await poll(env, { everyMs: POLL_MS }, async () => {
+    if (await client.ping()) return true;
+    if (env.now() < deadline) return AGAIN;
+    throw new FleetError(
+      "timeout",
+      `the agent did not answer within ${START_TIMEOUT_MS / 1000} s; its log is ${agent.logFile}`,
+    );
+  });
 }

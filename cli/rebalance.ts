@@ -4,6 +4,7 @@ import { interruptible } from "./interruptible.ts";
 import { settledNodes } from "./node/settled.ts";
 import type { VerbContext } from "./verb.ts";
 import { show } from "./show.ts";
+import { AGAIN, poll } from "./poll.ts";
 
 export type RebalanceFlags = FlagsOf<typeof addRebalanceFlags>;
 
@@ -52,13 +53,14 @@ export async function rebalance(
   env.stdout.write(
     `Moving up to ${MovesPerMinute} tasks per minute; each new task starts before the old one stops.\n`,
   );
-  const done = await interruptible(env, async (signal) => {
-    const open = async () =>
-      (await client.get<RebalanceRequest[]>("/fleet/rebalance", { signal }))
-        .some((request) => request.ID === ID);
-    while (await open()) await env.sleep(POLL_MS, signal);
-    return true;
-  });
+  const done = await interruptible(
+    env,
+    (signal) =>
+      poll(env, { everyMs: POLL_MS, signal }, async () => {
+        const open = await client.get<RebalanceRequest[]>("/fleet/rebalance", { signal });
+        return open.some((request) => request.ID === ID) ? AGAIN : true;
+      }),
+  );
   print(done ? "Done." : "Moving continues in the background.");
 }
 

@@ -11,6 +11,7 @@ import { isImageReference } from "@/src/model/images/image_reference.ts";
 import { taggedImage } from "@/src/model/images/tagged_image.ts";
 import type { VerbContext } from "../verb.ts";
 import type { Project } from "./project.ts";
+import { AGAIN, poll } from "../poll.ts";
 
 const POLL_MS = 100;
 /** The time for this node to remove the containers that have stopped. */
@@ -67,7 +68,9 @@ async function removeNames(
       (await client.get<{ ImageID: string; Labels?: Record<string, string> }[]>(
         "/containers/json?all=1",
       )).filter(({ ImageID }) => ImageID === image.Id);
-    while ((await users()).some(isGoing) && env.now() < untilMs) await env.sleep(POLL_MS);
+    await poll(env, { everyMs: POLL_MS }, async () => {
+      if ((await users()).some(isGoing) && env.now() < untilMs) return AGAIN;
+    });
     const isFree = (await users()).length === 0 &&
       await client.remove(`/images/${name}`).catch(ignoreMissing).then(() => true, (error) => {
         if (error instanceof ApiError && error.status === 409) return false;

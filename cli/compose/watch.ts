@@ -4,14 +4,14 @@ import { filtersText } from "@/src/client/query.ts";
 import { stackFilter } from "@/src/features/stacks/records/client/stack_filter.ts";
 import { replicasOf } from "@/src/model/services/service.ts";
 import { isTerminal } from "@/src/model/tasks/task_state.ts";
-import { patiently } from "../patiently.ts";
 import type { VerbContext } from "../verb.ts";
 import { type Container, containersOf, tasksOf } from "./containers.ts";
 import type { Project, ProjectService } from "./project.ts";
 import { StackChanges } from "./stack_changes.ts";
 import { isOnlyCreated } from "@/src/model/containers/kept_containers.ts";
+import { poll } from "../poll.ts";
 
-const PATIENCE = { maxFailures: 120, pauseMs: 500 };
+const POLLING = { everyMs: 500, maxFailures: 120 };
 /** A look that takes longer is followed by a pause, so that a large stack keeps no manager busy. */
 const SLOW_LOOK_MS = 100;
 
@@ -68,7 +68,7 @@ export async function watch<T>(
   try {
     for (;;) {
       const beganMs = env.now();
-      const seen = await patiently(env, () => look(context, project, isCurrent), PATIENCE, signal);
+      const seen = await poll(env, { ...POLLING, signal }, () => look(context, project, isCurrent));
       const lookMs = env.now() - beganMs;
       signal.throwIfAborted();
       const isUndecided = seen.tasks.some(awaitsLeader);
@@ -77,7 +77,7 @@ export async function watch<T>(
         if (result !== undefined) return result;
         judgedMs = env.now();
       }
-      if (lookMs > SLOW_LOOK_MS) await env.sleep(Math.min(lookMs, PATIENCE.pauseMs), signal);
+      if (lookMs > SLOW_LOOK_MS) await env.sleep(Math.min(lookMs, POLLING.everyMs), signal);
       await changes.next(signal);
     }
   } finally {

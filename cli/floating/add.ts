@@ -1,6 +1,7 @@
 import { NotConvergedError } from "../exit_codes.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
 import { listFloating, namesOf } from "./listed.ts";
+import { AGAIN, poll } from "../poll.ts";
 
 const POLL_MS = 500;
 const MAX_POLLS = 60;
@@ -27,8 +28,9 @@ export const verb = defineVerb({
   },
 });
 
-async function untilHeld({ client, env, warn }: VerbContext, address: string): Promise<string> {
-  for (let polls = 0, steady = 0;; polls++) {
+function untilHeld({ client, env, warn }: VerbContext, address: string): Promise<string> {
+  let steady = 0;
+  return poll(env, { everyMs: POLL_MS }, async (polls) => {
     const found = (await listFloating(client)).find(({ Address }) => Address === address);
     const { Holders = [], Standby = [], Problem } = found ?? {};
     steady = Holders.length === 1 ? steady + 1 : 0;
@@ -43,6 +45,6 @@ async function untilHeld({ client, env, warn }: VerbContext, address: string): P
         `${address} was added, but does not work: ${Problem ?? "see fleet floating ls"}`,
       );
     }
-    await env.sleep(POLL_MS);
-  }
+    return AGAIN;
+  });
 }

@@ -13,6 +13,7 @@ import { withOwnLabel } from "@/src/model/labels/own_labels.ts";
 import type { PublicPorts } from "@/src/model/ports/node_mesh.ts";
 import { mayAsk } from "../confirm.ts";
 import { askPublicPorts, PUBLIC_PORTS_FLAG } from "../swarm/public_ports.ts";
+import { AGAIN, poll } from "../poll.ts";
 
 /** How long to wait for a new node to appear in the node list and report its name. */
 const KNOWN_TIMEOUT_MS = 30_000;
@@ -174,18 +175,18 @@ $sudo env ${keyed}sh "$folder/install.sh" --yes --unsigned --from "$folder/fleet
 }
 
 /** Stores the machine's SSH address as a label of its node. Returns the node's name. */
-async function remember(
+function remember(
   { client, env }: VerbContext,
   id: string,
   machine: string,
 ): Promise<string> {
   const deadline = env.now() + KNOWN_TIMEOUT_MS;
-  for (;; await env.sleep(POLL_MS)) {
+  return poll(env, { everyMs: POLL_MS }, async () => {
     const late = env.now() > deadline;
     try {
       const node = await getNode(client, id);
       // Wait for the node's name, which its agent reports in its first session.
-      if (!late && !node.Spec.Name && !node.Description?.Hostname) continue;
+      if (!late && !node.Spec.Name && !node.Description?.Hostname) return AGAIN;
       const Labels = withOwnLabel(node.Spec.Labels, SSH_LABEL, machine);
       await putNode(client, node, { ...node.Spec, Labels });
       return hostname(node);
@@ -193,6 +194,7 @@ async function remember(
       // Try again: the node is not listed yet, or its first status report caused a version
       // conflict.
       if (!(error instanceof ApiError) || late) throw error;
+      return AGAIN;
     }
-  }
+  });
 }

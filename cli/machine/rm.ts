@@ -12,6 +12,7 @@ import { defineVerb, type VerbContext } from "../verb.ts";
 import { findMachine, knownNodes } from "@/src/client/find_machine.ts";
 import { onMachine, SUDO } from "./ssh.ts";
 import { warnOfLeftData } from "../node/left_data.ts";
+import { AGAIN, poll } from "../poll.ts";
 
 /** Timeout for demoting a manager. A leader must transfer its leadership first. */
 const DEMOTE_TIMEOUT_MS = 60_000;
@@ -138,10 +139,9 @@ async function demote({ client, env, warn }: VerbContext, { ID }: ApiNode): Prom
       }
       throw error;
     });
-  while (await isManager()) {
-    if (env.now() > deadline) {
-      throw new FleetError("timeout", `${hostname(node)} is still a manager; try again`);
-    }
-    await env.sleep(POLL_MS);
-  }
+  await poll(env, { everyMs: POLL_MS }, async () => {
+    if (!await isManager()) return;
+    if (env.now() <= deadline) return AGAIN;
+    throw new FleetError("timeout", `${hostname(node)} is still a manager; try again`);
+  });
 }

@@ -5,11 +5,10 @@ import type { Renumbering } from "@/src/model/networks/renumbering.ts";
 import { confirm } from "../confirm.ts";
 import { NotConvergedError } from "../exit_codes.ts";
 import { interruptible } from "../interruptible.ts";
-import { patiently } from "../patiently.ts";
 import { defineVerb } from "../verb.ts";
+import { AGAIN, poll } from "../poll.ts";
 
-const POLL_MS = 500;
-const PATIENCE = { maxFailures: 60, pauseMs: POLL_MS };
+const POLLING = { everyMs: 500, maxFailures: 60 };
 /** The wait ends when no service has come back for this long. */
 const STUCK_MS = 5 * 60_000;
 const TELL_EVERY_MS = 3_000;
@@ -37,10 +36,10 @@ export const verb = defineVerb({
       body: { Subnet: subnet },
     });
     for (const warning of asked.Warnings) warn(`Warning: ${warning}`);
-    const isDone = !detach && await interruptible(env, async (signal) => {
+    const isDone = !detach && await interruptible(env, (signal) => {
       let [told, sinceMs] = ["", env.now()];
-      for (;;) {
-        const open = await patiently(env, () => awaited(client, Id, asked), PATIENCE, signal);
+      return poll(env, { ...POLLING, signal }, async () => {
+        const open = await awaited(client, Id, asked);
         if (open === undefined) return true;
         if (open !== told && env.now() - sinceMs >= TELL_EVERY_MS) {
           warn(`Waiting for ${open}`);
@@ -48,8 +47,8 @@ export const verb = defineVerb({
         } else if (env.now() - sinceMs > STUCK_MS) {
           throw new NotConvergedError(`${Name} still waits for ${open}: fleet doctor says why`);
         }
-        await env.sleep(POLL_MS, signal);
-      }
+        return AGAIN;
+      });
     });
     print(`${Name} ${isDone ? "has" : "is moving to"} the subnet ${asked.Subnet}`);
   },

@@ -7,11 +7,10 @@ import { shellWord } from "@/src/base/shell_words.ts";
 import { confirm } from "../confirm.ts";
 import { NotConvergedError } from "../exit_codes.ts";
 import { leavable } from "../jobs/follow.ts";
-import { patiently } from "../patiently.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
+import { AGAIN, poll } from "../poll.ts";
 
-const POLL_MS = 500;
-const PATIENCE = { maxFailures: 60, pauseMs: POLL_MS };
+const POLLING = { everyMs: 500, maxFailures: 60 };
 /** The wait ends when nothing has changed for this long. */
 const STUCK_MS = 5 * 60_000;
 const TELL_EVERY_MS = 3_000;
@@ -65,13 +64,8 @@ async function untilShared(
 ): Promise<void> {
   let told = "";
   let toldAtMs = env.now();
-  for (;;) {
-    const { Awaited } = await patiently(
-      env,
-      () => client.get<ShareProgress>(path),
-      PATIENCE,
-      signal,
-    );
+  await poll(env, { ...POLLING, signal }, async () => {
+    const { Awaited } = await client.get<ShareProgress>(path);
     if (Awaited.length === 0) return;
     const awaited = Awaited.join(", ");
     const silentMs = env.now() - toldAtMs;
@@ -82,6 +76,6 @@ async function untilShared(
     } else if (silentMs > STUCK_MS) {
       throw new NotConvergedError(`the cluster still waits for ${awaited}: see fleet doctor`);
     }
-    await env.sleep(POLL_MS, signal);
-  }
+    return AGAIN;
+  });
 }

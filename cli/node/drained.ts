@@ -2,7 +2,6 @@ import { compareText } from "@/src/base/compare_text.ts";
 import { readsProxyFolder } from "@/src/model/domains/proxy_folder.ts";
 import type { ApiNode, ApiTask } from "@/src/client/api_types.ts";
 import { interruptible } from "../interruptible.ts";
-import { patiently } from "../patiently.ts";
 import type { ApiClient } from "@/src/client/client.ts";
 import { NotConvergedError } from "../exit_codes.ts";
 import type { FlagsOf, FleetCommand } from "../fleet_command.ts";
@@ -20,13 +19,13 @@ import { tasksBefore, untilRunningAgain } from "../jobs/running_again.ts";
 import { dataNames } from "@/src/model/data/task_data.ts";
 import { putNode } from "./shared.ts";
 import { waitsForPerson } from "@/src/model/data/data_waits.ts";
+import { AGAIN, poll } from "../poll.ts";
 
 /** `timeout` is in nanoseconds. */
 export type WaitFlags = FlagsOf<typeof addWaitFlags>;
 
-const POLL_MS = 500;
 const MAX_ADDRESS_POLLS = 20;
-const PATIENCE = { maxFailures: 60, pauseMs: POLL_MS };
+const POLLING = { everyMs: 500, maxFailures: 60 };
 /** The wait ends once only tasks that need a person have held it up for this long. */
 const STUCK_MS = 5_000;
 const NS_PER_MS = 1e6;
@@ -74,10 +73,11 @@ export async function waitUntilDrained(
   let stuckSince: number | undefined;
   let leaving: ApiTask[] = [];
   const held = await interruptible(env, async (signal) => {
-    leaving = await patiently(env, () => tasksOfLeavingApps(context, nodeId), PATIENCE, signal);
-    for (;;) {
-      const left = await patiently(env, () => leftOn(client, nodeId), PATIENCE, signal);
-      if (left === "down" || left.length === 0) break;
+    const polling = { ...POLLING, signal };
+    leaving = await poll(env, polling, () => tasksOfLeavingApps(context, nodeId));
+    await poll(env, polling, async () => {
+      const left = await leftOn(client, nodeId);
+      if (left === "down" || left.length === 0) return;
       const stuck = left.find(({ isStuck }) => isStuck);
       if (stuck && !left.some(({ isStuck }) => isStuck === false)) {
         stuckSince ??= env.now();
@@ -89,8 +89,8 @@ export async function waitUntilDrained(
       if (sentence !== told) print(sentence);
       told = sentence;
       if (env.now() >= deadline) throw new NotConvergedError(`not drained in time: ${sentence}`);
-      await env.sleep(POLL_MS, signal);
-    }
+      return AGAIN;
+    });
     return await addressesLeft(context, nodeId, signal);
   });
   // This node may be the leader, which the moved apps need until they have started.
@@ -110,22 +110,18 @@ async function tasksOfLeavingApps(context: VerbContext, nodeId: string): Promise
 const stackOf = (task: ApiTask): string => task.Spec?.ContainerSpec?.Labels?.[STACK_LABEL] ?? "";
 
 /** Waits for the node's floating addresses to move, and returns those that stay. */
-async function addressesLeft(
+function addressesLeft(
   context: VerbContext,
   nodeId: string,
   signal: AbortSignal,
 ): Promise<string[]> {
-  for (let polls = 0;; polls++) {
-    const held = await patiently(
-      context.env,
-      () => heldBy(context.client, nodeId),
-      PATIENCE,
-      signal,
-    );
+  let answers = 0;
+  return poll(context.env, { ...POLLING, signal }, async () => {
+    const held = await heldBy(context.client, nodeId);
     const mayMove = held.some(({ Holders, Standby }) => Holders.length + Standby.length > 1);
-    if (!mayMove || polls >= MAX_ADDRESS_POLLS) return held.map(({ Address }) => Address);
-    await context.env.sleep(POLL_MS, signal);
-  }
+    if (!mayMove || answers++ >= MAX_ADDRESS_POLLS) return held.map(({ Address }) => Address);
+    return AGAIN;
+  });
 }
 
 /** A task or a whole app that is still on the node, and the reason. */

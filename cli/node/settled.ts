@@ -2,6 +2,7 @@ import type { ApiNode } from "@/src/client/api_types.ts";
 import { isPassing } from "@/src/client/client.ts";
 import { hostname } from "@/src/client/nodes.ts";
 import type { VerbContext } from "../verb.ts";
+import { AGAIN, poll } from "../poll.ts";
 
 /**
  * Timeout of {@link settledNodes}. After a leader change, each node is `unknown` until it
@@ -32,15 +33,14 @@ export async function settledNodes(
       } yet, as after a change of leader: waiting up to ${SETTLE_MS / 1000} s.`,
     );
   }
-  while (unknown(nodes).length > 0 && env.now() < deadline) {
-    await env.sleep(POLL_MS);
-    nodes = await client.get<ApiNode[]>("/nodes").catch((error) => {
-      // Keep the last list and poll again: the managers may be without a leader for a moment.
-      if (isPassing(error)) {
-        return nodes;
-      }
-      throw error;
-    });
-  }
-  return nodes;
+  return await poll(env, { everyMs: POLL_MS }, async (polls) => {
+    if (polls > 0) {
+      nodes = await client.get<ApiNode[]>("/nodes").catch((error) => {
+        // Keep the last list and poll again: the managers may be without a leader for a moment.
+        if (isPassing(error)) return nodes;
+        throw error;
+      });
+    }
+    return unknown(nodes).length > 0 && env.now() < deadline ? AGAIN : nodes;
+  });
 }

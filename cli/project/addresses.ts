@@ -18,6 +18,7 @@ import { floatingAddressFor } from "@/src/features/floating/model/held.ts";
 import { floatingIfAny } from "../floating/listed.ts";
 import type { VerbContext } from "../verb.ts";
 import { hasLocalMesh } from "@/src/model/ports/node_mesh.ts";
+import { AGAIN, poll } from "../poll.ts";
 
 /** A range of ports would fill the screen. */
 const MAX_PER_SERVICE = 8;
@@ -98,12 +99,13 @@ export async function untilServed(
 }
 
 /** Undefined if the manager cannot tell, as one of 0.3.0 cannot. */
-async function look(
+function look(
   { client, env }: Context,
   id: string,
   waits: boolean,
 ): Promise<Served | undefined> {
-  for (const beganMs = env.now();; await env.sleep(POLL_MS)) {
+  const beganMs = env.now();
+  return poll(env, { everyMs: POLL_MS }, async () => {
     const served = await client.get<Served>(`/fleet/services/${segment(id)}/served`)
       .catch((error: unknown) => error instanceof ApiError ? undefined : Promise.reject(error));
     if (!served || !waits) return served;
@@ -112,8 +114,8 @@ async function look(
       : [...served.Ports, ...served.Domains].some(({ State }) => State === "pending")
       ? PORT_WAIT_MS
       : 0;
-    if (env.now() - beganMs >= limitMs) return served;
-  }
+    return env.now() - beganMs >= limitMs ? served : AGAIN;
+  });
 }
 
 /** Only a served address is shown as a link. */

@@ -11,6 +11,7 @@ import { PROJECT_LABEL, SERVICE_LABEL, stackService } from "@/src/model/stacks/c
 import type { VerbContext } from "../verb.ts";
 import { oldContainers, type OldNetwork, oldNetworks } from "./compose_project.ts";
 import type { ProjectFlags } from "./project_flags.ts";
+import { AGAIN, poll } from "../poll.ts";
 
 const PROGRAMS = [["docker", "compose"], ["docker-compose"]] as const;
 /** The node releases a removed stack's ports and networks within this time. */
@@ -178,25 +179,27 @@ export async function startProject(
   const { client, env } = context;
   const untilMs = env.now() + RELEASE_MS;
   for (const { Name } of input.desired.networks) {
-    for (; env.now() < untilMs; await env.sleep(RETRY_MS)) {
+    await poll(env, { everyMs: RETRY_MS }, async () => {
+      if (env.now() >= untilMs) return;
       const found = await client.get<OldNetwork>(`/networks/${segment(Name)}`).catch(ignoreMissing);
-      if (found?.Name !== Name || found.Labels?.[PROJECT_LABEL]) break;
-    }
+      if (found?.Name === Name && !found.Labels?.[PROJECT_LABEL]) return AGAIN;
+    });
   }
   await createNetworks(context, input, subnets);
   if (!attempt) return true;
   // These policies would bring another image than the stack's.
   const renews = Object.values(input.file.services)
     .some(({ pull_policy: policy }) => policy === "always" || policy === "build");
-  for (;; await env.sleep(RETRY_MS)) {
+  const isUp = await poll(env, { everyMs: RETRY_MS }, async () => {
     const said = await attempt([
       "up",
       "-d",
       ...renews && !isFirstVersion ? ["--pull", "missing"] : [],
     ]);
-    if (said === undefined) break;
-    if (!PORT_TAKEN.test(said) || env.now() > untilMs) return false;
-  }
+    if (said === undefined) return true;
+    return PORT_TAKEN.test(said) && env.now() <= untilMs ? AGAIN : false;
+  });
+  if (!isUp) return false;
   await client.remove(`/images/${PLACEHOLDER}`).catch(() => {});
   return true;
 }

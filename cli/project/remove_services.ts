@@ -17,6 +17,7 @@ import { labelled } from "./compose_project.ts";
 import { followJob, leavable } from "../jobs/follow.ts";
 import { deploymentJob } from "../stack/follow.ts";
 import { dependencyGroups } from "@/src/model/services/dependencies.ts";
+import { AGAIN, poll } from "../poll.ts";
 
 /** The node frees the names within a moment, so the pause begins short and grows. */
 const [FIRST_PAUSE_MS, MAX_PAUSE_MS] = [20, 500];
@@ -77,7 +78,13 @@ export async function removeServices(
   const beganMs = env.now();
   const pauseMs = () =>
     Math.min(MAX_PAUSE_MS, FIRST_PAUSE_MS + Math.floor((env.now() - beganMs) / 20));
-  for (; env.now() < beganMs + STOP_MS; await env.sleep(pauseMs())) {
+  return await poll(env, { everyMs: pauseMs }, async () => {
+    if (env.now() >= beganMs + STOP_MS) {
+      throw new FleetError(
+        "timeout",
+        `tasks of ${stack} have not stopped: see "fleet stack ps ${stack}"`,
+      );
+    }
     type Listed = { Labels: Record<string, string>; Names?: string[]; State?: string };
     const found = await labelled<Listed>(
       client,
@@ -91,14 +98,12 @@ export async function removeServices(
       (PROJECT_LABEL in Labels &&
         [labelledName(Labels), Labels["com.docker.swarm.task.name"]].includes(Names?.[0]?.slice(1)))
     ).flatMap(({ Labels }) => Labels["com.docker.swarm.service.id"] ?? []);
-    if (left.some((id) => names.length === 0 || ids.includes(id))) continue;
+    if (left.some((id) => names.length === 0 || ids.includes(id))) return AGAIN;
     // A node with release 0.4.0 frees them last.
     const held = `${PLACEHOLDER_LABEL}=${stack}`;
-    if (names.length === 0 && (await labelled(client, "/containers/json", held, true))[0]) continue;
+    if (names.length === 0 && (await labelled(client, "/containers/json", held, true))[0]) {
+      return AGAIN;
+    }
     return { ...begun, services: all.filter(({ ID }) => ids.includes(ID)) };
-  }
-  throw new FleetError(
-    "timeout",
-    `tasks of ${stack} have not stopped: see "fleet stack ps ${stack}"`,
-  );
+  });
 }

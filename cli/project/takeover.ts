@@ -14,6 +14,7 @@ import { spareVolumes } from "./spare_volumes.ts";
 import { habitLines, takeoverOf } from "./takeover_plan.ts";
 import { NO_TAKEOVER, readTakeover, type Takeover, writeTakeover } from "./takeover_record.ts";
 import { awaitJob, type followJob } from "../jobs/follow.ts";
+import { AGAIN, poll } from "../poll.ts";
 
 /** The node releases a removed stack's ports and networks within this time. */
 const RELEASE_MS = 30_000;
@@ -100,20 +101,21 @@ async function awaitNames(
   { containers }: Takeover,
 ): Promise<void> {
   type Listed = { Labels: Record<string, string>; Names?: string[] };
-  for (const untilMs = env.now() + RENAME_MS;; await env.sleep(RETRY_MS)) {
+  const untilMs = env.now() + RENAME_MS;
+  await poll(env, { everyMs: RETRY_MS }, async () => {
     const running = await labelled<Listed>(client, "/containers/json", `${PROJECT_LABEL}=${stack}`);
     const lacking = containers.filter(({ name }) =>
       running.some(({ Labels }) => labelledName(Labels) === name) &&
       !running.some(({ Names }) => Names?.includes(`/${name}`))
     ).map(({ name }) => name);
     if (lacking.length === 0) return;
-    if (env.now() < untilMs) continue;
-    return warn(
+    if (env.now() < untilMs) return AGAIN;
+    warn(
       `no container has the name ${
         lacking.join(" or ")
       } yet: in scripts, use "fleet compose exec SERVICE"`,
     );
-  }
+  });
 }
 
 /** Rethrows all errors but the answer with this status. */
@@ -225,12 +227,12 @@ async function restoreNetworks(
 
 async function persist({ env }: VerbContext, attempt: () => Promise<void>): Promise<void> {
   const untilMs = env.now() + RELEASE_MS;
-  for (;;) {
+  await poll(env, { everyMs: RETRY_MS }, async () => {
     try {
-      return await attempt();
+      await attempt();
     } catch (error) {
       if (env.now() >= untilMs) throw error;
+      return AGAIN;
     }
-    await env.sleep(RETRY_MS);
-  }
+  });
 }

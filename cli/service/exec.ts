@@ -14,6 +14,7 @@ import type { FlagsOf, FleetCommand } from "../fleet_command.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
 import { passStreams } from "./streams.ts";
 import { chooseTask } from "./task_choice.ts";
+import { AGAIN, poll } from "../poll.ts";
 
 /**
  * After the connection closes, the exit code is polled for up to two seconds. If the command is
@@ -141,41 +142,45 @@ export async function execIn(
 }
 
 /** Waits for a paused container, so that a nightly dump survives fleet's nightly backup. */
-async function createExec(
+function createExec(
   { client, env, warn }: VerbContext,
   container: string,
   reference: string,
   body: object,
 ): Promise<{ Id: string }> {
-  for (let waitedMs = 0;; waitedMs += FREEZE_POLL_MS) {
+  return poll(env, { everyMs: FREEZE_POLL_MS }, async (polls) => {
     try {
-      return await client.post(`/containers/${segment(container)}/exec`, { body });
+      return await client.post<{ Id: string }>(`/containers/${segment(container)}/exec`, { body });
     } catch (error) {
       // Only the engine's wording tells a paused container from a stopped one.
       const isPaused = error instanceof ApiError && error.message.includes(" is paused");
-      if (!isPaused || waitedMs >= FREEZE_WAIT_MS) throw error;
+      if (!isPaused || polls * FREEZE_POLL_MS >= FREEZE_WAIT_MS) throw error;
     }
-    if (waitedMs === 0) {
+    if (polls === 0) {
       const seconds = FREEZE_WAIT_MS / 1000;
       warn(`${reference} is paused, perhaps for a backup or a copy: waiting up to ${seconds} s`);
     }
-    await env.sleep(FREEZE_POLL_MS);
-  }
+    return AGAIN;
+  });
 }
 
 /** The command's exit code. The engine may report it a moment after the streams end. */
-async function exitCode(
+function exitCode(
   client: ApiClient,
   env: CliEnvironment,
   path: string,
   reference: string,
 ): Promise<number> {
-  for (let look = 1; look <= EXIT_LOOKS; look++) {
+  return poll(env, { everyMs: EXIT_WAIT_MS }, async (polls) => {
+    if (polls >= EXIT_LOOKS) {
+      throw new FleetError(
+        "unavailable",
+        `the connection to ${reference} ended before the command`,
+      );
+    }
     const { ExitCode, Running } = await client.get<
       { ExitCode?: number | null; Running?: boolean }
     >(`${path}/json`);
-    if (!Running && typeof ExitCode === "number") return ExitCode;
-    await env.sleep(EXIT_WAIT_MS);
-  }
-  throw new FleetError("unavailable", `the connection to ${reference} ended before the command`);
+    return !Running && typeof ExitCode === "number" ? ExitCode : AGAIN;
+  });
 }

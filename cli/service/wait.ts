@@ -1,6 +1,5 @@
 import type { ApiNode, ApiService, ApiTask } from "@/src/client/api_types.ts";
 import { interruptible } from "../interruptible.ts";
-import { patiently } from "../patiently.ts";
 import type { ApiClient } from "@/src/client/client.ts";
 import { NotConvergedError } from "../exit_codes.ts";
 import { filtersText, segment } from "@/src/client/query.ts";
@@ -9,10 +8,11 @@ import { progressDisplay } from "../render/progress_display.ts";
 import { INITIAL_PROGRESS, type Observation, type Outcome } from "../render/progress_state.ts";
 import type { VerbContext } from "../verb.ts";
 import { DataWatch } from "./data_watch.ts";
+import { AGAIN, poll } from "../poll.ts";
 
 /** Time between polls, as in Docker's client. */
 const POLL_MS = 200;
-const PATIENCE = { maxFailures: 75, pauseMs: POLL_MS };
+const POLLING = { everyMs: POLL_MS, maxFailures: 75 };
 
 export interface WaitOptions {
   readonly quiet?: boolean;
@@ -37,20 +37,21 @@ export async function waitForService(
   let display = options.quiet ? undefined : progressDisplay(env.stdout);
   let state = INITIAL_PROGRESS;
   const data = new DataWatch();
-  const outcome = await interruptible(env, async (signal) => {
-    while (state.outcome === undefined) {
-      const seen = await patiently(env, () => look(client, id, signal), PATIENCE, signal);
-      const { UpdateStatus: _, ...service } = seen.service;
-      state = stepProgress(state, options.stop ? { ...seen, service } : seen, env.now());
-      const reasons = state.outcome === undefined ? data.look(seen, env.now()) : [];
-      for (const text of reasons) context.warn(text);
-      // The display redraws its last lines, so it begins anew below the warnings.
-      if (display && reasons.length > 0) display = progressDisplay(env.stdout);
-      display?.show(state.lines);
-      if (state.outcome === undefined) await env.sleep(POLL_MS, signal);
-    }
-    return state.outcome;
-  });
+  const outcome = await interruptible(
+    env,
+    (signal) =>
+      poll(env, { ...POLLING, signal }, async () => {
+        const seen = await look(client, id, signal);
+        const { UpdateStatus: _, ...service } = seen.service;
+        state = stepProgress(state, options.stop ? { ...seen, service } : seen, env.now());
+        const reasons = state.outcome === undefined ? data.look(seen, env.now()) : [];
+        for (const text of reasons) context.warn(text);
+        // The display redraws its last lines, so it begins anew below the warnings.
+        if (display && reasons.length > 0) display = progressDisplay(env.stdout);
+        display?.show(state.lines);
+        return state.outcome ?? AGAIN;
+      }),
+  );
   if (!outcome) {
     if (!options.quiet) {
       context.print("Operation continuing in background.");

@@ -4,6 +4,7 @@ import type { ApiInfo, ApiNode } from "@/src/client/api_types.ts";
 import type { FailoverPlans } from "@/src/features/volumes/standby/model/failover_plan.ts";
 import type { VerbContext } from "../verb.ts";
 import { type OneOfTwo, workerText } from "./failover_texts.ts";
+import { AGAIN, poll } from "../poll.ts";
 
 const POLL_MS = 1_000;
 /** A manager needs some seconds to notice that the other one has just died. */
@@ -20,16 +21,17 @@ export async function checkIsManager({ client }: VerbContext): Promise<void> {
 }
 
 /** @throws FleetError unavailable if there is no leader, and this manager cannot become one */
-export async function readPlans({ client, env }: VerbContext): Promise<FailoverPlans> {
-  for (let polls = 0; polls < NOTICE_POLLS; polls++) {
+export function readPlans({ client, env }: VerbContext): Promise<FailoverPlans> {
+  return poll(env, { everyMs: POLL_MS }, async (polls) => {
+    if (polls >= NOTICE_POLLS) {
+      throw new FleetError(
+        "unavailable",
+        "the cluster has no leader, and other managers may still have one: see fleet recover, and then repeat this command",
+      );
+    }
     const plans = await client.get<FailoverPlans>("/fleet/failovers");
-    if (plans.Leader.Kind !== "missing") return plans;
-    await env.sleep(POLL_MS);
-  }
-  throw new FleetError(
-    "unavailable",
-    "the cluster has no leader, and other managers may still have one: see fleet recover, and then repeat this command",
-  );
+    return plans.Leader.Kind === "missing" ? AGAIN : plans;
+  });
 }
 
 /**
@@ -47,13 +49,14 @@ export async function continueAlone(context: VerbContext, { Own, Lost }: OneOfTw
     .find(({ ManagerStatus }) => ManagerStatus?.Reachability === "unreachable");
   await client.post("/swarm/init", { body: { ForceNewCluster: true } });
   print(`${Own} is the only manager now, and waits until ${Lost} counts as down`);
-  for (let polls = 0; polls < DOWN_POLLS; polls++) {
+  await poll(env, { everyMs: POLL_MS }, async (polls) => {
+    if (polls >= DOWN_POLLS) {
+      throw new FleetError(
+        "timeout",
+        `${Lost} answers again, so its stacks keep their data there: make it a manager again with fleet node promote ${Lost}`,
+      );
+    }
     const { Status } = await client.get<ApiNode>(`/nodes/${lost?.ID ?? Lost}`);
-    if (Status.State === "down") return;
-    await env.sleep(POLL_MS);
-  }
-  throw new FleetError(
-    "timeout",
-    `${Lost} answers again, so its stacks keep their data there: make it a manager again with fleet node promote ${Lost}`,
-  );
+    if (Status.State !== "down") return AGAIN;
+  });
 }

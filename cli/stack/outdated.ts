@@ -13,6 +13,7 @@ import { type ListShape, renderList } from "../render/list.ts";
 import { ago } from "../render/text.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
 import { show } from "../show.ts";
+import { AGAIN, poll } from "../poll.ts";
 
 const POLL_MS = 500;
 const MAX_POLLS = 600;
@@ -91,11 +92,13 @@ export async function checked(
     if (refresh || !["forbidden", "unavailable"].includes(kindOf(error))) throw error;
     return all;
   }
-  for (let poll = 0; poll < MAX_POLLS && waits(all = await read()); poll++) {
-    if (poll === 2) warn("Asking the registries…");
-    await env.sleep(POLL_MS);
-  }
-  return all;
+  return await poll(env, { everyMs: POLL_MS }, async (polls) => {
+    if (polls >= MAX_POLLS) return all;
+    all = await read();
+    if (!waits(all)) return all;
+    if (polls === 2) warn("Asking the registries…");
+    return AGAIN;
+  });
 }
 
 export function warnOfUnchecked({ warn }: VerbContext, all: readonly ServiceUpdates[]): void {

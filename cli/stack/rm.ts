@@ -32,6 +32,7 @@ import {
 } from "./left_data.ts";
 import { managersStack } from "./stack_details.ts";
 import { volumesOfFile } from "../project/file_volumes.ts";
+import { AGAIN, poll } from "../poll.ts";
 
 const POLL_MS = 300;
 const DEFAULT_TIMEOUT_NS = 120 * 1e9;
@@ -218,8 +219,8 @@ async function waitUntilGone(
 ): Promise<boolean> {
   const query = { filters: filtersText([], stackFilter(stack)) };
   const until = env.now() + timeoutMs;
-  return await interruptible(env, async (signal) => {
-    for (;;) {
+  return await interruptible(env, (signal) =>
+    poll(env, { everyMs: POLL_MS, signal }, async () => {
       const [tasks, networks] = await Promise.all([
         client.get<ApiTask[]>("/tasks", { query, signal }),
         client.get<ApiNetwork[]>("/networks", { query, signal }),
@@ -234,7 +235,6 @@ async function waitUntilGone(
         ];
         throw new FleetError("timeout", `timed out waiting for the removal of ${what.join(", ")}`);
       }
-      await env.sleep(POLL_MS, signal);
-    }
-  }) ?? false;
+      return AGAIN;
+    })) ?? false;
 }

@@ -9,6 +9,7 @@ import { defineVerb, type VerbContext } from "../verb.ts";
 import { rotationLines } from "./ca_progress.ts";
 import { addExternalCaFlag, type SettingsFlags, withCaFiles } from "./settings.ts";
 import { addJsonFlag, printJson } from "../json_flag.ts";
+import { AGAIN, poll } from "../poll.ts";
 
 interface Flags extends SettingsFlags {
   readonly rotate?: boolean;
@@ -112,17 +113,18 @@ function printRoot({ env, print }: VerbContext, swarm: ApiSwarm, format?: string
 async function waitForRotation(context: VerbContext, quiet: boolean): Promise<boolean> {
   const { client, env } = context;
   const display = quiet ? undefined : progressDisplay(env.stdout);
-  const finished = await interruptible(env, async (signal) => {
-    for (;;) {
-      const [swarm, nodes] = await Promise.all([
-        client.get<ApiSwarm>("/swarm"),
-        client.get<ApiNode[]>("/nodes"),
-      ]);
-      display?.show(await rotationLines(swarm, nodes));
-      if (!swarm.RootRotationInProgress) return true;
-      await env.sleep(POLL_MS, signal);
-    }
-  });
+  const finished = await interruptible(
+    env,
+    (signal) =>
+      poll(env, { everyMs: POLL_MS, signal }, async () => {
+        const [swarm, nodes] = await Promise.all([
+          client.get<ApiSwarm>("/swarm"),
+          client.get<ApiNode[]>("/nodes"),
+        ]);
+        display?.show(await rotationLines(swarm, nodes));
+        return swarm.RootRotationInProgress ? AGAIN : true;
+      }),
+  );
   if (finished) return true;
   context.print("Operation continuing in background.");
   context.print("Use `fleet node ls --format '{{.Hostname}} {{.TLSStatus}}'` to check progress.");

@@ -5,6 +5,7 @@ import { parseUint } from "../spec/values.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
 import { printLink } from "./link.ts";
 import { statusText } from "./status.ts";
+import { AGAIN, poll } from "../poll.ts";
 
 const WAIT_MS = 10_000;
 const LOOK_MS = 250;
@@ -58,15 +59,12 @@ export const verb = defineVerb({
 });
 
 /** Waits until every manager and the domain serve the dashboard, or for {@link WAIT_MS}. */
-async function settled({ client, env }: VerbContext): Promise<DashboardStatus> {
+function settled({ client, env }: VerbContext): Promise<DashboardStatus> {
   const untilMs = env.now() + WAIT_MS;
-  while (true) {
+  return poll(env, { everyMs: LOOK_MS }, async () => {
     const status = await client.get<DashboardStatus>("/fleet/ui");
     const isReady = !status.DomainProblem &&
       status.Managers.every(({ Fingerprint }) => Fingerprint);
-    if (isReady || env.now() >= untilMs) {
-      return status;
-    }
-    await env.sleep(LOOK_MS);
-  }
+    return isReady || env.now() >= untilMs ? status : AGAIN;
+  });
 }

@@ -13,6 +13,7 @@ import { defineVerb, type VerbContext } from "../verb.ts";
 import { type About, type Ask, askNode, type UpgradeArgs, upgradeOrder } from "./nodes.ts";
 import { hostname } from "@/src/client/nodes.ts";
 import { upgraded } from "./wait.ts";
+import { AGAIN, poll } from "../poll.ts";
 
 type Flags = FlagsOf<typeof define>;
 
@@ -183,13 +184,12 @@ const ANSWER_MS = 30_000;
 /**
  * Fetches the node's version information. Returns undefined if the node does not respond in time.
  */
-async function answers(env: CliEnvironment, ask: Ask): Promise<About | undefined> {
+function answers(env: CliEnvironment, ask: Ask): Promise<About | undefined> {
   const deadline = env.now() + ANSWER_MS;
-  while (true) {
+  return poll(env, { everyMs: POLL_MS }, async () => {
     const about = await ask.about().catch(noAnswer);
-    if (about || env.now() > deadline) return about;
-    await env.sleep(POLL_MS);
-  }
+    return about || env.now() > deadline ? about : AGAIN;
+  });
 }
 
 /**
@@ -238,7 +238,15 @@ async function quorumWithout(
 ): Promise<void> {
   if (!node.ManagerStatus) return;
   const deadline = env.now() + timeoutMs;
-  while (env.now() < deadline) {
+  await poll(env, { everyMs: POLL_MS }, async () => {
+    if (env.now() >= deadline) {
+      throw new FleetError(
+        "unavailable",
+        `${
+          hostname(node)
+        } is needed for a majority of the managers: start the other managers first`,
+      );
+    }
     const managers = (await client.get<ApiNode[]>("/nodes").catch(() => []))
       .filter(({ ManagerStatus }) => ManagerStatus);
     const others = managers.filter(({ ID, ManagerStatus }) =>
@@ -246,13 +254,8 @@ async function quorumWithout(
     ).length;
     // With one or two managers, any restart briefly loses the quorum, so waiting would not help.
     const unavoidable = managers.length === 1 || managers.length === 2;
-    if (unavoidable || others > managers.length / 2) {
-      return;
+    if (!unavoidable && others <= managers.length / 2) {
+      return AGAIN;
     }
-    await env.sleep(POLL_MS);
-  }
-  throw new FleetError(
-    "unavailable",
-    `${hostname(node)} is needed for a majority of the managers: start the other managers first`,
-  );
+  });
 }

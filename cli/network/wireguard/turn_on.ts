@@ -1,6 +1,7 @@
 import { FleetError } from "@/src/base/errors.ts";
 import type { VerbContext } from "../../verb.ts";
 import { type End, tunnelEnds, tunnelSettings } from "./ends.ts";
+import { AGAIN, poll } from "../../poll.ts";
 
 /** Long enough to try each address of a node. Large clusters probe more slowly. */
 const TRIAL_MS = 45_000;
@@ -32,20 +33,20 @@ export async function turnWireguardOn(
   if (Carries) {
     return print(Mtu ? `WireGuard's MTU is at most ${Mtu}.` : "The nodes choose WireGuard's MTU.");
   }
-  for (let waitedMs = 0;; waitedMs += POLL_MS) {
+  await poll(env, { everyMs: POLL_MS }, async (polls) => {
     const ends = await tunnelEnds(client);
     const broken = ends.find(({ Problem }) => Problem);
     const why = broken ? `${broken.name}: ${broken.Problem}` : obstacle(ends);
-    if (!why) break;
-    if (broken || waitedMs >= TRIAL_MS + ends.length * TRIAL_MS_PER_NODE) {
+    if (!why) return;
+    if (broken || polls * POLL_MS >= TRIAL_MS + ends.length * TRIAL_MS_PER_NODE) {
       await client.request("DELETE", "/fleet/wireguard");
       throw new FleetError(
         "unavailable",
         `WireGuard stays off: ${why}; then run fleet network wireguard on`,
       );
     }
-    await env.sleep(POLL_MS);
-  }
+    return AGAIN;
+  });
   await client.request("POST", "/fleet/wireguard", { body: { ...body, Carries: true } });
   print(`WireGuard is on. Keep UDP port ${Port} open on at least one node that all others reach.`);
 }
