@@ -1,5 +1,5 @@
 import { networkInterfaces } from "node:os";
-import { existsSync, statfsSync } from "node:fs";
+import { existsSync, readdirSync, statfsSync } from "node:fs";
 import { textOrEmpty } from "../host/maybe_file.ts";
 
 /** Free and total bytes of the file system that contains `path`. */
@@ -31,15 +31,27 @@ export function mtuOf(address: string): number {
   return card !== undefined && Number(textOrEmpty(`/sys/class/net/${card}/mtu`)) || 1500;
 }
 
-/** For each kernel feature that networks and images need, reports whether the kernel has it. */
-export function kernelFeatures(): Readonly<Record<string, boolean>> {
+/**
+ * For each kernel feature that networks and images need, reports whether the kernel has it now.
+ * @param root the folder that has `proc` and `sys`, for tests
+ */
+export function kernelFeatures(root = ""): Readonly<Record<string, boolean>> {
   return {
-    ipForwarding: textOrEmpty("/proc/sys/net/ipv4/ip_forward").trim() === "1",
-    ipvs: existsSync("/proc/net/ip_vs"),
-    overlayfs: /\boverlay\b/.test(textOrEmpty("/proc/filesystems")),
-    bridge: existsSync("/sys/module/bridge") || existsSync("/proc/sys/net/bridge") ||
-      existsSync("/sys/class/net"),
+    ipForwarding: textOrEmpty(`${root}/proc/sys/net/ipv4/ip_forward`).trim() === "1",
+    ipvs: existsSync(`${root}/proc/net/ip_vs`),
+    overlayfs: /\boverlay\b/.test(textOrEmpty(`${root}/proc/filesystems`)),
+    bridge: hasBridges(root),
   };
+}
+
+/** A kernel with built-in bridges can lack the module's folder, so a bridge counts as proof too. */
+function hasBridges(root: string): boolean {
+  if (existsSync(`${root}/sys/module/bridge`) || existsSync(`${root}/proc/sys/net/bridge`)) {
+    return true;
+  }
+  const devices = `${root}/sys/class/net`;
+  return existsSync(devices) &&
+    readdirSync(devices).some((name) => existsSync(`${devices}/${name}/bridge`));
 }
 
 /** The version as `uname -r` prints it. */
