@@ -269,9 +269,9 @@ const GUARDED = {
 };
 const labelledFile = (labels: Record<string, string>, key = "web"): string =>
   `services: {${key}: {image: "app:1", labels: ${JSON.stringify(labels)}}}`;
-const routingOf = (world: World): Record<string, string> =>
+const routingOf = (world: World, key = "web"): Record<string, string> =>
   filterValues(
-    { ...world.container("web").Labels, ...world.spec("web").Labels },
+    { ...world.container(key).Labels, ...world.spec(key).Labels },
     (_, name) => /^(caddy|traefik)/.test(name),
   );
 
@@ -333,16 +333,24 @@ Deno.test("a renamed service gets no open domain in place of a login, unless the
 });
 
 Deno.test("a file can protect or open the new domain of a renamed service", async () => {
-  const files = [
-    fileWith(loginKey(BOB), "new.example.com:80", "app"),
-    fileWith(loginKey(""), "new.example.com:80", "app"),
-    fileWith("", "new.example.com:80,allow=everybody", "app"),
-    labelledFile({ ...GUARDED.Caddy("bob"), caddy: "new.example.com" }, "app"),
+  const Host = "new.example.com";
+  const site = { Host, Port: 80 };
+  const forCaddy = { ...GUARDED.Caddy("bob"), caddy: Host };
+  const cases = [
+    { file: fileWith(loginKey(BOB), `${Host}:80`, "app"), domains: [{ ...site, Logins: [BOB] }] },
+    { file: fileWith(loginKey(""), `${Host}:80`, "app"), domains: [site] },
+    {
+      file: fileWith("", `${Host}:80,allow=everybody`, "app"),
+      domains: [{ ...site, Allow: ["everybody"] }],
+    },
+    { file: labelledFile(forCaddy, "app"), domains: [], routing: forCaddy },
   ];
-  for (const file of files) {
+  for (const { file, domains, routing = {} } of cases) {
     await using world = await running();
     await world.fleet(SET_LOGIN);
     await up(world, file, "up --remove-orphans");
+    assert.deepEqual(domainsOf(world, "app"), domains, file);
+    assert.deepEqual(routingOf(world, "app"), routing, file);
   }
 });
 
