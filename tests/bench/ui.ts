@@ -15,7 +15,7 @@ import { launchBrowser } from "../browser/support/browser.ts";
 import { fakePasswords, noSignOn } from "../support/fake_access.ts";
 import { FakeCluster } from "../support/fake_cluster.ts";
 import { FEATURES } from "@/src/wiring/features.ts";
-import { logins } from "@/src/features/accounts/routes/log_in.ts";
+import { logins } from "@/src/features/accounts/handlers/log_in.ts";
 
 const TASKS = 5_000;
 const NODES = 100;

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import type { Browser, Page } from "playwright-core";
 import { bundleUi } from "@/scripts/bundle_ui.ts";
 import { fromRoot } from "@/scripts/run.ts";
-import { codeAt } from "@/src/features/accounts/routes/codes.ts";
+import { codeAt } from "@/src/features/accounts/handlers/codes.ts";
 import { OPEN_ID_CLIENT, openIdServer } from "../support/open_id_server.ts";
 import {
   check,

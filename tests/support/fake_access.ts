@@ -1,5 +1,5 @@
-import { type PasswordHasher, Passwords } from "@/src/features/accounts/routes/passwords.ts";
-import type { SignOnProvider } from "@/src/features/accounts/routes/sign_on_page.ts";
+import { type PasswordHasher, Passwords } from "@/src/features/accounts/handlers/passwords.ts";
+import type { SignOnProvider } from "@/src/features/accounts/handlers/sign_on_page.ts";
 
 /** Fake password hashes, because real ones take long to compute. */
 const HASHER: PasswordHasher = {

@@ -8,7 +8,7 @@ import { createUi } from "./app.ts";
 import { MAX_STREAMS } from "./event_stream.ts";
 import { LINK_LIFE_MS, SESSION_LIFE_MS, type UiRole, UiSessions } from "./sessions.ts";
 import { FEATURES } from "../../wiring/features.ts";
-import { logins } from "@/src/features/accounts/routes/log_in.ts";
+import { logins } from "@/src/features/accounts/handlers/log_in.ts";
 
 const HOST = "fleet.test:2380";
 const SAME = { origin: `http://${HOST}`, host: HOST, "sec-fetch-site": "same-origin" };

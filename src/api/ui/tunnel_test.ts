@@ -6,7 +6,7 @@ import { fakePasswords, noSignOn } from "@/tests/support/fake_access.ts";
 import { createUi } from "./app.ts";
 import { UiSessions } from "./sessions.ts";
 import { FEATURES } from "../../wiring/features.ts";
-import { logins } from "@/src/features/accounts/routes/log_in.ts";
+import { logins } from "@/src/features/accounts/handlers/log_in.ts";
 
 /** Deno's WebSocket constructor also accepts headers. */
 const Socket = WebSocket as unknown as new (

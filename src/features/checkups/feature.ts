@@ -28,7 +28,7 @@ export const checkups: Feature<Pick<Host, "node">> = {
     const { group, store, nodeId } = leader;
     const { signal } = group;
     const probe = async () => {
-      const { probeCluster, targetsOf } = await import("./routes/probe_cluster.ts");
+      const { probeCluster, targetsOf } = await import("./handlers/probe_cluster.ts");
       const targets = targetsOf(store, { ...node.managerState(), selfId: nodeId });
       return (await probeCluster(leader, targets, { signal, measuresDisks: false })).checks;
     };

@@ -9,9 +9,9 @@ import { startDomains } from "./leader/leader_domains.ts";
 import { PortWatch } from "./leader/port_watch.ts";
 import { problems } from "./core/problems.ts";
 import { domainRoutes } from "./routes/domains.ts";
-import { checkDomains, checkTakeOver } from "./routes/rights.ts";
+import { checkDomains, checkTakeOver } from "./core/rights.ts";
 import { dashboardRoutes } from "./routes/dashboard.ts";
-import { watchAccess } from "./routes/enforced_access.ts";
+import { watchAccess } from "./handlers/enforced_access.ts";
 import { beforeLevels, recordLeftOpen } from "./core/left_open.ts";
 
 export const domains: Feature<OwnProxy> = {

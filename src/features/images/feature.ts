@@ -7,7 +7,7 @@ import { dialLoopback } from "./adapters/loopback.ts";
 import { registerImageRoute } from "./leader/route.ts";
 import { imageRoutes } from "./routes/images.ts";
 import { registryRoutes } from "./routes/registries.ts";
-import { checkImages } from "./routes/rights.ts";
+import { checkImages } from "./core/rights.ts";
 import { findImage, ownImages } from "./core/catalogue.ts";
 import { builtFor } from "./core/builds.ts";
 import { sight } from "./core/sight.ts";

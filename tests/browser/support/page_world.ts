@@ -25,7 +25,7 @@ import { api } from "../../scenario/cluster_api.ts";
 import { cuttablePort } from "./cuttable_port.ts";
 import { levelsOf } from "@/src/model/levels.ts";
 import { FEATURES } from "@/src/wiring/features.ts";
-import { logins } from "@/src/features/accounts/routes/log_in.ts";
+import { logins } from "@/src/features/accounts/handlers/log_in.ts";
 import { advanceOperations } from "@/src/features/stacks/operations/core/records.ts";
 import { isStopped } from "@/src/model/services/stopped.ts";
 

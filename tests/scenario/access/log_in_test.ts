@@ -14,8 +14,8 @@ import { ManualClock } from "../../support/manual_clock.ts";
 import { api } from "../cluster_api.ts";
 import { FEATURES } from "@/src/wiring/features.ts";
 import { fleetRoutes } from "@/src/api/routes/fleet_routes.ts";
-import { logins } from "@/src/features/accounts/routes/log_in.ts";
-import { codeAt } from "@/src/features/accounts/routes/codes.ts";
+import { logins } from "@/src/features/accounts/handlers/log_in.ts";
+import { codeAt } from "@/src/features/accounts/handlers/codes.ts";
 
 const HOST = "fleet.test:2380";
 const SAME = { origin: `http://${HOST}`, host: HOST, "sec-fetch-site": "same-origin" };

@@ -1,6 +1,6 @@
 /** Tests which account a user gets after a login at the single sign-on provider. */
 import assert from "node:assert/strict";
-import { type SignOnProvider, SignOns } from "@/src/features/accounts/routes/sign_on_page.ts";
+import { type SignOnProvider, SignOns } from "@/src/features/accounts/handlers/sign_on_page.ts";
 import { ManualClock } from "../../support/manual_clock.ts";
 import { api } from "../cluster_api.ts";
 

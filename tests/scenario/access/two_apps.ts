@@ -9,7 +9,7 @@ import { UiSessions } from "@/src/api/ui/sessions.ts";
 import { answerConnection } from "@/src/base/http/answer.ts";
 import { STACK_LABEL } from "@/src/core/stack/naming.ts";
 import type { Transaction } from "@/src/core/store/transaction.ts";
-import { logins } from "@/src/features/accounts/routes/log_in.ts";
+import { logins } from "@/src/features/accounts/handlers/log_in.ts";
 import { DATA_LEVEL } from "@/src/model/data/volume.ts";
 import { levelsOf } from "@/src/model/levels.ts";
 import type { Service } from "@/src/model/services/service.ts";

@@ -7,7 +7,7 @@ import { ownLogin, type Person } from "@/src/model/access/person.ts";
 import type { RouteParts } from "@/src/api/routes/parts.ts";
 import { checkManagersAskCodes } from "../core/second_factor.ts";
 import { BASE32, SECRET_DIGITS } from "../model/totp.ts";
-import { checkCode, newRecoveryCodes, recoveryHash, stepOf } from "./codes.ts";
+import { checkCode, newRecoveryCodes, recoveryHash, stepOf } from "../handlers/codes.ts";
 
 const PasswordBody = obj({ Old: str, New: str, Code: opt(str) });
 const SECRET = new RegExp(`^[${BASE32}]{${SECRET_DIGITS}}$`);

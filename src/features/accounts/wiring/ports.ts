@@ -3,9 +3,9 @@ import type { Ports } from "@/src/features/node_part.ts";
 import type { BegunLogin } from "../adapters/open_id.ts";
 import { ScryptHasher } from "../adapters/password_hasher.ts";
 import type { Accounts } from "../node/accounts.ts";
-import { logins } from "../routes/log_in.ts";
-import { Passwords } from "../routes/passwords.ts";
-import type { SignOnProvider } from "../routes/sign_on_page.ts";
+import { logins } from "../handlers/log_in.ts";
+import { Passwords } from "../handlers/passwords.ts";
+import type { SignOnProvider } from "../handlers/sign_on_page.ts";
 
 export function ports(accounts: Accounts): Ports {
   const passwords = new Passwords(new ScryptHasher(), realClock);

@@ -12,7 +12,7 @@ export const checkupRoute = (witness: (signal: AbortSignal) => Witness): Route =
   route("POST /fleet/checkup", "Probe all nodes now, and list the cluster's problems", {
     async serve(c, { backend, unaudited }) {
       const { signal } = c.req.raw;
-      const { probeCluster, targetsOf } = await import("./probe_cluster.ts");
+      const { probeCluster, targetsOf } = await import("../handlers/probe_cluster.ts");
       const selfId = backend.localState().nodeId;
       const managers = async () => ({ ...await backend.managersHeard(signal), selfId });
       const before = await managers();

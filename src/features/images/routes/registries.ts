@@ -2,14 +2,14 @@ import { type Infer, obj, opt, str } from "@/src/model/json.ts";
 import { clusterOf } from "@/src/model/view.ts";
 import { type EngineFetch, targetOf } from "@/src/api/engine_fetch.ts";
 import { read } from "@/src/api/routes/read.ts";
-import { checkHelper } from "./credential_helper.ts";
+import { checkHelper } from "../calls/credential_helper.ts";
 import { askWithLogins, lookupLogins } from "@/src/api/routes/services/lookup_logins.ts";
 import { type Route, route } from "@/src/api/routes/route.ts";
 import { looseBoolean } from "@/src/api/routes/query.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import { loginKey } from "@/src/model/images/registry_login.ts";
 import { registryNamed } from "../model/logins.ts";
-import { checkImages } from "./rights.ts";
+import { checkImages } from "../core/rights.ts";
 
 const LoginBody = obj({ Server: str, Username: opt(str), Password: opt(str), Helper: opt(str) });
 
