@@ -1,10 +1,8 @@
-import { nodeLink } from "@/src/api/node_answer.ts";
 import { FleetError } from "@/src/base/errors.ts";
-import { callNode } from "@/src/model/calls/call_node.ts";
+import { callNode, type RequestLink } from "@/src/model/calls/call_node.ts";
 import { nodeName } from "@/src/model/nodes/node.ts";
 import { IMAGE_CALLS } from "../model/image_calls.ts";
 import { helperProgram, isHelperName } from "../model/logins.ts";
-import type { Backend } from "@/src/api/backend.ts";
 
 /**
  * Checks that the credential helper is installed on every manager, because any manager can become
@@ -13,19 +11,21 @@ import type { Backend } from "@/src/api/backend.ts";
  * @throws FleetError conflict, naming the managers without the program
  */
 export async function checkHelper(
-  backend: Backend,
+  link: RequestLink,
   helper: string,
   signal: AbortSignal,
 ): Promise<void> {
   if (!isHelperName(helper)) return;
-  const { value: managers } = await backend.read((view) =>
-    [...view.all("node")].filter(({ Role, Status }) =>
-      Role === "manager" && Status.State !== "down"
-    )
+  const { value: managers } = await link.read(
+    (view) =>
+      [...view.all("node")].filter(({ Role, Status }) =>
+        Role === "manager" && Status.State !== "down"
+      ),
+    signal,
   );
   const lacks = async (nodeId: string) => {
     const { Installed } = await callNode(
-      nodeLink(backend),
+      link,
       nodeId,
       IMAGE_CALLS["credential-helper"],
       { name: helper },

@@ -10,6 +10,7 @@ import { FleetError } from "@/src/base/errors.ts";
 import { loginKey } from "@/src/model/images/registry_login.ts";
 import { registryNamed } from "../model/logins.ts";
 import { checkImages } from "../core/rights.ts";
+import { nodeLink } from "@/src/api/node_answer.ts";
 
 const LoginBody = obj({ Server: str, Username: opt(str), Password: opt(str), Helper: opt(str) });
 
@@ -33,8 +34,9 @@ export const registryRoutes: readonly Route[] = [
     body: [LoginBody, "login"],
     query: { check: looseBoolean },
     async serve(c, { backend, engine, body: login, query }) {
-      if (login.Helper !== undefined) await checkHelper(backend, login.Helper, c.req.raw.signal);
-      else if (query.check) await checkLogin(engine, login, c.req.raw.signal);
+      if (login.Helper !== undefined) {
+        await checkHelper(nodeLink(backend), login.Helper, c.req.raw.signal);
+      } else if (query.check) await checkLogin(engine, login, c.req.raw.signal);
       await backend.call("registry.login", { login }, c.req.raw.signal);
       return c.body(null, 200);
     },
