@@ -11,6 +11,7 @@ import { isStopped } from "@/src/model/services/stopped.ts";
 import type { View } from "@/src/model/view.ts";
 import type { StackRecord, StackState } from "../../model/stack_backup.ts";
 import { stateOf } from "./stack_state.ts";
+import { withShortDigest } from "@/src/model/images/image_digest.ts";
 
 /** One line for each service that is in the backup or runs now. */
 export function serviceLines(view: View, { Stack: stack, State: saved }: StackRecord): string[] {
@@ -51,7 +52,7 @@ function staysEnded(spec: ServiceSpec, saved: StackState): boolean {
 
 /** The service's image, with its digest cut to 12 digits. */
 const imageText = (spec: ServiceSpec): string =>
-  (spec.TaskTemplate?.ContainerSpec?.Image ?? "").replace(/(@sha256:.{12}).*/, "$1");
+  withShortDigest(spec.TaskTemplate?.ContainerSpec?.Image);
 
 /** One warning for each secret or config whose value has changed since the backup. */
 export function fileWarnings(view: View, saved: StackState): string[] {

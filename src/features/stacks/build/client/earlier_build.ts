@@ -8,6 +8,7 @@ import { isOlder } from "@/src/base/versions.ts";
 import type { ApiClient } from "@/src/client/client.ts";
 import type { Builder } from "./choose_builder.ts";
 import { clusterImage } from "@/src/model/images/cluster_image.ts";
+import { withoutDigest } from "@/src/model/images/image_digest.ts";
 
 /**
  * The oldest engine version that may use the cache of an earlier build. Some older engines build
@@ -115,7 +116,7 @@ async function onlyManifest(
 export async function cacheArguments(agent: ApiClient, image: string): Promise<string[]> {
   const earlier = await earlierBuild(agent, image);
   // Pin the digest. Given only a tag, the engine would use its local image, which can be outdated.
-  const from = earlier ? ["--cache-from", `${image.split("@", 1)[0]}@${earlier.digest}`] : [];
+  const from = earlier ? ["--cache-from", `${withoutDigest(image)}@${earlier.digest}`] : [];
   return ["--build-arg", "BUILDKIT_INLINE_CACHE=1", ...from];
 }
 

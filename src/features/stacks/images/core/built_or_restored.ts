@@ -12,6 +12,7 @@ import { type Distribution, pinnedSpec } from "@/src/model/images/pinned_image.t
 import { taggedImage } from "@/src/model/images/tagged_image.ts";
 import type { DeployRequest } from "../../request/model/request.ts";
 import type { Version } from "../../records/model/stack.ts";
+import { digestIn, withoutDigest } from "@/src/model/images/image_digest.ts";
 
 /**
  * The service with the image that was just built, or else with its image in `rollbackTo`. Undefined
@@ -40,7 +41,8 @@ function imageInVersion(
 ): Distribution | undefined {
   const recorded = version?.Parts?.Services.find(({ Name }) => Name === service);
   if (!recorded) return undefined;
-  const [tag, digest] = recorded.Image.split("@");
+  const tag = withoutDigest(recorded.Image);
+  const digest = digestIn(recorded.Image);
   if (!digest || tag !== image) return undefined;
   const Platforms = recorded.Platforms.map((platform) => {
     const [os = "", architecture = ""] = platform.split("/");

@@ -12,6 +12,7 @@ import { updatedImages } from "@/src/features/updates/job/model/update.ts";
 import { clusterImage } from "@/src/model/images/cluster_image.ts";
 import { taggedImage } from "@/src/model/images/tagged_image.ts";
 import type { ObservedStack } from "@/src/core/stack/plan/plan.ts";
+import { digestIn, withoutDigest } from "@/src/model/images/image_digest.ts";
 
 /** What a stack runs and has run, as far as the choice of its images depends on it. */
 export interface ImageHistory {
@@ -95,9 +96,9 @@ export const changesTag = ({ next, last }: ImageChange): boolean => tagOf(next) 
  */
 export function areAlike(image: string, other: string): boolean {
   const haveDigests = image.includes("@") && other.includes("@");
-  if (haveDigests) return image.split("@")[1] === other.split("@")[1];
+  if (haveDigests) return digestIn(image) === digestIn(other);
   return tagOf(image) === tagOf(other);
 }
 
 /** The image as `name:tag`, without a digest. */
-export const tagOf = (image: string): string => taggedImage(image.split("@")[0]!);
+export const tagOf = (image: string): string => taggedImage(withoutDigest(image));

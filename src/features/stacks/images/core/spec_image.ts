@@ -1,11 +1,12 @@
 /** Reads and sets the image and the `pull_policy` in a service's spec. */
 import { settingLabels, settingsOf } from "@/src/model/containers/container_settings.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { digestIn } from "@/src/model/images/image_digest.ts";
 
 /** Whether `image` is a "pin" of the tag, which has the form `TAG@DIGEST`. */
 export const isPinOf = (image: string, tag: string): boolean => image.startsWith(`${tag}@`);
 
-export const digestInPin = (pin: string): string => pin.split("@")[1]!;
+export const digestInPin = (pin: string): string => digestIn(pin)!;
 
 export function withImage(spec: ServiceSpec, Image: string): ServiceSpec {
   const task = spec.TaskTemplate;

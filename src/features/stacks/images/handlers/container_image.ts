@@ -3,6 +3,7 @@ import type { ServicePlan } from "@/src/core/stack/plan/plan.ts";
 import { taggedImage } from "@/src/model/images/tagged_image.ts";
 import { imageOf } from "../core/spec_image.ts";
 import type { ImageSources } from "./image_sources.ts";
+import { withoutDigest } from "@/src/model/images/image_digest.ts";
 
 /** The image id of the service's container on this engine. Undefined if it has none here. */
 export async function imageOfContainer(
@@ -25,7 +26,7 @@ export async function imageOfContainer(
  */
 export async function restoreTag(service: ServicePlan, sources: ImageSources): Promise<void> {
   const image = imageOf(service.spec);
-  const tag = taggedImage(image.split("@", 1)[0]!);
+  const tag = taggedImage(withoutDigest(image));
   if (image !== imageOf(service.current?.Spec) || await sources.inspect(tag)) return;
   const isOnThisNode = await imageOfContainer(service, sources) !== undefined;
   if (isOnThisNode) await sources.pull(tag, service.spec);

@@ -18,6 +18,7 @@ import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { taggedImage } from "@/src/model/images/tagged_image.ts";
 import { storedManifests } from "@/src/features/images/model/engine_copy.ts";
 import type { DeployRequest } from "../../request/model/request.ts";
+import { digestIn, withoutDigest } from "@/src/model/images/image_digest.ts";
 
 const PULL_TIMEOUT_MS = 30 * 60_000;
 const ASK_TIMEOUT_MS = 30_000;
@@ -71,7 +72,7 @@ export class ImageSources {
 
   /** The logins to try at the image's registry: the person's (`given`) and the cluster's. */
   #logins(image: string) {
-    const given = this.#request.Folder?.Logins?.[image.split("@", 1)[0]!];
+    const given = this.#request.Folder?.Logins?.[withoutDigest(image)];
     return lookupLogins(this.#parts.own, given, this.#signal);
   }
 
@@ -209,7 +210,7 @@ export class ImageSources {
       const pulled = await this.#tryPull(image, platform);
       const { failure } = pulled;
       if (failure && (failure.status === TOO_MANY_REQUESTS || isPullLimit(failure.message))) {
-        throw pullLimitError(image.split("@", 1)[0]!);
+        throw pullLimitError(withoutDigest(image));
       }
       return pulled;
     });
@@ -279,7 +280,7 @@ export function digestOf(image: string, found: EngineImage | undefined): string 
   const repository = image.replace(/:[^/:]+$/, "").replace(/^(docker\.io\/)?(library\/)?/, "");
   const references = found?.RepoDigests ?? [];
   const isClusterCopy = (reference: string): boolean =>
-    reference === copyOf(`${image}@${reference.split("@")[1]}`);
+    reference === copyOf(`${image}@${digestIn(reference)}`);
   const fromRegistry = references.find((reference) => reference.startsWith(`${repository}@`));
-  return (fromRegistry ?? references.find(isClusterCopy))?.split("@")[1];
+  return digestIn(fromRegistry ?? references.find(isClusterCopy) ?? "");
 }

@@ -25,6 +25,7 @@ import { forced } from "@/src/model/services/service.ts";
 import type { Choice, Local } from "./image_choice.ts";
 import { knownDigest, lastingDigest } from "./lasting_digest.ts";
 import { isLaterThanContainer, isLaterThanPin, isTaggedAfter } from "./later_image.ts";
+import { withoutDigest } from "@/src/model/images/image_digest.ts";
 
 /**
  * Gives a service the engine's image of its tag, unless the service has run a later one. If the
@@ -133,7 +134,7 @@ async function withLaterImage(
 
 /** Whether the service runs the tag now, with or without a digest. */
 function runsTag(service: ServicePlan, tag: string): boolean {
-  return imageOf(service.current?.Spec).split("@", 1)[0] === tag;
+  return withoutDigest(imageOf(service.current?.Spec)) === tag;
 }
 
 /** The image that the service runs or has run last. An empty text if none is known. */

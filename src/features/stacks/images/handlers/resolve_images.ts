@@ -34,7 +34,7 @@ import {
   needsImageFirst,
   pullsNow,
 } from "../core/pull_rules.ts";
-import { withoutDigest } from "@/src/model/images/image_digest.ts";
+import { digestIn, withoutDigest } from "@/src/model/images/image_digest.ts";
 
 export class Images {
   readonly warnings: Set<string> = new Set();
@@ -137,7 +137,7 @@ export class Images {
     const { sources } = this.#work;
     const pinned = imageOf(spec);
     // In containerd's store, an image whose tag has moved has only its id, which is its digest.
-    if (await sources.inspect(pinned) || await sources.inspect(pinned.split("@").at(-1)!)) return;
+    if (await sources.inspect(pinned) || await sources.inspect(digestIn(pinned) ?? pinned)) return;
     let failure: PullFailure | undefined;
     let isListed = false;
     if (!hasPolicyNever(spec)) {
@@ -170,7 +170,7 @@ export class Images {
  * from the engine. Adding them would replace its tasks.
  */
 function withKnownPlatforms(found: Distribution, running: ServiceSpec | undefined): Distribution {
-  const isSame = running && imageOf(running).split("@")[1] === found.Descriptor?.digest;
+  const isSame = running && digestIn(imageOf(running)) === found.Descriptor?.digest;
   const hasPlatforms = running?.TaskTemplate?.Placement?.Platforms?.length;
   return isSame && !hasPlatforms ? { ...found, Platforms: [] } : found;
 }

@@ -26,6 +26,7 @@ import { appliedPlan, type CompletedPlan } from "./complete_plan.ts";
 import type { PlanInput } from "./plan_input.ts";
 import { type Rehearsal, rehearse } from "../../writes/core/rehearsal.ts";
 import { onCopies } from "../../project_files/core/planned_originals.ts";
+import { withoutDigest } from "@/src/model/images/image_digest.ts";
 
 /**
  * The most services whose placement is tried, because each try reads all other services. Further
@@ -147,7 +148,7 @@ function asSent(
   const spec = constraint
     ? withConstraints(service.spec, [...constraints, constraint])
     : service.spec;
-  const imageWithoutDigest = imageOf(spec).split("@", 1)[0]!;
+  const imageWithoutDigest = withoutDigest(imageOf(spec));
   const login = request.SendLogins ? request.Folder?.Logins?.[imageWithoutDigest] : undefined;
   if (!login) return { ...service, spec };
   // The login is stored in the spec, so even an unchanged service must be written.

@@ -21,6 +21,7 @@ import {
   type Watched,
   watchedTags,
 } from "./watched_services.ts";
+import { withoutDigest } from "@/src/model/images/image_digest.ts";
 
 const UNREADABLE_TAG =
   "its tag is no version that fleet can compare, so newer versions are not checked";
@@ -100,7 +101,7 @@ function whyIncomplete(
 /** Marks an update whose image the service has tried before, in a safe update that was undone. */
 function markIfUndone(update: Update, serviceName: string, facts: ClusterFacts): Update {
   const lastTry = facts.tried.get(serviceName)?.find(({ Image }) =>
-    update.Digest ? Image.endsWith(`@${update.Digest}`) : Image.split("@")[0] === update.Image
+    update.Digest ? Image.endsWith(`@${update.Digest}`) : withoutDigest(Image) === update.Image
   );
   return lastTry?.Undone ? { ...update, Undone: true } : update;
 }

@@ -13,6 +13,7 @@ import { taggedImage } from "@/src/model/images/tagged_image.ts";
 import type { View } from "@/src/model/view.ts";
 import { isFromEngine } from "@/src/features/images/model/engine_copy.ts";
 import { isVersion } from "./newer_versions.ts";
+import { digestIn, withoutDigest } from "@/src/model/images/image_digest.ts";
 
 /** With `false`, these tell Watchtower, Diun and WUD to ignore a container. */
 const OPT_OUTS = ["com.centurylinklabs.watchtower.enable", "diun.enable", "wud.watch"];
@@ -63,7 +64,8 @@ function watchedOf(view: View, service: Service): Watched | undefined {
   const reference = service.Spec.TaskTemplate?.ContainerSpec?.Image ?? "";
   if (service.Spec.Name === PROXY_NAME) return undefined;
   if (clusterImage(reference) || !isImageReference(reference)) return undefined;
-  const [image = "", digest = ""] = taggedImage(reference).split("@");
+  const image = withoutDigest(taggedImage(reference));
+  const digest = digestIn(reference) ?? "";
   const tag = tagOf(image);
   const wantsVersions = !isLabelOff(service, "diun.watch_repo");
   const filter = isVersion(tag) && wantsVersions

@@ -12,6 +12,7 @@ import { servicesOf } from "../../job/core/records.ts";
 import type { UpdateStatus } from "../../job/model/update.ts";
 import { checkOwnData } from "@/src/core/access/feature.ts";
 import type { DeploymentOrder } from "@/src/features/stacks/plan/model/deploy_arguments.ts";
+import { withoutDigest } from "@/src/model/images/image_digest.ts";
 
 type Writes = NonNullable<DeploymentOrder["writes"]>;
 
@@ -48,7 +49,7 @@ export function checkMaySchedule(view: View, person: Person | undefined, stack: 
   checkOwnData(view, person, stack, planUpdate(view, stack, []).Data);
   for (const { Spec } of servicesOf(view, stack)) {
     const { ContainerSpec: container, ...task } = Spec.TaskTemplate ?? {};
-    const Image = `${container?.Image?.split("@")[0]}@sha256:${"0".repeat(64)}`;
+    const Image = `${withoutDigest(container?.Image ?? "")}@sha256:${"0".repeat(64)}`;
     const TaskTemplate = { ...task, ContainerSpec: { ...container, Image } };
     allowedSpec(view, person, { ...Spec, TaskTemplate });
   }
