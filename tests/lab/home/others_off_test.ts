@@ -112,7 +112,6 @@ Deno.test("three managers, and a worker behind a router", (t) => {
           );
           for (const command of ["fleet status", "fleet doctor"]) {
             const said = await say(host, command);
-            console.log(`${host.name}$ ${command}\n${said}`);
             assert.match(
               said.replaceAll(/\s+/g, " "),
               /_db.*was cut off.*fleet recover(?! --dry-run)/,
@@ -122,7 +121,6 @@ Deno.test("three managers, and a worker behind a router", (t) => {
         }
         for (const command of ["fleet stack ps shop", "fleet service ls --filter name=shop"]) {
           const said = await say(h1, command);
-          console.log(said);
           assert.doesNotMatch(said, /Running \d|Running about|1\/1/i);
         }
       },

@@ -4,6 +4,7 @@ import { until } from "../../support/until.ts";
 import { DATA, HOME } from "../support/home_server/folders.ts";
 import { withHomeServer } from "../support/home_server/home_server.ts";
 import type { HomeHost } from "../support/home_server/home_host.ts";
+import type { StandbyState } from "@/src/model/stacks/standby_state.ts";
 
 const PROMISED_MS = 90_000;
 
@@ -67,6 +68,22 @@ Deno.test("a standby takes over", async (t) => {
       await untilRuns("shop", shopSpare, /^old\nold\n$/);
       assert.equal((await server.lab.containers("shop_db")).length, 1);
       assert.match(await h1.sh("fleet stack ps --no-trunc shop"), /the disk with .* has failed/);
+    });
+
+    await t.step("when the next disk drops off its cable, and is unmounted", async () => {
+      await until(
+        "the new standby is on the machine whose disk works",
+        async () => {
+          const state = await server.lab.get<StandbyState>("h1", "/fleet/stacks/shop/standby");
+          return state.State === "ready" && state.Node === notesSpare &&
+            state.Failover.Kind === "automatic";
+        },
+        PROMISED_MS,
+        1_000,
+      );
+      await server.host(shopSpare).sh(`xfs_io -x -c shutdown ${DATA}; umount -l ${DATA}`);
+      await untilRuns("shop", notesSpare, /^old\nold\nold\n$/);
+      assert.equal((await server.lab.containers("shop_db")).length, 1);
     });
 
     await t.step("with the old version, when the machine dies during a safe update", async () => {

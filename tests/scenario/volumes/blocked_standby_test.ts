@@ -37,6 +37,13 @@ Deno.test("a new standby passes over a node with a program at the app's port", a
   assert.equal(cluster.nodes(APP), "n3");
 });
 
+Deno.test("a new standby passes over a node whose data disk has failed", async () => {
+  const cluster = await new Cluster().up(APP);
+  cluster.withFailedDisk.add("n2");
+  await cluster.withStandby();
+  assert.equal(stateOf(cluster), "ready n3");
+});
+
 Deno.test("a standby leaves a blocked node, whose copy stays until the new one is whole", async () => {
   const cluster = await (await new Cluster().up(APP)).withStandby();
   cluster.portUsers = NGINX;

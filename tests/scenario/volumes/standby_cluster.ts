@@ -41,6 +41,7 @@ export class Cluster extends DataCluster {
   readonly withFreePorts = new Set<string>();
   /** By node id, a plain container that writes to the app's data there. */
   readonly strangers = new Map<string, string>();
+  readonly withFailedDisk = new Set<string>();
 
   constructor(nodes = ["n1", "n2", "n3"], managers = nodes) {
     super(nodes, "stay");
@@ -60,7 +61,9 @@ export class Cluster extends DataCluster {
 
   #answer(nodeId: string, path: string): unknown {
     if (path.startsWith("port-users")) return this.withFreePorts.has(nodeId) ? {} : this.portUsers;
-    if (path.startsWith("data-stranger")) return { name: this.strangers.get(nodeId) };
+    if (path.startsWith("data-stranger")) {
+      return { name: this.strangers.get(nodeId), hasDiskFailed: this.withFailedDisk.has(nodeId) };
+    }
     const image = new URLSearchParams(path.split("?")[1]).get("image")!;
     if (path.startsWith("image-store")) return nodeId === "n1" && this.local.delete(image);
     if (this.local.has(image) || this.lost.has(image)) {

@@ -39,6 +39,8 @@ import { leave, noteAllSent } from "../moves/adapters/moved_away.ts";
 import { openBackup } from "@/src/features/backups/restore/adapters/snapshot_source.ts";
 import type { Sources } from "../adapters/request_sources.ts";
 import { replaceCalls } from "./replace_calls.ts";
+import { onFailedDisks } from "../disks/adapters/failed_disks.ts";
+import { isFolder } from "@/src/model/data/task_data.ts";
 
 const LIST_TIMEOUT_MS = 15_000;
 const EXPIRE_EVERY_MS = 60 * 60_000;
@@ -199,6 +201,8 @@ export class OwnVolumes {
       "paused-containers": (_, { signal }) => volumes.pausedByPeople(signal),
       "data-tasks": ({ names }, { signal }) => volumes.data.taskIds(names, signal),
       "data-stranger": async ({ names }, { signal }) => {
+        const failed = await onFailedDisks(names.filter(isFolder));
+        if (failed.length > 0) return { hasDiskFailed: true };
         const name = await volumes.findStranger(names, signal);
         return name === undefined ? {} : { name };
       },

@@ -1,6 +1,7 @@
 /**
- * Asks nodes whether they are blocked for an app: a program listens at one of the app's ports, or a
- * plain container uses its data. The app could not start on such a node, and only the node knows.
+ * Asks nodes whether they are blocked for an app: a program listens at one of the app's ports, a
+ * plain container uses its data, or the disk for that data has failed. The app could not start on
+ * such a node, and only the node knows.
  */
 import type { NodeLink } from "@/src/model/calls/call_node.ts";
 import { type AppLoad, rankStandbyNodes } from "@/src/core/data/standby/standby_node.ts";
@@ -8,7 +9,7 @@ import { STACK_LABEL } from "@/src/core/data/location/task_data.ts";
 import type { StandbyNode } from "@/src/model/stacks/standby.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import type { View } from "@/src/model/view.ts";
-import { findStranger } from "@/src/features/volumes/jobs/calls/find_stranger.ts";
+import { isDataBlocked } from "@/src/features/volumes/jobs/calls/find_stranger.ts";
 import { findTakenPort } from "../../placement/calls/find_taken_port.ts";
 
 /** One search for a free node asks at most this many. */
@@ -17,7 +18,7 @@ const MAX_ASKED = 8;
 type Link = NodeLink & { readonly store: View };
 
 export interface Blockage {
-  /** A sentence about the program at the port. Absent if only a container is in the way. */
+  /** A sentence about the program at the port. Absent if only the data is blocked. */
   readonly takenPort: string | undefined;
 }
 
@@ -40,8 +41,8 @@ export async function findBlockage(
   const takenPort = await findTakenPort(link, { nodeId, tasks }, signal);
   if (takenPort !== undefined) return { takenPort };
   if (load.names.length === 0) return undefined;
-  const stranger = await findStranger(link, { nodeId, names: load.names }, signal);
-  return stranger === undefined ? undefined : { takenPort: undefined };
+  const isBlocked = await isDataBlocked(link, { nodeId, names: load.names }, signal);
+  return isBlocked ? { takenPort: undefined } : undefined;
 }
 
 /** The best free node for a standby whose node is blocked; undefined if the standby must stay. */

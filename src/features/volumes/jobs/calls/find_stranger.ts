@@ -7,17 +7,37 @@ import { knowsCall } from "@/src/model/calls/node_call.ts";
 import type { View } from "@/src/model/view.ts";
 import { DATA_CALLS } from "../model/data_calls.ts";
 
+type Link = NodeLink & { readonly store: View };
+
+interface DataOnNode {
+  readonly nodeId: string;
+  readonly names: readonly string[];
+}
+
 /**
  * The name of the first stranger. Undefined also if the node cannot tell, because the replacement of
  * the data checks again.
  */
 export async function findStranger(
-  link: NodeLink & { readonly store: View },
-  { nodeId, names }: { readonly nodeId: string; readonly names: readonly string[] },
+  link: Link,
+  data: DataOnNode,
   signal: AbortSignal,
 ): Promise<string | undefined> {
+  return (await askNode(link, data, signal))?.name;
+}
+
+/** Whether a stranger or a failed disk keeps the node from putting other data in that place. */
+export async function isDataBlocked(
+  link: Link,
+  data: DataOnNode,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const answer = await askNode(link, data, signal);
+  return answer?.name !== undefined || answer?.hasDiskFailed === true;
+}
+
+async function askNode(link: Link, { nodeId, names }: DataOnNode, signal: AbortSignal) {
   const call = DATA_CALLS["data-stranger"];
   if (!knowsCall(link.store.get("node", nodeId), call)) return undefined;
-  const answer = await callNode(link, nodeId, call, { names }, { signal }).catch(() => undefined);
-  return answer?.name;
+  return await callNode(link, nodeId, call, { names }, { signal }).catch(() => undefined);
 }

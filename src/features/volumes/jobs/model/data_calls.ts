@@ -211,8 +211,16 @@ export const DATA_CALLS = callTable("volumes", {
     args: obj({ names, examines: flag }),
     answer: CopyStates,
   },
-  /** The name of a running container that writes to some of the data, and belongs to no service. */
-  "data-stranger": { level: 6, timeoutMs, args: obj({ names }), answer: obj({ name: opt(str) }) },
+  /**
+   * The name of a running container that writes to some of the data, and belongs to no service.
+   * `hasDiskFailed` is set instead if the disk of one of the folders has failed.
+   */
+  "data-stranger": {
+    level: 6,
+    timeoutMs,
+    args: obj({ names }),
+    answer: obj({ name: opt(str), hasDiskFailed: opt(bool) }),
+  },
   /** The ids of the tasks that can write to the data. */
   "data-tasks": { level: 3, timeoutMs, args: obj({ names }), answer: list(str) },
   /** Fails unless each `name`, with this size, fits on the node under that name and as `to`. */
