@@ -1,5 +1,5 @@
 /** The registry login that a service's spec carries to the nodes. */
-import { ServiceSpec } from "../services/service_spec.ts";
+import type { ServiceSpec } from "../services/service_spec.ts";
 
 /**
  * Sets the spec's pull credentials to `auth`, or removes them. The workers get the credentials with

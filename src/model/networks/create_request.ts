@@ -1,7 +1,7 @@
 /** Docker's request to create a network, and the spec that follows from it. */
 import { FleetError } from "../../base/errors.ts";
 import { bool, type Infer, labels, list, obj, opt, str } from "../json.ts";
-import { IPAMConfig, type Network, type NetworkSpec } from "./network.ts";
+import { IPAMConfig, type NetworkSpec } from "./network.ts";
 
 /** The body of `POST /networks/create`. */
 export const CreateRequest = obj({
