@@ -6,7 +6,7 @@ import type {
   StackDataStatus,
   StackJob,
   StackResult,
-} from "@/src/features/backups/model/stack_backup.ts";
+} from "@/src/features/backups/records/model/stack_backup.ts";
 import { type JobName, type JobProgress, jobTitle } from "@/src/model/job.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";
 import type { MoveResult, Volume } from "@/src/model/data/volume.ts";

@@ -6,7 +6,7 @@ import {
   NEVER,
   type StackDataStatus,
   type StackResult,
-} from "@/src/features/backups/model/stack_backup.ts";
+} from "@/src/features/backups/records/model/stack_backup.ts";
 import { bytesText } from "../render/text.ts";
 import { errorLine, forEachReference, warnOfFailure } from "../several.ts";
 import { checkWhole, gapWarnings } from "../volume/backup_gaps.ts";
@@ -16,7 +16,7 @@ import { dataStatus, stackPath } from "./follow_data.ts";
 import { tasksBefore, untilRunningAfterBackup } from "../jobs/running_again.ts";
 import { followJob } from "../jobs/follow.ts";
 import { stackJob } from "../jobs/data_jobs.ts";
-import { lacksText } from "@/src/features/backups/restore/model/project_folder.ts";
+import { lacksText } from "@/src/features/backups/records/model/project_folder.ts";
 import { tellNextRun } from "../next_run.ts";
 
 export const verb = defineVerb({

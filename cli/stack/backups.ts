@@ -1,5 +1,5 @@
-import { lossNote } from "@/src/features/backups/save/model/losses.ts";
-import type { StackBackup } from "@/src/features/backups/model/stack_backup.ts";
+import { lossNote } from "@/src/features/backups/records/model/losses.ts";
+import type { StackBackup } from "@/src/features/backups/records/model/stack_backup.ts";
 import { addFormatFlags } from "../list_flags.ts";
 import { type ListShape, renderList } from "../render/list.ts";
 import { ago, timeText } from "../render/text.ts";
@@ -10,7 +10,7 @@ import { listTypedFiles } from "./backup_files.ts";
 import { planText } from "./backup.ts";
 import { dataStatus, stackPath } from "./follow_data.ts";
 import { checkedText } from "../volume/repository_check.ts";
-import { lacksText } from "@/src/features/backups/restore/model/project_folder.ts";
+import { lacksText } from "@/src/features/backups/records/model/project_folder.ts";
 import { show } from "../show.ts";
 
 const SHAPE: ListShape = {

@@ -1,7 +1,7 @@
 /** Prints the plans of `fleet stack backup`, `restore` and `move`. */
 import { FleetError } from "@/src/base/errors.ts";
 import { segment } from "@/src/client/query.ts";
-import type { StackDataStatus } from "@/src/features/backups/model/stack_backup.ts";
+import type { StackDataStatus } from "@/src/features/backups/records/model/stack_backup.ts";
 import type { VerbContext } from "../verb.ts";
 import type { StackDataPlan } from "@/src/features/volumes/jobs/model/stack_data.ts";
 

@@ -1,6 +1,6 @@
 import { FleetError } from "@/src/base/errors.ts";
 import type { Deployment } from "@/src/features/stacks/records/model/stack.ts";
-import type { StackRestoreAnswer } from "@/src/features/backups/model/stack_backup.ts";
+import type { StackRestoreAnswer } from "@/src/features/backups/records/model/stack_backup.ts";
 import { confirm } from "../confirm.ts";
 import { bytesText, timeText } from "../render/text.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";

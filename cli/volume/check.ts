@@ -1,4 +1,4 @@
-import type { Snapshot } from "@/src/features/backups/model/snapshot.ts";
+import type { Snapshot } from "@/src/features/backups/records/model/snapshot.ts";
 import { segment } from "@/src/client/query.ts";
 import { bytesText, timeText } from "../render/text.ts";
 import { warnOfFailure } from "../several.ts";

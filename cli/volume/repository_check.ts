@@ -5,8 +5,8 @@ import {
   affectedText,
   damageText,
   damageWayOut,
-} from "@/src/features/backups/checks/model/damage_words.ts";
-import type { CheckStatus, Damage } from "@/src/features/backups/checks/model/repository_check.ts";
+} from "@/src/features/backups/records/model/damage_words.ts";
+import type { CheckStatus, Damage } from "@/src/features/backups/records/model/repository_check.ts";
 import { leavable } from "../jobs/follow.ts";
 import { ago } from "../render/text.ts";
 import type { VerbContext } from "../verb.ts";

@@ -1,6 +1,6 @@
 import { FleetError } from "@/src/base/errors.ts";
 import { isReplica } from "@/src/model/data/volume_backup.ts";
-import type { PlannedRestore, Snapshot } from "@/src/features/backups/model/snapshot.ts";
+import type { PlannedRestore, Snapshot } from "@/src/features/backups/records/model/snapshot.ts";
 import { confirmOnTerminal } from "../confirm.ts";
 import { nodeReference } from "@/src/client/nodes.ts";
 import { bytesText, timeText } from "../render/text.ts";

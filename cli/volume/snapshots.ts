@@ -1,6 +1,6 @@
-import { lossNote } from "@/src/features/backups/save/model/losses.ts";
+import { lossNote } from "@/src/features/backups/records/model/losses.ts";
 import { isReplica } from "@/src/model/data/volume_backup.ts";
-import type { Snapshot } from "@/src/features/backups/model/snapshot.ts";
+import type { Snapshot } from "@/src/features/backups/records/model/snapshot.ts";
 import { addFormatFlags } from "../list_flags.ts";
 import { type ListShape, renderList } from "../render/list.ts";
 import { ago, bytesText, timeText } from "../render/text.ts";

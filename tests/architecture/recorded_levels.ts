@@ -1,5 +1,5 @@
 /** Each feature's `levels.txt` has a digest of its stored schemas for each of its levels. */
-import { StackRecord } from "@/src/features/backups/model/stack_backup.ts";
+import { StackRecord } from "@/src/features/backups/records/model/stack_backup.ts";
 import { levelOwners } from "@/src/model/levels.ts";
 import { FEATURES } from "@/src/wiring/features.ts";
 import { fromRoot } from "./source_files.ts";

@@ -1,4 +1,4 @@
-import type { BACKUP_CALLS } from "@/src/features/backups/model/backup_calls.ts";
+import type { BACKUP_CALLS } from "@/src/features/backups/repository/model/backup_calls.ts";
 import type { Infer } from "@/src/model/json.ts";
 
 type Args<Name extends keyof typeof BACKUP_CALLS> = Infer<typeof BACKUP_CALLS[Name]["args"]>;

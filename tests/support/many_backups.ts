@@ -7,7 +7,7 @@ import {
   type Key,
   packOf,
   seal,
-} from "@/src/features/backups/save/adapters/restic_format.ts";
+} from "@/src/features/backups/repository/adapters/restic_format.ts";
 import type { Restic } from "@/src/features/backups/repository/adapters/restic.ts";
 
 const DAY_MS = 24 * 3_600_000;

@@ -1,8 +1,8 @@
 import type { ListedVolume } from "@/src/features/volumes/inventory/model/volume_list.ts";
 import type { Volume } from "@/src/model/data/volume.ts";
 import type { JobResult, VolumeJob } from "@/src/model/data/volume_backup.ts";
-import { lossNote } from "@/src/features/backups/save/model/losses.ts";
-import type { Snapshot } from "@/src/features/backups/model/snapshot.ts";
+import { lossNote } from "@/src/features/backups/records/model/losses.ts";
+import type { Snapshot } from "@/src/features/backups/records/model/snapshot.ts";
 import { ApiFailure, getJson } from "../api.ts";
 import { bytes, dateTime } from "../format.ts";
 import { useLoaded, useParameter } from "../hooks.ts";

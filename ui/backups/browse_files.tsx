@@ -5,7 +5,7 @@ import {
   type BackupListing,
   SQLITE_ENDINGS,
 } from "@/src/features/backups/files/model/backup_files.ts";
-import type { StackBackup } from "@/src/features/backups/model/stack_backup.ts";
+import type { StackBackup } from "@/src/features/backups/records/model/stack_backup.ts";
 import { getJson, send } from "../api.ts";
 import { bytes, dateTime } from "../format.ts";
 import { useLoaded } from "../hooks.ts";

@@ -8,7 +8,7 @@ import {
   NO_RULES_TEXT,
   PROPOSED_KEEP,
 } from "@/src/features/backups/schedules/model/keep_words.ts";
-import type { PlannedRestore } from "@/src/features/backups/model/snapshot.ts";
+import type { PlannedRestore } from "@/src/features/backups/records/model/snapshot.ts";
 import { getJson, send } from "../api.ts";
 import { dateTime } from "../format.ts";
 import { useLoaded, useStore } from "../hooks.ts";

@@ -1,5 +1,5 @@
 import { useState } from "preact/hooks";
-import type { PlannedRestore } from "@/src/features/backups/model/snapshot.ts";
+import type { PlannedRestore } from "@/src/features/backups/records/model/snapshot.ts";
 import type { Recovery } from "@/src/model/problem.ts";
 import type { Way } from "@/src/model/tasks/wait.ts";
 import { getJson, send } from "../api.ts";

@@ -1,14 +1,14 @@
 /** A stack's data on its page: the last backup, the schedule, and the dialogs that act on all of it. */
 import { useState } from "preact/hooks";
-import { lossNote, unusual } from "@/src/features/backups/save/model/losses.ts";
-import { missingText } from "@/src/features/backups/save/model/missing_parts.ts";
+import { lossNote, unusual } from "@/src/features/backups/records/model/losses.ts";
+import { missingText } from "@/src/features/backups/records/model/missing_parts.ts";
 import { unaccepted, uncoveredText } from "@/src/features/backups/save/model/uncovered.ts";
 import {
   NEVER,
   type StackBackup,
   type StackDataStatus,
   type StackRestoreAnswer,
-} from "@/src/features/backups/model/stack_backup.ts";
+} from "@/src/features/backups/records/model/stack_backup.ts";
 import type { ListedVolume } from "@/src/features/volumes/inventory/model/volume_list.ts";
 import { getJson, isOperator, mayDeploy, send } from "../api.ts";
 import { ago, dateTime } from "../format.ts";
@@ -18,7 +18,7 @@ import { BrowseFiles } from "./browse_files.tsx";
 import { checkState, damagedCount } from "./check_state.ts";
 import { keptText, PlanBackups } from "./dialogs.tsx";
 import { SET_ASIDE, useOverwrite } from "./overwrite.tsx";
-import { lacksText } from "@/src/features/backups/restore/model/project_folder.ts";
+import { lacksText } from "@/src/features/backups/records/model/project_folder.ts";
 import type { StackDataPlan } from "@/src/features/volumes/jobs/model/stack_data.ts";
 import type { StackMoveAnswer } from "@/src/features/volumes/moves/model/stack_move.ts";
 

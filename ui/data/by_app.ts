@@ -1,5 +1,8 @@
 /** Sorts the cluster's data by app, and set-aside data by the operation that has left it. */
-import type { BackupSchedule, StackDataStatus } from "@/src/features/backups/model/stack_backup.ts";
+import type {
+  BackupSchedule,
+  StackDataStatus,
+} from "@/src/features/backups/records/model/stack_backup.ts";
 import type { ListedVolume } from "@/src/features/volumes/inventory/model/volume_list.ts";
 import type { App } from "../apps.ts";
 import {

@@ -1,4 +1,4 @@
-import type { BackupSchedule } from "@/src/features/backups/model/stack_backup.ts";
+import type { BackupSchedule } from "@/src/features/backups/records/model/stack_backup.ts";
 import { CRONJOB, isCronjob } from "@/src/model/services/schedule_labels.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { isStopped } from "@/src/model/services/stopped.ts";

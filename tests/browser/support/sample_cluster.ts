@@ -1,6 +1,6 @@
 /** Sample apps for an in-memory cluster, and faults that hit them. */
-import { CHECKS } from "@/src/features/backups/checks/model/repository_check.ts";
-import { ALL_STACKS } from "@/src/features/backups/model/stack_backup.ts";
+import { CHECKS } from "@/src/features/backups/records/model/repository_check.ts";
+import { ALL_STACKS } from "@/src/features/backups/records/model/stack_backup.ts";
 import { withStop } from "@/src/model/services/stopped.ts";
 import { DATA_MOVES } from "@/src/model/tasks/task.ts";
 import { clusterOf } from "@/src/model/view.ts";

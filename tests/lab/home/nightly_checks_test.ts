@@ -1,6 +1,6 @@
 /** Several nights of scheduled backups with a real restic, on an agent whose date the test sets. */
 import assert from "node:assert/strict";
-import type { CheckStatus } from "@/src/features/backups/checks/model/repository_check.ts";
+import type { CheckStatus } from "@/src/features/backups/records/model/repository_check.ts";
 import { quickRepository } from "../../support/quick_repository.ts";
 import { until } from "../../support/until.ts";
 import { HOME } from "../support/home_server/folders.ts";

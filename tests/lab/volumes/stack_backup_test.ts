@@ -3,7 +3,7 @@
  * leader.
  */
 import assert from "node:assert/strict";
-import type { StackDataStatus } from "@/src/features/backups/model/stack_backup.ts";
+import type { StackDataStatus } from "@/src/features/backups/records/model/stack_backup.ts";
 import { quickRepository } from "../../support/quick_repository.ts";
 import { until } from "../../support/until.ts";
 import type { ProblemList } from "@/src/model/problem.ts";

@@ -6,7 +6,7 @@ import { sortParts } from "@/src/features/backups/save/core/missing_parts.ts";
 import { noteNewestBackups } from "@/src/features/backups/recovery/core/recovered_backups.ts";
 import { planRestores } from "@/src/features/backups/restore/core/restore_plan.ts";
 import { stackProblems } from "@/src/features/backups/schedules/core/stack_backup_problems.ts";
-import type { Snapshot } from "@/src/features/backups/model/snapshot.ts";
+import type { Snapshot } from "@/src/features/backups/records/model/snapshot.ts";
 import { timeText } from "@/src/model/meta.ts";
 import { levelsUpTo } from "../../support/levels.ts";
 import { makeTask } from "../../support/make_task.ts";

@@ -9,7 +9,7 @@ import type {
   Damage,
   Inventory,
   ReadRound,
-} from "@/src/features/backups/checks/model/repository_check.ts";
+} from "@/src/features/backups/records/model/repository_check.ts";
 import { timeMs, timeText } from "@/src/model/meta.ts";
 import { clusterOf } from "@/src/model/view.ts";
 import { SHOP, stackDataWorld } from "../volumes/stack_data_world.ts";

@@ -13,7 +13,7 @@ import {
 import { dueFailovers } from "@/src/core/data/failover/failovers.ts";
 import { timeText } from "@/src/model/meta.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
-import type { PlannedRestore, Snapshot } from "@/src/features/backups/model/snapshot.ts";
+import type { PlannedRestore, Snapshot } from "@/src/features/backups/records/model/snapshot.ts";
 import { levelsUpTo } from "../../support/levels.ts";
 import { DataCluster } from "../../support/data_cluster.ts";
 import { dropJobs } from "@/src/features/volumes/jobs/core/drop_jobs.ts";

@@ -10,7 +10,7 @@ import { planRestores } from "@/src/features/backups/restore/core/restore_plan.t
 import { formerAddressOf } from "@/src/model/networks/former_addresses.ts";
 import { subnetOf } from "@/src/model/networks/network.ts";
 import { urgencyOf } from "@/src/features/backups/recovery/core/state_changes.ts";
-import type { PlannedRestore } from "@/src/features/backups/model/snapshot.ts";
+import type { PlannedRestore } from "@/src/features/backups/records/model/snapshot.ts";
 import { timeText } from "@/src/model/meta.ts";
 import { nodeRemoval } from "@/src/model/nodes/node_removal.ts";
 import { withStop } from "@/src/model/services/stopped.ts";

@@ -7,7 +7,7 @@ import { doubtVolumes } from "@/src/features/backups/recovery/core/doubt_volumes
 import { slotsOn } from "@/src/features/volumes/inventory/core/data_owners.ts";
 import { planRecovery } from "@/src/features/backups/recovery/core/recovery_plan.ts";
 import { beginAfterLoss } from "@/src/features/backups/recovery/core/total_loss.ts";
-import type { PlannedRestore, Snapshot } from "@/src/features/backups/model/snapshot.ts";
+import type { PlannedRestore, Snapshot } from "@/src/features/backups/records/model/snapshot.ts";
 import { timeText } from "@/src/model/meta.ts";
 import type { NodeData, VolumePolicy } from "@/src/model/data/volume.ts";
 import { DataCluster } from "../../support/data_cluster.ts";

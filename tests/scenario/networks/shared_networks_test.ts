@@ -12,10 +12,10 @@ import type {
   FoundNetwork,
   OwnContainer,
 } from "@/src/features/stacks/networks/model/local_network.ts";
-import { moveStandIns } from "@/src/features/backups/restore/core/saved_networks.ts";
-import { stateOf } from "@/src/features/backups/restore/core/stack_state.ts";
+import { moveStandIns } from "@/src/features/backups/save/core/saved_networks.ts";
+import { stateOf } from "@/src/features/backups/save/core/stack_state.ts";
 import { fileWrites, specsToCreate } from "@/src/features/backups/restore/core/state_writes.ts";
-import type { StackState } from "@/src/features/backups/model/stack_backup.ts";
+import type { StackState } from "@/src/features/backups/records/model/stack_backup.ts";
 import { subnetOf, withoutLength } from "@/src/model/networks/network.ts";
 import type { OverlaySupport } from "@/src/model/nodes/node.ts";
 import { clusterStatus } from "@/src/features/stacks/status/core/cluster_status.ts";

@@ -7,7 +7,7 @@ import { FLOATING_CALLS } from "@/src/features/floating/model/floating_calls.ts"
 import { IMAGE_CALLS } from "@/src/features/images/model/image_calls.ts";
 import { STACK_CALLS } from "@/src/features/stacks/model/stack_calls.ts";
 import { UPDATE_CALLS } from "@/src/features/updates/job/model/update_calls.ts";
-import { BACKUP_CALLS, STATE_CALLS } from "@/src/features/backups/model/backup_calls.ts";
+import { BACKUP_CALLS, STATE_CALLS } from "@/src/features/backups/repository/model/backup_calls.ts";
 import { CHECK_CALLS } from "@/src/features/backups/checks/model/check_calls.ts";
 import { FILE_CALLS } from "@/src/features/backups/files/model/file_calls.ts";
 import { DATA_CALLS } from "@/src/features/volumes/jobs/model/data_calls.ts";

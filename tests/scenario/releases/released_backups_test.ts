@@ -9,7 +9,7 @@ import { ClusterSnapshots } from "@/src/features/backups/recovery/adapters/clust
 import { NodeBackups } from "@/src/features/backups/adapters/node_backups.ts";
 import { recordSeal } from "@/src/features/backups/repository/adapters/record_seal.ts";
 import { snapshotSource } from "@/src/features/backups/restore/adapters/snapshot_source.ts";
-import { recordFrom } from "@/src/features/backups/model/stack_backup.ts";
+import { recordFrom } from "@/src/features/backups/records/model/stack_backup.ts";
 import { readBackup } from "@/src/roles/node/backup.ts";
 import { FEATURES } from "@/src/wiring/features.ts";
 import { needing } from "../../support/needs.ts";

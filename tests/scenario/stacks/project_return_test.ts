@@ -8,12 +8,12 @@ import { isEdited } from "@/src/features/backups/restore/adapters/edited_file.ts
 import { ProjectFolders } from "@/src/features/backups/restore/adapters/write_project.ts";
 import { returnProject } from "@/src/features/backups/restore/calls/write_project.ts";
 import { isTrusted, restoredFolder } from "@/src/features/backups/restore/core/project_trust.ts";
-import { stateOf } from "@/src/features/backups/restore/core/stack_state.ts";
+import { stateOf } from "@/src/features/backups/save/core/stack_state.ts";
 import { lacksOf } from "@/src/features/backups/save/leader/backup_lacks.ts";
 import { editedOriginals } from "@/src/features/stacks/project_files/calls/edited_originals.ts";
 import type { JobRun } from "@/src/features/backups/jobs/leader/job_run.ts";
-import { BACKUP_CALLS } from "@/src/features/backups/model/backup_calls.ts";
-import type { StackState } from "@/src/features/backups/model/stack_backup.ts";
+import { BACKUP_CALLS } from "@/src/features/backups/repository/model/backup_calls.ts";
+import type { StackState } from "@/src/features/backups/records/model/stack_backup.ts";
 import { IMAGE_REGISTRY } from "@/src/model/images/cluster_image.ts";
 import { decodeArgs } from "@/src/model/calls/node_call.ts";
 import { isMountable } from "@/src/model/project_files/originals.ts";

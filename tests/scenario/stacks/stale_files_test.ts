@@ -7,7 +7,7 @@ import { newTask } from "@/src/core/orchestrator/new_task.ts";
 import { listProblems } from "@/src/core/problems/list.ts";
 import { FileCheck } from "@/src/features/stacks/project_files/leader/stale_files.ts";
 import { isEdited } from "@/src/features/backups/restore/adapters/edited_file.ts";
-import { BACKUP_CALLS } from "@/src/features/backups/model/backup_calls.ts";
+import { BACKUP_CALLS } from "@/src/features/backups/repository/model/backup_calls.ts";
 import { decodeArgs } from "@/src/model/calls/node_call.ts";
 import { ManualClock } from "../../support/manual_clock.ts";
 import { World } from "./world.ts";

@@ -11,7 +11,7 @@ import {
   PIECE_CHARS,
   type StackBackup,
   type StackRecord,
-} from "@/src/features/backups/model/stack_backup.ts";
+} from "@/src/features/backups/records/model/stack_backup.ts";
 import { levelsOf } from "@/src/model/levels.ts";
 import { timeText } from "@/src/model/meta.ts";
 import type { Node } from "@/src/model/nodes/node.ts";

@@ -2,7 +2,7 @@
 import { aboutData } from "@/src/features/volumes/core/events.ts";
 import type { Applied, View } from "@/src/model/view.ts";
 import type { News } from "@/src/features/history/model/happening.ts";
-import { failureOf } from "../save/model/missing_parts.ts";
+import { failureOf } from "../records/model/missing_parts.ts";
 
 /** The history entries that one change of a stack's or a volume's record causes. */
 export function historyEntriesOfJobs(change: Applied<"backup" | "volume">, view: View): News[] {

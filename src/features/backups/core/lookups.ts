@@ -1,6 +1,6 @@
 /** What the list of volumes, and the search for a stack, get from the tables of backups. */
 import type { BackupLookups } from "@/src/features/volumes/inventory/core/backup_lookups.ts";
-import { volumeBackupCheck } from "../checks/model/volume_backup_check.ts";
+import { volumeBackupCheck } from "../records/model/volume_backup_check.ts";
 
 export const lookups: BackupLookups = {
   knowsStack: (view, stack) => view.get("backup", stack) !== undefined,

@@ -11,18 +11,18 @@ import {
 } from "../repository/core/repositories.ts";
 import { planBackups } from "../schedules/core/backup_plans.ts";
 import { endJob, progressJob } from "../jobs/core/volume_job_ends.ts";
-import { startJob } from "../jobs/core/volume_jobs.ts";
+import { startJob } from "./volume_jobs.ts";
 import type { BackupPlan, JobKind, JobResult, VolumeJob } from "@/src/model/data/volume_backup.ts";
 import type { PastTask } from "@/src/model/tasks/past_task.ts";
 import type { Handlers } from "@/src/core/control/feature.ts";
 import type { ServicesToRestore } from "@/src/features/stacks/versions/model/stack_lookups.ts";
 import type { NodesKey } from "../recovery/model/recovery.ts";
-import type { RestorePart } from "../model/snapshot.ts";
-import type { StackJob, StackResult } from "../model/stack_backup.ts";
-import { planStackBackups } from "../jobs/core/stack_backup_plan.ts";
+import type { RestorePart } from "../records/model/snapshot.ts";
+import type { StackJob, StackResult } from "../records/model/stack_backup.ts";
+import { planStackBackups } from "../schedules/core/stack_backup_plan.ts";
 import { endStackJob } from "../jobs/core/stack_job_ends.ts";
 import { progressStackJob } from "../jobs/core/stack_job_progress.ts";
-import { startStackBackup, startStackRestore } from "../jobs/core/stack_jobs.ts";
+import { startStackBackup, startStackRestore } from "../save/core/start_stack_backup.ts";
 import { findVolume } from "@/src/features/volumes/inventory/core/volume_records.ts";
 import { cancelling, type CancelMethod } from "@/src/core/control/jobs.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";
@@ -36,7 +36,7 @@ import {
   recordInventory,
   requestCheck,
 } from "../checks/core/check_records.ts";
-import type { Inventory, RepositoryCheck } from "../checks/model/repository_check.ts";
+import type { Inventory, RepositoryCheck } from "../records/model/repository_check.ts";
 import type { StackPart } from "@/src/features/volumes/jobs/model/stack_data.ts";
 
 interface Methods {

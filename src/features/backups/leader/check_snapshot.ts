@@ -5,7 +5,7 @@
 import { callNode } from "@/src/model/calls/call_node.ts";
 import type { CallProgress } from "@/src/model/calls/node_call.ts";
 import { repositoryAccess } from "../restore/core/restore_shares.ts";
-import { BACKUP_CALLS } from "../model/backup_calls.ts";
+import { BACKUP_CALLS } from "../repository/model/backup_calls.ts";
 import type { VolumeJob } from "@/src/model/data/volume_backup.ts";
 import { retrying } from "@/src/features/volumes/jobs/calls/job_link.ts";
 import type { JobRun } from "../jobs/leader/job_run.ts";

@@ -15,8 +15,8 @@ import { type JobRun, jobRun, RETRY_MS, type StackTools } from "../jobs/leader/j
 import { MendedParts } from "../save/leader/mended_parts.ts";
 import { noteFailure, type VolumeWork } from "@/src/features/volumes/jobs/leader/volume_work.ts";
 import type { CallWatch } from "@/src/model/calls/call_node.ts";
-import { REPAIR } from "../checks/model/damage_words.ts";
-import { currentCheck } from "../checks/model/repository_check.ts";
+import { REPAIR } from "../records/model/damage_words.ts";
+import { currentCheck } from "../records/model/repository_check.ts";
 import { removeOldBackups, type TidyRequest } from "./remove_old_backups.ts";
 import { type QueuedJob, queuedJob, queueOf } from "./queued_jobs.ts";
 import { type JobQueue, runStackJob, runVolumeJob } from "./run_one_job.ts";

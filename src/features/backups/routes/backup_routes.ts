@@ -5,20 +5,20 @@
  * If the managers do not know a volume yet, `ensureReported` asks the nodes for it.
  */
 import { backupTrouble, goodBackup } from "@/src/core/data/jobs/backup_state.ts";
-import { hasOwnHistories } from "../schedules/core/backup_nodes.ts";
+import { hasOwnHistories } from "../records/core/backup_nodes.ts";
 import { labels, obj, opt, str } from "@/src/model/json.ts";
 import { nodeName } from "@/src/model/nodes/node.ts";
 import { clusterOf, type View } from "@/src/model/view.ts";
 import type { RepositoryAccess } from "../repository/model/backup_repository.ts";
 import { KeepRules } from "@/src/model/data/volume_backup.ts";
-import { ALL_STACKS } from "../model/stack_backup.ts";
+import { ALL_STACKS } from "../records/model/stack_backup.ts";
 import { plainText } from "@/src/api/routes/query.ts";
 import { dataNameOf } from "@/src/features/volumes/inventory/routes/data_name.ts";
 import { ensureReported } from "@/src/features/volumes/inventory/routes/refresh_records.ts";
-import { chosenSnapshot, snapshotsOf } from "../repository/routes/read_repository.ts";
-import { changePassword } from "../repository/routes/repository_password.ts";
+import { chosenSnapshot, snapshotsOf } from "../repository/handlers/read_repository.ts";
+import { changePassword } from "../repository/handlers/repository_password.ts";
 import { keepsPasswords } from "../repository/core/repositories.ts";
-import { setRepository } from "../repository/routes/set_repository.ts";
+import { setRepository } from "../repository/handlers/set_repository.ts";
 import { nodeIdOf } from "../restore/routes/restore_routes.ts";
 import { type Route, route } from "@/src/api/routes/route.ts";
 import type { Volume } from "@/src/model/data/volume.ts";

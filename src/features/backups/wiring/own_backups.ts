@@ -14,7 +14,7 @@ import { FleetError } from "@/src/base/errors.ts";
 import { machineFamily, missingOf } from "@/src/base/installed.ts";
 import { installCommand, programsOf } from "@/src/base/programs.ts";
 import type { VolumeSupport } from "@/src/model/nodes/node.ts";
-import { BACKUP_CALLS, type BackupSubject } from "../model/backup_calls.ts";
+import { BACKUP_CALLS, type BackupSubject } from "../repository/model/backup_calls.ts";
 import type { DataGuard } from "@/src/features/volumes/guard/node/data_guard.ts";
 import type { Faults } from "@/src/base/faults.ts";
 import { inspectRepository } from "../checks/adapters/inspect.ts";

@@ -7,7 +7,7 @@ import type { SeededRandom } from "@/src/base/random.ts";
 import type { PartResult } from "@/src/features/volumes/replace/model/replacement.ts";
 import { decodeArgs } from "@/src/model/calls/node_call.ts";
 import type { NodeData } from "@/src/model/data/volume.ts";
-import type { Snapshot } from "@/src/features/backups/model/snapshot.ts";
+import type { Snapshot } from "@/src/features/backups/records/model/snapshot.ts";
 import type { BackupRequest } from "../../../support/backup_request.ts";
 import type { FakeExecutor } from "../../../support/fake_executor.ts";
 import type { Disk } from "./disk.ts";

@@ -4,7 +4,7 @@ import type { HttpAnswer } from "@/src/base/http/answer.ts";
 import { resultLines } from "@/src/base/http/result_lines.ts";
 import { decodeArgs } from "@/src/model/calls/node_call.ts";
 import { answer, type Host } from "../data/answers.ts";
-import { BACKUP_CALLS } from "@/src/features/backups/model/backup_calls.ts";
+import { BACKUP_CALLS } from "@/src/features/backups/repository/model/backup_calls.ts";
 import { DATA_CALLS } from "@/src/features/volumes/jobs/model/data_calls.ts";
 import type { Machine } from "./machine.ts";
 import { REPLACE_CALLS } from "@/src/features/volumes/replace/model/replace_calls.ts";

@@ -1,6 +1,6 @@
 /** The backups of whole stacks in the repository. `data/answers.ts` keeps their data. */
 import { timeText } from "@/src/model/meta.ts";
-import type { StackBackup } from "@/src/features/backups/model/stack_backup.ts";
+import type { StackBackup } from "@/src/features/backups/records/model/stack_backup.ts";
 
 export class Repository {
   /** The newest backup comes first. */

@@ -4,7 +4,7 @@
  * read, or a blob (a piece of data) that the repository's index lacks.
  */
 import { kindOf } from "@/src/base/errors.ts";
-import type { RepositoryReader } from "./repository_reader.ts";
+import type { RepositoryReader } from "../../repository/adapters/repository_reader.ts";
 import { checkFiles } from "./restic_check.ts";
 import { withStandIns } from "./stand_ins.ts";
 import { batches, type Query, search } from "./restic_find.ts";

@@ -9,10 +9,10 @@
  */
 import { FleetError, kindOf } from "@/src/base/errors.ts";
 import { shortResticId } from "../../repository/model/restic_ids.ts";
-import { type BadFile, MAX_DAMAGED } from "../model/repository_check.ts";
+import { type BadFile, MAX_DAMAGED } from "../../records/model/repository_check.ts";
 import { damagedAmong } from "./damaged_snapshots.ts";
 import type { OwnedBackup } from "./owned_backups.ts";
-import type { RepositoryReader } from "./repository_reader.ts";
+import type { RepositoryReader } from "../../repository/adapters/repository_reader.ts";
 import { unlistable } from "./unlistable_snapshots.ts";
 
 /** What the check has seen so far. */

@@ -7,7 +7,11 @@
  * repaired repository can still have damaged backups. `request.known` is the last check's result.
  */
 import type { Inspection } from "../model/check_calls.ts";
-import { type Damage, type DamagedBackups, MAX_DAMAGED } from "../model/repository_check.ts";
+import {
+  type Damage,
+  type DamagedBackups,
+  MAX_DAMAGED,
+} from "../../records/model/repository_check.ts";
 import type { ConfirmedDamage } from "./confirm_damage.ts";
 import { type OwnedBackup, ownerKey } from "./owned_backups.ts";
 

@@ -6,7 +6,7 @@
  */
 import { shortResticId } from "../../repository/model/restic_ids.ts";
 import { indexedPacks } from "./indexes.ts";
-import type { RepositoryReader } from "./repository_reader.ts";
+import type { RepositoryReader } from "../../repository/adapters/repository_reader.ts";
 import { findBroken } from "./broken_snapshots.ts";
 import { snapshotsUsing } from "./restic_find.ts";
 

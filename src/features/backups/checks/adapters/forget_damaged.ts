@@ -10,7 +10,7 @@ import type { RepositoryAccess } from "../../repository/model/backup_repository.
 import { shortResticId } from "../../repository/model/restic_ids.ts";
 import type { CheckingNode } from "./inspect.ts";
 import { type OwnedBackup, ownedBackups } from "./owned_backups.ts";
-import { RepositoryReader } from "./repository_reader.ts";
+import { RepositoryReader } from "../../repository/adapters/repository_reader.ts";
 
 interface ForgetRequest {
   readonly access: RepositoryAccess;

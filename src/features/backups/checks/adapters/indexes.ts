@@ -6,8 +6,8 @@
  */
 import { Buffer } from "node:buffer";
 import { zstdDecompressSync } from "node:zlib";
-import { type Blob, idOf, type Key, unseal } from "../../save/adapters/restic_format.ts";
-import type { RepositoryReader } from "./repository_reader.ts";
+import { type Blob, idOf, type Key, unseal } from "../../repository/adapters/restic_format.ts";
+import type { RepositoryReader } from "../../repository/adapters/repository_reader.ts";
 
 /** The first byte of a compressed file. Other files begin with their JSON. */
 const COMPRESSED = 2;

@@ -17,14 +17,14 @@ import {
 } from "../../repository/model/backup_repository.ts";
 import { shortResticId } from "../../repository/model/restic_ids.ts";
 import type { Inspection } from "../model/check_calls.ts";
-import type { ReadRound, RepositoryCheck } from "../model/repository_check.ts";
+import type { ReadRound, RepositoryCheck } from "../../records/model/repository_check.ts";
 import { confirmDamage, type Scan } from "./confirm_damage.ts";
 import { damageRecord } from "./damage_record.ts";
 import { inventoryOf, withVanished } from "./inventory.ts";
 import { verifyLocks } from "./locks.ts";
 import { ownedBackups } from "./owned_backups.ts";
 import { checkAndReadData, keepChangedPacks } from "./read_data.ts";
-import { RepositoryReader } from "./repository_reader.ts";
+import { RepositoryReader } from "../../repository/adapters/repository_reader.ts";
 
 /** What a check or a repair needs from its node. */
 export interface CheckingNode {

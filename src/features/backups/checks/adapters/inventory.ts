@@ -5,7 +5,7 @@
  */
 import { timeMs } from "@/src/model/meta.ts";
 import type { Inspection } from "../model/check_calls.ts";
-import type { Inventory } from "../model/repository_check.ts";
+import type { Inventory } from "../../records/model/repository_check.ts";
 import { type OwnedBackup, ownerKey } from "./owned_backups.ts";
 
 const MAX_BACKUPS = 2_000;

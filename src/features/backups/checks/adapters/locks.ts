@@ -3,7 +3,7 @@
  * stops all backups. An empty lock, as a power cut leaves it, is no damage: restic ignores it.
  */
 import { silentMounts } from "@/src/features/volumes/disks/adapters/silent_mounts.ts";
-import type { RepositoryReader } from "./repository_reader.ts";
+import type { RepositoryReader } from "../../repository/adapters/repository_reader.ts";
 
 /** Reads these locks of the repository at `url`, and notes the bad ones in the reader. */
 export async function verifyLocks(

@@ -25,7 +25,7 @@ import {
 } from "../../repository/adapters/tag_names.ts";
 import type { RepositoryAccess } from "../../repository/model/backup_repository.ts";
 import { shortResticId } from "../../repository/model/restic_ids.ts";
-import type { BackupOwner } from "../model/repository_check.ts";
+import type { BackupOwner } from "../../records/model/repository_check.ts";
 
 export interface OwnedBackup extends BackupOwner {
   /** The short id of its snapshot, or of its record for a stack. */

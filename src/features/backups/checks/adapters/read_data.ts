@@ -6,8 +6,8 @@
 import { shortResticId } from "../../repository/model/restic_ids.ts";
 import { isInShare, nextShare } from "../core/read_rounds.ts";
 import type { Inspection } from "../model/check_calls.ts";
-import type { ReadRound } from "../model/repository_check.ts";
-import type { RepositoryReader } from "./repository_reader.ts";
+import type { ReadRound } from "../../records/model/repository_check.ts";
+import type { RepositoryReader } from "../../repository/adapters/repository_reader.ts";
 import { checkFiles, type CheckOutcome, checkPackList } from "./restic_check.ts";
 import { withStandIns } from "./stand_ins.ts";
 

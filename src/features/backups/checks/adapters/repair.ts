@@ -11,9 +11,9 @@ import { silentMounts } from "@/src/features/volumes/disks/adapters/silent_mount
 import type { Restic } from "../../repository/adapters/restic.ts";
 import { isFullId, shortResticId } from "../../repository/model/restic_ids.ts";
 import type { Inspection } from "../model/check_calls.ts";
-import type { BadFile, Damage } from "../model/repository_check.ts";
+import type { BadFile, Damage } from "../../records/model/repository_check.ts";
 import type { CheckingNode } from "./inspect.ts";
-import { RepositoryReader } from "./repository_reader.ts";
+import { RepositoryReader } from "../../repository/adapters/repository_reader.ts";
 import { releaseReserve } from "../../repository/adapters/reserve.ts";
 
 /**

@@ -5,7 +5,7 @@
  */
 import { withoutFileNames } from "../../repository/adapters/restic_words.ts";
 import { shortResticId } from "../../repository/model/restic_ids.ts";
-import type { RepositoryReader } from "./repository_reader.ts";
+import type { RepositoryReader } from "../../repository/adapters/repository_reader.ts";
 
 const MISSING_PACK = /^pack ([0-9a-f]+): does not exist/;
 const CUT_PACK = /^pack ([0-9a-f]+): unexpected file size: got (\d+)/;

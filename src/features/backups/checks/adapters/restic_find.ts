@@ -4,7 +4,7 @@
  * or trees. Snapshots are given by the first eight characters of their ids.
  */
 import { FleetError } from "@/src/base/errors.ts";
-import type { RepositoryReader } from "./repository_reader.ts";
+import type { RepositoryReader } from "../../repository/adapters/repository_reader.ts";
 
 /** `restic find` prints this if it takes the blobs of missing packs from the index. */
 const USES_INDEX_FOR_MISSING_PACKS = /^some pack files are missing/;

@@ -11,10 +11,10 @@ import type { Restic } from "../../repository/adapters/restic.ts";
 import { withoutFileNames } from "../../repository/adapters/restic_words.ts";
 import type { Listed } from "../../repository/adapters/snapshot_list.ts";
 import { shortResticId } from "../../repository/model/restic_ids.ts";
-import { READ_ALL, REPAIR, wholeText } from "../model/damage_words.ts";
+import { READ_ALL, REPAIR, wholeText } from "../../records/model/damage_words.ts";
 import { damagedAmong } from "./damaged_snapshots.ts";
 import { type OwnedBackup, ownedBackups, ownerKey } from "./owned_backups.ts";
-import { RepositoryReader } from "./repository_reader.ts";
+import { RepositoryReader } from "../../repository/adapters/repository_reader.ts";
 import { checkPackList } from "./restic_check.ts";
 import { snapshotsUsing } from "./restic_find.ts";
 

@@ -8,7 +8,7 @@ import { basename, dirname } from "node:path";
 import { discardTree, exists, namesIn } from "@/src/features/volumes/disks/adapters/folders.ts";
 import { isFullId, shortResticId } from "../../repository/model/restic_ids.ts";
 import { cacheFolderOf, indexedPacks } from "./indexes.ts";
-import type { RepositoryReader } from "./repository_reader.ts";
+import type { RepositoryReader } from "../../repository/adapters/repository_reader.ts";
 
 /** Larger than any pack. The file is sparse, so its zeros take no room. */
 const STAND_IN_BYTES = 2 ** 30;

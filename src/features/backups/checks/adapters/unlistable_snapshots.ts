@@ -2,7 +2,7 @@
  * Finds the snapshots whose own file in the backup repository may be bad. A check reads those files
  * afterwards.
  */
-import type { RepositoryReader } from "./repository_reader.ts";
+import type { RepositoryReader } from "../../repository/adapters/repository_reader.ts";
 import { MAX_IDS } from "./restic_find.ts";
 
 /**

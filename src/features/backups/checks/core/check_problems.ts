@@ -8,13 +8,18 @@ import { goodBackup } from "@/src/core/data/jobs/backup_state.ts";
 import { timeMs } from "@/src/model/meta.ts";
 import { type Check, fine } from "@/src/model/problem.ts";
 import { clusterOf, type View } from "@/src/model/view.ts";
-import { affectedText, damageText, damageWayOut, READ_ALL } from "../model/damage_words.ts";
+import {
+  affectedText,
+  damageText,
+  damageWayOut,
+  READ_ALL,
+} from "../../records/model/damage_words.ts";
 import {
   CHECKS,
   currentCheck,
   type Damage,
   type RepositoryCheck,
-} from "../model/repository_check.ts";
+} from "../../records/model/repository_check.ts";
 import { latestMs } from "./due_checks.ts";
 import { DAY_MS } from "./read_rounds.ts";
 

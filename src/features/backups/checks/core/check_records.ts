@@ -14,7 +14,7 @@ import {
   CHECKS,
   type Checks,
   currentCheck,
-} from "../model/repository_check.ts";
+} from "../../records/model/repository_check.ts";
 import { noRepository } from "../../schedules/core/backup_plans.ts";
 import { checkFloor } from "@/src/model/cluster/floor.ts";
 

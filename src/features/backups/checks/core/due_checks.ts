@@ -7,10 +7,10 @@ import { reservationOf } from "@/src/core/data/jobs/reservation.ts";
 import { managerBelowFloor } from "@/src/model/cluster/floor.ts";
 import { timeMs } from "@/src/model/meta.ts";
 import { clusterOf, type View } from "@/src/model/view.ts";
-import { newestBackup } from "../../model/stack_backup.ts";
+import { newestBackup } from "../../records/model/stack_backup.ts";
 import { backedUp } from "../../schedules/core/stack_schedules.ts";
 import type { Inspection } from "../model/check_calls.ts";
-import { CHECKS, currentCheck } from "../model/repository_check.ts";
+import { CHECKS, currentCheck } from "../../records/model/repository_check.ts";
 import { DAY_MS } from "./read_rounds.ts";
 
 /** A check that has failed to come to any result is repeated after this time. */

@@ -4,7 +4,7 @@
  * reads one share a day until it has read them all, and then the next round begins.
  */
 import { timeMs } from "@/src/model/meta.ts";
-import type { ReadRound } from "../model/repository_check.ts";
+import type { ReadRound } from "../../records/model/repository_check.ts";
 
 export const DAY_MS = 24 * 60 * 60_000;
 /** The default daily limit: about ten minutes for a USB disk, and an hour at 100 Mbit/s. */

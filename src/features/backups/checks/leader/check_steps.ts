@@ -10,7 +10,7 @@ import type { JobRun } from "../../jobs/leader/job_run.ts";
 import type { VolumeBackups } from "../../leader/run_jobs.ts";
 import { nextReadMs } from "../core/read_rounds.ts";
 import { CHECK_CALLS, type Inspection } from "../model/check_calls.ts";
-import { type CheckRequest, CHECKS, currentCheck } from "../model/repository_check.ts";
+import { type CheckRequest, CHECKS, currentCheck } from "../../records/model/repository_check.ts";
 import { removingBackups } from "./removed_backups.ts";
 import {
   type BackupActivity,

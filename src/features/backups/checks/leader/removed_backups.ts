@@ -4,7 +4,7 @@
  * vanished. So every removal of backups must take their ids out of the inventory.
  */
 import type { JobRun } from "../../jobs/leader/job_run.ts";
-import { currentCheck } from "../model/repository_check.ts";
+import { currentCheck } from "../../records/model/repository_check.ts";
 
 /**
  * Runs `remove`, which returns the short ids of the backups that it has removed. The stored

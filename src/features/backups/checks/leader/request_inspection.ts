@@ -12,7 +12,7 @@ import { clusterOf, type View } from "@/src/model/view.ts";
 import { callWithRetries } from "@/src/features/volumes/jobs/calls/job_link.ts";
 import type { JobRun } from "../../jobs/leader/job_run.ts";
 import { repositoryAccess } from "../../restore/core/restore_shares.ts";
-import { nodesForBackups } from "../../schedules/core/backup_nodes.ts";
+import { nodesForBackups } from "../../records/core/backup_nodes.ts";
 import { backupsSinceMs, expectedBackups, hasPendingBackups } from "../core/due_checks.ts";
 import { CHECK_CALLS, type Inspection } from "../model/check_calls.ts";
 import {
@@ -21,7 +21,7 @@ import {
   currentCheck,
   type Damage,
   type RepositoryCheck,
-} from "../model/repository_check.ts";
+} from "../../records/model/repository_check.ts";
 
 const MAX_NODES = 5;
 /** A node gets few attempts, because each one reads the data again. */

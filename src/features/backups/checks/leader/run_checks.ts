@@ -11,7 +11,7 @@ import { jobRun, RETRY_MS } from "../../jobs/leader/job_run.ts";
 import { noteFailure, type VolumeWork } from "@/src/features/volumes/jobs/leader/volume_work.ts";
 import { checkDueMs } from "../core/due_checks.ts";
 import { DAY_MS } from "../core/read_rounds.ts";
-import { type CheckRequest, CHECKS } from "../model/repository_check.ts";
+import { type CheckRequest, CHECKS } from "../../records/model/repository_check.ts";
 import { type BackupJobs, checkOrRepair } from "./check_steps.ts";
 import { BackupActivity } from "./request_inspection.ts";
 

@@ -4,14 +4,14 @@
  */
 import { bool, type Infer, list, obj, oneOf, opt, str, uint } from "@/src/model/json.ts";
 import { callTable, noAnswer, UNLIMITED } from "@/src/model/calls/node_call.ts";
-import { BackupSubject } from "../../model/backup_calls.ts";
+import { BackupSubject } from "../../repository/model/backup_calls.ts";
 import { Time } from "@/src/features/volumes/jobs/model/data_calls.ts";
 import {
   BackupOwner,
   Damage,
   REPOSITORY_CHECK_LEVEL,
   RepositoryCheck,
-} from "./repository_check.ts";
+} from "../../records/model/repository_check.ts";
 
 /** What a node needs to open the repository. */
 const credentials = {

@@ -14,7 +14,7 @@ import {
   CHECKS,
   type CheckStatus,
   currentCheck,
-} from "../model/repository_check.ts";
+} from "../../records/model/repository_check.ts";
 import type { BackupCheck } from "@/src/model/data/volume_backup.ts";
 
 function checkStatus(view: View): CheckStatus {

@@ -13,7 +13,7 @@ import { restorePaths } from "../../restore/adapters/snapshot_source.ts";
 import type { Restic } from "../../repository/adapters/restic.ts";
 import { accessByPath, addItem } from "../../restore/adapters/add_item.ts";
 import { checkPaths } from "../../restore/adapters/write_project.ts";
-import type { ProjectOrder } from "../../restore/model/project_folder.ts";
+import type { ProjectOrder } from "../../records/model/project_folder.ts";
 import type { PutResult } from "../model/backup_files.ts";
 import { putFiles, type PutJob } from "./put_files.ts";
 import { savedBytes, type SavedPath, savedRoot, withSqliteFiles } from "./saved_files.ts";

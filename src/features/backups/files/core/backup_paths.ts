@@ -12,7 +12,7 @@ import { FleetError } from "@/src/base/errors.ts";
 import { serviceOfSlot } from "@/src/core/data/location/task_data.ts";
 import { absolutePath } from "@/src/core/stack/paths.ts";
 import { cleanPath, commonMounts, isFolder, isInside } from "@/src/model/data/task_data.ts";
-import type { StackRecord } from "../../model/stack_backup.ts";
+import type { StackRecord } from "../../records/model/stack_backup.ts";
 import type { BackupFile } from "../model/backup_files.ts";
 
 export type SavedPart = StackRecord["Parts"][number];

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { StackRecord } from "../../model/stack_backup.ts";
+import type { StackRecord } from "../../records/model/stack_backup.ts";
 import { dataMountedBelow, describePart, pathOfPart, resolvePath } from "./backup_paths.ts";
 
 const service = (name: string, ...mounts: string[]) => ({

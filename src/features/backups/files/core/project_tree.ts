@@ -7,11 +7,11 @@ import type { StackFile } from "@/src/core/stack/stack_file.ts";
 import { cleanPath, isFolder } from "@/src/model/data/task_data.ts";
 import { type PackedEntry, unpack } from "@/src/model/project_files/packed_files.ts";
 import type { View } from "@/src/model/view.ts";
-import type { StackRecord } from "../../model/stack_backup.ts";
+import type { StackRecord } from "../../records/model/stack_backup.ts";
 import { projectItems } from "../../restore/core/project_items.ts";
 import { outsideData } from "../../restore/core/project_plan.ts";
 import type { FileFacts } from "../model/backup_files.ts";
-import { pathIn } from "../../restore/core/stored_project.ts";
+import { pathIn } from "../../records/core/stored_project.ts";
 import { isAtOrBelow, projectFolder, scopeOf, shortName } from "./backup_paths.ts";
 
 /** By absolute path, each folder before its entries. */

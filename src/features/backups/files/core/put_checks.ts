@@ -10,7 +10,7 @@ import { busyWith } from "@/src/model/job.ts";
 import type { View } from "@/src/model/view.ts";
 import { servicesOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
 import { checkNoFailover } from "../../jobs/core/job_checks.ts";
-import type { StackRecord } from "../../model/stack_backup.ts";
+import type { StackRecord } from "../../records/model/stack_backup.ts";
 import type { SavedPart } from "./backup_paths.ts";
 
 /**

@@ -1,6 +1,6 @@
 /** The API's answers about single files and folders in a stack's backup. */
 import { bool, type Infer, int, obj, oneOf, opt, str, uint } from "@/src/model/json.ts";
-import type { StackBackup } from "../../model/stack_backup.ts";
+import type { StackBackup } from "../../records/model/stack_backup.ts";
 
 /** The level of the feature `volumes` that managers and nodes need for single files. */
 export const FILES_LEVEL = 6;

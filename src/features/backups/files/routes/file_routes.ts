@@ -9,12 +9,12 @@ import { FleetError } from "@/src/base/errors.ts";
 import { readTar, type TarItem, writeTar } from "@/src/base/tar_stream.ts";
 import { bool, obj, opt, str } from "@/src/model/json.ts";
 import { timeMs } from "@/src/model/meta.ts";
-import { askAnyNode } from "../../repository/routes/read_repository.ts";
+import { askAnyNode } from "../../repository/handlers/read_repository.ts";
 import { pathOfPart } from "../core/backup_paths.ts";
 import { FILE_CALLS } from "../model/file_calls.ts";
-import { findPath, type FoundPath, isBelow, type PathRequest } from "./find_path.ts";
-import { olderFiles } from "./older_files.ts";
-import { putPath } from "./put_path.ts";
+import { findPath, type FoundPath, isBelow, type PathRequest } from "../handlers/find_path.ts";
+import { olderFiles } from "../handlers/older_files.ts";
+import { putPath } from "../handlers/put_path.ts";
 import { stackIn } from "@/src/features/volumes/inventory/routes/data_name.ts";
 
 const PathRestoreBody = obj({ Path: str, Backup: opt(str), DryRun: opt(bool) });

@@ -7,11 +7,11 @@ import { shellWord } from "@/src/base/shell_words.ts";
 import { dataTitle, isDataName } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
 import type { Volume } from "@/src/model/data/volume.ts";
-import { isSnapshotId } from "../../model/snapshot.ts";
-import { hasOwnHistories } from "../../schedules/core/backup_nodes.ts";
+import { isSnapshotId } from "../../records/model/snapshot.ts";
+import { hasOwnHistories } from "../../records/core/backup_nodes.ts";
 import { isReady } from "@/src/features/volumes/inventory/core/data_owners.ts";
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
-import { mayDifferFromBackups } from "./backed_up_data.ts";
+import { mayDifferFromBackups } from "../../records/core/backed_up_data.ts";
 
 /**
  * Checks that the node holds the same data that earlier backups were made from.

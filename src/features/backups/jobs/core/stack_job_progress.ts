@@ -13,10 +13,10 @@ import { timeText } from "@/src/model/meta.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { View } from "@/src/model/view.ts";
 import { REPLACE_LEVEL } from "@/src/features/volumes/replace/model/replacement.ts";
-import type { StackJob } from "../../model/stack_backup.ts";
+import type { StackJob } from "../../records/model/stack_backup.ts";
 import { stackOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
 import { sentence } from "./volume_job_ends.ts";
-import { restorerOf, stopsServices, storeStackJob } from "./stack_records.ts";
+import { restorerOf, stopsServices, storeStackJob } from "../../records/core/stack_records.ts";
 
 /**
  * The phase `stop` of a restore stops the services, and the phase `start` removes them. With older

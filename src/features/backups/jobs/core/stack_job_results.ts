@@ -5,12 +5,12 @@
 import type { ControlContext } from "@/src/core/control/context.ts";
 import { placeOn } from "@/src/core/data/location/places.ts";
 import type { Transaction } from "@/src/core/store/transaction.ts";
-import type { StackJob, StackResult } from "../../model/stack_backup.ts";
+import type { StackJob, StackResult } from "../../records/model/stack_backup.ts";
 import { namesOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
 import { withRestoreResult } from "@/src/features/volumes/jobs/core/restore_results.ts";
-import { withBackupResult } from "./backup_results.ts";
+import { withBackupResult } from "../../records/core/backup_results.ts";
 import { volumeToFill } from "./new_job.ts";
-import { putStackBackups } from "./stack_records.ts";
+import { putStackBackups } from "../../records/core/stack_records.ts";
 import type { StackPart } from "@/src/features/volumes/jobs/model/stack_data.ts";
 
 /** Records in the volume's own record that the job has saved or restored this part. */

@@ -10,7 +10,7 @@ import { timeText } from "@/src/model/meta.ts";
 import type { View } from "@/src/model/view.ts";
 import type { Volume } from "@/src/model/data/volume.ts";
 import type { JobResult, MissingPart } from "@/src/model/data/volume_backup.ts";
-import { reasonField } from "./job_reasons.ts";
+import { reasonField } from "../../records/core/job_reasons.ts";
 import { placeOn } from "@/src/core/data/location/places.ts";
 import { checkNobodyElse } from "../../restore/core/restore_nodes.ts";
 import type { ControlContext } from "@/src/core/control/context.ts";
@@ -19,7 +19,7 @@ import type { ControlArgs } from "@/src/core/control/methods.ts";
 import { saveVolume } from "@/src/core/control/volume_places.ts";
 import { reservationOf } from "@/src/core/data/jobs/reservation.ts";
 import type { Transaction } from "@/src/core/store/transaction.ts";
-import { withBackupResult } from "./backup_results.ts";
+import { withBackupResult } from "../../records/core/backup_results.ts";
 import { withRestoreResult } from "@/src/features/volumes/jobs/core/restore_results.ts";
 
 /** The maximum length of a stored message from a node, in characters. */

@@ -6,12 +6,12 @@ import { factsOf } from "@/src/base/errors.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
 import type { View } from "@/src/model/view.ts";
 import type { Leader } from "@/src/roles/manager/cluster_work.ts";
-import { nodesForBackups } from "../../schedules/core/backup_nodes.ts";
+import { nodesForBackups } from "../../records/core/backup_nodes.ts";
 import { repositoryAccess } from "../../restore/core/restore_shares.ts";
-import { BACKUP_CALLS } from "../../model/backup_calls.ts";
+import { BACKUP_CALLS } from "../../repository/model/backup_calls.ts";
 import type { JobLimits, JobLink } from "@/src/features/volumes/jobs/calls/job_link.ts";
 import { noteFailure, type VolumeWork } from "@/src/features/volumes/jobs/leader/volume_work.ts";
-import type { RecordSeal } from "../../model/stack_backup.ts";
+import type { RecordSeal } from "../../records/model/stack_backup.ts";
 import type { readProject } from "@/src/core/stack/load/pasted_project.ts";
 
 export const RETRY_MS = 5_000;

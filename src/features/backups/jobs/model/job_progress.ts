@@ -1,7 +1,7 @@
 /** The words with which lists of jobs show the current step of a backup, restore or check. */
 import type { JobProgress } from "@/src/model/job.ts";
 import type { VolumeJob } from "@/src/model/data/volume_backup.ts";
-import type { StackJob } from "../../model/stack_backup.ts";
+import type { StackJob } from "../../records/model/stack_backup.ts";
 
 type State = "Kind" | "Phase" | "Problem";
 

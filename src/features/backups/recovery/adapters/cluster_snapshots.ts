@@ -26,7 +26,7 @@ import {
   listForRemoval,
   listSnapshots,
 } from "../../repository/adapters/snapshot_list.ts";
-import { RepositoryReader } from "../../checks/adapters/repository_reader.ts";
+import { RepositoryReader } from "../../repository/adapters/repository_reader.ts";
 
 /** The tag of a state's snapshot, and also the host name that restic stores with it. */
 export const STATE = "fleet-state";

@@ -7,7 +7,7 @@ import { isFilledBy } from "@/src/core/data/waits/awaited_after_loss.ts";
 import { cleanPath, isDataName, isFolder, overlaps } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
 import type { DataTraits } from "@/src/model/data/volume.ts";
-import type { PlannedRestore } from "../../model/snapshot.ts";
+import type { PlannedRestore } from "../../records/model/snapshot.ts";
 import { nameOfPlace } from "@/src/core/data/waits/phrases.ts";
 import { specsWithTasks } from "./recovery_obstacles.ts";
 

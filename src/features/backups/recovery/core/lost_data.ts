@@ -9,7 +9,7 @@ import { isLabelledAnywhere, nextTaskOf } from "@/src/core/data/location/task_da
 import type { View } from "@/src/model/view.ts";
 import type { Volume, VolumePlace } from "@/src/model/data/volume.ts";
 import { type AwaitedData, isReplica } from "@/src/model/data/volume_backup.ts";
-import type { Snapshot } from "../../model/snapshot.ts";
+import type { Snapshot } from "../../records/model/snapshot.ts";
 import { isWanted, ownPlaces } from "@/src/features/volumes/inventory/core/data_owners.ts";
 import { isSnapshotOf } from "../../restore/core/snapshot_owners.ts";
 

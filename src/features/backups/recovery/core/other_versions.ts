@@ -5,8 +5,8 @@
 import { timeMs } from "@/src/model/meta.ts";
 import type { View } from "@/src/model/view.ts";
 import { versionInUse } from "@/src/features/stacks/versions/model/stack_lookups.ts";
-import type { PlannedRestore, Snapshot } from "../../model/snapshot.ts";
-import type { StackBackup } from "../../model/stack_backup.ts";
+import type { PlannedRestore, Snapshot } from "../../records/model/snapshot.ts";
+import type { StackBackup } from "../../records/model/stack_backup.ts";
 
 /** Warns of stacks that start with another version than the one that wrote the restored data. */
 export function otherVersions(

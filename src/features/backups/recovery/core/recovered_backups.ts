@@ -7,10 +7,10 @@ import { nameOfPlace } from "@/src/core/data/waits/phrases.ts";
 import type { Transaction } from "@/src/core/store/transaction.ts";
 import { timeMs, timeText } from "@/src/model/meta.ts";
 import type { JobResult } from "@/src/model/data/volume_backup.ts";
-import type { Snapshot } from "../../model/snapshot.ts";
-import { newestBackup, type StackResult } from "../../model/stack_backup.ts";
-import { putStackBackups } from "../../jobs/core/stack_records.ts";
-import { withBackupResult } from "../../jobs/core/backup_results.ts";
+import type { Snapshot } from "../../records/model/snapshot.ts";
+import { newestBackup, type StackResult } from "../../records/model/stack_backup.ts";
+import { putStackBackups } from "../../records/core/stack_records.ts";
+import { withBackupResult } from "../../records/core/backup_results.ts";
 
 /**
  * Records the newest backup of each volume and stack. If a stack's newest backup could not save

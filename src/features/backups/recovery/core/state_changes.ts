@@ -13,7 +13,7 @@ import {
   changesVerdict,
   switchesStandby,
 } from "@/src/features/stacks/versions/model/stack_lookups.ts";
-import { stopsServices } from "../../jobs/core/stack_records.ts";
+import { stopsServices } from "../../records/core/stack_records.ts";
 
 /**
  * - `soon`: without the change, a recovery would bring back other apps, data or results of

@@ -16,10 +16,10 @@ import type { Volume } from "@/src/model/data/volume.ts";
 import type { AwaitedData } from "@/src/model/data/volume_backup.ts";
 import type { RepositoryAccess } from "../../repository/model/backup_repository.ts";
 import { disksInTurn } from "../../repository/model/known_repositories.ts";
-import type { Snapshot } from "../../model/snapshot.ts";
+import type { Snapshot } from "../../records/model/snapshot.ts";
 import { noteNewestBackups } from "./recovered_backups.ts";
 import { lostData } from "./lost_data.ts";
-import { moveStandIns } from "../../restore/core/saved_networks.ts";
+import { moveStandIns } from "../../save/core/saved_networks.ts";
 import { shownUrl } from "@/src/features/volumes/replace/model/repository_access.ts";
 
 /** What the recovery has found in the backup repository besides the saved store. */

@@ -7,7 +7,7 @@ import { controlFeatures } from "@/src/core/control/feature.ts";
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
 import type { AnswerOf, ArgsOf, NodeCall } from "@/src/model/calls/node_call.ts";
 import { clusterOf, type View } from "@/src/model/view.ts";
-import { STATE_CALLS } from "../../model/backup_calls.ts";
+import { STATE_CALLS } from "../../repository/model/backup_calls.ts";
 import { imageId } from "../model/recovery.ts";
 
 /** The most images that are saved. Those with the most services come first. */

@@ -12,12 +12,12 @@ import type { AnswerOf, ArgsOf, NodeCall } from "@/src/model/calls/node_call.ts"
 import { type Applied, clusterOf } from "@/src/model/view.ts";
 import type { BackupRepository } from "@/src/model/data/volume_backup.ts";
 import { isBetweenServices, urgencyOf } from "../core/state_changes.ts";
-import { STATE_CALLS } from "../../model/backup_calls.ts";
+import { STATE_CALLS } from "../../repository/model/backup_calls.ts";
 import { followDisk } from "../../repository/leader/follow_disk.ts";
 import { noteFailure, type VolumeWork } from "@/src/features/volumes/jobs/leader/volume_work.ts";
-import { SharedWatch } from "../../jobs/leader/shared_watch.ts";
+import { SharedWatch } from "./shared_watch.ts";
 import type { CallWatch } from "@/src/model/calls/call_node.ts";
-import { currentCheck } from "../../checks/model/repository_check.ts";
+import { currentCheck } from "../../records/model/repository_check.ts";
 import { RepositoryCalls } from "./repository_calls.ts";
 import {
   changesRepository,

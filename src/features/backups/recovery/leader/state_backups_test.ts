@@ -9,7 +9,7 @@ import type { Infer } from "@/src/model/json.ts";
 import { clusterOf } from "@/src/model/view.ts";
 import { levelsOf } from "@/src/model/levels.ts";
 import { FEATURES } from "@/src/wiring/features.ts";
-import type { STATE_CALLS } from "../../model/backup_calls.ts";
+import type { STATE_CALLS } from "../../repository/model/backup_calls.ts";
 import { StateBackups } from "./state_backups.ts";
 import {
   type LeaderVolumesOptions,

@@ -5,7 +5,7 @@
  */
 import type { BackupFacts } from "@/src/model/cluster/backup.ts";
 import { type Infer, obj, opt, str } from "@/src/model/json.ts";
-import type { PlannedRestore } from "../../model/snapshot.ts";
+import type { PlannedRestore } from "../../records/model/snapshot.ts";
 
 /**
  * The repository's second key, which nodes get in place of the person's password. It opens the

@@ -10,15 +10,15 @@ import { bool, labels, obj, opt, str } from "@/src/model/json.ts";
 import { nodeName } from "@/src/model/nodes/node.ts";
 import { beginAfterLoss, readdress } from "../core/total_loss.ts";
 import type { FoundState, RecoveredProject } from "../model/recovery.ts";
-import { roomForRecovery } from "../../restore/routes/room_in_plans.ts";
+import { roomForRecovery } from "../../restore/handlers/room_in_plans.ts";
 import type { View } from "@/src/model/view.ts";
 import { currentVersions } from "@/src/features/stacks/versions/model/rollback_parts.ts";
-import { stateOf } from "../../restore/core/stack_state.ts";
+import { stateOf } from "../../save/core/stack_state.ts";
 import { NO_NEEDS } from "@/src/core/stack/load/unread_files.ts";
 import { returnProject } from "../../restore/calls/write_project.ts";
 import type { ComposeReader } from "@/src/api/compose_reader.ts";
-import { recoveryPlan } from "./recovery_progress.ts";
-import { fetchSalvage, openState } from "./saved_state.ts";
+import { recoveryPlan } from "../handlers/recovery_progress.ts";
+import { fetchSalvage, openState } from "../handlers/saved_state.ts";
 
 /**
  * The repository with its storage's credentials. `Snapshot` chooses another than the newest state.

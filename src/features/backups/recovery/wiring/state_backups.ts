@@ -11,7 +11,7 @@ import { LeaderStreams } from "@/src/roles/node/leader_streams.ts";
 import type { Host } from "@/src/features/node_part.ts";
 import { ClusterSnapshots } from "../adapters/cluster_snapshots.ts";
 import { RepositoryKeys } from "../../repository/adapters/repository_keys.ts";
-import { STATE_CALLS } from "../../model/backup_calls.ts";
+import { STATE_CALLS } from "../../repository/model/backup_calls.ts";
 import type { RepositoryAccess } from "../../repository/model/backup_repository.ts";
 import type { StateSource } from "../leader/save_state.ts";
 

@@ -6,9 +6,9 @@
  * a last one that names them (`RECORD`). A `VOID` snapshot marks another one as failed.
  */
 import { timeMs } from "@/src/model/meta.ts";
-import { linkedBySlots, type Snapshot } from "../../model/snapshot.ts";
-import type { StackBackup } from "../../model/stack_backup.ts";
-import { lossesByBackup, lossFields } from "../../save/core/loss_fields.ts";
+import { linkedBySlots, type Snapshot } from "../../records/model/snapshot.ts";
+import type { StackBackup } from "../../records/model/stack_backup.ts";
+import { lossesByBackup, lossFields } from "../core/loss_fields.ts";
 import type { RepositoryAccess } from "../model/backup_repository.ts";
 import { shortResticId } from "../model/restic_ids.ts";
 import {

@@ -1,8 +1,8 @@
 /** The keep rules and the last good backup, on a repository in memory. */
 import assert from "node:assert/strict";
 import type { KeepRules } from "@/src/model/data/volume_backup.ts";
-import { lossNote, unusual } from "../../save/model/losses.ts";
-import type { Snapshot } from "../../model/snapshot.ts";
+import { lossNote, unusual } from "../../records/model/losses.ts";
+import type { Snapshot } from "../../records/model/snapshot.ts";
 import type { Restic } from "./restic.ts";
 import { Snapshots } from "./snapshots.ts";
 import { BackupLists } from "./backup_lists.ts";

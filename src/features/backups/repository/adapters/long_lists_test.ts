@@ -6,8 +6,8 @@ import { needing } from "@/tests/support/needs.ts";
 import { ManualClock } from "@/tests/support/manual_clock.ts";
 import { resultLines } from "@/src/base/http/result_lines.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
-import { BACKUP_CALLS } from "../../model/backup_calls.ts";
-import { backupCheck, MAX_DAMAGED } from "../../checks/model/repository_check.ts";
+import { BACKUP_CALLS } from "../model/backup_calls.ts";
+import { backupCheck, MAX_DAMAGED } from "../../records/model/repository_check.ts";
 import { inspectRepository } from "../../checks/adapters/inspect.ts";
 import { ClusterSnapshots, STATE } from "../../recovery/adapters/cluster_snapshots.ts";
 

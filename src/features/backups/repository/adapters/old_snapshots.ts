@@ -4,7 +4,7 @@
  * emptied, is never deleted: it is "pinned".
  */
 import { type KeepRules, kinship } from "@/src/model/data/volume_backup.ts";
-import { keptForLosses } from "../../save/core/find_losses.ts";
+import { keptForLosses } from "../core/find_losses.ts";
 import type { RepositoryAccess } from "../model/backup_repository.ts";
 import { shortResticId } from "../model/restic_ids.ts";
 import { keptBackups } from "./keep_rules.ts";

@@ -5,7 +5,7 @@
  */
 import { Buffer } from "node:buffer";
 import { Keyring, openBackup, sealBackup } from "@/src/adapters/crypto/backup_file.ts";
-import type { RecordSeal } from "../../model/stack_backup.ts";
+import type { RecordSeal } from "../../records/model/stack_backup.ts";
 
 /** A line break follows each 1,000 characters, because nodes read a record by short lines. */
 const LINE = /.{1000}/g;

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { recordFrom } from "../../model/stack_backup.ts";
+import { recordFrom } from "../../records/model/stack_backup.ts";
 import { recordSeal } from "./record_seal.ts";
 
 Deno.test("a node's key neither reads nor forges the record of a stack's backup", async () => {

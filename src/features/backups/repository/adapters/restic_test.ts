@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { needing } from "@/tests/support/needs.ts";
-import { RepositoryReader } from "../../checks/adapters/repository_reader.ts";
+import { RepositoryReader } from "./repository_reader.ts";
 import { JsonListSplitter } from "./json_list.ts";
 import { Restic } from "./restic.ts";
 

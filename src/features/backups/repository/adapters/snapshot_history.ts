@@ -4,7 +4,7 @@
  * backups, as when a volume was emptied.
  */
 import { timeMs } from "@/src/model/meta.ts";
-import { type Loss, lossesIn, type SavedData } from "../../save/core/find_losses.ts";
+import { type Loss, lossesIn, type SavedData } from "../core/find_losses.ts";
 import { shortResticId } from "../model/restic_ids.ts";
 import {
   clusterOfTags,

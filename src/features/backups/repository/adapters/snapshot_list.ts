@@ -3,7 +3,7 @@
  * thousands of snapshots, so the list is read object by object.
  */
 import { FleetError } from "@/src/base/errors.ts";
-import { REPAIR } from "../../checks/model/damage_words.ts";
+import { REPAIR } from "../../records/model/damage_words.ts";
 import type { Restic } from "./restic.ts";
 import { unreadSnapshotIn } from "./restic_words.ts";
 import { tagArgs } from "./write_tags.ts";

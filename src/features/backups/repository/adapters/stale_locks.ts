@@ -4,7 +4,7 @@
  */
 import { kindOf } from "@/src/base/errors.ts";
 import { timeMs } from "@/src/model/meta.ts";
-import { RepositoryReader } from "../../checks/adapters/repository_reader.ts";
+import { RepositoryReader } from "./repository_reader.ts";
 import type { Restic } from "./restic.ts";
 
 /**

@@ -5,7 +5,7 @@
 import { isBelowFloor, managerBelowFloor } from "@/src/model/cluster/floor.ts";
 import { callNode, type NodeLink } from "@/src/model/calls/call_node.ts";
 import type { View } from "@/src/model/view.ts";
-import { BACKUP_CALLS } from "../../model/backup_calls.ts";
+import { BACKUP_CALLS } from "../model/backup_calls.ts";
 
 const CALL = BACKUP_CALLS["backup-disk"];
 /** The most volumes and folders that one node is asked about. */

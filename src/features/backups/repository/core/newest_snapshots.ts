@@ -2,7 +2,7 @@
  * Shortens a list of snapshots to the newest backup of each volume or folder. A node sends only
  * these for the recovery of a cluster, because the list of years would be too long.
  */
-import type { Snapshot } from "../../model/snapshot.ts";
+import type { Snapshot } from "../../records/model/snapshot.ts";
 
 /**
  * A key that is equal for all backups of the same data, which form a "series". It leaves out the

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { Snapshot } from "../../model/snapshot.ts";
+import type { Snapshot } from "../../records/model/snapshot.ts";
 import { newestOfEach } from "./newest_snapshots.ts";
 
 function part(night: number, Volume: string, Node: string): Snapshot {

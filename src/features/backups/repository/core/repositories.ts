@@ -24,7 +24,7 @@ import type { BackupRepository } from "@/src/model/data/volume_backup.ts";
 import { REPOSITORIES_LEVEL } from "../model/backup_repository.ts";
 import { disksInTurn, knownRepositories } from "../model/known_repositories.ts";
 import type { NodesKey } from "../../recovery/model/recovery.ts";
-import { sealingPassword } from "../../model/stack_backup.ts";
+import { sealingPassword } from "../../records/model/stack_backup.ts";
 import {
   checkRepository,
   shownUrl,

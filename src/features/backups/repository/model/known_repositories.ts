@@ -7,7 +7,7 @@ import { kindOf } from "@/src/base/errors.ts";
 import { callNode, type NodeLink } from "@/src/model/calls/call_node.ts";
 import type { Cluster } from "@/src/model/cluster/cluster.ts";
 import type { BackupRepository } from "@/src/model/data/volume_backup.ts";
-import { BACKUP_CALLS } from "../../model/backup_calls.ts";
+import { BACKUP_CALLS } from "./backup_calls.ts";
 import { accessOf } from "./backup_repository.ts";
 import { shownUrl } from "@/src/features/volumes/replace/model/repository_access.ts";
 

@@ -6,7 +6,7 @@ import { addEntry } from "@/src/adapters/host/deliver_files.ts";
 import { giveTurn } from "@/src/base/abortable.ts";
 import { type PackedEntry, unpack } from "@/src/model/project_files/packed_files.ts";
 import { cleanPath } from "@/src/model/data/task_data.ts";
-import type { ProjectItem } from "../model/project_folder.ts";
+import type { ProjectItem } from "../../records/model/project_folder.ts";
 import { foldersAbove } from "@/src/features/volumes/disks/adapters/byte_paths.ts";
 import type { PathAccess } from "@/src/features/stacks/records/model/stack.ts";
 

@@ -2,8 +2,8 @@
 import { FleetError } from "@/src/base/errors.ts";
 import { maybeJson } from "@/src/base/parse_json.ts";
 import { decode } from "@/src/model/json.ts";
-import { MAX_RECORD_CHARS } from "../../model/stack_backup.ts";
-import { ProjectOrder } from "../model/project_folder.ts";
+import { MAX_RECORD_CHARS } from "../../records/model/stack_backup.ts";
+import { ProjectOrder } from "../../records/model/project_folder.ts";
 
 /** The orders that can arrive at one time. */
 const MAX_ORDERS = 8;

@@ -6,7 +6,7 @@
 import { DEFAULT_FILES } from "@/src/core/stack/load/file_names.ts";
 import { MIB } from "@/src/model/project_files/packed_files.ts";
 import { isDataName, isInside } from "@/src/model/data/task_data.ts";
-import type { ProjectItem, ProjectOrder } from "../model/project_folder.ts";
+import type { ProjectItem, ProjectOrder } from "../../records/model/project_folder.ts";
 import { hasEntries } from "@/src/features/volumes/disks/adapters/folders.ts";
 import { entriesOf, infoOf } from "./add_item.ts";
 

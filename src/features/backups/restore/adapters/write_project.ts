@@ -8,7 +8,11 @@ import { FleetError } from "@/src/base/errors.ts";
 import { checkStackName } from "@/src/core/stack/naming.ts";
 import { cleanPath } from "@/src/model/data/task_data.ts";
 import { ArrivingOrders, type Piece } from "./arriving_orders.ts";
-import type { ProjectItem, ProjectOrder, WrittenProject } from "../model/project_folder.ts";
+import type {
+  ProjectItem,
+  ProjectOrder,
+  WrittenProject,
+} from "../../records/model/project_folder.ts";
 import { silentMounts } from "@/src/features/volumes/disks/adapters/silent_mounts.ts";
 import type { PathAccess } from "@/src/features/stacks/records/model/stack.ts";
 import { type AccessByPath, accessByPath, addItem } from "./add_item.ts";

@@ -8,10 +8,10 @@ import type { ArgsOf } from "@/src/model/calls/node_call.ts";
 import { NO_COPY } from "@/src/model/project_files/originals.ts";
 import type { Originals } from "@/src/model/project_files/originals_schema.ts";
 import type { Version } from "@/src/features/stacks/records/model/stack.ts";
-import { BACKUP_CALLS } from "../../model/backup_calls.ts";
-import type { ProjectOrder, WrittenProject } from "../model/project_folder.ts";
+import { BACKUP_CALLS } from "../../repository/model/backup_calls.ts";
+import type { ProjectOrder, WrittenProject } from "../../records/model/project_folder.ts";
 import { isOnNoNode, type ProjectPlan } from "../model/project_plan.ts";
-import { PIECE_CHARS } from "../../model/stack_backup.ts";
+import { PIECE_CHARS } from "../../records/model/stack_backup.ts";
 
 const WRITE = BACKUP_CALLS["project-write"];
 

@@ -7,7 +7,7 @@ import type { View } from "@/src/model/view.ts";
 import { savedTogether } from "@/src/core/data/failover/companions.ts";
 import { liesIn } from "@/src/core/data/location/real_paths.ts";
 import { planRestores, type RestorePlan } from "./restore_plan.ts";
-import { SET_ASIDE_ID } from "../../model/snapshot.ts";
+import { SET_ASIDE_ID } from "../../records/model/snapshot.ts";
 
 /** Data that a node has set aside as `name@time`. */
 interface SetAside {

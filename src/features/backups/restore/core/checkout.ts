@@ -8,13 +8,13 @@ import { cleanPath, overlaps, writtenSources } from "@/src/model/data/task_data.
 import type { View } from "@/src/model/view.ts";
 import type { StackFile } from "@/src/core/stack/stack_file.ts";
 import type { Checkout, CheckoutMark } from "@/src/features/stacks/read/model/checkout.ts";
-import type { StackState } from "../../model/stack_backup.ts";
-import type { ProjectItem } from "../model/project_folder.ts";
+import type { StackState } from "../../records/model/stack_backup.ts";
+import type { ProjectItem } from "../../records/model/project_folder.ts";
 import { ownFolder } from "./own_folder.ts";
 import { projectItems } from "./project_items.ts";
 import { isWithin, outsideData } from "./project_plan.ts";
 import { isTrusted } from "./project_trust.ts";
-import type { Project } from "./stored_project.ts";
+import type { Project } from "../../records/core/stored_project.ts";
 
 interface CheckoutRequest {
   readonly stack: string;

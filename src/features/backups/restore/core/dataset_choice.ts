@@ -9,7 +9,7 @@
  * `fleet volume restore shop_db` means the dataset of `db.2`.
  */
 import type { View } from "@/src/model/view.ts";
-import { isSetAside, type Snapshot } from "../../model/snapshot.ts";
+import { isSetAside, type Snapshot } from "../../records/model/snapshot.ts";
 import { type Dataset, isLost } from "@/src/features/volumes/inventory/core/data_owners.ts";
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
 import { type BackedUpName, datasetOn, splitReplicas } from "./restore_datasets.ts";

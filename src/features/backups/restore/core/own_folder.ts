@@ -10,7 +10,7 @@ import type { OwnFolder } from "@/src/features/stacks/read/model/checkout.ts";
 import type { Version } from "@/src/features/stacks/records/model/stack.ts";
 import { contentOf, storedVersions } from "@/src/features/stacks/versions/model/stack_lookups.ts";
 import { isWithin } from "./project_plan.ts";
-import type { Project } from "./stored_project.ts";
+import type { Project } from "../../records/core/stored_project.ts";
 
 /**
  * Undefined unless `given` is the project's own folder, or the checkout's root above it.

@@ -10,8 +10,8 @@ import { shellWord } from "@/src/base/shell_words.ts";
 import { timeMs } from "@/src/model/meta.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";
 import { kinship } from "@/src/model/data/volume_backup.ts";
-import { partialChoiceText, partialWarning } from "../../save/model/missing_parts.ts";
-import type { Snapshot } from "../../model/snapshot.ts";
+import { partialChoiceText, partialWarning } from "../../records/model/missing_parts.ts";
+import type { Snapshot } from "../../records/model/snapshot.ts";
 import type { Group } from "./restore_groups.ts";
 
 /**

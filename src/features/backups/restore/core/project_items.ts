@@ -5,9 +5,9 @@
  */
 import { nameOf } from "@/src/core/stack/naming.ts";
 import type { PathAccess } from "@/src/features/stacks/records/model/stack.ts";
-import type { ProjectItem } from "../model/project_folder.ts";
+import type { ProjectItem } from "../../records/model/project_folder.ts";
 import { projectSettings } from "./project_settings.ts";
-import { pathIn, type Project } from "./stored_project.ts";
+import { pathIn, type Project } from "../../records/core/stored_project.ts";
 import { packed, PRIVATE, PUBLIC } from "./packed_item.ts";
 import { mountItems } from "./project_mounts.ts";
 import { composeFileNames, textItems } from "./project_texts.ts";

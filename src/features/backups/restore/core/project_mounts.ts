@@ -6,8 +6,8 @@
 import { stackService } from "@/src/model/stacks/compose_labels.ts";
 import { packedMounts } from "@/src/model/project_files/packed_files.ts";
 import { cleanPath } from "@/src/model/data/task_data.ts";
-import type { ProjectItem } from "../model/project_folder.ts";
-import type { Project } from "./stored_project.ts";
+import type { ProjectItem } from "../../records/model/project_folder.ts";
+import type { Project } from "../../records/core/stored_project.ts";
 import { packed } from "./packed_item.ts";
 
 /** A mount in the compose file. */

@@ -9,16 +9,16 @@ import { stackService } from "@/src/model/stacks/compose_labels.ts";
 import { nodeName } from "@/src/model/nodes/node.ts";
 import { isInside, writtenSources } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
-import { BACKUP_CALLS } from "../../model/backup_calls.ts";
-import type { ProjectItem, ProjectOrder } from "../model/project_folder.ts";
-import type { StackState } from "../../model/stack_backup.ts";
+import { BACKUP_CALLS } from "../../repository/model/backup_calls.ts";
+import type { ProjectItem, ProjectOrder } from "../../records/model/project_folder.ts";
+import type { StackState } from "../../records/model/stack_backup.ts";
 import { projectItems } from "./project_items.ts";
 import { isTrusted } from "./project_trust.ts";
 import { versionInUse } from "@/src/features/stacks/versions/model/stack_lookups.ts";
 import { currentVersions } from "@/src/features/stacks/versions/model/rollback_parts.ts";
 import type { StackFile } from "@/src/core/stack/stack_file.ts";
 import type { ProjectPlan } from "../model/project_plan.ts";
-import type { Project } from "./stored_project.ts";
+import type { Project } from "../../records/core/stored_project.ts";
 
 interface ProjectRequest {
   readonly stack: string;

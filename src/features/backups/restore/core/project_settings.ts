@@ -12,7 +12,7 @@ import { DEFAULT_FILES, OVERRIDE_FILES } from "@/src/core/stack/load/file_names.
 import { normalName } from "@/src/core/stack/naming.ts";
 import { rulesOf } from "@/src/core/stack/rules.ts";
 import { withValues } from "@/src/core/stack/variables/env_layout.ts";
-import { pathIn, type Project } from "./stored_project.ts";
+import { pathIn, type Project } from "../../records/core/stored_project.ts";
 
 type Variables = ReadonlyMap<string, string>;
 

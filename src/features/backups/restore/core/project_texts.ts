@@ -7,8 +7,8 @@ import { withRelativeSources } from "@/src/core/stack/project_files/relative_sou
 import { rulesOf } from "@/src/core/stack/rules.ts";
 import { withComposeRules } from "@/src/core/stack/write/rules_line.ts";
 import { overlaps } from "@/src/model/data/task_data.ts";
-import type { ProjectItem } from "../model/project_folder.ts";
-import { pathIn, type Project } from "./stored_project.ts";
+import type { ProjectItem } from "../../records/model/project_folder.ts";
+import { pathIn, type Project } from "../../records/core/stored_project.ts";
 import { EXECUTABLE, packed, PRIVATE, PUBLIC } from "./packed_item.ts";
 
 /**

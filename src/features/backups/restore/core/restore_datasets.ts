@@ -9,7 +9,7 @@ import { nodeName } from "@/src/model/nodes/node.ts";
 import { servicesMounting } from "@/src/model/relations.ts";
 import type { View } from "@/src/model/view.ts";
 import { isReplica, kinship } from "@/src/model/data/volume_backup.ts";
-import type { Snapshot } from "../../model/snapshot.ts";
+import type { Snapshot } from "../../records/model/snapshot.ts";
 import {
   type Dataset,
   datasetAt,

@@ -22,7 +22,7 @@ import {
   type PlannedRestore,
   type RestorePart,
   type Snapshot,
-} from "../../model/snapshot.ts";
+} from "../../records/model/snapshot.ts";
 
 export interface VolumeRestoreRequest {
   /** Without names, all data in the repository is restored. */

@@ -5,7 +5,7 @@
 import { clusterOf, type View } from "@/src/model/view.ts";
 import { accessOf, type RepositoryAccess } from "../../repository/model/backup_repository.ts";
 import { type NodeShare, nodeShares } from "@/src/features/volumes/replace/model/replacement.ts";
-import type { StackJob } from "../../model/stack_backup.ts";
+import type { StackJob } from "../../records/model/stack_backup.ts";
 import { noRepository } from "../../schedules/core/backup_plans.ts";
 import type { StackPart } from "@/src/features/volumes/jobs/model/stack_data.ts";
 

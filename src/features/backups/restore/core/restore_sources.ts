@@ -9,7 +9,7 @@ import { FleetError } from "@/src/base/errors.ts";
 import { shellWord } from "@/src/base/shell_words.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";
 import { isReplica } from "@/src/model/data/volume_backup.ts";
-import type { Snapshot } from "../../model/snapshot.ts";
+import type { Snapshot } from "../../records/model/snapshot.ts";
 import { type Dataset, isLost } from "@/src/features/volumes/inventory/core/data_owners.ts";
 import { type Choice, selectDatasets } from "./dataset_choice.ts";
 import {

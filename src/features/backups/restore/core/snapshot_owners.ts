@@ -6,7 +6,7 @@
  * their node.
  */
 import { kinship } from "@/src/model/data/volume_backup.ts";
-import type { Snapshot } from "../../model/snapshot.ts";
+import type { Snapshot } from "../../records/model/snapshot.ts";
 import type { Dataset } from "@/src/features/volumes/inventory/core/data_owners.ts";
 import type { BackedUpName } from "./restore_datasets.ts";
 

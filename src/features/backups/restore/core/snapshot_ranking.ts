@@ -5,7 +5,7 @@
  */
 import { timeMs } from "@/src/model/meta.ts";
 import { kinship } from "@/src/model/data/volume_backup.ts";
-import type { Snapshot } from "../../model/snapshot.ts";
+import type { Snapshot } from "../../records/model/snapshot.ts";
 
 /** Sorts this cluster's snapshots before those of other clusters, and then the newest first. */
 export const byRank = (a: Snapshot, b: Snapshot): number =>

@@ -9,9 +9,9 @@ import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { ownerNames } from "@/src/model/services/sharing.ts";
 import { isStopped } from "@/src/model/services/stopped.ts";
 import type { View } from "@/src/model/view.ts";
-import type { StackRecord, StackState } from "../../model/stack_backup.ts";
-import { stateOf } from "./stack_state.ts";
 import { withShortDigest } from "@/src/model/images/image_digest.ts";
+import type { StackRecord, StackState } from "../../records/model/stack_backup.ts";
+import { stateOf } from "../../save/core/stack_state.ts";
 
 /** One line for each service that is in the backup or runs now. */
 export function serviceLines(view: View, { Stack: stack, State: saved }: StackRecord): string[] {

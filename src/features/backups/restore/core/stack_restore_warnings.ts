@@ -13,10 +13,10 @@ import { nextTaskOf } from "@/src/core/data/location/task_data.ts";
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
 import { liesIn } from "@/src/core/data/location/real_paths.ts";
 import { uncoveredText } from "../../save/model/uncovered.ts";
-import { backupCover } from "../../save/core/covered_data.ts";
+import { backupCover } from "../../schedules/core/covered_data.ts";
 import { dataTitle, writtenSources } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
-import type { StackRecord } from "../../model/stack_backup.ts";
+import type { StackRecord } from "../../records/model/stack_backup.ts";
 import {
   type Dataset,
   datasetsOf,

@@ -8,10 +8,10 @@ import { referencesOf, withIds } from "@/src/core/stack/plan/references.ts";
 import type { FileKind } from "@/src/model/files/file_versions.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { View } from "@/src/model/view.ts";
-import type { StackState } from "../../model/stack_backup.ts";
+import type { StackState } from "../../records/model/stack_backup.ts";
 import { stackOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
 import { savedNetwork } from "@/src/model/networks/shared_networks.ts";
-import { networksToCreate } from "./saved_networks.ts";
+import { networksToCreate } from "../../save/core/saved_networks.ts";
 
 type Method =
   | `${"service" | "network" | FileKind}.create`

@@ -3,10 +3,10 @@
  * and folders of one restore job, each with its snapshot.
  */
 import { kinship } from "@/src/model/data/volume_backup.ts";
-import type { Snapshot } from "../../model/snapshot.ts";
-import { choiceText, unusual } from "../../save/model/losses.ts";
+import type { Snapshot } from "../../records/model/snapshot.ts";
+import { choiceText, unusual } from "../../records/model/losses.ts";
 import { partialChoice } from "./partial_restores.ts";
-import { damagedChoiceText } from "../../checks/model/damage_words.ts";
+import { damagedChoiceText } from "../../records/model/damage_words.ts";
 import type { Group } from "./restore_groups.ts";
 
 /**

@@ -7,7 +7,7 @@
  */
 import type { View } from "@/src/model/view.ts";
 import { isReplica } from "@/src/model/data/volume_backup.ts";
-import type { Snapshot } from "../../model/snapshot.ts";
+import type { Snapshot } from "../../records/model/snapshot.ts";
 import { placeOfSlot } from "@/src/core/data/location/places.ts";
 import {
   type Dataset,

@@ -17,7 +17,7 @@ import { onAllNodes, whenStackStopped } from "@/src/features/volumes/jobs/calls/
 import { keptNote } from "@/src/features/volumes/replace/model/old_data_words.ts";
 import type { NodeShare, PartResult } from "@/src/features/volumes/replace/model/replacement.ts";
 import { dropStaged, replaceOnNodes } from "@/src/features/volumes/replace/calls/replace_steps.ts";
-import type { StackJob } from "../../model/stack_backup.ts";
+import type { StackJob } from "../../records/model/stack_backup.ts";
 import type { JobRun } from "../../jobs/leader/job_run.ts";
 import { refuseOtherNames } from "@/src/features/volumes/inventory/leader/other_names.ts";
 

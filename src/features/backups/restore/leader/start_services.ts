@@ -10,7 +10,7 @@ import { withPlainVolumes } from "@/src/model/data/plain_volumes.ts";
 import { versionInUse } from "@/src/features/stacks/versions/model/stack_lookups.ts";
 import type { Source } from "@/src/features/stacks/records/model/stack.ts";
 import { fileWrites, specsToCreate } from "../core/state_writes.ts";
-import type { StackJob, StackState } from "../../model/stack_backup.ts";
+import type { StackJob, StackState } from "../../records/model/stack_backup.ts";
 import type { JobRun } from "../../jobs/leader/job_run.ts";
 import { storedSentence } from "@/src/features/volumes/inventory/core/volume_records.ts";
 import { restoredFolder } from "../core/project_trust.ts";

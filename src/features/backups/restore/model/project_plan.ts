@@ -4,7 +4,7 @@
  */
 import type { Original } from "@/src/model/project_files/originals_schema.ts";
 import type { Version } from "@/src/features/stacks/records/model/stack.ts";
-import type { ProjectOrder } from "./project_folder.ts";
+import type { ProjectOrder } from "../../records/model/project_folder.ts";
 
 export interface ProjectPlan {
   /** The node that writes the files. */

@@ -4,7 +4,7 @@ import { FleetError } from "@/src/base/errors.ts";
 import { NO_NEEDS } from "@/src/core/stack/load/unread_files.ts";
 import { checkStackName } from "@/src/core/stack/naming.ts";
 import { obj, opt, str } from "@/src/model/json.ts";
-import { stateOf } from "../core/stack_state.ts";
+import { stateOf } from "../../save/core/stack_state.ts";
 
 /**
  * `FolderName` is the name of the folder that gets the files, by default the stack's. `Folder` is

@@ -6,14 +6,14 @@
 import { FleetError } from "@/src/base/errors.ts";
 import type { RestorePlan } from "../core/restore_plan.ts";
 import { bool, decode, list, obj, opt, str } from "@/src/model/json.ts";
-import { RestorePart, type Snapshot } from "../../model/snapshot.ts";
+import { RestorePart, type Snapshot } from "../../records/model/snapshot.ts";
 import type { Backend } from "@/src/api/backend.ts";
 import { lookUp } from "@/src/api/routes/lookup.ts";
 import { plainText } from "@/src/api/routes/query.ts";
 import { type Route, route } from "@/src/api/routes/route.ts";
-import { withRoom } from "./room_in_plans.ts";
-import { ASIDE } from "./find_aside.ts";
-import { planOf, resolveName, resolveNames } from "./plan_query.ts";
+import { withRoom } from "../handlers/room_in_plans.ts";
+import { ASIDE } from "../handlers/find_aside.ts";
+import { planOf, resolveName, resolveNames } from "../handlers/plan_query.ts";
 
 /**
  * A client that has fetched a plan sends the `Node` and the `Parts` (volumes and folders) of one of

@@ -24,7 +24,7 @@ import {
   textPath,
 } from "@/src/features/volumes/disks/adapters/byte_paths.ts";
 import { literally, type Outcome, resticBackup, type Source } from "./restic_backup.ts";
-import type { Key } from "./restic_format.ts";
+import type { Key } from "../../repository/adapters/restic_format.ts";
 import { ScratchRepository, unusable } from "./scratch_repository.ts";
 import type { Changes, Watch } from "@/src/features/volumes/freeze/adapters/change_watch.ts";
 import { blobsOfLargeFiles, type LiveTrees, mergeTrees } from "./patch_trees.ts";

@@ -5,7 +5,7 @@
  */
 import { basename } from "node:path";
 import { type BytePath, foldersAbove } from "@/src/features/volumes/disks/adapters/byte_paths.ts";
-import { fieldsOf, type Tree, withSubtree } from "./restic_format.ts";
+import { fieldsOf, type Tree, withSubtree } from "../../repository/adapters/restic_format.ts";
 import { type ScratchRepository, unusable } from "./scratch_repository.ts";
 import type { Changes } from "@/src/features/volumes/freeze/adapters/change_watch.ts";
 import { advanced } from "@/src/adapters/host/progress.ts";

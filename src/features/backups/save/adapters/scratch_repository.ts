@@ -21,7 +21,7 @@ import {
   seal,
   type Tree,
   unseal,
-} from "./restic_format.ts";
+} from "../../repository/adapters/restic_format.ts";
 
 /** Enough for a folder with about 300,000 entries. A tree is in memory several times at once. */
 const MAX_TREE_BYTES = 128 * 1024 * 1024;

@@ -12,10 +12,10 @@ import type { Uncovered } from "@/src/model/data/uncovered.ts";
 import type { View } from "@/src/model/view.ts";
 import type { JobResult } from "@/src/model/data/volume_backup.ts";
 import { longPauseText } from "@/src/features/volumes/freeze/model/long_pause.ts";
-import { lossText } from "../model/losses.ts";
-import { NEVER, newestBackup } from "../../model/stack_backup.ts";
+import { lossText } from "../../records/model/losses.ts";
+import { NEVER, newestBackup } from "../../records/model/stack_backup.ts";
 import { excludeFlags, unaccepted, uncoveredText } from "../model/uncovered.ts";
-import { backupCover } from "./covered_data.ts";
+import { backupCover } from "../../schedules/core/covered_data.ts";
 import { planOf, runningStacks } from "../../schedules/core/stack_schedules.ts";
 import type { Volume } from "@/src/model/data/volume.ts";
 

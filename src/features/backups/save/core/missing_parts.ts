@@ -12,7 +12,7 @@ import { managerBelow } from "@/src/model/levels.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
 import type { MissingPart } from "@/src/model/data/volume_backup.ts";
-import { PARTIAL_LEVEL } from "../model/missing_parts.ts";
+import { PARTIAL_LEVEL } from "../../records/model/missing_parts.ts";
 import {
   datasetAt,
   isReady,

@@ -6,8 +6,8 @@
 import { liesIn } from "@/src/core/data/location/real_paths.ts";
 import { managerBelowFloor } from "@/src/model/cluster/floor.ts";
 import { cleanPath, isDataName, isFolder, writtenSources } from "@/src/model/data/task_data.ts";
-import type { Lack } from "../../restore/model/project_folder.ts";
-import type { StackState } from "../../model/stack_backup.ts";
+import type { Lack } from "../../records/model/project_folder.ts";
+import type { StackState } from "../../records/model/stack_backup.ts";
 import { editedOriginals } from "@/src/features/stacks/project_files/calls/edited_originals.ts";
 import type { JobRun } from "../../jobs/leader/job_run.ts";
 import { localImages } from "./local_images.ts";

@@ -1,7 +1,7 @@
 /** Has the nodes run the containers' closing commands of a backup. */
 import { messageOf } from "@/src/base/errors.ts";
-import { serviceLabels } from "../../schedules/core/service_labels.ts";
-import { BACKUP_CALLS } from "../../model/backup_calls.ts";
+import { serviceLabels } from "../core/service_labels.ts";
+import { BACKUP_CALLS } from "../../repository/model/backup_calls.ts";
 import { callWithRetries, errorOn } from "@/src/features/volumes/jobs/calls/job_link.ts";
 import type { JobRun } from "../../jobs/leader/job_run.ts";
 import type { NodeBackup } from "./parts_backup.ts";

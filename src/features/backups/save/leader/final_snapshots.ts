@@ -5,7 +5,7 @@
 import { callNode } from "@/src/model/calls/call_node.ts";
 import { timeText } from "@/src/model/meta.ts";
 import type { JobResult } from "@/src/model/data/volume_backup.ts";
-import { BACKUP_CALLS } from "../../model/backup_calls.ts";
+import { BACKUP_CALLS } from "../../repository/model/backup_calls.ts";
 import { whenUnused } from "@/src/features/volumes/jobs/calls/job_link.ts";
 import type { JobRun } from "../../jobs/leader/job_run.ts";
 import { atOneMoment } from "./shared_moment.ts";

@@ -3,7 +3,7 @@ import { callNode } from "@/src/model/calls/call_node.ts";
 import { clusterImage, storedAs } from "@/src/model/images/cluster_image.ts";
 import { taggedImage } from "@/src/model/images/tagged_image.ts";
 import { heldName, isFromEngine } from "@/src/features/images/model/engine_copy.ts";
-import type { StackState } from "../../model/stack_backup.ts";
+import type { StackState } from "../../records/model/stack_backup.ts";
 import type { JobRun } from "../../jobs/leader/job_run.ts";
 import { withoutDigest } from "@/src/model/images/image_digest.ts";
 import type { StackPart } from "@/src/features/volumes/jobs/model/stack_data.ts";

@@ -3,7 +3,7 @@
  * it may still stop. A part is one volume or folder on one node.
  */
 import type { MissingPart } from "@/src/model/data/volume_backup.ts";
-import { hasToStop } from "../../schedules/core/service_labels.ts";
+import { hasToStop } from "../core/service_labels.ts";
 import { allowsPartialBackups, sharesTask, sortParts } from "../core/missing_parts.ts";
 import { namesOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
 import type { JobRun } from "../../jobs/leader/job_run.ts";

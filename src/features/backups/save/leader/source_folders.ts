@@ -4,7 +4,7 @@ import { clusterImage, IMAGE_REGISTRY } from "@/src/model/images/cluster_image.t
 import { stackService } from "@/src/model/stacks/compose_labels.ts";
 import { isFolder } from "@/src/model/data/task_data.ts";
 import { isOnNoNode } from "../../restore/model/project_plan.ts";
-import type { StackState } from "../../model/stack_backup.ts";
+import type { StackState } from "../../records/model/stack_backup.ts";
 import type { JobRun } from "../../jobs/leader/job_run.ts";
 
 /** A folder that a service needs for its build, or once its profile is turned on. */
@@ -29,7 +29,7 @@ export async function sourceFolders(
   // Parsing the project takes a child process. This search of its text saves that for most stacks.
   const text = JSON.stringify([version.File, version.Project?.Files]);
   if (!["build", "profiles", IMAGE_REGISTRY].some((word) => text.includes(word))) return [];
-  const { pathIn } = await import("../../restore/core/stored_project.ts");
+  const { pathIn } = await import("../../records/core/stored_project.ts");
   // `NO_NEEDS` parses the project without requiring any service's files, such as its `env_file`.
   const project = await run.readProject?.(stack, version, NO_NEEDS).catch(() => {});
   const sourceFolder = (kind: SourceFolder["kind"], key: string, path: string): SourceFolder => ({

@@ -5,7 +5,7 @@
 import { sleep } from "@/src/base/clock.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
 import { timeText } from "@/src/model/meta.ts";
-import { BACKUP_CALLS } from "../../model/backup_calls.ts";
+import { BACKUP_CALLS } from "../../repository/model/backup_calls.ts";
 import {
   type JobLink,
   onAllNodes,
@@ -13,7 +13,7 @@ import {
   whenUnused,
 } from "@/src/features/volumes/jobs/calls/job_link.ts";
 import type { JobRun } from "../../jobs/leader/job_run.ts";
-import { untilOneOffsEnd } from "../../jobs/leader/wait_for_one_offs.ts";
+import { untilOneOffsEnd } from "./wait_for_one_offs.ts";
 import type { NodeBackup, PartsBackup } from "./parts_backup.ts";
 import { type FinalSnapshots, takeFinalSnapshots } from "./final_snapshots.ts";
 import { withStallLimit } from "./stall_limit.ts";

@@ -4,7 +4,7 @@
  * containers are frozen or the tasks are stopped.
  */
 import type { ArgsOf } from "@/src/model/calls/node_call.ts";
-import { BACKUP_CALLS } from "../../model/backup_calls.ts";
+import { BACKUP_CALLS } from "../../repository/model/backup_calls.ts";
 import {
   callWithRetries,
   type JobLink,

@@ -10,7 +10,7 @@ import { MissingPart } from "@/src/model/data/volume_backup.ts";
 import { isReady } from "@/src/features/volumes/inventory/core/data_owners.ts";
 import { isPart, missingPart, notReadyText } from "../core/missing_parts.ts";
 import { namesOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
-import { BACKUP_CALLS } from "../../model/backup_calls.ts";
+import { BACKUP_CALLS } from "../../repository/model/backup_calls.ts";
 import {
   callWithRetries,
   errorOn,

@@ -4,9 +4,9 @@
  * record; `save_data.ts` makes the backup.
  */
 import type { VolumeJob } from "@/src/model/data/volume_backup.ts";
-import { hasToStop } from "../../schedules/core/service_labels.ts";
+import { hasToStop } from "../core/service_labels.ts";
 import { isCountedApart, keepRulesOf } from "../../schedules/core/volume_keep_rules.ts";
-import { lackedByVolumes } from "../core/covered_data.ts";
+import { lackedByVolumes } from "../../schedules/core/covered_data.ts";
 import { slotsOn } from "@/src/features/volumes/inventory/core/data_owners.ts";
 import { namesOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
 import type { JobRun } from "../../jobs/leader/job_run.ts";

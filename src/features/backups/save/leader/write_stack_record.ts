@@ -10,12 +10,12 @@ import { nodeLevel } from "@/src/model/levels.ts";
 import { clusterOf, type View } from "@/src/model/view.ts";
 import type { MissingPart } from "@/src/model/data/volume_backup.ts";
 import { shortResticId } from "../../repository/model/restic_ids.ts";
-import { nodesForBackups } from "../../schedules/core/backup_nodes.ts";
+import { nodesForBackups } from "../../records/core/backup_nodes.ts";
 import { repositoryAccess } from "../../restore/core/restore_shares.ts";
 import { namesOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
-import { BACKUP_CALLS } from "../../model/backup_calls.ts";
+import { BACKUP_CALLS } from "../../repository/model/backup_calls.ts";
 import { retrying } from "@/src/features/volumes/jobs/calls/job_link.ts";
-import { PARTIAL_LEVEL } from "../model/missing_parts.ts";
+import { PARTIAL_LEVEL } from "../../records/model/missing_parts.ts";
 import {
   MAX_RECORD_CHARS,
   PIECE_CHARS,
@@ -23,7 +23,7 @@ import {
   type StackJob,
   type StackRecord,
   type StackState,
-} from "../../model/stack_backup.ts";
+} from "../../records/model/stack_backup.ts";
 import type { JobRun } from "../../jobs/leader/job_run.ts";
 import type { StackPart } from "@/src/features/volumes/jobs/model/stack_data.ts";
 

@@ -12,7 +12,7 @@ import { setRepository } from "../../repository/core/repositories.ts";
 import { planBackups } from "./backup_plans.ts";
 import { doubtVolumes } from "../../recovery/core/doubt_volumes.ts";
 import { endJob, progressJob } from "../../jobs/core/volume_job_ends.ts";
-import { startJob } from "../../jobs/core/volume_jobs.ts";
+import { startJob } from "../../core/volume_jobs.ts";
 import { endMove } from "@/src/features/volumes/moves/core/move_ends.ts";
 import { reportVolumes } from "@/src/features/volumes/inventory/core/volume_reports.ts";
 import { methods } from "../../core/methods.ts";

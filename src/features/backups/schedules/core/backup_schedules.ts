@@ -6,8 +6,8 @@ import { nextBackupMs } from "@/src/core/data/jobs/backup_state.ts";
 import { timeText } from "@/src/model/meta.ts";
 import type { View } from "@/src/model/view.ts";
 import type { BackupPlan } from "@/src/model/data/volume_backup.ts";
-import { failureOf } from "../../save/model/missing_parts.ts";
-import { type BackupSchedule, NEVER, type StackResult } from "../../model/stack_backup.ts";
+import { failureOf } from "../../records/model/missing_parts.ts";
+import { type BackupSchedule, NEVER, type StackResult } from "../../records/model/stack_backup.ts";
 import { backedUp, planOf } from "./stack_schedules.ts";
 
 /** The stacks, and then the volumes. Both are sorted by name. */

@@ -9,7 +9,7 @@ import type { Volume } from "@/src/model/data/volume.ts";
 import type { JobResult } from "@/src/model/data/volume_backup.ts";
 import { nextBackupMs } from "@/src/core/data/jobs/backup_state.ts";
 import { reservationOf } from "@/src/core/data/jobs/reservation.ts";
-import { hasOwnHistories, nodesInUse } from "./backup_nodes.ts";
+import { hasOwnHistories, nodesInUse } from "../../records/core/backup_nodes.ts";
 
 /** How long after a failure a scheduled backup is tried again. */
 export const RETRY_MS = 60 * 60_000;

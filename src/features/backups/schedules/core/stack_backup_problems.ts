@@ -8,10 +8,10 @@ import type { Figure } from "@/src/model/metrics/figure.ts";
 import { timeMs } from "@/src/model/meta.ts";
 import { action, type Check, fine, type Problem } from "@/src/model/problem.ts";
 import type { View } from "@/src/model/view.ts";
-import { missingText } from "../../save/model/missing_parts.ts";
-import type { StackResult } from "../../model/stack_backup.ts";
+import { missingText } from "../../records/model/missing_parts.ts";
+import type { StackResult } from "../../records/model/stack_backup.ts";
 import { stackDatasets } from "@/src/features/volumes/inventory/core/stack_data.ts";
-import { areBackupsInDoubt } from "../../checks/model/repository_check.ts";
+import { areBackupsInDoubt } from "../../records/model/repository_check.ts";
 import { backedUp, dueAfter, hasDataToSave } from "./stack_schedules.ts";
 
 /** Limit for the number of stacks with their own time series. */

@@ -5,12 +5,12 @@ import { stackNames } from "@/src/features/stacks/versions/model/stack_lookups.t
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
 import { timeMs } from "@/src/model/meta.ts";
 import { type Applied, type ChangeEvent, clusterOf, type View } from "@/src/model/view.ts";
-import { failureOf } from "../../save/model/missing_parts.ts";
-import type { StackDataStatus, StackJob } from "../../model/stack_backup.ts";
-import { backupCover } from "../../save/core/covered_data.ts";
+import { failureOf } from "../../records/model/missing_parts.ts";
+import type { StackDataStatus, StackJob } from "../../records/model/stack_backup.ts";
+import { backupCover } from "./covered_data.ts";
 import { stackDatasets } from "@/src/features/volumes/inventory/core/stack_data.ts";
 import { nodeOfProject } from "@/src/model/stacks/project_home.ts";
-import { backupCheck, checkOf, currentCheck } from "../../checks/model/repository_check.ts";
+import { backupCheck, checkOf, currentCheck } from "../../records/model/repository_check.ts";
 import { stackTrouble } from "./stack_backup_problems.ts";
 import { planOf, runningStacks } from "./stack_schedules.ts";
 import type { BackupCheck } from "@/src/model/data/volume_backup.ts";

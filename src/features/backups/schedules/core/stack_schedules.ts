@@ -6,7 +6,7 @@ import { nextBackupMs } from "@/src/core/data/jobs/backup_state.ts";
 import { timeMs } from "@/src/model/meta.ts";
 import { clusterOf, type View } from "@/src/model/view.ts";
 import type { BackupPlan } from "@/src/model/data/volume_backup.ts";
-import { ALL_STACKS, NEVER } from "../../model/stack_backup.ts";
+import { ALL_STACKS, NEVER } from "../../records/model/stack_backup.ts";
 import { RETRY_MS } from "./due_backups.ts";
 import {
   servicesOf,

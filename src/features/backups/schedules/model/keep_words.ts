@@ -3,7 +3,7 @@
  * backups of a kind stay, such as 7 daily ones.
  */
 import type { BackupPlan, KeepRules } from "@/src/model/data/volume_backup.ts";
-import { NEVER } from "../../model/stack_backup.ts";
+import { NEVER } from "../../records/model/stack_backup.ts";
 
 /** The rules that people are offered. None applies until a person saves it. */
 export const PROPOSED_KEEP: KeepRules = { Daily: 7, Weekly: 5, Monthly: 12 };

@@ -12,7 +12,7 @@ import type { VolumePlace } from "@/src/model/data/volume.ts";
 import { dataTitle, isFolder, isScratch } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
 import type { Way } from "@/src/model/tasks/wait.ts";
-import { lastBackupLacks } from "@/src/features/backups/model/stack_backup.ts";
+import { lastBackupLacks } from "@/src/features/backups/records/model/stack_backup.ts";
 import type { LostData } from "../model/lost_data.ts";
 import { withMounts } from "./mounts.ts";
 import type { NeededMount } from "./needed_data.ts";

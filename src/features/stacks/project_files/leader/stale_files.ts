@@ -15,7 +15,7 @@ import { contentDigest, entriesOfCopy } from "@/src/model/project_files/packed_f
 import type { Service } from "@/src/model/services/service.ts";
 import type { Applied } from "@/src/model/view.ts";
 import type { Leader } from "@/src/roles/manager/cluster_work.ts";
-import { BACKUP_CALLS } from "@/src/features/backups/model/backup_calls.ts";
+import { BACKUP_CALLS } from "@/src/features/backups/repository/model/backup_calls.ts";
 import { stackOf } from "../../records/core/stack_services.ts";
 import { lastingTasks, replacedPaths, staleFile } from "../core/stale_files.ts";
 import { usedCopies, type UsedCopy } from "../core/used_copies.ts";

@@ -2,8 +2,8 @@
 import { failedBackup, goodBackupAt } from "@/src/core/data/jobs/backup_state.ts";
 import { hasCopyOf } from "@/src/core/data/location/places.ts";
 import type { View } from "@/src/model/view.ts";
-import { volumeBackupCheck } from "@/src/features/backups/checks/model/volume_backup_check.ts";
-import { backupsOfStack } from "@/src/features/backups/model/stack_backup.ts";
+import { volumeBackupCheck } from "@/src/features/backups/records/model/volume_backup_check.ts";
+import { backupsOfStack } from "@/src/features/backups/records/model/stack_backup.ts";
 import type { AppBackup } from "../model/app_status.ts";
 import type { App, AppData } from "./apps.ts";
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { VolumeWorld } from "@/tests/support/volume_world.ts";
 import { timeText } from "@/src/model/meta.ts";
-import { withBackupResult } from "@/src/features/backups/jobs/core/backup_results.ts";
+import { withBackupResult } from "@/src/features/backups/records/core/backup_results.ts";
 import { listVolumes } from "./volume_list.ts";
 
 function backUp(world: VolumeWorld, NodeID: string): string {

@@ -1,0 +1,130 @@
+/** Has a node put a file or folder of a backup back in its place, while the app runs. */
+import type { Backend } from "@/src/api/backend.ts";
+import { nodeLink } from "@/src/api/node_answer.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
+import { callNode } from "@/src/model/calls/call_node.ts";
+import { overlaps } from "@/src/model/data/task_data.ts";
+import type { View } from "@/src/model/view.ts";
+import { accessOf } from "../../repository/model/backup_repository.ts";
+import { repositoryInPlace } from "../../repository/handlers/read_repository.ts";
+import { sendInPieces } from "../../restore/calls/write_project.ts";
+import { isOnNoNode } from "../../restore/model/project_plan.ts";
+import type { InData } from "../core/backup_paths.ts";
+import { checkNoJob, checkNotReplaced, presentNode, writableFolders } from "../core/put_checks.ts";
+import type { PathRestoreAnswer, PutResult } from "../model/backup_files.ts";
+import { FILE_CALLS } from "../model/file_calls.ts";
+import type { FoundPath, PathRequest } from "./find_path.ts";
+import { workingNode } from "@/src/features/volumes/jobs/core/job_checks.ts";
+
+/** A restore whose node is chosen. */
+interface Put {
+  readonly nodeId: string;
+  /** The volume, folder or file that other jobs must leave alone. */
+  readonly name: string;
+  run(common: CommonArgs, signal: AbortSignal): Promise<PutResult>;
+}
+
+interface CommonArgs {
+  readonly stack: string;
+  readonly folders: readonly string[];
+  readonly isDryRun: boolean;
+}
+
+/** @throws FleetError conflict, invalid, unavailable */
+export async function putPath(
+  request: PathRequest,
+  found: FoundPath,
+  isDryRun: boolean,
+): Promise<PathRestoreAnswer> {
+  const { own, stack, signal } = request;
+  const { record, meaning, listing: { Backup, Entry: { Path } } } = found;
+  const put = meaning.kind === "data"
+    ? await dataPut(request, meaning)
+    : await projectPut(request, found, meaning.path);
+  const { value: { Node, folders }, stale } = await own.read((view) => {
+    workingNode(view, put.nodeId, meaning.kind === "data");
+    checkNoJob(view, stack, put.name);
+    return { Node: nameOfNode(view, put.nodeId), folders: writableFolders(view, record) };
+  }, signal);
+  if (stale) throw new FleetError("unavailable", "no majority of managers answers: try again");
+  if (!isDryRun) {
+    await own.call("stack.restore-path", { name: stack }, signal);
+    own.log("info", `restoring ${JSON.stringify(Path)} of ${stack} from backup ${Backup.ID}`);
+  }
+  const result = await asLongAs(
+    own,
+    (view) => checkNotReplaced(view, put.name),
+    (stop) => put.run({ stack, folders, isDryRun }, AbortSignal.any([signal, stop])),
+  );
+  return { ...result, Backup, Path, Node };
+}
+
+/** Runs `work`, and ends it with the error of `check` as soon as a change of volumes fails that. */
+async function asLongAs<T>(
+  own: Backend,
+  check: (view: View) => void,
+  work: (stop: AbortSignal) => Promise<T>,
+): Promise<T> {
+  const stop = new AbortController();
+  const recheck = async () => await own.read(check);
+  const unwatch = own.watch((changes) => {
+    if (!changes.some(({ table }) => table === "volume")) return;
+    recheck().catch((error: unknown) => stop.abort(error));
+  });
+  try {
+    await own.read(check);
+    return await work(stop.signal);
+  } catch (error) {
+    stop.signal.throwIfAborted();
+    throw error;
+  } finally {
+    unwatch();
+  }
+}
+
+async function dataPut({ own, signal }: PathRequest, { part, inner }: InData): Promise<Put> {
+  const { value: nodeId } = await own.read((view) => presentNode(view, part), signal);
+  const { repository, cluster } = await repositoryInPlace(own, signal);
+  const access = accessOf(repository, cluster.ID);
+  const saved = { access, snapshot: part.Snapshot, name: part.Name, inner };
+  return {
+    nodeId,
+    name: part.Name,
+    run: (common, signal) =>
+      callNode(nodeLink(own), nodeId, FILE_CALLS["backup-put"], { ...saved, ...common }, {
+        signal,
+      }),
+  };
+}
+
+/** The project's files go back by the rules of a whole restore: only from people who are trusted. */
+async function projectPut(
+  { own, stack, signal }: PathRequest,
+  { record: { State: state }, listing, ownFiles: { file } }: FoundPath,
+  path: string,
+): Promise<Put> {
+  const refuse = (reason: string) =>
+    new FleetError("conflict", `${listing.Entry.Path} ${reason}: add --to FOLDER`);
+  if (!file || !state.Version?.Folder || isOnNoNode(state.Version)) {
+    throw refuse("was deployed from a folder that is on no node");
+  }
+  const { planProject } = await import("../../restore/core/project_plan.ts");
+  const wanted = { stack, state, managerId: "", isRecovery: false };
+  const { value: plan } = await own.read((view) => planProject(view, wanted, file), signal);
+  if (!plan) throw refuse(`is from a folder that ${stack} no longer uses`);
+  if (plan.NodeID === "") throw refuse("belongs on a node that is not ready");
+  if (!plan.order.inPlace) throw refuse("may not be written to its old path by fleet");
+  const items = plan.order.items.filter((item) => overlaps(item.path, path));
+  return {
+    nodeId: plan.NodeID,
+    name: path,
+    async run(common, signal) {
+      const { Result } = await sendInPieces({ ...plan.order, items }, (piece) => {
+        const args = { ...common, ...piece, path };
+        return callNode(nodeLink(own), plan.NodeID, FILE_CALLS["project-put"], args, { signal });
+      });
+      return Result!;
+    },
+  };
+}

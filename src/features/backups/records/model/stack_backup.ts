@@ -1,0 +1,312 @@
+/**
+ * The types for backups and restores of whole stacks: the jobs and results in the store, the
+ * answers of the API, and the "record". A record is the encrypted snapshot that describes a backup:
+ * the services, secrets and version that ran, and the snapshots that have the data.
+ *
+ * A "name" is a volume's name or a folder's path, and a "slot" is a replica such as `shop_db.1`. A
+ * backup is "partial" if it could not save some data, and otherwise "whole". A field that "needs
+ * level N" is written only when all managers understand that level.
+ */
+import { FleetError } from "@/src/base/errors.ts";
+import { maybeJson } from "@/src/base/parse_json.ts";
+import {
+  bool,
+  decode,
+  type Infer,
+  int,
+  list,
+  map,
+  obj,
+  oneOf,
+  opt,
+  str,
+} from "@/src/model/json.ts";
+import { DataLoss } from "@/src/model/data/data_loss.ts";
+import { metaFields } from "@/src/model/meta.ts";
+import { NetworkSpec } from "@/src/model/networks/network.ts";
+import { PastTask } from "@/src/model/tasks/past_task.ts";
+import { SecretSpec } from "@/src/model/files/secret.ts";
+import { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import type { Uncovered } from "@/src/model/data/uncovered.ts";
+import type { View } from "@/src/model/view.ts";
+import {
+  type BackupCheck,
+  BackupGaps,
+  BackupPlan,
+  type BackupRepository,
+  MissingPart,
+} from "@/src/model/data/volume_backup.ts";
+import { Stack, Version } from "@/src/features/stacks/records/model/stack.ts";
+import { Lack } from "./project_folder.ts";
+import { type StackDataPlan, StackPart } from "@/src/features/volumes/jobs/model/stack_data.ts";
+
+/** The level of `volumes` that a stack's backup needs on managers, and on nodes with its data. */
+export const STACK_LEVEL = 3;
+/** The id, in the table `backup`, of the entry whose plan covers all stacks. */
+export const ALL_STACKS = "*";
+/** A stack with this as its schedule is skipped by the schedule for all stacks. */
+export const NEVER = "never";
+
+/** A backup or a restore of a stack. Its volumes are reserved meanwhile. */
+export const StackJob = obj({
+  ID: str,
+  Kind: oneOf(["backup", "restore"]),
+  StartedAt: str,
+  Author: str,
+  /**
+   * `wait`: the job has not begun. `run`: nodes read or fetch data. `stop`: tasks are stopped for
+   * the job. `start`: all data is restored, and only the services are missing.
+   */
+  Phase: oneOf(["wait", "run", "stop", "start"]),
+  Parts: list(StackPart),
+  Scheduled: opt(bool),
+  /** The names that a backup leaves out. */
+  LeftOut: opt(list(str)),
+  /**
+   * The parts that could not be saved at a backup's start, and are not in `Parts`. Needs level 6.
+   */
+  Missing: opt(list(MissingPart)),
+  /** The backup that a restore brings back. */
+  Backup: opt(str),
+  /**
+   * Set only if a person with the role "deployer" restores, who must not reach a host's folders.
+   * For each service, it lists the volumes that must have no driver options.
+   */
+  Plain: opt(map(list(str))),
+  /**
+   * Set while a restore may have changed the data. Only another restore can then replace the job.
+   */
+  Replacing: opt(bool),
+  /** Why a restore with `Replacing` has not finished. The leader keeps trying. */
+  Problem: opt(str),
+  StoppedAt: opt(str),
+  Bytes: opt(int),
+  /**
+   * The person allows a restore to delete the old data if the disk has no room to keep it. This
+   * field and the following ones exist since 0.4.0.
+   */
+  Overwrite: opt(bool),
+  /** The tasks that had already ended when a restore stopped the services. */
+  Past: opt(list(PastTask)),
+  /** A guess at the tasks that had ended at the backup. A record of 0.3.0 does not list them. */
+  GuessedPast: opt(list(PastTask)),
+  /** In the phase `start`: the note on the replaced data, kept here for the job's result. */
+  Note: opt(str),
+});
+export type StackJob = Infer<typeof StackJob>;
+
+/** The outcome of a backup or a restore. */
+export const StackResult = obj({
+  ...BackupGaps.entries,
+  /** The job's id. */
+  ID: str,
+  /** When the job ended; for a backup that has saved data, the time of that data. */
+  At: str,
+  /** Why the job failed; absent after a success. */
+  Problem: opt(str),
+  Note: opt(str),
+  /** Set if the note only says that old backups stay, as in an append-only repository. */
+  BackupsStay: opt(bool),
+  /** The id of the backup that was made or restored. */
+  Backup: opt(str),
+  /** The version in the backup, or the version that the restore has added to the history. */
+  StackVersion: opt(int),
+  Names: opt(list(str)),
+  LeftOut: opt(list(str)),
+  /** The data that the backup lacks although no person has excluded it, as on NFS. */
+  Elsewhere: opt(list(str)),
+  /** What the app needs besides its data and version, such as a build's files. Since 0.5.0. */
+  Lacks: opt(list(Lack)),
+  /** What a restore has done about the project's folder. Since 0.5.0. */
+  ProjectNote: opt(str),
+  /** The size of the data. */
+  Bytes: opt(int),
+  /** The bytes that a backup has added to the repository. */
+  Added: opt(int),
+  /** How long the job kept the tasks from using their data. */
+  PauseMs: opt(int),
+});
+export type StackResult = Infer<typeof StackResult>;
+
+/** A stack's schedule, job and last results. Its id is the stack's name, or {@link ALL_STACKS}. */
+export const StackBackups = obj({
+  ...metaFields,
+  Plan: opt(BackupPlan),
+  /** The volumes and folders that all backups leave out. */
+  Exclude: opt(list(str)),
+  /** When the last backup began or was refused. */
+  TriedAt: opt(str),
+  Job: opt(StackJob),
+  LastBackup: opt(StackResult),
+  /** The last whole backup. */
+  GoodBackup: opt(StackResult),
+  /**
+   * The volumes and folders that were not empty in `GoodBackup`. They are listed here, because a
+   * volume's own entry in the store is removed when a person gives up its data.
+   */
+  Filled: opt(list(str)),
+  LastRestore: opt(StackResult),
+});
+export type StackBackups = Infer<typeof StackBackups>;
+
+declare module "@/src/model/objects.ts" {
+  interface Objects {
+    backup: StackBackups;
+  }
+}
+
+export const backupsOfStack = (view: View, stack: string): StackBackups | undefined =>
+  view.get("backup", stack);
+
+/** The stack's newest backup that has saved data. It can be partial. */
+export function newestBackup(view: View, stack: string): StackResult | undefined {
+  const { LastBackup, GoodBackup } = view.get("backup", stack) ?? {};
+  return LastBackup && LastBackup.Problem === undefined ? LastBackup : GoodBackup;
+}
+
+/** Whether the stack's last whole backup is known to lack a volume or folder. */
+export const lastBackupLacks = (view: View, stack: string, name: string): boolean =>
+  view.get("backup", stack)?.GoodBackup?.Names?.includes(name) === false;
+
+/** What a stack runs. Services name their networks, because ids do not outlast `fleet down`. */
+export const StackState = obj({
+  Services: list(ServiceSpec),
+  Networks: list(NetworkSpec),
+  /** The secrets and configs in use. Only the stack's own have a `Spec`, with their data. */
+  Files: list(
+    obj({ Kind: oneOf(["secret", "config"]), Name: str, ID: str, Spec: opt(SecretSpec) }),
+  ),
+  /** Absent if another client has deployed the stack. */
+  Version: opt(Version),
+  /** The volume or folder behind each mount whose source the compose file does not spell out. */
+  Data: Stack.entries.Data,
+  /** The tasks that had ended, so that a restore does not run them again. Absent before level 4. */
+  Past: opt(list(PastTask)),
+});
+export type StackState = Infer<typeof StackState>;
+
+/** The last snapshot of a stack's backup. Without it, the snapshots of the data are no backup. */
+export const StackRecord = obj({
+  Stack: str,
+  State: StackState,
+  Parts: list(obj({ Name: str, Node: str, Slots: list(str), Snapshot: str })),
+  LeftOut: list(str),
+});
+export type StackRecord = Infer<typeof StackRecord>;
+
+/** The maximum length of a record as JSON, and of each piece in which it travels, in characters. */
+export const MAX_RECORD_CHARS = 32 * 1024 * 1024;
+export const PIECE_CHARS = 200_000;
+
+/** A backup of a stack, as lists show it. */
+export const StackBackup = obj({
+  ID: str,
+  Stack: str,
+  Time: str,
+  Version: opt(int),
+  Names: list(str),
+  Nodes: list(str),
+  /** Whether another cluster made the backup. */
+  Foreign: opt(bool),
+  /** The data that was lost between an earlier backup and this one, as from an emptied volume. */
+  Lost: opt(list(DataLoss)),
+  /** The names for which this is the last backup before a loss. No keep rule removes it. */
+  LastGoodOf: opt(list(str)),
+  /** The volumes and folders that the backup could not save, on at least one node. */
+  Missing: opt(list(str)),
+});
+export type StackBackup = Infer<typeof StackBackup> & BackupCheck;
+
+/** A stack's data and backups, as the API reports them. */
+export interface StackDataStatus {
+  readonly Name: string;
+  readonly Data: readonly {
+    readonly Name: string;
+    readonly Node: string;
+    readonly Excluded: boolean;
+  }[];
+  /** What the next backup will lack. */
+  readonly Uncovered?: readonly Uncovered[];
+  readonly HasRepository: boolean;
+  /** The plan that applies. `IsCommon` says that its schedule is the one of all stacks. */
+  readonly Plan?: BackupPlan;
+  readonly IsCommon: boolean;
+  readonly Job?: Pick<StackJob, "ID" | "Kind" | "Phase" | "Replacing" | "Problem">;
+  /** Under Compose's rules, the node on which the stack's services run together. */
+  readonly Home?: string;
+  /** The node to which the stack's data is being moved. */
+  readonly MovingTo?: string;
+  readonly LastBackup?: StackResult;
+  readonly GoodBackup?: StackResult;
+  /** What the checks of the repository say of `GoodBackup`. */
+  readonly Check?: BackupCheck;
+  readonly LastRestore?: StackResult;
+  /** Why the backup has failed, is partial or is overdue. */
+  readonly Problem?: string;
+}
+
+/** One row in the list of scheduled backups. */
+export interface BackupSchedule {
+  readonly Of: "stack" | "volume";
+  readonly Name: string;
+  readonly Schedule: string;
+  readonly Zone: string;
+  readonly Next?: string;
+  readonly Last?: Pick<StackResult, "At" | "Problem">;
+}
+
+export interface StackRestoreAnswer extends StackDataPlan {
+  readonly Backup: StackBackup;
+  /** The job's id; absent after a dry run. */
+  readonly ID?: string;
+}
+
+/** A piece of a record, at `offset`. The last piece names the record's snapshots and version. */
+export interface RecordPiece {
+  readonly offset: number;
+  readonly text?: string;
+  readonly last?: { readonly parts: readonly string[]; readonly version?: number };
+}
+
+/** Encrypts records on the managers, because they have secrets and say what a restore runs. */
+export interface RecordSeal {
+  seal(text: string, password: string): Promise<string>;
+  open(sealed: string, password: string): Promise<string>;
+}
+
+type Passwords = Pick<BackupRepository, "Password" | "StatePassword" | "OldPasswords"> | undefined;
+
+/**
+ * The person's password, with which records are encrypted. It is `StatePassword` once the nodes
+ * have a password of their own, and `Password` until then. Empty without a repository.
+ */
+export const sealingPassword = (repository: Passwords): string =>
+  repository?.StatePassword ?? repository?.Password ?? "";
+
+/**
+ * Reads a record piece by piece, and decrypts it with the present or an old password.
+ * @throws FleetError invalid
+ */
+export async function recordFrom(
+  ask: (offset: number) => Promise<{ readonly Text: string; readonly IsLast: boolean }>,
+  seal: RecordSeal,
+  repository: Passwords,
+): Promise<StackRecord> {
+  let text = "";
+  while (text.length <= MAX_RECORD_CHARS) {
+    const { Text, IsLast } = await ask(text.length);
+    text += Text;
+    if (IsLast || Text === "") break;
+  }
+  let plain: string | undefined;
+  for (const password of [sealingPassword(repository), ...repository?.OldPasswords ?? []]) {
+    plain ??= await seal.open(text, password).catch(() => undefined);
+  }
+  if (plain === undefined) {
+    throw new FleetError(
+      "invalid",
+      "the backup's version was sealed with another password, or was changed: give fleet volume repository the password of that time, or bring back only the data with fleet volume restore --snapshot",
+    );
+  }
+  return decode(StackRecord, maybeJson(plain), "the backup's record");
+}

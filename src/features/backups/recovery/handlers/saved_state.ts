@@ -1,0 +1,122 @@
+/**
+ * The first steps of a recovery after the loss of all machines. The new machine finds the cluster's
+ * newest "state" (its encrypted store) in the backup repository, and fetches what the cluster needs
+ * at its start. There is no cluster yet, so this node runs restic itself.
+ */
+import type { Backend } from "@/src/api/backend.ts";
+import { nodeLink, SELF } from "@/src/api/node_answer.ts";
+import { concatBytes } from "@/src/base/concat_bytes.ts";
+import { FleetError, messageOf } from "@/src/base/errors.ts";
+import { callNode } from "@/src/model/calls/call_node.ts";
+import { shortResticId } from "../../repository/model/restic_ids.ts";
+import type { Salvage } from "../core/total_loss.ts";
+import { BACKUP_CALLS, STATE_CALLS } from "../../repository/model/backup_calls.ts";
+import type { RepositoryAccess } from "../../repository/model/backup_repository.ts";
+import type { FoundState, StateSnapshot } from "../model/recovery.ts";
+import {
+  checkRepository,
+  shownUrl,
+} from "@/src/features/volumes/replace/model/repository_access.ts";
+
+/** How many of the newest states are tried. Any node can add one that does not open. */
+const MAX_TRIED = 5;
+
+/** The repository that a person has named. `Snapshot` chooses a state other than the newest. */
+interface StateRequest {
+  readonly URL: string;
+  readonly Password: string;
+  readonly Env?: RepositoryAccess["env"] | undefined;
+  readonly Snapshot?: string | undefined;
+}
+
+/**
+ * Reads the newest state that the password decrypts. Returns its description (`found`), its still
+ * encrypted bytes (`file`), and the repository's `access` with the id of the state's cluster.
+ * @throws FleetError invalid, not-found, unauthorized
+ */
+export async function openState(
+  backend: Backend,
+  { URL: url, Password: password, Env: env = {}, Snapshot: wanted }: StateRequest,
+  signal: AbortSignal,
+): Promise<{ found: FoundState; file: Uint8Array; access: RepositoryAccess }> {
+  checkRepository(url, env);
+  const access = { url, password, env };
+  const link = nodeLink(backend);
+  const query = { access, wanted };
+  const listed = await callNode(link, SELF, STATE_CALLS["backup-states"], query, { signal });
+  const Warnings: string[] = [];
+  for (const Snapshot of statesToTry(listed, wanted, url).slice(0, MAX_TRIED)) {
+    try {
+      const request = { access, snapshot: Snapshot.ID };
+      const body = await callNode(link, SELF, STATE_CALLS["backup-state-read"], request, {
+        signal,
+      });
+      const file = concatBytes(await Array.fromAsync(body));
+      const Facts = await backend.backupFacts(file, password);
+      const found = { Snapshot, Facts, Warnings };
+      return { found, file, access: { ...access, cluster: Facts.ClusterID } };
+    } catch (error) {
+      signal.throwIfAborted();
+      Warnings.push(`the state ${Snapshot.ID} of ${Snapshot.Time} is skipped: ${messageOf(error)}`);
+    }
+  }
+  const [firstFailure] = Warnings;
+  throw new FleetError(
+    "invalid",
+    `no state opens (${firstFailure}): give the password that fleet volume repository got, or choose an older state with --snapshot`,
+  );
+}
+
+/**
+ * The state with the id `wanted`, or all states if that is undefined. Newest first.
+ * @throws FleetError not-found; invalid if they belong to several clusters
+ */
+function statesToTry(
+  listed: readonly StateSnapshot[],
+  wanted: string | undefined,
+  url: string,
+): readonly StateSnapshot[] {
+  const found = listed.filter(({ ID }) => wanted === undefined || ID === shortResticId(wanted));
+  const byCluster = Map.groupBy(found, ({ Cluster }) => Cluster);
+  if (byCluster.size === 1) return found;
+  if (byCluster.size > 1) {
+    const newest = [...byCluster.values()].map((states) => states[0]!);
+    const choices = newest.map(({ ID, Node, Time }) => `${ID} (manager ${Node}, ${Time})`).join(
+      ", ",
+    );
+    throw new FleetError(
+      "invalid",
+      `several clusters use this repository: choose a state with --snapshot, from ${choices}`,
+    );
+  }
+  if (wanted !== undefined) {
+    throw new FleetError(
+      "not-found",
+      `the repository has no state ${wanted}: restic snapshots --tag fleet-state lists them`,
+    );
+  }
+  const where = shownUrl(url);
+  throw new FleetError(
+    "not-found",
+    `the repository at ${where} has no state of a cluster: restore a file of fleet backup, or make a new cluster and use fleet volume restore --all`,
+  );
+}
+
+/** Lists the backups of data, and fetches the images, so that the first tasks find them. */
+export async function fetchSalvage(
+  backend: Backend,
+  access: RepositoryAccess,
+  state: FoundState,
+  signal: AbortSignal,
+): Promise<Salvage & { readonly problems: readonly string[] }> {
+  const listed = await callNode(nodeLink(backend), SELF, BACKUP_CALLS["backup-list"], {
+    access,
+    sets: true,
+    newest: true,
+  }, { signal });
+  const fetched = await callNode(nodeLink(backend), SELF, STATE_CALLS["backup-images-fetch"], {
+    access,
+    images: state.Snapshot.Images,
+  }, { signal });
+  return { ...fetched, snapshots: listed.filter(({ Foreign }) => !Foreign) };
+}

@@ -1,0 +1,312 @@
+/**
+ * The calls from a manager to a node about backups, restores and the backup repository, with their
+ * arguments and answers. `level` is the level of the feature `volumes` that the node needs.
+ * `wiring/own_backups.ts` and `recovery/wiring/state_backups.ts` answer them.
+ *
+ * A `name` is a volume's name or a folder's path. The "record" of a stack's backup is its last
+ * snapshot, which has the stack's services and names the snapshots with its data.
+ */
+import { bool, int, labels, list, map, obj, oneOf, opt, str, uint } from "@/src/model/json.ts";
+import {
+  callTable,
+  maybe,
+  noAnswer,
+  type Sendable,
+  textThat,
+  UNLIMITED,
+} from "@/src/model/calls/node_call.ts";
+import { KeepRules } from "@/src/model/data/volume_backup.ts";
+import { REPOSITORIES_LEVEL } from "./backup_repository.ts";
+import { DataName } from "@/src/features/volumes/jobs/model/data_calls.ts";
+import { PARTIAL_LEVEL } from "../../records/model/missing_parts.ts";
+import { NodesKey } from "../../recovery/model/recovery.ts";
+import { isSnapshotId } from "../../records/model/snapshot.ts";
+import { StackBackup } from "../../records/model/stack_backup.ts";
+import { PROJECT_LEVEL, WrittenProject } from "../../records/model/project_folder.ts";
+import { Lineage } from "@/src/features/volumes/content/model/content.ts";
+import { access } from "@/src/features/volumes/replace/model/repository_access.ts";
+
+export const snapshot = textThat(isSnapshotId, "is not a snapshot");
+const flag = maybe(bool, false);
+const texts = maybe(list(str), []);
+/** Why no container writes during the backup: all are frozen (paused), or none uses the data. */
+const quiet = maybe(oneOf(["freeze", "unused"]), "freeze");
+/** A piece of the record of a stack's backup, which is too long for one call. */
+const piece = obj({
+  offset: uint,
+  text: opt(str),
+  /** Only in the last piece: the ids of the snapshots with the data, and the stack's version. */
+  last: opt(obj({ parts: list(str), version: opt(int) })),
+});
+
+/** What one node saves in a backup. */
+export const BackupSubject = obj({
+  access,
+  name: opt(DataName),
+  /** The other volumes and folders of the same snapshot. Only for nodes with `DATA_LEVEL`. */
+  others: maybe(list(DataName), []),
+  /** The replicas that use the data, such as `shop_db.1`, by the data's name. */
+  slots: maybe(map(list(str)), {}),
+  /** The node's name, for the snapshot. */
+  node: opt(str),
+  /** The labels about backups of each service, such as commands to run in its containers. */
+  services: maybe(map(labels), {}),
+  /** If set, docker-volume-backup's commands run only in containers with this `exec-label`. */
+  execLabel: opt(str),
+  /** Set for the backup of a whole stack. Needs `STACK_LEVEL`. */
+  stack: opt(str),
+  /**
+   * Set if a person has started the backup. Nodes below `LOSS_LEVEL` ignore this and `lineages`.
+   */
+  isByHand: opt(bool),
+  /** By name, values for the snapshot's tags that show if the data was moved or replaced since. */
+  lineages: opt(map(Lineage)),
+  /** The names that the backup lacks, on any node. Nodes below `PARTIAL_LEVEL` ignore them. */
+  missing: opt(list(DataName)),
+});
+export type BackupSubject = Sendable<typeof BackupSubject>;
+const subject = BackupSubject.entries;
+
+/** `added` is the bytes that are new in the repository. `pauseMs` is how long the app waited. */
+const Saved = obj({ snapshot: str, bytes: uint, added: uint, pauseMs: uint });
+
+/** The type `Snapshot` in `snapshot.ts` explains these fields. */
+const ListedSnapshot = obj({
+  ID: str,
+  Volume: str,
+  Node: opt(str),
+  With: opt(list(str)),
+  Slots: opt(list(str)),
+  Foreign: opt(bool),
+  Stack: opt(str),
+  Moment: opt(str),
+  Time: str,
+  Bytes: opt(int),
+  Lost: StackBackup.entries.Lost,
+  LastGoodOf: StackBackup.entries.LastGoodOf,
+  Missing: StackBackup.entries.Missing,
+});
+
+/** Backing up a large volume takes hours. `isPacked` sends all arguments as one JSON text. */
+const long = { isPacked: true, timeoutMs: UNLIMITED } as const;
+/** A list grows with each backup. This is room for about half a million entries. */
+const listing = { ...long, resultChars: 128 * 1024 * 1024 } as const;
+const minutes = (count: number) => ({ isPacked: true, timeoutMs: count * 60_000 } as const);
+
+export const BACKUP_CALLS = callTable("volumes", {
+  /**
+   * Opens the repository, or creates it. `oldFormat` asks for the format of restic before 0.14;
+   * nodes before 0.3.0 ignore it.
+   */
+  "backup-open": {
+    level: 1,
+    ...minutes(2),
+    args: obj({ access, create: flag, oldFormat: flag }),
+    answer: noAnswer,
+  },
+  /** Answers with those of the names whose data shares a disk with the repository's folder. */
+  "backup-disk": {
+    level: REPOSITORIES_LEVEL,
+    ...minutes(2),
+    args: obj({ folder: str, names: list(DataName) }),
+    answer: texts,
+  },
+  /** Answers with those of the names that a backup cannot save now. */
+  "backup-examine": {
+    level: PARTIAL_LEVEL,
+    ...minutes(2),
+    args: obj({ names: list(DataName) }),
+    answer: maybe(list(obj({ name: str, problem: str })), []),
+  },
+  /** Takes a live snapshot while the tasks run. Answers with its id. */
+  "backup-read": { level: 1, ...long, args: obj({ ...subject, quiet }), answer: str },
+  /** Takes the final snapshot, while the containers are frozen or stopped. */
+  "backup-save": {
+    level: 1,
+    ...long,
+    args: obj({
+      ...subject,
+      quiet,
+      /** Files that have not changed since this snapshot are not read again. */
+      parent: maybe(textThat((id) => id === "" || isSnapshotId(id), "is not a snapshot"), ""),
+      /** The id under which the nodes freeze their containers together. Needs `STACK_LEVEL`. */
+      moment: opt(str),
+    }),
+    answer: Saved,
+  },
+  /** Runs the containers' commands for the end of a backup. */
+  "backup-after": { level: 1, ...long, args: obj({ ...subject, isSaved: flag }), answer: noAnswer },
+  /** Removes stale locks of the repository. `hosts` has the host names of the cluster's nodes. */
+  "backup-unlock": { level: 1, ...long, args: obj({ access, hosts: texts }), answer: noAnswer },
+  /** Removes the snapshots that `keep` no longer covers, and with `prune` their data. */
+  "backup-tidy": {
+    level: 1,
+    ...long,
+    args: obj({
+      ...subject,
+      keep: maybe(KeepRules, {}),
+      /**
+       * Limits `keep` to this node's snapshots, because other nodes use this name for other data.
+       */
+      ownHistory: flag,
+      prune: flag,
+      /**
+       * Set if the repository is full. The node then deletes the file that holds spare room there,
+       * and writes it again after a call with `prune`. Nodes before 0.5.0 ignore it.
+       */
+      isFull: flag,
+      hosts: texts,
+    }),
+    /** The short ids of the removed snapshots. Nodes before 0.5.0 do not tell them. */
+    answer: maybe(list(str)),
+  },
+  /**
+   * Lists snapshots. `sets` adds those of several volumes, which older versions misread. `newest`
+   * keeps only the newest backup of the same data; nodes before 0.6.0 ignore it.
+   */
+  "backup-list": {
+    level: 1,
+    ...listing,
+    args: obj({ access, name: opt(DataName), sets: flag, newest: opt(bool) }),
+    answer: list(ListedSnapshot),
+  },
+  /** For older leaders: fetches a snapshot's data for a restore. Answers with its size. */
+  "backup-fetch": {
+    level: 1,
+    ...long,
+    args: obj({ access, name: DataName, snapshot }),
+    answer: uint,
+  },
+  /** Reads a whole snapshot to verify it. Answers with its size. */
+  "backup-check": {
+    level: 1,
+    ...long,
+    args: obj({ access, name: opt(DataName), snapshot }),
+    answer: uint,
+  },
+
+  /** Fails while a container uses the data. */
+  "backup-unused": {
+    level: 2,
+    timeoutMs: 15 * 60_000,
+    args: obj({ name: DataName }),
+    answer: noAnswer,
+  },
+  /** For older leaders: prepares the restore of data that the node kept when it was replaced. */
+  "backup-aside": {
+    level: 2,
+    timeoutMs: UNLIMITED,
+    args: obj({ name: DataName, id: str }),
+    answer: uint,
+  },
+
+  /** Answers with restic's version. */
+  "backup-restic": { level: 3, ...minutes(2), args: obj({ access }), answer: maybe(str, "") },
+  /**
+   * Several nodes can freeze their containers together, and then wait for each other at each step.
+   * This lets a node go past `step` of the freeze `id`, which is the `moment` of `backup-save`.
+   */
+  "moment-pass": {
+    level: 3,
+    timeoutMs: 15 * 60_000,
+    args: obj({ id: str, step: str }),
+    answer: noAnswer,
+  },
+  /** Lists the backups of stacks. Nodes before 0.6.0 ignore `stack`, and list those of all. */
+  "backup-stacks": {
+    level: 3,
+    ...listing,
+    args: obj({ access, stack: opt(str) }),
+    answer: list(StackBackup),
+  },
+  /** Whether a project's file or folder differs from the cluster's copy, which has `digest`. */
+  "project-edited": {
+    level: PROJECT_LEVEL,
+    timeoutMs: 30_000,
+    args: obj({ path: str, digest: str }),
+    answer: bool,
+  },
+  /** Writes a project's files. A `ProjectOrder` arrives in pieces; only the last answer counts. */
+  "project-write": {
+    level: PROJECT_LEVEL,
+    ...minutes(2),
+    args: obj({ stack: str, offset: uint, text: str, isLast: bool }),
+    answer: WrittenProject,
+  },
+  /** Stores the record of a stack's backup. Answers the last piece with its snapshot's id. */
+  "backup-record": { level: 3, ...long, args: obj({ ...subject, piece }), answer: str },
+  /** Reads a piece of the record of a stack's backup. */
+  "backup-recall": {
+    level: 3,
+    ...long,
+    args: obj({ access, snapshot, piece }),
+    answer: obj({ Text: str, IsLast: bool }),
+    isVerbatim: true,
+  },
+});
+
+/**
+ * The calls about the repository's keys, and about the cluster's own state (its store) and images.
+ * Each password has two keys: one for the person, and one for the nodes that is derived from it.
+ */
+export const STATE_CALLS = callTable("volumes", {
+  /** Adds the nodes' key to the repository, unless it is there. Answers with that key. */
+  "backup-key": { level: 3, ...minutes(5), args: obj({ access }), answer: NodesKey },
+  /**
+   * Adds the keys of a new password. Answers with the nodes' new `key`, the id of the person's new
+   * key (`ownKey`), and the id of the `old` password's key if it has one.
+   */
+  "backup-password": {
+    level: REPOSITORIES_LEVEL,
+    ...minutes(5),
+    args: obj({ access, password: str, old: str }),
+    answer: obj({ key: NodesKey, ownKey: str, oldKeys: list(str) }),
+  },
+  /** Removes the keys of old passwords. */
+  "backup-keys-remove": {
+    level: REPOSITORIES_LEVEL,
+    ...minutes(5),
+    args: obj({ access, keys: texts }),
+    answer: noAnswer,
+  },
+  /**
+   * Fetches the encrypted state from the leader, whose name is `node`, and stores it. Answers with
+   * the images that the repository lacks.
+   */
+  "backup-state": {
+    level: 3,
+    ...minutes(5),
+    args: obj({ access, ticket: str, bytes: uint, node: str, images: texts }),
+    answer: list(str),
+  },
+  /** Saves the files of an image from this node's registry. */
+  "backup-image": {
+    level: 3,
+    ...minutes(60),
+    args: obj({ access, image: str, files: texts }),
+    answer: noAnswer,
+  },
+  /** Removes old states, and the images that only they need. */
+  "backup-state-tidy": {
+    level: 3,
+    ...minutes(60),
+    args: obj({ access, prune: flag }),
+    answer: noAnswer,
+  },
+  /** Lists the saved states of clusters, or only the state whose snapshot has the id `wanted`. */
+  "backup-states": {
+    level: 3,
+    ...long,
+    args: obj({ access, wanted: opt(str) }),
+    answer: list(obj({ ID: str, Time: str, Cluster: str, Node: str, Images: list(str) })),
+  },
+  /** Restores images into this node's registry. */
+  "backup-images-fetch": {
+    level: 3,
+    ...long,
+    args: obj({ access, images: texts }),
+    answer: obj({ files: list(str), problems: list(str) }),
+  },
+  /** Answers with the encrypted state in a snapshot. */
+  "backup-state-read": { level: 3, ...long, args: obj({ access, snapshot }), answer: "bytes" },
+});

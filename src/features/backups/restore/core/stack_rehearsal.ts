@@ -1,0 +1,151 @@
+/**
+ * Rehearses `fleet stack restore`: it makes the restore's writes, with the person's rights, in a
+ * transaction that is thrown away. So every refusal comes before anything is stopped or replaced.
+ * The "record" describes the backup: its services, and its "parts" (each volume on each node).
+ */
+import { authorised } from "@/src/core/access/changes.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { ControlContext } from "@/src/core/control/context.ts";
+import type { ControlArgs } from "@/src/core/control/methods.ts";
+import { perform } from "@/src/core/control/perform.ts";
+import { guessedPast } from "@/src/core/orchestrator/guessed_past.ts";
+import { timeMs } from "@/src/model/meta.ts";
+import { hadEnded, type PastTask } from "@/src/model/tasks/past_task.ts";
+import type { Person } from "@/src/model/access/person.ts";
+import { plainVolumes } from "@/src/model/data/plain_volumes.ts";
+import { isStopped } from "@/src/model/services/stopped.ts";
+import { isDataName } from "@/src/model/data/task_data.ts";
+import { mayFinish } from "@/src/model/tasks/task_endings.ts";
+import type { View } from "@/src/model/view.ts";
+import { servicesOf, stackOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
+import { planStackRestore } from "./stack_restore_plan.ts";
+import { fileWrites, specsToCreate, type Write } from "./state_writes.ts";
+import type { StackBackup, StackRecord } from "../../records/model/stack_backup.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { lostImages } from "./lost_images.ts";
+import { checkOwnData } from "./restore_rights.ts";
+import type { StackDataPlan } from "@/src/features/volumes/jobs/model/stack_data.ts";
+import { rehearsal } from "@/src/features/volumes/jobs/core/rehearsal.ts";
+
+interface StackRestoreRequest {
+  readonly name: string;
+  readonly backup: Pick<StackBackup, "ID" | "Time">;
+  readonly record: StackRecord;
+  /** Undefined if the request comes from no account. It then has all rights. */
+  readonly person: Person | undefined;
+}
+
+/** Whether the request is from a person with fewer rights than an administrator. */
+export const isRestricted = (person: Person | undefined): person is Person =>
+  person !== undefined && person.role !== "administrator";
+
+/**
+ * Returns the arguments that start the restore, and the plan that the person reads first.
+ * @throws FleetError forbidden, or the error with which the cluster refuses a service of the backup
+ */
+export function rehearseRestore(
+  view: View,
+  request: StackRestoreRequest,
+): { args: ControlArgs<"stack.restore">; plan: StackDataPlan } {
+  const { name, backup, record, person } = request;
+  checkRecord(view, request);
+  const { after, specs } = rehearseServices(view, request);
+  // The "past" lists the tasks that had ended at the backup, and that must not run again. Older
+  // backups lack this list, so it is guessed.
+  const isPastGuessed = !record.State.Past;
+  const Past = record.State.Past ??
+    guessedPast(view, specs, timeMs(backup.Time), view.get("backup", name)?.Job?.Past);
+  const plan = planStackRestore(view, after, { ...record, State: { ...record.State, Past } });
+  const repeatWarnings = isPastGuessed ? warnOfRepeats(view, specs, Past) : [];
+  const Warnings = [...plan.Warnings, ...repeatWarnings];
+  // For each service, the volumes that must have no driver options if the person is restricted.
+  const plain = Object.fromEntries(specs.map(({ Name, Labels }) => [Name, plainVolumes(Labels)]));
+  const args = {
+    name,
+    backup: backup.ID,
+    parts: plan.Parts,
+    ...(isPastGuessed && { guessedPast: Past }),
+    ...(isRestricted(person) && { plain }),
+  };
+  // Rehearse the start of the job too, which throws if the cluster would refuse it.
+  if (plan.Problems.length === 0) perform(rehearsal(view, Date.now()), "stack.restore", args);
+  const Problems = [...plan.Problems, ...lostImages(view, record)];
+  return { args, plan: { Lines: plan.Lines, Warnings, Problems } };
+}
+
+/** Checks that the record is this stack's, and that the person may replace its data. */
+function checkRecord(view: View, request: StackRestoreRequest): void {
+  const { name, record, person } = request;
+  checkSound(request);
+  if (!isRestricted(person)) return;
+  for (const { Name } of record.Parts) checkOwnData(view, person, name, Name);
+}
+
+/** @throws FleetError invalid if the record is not this stack's */
+export function checkSound({ name, backup, record }: Omit<StackRestoreRequest, "person">): void {
+  const isSound = record.Stack === name && record.Parts.every(({ Name }) => isDataName(Name)) &&
+    record.State.Services.every((Spec) => stackOf({ Spec }) === name);
+  if (!isSound) {
+    throw new FleetError("invalid", `backup ${backup.ID} is damaged: choose another one`);
+  }
+}
+
+/**
+ * Replaces the stack's services by the backup's. Returns the resulting cluster and the new specs.
+ */
+function rehearseServices(
+  view: View,
+  { name, record: { State }, person }: StackRestoreRequest,
+): { after: View; specs: ServiceSpec[] } {
+  const context = rehearsal(view, Date.now());
+  const { tx } = context;
+  // Makes one change with the person's rights, and returns its arguments as the leader gets them.
+  const write = <W extends Write>({ method, args }: W): W["args"] => {
+    const allowed = person ? authorised(tx, person, method, args) : args;
+    perform(context, method, allowed);
+    return allowed;
+  };
+  dropEarlierJob(view, tx, name);
+  for (const { ID: id } of servicesOf(view, name)) {
+    write({ method: "service.remove", args: { id } });
+  }
+  // `fileWrites` bring back the stack's networks, secrets and configs.
+  for (const fileWrite of fileWrites(tx, name, State)) write(fileWrite);
+  const specs = specsToCreate(tx, State)
+    .map((spec) => write({ method: "service.create", args: { spec } }).spec);
+  return { after: tx, specs };
+}
+
+/**
+ * Removes the stack's earlier job from the rehearsal, because a new restore may take the place of
+ * a stuck one. A job marks its services with a `Hold`, which would refuse the rehearsed changes.
+ */
+function dropEarlierJob(view: View, tx: ControlContext["tx"], stack: string): void {
+  const record = tx.get("backup", stack);
+  if (!record) return;
+  if (record.Job) {
+    for (const { Hold, ...withoutHold } of servicesOf(view, stack)) {
+      if (Hold) tx.update("service", withoutHold);
+    }
+  }
+  tx.remove("backup", stack);
+}
+
+/** Warns of services that start again although they may have finished before the backup. */
+function warnOfRepeats(
+  view: View,
+  specs: readonly ServiceSpec[],
+  past: readonly PastTask[],
+): string[] {
+  const mayRunTwice = (spec: ServiceSpec): boolean => {
+    // Only a service that is not always restarted can finish, and a stopped one does not start.
+    if (!mayFinish(spec) || isStopped(spec)) return false;
+    const existsNow = view.byName("service", spec.Name!) !== undefined;
+    if (existsNow) return false;
+    const countsAsEnded = past.some((task) => task.Service === spec.Name && hadEnded(task));
+    return !countsAsEnded;
+  };
+  return specs.filter(mayRunTwice).map(({ Name }) =>
+    `this older backup does not say whether ${Name} had finished, so it starts: fleet volume restore brings back only the data`
+  );
+}

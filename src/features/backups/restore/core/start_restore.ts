@@ -1,0 +1,95 @@
+/**
+ * Starts the restore of one or more volumes and folders (its "parts") on one node, by storing the
+ * job in their records; the leader then carries it out. A part's `Slots` are the replicas, such as
+ * `shop_db.1`, that will use the restored data.
+ */
+import { FleetError } from "@/src/base/errors.ts";
+import type { View } from "@/src/model/view.ts";
+import type { Volume } from "@/src/model/data/volume.ts";
+import type { RestorePart } from "../../records/model/snapshot.ts";
+import type { VolumeJob } from "@/src/model/data/volume_backup.ts";
+import { checkNobodyElse } from "./restore_nodes.ts";
+import { planRestores } from "./restore_plan.ts";
+import type { ControlContext } from "@/src/core/control/context.ts";
+import { findCluster } from "@/src/core/control/lookup.ts";
+import { noRepository } from "../../schedules/core/backup_plans.ts";
+import { checkIdle } from "@/src/core/data/jobs/reservation.ts";
+import {
+  checkedSnapshot,
+  checkedTime,
+  checkName,
+  checkNoFailover,
+} from "../../jobs/core/job_checks.ts";
+import { type JobRequest, namesField, type NewJob, volumeToFill } from "../../jobs/core/new_job.ts";
+import { workingNode } from "@/src/features/volumes/jobs/core/job_checks.ts";
+
+/**
+ * Restores from snapshots. If no part names a snapshot, it restores set-aside data: old data that
+ * the node has kept when other data took its place.
+ */
+export function startRestore(context: ControlContext, request: JobRequest, job: NewJob): void {
+  const { tx } = context;
+  checkName(request.name);
+  const { NodeID, Parts } = restorePlan(tx, request);
+  const isAside = Parts.every(({ Snapshot }) => Snapshot === undefined);
+  if (!isAside && !findCluster(tx).BackupRepository) throw noRepository();
+  const needsRestic = !isAside;
+  const node = workingNode(tx, NodeID, needsRestic);
+  const names = checkedNames(Parts, request.name);
+  const volumes = names.map((name) => volumeToFill(context, name));
+  const followsStuckRestore = volumes.some((volume) => replacesStuckRestore(volume, Parts));
+  for (const [i, { Name: name, Snapshot, Time, Slots }] of Parts.entries()) {
+    const volume = volumes[i]!;
+    const { Job: _job, ...idle } = volume;
+    checkIdle(replacesStuckRestore(volume, Parts) ? idle : volume);
+    checkNoFailover(tx, idle);
+    // This throws if another replica needs the data that the restore would replace.
+    checkNobodyElse(tx, { name, slots: Slots }, node);
+    const Job: VolumeJob = {
+      ...job,
+      NodeID,
+      Slots,
+      ...namesField(names),
+      ...(isAside ? { Aside: checkedTime(Time) } : { Snapshot: checkedSnapshot(Snapshot) }),
+      ...(request.overwrite && { Overwrite: true }),
+      // The data may be half replaced already, so its tasks stay stopped from the start.
+      ...(followsStuckRestore ? { Phase: "stop", Replacing: true } : {}),
+    };
+    tx.update("volume", { ...idle, Job });
+  }
+}
+
+/** Returns the restore's node and parts. A manager of an older version only names a snapshot. */
+function restorePlan(view: View, { name, nodeId, parts, snapshot: id }: JobRequest) {
+  if (parts && nodeId !== undefined) return { NodeID: nodeId, Parts: parts };
+  if (!findCluster(view).BackupRepository) throw noRepository();
+  const snapshot = { ID: checkedSnapshot(id), Volume: name, Time: "" };
+  const request = { names: [name], snapshot, ...(nodeId === undefined ? {} : { nodeId }) };
+  const { restores: [restore], problems } = planRestores(view, [snapshot], request);
+  if (restore) return restore;
+  throw problems[0];
+}
+
+/** Returns the names of the parts. @throws FleetError invalid */
+function checkedNames(parts: readonly RestorePart[], requestedName: string): string[] {
+  const names = [...new Set(parts.map(({ Name }) => Name))];
+  if (!names.includes(requestedName) || names.length < parts.length) {
+    throw new FleetError(
+      "invalid",
+      `a restore of ${requestedName} must name it, and nothing twice`,
+    );
+  }
+  for (const name of names) checkName(name);
+  return names;
+}
+
+/**
+ * Whether an earlier restore of the volume is stuck after it began to replace data, and the new
+ * restore's `parts` cover all its volumes and slots.
+ */
+function replacesStuckRestore({ ID, Job }: Volume, parts: readonly RestorePart[]): boolean {
+  if (!Job?.Replacing || Job.Problem === undefined) return false;
+  const { Slots: newSlots } = parts.find(({ Name }) => Name === ID)!;
+  return (Job.Slots ?? []).every((slot) => newSlots.includes(slot)) &&
+    (Job.Names ?? []).every((name) => parts.some(({ Name }) => Name === name));
+}

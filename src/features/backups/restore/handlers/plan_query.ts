@@ -1,0 +1,76 @@
+/**
+ * Turns the names that a person has given to `fleet volume restore` into a plan. A name stands for
+ * the snapshots of a volume or folder, or as `NAME@TIME` for old files that a node has set aside.
+ */
+import { FleetError } from "@/src/base/errors.ts";
+import { planRestores, type RestorePlan } from "../core/restore_plan.ts";
+import type { Snapshot } from "../../records/model/snapshot.ts";
+import type { Backend } from "@/src/api/backend.ts";
+import { chosenSnapshot, snapshotsOf } from "../../repository/handlers/read_repository.ts";
+import { dataNameOf } from "@/src/features/volumes/inventory/routes/data_name.ts";
+import { ASIDE, asidePlan } from "./find_aside.ts";
+
+interface PlanQuery {
+  /** Empty for all data in the repository. */
+  readonly names: readonly string[];
+  readonly nodeId?: string;
+  /** The beginning of a snapshot's id, or empty. */
+  readonly snapshotPrefix: string;
+}
+
+/** Plans the restores. Also returns the snapshots from which the plan has chosen. */
+export async function planOf(
+  backend: Backend,
+  { names, snapshotPrefix, ...target }: PlanQuery,
+  signal: AbortSignal,
+): Promise<RestorePlan & { readonly snapshots: readonly Snapshot[] }> {
+  const [first = ""] = names;
+  if (names.some((name) => ASIDE.test(name))) {
+    checkAsideIsAlone(names, snapshotPrefix);
+    return { ...await asidePlan(backend, first, target.nodeId, signal), snapshots: [] };
+  }
+  if (snapshotPrefix !== "" && names.length !== 1) {
+    throw new FleetError("invalid", "a snapshot is of one volume: name only that");
+  }
+  // Without a name, the snapshots of all data are listed. A restore of everything needs only the
+  // newest of each.
+  const onlyName = names.length === 1 ? first : undefined;
+  const restoresAll = names.length === 0;
+  const snapshots = await snapshotsOf(backend, onlyName, signal, { newest: restoresAll });
+  const request = {
+    ...target,
+    ...(names.length > 0 ? { names } : {}),
+    ...(snapshotPrefix === ""
+      ? {}
+      : { snapshot: chosenSnapshot(snapshots, first, snapshotPrefix) }),
+  };
+  const { value } = await backend.read((view) => planRestores(view, snapshots, request));
+  return { ...value, snapshots };
+}
+
+function checkAsideIsAlone(names: readonly string[], snapshotPrefix: string): void {
+  if (names.length > 1 || snapshotPrefix !== "") {
+    throw new FleetError(
+      "invalid",
+      "name set-aside data alone: the other data of its tasks comes back with it",
+    );
+  }
+}
+
+/** The name by which tasks know the data. The id of set-aside data stays as it is. */
+export const resolveName = async (
+  backend: Backend,
+  name: string,
+  signal: AbortSignal,
+): Promise<string> => ASIDE.test(name) ? name : await dataNameOf(backend, name, signal);
+
+/** Resolves each name, and drops the duplicates. */
+export async function resolveNames(
+  backend: Backend,
+  given: readonly string[],
+  signal: AbortSignal,
+): Promise<string[]> {
+  const names = new Set<string>();
+  for (const name of given) names.add(await resolveName(backend, name, signal));
+  return [...names];
+}

@@ -1,0 +1,166 @@
+/**
+ * The routes that back up and restore whole stacks. `backend` acts with the person's rights,
+ * and `own` with those of the node itself.
+ */
+import { checkStack } from "@/src/core/access/changes.ts";
+import type { Backend } from "@/src/api/backend.ts";
+import { read } from "@/src/api/routes/read.ts";
+import { type Route, route } from "@/src/api/routes/route.ts";
+import { checkFloor } from "@/src/model/cluster/floor.ts";
+import { bool, list, obj, opt, str } from "@/src/model/json.ts";
+import type { Person } from "@/src/model/access/person.ts";
+import { backupSchedules } from "../schedules/core/backup_schedules.ts";
+import { stackStatus, stackStatuses } from "../schedules/core/stack_backup_status.ts";
+import { BACKUP_CALLS } from "../repository/model/backup_calls.ts";
+import { ALL_STACKS, type RecordSeal, type StackBackup } from "../records/model/stack_backup.ts";
+import { PlanBody } from "./backup_routes.ts";
+import { askAnyNode } from "../repository/handlers/read_repository.ts";
+import { isRestricted } from "../restore/core/stack_rehearsal.ts";
+import { withChecks } from "../checks/routes/check_routes.ts";
+import type { View } from "@/src/model/view.ts";
+import {
+  planStackRestore,
+  previewRestore,
+  startRestore,
+} from "../restore/handlers/restore_request.ts";
+import { stackIn } from "@/src/features/volumes/inventory/routes/data_name.ts";
+
+const checkManagersKnowStackData = (view: View): void =>
+  checkFloor(view, "the data of whole stacks");
+
+declare module "@/src/api/routes/parts.ts" {
+  interface FeatureParts {
+    readonly recordSeal: RecordSeal;
+  }
+}
+
+const StackPlanBody = obj({
+  ...PlanBody.entries,
+  Exclude: opt(list(str)),
+  Include: opt(list(str)),
+});
+const RestoreBody = obj({ Backup: opt(str), DryRun: opt(bool), Overwrite: opt(bool) });
+
+/**
+ * Lists the repository's backups of one stack, or of all stacks without `stack`. They come newest
+ * first, with this cluster's backups before those of other clusters.
+ */
+export async function stackBackups(
+  own: Backend,
+  signal: AbortSignal,
+  stack?: string,
+): Promise<StackBackup[]> {
+  await own.read(checkManagersKnowStackData, signal);
+  const answer = await askAnyNode(own, BACKUP_CALLS["backup-stacks"], { stack }, signal);
+  return (await withChecks(own, answer))
+    .toSorted((a, b) => Number(a.Foreign ?? false) - Number(b.Foreign ?? false));
+}
+
+/**
+ * The stack's backups that the person may see. A person who may only deploy some stacks gets none
+ * from other clusters, because a stack of the same name there is not theirs.
+ */
+export async function backupsOf(
+  own: Backend,
+  stack: string,
+  person: Person | undefined,
+  signal: AbortSignal,
+): Promise<StackBackup[]> {
+  return (await stackBackups(own, signal, stack))
+    .filter(({ Stack, Foreign }) => Stack === stack && !(Foreign && isRestricted(person)));
+}
+
+/** Before a route that changes a stack runs, the API has checked the person's rights to it. */
+export const stackDataRoutes: readonly Route[] = [
+  route("GET /fleet/stacks/:stack/data", "Show a stack's data, its schedule and its last backup", {
+    right: "see",
+    sight: "view",
+    dashboard: "read-only",
+    serve: (c, { backend }) =>
+      read(c, backend, (view, nowMs) => stackStatus(view, stackIn(c), nowMs)),
+  }),
+  route("GET /fleet/stack-data", "List the data, schedules and last backups of all stacks", {
+    right: "see",
+    sight: "view",
+    dashboard: "read-only",
+    serve: (c, { backend }) => read(c, backend, (view, nowMs) => stackStatuses(view, nowMs)),
+  }),
+  route("GET /fleet/backup-schedules", "List the schedules of backups", {
+    right: "see",
+    sight: "view",
+    dashboard: "read-only",
+    serve: (c, { backend }) => read(c, backend, (view, nowMs) => backupSchedules(view, nowMs)),
+  }),
+  route("GET /fleet/repository/stacks", "List the backups of all stacks", {
+    dashboard: "operator",
+    serve: async (c, { backend }) => c.json(await stackBackups(backend, c.req.raw.signal)),
+  }),
+  route("GET /fleet/stacks/:stack/backups", "List a stack's backups", {
+    right: "deploy",
+    sight: "stack",
+    dashboard: "operator",
+    async serve(c, { own, person }) {
+      if (person) checkStack(person, stackIn(c));
+      return c.json(await backupsOf(own, stackIn(c), person, c.req.raw.signal));
+    },
+  }),
+  route("POST /fleet/stacks/:stack/backup", "Back up all of a stack's data at one moment", {
+    right: "deploy",
+    sight: "stack",
+    dashboard: "operator",
+    async serve(c, { own }) {
+      await own.read(checkManagersKnowStackData);
+      const { id } = await own.call("stack.backup", { name: stackIn(c) }, c.req.raw.signal);
+      return c.json({ ID: id }, 201);
+    },
+  }),
+  route("POST /fleet/stacks/:stack/restore", "Restore a stack's data and its version", {
+    right: "deploy",
+    sight: "stack",
+    dashboard: "operator",
+    body: [RestoreBody, "restore"],
+    async serve(c, { own, person, recordSeal, body: { Backup: wanted = "", DryRun, Overwrite } }) {
+      const name = stackIn(c);
+      const { signal } = c.req.raw;
+      const backups = await backupsOf(own, name, person, signal);
+      const request = { name, backups, wanted, person, recordSeal };
+      const restore = await planStackRestore(own, request, signal);
+      if (DryRun) return c.json(await previewRestore(own, restore, signal));
+      return c.json(await startRestore(own, restore, Overwrite, signal));
+    },
+  }),
+  route("POST /fleet/stacks/:stack/cancel-job", "Cancel a stack's backup or restore", {
+    right: "deploy",
+    sight: "stack",
+    dashboard: "operator",
+    async serve(c, { own }) {
+      await own.read(checkManagersKnowStackData);
+      await own.call("stack.cancel-job", { name: stackIn(c) }, c.req.raw.signal);
+      return c.body(null, 204);
+    },
+  }),
+  route("POST /fleet/stacks/:stack/plan-backups", "Schedule a stack's backups, or leave data out", {
+    dashboard: "operator",
+    body: [StackPlanBody, "plan"],
+    async serve(c, { backend, body: { Exclude: exclude = [], Include: include = [], ...plan } }) {
+      const args = {
+        name: stackIn(c),
+        exclude,
+        include,
+        ...(Object.keys(plan).length > 0 && { plan }),
+      };
+      await backend.read(checkManagersKnowStackData);
+      await backend.call("stack.plan-backups", args, c.req.raw.signal);
+      return c.body(null, 204);
+    },
+  }),
+  route("POST /fleet/repository/plan-backups", "Schedule the backups of all stacks", {
+    dashboard: "operator",
+    body: [PlanBody, "plan"],
+    async serve(c, { backend, body: plan }) {
+      await backend.read(checkManagersKnowStackData);
+      await backend.call("stack.plan-backups", { name: ALL_STACKS, plan }, c.req.raw.signal);
+      return c.body(null, 204);
+    },
+  }),
+];

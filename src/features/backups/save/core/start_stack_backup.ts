@@ -1,0 +1,220 @@
+/**
+ * Starts the backups and restores of whole stacks. Starting only checks the request, stores the job
+ * in the stack's record, and reserves its volumes; the leader then carries the job out. A "part" of
+ * a job is one volume or folder on one node. A part is "sound" if nothing in the store speaks
+ * against its backup, and a "partial" backup leaves the other parts out.
+ */
+import { FleetError, messageOf } from "@/src/base/errors.ts";
+import type { Asker, ControlContext } from "@/src/core/control/context.ts";
+import { findCluster } from "@/src/core/control/lookup.ts";
+import { checkManagersKnow } from "@/src/core/control/manager_versions.ts";
+import type { ControlArgs } from "@/src/core/control/methods.ts";
+import type { Transaction } from "@/src/core/store/transaction.ts";
+import { checkFloor } from "@/src/model/cluster/floor.ts";
+import { timeText } from "@/src/model/meta.ts";
+import { dataTitle } from "@/src/model/data/task_data.ts";
+import type { View } from "@/src/model/view.ts";
+import type { Volume } from "@/src/model/data/volume.ts";
+import { STACK_LEVEL, type StackJob } from "../../records/model/stack_backup.ts";
+import { backupCover } from "../../schedules/core/covered_data.ts";
+import { isReady } from "@/src/features/volumes/inventory/core/data_owners.ts";
+import {
+  absentGlobalParts,
+  notReadyText,
+  refusedParts,
+  type SortedParts,
+  sortParts,
+} from "./missing_parts.ts";
+import {
+  checkStackExists,
+  namesOf,
+  stackDatasets,
+} from "@/src/features/volumes/inventory/core/stack_data.ts";
+import { noRepository } from "../../schedules/core/backup_plans.ts";
+import { sentence } from "../../jobs/core/volume_job_ends.ts";
+import { volumeToFill } from "../../jobs/core/new_job.ts";
+import { checkNoFailover, checkSameData } from "../../jobs/core/job_checks.ts";
+import { findVolume } from "@/src/features/volumes/inventory/core/volume_records.ts";
+import { checkIdle, reservationOf } from "@/src/core/data/jobs/reservation.ts";
+import { checkStackFree, jobInTheWay } from "@/src/core/control/jobs.ts";
+import { release } from "@/src/features/volumes/jobs/core/reservations.ts";
+import { putStackBackups, restorerOf, storeStackJob } from "../../records/core/stack_records.ts";
+import type { StackPart } from "@/src/features/volumes/jobs/model/stack_data.ts";
+import { keepsLastGood } from "@/src/features/volumes/inventory/core/saved_data.ts";
+import { checkPresent, workingNode } from "@/src/features/volumes/jobs/core/job_checks.ts";
+
+/** The maximum number of parts in one job. */
+const MAX_PARTS = 500;
+
+/**
+ * A scheduled backup that cannot start is recorded as failed, so that people find out.
+ * @throws FleetError conflict, invalid, not-found, unavailable
+ */
+export function startStackBackup(
+  context: ControlContext,
+  { name, scheduled = false }: ControlArgs<"stack.backup">,
+  asker?: Asker,
+): { id: string } {
+  const { tx, nowMs } = context;
+  // This only checks that all managers know the table `backup`. If an old version is refused for
+  // any other reason, a scheduled backup records that failure in the table.
+  checkManagersKnow(tx, "volumes", "backups of stacks", STACK_LEVEL);
+  checkStackExists(tx, name);
+  const ID = context.newId();
+  const StartedAt = timeText(nowMs);
+  const { sound: Parts, missing: Missing } = sortStackParts(tx, name, scheduled);
+  const volumes = Parts.map(({ Name }) => findVolume(tx, Name));
+  // A scheduled backup gives way to other work on the stack or its volumes. Nothing is stored under
+  // the returned id: the backup stays due, and starts after that work.
+  if (scheduled && (jobInTheWay(tx, name, "scheduled") || volumes.some(reservationOf))) {
+    return { id: ID };
+  }
+  try {
+    checkBackupCanStart(tx, name, Parts, scheduled);
+  } catch (error) {
+    if (!scheduled) throw error;
+    const LastBackup = { ID, At: StartedAt, Problem: sentence(messageOf(error)) };
+    putStackBackups(tx, name, { TriedAt: StartedAt, LastBackup });
+    return { id: ID };
+  }
+  const job: StackJob = {
+    ID,
+    Kind: "backup",
+    StartedAt,
+    Author: asker?.actor ?? "",
+    Phase: "wait",
+    Parts,
+    LeftOut: leftOutNames(tx, name),
+    ...(Missing.length > 0 && { Missing }),
+    ...(scheduled && { Scheduled: true }),
+  };
+  putStackBackups(tx, name, { TriedAt: StartedAt });
+  storeStackJob(tx, name, job);
+  return { id: ID };
+}
+
+/** @throws FleetError conflict, invalid, not-found, unavailable */
+function checkBackupCanStart(
+  tx: Transaction,
+  stack: string,
+  soundParts: readonly StackPart[],
+  isScheduled: boolean,
+): void {
+  checkStackFree(tx, stack, "backup");
+  if (!findCluster(tx).BackupRepository) throw noRepository();
+  if (soundParts.length === 0) {
+    // `backupCover` lists all parts that the backup should save. The first unsound one throws.
+    for (const part of backupCover(tx, stack).parts) checkSound(tx, stack, part, isScheduled);
+    throw new FleetError("not-found", `the stack ${stack} has no data to back up on any node`);
+  }
+  for (const { Name } of soundParts) checkIdle(findVolume(tx, Name));
+  checkParts(tx, stack, soundParts);
+}
+
+/** The stack's volumes and folders that its backups do not cover. */
+function leftOutNames(view: View, stack: string): string[] {
+  const names = new Set(stackDatasets(view, stack).map(({ name }) => name));
+  const covered = namesOf(backupCover(view, stack).parts);
+  return [...names].filter((name) => !covered.includes(name));
+}
+
+/** Splits the parts of the stack's next backup into the sound ones and those that it would lack. */
+export function sortStackParts(
+  view: View,
+  stack: string,
+  isScheduled: boolean,
+): SortedParts<StackPart> {
+  const { parts } = backupCover(view, stack);
+  const refused = refusedParts(view, parts, (part) => checkSound(view, stack, part, isScheduled));
+  const { sound, missing } = sortParts(view, parts, refused);
+  return { sound, missing: [...missing, ...absentGlobalParts(view, stack, namesOf(parts))] };
+}
+
+/** @throws FleetError conflict, unavailable */
+function checkSound(view: View, stack: string, part: StackPart, isScheduled: boolean): void {
+  const { Name, NodeID } = part;
+  if (!isReady(view, NodeID)) throw new FleetError("unavailable", notReadyText(view, part));
+  const volume = view.get("volume", Name)!;
+  checkPresent(view, volume, NodeID);
+  if (isScheduled) checkSameData(view, volume, NodeID);
+  if (isScheduled && !keepsLastGood(view)) checkNoNewStart(view, stack, volume);
+  // This throws if the node cannot run a backup.
+  workingNode(view, NodeID);
+}
+
+/**
+ * Refuses a volume that had files at the last backup, and has begun empty since. Older nodes do not
+ * keep the last backup of the old data, so backups of the new data would push it out of the
+ * repository.
+ */
+function checkNoNewStart(view: View, stack: string, { ID, BackupOf }: Volume): void {
+  // A record without `BackupOf` knows of no backup, although the stack's last one had its files.
+  if (BackupOf !== undefined || !view.get("backup", stack)?.Filled?.includes(ID)) return;
+  throw new FleetError(
+    "conflict",
+    `${
+      dataTitle(ID)
+    } began empty after the last backup: fleet stack restore ${stack} restores that backup, fleet stack backup ${stack} continues with the present data`,
+  );
+}
+
+/** Checks that all nodes of the parts can begin a job, and that the parts are not too many. */
+function checkParts(view: View, stack: string, parts: readonly StackPart[]): void {
+  for (const id of new Set(parts.map(({ NodeID }) => NodeID))) workingNode(view, id);
+  if (parts.length <= MAX_PARTS) return;
+  throw new FleetError(
+    "invalid",
+    `${stack} has more than ${MAX_PARTS} volumes and folders on its nodes: split the stack`,
+  );
+}
+
+/**
+ * Starts a restore. It can take the place of a stuck restore, which is one with a `Problem`. That
+ * restore may have changed the data already. So the services are removed at once, and the new job
+ * begins with the mark `Replacing`, which says that the old data may no longer be whole.
+ * @throws FleetError conflict, not-found, unavailable
+ */
+export function startStackRestore(
+  context: ControlContext,
+  request: ControlArgs<"stack.restore">,
+  asker?: Asker,
+): { id: string } {
+  const { tx, nowMs } = context;
+  const { name, backup: Backup, parts: Parts, plain, overwrite, guessedPast } = request;
+  checkFloor(tx, "restores");
+  const previous = tx.get("backup", name)?.Job;
+  if (previous?.Problem !== undefined) dropStuckRestore(context, name, previous);
+  // This throws if the previous job still runs. So from here on, `previous` is a stuck restore.
+  checkStackFree(tx, name, "restore");
+  checkParts(tx, name, Parts);
+  for (const dataName of namesOf(Parts)) {
+    const volume = volumeToFill(context, dataName);
+    checkIdle(volume);
+    checkNoFailover(tx, volume);
+  }
+  const job: StackJob = {
+    ID: context.newId(),
+    Kind: "restore",
+    StartedAt: timeText(nowMs),
+    Phase: "wait",
+    Author: asker?.actor ?? "",
+    Parts,
+    Backup,
+    // `StackJob` explains these fields. `Past` and `GuessedPast` say what the tasks were doing.
+    ...(plain && { Plain: plain }),
+    ...(overwrite && { Overwrite: true }),
+    ...(guessedPast && { GuessedPast: guessedPast }),
+    ...(previous?.Past && { Past: previous.Past }),
+    ...(previous && { Replacing: true, StoppedAt: previous.StoppedAt ?? previous.StartedAt }),
+  };
+  const partsWithoutTasks = previous ? Parts : [];
+  storeStackJob(tx, name, job, partsWithoutTasks);
+  return { id: job.ID };
+}
+
+function dropStuckRestore(context: ControlContext, stack: string, job: StackJob): void {
+  const { tx } = context;
+  release(tx, job.ID);
+  putStackBackups(tx, stack, { Job: undefined });
+  restorerOf(tx).takeDown(context, stack);
+}
