@@ -16,13 +16,14 @@ import type { BackupPlan, JobKind, JobResult, VolumeJob } from "@/src/model/data
 import type { PastTask } from "@/src/model/tasks/past_task.ts";
 import type { Handlers } from "@/src/core/control/feature.ts";
 import type { ServicesToRestore } from "@/src/features/stacks/versions/model/stack_lookups.ts";
-import type { NodesKey } from "../recovery/model/recovery.ts";
+import type { NodesKey } from "../repository/model/backup_repository.ts";
 import type { RestorePart } from "../records/model/snapshot.ts";
 import type { StackJob, StackResult } from "../records/model/stack_backup.ts";
 import { planStackBackups } from "../schedules/core/stack_backup_plan.ts";
 import { endStackJob } from "../jobs/core/stack_job_ends.ts";
 import { progressStackJob } from "../jobs/core/stack_job_progress.ts";
-import { startStackBackup, startStackRestore } from "../save/core/start_stack_backup.ts";
+import { startStackBackup } from "../save/core/start_stack_backup.ts";
+import { startStackRestore } from "../restore/core/start_stack_restore.ts";
 import { findVolume } from "@/src/features/volumes/inventory/core/volume_records.ts";
 import { cancelling, type CancelMethod } from "@/src/core/control/jobs.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";

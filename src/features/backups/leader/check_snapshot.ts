@@ -4,7 +4,7 @@
  */
 import { callNode } from "@/src/model/calls/call_node.ts";
 import type { CallProgress } from "@/src/model/calls/node_call.ts";
-import { repositoryAccess } from "../restore/core/restore_shares.ts";
+import { repositoryAccess } from "../repository/core/repository_access.ts";
 import { BACKUP_CALLS } from "../repository/model/backup_calls.ts";
 import type { VolumeJob } from "@/src/model/data/volume_backup.ts";
 import { retrying } from "@/src/features/volumes/jobs/calls/job_link.ts";

@@ -3,30 +3,24 @@
  * and `own` with those of the node itself.
  */
 import { checkStack } from "@/src/core/access/changes.ts";
-import type { Backend } from "@/src/api/backend.ts";
 import { read } from "@/src/api/routes/read.ts";
 import { type Route, route } from "@/src/api/routes/route.ts";
-import { checkFloor } from "@/src/model/cluster/floor.ts";
 import { bool, list, obj, opt, str } from "@/src/model/json.ts";
-import type { Person } from "@/src/model/access/person.ts";
 import { backupSchedules } from "../schedules/core/backup_schedules.ts";
 import { stackStatus, stackStatuses } from "../schedules/core/stack_backup_status.ts";
-import { BACKUP_CALLS } from "../repository/model/backup_calls.ts";
-import { ALL_STACKS, type RecordSeal, type StackBackup } from "../records/model/stack_backup.ts";
+import { ALL_STACKS, type RecordSeal } from "../records/model/stack_backup.ts";
 import { PlanBody } from "./backup_routes.ts";
-import { askAnyNode } from "../repository/handlers/read_repository.ts";
-import { isRestricted } from "../restore/core/stack_rehearsal.ts";
-import { withChecks } from "../checks/routes/check_routes.ts";
-import type { View } from "@/src/model/view.ts";
 import {
   planStackRestore,
   previewRestore,
   startRestore,
 } from "../restore/handlers/restore_request.ts";
 import { stackIn } from "@/src/features/volumes/inventory/routes/data_name.ts";
-
-const checkManagersKnowStackData = (view: View): void =>
-  checkFloor(view, "the data of whole stacks");
+import {
+  backupsOf,
+  checkManagersKnowStackData,
+  stackBackups,
+} from "../restore/handlers/list_backups.ts";
 
 declare module "@/src/api/routes/parts.ts" {
   interface FeatureParts {
@@ -40,35 +34,6 @@ const StackPlanBody = obj({
   Include: opt(list(str)),
 });
 const RestoreBody = obj({ Backup: opt(str), DryRun: opt(bool), Overwrite: opt(bool) });
-
-/**
- * Lists the repository's backups of one stack, or of all stacks without `stack`. They come newest
- * first, with this cluster's backups before those of other clusters.
- */
-export async function stackBackups(
-  own: Backend,
-  signal: AbortSignal,
-  stack?: string,
-): Promise<StackBackup[]> {
-  await own.read(checkManagersKnowStackData, signal);
-  const answer = await askAnyNode(own, BACKUP_CALLS["backup-stacks"], { stack }, signal);
-  return (await withChecks(own, answer))
-    .toSorted((a, b) => Number(a.Foreign ?? false) - Number(b.Foreign ?? false));
-}
-
-/**
- * The stack's backups that the person may see. A person who may only deploy some stacks gets none
- * from other clusters, because a stack of the same name there is not theirs.
- */
-export async function backupsOf(
-  own: Backend,
-  stack: string,
-  person: Person | undefined,
-  signal: AbortSignal,
-): Promise<StackBackup[]> {
-  return (await stackBackups(own, signal, stack))
-    .filter(({ Stack, Foreign }) => Stack === stack && !(Foreign && isRestricted(person)));
-}
 
 /** Before a route that changes a stack runs, the API has checked the person's rights to it. */
 export const stackDataRoutes: readonly Route[] = [

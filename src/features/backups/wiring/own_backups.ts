@@ -1,5 +1,5 @@
 /**
- * Connects the leader's calls about backups and restores (`model/backup_calls.ts`) to this node's
+ * Connects the leader's calls about backups and restores (`backup_calls.ts`) to this node's
  * adapters. Before data is read, the node's guard checks that it is the expected data.
  */
 import type { Infer } from "@/src/model/json.ts";

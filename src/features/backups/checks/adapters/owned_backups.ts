@@ -5,7 +5,17 @@
  * that names the parts.
  */
 import { timeMs } from "@/src/model/meta.ts";
-import { IMAGE, STATE } from "../../recovery/adapters/cluster_snapshots.ts";
+import {
+  IMAGE,
+  PART,
+  PASS,
+  RECORD,
+  SET,
+  STACK,
+  STATE,
+  VOID,
+  WHOLE,
+} from "../../repository/adapters/tag_names.ts";
 import {
   hasTag,
   isOfCluster,
@@ -14,15 +24,6 @@ import {
   valuesOf,
 } from "../../repository/adapters/read_tags.ts";
 import type { Listed } from "../../repository/adapters/snapshot_list.ts";
-import {
-  PART,
-  PASS,
-  RECORD,
-  SET,
-  STACK,
-  VOID,
-  WHOLE,
-} from "../../repository/adapters/tag_names.ts";
 import type { RepositoryAccess } from "../../repository/model/backup_repository.ts";
 import { shortResticId } from "../../repository/model/restic_ids.ts";
 import type { BackupOwner } from "../../records/model/repository_check.ts";

@@ -15,7 +15,7 @@ import {
   type Checks,
   currentCheck,
 } from "../../records/model/repository_check.ts";
-import { noRepository } from "../../schedules/core/backup_plans.ts";
+import { noRepository } from "../../repository/core/repository_access.ts";
 import { checkFloor } from "@/src/model/cluster/floor.ts";
 
 /** The results of this many repositories are kept, for disks that are used in turn. */

@@ -7,7 +7,6 @@
 import type { ArgsOf } from "@/src/model/calls/node_call.ts";
 import { callWithRetries } from "@/src/features/volumes/jobs/calls/job_link.ts";
 import type { JobRun } from "../../jobs/leader/job_run.ts";
-import type { VolumeBackups } from "../../leader/run_jobs.ts";
 import { nextReadMs } from "../core/read_rounds.ts";
 import { CHECK_CALLS, type Inspection } from "../model/check_calls.ts";
 import { type CheckRequest, CHECKS, currentCheck } from "../../records/model/repository_check.ts";
@@ -19,11 +18,13 @@ import {
   requestInspection,
 } from "./request_inspection.ts";
 
-/**
- * What checks need from the leader's backups and restores. `alone` runs work while no backup runs,
- * and `takeSuspicion` tells whether a restore has failed at damaged data since its last call.
- */
-export type BackupJobs = Pick<VolumeBackups, "alone" | "takeSuspicion">;
+/** What checks need from the leader's queue of backups and restores. */
+export interface BackupJobs {
+  /** Runs `work` while no backup runs. */
+  alone(work: () => Promise<unknown>, signal: AbortSignal): Promise<void>;
+  /** Whether a restore has failed at damaged data since the last call. */
+  takeSuspicion(): boolean;
+}
 
 interface CheckRun {
   /** The store, the clock, the link to the nodes, and the signal that cancels this check. */

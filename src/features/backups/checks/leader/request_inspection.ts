@@ -11,8 +11,7 @@ import { type Node, nodeName } from "@/src/model/nodes/node.ts";
 import { clusterOf, type View } from "@/src/model/view.ts";
 import { callWithRetries } from "@/src/features/volumes/jobs/calls/job_link.ts";
 import type { JobRun } from "../../jobs/leader/job_run.ts";
-import { repositoryAccess } from "../../restore/core/restore_shares.ts";
-import { nodesForBackups } from "../../records/core/backup_nodes.ts";
+import { nodesForBackups, repositoryAccess } from "../../repository/core/repository_access.ts";
 import { backupsSinceMs, expectedBackups, hasPendingBackups } from "../core/due_checks.ts";
 import { CHECK_CALLS, type Inspection } from "../model/check_calls.ts";
 import {

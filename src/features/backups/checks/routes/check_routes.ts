@@ -8,14 +8,7 @@ import { type Route, route } from "@/src/api/routes/route.ts";
 import { checkFloor } from "@/src/model/cluster/floor.ts";
 import { bool, obj, opt, uint } from "@/src/model/json.ts";
 import type { View } from "@/src/model/view.ts";
-import {
-  backupCheck,
-  type CheckedBackup,
-  CHECKS,
-  type CheckStatus,
-  currentCheck,
-} from "../../records/model/repository_check.ts";
-import type { BackupCheck } from "@/src/model/data/volume_backup.ts";
+import { CHECKS, type CheckStatus, currentCheck } from "../../records/model/repository_check.ts";
 
 function checkStatus(view: View): CheckStatus {
   const { DailyBytes, Request, Answer, Failure } = view.get("check", CHECKS) ?? {};
@@ -32,15 +25,6 @@ function checkStatus(view: View): CheckStatus {
 /** @throws FleetError if a manager is too old for checks */
 async function requireNewManagers(backend: Backend): Promise<void> {
   await backend.read((view) => checkFloor(view, "checks of the backup repository"));
-}
-
-/** Adds to each listed backup what the checks say of it. */
-export async function withChecks<T extends CheckedBackup>(
-  backend: Backend,
-  backups: readonly T[],
-): Promise<(T & BackupCheck)[]> {
-  const { value: check } = await backend.read(currentCheck);
-  return backups.map((backup) => ({ ...backup, ...backupCheck(check, backup) }));
 }
 
 export const checkRoutes: readonly Route[] = [

@@ -14,12 +14,12 @@ import { checkFloor, upgradeRefusal } from "@/src/model/cluster/floor.ts";
 import { isInside } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
 import { chosenBackup, readRecord } from "../../restore/handlers/restore_request.ts";
-import { backupsOf } from "../../routes/stack_routes.ts";
+import { backupsOf } from "../../restore/handlers/list_backups.ts";
 import type { StackBackup, StackRecord } from "../../records/model/stack_backup.ts";
 import { askAnyNode } from "../../repository/handlers/read_repository.ts";
 import { checkOwnData } from "../../restore/core/restore_rights.ts";
 import { checkSound, isRestricted } from "../../restore/core/stack_rehearsal.ts";
-import { nodesForBackups } from "../../records/core/backup_nodes.ts";
+import { nodesForBackups } from "../../repository/core/repository_access.ts";
 import {
   dataMountedBelow,
   describePart,

@@ -1,6 +1,6 @@
 /** Finds the files that older backups have at a listed path, and that its backup lacks. */
 import { FleetError } from "@/src/base/errors.ts";
-import { backupsOf } from "../../routes/stack_routes.ts";
+import { backupsOf } from "../../restore/handlers/list_backups.ts";
 import type { StackBackup } from "../../records/model/stack_backup.ts";
 import { askAnyNode } from "../../repository/handlers/read_repository.ts";
 import type { InData } from "../core/backup_paths.ts";

@@ -9,7 +9,7 @@ import type { View } from "@/src/model/view.ts";
 import { accessOf } from "../../repository/model/backup_repository.ts";
 import { repositoryInPlace } from "../../repository/handlers/read_repository.ts";
 import { sendInPieces } from "../../restore/calls/write_project.ts";
-import { isOnNoNode } from "../../restore/model/project_plan.ts";
+import { isOnNoNode } from "../../records/model/project_folder.ts";
 import type { InData } from "../core/backup_paths.ts";
 import { checkNoJob, checkNotReplaced, presentNode, writableFolders } from "../core/put_checks.ts";
 import type { PathRestoreAnswer, PutResult } from "../model/backup_files.ts";

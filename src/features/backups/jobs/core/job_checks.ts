@@ -9,9 +9,13 @@ import type { View } from "@/src/model/view.ts";
 import type { Volume } from "@/src/model/data/volume.ts";
 import { isSnapshotId } from "../../records/model/snapshot.ts";
 import { hasOwnHistories } from "../../records/core/backup_nodes.ts";
-import { isReady } from "@/src/features/volumes/inventory/core/data_owners.ts";
+import { isReady, isWanted, slotsOn } from "@/src/features/volumes/inventory/core/data_owners.ts";
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
 import { mayDifferFromBackups } from "../../records/core/backed_up_data.ts";
+import { type Node, nodeName } from "@/src/model/nodes/node.ts";
+import { isReplica } from "@/src/model/data/volume_backup.ts";
+import type { StackPart } from "@/src/features/volumes/jobs/model/stack_data.ts";
+import { workingNode } from "@/src/features/volumes/jobs/core/job_checks.ts";
 
 /**
  * Checks that the node holds the same data that earlier backups were made from.
@@ -50,4 +54,35 @@ export function checkedSnapshot(id = ""): string {
 export function checkedTime(time: string): string {
   if (/^\d[\w:.-]{0,39}$/.test(time)) return time;
   throw new FleetError("invalid", `"${time}" is not a time of set-aside data: see fleet volume ls`);
+}
+
+/**
+ * Checks that a restore for `slots` on a node replaces no data that another slot needs.
+ * @throws FleetError conflict
+ */
+export function checkNobodyElse(
+  view: View,
+  { name, slots }: { readonly name: string; readonly slots: readonly string[] },
+  node: Node,
+): void {
+  const otherSlot = slotsOn(view, name, node.ID)
+    .find((slot) => !slots.includes(slot) && isReplica(slot) && isWanted(view, slot, name));
+  if (otherSlot === undefined) return;
+  throw new FleetError(
+    "conflict",
+    `${dataTitle(name)} on ${nodeName(node)} has the data of ${otherSlot}: choose another node`,
+  );
+}
+
+/** The maximum number of parts in one job. */
+const MAX_PARTS = 500;
+
+/** Checks that all nodes of the parts can begin a job, and that the parts are not too many. */
+export function checkParts(view: View, stack: string, parts: readonly StackPart[]): void {
+  for (const id of new Set(parts.map(({ NodeID }) => NodeID))) workingNode(view, id);
+  if (parts.length <= MAX_PARTS) return;
+  throw new FleetError(
+    "invalid",
+    `${stack} has more than ${MAX_PARTS} volumes and folders on its nodes: split the stack`,
+  );
 }

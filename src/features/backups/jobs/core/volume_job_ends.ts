@@ -12,7 +12,7 @@ import type { Volume } from "@/src/model/data/volume.ts";
 import type { JobResult, MissingPart } from "@/src/model/data/volume_backup.ts";
 import { reasonField } from "../../records/core/job_reasons.ts";
 import { placeOn } from "@/src/core/data/location/places.ts";
-import { checkNobodyElse } from "../../restore/core/restore_nodes.ts";
+import { checkNobodyElse } from "./job_checks.ts";
 import type { ControlContext } from "@/src/core/control/context.ts";
 import { find } from "@/src/core/control/lookup.ts";
 import type { ControlArgs } from "@/src/core/control/methods.ts";

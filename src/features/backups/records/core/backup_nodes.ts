@@ -1,11 +1,9 @@
 /**
- * Chooses nodes for backups: the node whose data of a volume is saved, and the nodes that can use
- * the backup repository. A volume can have separate data on several nodes, called its "places".
+ * Chooses the node whose data of a volume a backup saves.
+ * A volume can have separate data on several nodes, called its "places".
  * Its "own places" are those on a node's own storage that no person has given up.
  */
 import { FleetError } from "@/src/base/errors.ts";
-import { nodeLevel } from "@/src/model/levels.ts";
-import type { Node } from "@/src/model/nodes/node.ts";
 import type { View } from "@/src/model/view.ts";
 import { dataNames, dataTitle } from "@/src/model/data/task_data.ts";
 import type { Volume } from "@/src/model/data/volume.ts";
@@ -69,16 +67,4 @@ export function backupNode(view: View, volume: Volume, nodeId?: string): string 
   const chosen = withRunningTask[0] ?? stillNeeded ?? places[0];
   if (chosen) return chosen.NodeID;
   throw new FleetError("not-found", `no node has data of ${title}`);
-}
-
-/** Returns the ready nodes that can use the backup repository. Upgraded nodes come first. */
-export function nodesForBackups(view: View): Node[] {
-  return [...view.all("node")].filter(canRunRestic)
-    .sort((a, b) => nodeLevel(b, "volumes") - nodeLevel(a, "volumes") || (a.ID < b.ID ? -1 : 1));
-}
-
-function canRunRestic(node: Node): boolean {
-  const support = node.Description?.Volumes;
-  return node.Status.State === "ready" && support !== undefined &&
-    support.BackupProblem === undefined;
 }

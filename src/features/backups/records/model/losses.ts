@@ -1,6 +1,6 @@
 /**
  * What a snapshot records about its data, and the texts for a loss. A loss means that the data was
- * emptied, shrank or was replaced between two snapshots; `../core/find_losses.ts` detects it.
+ * emptied, shrank or was replaced between two snapshots; `find_losses.ts` detects it.
  */
 import { type DataLoss, LOSS_TEXTS } from "@/src/model/data/data_loss.ts";
 import { minuteText } from "@/src/model/meta.ts";

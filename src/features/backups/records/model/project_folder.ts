@@ -4,7 +4,7 @@
  * the things that an app needs and a backup lacks.
  */
 import { bool, type Infer, list, obj, oneOf, opt, str, uint } from "@/src/model/json.ts";
-import { PathAccess } from "@/src/features/stacks/records/model/stack.ts";
+import { PathAccess, type Version } from "@/src/features/stacks/records/model/stack.ts";
 
 /** The level of the feature `volumes` that a node's release needs to write a project's files. */
 export const PROJECT_LEVEL = 5;
@@ -75,3 +75,10 @@ function lackText({ Kind, Name }: Lack): string {
   };
   return texts[Kind];
 }
+
+/**
+ * Whether the project's folder is on a laptop or in Git. `Origin.Node` is then empty. Versions
+ * from before level 5 have no `Origin`, so only their author shows that they came from Git.
+ */
+export const isOnNoNode = ({ Folder, Author }: Version): boolean =>
+  Folder?.Origin ? Folder.Origin.Node === "" : Author.startsWith("repo ");

@@ -27,11 +27,8 @@ import {
   listSnapshots,
 } from "../../repository/adapters/snapshot_list.ts";
 import { RepositoryReader } from "../../repository/adapters/repository_reader.ts";
+import { IMAGE, STATE } from "../../repository/adapters/tag_names.ts";
 
-/** The tag of a state's snapshot, and also the host name that restic stores with it. */
-export const STATE = "fleet-state";
-/** The tag of a snapshot with one image's files. The snapshot's host name is the image's id. */
-export const IMAGE = "fleet-image";
 /** The start of a tag on a state's snapshot. The id of an image that the state needs follows. */
 const NEEDS = "fleet-needs-";
 /** The only file of a state's snapshot, in the format of `fleet backup`. */

@@ -8,7 +8,7 @@ import type { RecoveryPlan } from "../model/recovery.ts";
 import type { PlannedRestore } from "../../records/model/snapshot.ts";
 import { snapshotsOf } from "../../repository/handlers/read_repository.ts";
 import { withRoom } from "../../restore/handlers/room_in_plans.ts";
-import { stackBackups } from "../../routes/stack_routes.ts";
+import { stackBackups } from "../../restore/handlers/list_backups.ts";
 import { missingDisks, missingPaths } from "./missing_paths.ts";
 
 /** Plans the next restores, and adds what the nodes say about their paths, room and disks. */

@@ -12,7 +12,7 @@ import {
   type NodeCall,
 } from "@/src/model/calls/node_call.ts";
 import { clusterOf } from "@/src/model/view.ts";
-import { nodesForBackups } from "../../records/core/backup_nodes.ts";
+import { nodesForBackups } from "../../repository/core/repository_access.ts";
 import { accessOf } from "../../repository/model/backup_repository.ts";
 import type { VolumeWork } from "@/src/features/volumes/jobs/leader/volume_work.ts";
 

@@ -4,15 +4,7 @@
  * data.
  */
 import type { BackupFacts } from "@/src/model/cluster/backup.ts";
-import { type Infer, obj, opt, str } from "@/src/model/json.ts";
 import type { PlannedRestore } from "../../records/model/snapshot.ts";
-
-/**
- * The repository's second key, which nodes get in place of the person's password. It opens the
- * backups of volumes, but not the cluster's state. `id` and `repository` are restic's ids.
- */
-export const NodesKey = obj({ id: str, password: str, repository: opt(str) });
-export type NodesKey = Infer<typeof NodesKey>;
 
 /** A snapshot of a cluster's state. */
 export interface StateSnapshot {

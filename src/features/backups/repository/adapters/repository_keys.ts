@@ -5,8 +5,7 @@
  */
 import { scrypt } from "node:crypto";
 import { kindOf } from "@/src/base/errors.ts";
-import type { RepositoryAccess } from "../model/backup_repository.ts";
-import type { NodesKey } from "../../recovery/model/recovery.ts";
+import type { NodesKey, RepositoryAccess } from "../model/backup_repository.ts";
 import { shortResticId } from "../model/restic_ids.ts";
 import { Restic } from "./restic.ts";
 

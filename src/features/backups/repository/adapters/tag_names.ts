@@ -29,6 +29,10 @@ export const PART = "fleet-part";
  * The last snapshot of a stack's backup. It has what the stack ran, and names each {@link PART}.
  */
 export const RECORD = "fleet-app";
+/** The tag of a state's snapshot, and also the host name that restic stores with it. */
+export const STATE = "fleet-state";
+/** The tag of a snapshot with one image's files. The snapshot's host name is the image's id. */
+export const IMAGE = "fleet-image";
 
 // Facts about a snapshot. Most of these are the beginnings of tags, and a value follows.
 

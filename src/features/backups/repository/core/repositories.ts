@@ -21,9 +21,8 @@ import { managerBelow } from "@/src/model/levels.ts";
 import { timeText } from "@/src/model/meta.ts";
 import type { View } from "@/src/model/view.ts";
 import type { BackupRepository } from "@/src/model/data/volume_backup.ts";
-import { REPOSITORIES_LEVEL } from "../model/backup_repository.ts";
+import { type NodesKey, REPOSITORIES_LEVEL } from "../model/backup_repository.ts";
 import { disksInTurn, knownRepositories } from "../model/known_repositories.ts";
-import type { NodesKey } from "../../recovery/model/recovery.ts";
 import { sealingPassword } from "../../records/model/stack_backup.ts";
 import {
   checkRepository,

@@ -12,7 +12,7 @@ import {
   type NodeCall,
 } from "@/src/model/calls/node_call.ts";
 import { boundVolumes } from "@/src/features/volumes/inventory/core/aliases.ts";
-import { nodesForBackups } from "../../records/core/backup_nodes.ts";
+import { nodesForBackups } from "../core/repository_access.ts";
 import { nodeName } from "@/src/model/nodes/node.ts";
 import { dataTitle, isDataName } from "@/src/model/data/task_data.ts";
 import { clusterOf } from "@/src/model/view.ts";
@@ -20,11 +20,15 @@ import { BACKUP_CALLS } from "../model/backup_calls.ts";
 import { accessOf } from "../model/backup_repository.ts";
 import { followSwap } from "../model/known_repositories.ts";
 import type { Cluster } from "@/src/model/cluster/cluster.ts";
-import type { BackupRepository } from "@/src/model/data/volume_backup.ts";
+import type { BackupCheck, BackupRepository } from "@/src/model/data/volume_backup.ts";
 import type { Snapshot } from "../../records/model/snapshot.ts";
 import type { Backend } from "@/src/api/backend.ts";
-import { withChecks } from "../../checks/routes/check_routes.ts";
 import { shortResticId } from "../model/restic_ids.ts";
+import {
+  backupCheck,
+  type CheckedBackup,
+  currentCheck,
+} from "../../records/model/repository_check.ts";
 
 /**
  * A call fails after this long without progress. Listing years of backups may take longer in all.
@@ -167,4 +171,13 @@ export function chosenSnapshot(
   if (found) return found;
   const which = wanted === "" ? "no backup" : `no snapshot ${wanted}`;
   throw new FleetError("not-found", `the repository has ${which} of ${dataTitle(name)}`);
+}
+
+/** Adds to each listed backup what the checks say of it. */
+export async function withChecks<T extends CheckedBackup>(
+  backend: Backend,
+  backups: readonly T[],
+): Promise<(T & BackupCheck)[]> {
+  const { value: check } = await backend.read(currentCheck);
+  return backups.map((backup) => ({ ...backup, ...backupCheck(check, backup) }));
 }

@@ -8,7 +8,7 @@ import { bad, FleetError, messageOf } from "@/src/base/errors.ts";
 import { checkFloor, isBelowFloor } from "@/src/model/cluster/floor.ts";
 import { callNode, type NodeLink } from "@/src/model/calls/call_node.ts";
 import { type Node, nodeName } from "@/src/model/nodes/node.ts";
-import { nodesForBackups } from "../../records/core/backup_nodes.ts";
+import { nodesForBackups } from "../core/repository_access.ts";
 import { accessOf, checkNewPassword, type RepositoryAccess } from "../model/backup_repository.ts";
 import { BACKUP_CALLS, STATE_CALLS } from "../model/backup_calls.ts";
 import { disksInTurn, MAX_ASKED } from "../model/known_repositories.ts";

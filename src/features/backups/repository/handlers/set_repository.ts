@@ -8,13 +8,16 @@ import { nodeLink } from "@/src/api/node_answer.ts";
 import { FleetError, kindOf, messageOf } from "@/src/base/errors.ts";
 import { checkFloor, isBelowFloor } from "@/src/model/cluster/floor.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
-import { checkNewPassword, type RepositoryAccess } from "../model/backup_repository.ts";
+import {
+  checkNewPassword,
+  type NodesKey,
+  type RepositoryAccess,
+} from "../model/backup_repository.ts";
 import { BACKUP_CALLS, STATE_CALLS } from "../model/backup_calls.ts";
 import { knownRepositories, recognise } from "../model/known_repositories.ts";
 import { sealingPassword } from "../../records/model/stack_backup.ts";
 import { clusterOf, type View } from "@/src/model/view.ts";
 import type { Cluster } from "@/src/model/cluster/cluster.ts";
-import type { NodesKey } from "../../recovery/model/recovery.ts";
 import type { BackupRepository } from "@/src/model/data/volume_backup.ts";
 import { type Ask, candidates, findOpener, type ResticNode } from "./find_opener.ts";
 import {

@@ -3,7 +3,7 @@
  * asks the nodes which disk is plugged in now, and records it as the cluster's backup repository.
  */
 import { clusterOf } from "@/src/model/view.ts";
-import { nodesForBackups } from "../../records/core/backup_nodes.ts";
+import { nodesForBackups } from "../core/repository_access.ts";
 import { followSwap } from "../model/known_repositories.ts";
 import type { VolumeWork } from "@/src/features/volumes/jobs/leader/volume_work.ts";
 

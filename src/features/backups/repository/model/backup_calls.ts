@@ -16,10 +16,9 @@ import {
   UNLIMITED,
 } from "@/src/model/calls/node_call.ts";
 import { KeepRules } from "@/src/model/data/volume_backup.ts";
-import { REPOSITORIES_LEVEL } from "./backup_repository.ts";
+import { NodesKey, REPOSITORIES_LEVEL } from "./backup_repository.ts";
 import { DataName } from "@/src/features/volumes/jobs/model/data_calls.ts";
 import { PARTIAL_LEVEL } from "../../records/model/missing_parts.ts";
-import { NodesKey } from "../../recovery/model/recovery.ts";
 import { isSnapshotId } from "../../records/model/snapshot.ts";
 import { StackBackup } from "../../records/model/stack_backup.ts";
 import { PROJECT_LEVEL, WrittenProject } from "../../records/model/project_folder.ts";

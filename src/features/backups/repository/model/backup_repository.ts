@@ -4,6 +4,7 @@
  */
 import { FleetError } from "@/src/base/errors.ts";
 import type { BackupRepository } from "@/src/model/data/volume_backup.ts";
+import { type Infer, obj, opt, str } from "@/src/model/json.ts";
 
 /** The data that restic needs to open the repository. */
 export interface RepositoryAccess {
@@ -52,3 +53,10 @@ export const RESTIC = { oldest: "0.12", compressing: "0.14" } as const;
 /** The advice for a node whose restic is too old. */
 export const NEWER_RESTIC =
   `install restic ${RESTIC.compressing} or newer there, such as a release from restic.net in /usr/local/bin`;
+
+/**
+ * The repository's second key, which nodes get in place of the person's password. It opens the
+ * backups of volumes, but not the cluster's state. `id` and `repository` are restic's ids.
+ */
+export const NodesKey = obj({ id: str, password: str, repository: opt(str) });
+export type NodesKey = Infer<typeof NodesKey>;

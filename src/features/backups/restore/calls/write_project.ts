@@ -9,8 +9,12 @@ import { NO_COPY } from "@/src/model/project_files/originals.ts";
 import type { Originals } from "@/src/model/project_files/originals_schema.ts";
 import type { Version } from "@/src/features/stacks/records/model/stack.ts";
 import { BACKUP_CALLS } from "../../repository/model/backup_calls.ts";
-import type { ProjectOrder, WrittenProject } from "../../records/model/project_folder.ts";
-import { isOnNoNode, type ProjectPlan } from "../model/project_plan.ts";
+import type { ProjectPlan } from "../model/project_plan.ts";
+import {
+  isOnNoNode,
+  type ProjectOrder,
+  type WrittenProject,
+} from "../../records/model/project_folder.ts";
 import { PIECE_CHARS } from "../../records/model/stack_backup.ts";
 
 const WRITE = BACKUP_CALLS["project-write"];

@@ -10,7 +10,7 @@ import { servicesMounting } from "@/src/model/relations.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import type { View } from "@/src/model/view.ts";
 import { kinship } from "@/src/model/data/volume_backup.ts";
-import { nodesForBackups } from "../../records/core/backup_nodes.ts";
+import { nodesForBackups } from "../../repository/core/repository_access.ts";
 import { slotsOn } from "@/src/features/volumes/inventory/core/data_owners.ts";
 import { placeOn } from "@/src/core/data/location/places.ts";
 import { fitOfTasks } from "@/src/core/scheduler/fit.ts";

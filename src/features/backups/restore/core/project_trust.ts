@@ -10,7 +10,7 @@ import { isOfAdministrators } from "@/src/features/accounts/model/user.ts";
 import { storedVersion } from "@/src/features/stacks/versions/model/stack_lookups.ts";
 import type { Source, Version } from "@/src/features/stacks/records/model/stack.ts";
 import type { StackState } from "../../records/model/stack_backup.ts";
-import { isOnNoNode } from "../model/project_plan.ts";
+import { isOnNoNode } from "../../records/model/project_folder.ts";
 
 /** Paths at which a new file changes what the machine, a user's shell or Git does. */
 const SYSTEM_SETTINGS: readonly RegExp[] = [

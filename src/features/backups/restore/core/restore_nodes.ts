@@ -10,13 +10,7 @@ import { shellWord } from "@/src/base/shell_words.ts";
 import { type Node, nodeName } from "@/src/model/nodes/node.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
-import { isReplica } from "@/src/model/data/volume_backup.ts";
-import {
-  isReady,
-  isWanted,
-  shareSlot,
-  slotsOn,
-} from "@/src/features/volumes/inventory/core/data_owners.ts";
+import { isReady, shareSlot } from "@/src/features/volumes/inventory/core/data_owners.ts";
 import { placeOfSlot } from "@/src/core/data/location/places.ts";
 import { ownerText } from "./restore_sources.ts";
 import { dataOf, nextTaskOf } from "@/src/core/data/location/task_data.ts";
@@ -110,23 +104,5 @@ function noNodeError(group: Group): FleetError {
     dataset.isGlobal
       ? `no ready node is named ${dataset.host}, whose ${title} a global service used: join such a node, or use fleet volume restore --node NODE --snapshot ${snapshot.ID} ${argument}`
       : `too few nodes for ${title} of ${owner}: it needs a ready, active node with restic that meets the constraints and has no other replica's data; add one, then run fleet volume restore ${argument}`,
-  );
-}
-
-/**
- * Checks that a restore for `slots` on a node replaces no data that another slot needs.
- * @throws FleetError conflict
- */
-export function checkNobodyElse(
-  view: View,
-  { name, slots }: { readonly name: string; readonly slots: readonly string[] },
-  node: Node,
-): void {
-  const otherSlot = slotsOn(view, name, node.ID)
-    .find((slot) => !slots.includes(slot) && isReplica(slot) && isWanted(view, slot, name));
-  if (otherSlot === undefined) return;
-  throw new FleetError(
-    "conflict",
-    `${dataTitle(name)} on ${nodeName(node)} has the data of ${otherSlot}: choose another node`,
   );
 }

@@ -2,22 +2,11 @@
  * Builds the requests that a restore sends to the nodes. A "part" is one volume or folder on one
  * node, and a "share" is the request for all parts of one node.
  */
-import { clusterOf, type View } from "@/src/model/view.ts";
-import { accessOf, type RepositoryAccess } from "../../repository/model/backup_repository.ts";
+import type { View } from "@/src/model/view.ts";
 import { type NodeShare, nodeShares } from "@/src/features/volumes/replace/model/replacement.ts";
 import type { StackJob } from "../../records/model/stack_backup.ts";
-import { noRepository } from "../../schedules/core/backup_plans.ts";
 import type { StackPart } from "@/src/features/volumes/jobs/model/stack_data.ts";
-
-/**
- * The address and key with which a node opens the backup repository.
- * @throws FleetError conflict
- */
-export function repositoryAccess(view: View): RepositoryAccess {
-  const cluster = clusterOf(view);
-  if (!cluster?.BackupRepository) throw noRepository();
-  return accessOf(cluster.BackupRepository, cluster.ID);
-}
+import { repositoryAccess } from "../../repository/core/repository_access.ts";
 
 /** A part comes from a snapshot, or from old data that its node has set aside at `Time`. */
 export interface RestoredPart extends Pick<StackPart, "Name" | "NodeID"> {

@@ -33,6 +33,7 @@ interface StackRestoreRequest {
   readonly record: StackRecord;
   /** Undefined if the request comes from no account. It then has all rights. */
   readonly person: Person | undefined;
+  readonly nowMs: number;
 }
 
 /** Whether the request is from a person with fewer rights than an administrator. */
@@ -68,7 +69,7 @@ export function rehearseRestore(
     ...(isRestricted(person) && { plain }),
   };
   // Rehearse the start of the job too, which throws if the cluster would refuse it.
-  if (plan.Problems.length === 0) perform(rehearsal(view, Date.now()), "stack.restore", args);
+  if (plan.Problems.length === 0) perform(rehearsal(view, request.nowMs), "stack.restore", args);
   const Problems = [...plan.Problems, ...lostImages(view, record)];
   return { args, plan: { Lines: plan.Lines, Warnings, Problems } };
 }
@@ -82,7 +83,9 @@ function checkRecord(view: View, request: StackRestoreRequest): void {
 }
 
 /** @throws FleetError invalid if the record is not this stack's */
-export function checkSound({ name, backup, record }: Omit<StackRestoreRequest, "person">): void {
+export function checkSound(
+  { name, backup, record }: Omit<StackRestoreRequest, "person" | "nowMs">,
+): void {
   const isSound = record.Stack === name && record.Parts.every(({ Name }) => isDataName(Name)) &&
     record.State.Services.every((Spec) => stackOf({ Spec }) === name);
   if (!isSound) {
@@ -95,9 +98,9 @@ export function checkSound({ name, backup, record }: Omit<StackRestoreRequest, "
  */
 function rehearseServices(
   view: View,
-  { name, record: { State }, person }: StackRestoreRequest,
+  { name, record: { State }, person, nowMs }: StackRestoreRequest,
 ): { after: View; specs: ServiceSpec[] } {
-  const context = rehearsal(view, Date.now());
+  const context = rehearsal(view, nowMs);
   const { tx } = context;
   // Makes one change with the person's rights, and returns its arguments as the leader gets them.
   const write = <W extends Write>({ method, args }: W): W["args"] => {

@@ -8,18 +8,18 @@ import type { View } from "@/src/model/view.ts";
 import type { Volume } from "@/src/model/data/volume.ts";
 import type { RestorePart } from "../../records/model/snapshot.ts";
 import type { VolumeJob } from "@/src/model/data/volume_backup.ts";
-import { checkNobodyElse } from "./restore_nodes.ts";
-import { planRestores } from "./restore_plan.ts";
-import type { ControlContext } from "@/src/core/control/context.ts";
-import { findCluster } from "@/src/core/control/lookup.ts";
-import { noRepository } from "../../schedules/core/backup_plans.ts";
-import { checkIdle } from "@/src/core/data/jobs/reservation.ts";
 import {
   checkedSnapshot,
   checkedTime,
   checkName,
+  checkNobodyElse,
   checkNoFailover,
 } from "../../jobs/core/job_checks.ts";
+import { planRestores } from "./restore_plan.ts";
+import type { ControlContext } from "@/src/core/control/context.ts";
+import { findCluster } from "@/src/core/control/lookup.ts";
+import { noRepository } from "../../repository/core/repository_access.ts";
+import { checkIdle } from "@/src/core/data/jobs/reservation.ts";
 import { type JobRequest, namesField, type NewJob, volumeToFill } from "../../jobs/core/new_job.ts";
 import { workingNode } from "@/src/features/volumes/jobs/core/job_checks.ts";
 

@@ -52,7 +52,7 @@ export async function planStackRestore(
   const backup = chosenBackup(backups, name, wanted);
   const record = await readRecord(own, backup, recordSeal, signal);
   const { value: { args, plan: rehearsed }, stale } = await own.read(
-    (view) => rehearseRestore(view, { name, backup, record, person }),
+    (view) => rehearseRestore(view, { name, backup, record, person, nowMs: Date.now() }),
     signal,
   );
   const Warnings = rehearsed.Warnings.concat(backup.Damaged ? damagedWarning(backup.ID) : []);

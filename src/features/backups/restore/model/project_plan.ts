@@ -3,7 +3,6 @@
  * manager makes it during a stack's restore or a recovery.
  */
 import type { Original } from "@/src/model/project_files/originals_schema.ts";
-import type { Version } from "@/src/features/stacks/records/model/stack.ts";
 import type { ProjectOrder } from "../../records/model/project_folder.ts";
 
 export interface ProjectPlan {
@@ -22,10 +21,3 @@ export interface ProjectPlan {
   /** The files that each service could mount from the folder, instead of fleet's copies. */
   readonly originals: readonly (readonly [service: string, files: readonly Original[]])[];
 }
-
-/**
- * Whether the project's folder is on a laptop or in Git. `Origin.Node` is then empty. Versions
- * from before level 5 have no `Origin`, so only their author shows that they came from Git.
- */
-export const isOnNoNode = ({ Folder, Author }: Version): boolean =>
-  Folder?.Origin ? Folder.Origin.Node === "" : Author.startsWith("repo ");

@@ -19,7 +19,7 @@ import { refusedParts, type SortedParts, sortParts } from "./missing_parts.ts";
 import { reasonField } from "../../records/core/job_reasons.ts";
 import type { ControlContext } from "@/src/core/control/context.ts";
 import { findCluster } from "@/src/core/control/lookup.ts";
-import { noRepository } from "../../schedules/core/backup_plans.ts";
+import { noRepository } from "../../repository/core/repository_access.ts";
 import { withBackupResult } from "../../records/core/backup_results.ts";
 import { findVolume } from "@/src/features/volumes/inventory/core/volume_records.ts";
 import { checkIdle, reservationOf } from "@/src/core/data/jobs/reservation.ts";

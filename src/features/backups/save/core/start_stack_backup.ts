@@ -1,5 +1,5 @@
 /**
- * Starts the backups and restores of whole stacks. Starting only checks the request, stores the job
+ * Starts the backups of whole stacks. Starting only checks the request, stores the job
  * in the stack's record, and reserves its volumes; the leader then carries the job out. A "part" of
  * a job is one volume or folder on one node. A part is "sound" if nothing in the store speaks
  * against its backup, and a "partial" backup leaves the other parts out.
@@ -10,7 +10,6 @@ import { findCluster } from "@/src/core/control/lookup.ts";
 import { checkManagersKnow } from "@/src/core/control/manager_versions.ts";
 import type { ControlArgs } from "@/src/core/control/methods.ts";
 import type { Transaction } from "@/src/core/store/transaction.ts";
-import { checkFloor } from "@/src/model/cluster/floor.ts";
 import { timeText } from "@/src/model/meta.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
@@ -30,21 +29,16 @@ import {
   namesOf,
   stackDatasets,
 } from "@/src/features/volumes/inventory/core/stack_data.ts";
-import { noRepository } from "../../schedules/core/backup_plans.ts";
+import { noRepository } from "../../repository/core/repository_access.ts";
 import { sentence } from "../../jobs/core/volume_job_ends.ts";
-import { volumeToFill } from "../../jobs/core/new_job.ts";
-import { checkNoFailover, checkSameData } from "../../jobs/core/job_checks.ts";
+import { checkParts, checkSameData } from "../../jobs/core/job_checks.ts";
 import { findVolume } from "@/src/features/volumes/inventory/core/volume_records.ts";
 import { checkIdle, reservationOf } from "@/src/core/data/jobs/reservation.ts";
 import { checkStackFree, jobInTheWay } from "@/src/core/control/jobs.ts";
-import { release } from "@/src/features/volumes/jobs/core/reservations.ts";
-import { putStackBackups, restorerOf, storeStackJob } from "../../records/core/stack_records.ts";
+import { putStackBackups, storeStackJob } from "../../records/core/stack_records.ts";
 import type { StackPart } from "@/src/features/volumes/jobs/model/stack_data.ts";
 import { keepsLastGood } from "@/src/features/volumes/inventory/core/saved_data.ts";
 import { checkPresent, workingNode } from "@/src/features/volumes/jobs/core/job_checks.ts";
-
-/** The maximum number of parts in one job. */
-const MAX_PARTS = 500;
 
 /**
  * A scheduled backup that cannot start is recorded as failed, so that people find out.
@@ -156,65 +150,4 @@ function checkNoNewStart(view: View, stack: string, { ID, BackupOf }: Volume): v
       dataTitle(ID)
     } began empty after the last backup: fleet stack restore ${stack} restores that backup, fleet stack backup ${stack} continues with the present data`,
   );
-}
-
-/** Checks that all nodes of the parts can begin a job, and that the parts are not too many. */
-function checkParts(view: View, stack: string, parts: readonly StackPart[]): void {
-  for (const id of new Set(parts.map(({ NodeID }) => NodeID))) workingNode(view, id);
-  if (parts.length <= MAX_PARTS) return;
-  throw new FleetError(
-    "invalid",
-    `${stack} has more than ${MAX_PARTS} volumes and folders on its nodes: split the stack`,
-  );
-}
-
-/**
- * Starts a restore. It can take the place of a stuck restore, which is one with a `Problem`. That
- * restore may have changed the data already. So the services are removed at once, and the new job
- * begins with the mark `Replacing`, which says that the old data may no longer be whole.
- * @throws FleetError conflict, not-found, unavailable
- */
-export function startStackRestore(
-  context: ControlContext,
-  request: ControlArgs<"stack.restore">,
-  asker?: Asker,
-): { id: string } {
-  const { tx, nowMs } = context;
-  const { name, backup: Backup, parts: Parts, plain, overwrite, guessedPast } = request;
-  checkFloor(tx, "restores");
-  const previous = tx.get("backup", name)?.Job;
-  if (previous?.Problem !== undefined) dropStuckRestore(context, name, previous);
-  // This throws if the previous job still runs. So from here on, `previous` is a stuck restore.
-  checkStackFree(tx, name, "restore");
-  checkParts(tx, name, Parts);
-  for (const dataName of namesOf(Parts)) {
-    const volume = volumeToFill(context, dataName);
-    checkIdle(volume);
-    checkNoFailover(tx, volume);
-  }
-  const job: StackJob = {
-    ID: context.newId(),
-    Kind: "restore",
-    StartedAt: timeText(nowMs),
-    Phase: "wait",
-    Author: asker?.actor ?? "",
-    Parts,
-    Backup,
-    // `StackJob` explains these fields. `Past` and `GuessedPast` say what the tasks were doing.
-    ...(plain && { Plain: plain }),
-    ...(overwrite && { Overwrite: true }),
-    ...(guessedPast && { GuessedPast: guessedPast }),
-    ...(previous?.Past && { Past: previous.Past }),
-    ...(previous && { Replacing: true, StoppedAt: previous.StoppedAt ?? previous.StartedAt }),
-  };
-  const partsWithoutTasks = previous ? Parts : [];
-  storeStackJob(tx, name, job, partsWithoutTasks);
-  return { id: job.ID };
-}
-
-function dropStuckRestore(context: ControlContext, stack: string, job: StackJob): void {
-  const { tx } = context;
-  release(tx, job.ID);
-  putStackBackups(tx, stack, { Job: undefined });
-  restorerOf(tx).takeDown(context, stack);
 }

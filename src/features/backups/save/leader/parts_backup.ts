@@ -7,7 +7,7 @@ import type { Uncovered } from "@/src/model/data/uncovered.ts";
 import type { KeepRules, MissingPart } from "@/src/model/data/volume_backup.ts";
 import { serviceLabels } from "../core/service_labels.ts";
 import { lineagesOf } from "../../records/core/lineage.ts";
-import { repositoryAccess } from "../../restore/core/restore_shares.ts";
+import { repositoryAccess } from "../../repository/core/repository_access.ts";
 import { namesOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
 import type { BackupSubject } from "../../repository/model/backup_calls.ts";
 import type { JobRun } from "../../jobs/leader/job_run.ts";

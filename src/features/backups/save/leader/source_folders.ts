@@ -3,7 +3,7 @@ import { NO_NEEDS } from "@/src/core/stack/load/unread_files.ts";
 import { clusterImage, IMAGE_REGISTRY } from "@/src/model/images/cluster_image.ts";
 import { stackService } from "@/src/model/stacks/compose_labels.ts";
 import { isFolder } from "@/src/model/data/task_data.ts";
-import { isOnNoNode } from "../../restore/model/project_plan.ts";
+import { isOnNoNode } from "../../records/model/project_folder.ts";
 import type { StackState } from "../../records/model/stack_backup.ts";
 import type { JobRun } from "../../jobs/leader/job_run.ts";
 

@@ -11,6 +11,7 @@ import type { ControlContext } from "@/src/core/control/context.ts";
 import { findCluster } from "@/src/core/control/lookup.ts";
 import type { ControlArgs } from "@/src/core/control/methods.ts";
 import { findVolume } from "@/src/features/volumes/inventory/core/volume_records.ts";
+import { noRepository } from "../../repository/core/repository_access.ts";
 
 const MAX_KEPT = 10_000;
 
@@ -62,6 +63,3 @@ function checkSchedule(view: View, schedule: string, zone: string, nowMs: number
     throw new FleetError("invalid", `schedule "${schedule}" is never due`);
   }
 }
-
-export const noRepository = (): FleetError =>
-  new FleetError("conflict", "the cluster has no backup repository: fleet volume repository URL");

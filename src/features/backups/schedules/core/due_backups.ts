@@ -16,7 +16,7 @@ export const RETRY_MS = 60 * 60_000;
 
 /**
  * Whether a failed backup is due again. A backup that only lacks some data waits until that data
- * can be saved; see `backups/save/leader/mended_parts.ts`.
+ * can be saved; see `save/leader/mended_parts.ts`.
  */
 const isRetryDue = ({ Problem, Missing, At }: JobResult, nowMs: number): boolean =>
   Problem !== undefined && !Missing && timeMs(At) + RETRY_MS <= nowMs;

@@ -1,0 +1,31 @@
+/** Which nodes can open the backup repository, and with which address and key. */
+import { FleetError } from "@/src/base/errors.ts";
+import { nodeLevel } from "@/src/model/levels.ts";
+import type { Node } from "@/src/model/nodes/node.ts";
+import { clusterOf, type View } from "@/src/model/view.ts";
+import { accessOf, type RepositoryAccess } from "../model/backup_repository.ts";
+
+export const noRepository = (): FleetError =>
+  new FleetError("conflict", "the cluster has no backup repository: fleet volume repository URL");
+
+/**
+ * The address and key with which a node opens the backup repository.
+ * @throws FleetError conflict
+ */
+export function repositoryAccess(view: View): RepositoryAccess {
+  const cluster = clusterOf(view);
+  if (!cluster?.BackupRepository) throw noRepository();
+  return accessOf(cluster.BackupRepository, cluster.ID);
+}
+
+/** Returns the ready nodes that can use the backup repository. Upgraded nodes come first. */
+export function nodesForBackups(view: View): Node[] {
+  return [...view.all("node")].filter(canRunRestic)
+    .sort((a, b) => nodeLevel(b, "volumes") - nodeLevel(a, "volumes") || (a.ID < b.ID ? -1 : 1));
+}
+
+function canRunRestic(node: Node): boolean {
+  const support = node.Description?.Volumes;
+  return node.Status.State === "ready" && support !== undefined &&
+    support.BackupProblem === undefined;
+}

@@ -1,0 +1,65 @@
+/** Starts the restore of a whole stack: checks the request, stores the job and reserves its volumes. */
+import { checkFloor } from "@/src/model/cluster/floor.ts";
+import type { StackJob } from "../../records/model/stack_backup.ts";
+import type { Asker, ControlContext } from "@/src/core/control/context.ts";
+import type { ControlArgs } from "@/src/core/control/methods.ts";
+import { guessedPast } from "@/src/core/orchestrator/guessed_past.ts";
+import { timeText } from "@/src/model/meta.ts";
+import { namesOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
+import { volumeToFill } from "../../jobs/core/new_job.ts";
+import { checkNoFailover, checkParts } from "../../jobs/core/job_checks.ts";
+import { checkIdle } from "@/src/core/data/jobs/reservation.ts";
+import { checkStackFree } from "@/src/core/control/jobs.ts";
+import { release } from "@/src/features/volumes/jobs/core/reservations.ts";
+import { putStackBackups, restorerOf, storeStackJob } from "../../records/core/stack_records.ts";
+
+/**
+ * Starts a restore. It can take the place of a stuck restore, which is one with a `Problem`. That
+ * restore may have changed the data already. So the services are removed at once, and the new job
+ * begins with the mark `Replacing`, which says that the old data may no longer be whole.
+ * @throws FleetError conflict, not-found, unavailable
+ */
+export function startStackRestore(
+  context: ControlContext,
+  request: ControlArgs<"stack.restore">,
+  asker?: Asker,
+): { id: string } {
+  const { tx, nowMs } = context;
+  const { name, backup: Backup, parts: Parts, plain, overwrite, guessedPast } = request;
+  checkFloor(tx, "restores");
+  const previous = tx.get("backup", name)?.Job;
+  if (previous?.Problem !== undefined) dropStuckRestore(context, name, previous);
+  // This throws if the previous job still runs. So from here on, `previous` is a stuck restore.
+  checkStackFree(tx, name, "restore");
+  checkParts(tx, name, Parts);
+  for (const dataName of namesOf(Parts)) {
+    const volume = volumeToFill(context, dataName);
+    checkIdle(volume);
+    checkNoFailover(tx, volume);
+  }
+  const job: StackJob = {
+    ID: context.newId(),
+    Kind: "restore",
+    StartedAt: timeText(nowMs),
+    Phase: "wait",
+    Author: asker?.actor ?? "",
+    Parts,
+    Backup,
+    // `StackJob` explains these fields. `Past` and `GuessedPast` say what the tasks were doing.
+    ...(plain && { Plain: plain }),
+    ...(overwrite && { Overwrite: true }),
+    ...(guessedPast && { GuessedPast: guessedPast }),
+    ...(previous?.Past && { Past: previous.Past }),
+    ...(previous && { Replacing: true, StoppedAt: previous.StoppedAt ?? previous.StartedAt }),
+  };
+  const partsWithoutTasks = previous ? Parts : [];
+  storeStackJob(tx, name, job, partsWithoutTasks);
+  return { id: job.ID };
+}
+
+function dropStuckRestore(context: ControlContext, stack: string, job: StackJob): void {
+  const { tx } = context;
+  release(tx, job.ID);
+  putStackBackups(tx, stack, { Job: undefined });
+  restorerOf(tx).takeDown(context, stack);
+}
