@@ -9,7 +9,7 @@ import { bool, list, obj, opt, str } from "@/src/model/json.ts";
 import { imageSources } from "../core/image_places.ts";
 import { withInstructions } from "../core/update_commands.ts";
 import { listUpdates } from "../core/outdated_report.ts";
-import { withFileLines } from "./image_places.ts";
+import { withFileLines } from "../handlers/image_places.ts";
 
 export const outdatedRoutes: readonly Route[] = [
   route("GET /fleet/outdated", "List the newer images and versions of services", {

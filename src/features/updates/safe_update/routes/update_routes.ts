@@ -29,8 +29,8 @@ import { checkpointShares } from "../../job/core/checkpoint_shares.ts";
 import { changeText, type ServiceUpdates, updateText } from "../../newer_images/model/outdated.ts";
 import { type UpdateAnswer, UpdateSettings, type UpdateStatus } from "../../job/model/update.ts";
 import { checkOwnData } from "@/src/core/access/feature.ts";
-import { withFileLines } from "../../newer_images/routes/image_places.ts";
-import { allowedSpec, allowedWrites, checkMaySchedule, visibleStatus } from "./rights.ts";
+import { withFileLines } from "../../newer_images/handlers/image_places.ts";
+import { allowedSpec, allowedWrites, checkMaySchedule, visibleStatus } from "../core/rights.ts";
 
 const UpdateBody = obj({ Major: opt(bool), DryRun: opt(bool), TimeoutMs: opt(uint) });
 const SettingsBody = obj({ ...UpdateSettings.entries, Include: opt(list(str)) });

@@ -7,7 +7,7 @@ import { authorised } from "@/src/core/access/changes.ts";
 import { coversStack, type Person } from "@/src/model/access/person.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { View } from "@/src/model/view.ts";
-import { planUpdate } from "../core/plan.ts";
+import { planUpdate } from "./plan.ts";
 import { servicesOf } from "../../job/core/records.ts";
 import type { UpdateStatus } from "../../job/model/update.ts";
 import { checkOwnData } from "@/src/core/access/feature.ts";
