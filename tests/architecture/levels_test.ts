@@ -6,7 +6,7 @@ import { schemasOf, tablesIn } from "@/src/model/objects.ts";
 import { RECORDED_LEVELS } from "./recorded_levels.ts";
 import { fromRoot } from "./source_files.ts";
 import { FEATURES } from "@/src/wiring/features.ts";
-import { levelOwners } from "@/src/model/levels.ts";
+import { levelOwners, levelsOf } from "@/src/model/levels.ts";
 
 type Schema = SchemaFields & { type?: string; literal?: unknown; options?: readonly unknown[] };
 
@@ -29,6 +29,12 @@ Deno.test("each table belongs to the kernel or to one feature", () => {
     levelOwners(FEATURES).flatMap(({ tables }) => tablesIn(tables)),
     tablesIn(schemasOf(FEATURES)),
   );
+});
+
+Deno.test("backups has no level of its own, because released nodes would lack it", () => {
+  assert.equal(levelsOf(FEATURES)["backups"], undefined);
+  const volumes = levelOwners(FEATURES).find(({ name }) => name === "volumes")!;
+  assert.deepEqual(tablesIn(volumes.tables), ["volume", "backup", "check"]);
 });
 
 for (const { name, level, schemas, file, lines } of RECORDED_LEVELS) {

@@ -1,6 +1,6 @@
 /** What a limited account sees of backups and their checks. */
 import type { Sight, SightRules } from "@/src/model/access/sight.ts";
-import { ALL_STACKS, StackBackups } from "../records/model/stack_backup.ts";
+import { ALL_STACKS, type StackBackups } from "../records/model/stack_backup.ts";
 
 export const sight: SightRules = {
   backup: { show: showBackups },

@@ -28,7 +28,7 @@ import { fileCalls } from "../files/wiring/own_files.ts";
 import { isEdited } from "../restore/adapters/edited_file.ts";
 import { ProjectFolders } from "../restore/adapters/write_project.ts";
 import { openBackup } from "../restore/adapters/snapshot_source.ts";
-import { OwnVolumes } from "@/src/features/volumes/wiring/volumes.ts";
+import type { OwnVolumes } from "@/src/features/volumes/wiring/volumes.ts";
 import { OwnState } from "../recovery/wiring/state_backups.ts";
 import type { Host } from "@/src/features/node_part.ts";
 

@@ -36,7 +36,6 @@ import { Checkpoints } from "../checkpoints/adapters/checkpoints.ts";
 import { applyEdit, noteCommon, readEdit } from "../moves/adapters/left_files.ts";
 import { CHECKPOINT_CALLS } from "../checkpoints/model/checkpoint_calls.ts";
 import { leave, noteAllSent } from "../moves/adapters/moved_away.ts";
-import { openBackup } from "@/src/features/backups/restore/adapters/snapshot_source.ts";
 import type { Sources } from "../adapters/request_sources.ts";
 import { replaceCalls } from "./replace_calls.ts";
 import { onFailedDisks } from "../disks/adapters/failed_disks.ts";

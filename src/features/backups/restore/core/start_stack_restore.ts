@@ -3,7 +3,6 @@ import { checkFloor } from "@/src/model/cluster/floor.ts";
 import type { StackJob } from "../../records/model/stack_backup.ts";
 import type { Asker, ControlContext } from "@/src/core/control/context.ts";
 import type { ControlArgs } from "@/src/core/control/methods.ts";
-import { guessedPast } from "@/src/core/orchestrator/guessed_past.ts";
 import { timeText } from "@/src/model/meta.ts";
 import { namesOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
 import { volumeToFill } from "../../jobs/core/new_job.ts";

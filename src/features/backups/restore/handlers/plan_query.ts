@@ -7,7 +7,6 @@ import { planRestores, type RestorePlan } from "../core/restore_plan.ts";
 import type { Snapshot } from "../../records/model/snapshot.ts";
 import type { Backend } from "@/src/api/backend.ts";
 import { chosenSnapshot, snapshotsOf } from "../../repository/handlers/read_repository.ts";
-import { dataNameOf } from "@/src/features/volumes/inventory/routes/data_name.ts";
 import { ASIDE, asidePlan } from "./find_aside.ts";
 
 interface PlanQuery {
@@ -55,22 +54,4 @@ function checkAsideIsAlone(names: readonly string[], snapshotPrefix: string): vo
       "name set-aside data alone: the other data of its tasks comes back with it",
     );
   }
-}
-
-/** The name by which tasks know the data. The id of set-aside data stays as it is. */
-export const resolveName = async (
-  backend: Backend,
-  name: string,
-  signal: AbortSignal,
-): Promise<string> => ASIDE.test(name) ? name : await dataNameOf(backend, name, signal);
-
-/** Resolves each name, and drops the duplicates. */
-export async function resolveNames(
-  backend: Backend,
-  given: readonly string[],
-  signal: AbortSignal,
-): Promise<string[]> {
-  const names = new Set<string>();
-  for (const name of given) names.add(await resolveName(backend, name, signal));
-  return [...names];
 }

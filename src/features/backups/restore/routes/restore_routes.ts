@@ -13,7 +13,8 @@ import { plainText } from "@/src/api/routes/query.ts";
 import { type Route, route } from "@/src/api/routes/route.ts";
 import { withRoom } from "../handlers/room_in_plans.ts";
 import { ASIDE } from "../handlers/find_aside.ts";
-import { planOf, resolveName, resolveNames } from "../handlers/plan_query.ts";
+import { planOf } from "../handlers/plan_query.ts";
+import { dataNameOf } from "@/src/features/volumes/inventory/routes/data_name.ts";
 
 /**
  * A client that has fetched a plan sends the `Node` and the `Parts` (volumes and folders) of one of
@@ -124,4 +125,22 @@ function namesIn(text: string): readonly string[] {
   } catch {
     throw new FleetError("invalid", "volumes: expected a JSON list of names");
   }
+}
+
+/** The name by which tasks know the data. The id of set-aside data stays as it is. */
+const resolveName = async (
+  backend: Backend,
+  name: string,
+  signal: AbortSignal,
+): Promise<string> => ASIDE.test(name) ? name : await dataNameOf(backend, name, signal);
+
+/** Resolves each name, and drops the duplicates. */
+async function resolveNames(
+  backend: Backend,
+  given: readonly string[],
+  signal: AbortSignal,
+): Promise<string[]> {
+  const names = new Set<string>();
+  for (const name of given) names.add(await resolveName(backend, name, signal));
+  return [...names];
 }

@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { volumeFigures } from "./volume_backup_problems.ts";
 import { ago, checked, NOW, storeWith } from "@/tests/support/problem_state.ts";
-import type { Problem } from "@/src/model/problem.ts";
 
 Deno.test("problems and metrics tell which volumes lack their backup", () => {
   const good = { ID: "j", NodeID: "n", At: "2026-01-01T03:00:00Z" };

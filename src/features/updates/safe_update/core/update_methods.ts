@@ -14,7 +14,7 @@ import { trialChanges } from "@/src/features/stacks/verdict/model/deployment_fin
 import type { Finding } from "@/src/features/stacks/records/model/finding.ts";
 import { storedStack } from "@/src/features/stacks/versions/model/stack_lookups.ts";
 import { managersStoreTrials } from "../../job/core/return_to_checkpoint.ts";
-import type { Failure, Job, UpdateSettings } from "../../job/model/update.ts";
+import type { Job, UpdateSettings } from "../../job/model/update.ts";
 import { beginTrial } from "./begin_trial.ts";
 import { endPreparation, nextToStop } from "./steps.ts";
 import { endJob } from "../../job/core/end_job.ts";
