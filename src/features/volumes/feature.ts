@@ -15,7 +15,7 @@ import { problems } from "./core/problems.ts";
 import { copyProblems } from "./guard/core/compose_copy_problems.ts";
 import { dataEvent } from "./inventory/core/data_event.ts";
 import { performNoted } from "@/src/core/control/audit.ts";
-import { nodesData } from "./inventory/routes/node_data.ts";
+import { nodesData } from "./inventory/handlers/node_data.ts";
 import { volumeRoutes } from "./listing/routes/volume_routes.ts";
 import { leftoverRoutes } from "./listing/routes/leftover_routes.ts";
 import { failoverRoutes } from "./standby/routes/failover_routes.ts";

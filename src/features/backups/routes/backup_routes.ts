@@ -13,8 +13,8 @@ import type { RepositoryAccess } from "../repository/model/backup_repository.ts"
 import { KeepRules } from "@/src/model/data/volume_backup.ts";
 import { ALL_STACKS } from "../records/model/stack_backup.ts";
 import { plainText } from "@/src/api/routes/query.ts";
-import { dataNameOf } from "@/src/features/volumes/inventory/routes/data_name.ts";
-import { ensureReported } from "@/src/features/volumes/inventory/routes/refresh_records.ts";
+import { dataNameOf } from "@/src/features/volumes/inventory/handlers/data_name.ts";
+import { ensureReported } from "@/src/features/volumes/inventory/handlers/refresh_records.ts";
 import { chosenSnapshot, snapshotsOf } from "../repository/handlers/read_repository.ts";
 import { changePassword } from "../repository/handlers/repository_password.ts";
 import { keepsPasswords } from "../repository/core/repositories.ts";

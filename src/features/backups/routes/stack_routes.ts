@@ -15,7 +15,7 @@ import {
   previewRestore,
   startRestore,
 } from "../restore/handlers/restore_request.ts";
-import { stackIn } from "@/src/features/volumes/inventory/routes/data_name.ts";
+import { stackIn } from "@/src/features/volumes/inventory/handlers/data_name.ts";
 import {
   backupsOf,
   checkManagersKnowStackData,

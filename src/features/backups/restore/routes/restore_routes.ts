@@ -14,7 +14,7 @@ import { type Route, route } from "@/src/api/routes/route.ts";
 import { withRoom } from "../handlers/room_in_plans.ts";
 import { ASIDE } from "../handlers/find_aside.ts";
 import { planOf } from "../handlers/plan_query.ts";
-import { dataNameOf } from "@/src/features/volumes/inventory/routes/data_name.ts";
+import { dataNameOf } from "@/src/features/volumes/inventory/handlers/data_name.ts";
 
 /**
  * A client that has fetched a plan sends the `Node` and the `Parts` (volumes and folders) of one of

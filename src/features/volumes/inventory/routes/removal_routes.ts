@@ -5,7 +5,7 @@ import type { View } from "@/src/model/view.ts";
 import type { Volume } from "@/src/model/data/volume.ts";
 import { lookUp } from "@/src/api/routes/lookup.ts";
 import { looseBoolean, plainText } from "@/src/api/routes/query.ts";
-import { dataNameOf } from "./data_name.ts";
+import { dataNameOf } from "../handlers/data_name.ts";
 import { type Route, route } from "@/src/api/routes/route.ts";
 import { nodeLink } from "@/src/api/node_answer.ts";
 import { FleetError } from "@/src/base/errors.ts";

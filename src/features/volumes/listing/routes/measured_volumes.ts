@@ -10,7 +10,7 @@ import type { View } from "@/src/model/view.ts";
 import { withDrainMoves } from "../../moves/core/drain_prospects.ts";
 import { DATA_CALLS } from "../../jobs/model/data_calls.ts";
 import type { Backend } from "@/src/api/backend.ts";
-import { foldersForRequest } from "../../inventory/routes/data_name.ts";
+import { foldersForRequest } from "../../inventory/handlers/data_name.ts";
 import { asideRows } from "./leftover_routes.ts";
 import type { ListedVolume } from "../../inventory/model/volume_list.ts";
 import { nodesWithVolumes } from "../../inventory/core/volume_users.ts";

@@ -1,8 +1,8 @@
 /** The routes that plan a volume's standby copies, and put one in use. */
 import { int, obj, opt } from "@/src/model/json.ts";
 import type { Volume } from "@/src/model/data/volume.ts";
-import { dataNameOf, foundVolume } from "../../inventory/routes/data_name.ts";
-import { ensureReported } from "../../inventory/routes/refresh_records.ts";
+import { dataNameOf, foundVolume } from "../../inventory/handlers/data_name.ts";
+import { ensureReported } from "../../inventory/handlers/refresh_records.ts";
 import { type Route, route } from "@/src/api/routes/route.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import { placeOn } from "@/src/core/data/location/places.ts";
