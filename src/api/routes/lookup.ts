@@ -4,6 +4,7 @@ import type { Objects, TableName } from "../../model/objects.ts";
 import { taskName } from "../../model/tasks/task.ts";
 import type { View } from "../../model/view.ts";
 import type { Backend } from "../backend.ts";
+import { checkStackName } from "../../core/stack/naming.ts";
 
 /** Whether an object has this name. Nodes match by host name and by a name that a user set. */
 function isCalled(table: TableName, object: Objects[TableName], name: string): boolean {
@@ -55,4 +56,11 @@ export function lookUp<T extends TableName>(view: View, table: T, reference: str
 /** The object that the `:id` of a request's path names. */
 export async function objectOf<T extends TableName>(c: Context, backend: Backend, table: T) {
   return (await backend.read((view) => lookUp(view, table, c.req.param("id")!))).value;
+}
+
+/** The stack's name in a route's path. @throws FleetError invalid */
+export function stackIn(c: Context): string {
+  const stack = c.req.param("stack") ?? "";
+  checkStackName(stack);
+  return stack;
 }

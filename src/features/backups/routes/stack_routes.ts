@@ -15,12 +15,12 @@ import {
   previewRestore,
   startRestore,
 } from "../restore/handlers/restore_request.ts";
-import { stackIn } from "@/src/features/volumes/inventory/handlers/data_name.ts";
 import {
   backupsOf,
   checkManagersKnowStackData,
   stackBackups,
 } from "../restore/handlers/list_backups.ts";
+import { stackIn } from "@/src/api/routes/lookup.ts";
 
 declare module "@/src/api/routes/parts.ts" {
   interface FeatureParts {

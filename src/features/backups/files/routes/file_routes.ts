@@ -15,7 +15,7 @@ import { FILE_CALLS } from "../model/file_calls.ts";
 import { findPath, type FoundPath, isBelow, type PathRequest } from "../handlers/find_path.ts";
 import { olderFiles } from "../handlers/older_files.ts";
 import { putPath } from "../handlers/put_path.ts";
-import { stackIn } from "@/src/features/volumes/inventory/handlers/data_name.ts";
+import { stackIn } from "@/src/api/routes/lookup.ts";
 
 const PathRestoreBody = obj({ Path: str, Backup: opt(str), DryRun: opt(bool) });
 

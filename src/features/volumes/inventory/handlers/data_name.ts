@@ -15,8 +15,6 @@ import { boundVolumes, isTasksName } from "../core/aliases.ts";
 import { DATA_CALLS } from "../../jobs/model/data_calls.ts";
 import { reservationOf } from "@/src/core/data/jobs/reservation.ts";
 import { FleetError } from "@/src/base/errors.ts";
-import type { Context } from "hono";
-import { checkStackName } from "@/src/core/stack/naming.ts";
 
 /** A request to a node names this many characters of folders at most. */
 const MAX_FOLDERS_CHARS = 4_000;
@@ -108,10 +106,4 @@ export function foundVolume(view: View, name: string): Volume {
   const volume = view.get("volume", name);
   if (volume) return volume;
   throw new FleetError("not-found", `${dataTitle(name)} not found: no node has data of it`);
-}
-
-export function stackIn(c: Context): string {
-  const stack = c.req.param("stack") ?? "";
-  checkStackName(stack);
-  return stack;
 }
