@@ -211,7 +211,9 @@ export class OneMachine {
       },
     };
     const node = new FleetNode(options as FleetNodeOptions);
-    const own = accounts.open!({ node } as Host);
+    const own = accounts.open!({ node } as Host, () => {
+      throw new Error("accounts builds on no other feature");
+    });
     return node;
   }
 
