@@ -1,6 +1,6 @@
 import { timeMs } from "../../model/meta.ts";
 import type { View } from "../../model/view.ts";
-import { DATA_MOVES, type Task } from "../../model/tasks/task.ts";
+import { DATA_MOVES, isEvicted, type Task } from "../../model/tasks/task.ts";
 import { modeOf, replicasOf, type Service } from "../../model/services/service.ts";
 import { compareStates } from "../../model/tasks/task_state.ts";
 import { isUp, withCrashes } from "../../model/tasks/task_restarts.ts";
@@ -57,11 +57,13 @@ export function failures(view: View, { ID, Spec }: Service, nowMs: number): Task
     if (!failed || failed.Status.Err === DATA_MOVES) continue;
     // A start can be in the future after the clock was set back.
     const isSteady = (task: Task) => Math.abs(nowMs - sinceMs(task)) >= steadyMs(task);
+    // A stop from outside, as at the end of a lease, is no sign of a crash loop.
+    const isSeriesOver = isEvicted(failed) || nowMs - sinceMs(failed) > SERIES_MS;
     const isPast = (task: Task) =>
       task.Status.State === "complete" || isStoppedAtEngine(task) ||
       (task.Status.State === "pending" && task.DesiredState !== "ready") ||
       (isUp(task.Status) &&
-        (isSteady(task) || nowMs - sinceMs(failed) > SERIES_MS));
+        (isSteady(task) || isSeriesOver));
     const node = view.get("node", failed.NodeID ?? "");
     const isActive = node?.Status.State === "ready" &&
       (node.Spec.Availability ?? "active") === "active";

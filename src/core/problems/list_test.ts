@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { ago, checked, node, service, task } from "@/tests/support/problem_state.ts";
-import { DATA_MOVES } from "../../model/tasks/task.ts";
+import { DATA_MOVES, INTERRUPTED } from "../../model/tasks/task.ts";
 
 const EXIT = { Err: "exit 1", ContainerStatus: { ContainerID: "c" } };
 const web = (tasks: object[], spec = {}, more = {}) =>
@@ -124,6 +124,12 @@ Deno.test("a task that restarts again and again is listed while it runs for a mo
   ];
   assert.equal(web([young, failed]).problems[0]?.LogOf, "f");
   assert.deepEqual(web([{ ...young, SpecVersion: { Index: 2 } }, failed]).said, []);
+});
+
+Deno.test("a task that was stopped from outside is no failure once its successor runs", () => {
+  const cutOff = task("failed", { ...EXIT, Message: INTERRUPTED });
+  assert.match(web([cutOff]).said.join(), /^warning tasks-fail/);
+  assert.deepEqual(web([task("running", { Timestamp: ago(1) }), cutOff]).said, []);
 });
 
 Deno.test("a paused update is one problem, whose actions name their role and stack", () => {
