@@ -93,7 +93,7 @@ const WAY_FOR_ONE_OF_TWO = "start the other manager; if it is lost, take its app
 
 /** The step for an app that its machine keeps stopped until a leader answers. */
 export const START_WITHOUT_LEADER: NextStep = {
-  Aim: "It starts again when the managers are back. If they stay off, type on a manager",
+  Aim: "Bring the managers back first. If they stay off, type on a manager",
   Command: "fleet recover",
 };
 

@@ -105,13 +105,10 @@ function outerCauses(
     const proxy = isProxyDown && proxyOf(view);
     return proxy ? [...about(serviceName(proxy))] : [];
   }
+  // Without a leader, no task is replaced and no command can mend the app.
   const quorum = about("cluster").filter(({ Kind }) => Kind === "quorum-lost");
-  if (state === "unknown") {
-    return quorum.length > 0 ? quorum : nodesOf(view, app.tasks).flatMap(about).filter(isNodeLoss);
-  }
-  // Tasks that are down without a failure of their own wait for a leader.
-  const hasOwnCause = own.some(({ Tasks, IsDown, LacksData }) => Tasks || IsDown || LacksData);
-  if (!hasOwnCause) return quorum;
+  if (quorum.length > 0) return quorum;
+  if (state === "unknown") return nodesOf(view, app.tasks).flatMap(about).filter(isNodeLoss);
   const awaited = own.flatMap(({ Tasks, Nodes = [] }) => Tasks ? Nodes : []);
   return [...new Set(awaited)].flatMap(about)
     .filter((problem) => isNodeLoss(problem) || problem.Kind === "node-inactive");
