@@ -10,6 +10,7 @@ import { MeasuredCommand } from "@/src/adapters/host/progress.ts";
 import { outputOf } from "@/src/adapters/host/child_output.ts";
 import { moveCommand } from "./coreutils.ts";
 import { isLocationAttribute } from "./location_attributes.ts";
+import { errnoAt, namesOfEntries, SYS_GETDENTS64, withErrorNumbers } from "./system_calls.ts";
 
 /** O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC */
 const OPEN_FLAGS = (Deno.build.arch === "aarch64" ? 0o140000 : 0o600000) | 0o2000000;
@@ -40,8 +41,6 @@ const ENOTSUP = 95;
 const UNSUPPORTED = [EPERM, ENOTTY, ENOSYS, ENOTSUP];
 const FS_IOC_GETFLAGS = 0x80086601n;
 const FS_NOCOW_FL = 0x800000;
-/** The offset of `d_name` in `struct dirent`. */
-const NAME_OFFSET = 19;
 /** The mask for all classic fields of `struct statx`. */
 const STATX_BASIC = 0x7ff;
 /** The types of entries, by the highest four bits of their mode. */
@@ -53,17 +52,14 @@ const SELINUX_LABEL = "security.selinux";
 /** The kernel's limit for an attribute, and for the list of their names. */
 const MAX_ATTRIBUTE_BYTES = 65_536;
 
-const openLibc = () =>
-  Deno.dlopen("libc.so.6", {
+function openLibc() {
+  const { __errno_location, strerror, close, ...calls } = Deno.dlopen("libc.so.6", {
     __errno_location: { parameters: [], result: "pointer" },
     strerror: { parameters: ["i32"], result: "pointer" },
-    strlen: { parameters: ["pointer"], result: "usize" },
     openat: { parameters: ["i32", "buffer", "i32"], result: "i32" },
     createat: { name: "openat", parameters: ["i32", "buffer", "i32", "u32"], result: "i32" },
     close: { parameters: ["i32"], result: "i32" },
-    fdopendir: { parameters: ["i32"], result: "pointer" },
-    readdir: { parameters: ["pointer"], result: "pointer" },
-    closedir: { parameters: ["pointer"], result: "i32" },
+    getdents64: { name: "syscall", parameters: ["i64", "i32", "buffer", "u32"], result: "i32" },
     faccessat: { parameters: ["i32", "buffer", "i32", "i32"], result: "i32" },
     mkdirat: { parameters: ["i32", "buffer", "u32"], result: "i32" },
     renameat: { parameters: ["i32", "buffer", "i32", "buffer"], result: "i32" },
@@ -84,11 +80,11 @@ const openLibc = () =>
     lsetxattr: { parameters: ["buffer", "buffer", "buffer", "usize", "i32"], result: "i32" },
     fremovexattr: { parameters: ["i32", "buffer"], result: "i32" },
   }).symbols;
+  return { strerror, close, ...withErrorNumbers(calls, errnoAt(__errno_location())) };
+}
 
-// These three are set when the first folder is opened.
+// These two are set when the first folder is opened.
 let libc: ReturnType<typeof openLibc>;
-/** A view of libc's `errno`, so `errno[0]` is the error number of the last call. */
-let errno: Int32Array;
 /** Takes the output of a call. All folders share it, so it must be read before the next call. */
 let scratch: Buffer<ArrayBuffer>;
 
@@ -148,7 +144,6 @@ export class OpenFolder {
   /** Opens a folder name by name from `/`. A link on the way is an error. */
   static at(path: string): OpenFolder {
     libc ??= openLibc();
-    errno ??= new Int32Array(Deno.UnsafePointerView.getArrayBuffer(libc.__errno_location()!, 4));
     scratch ??= Buffer.alloc(MAX_ATTRIBUTE_BYTES);
     let folder = new OpenFolder(libc.openat(AT_FDCWD, cText("/"), OPEN_FLAGS), "");
     for (const name of bytePath(path).split("/").filter((name) => name !== "")) {
@@ -181,25 +176,13 @@ export class OpenFolder {
 
   /** The names of the folder's entries, without `.` and `..`. */
   names(): string[] {
-    // `closedir` closes the stream's descriptor, so the stream gets one of its own.
-    const stream = libc.fdopendir(this.#open(".", [])!.#fd);
-    this.#check(stream === null ? -1 : 0, "", []);
-    try {
-      const names: string[] = [];
-      while (true) {
-        // At the end, readdir returns null and leaves errno at 0.
-        errno[0] = 0;
-        const entry = libc.readdir(stream);
-        const hasEntry = this.#check(entry === null ? -1 : 0, "", [0]);
-        if (!hasEntry) return names;
-        const text = Deno.UnsafePointer.offset(entry!, NAME_OFFSET)!;
-        const bytes = scratch.subarray(0, Number(libc.strlen(text)));
-        Deno.UnsafePointerView.copyInto(text, bytes);
-        const name = bytes.toString("latin1");
-        if (name !== "." && name !== "..") names.push(name);
-      }
-    } finally {
-      libc.closedir(stream);
+    // A listing moves its descriptor's position, so it gets one of its own.
+    using listed = this.#open(".", [])!;
+    const names: string[] = [];
+    while (true) {
+      const count = libc.getdents64(SYS_GETDENTS64, listed.#fd, scratch, scratch.length);
+      if (!this.#check(count, "", [ENOENT]) || count === 0) return names;
+      names.push(...namesOfEntries(scratch.subarray(0, count)));
     }
   }
 
@@ -207,7 +190,7 @@ export class OpenFolder {
   async move(name: string, to: OpenFolder, newName: string): Promise<void> {
     const result = libc.renameat(this.#fd, cText(name), to.#fd, cText(newName));
     const isRenamed = this.#check(result, name, [ENOENT, EXDEV]);
-    if (isRenamed || errno[0] === ENOENT) return;
+    if (isRenamed || result === -ENOENT) return;
     // Quotas, encrypted folders and pools such as mergerfs can refuse a rename within one mount.
     await this.#moveByCopy(name, to, newName);
   }
@@ -319,9 +302,9 @@ export class OpenFolder {
    * `+i`. Undefined if neither is so.
    */
   lockOf(name: string): "disk" | "attribute" | undefined {
-    if (libc.faccessat(this.#fd, cText(name), W_OK, 0) >= 0) return undefined;
-    if (errno[0] === EROFS) return "disk";
-    return errno[0] === EPERM ? "attribute" : undefined;
+    const result = libc.faccessat(this.#fd, cText(name), W_OK, 0);
+    if (result === -EROFS) return "disk";
+    return result === -EPERM ? "attribute" : undefined;
   }
 
   /** Whether the folder has Btrfs's attribute `+C`, which files get only when they are created. */
@@ -387,8 +370,8 @@ export class OpenFolder {
    * @param name the entry to name in the error, or "" for the folder itself
    */
   #check(result: number, name: string, allowed: readonly number[]): boolean {
-    const code = errno[0]!;
     if (result >= 0) return true;
+    const code = -result;
     if (allowed.includes(code)) return false;
     const reason = Deno.UnsafePointerView.getCString(libc.strerror(code)!);
     const hint = code === EPERM

@@ -7,6 +7,7 @@ import { FleetError } from "@/src/base/errors.ts";
 import { type BytePath, bytePath, textPath } from "../../../disks/adapters/byte_paths.ts";
 import { isWorkName } from "../../../disks/adapters/work_folder_names.ts";
 import { isLocationAttribute } from "../../../disks/adapters/location_attributes.ts";
+import { namesOfEntries, SYS_GETDENTS64 } from "../../../disks/adapters/system_calls.ts";
 import { AT_FDCWD, check, cText, ERRNO, libc, OPEN, scratch, SYS_MKNODAT } from "./libc.ts";
 import { OpenFile } from "./open_file.ts";
 import { type Facts, type Status, statusAt } from "./status.ts";
@@ -16,8 +17,6 @@ const AT_SYMLINK_NOFOLLOW = 0x100;
 const AT_REMOVEDIR = 0x200;
 /** In place of nanoseconds, this stands for the present time. */
 const UTIME_NOW = (1n << 30n) - 1n;
-/** Offsets in `struct linux_dirent64`. */
-const DIRENT = { length: 16, name: 19 } as const;
 const SCRATCH_BYTES = BigInt(scratch.length);
 
 export class Folder {
@@ -53,13 +52,9 @@ export class Folder {
     const names: BytePath[] = [];
     libc.lseek(this.#fd, 0n, 0);
     while (true) {
-      const count = libc.getdents64(this.#fd, scratch, scratch.length);
+      const count = libc.getdents64(SYS_GETDENTS64, this.#fd, scratch, scratch.length);
       if (!check(count, this.path, [ERRNO.ENOENT]) || count === 0) return names;
-      for (let at = 0; at < count; at += scratch.readUInt16LE(at + DIRENT.length)) {
-        const start = at + DIRENT.name;
-        const name = scratch.toString("latin1", start, scratch.indexOf(0, start));
-        if (name !== "." && name !== ".." && !isWorkName(name)) names.push(name);
-      }
+      names.push(...namesOfEntries(scratch.subarray(0, count)).filter((name) => !isWorkName(name)));
     }
   }
 

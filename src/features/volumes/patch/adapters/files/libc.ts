@@ -5,6 +5,7 @@
 import { Buffer } from "node:buffer";
 import { FleetError } from "@/src/base/errors.ts";
 import { type BytePath, textPath } from "../../../disks/adapters/byte_paths.ts";
+import { errnoAt, withErrorNumbers } from "../../../disks/adapters/system_calls.ts";
 
 export const ERRNO = {
   EPERM: 1,
@@ -35,12 +36,12 @@ export const OPEN = {
 } as const;
 export const AT_FDCWD = -100;
 
-export const libc = Deno.dlopen("libc.so.6", {
+const { __errno_location, strerror, close, ioctl, syncfs, ...calls } = Deno.dlopen("libc.so.6", {
   __errno_location: { parameters: [], result: "pointer" },
   strerror: { parameters: ["i32"], result: "pointer" },
   openat: { parameters: ["i32", "buffer", "i32", "u32"], result: "i32" },
   close: { parameters: ["i32"], result: "i32" },
-  getdents64: { parameters: ["i32", "buffer", "u32"], result: "i32" },
+  getdents64: { name: "syscall", parameters: ["i64", "i32", "buffer", "u32"], result: "i32" },
   statx: { parameters: ["i32", "buffer", "i32", "u32", "buffer"], result: "i32" },
   mkdirat: { parameters: ["i32", "buffer", "u32"], result: "i32" },
   unlinkat: { parameters: ["i32", "buffer", "i32"], result: "i32" },
@@ -71,9 +72,14 @@ export const libc = Deno.dlopen("libc.so.6", {
   syncfs: { parameters: ["i32"], result: "i32", nonblocking: true },
 }).symbols;
 
-export const SYS_MKNODAT = isArm ? 33n : 259n;
+export const libc = {
+  close,
+  ioctl,
+  syncfs,
+  ...withErrorNumbers(calls, errnoAt(__errno_location())),
+};
 
-const errno = new Int32Array(Deno.UnsafePointerView.getArrayBuffer(libc.__errno_location()!, 4));
+export const SYS_MKNODAT = isArm ? 33n : 259n;
 
 /** Takes the output of a call. All calls share it, so it must be read before the next one. */
 export const scratch: Buffer<ArrayBuffer> = Buffer.alloc(65_536);
@@ -81,15 +87,15 @@ export const scratch: Buffer<ArrayBuffer> = Buffer.alloc(65_536);
 export const cText = (path: BytePath): Buffer<ArrayBuffer> => Buffer.from(`${path}\0`, "latin1");
 
 /**
- * Whether the last call has succeeded. A negative `result` is a failure, and throws unless its
+ * Whether a call has succeeded. A negative `result` is a failure, and throws unless its
  * error number is in `allowed`.
  * @throws FleetError unavailable, which names `path`
  */
 export function check(result: number, path: BytePath, allowed: readonly number[] = []): boolean {
-  const code = errno[0]!;
   if (result >= 0) return true;
+  const code = -result;
   if (allowed.includes(code)) return false;
-  const reason = Deno.UnsafePointerView.getCString(libc.strerror(code)!);
+  const reason = Deno.UnsafePointerView.getCString(strerror(code)!);
   const lacksRoom = code === ERRNO.ENOSPC || code === ERRNO.EDQUOT;
   throw new FleetError("unavailable", `${textPath(path)} cannot be copied: ${reason}`, {
     facts: { lacksRoom },
