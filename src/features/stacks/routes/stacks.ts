@@ -4,6 +4,7 @@
  * manager's, and `unaudited` is like `own` without the audit log. The code for compose files and
  * YAML loads with the first request that needs it, to save memory.
  */
+import { stackIn } from "@/src/api/routes/lookup.ts";
 import type { Context } from "hono";
 import { checkStack } from "@/src/core/access/changes.ts";
 import { CreateRequest } from "@/src/model/networks/create_request.ts";
@@ -13,7 +14,6 @@ import { read, readAnswer } from "@/src/api/routes/read.ts";
 import { type Route, route } from "@/src/api/routes/route.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import { defined } from "@/src/base/records.ts";
-import { checkStackName } from "@/src/core/stack/naming.ts";
 import { ConfigSpec } from "@/src/model/files/config.ts";
 import { bool, int, list, obj, oneOf, opt, str } from "@/src/model/json.ts";
 import { SecretSpec } from "@/src/model/files/secret.ts";
@@ -57,12 +57,6 @@ const ImportBody = obj({
   DryRun: opt(bool),
 });
 
-/** The stack's name in the request's path. @throws FleetError invalid */
-const stackIn = (c: Context) => {
-  const stack = c.req.param("stack") ?? "";
-  checkStackName(stack);
-  return stack;
-};
 /** The version's number in the request's path. @throws FleetError invalid */
 const numberIn = (c: Context) => {
   const text = c.req.param("version") ?? "";

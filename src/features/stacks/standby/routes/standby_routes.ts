@@ -1,21 +1,14 @@
 /** The routes of an app's standby, which keeps it ready on another node. */
-import type { Context } from "hono";
+import { stackIn } from "@/src/api/routes/lookup.ts";
 import { read } from "@/src/api/routes/read.ts";
 import { type Route, route } from "@/src/api/routes/route.ts";
 import { standbyState } from "@/src/core/data/standby/standby_state.ts";
 import { outsideWarnings } from "@/src/core/data/location/outside_containers.ts";
-import { checkStackName } from "@/src/core/stack/naming.ts";
 import { bool, int, obj, opt } from "@/src/model/json.ts";
 import { standbyOf } from "@/src/model/stacks/standby.ts";
 import { checkAppExists, checkManagersKeepStandbys } from "../core/standby_records.ts";
 
 const StandbyBody = obj({ Off: opt(bool), EveryMs: opt(int), TakeOverMs: opt(int) });
-
-function stackIn(c: Context): string {
-  const stack = c.req.param("stack") ?? "";
-  checkStackName(stack);
-  return stack;
-}
 
 export const standbyRoutes: readonly Route[] = [
   route("GET /fleet/stacks/:stack/standby", "Show whether a stack is ready on another node", {

@@ -4,13 +4,13 @@
  * route plans and checks rights; the leader then carries out the job. `parts.own` reads and calls
  * with fleet's own rights, so each route checks the person's rights itself first.
  */
+import { stackIn } from "@/src/api/routes/lookup.ts";
 import type { Context } from "hono";
 import { nodeLink } from "@/src/api/node_answer.ts";
 import { read } from "@/src/api/routes/read.ts";
 import { type Route, route } from "@/src/api/routes/route.ts";
 import type { RouteParts } from "@/src/api/routes/parts.ts";
 import { FleetError } from "@/src/base/errors.ts";
-import { checkStackName } from "@/src/core/stack/naming.ts";
 import { bool, type Infer, list, obj, opt, str, uint } from "@/src/model/json.ts";
 import { timeText } from "@/src/model/meta.ts";
 import type { Person } from "@/src/model/access/person.ts";
@@ -78,12 +78,6 @@ export const updateRoutes: readonly Route[] = [
     },
   ),
 ];
-
-function stackIn(c: Context): string {
-  const stack = c.req.param("stack") ?? "";
-  checkStackName(stack);
-  return stack;
-}
 
 /**
  * Reads the store, and refuses if no majority of the managers confirms that it is up to date. A
