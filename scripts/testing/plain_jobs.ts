@@ -26,7 +26,7 @@ export const plainTests = (): string[] =>
 
 /** These tests run real restic and rsync for minutes, so they belong to the area `volumes`. */
 export const isVolumeAdapterTest = (file: string): boolean =>
-  /^src\/features\/(volumes|backups)\/(.*\/)?adapters\//.test(file);
+  /^src\/features\/(volumes|backups)\b.*[/.]adapters(\/|_test\.ts$)/.test(file);
 
 /** The checks that every commit must pass. */
 export function okJobs(): Job[] {

@@ -50,7 +50,7 @@ function mayImport({ folder, imports }: Rule, file: string, target: string): boo
   if (joinsFeatures && BUILDS_ON.get(to) === from) return false;
   const name = joinsFeatures && BUILDS_ON.get(from) === to ? to : from;
   return [folder, ...imports].some((allowed) =>
-    inside(byLayer(target), allowed.replace("NAME", name).replace("*", to))
+    inside(byLayer(target), byLayer(allowed).replace("NAME", name).replace("*", to))
   );
 }
 
@@ -62,6 +62,16 @@ Deno.test("backups imports volumes layer by layer, and volumes never imports bac
   assert.ok(!may("backups/save/core", "volumes/disks/adapters"));
   assert.ok(!may("backups/save/core", "stacks/plan/core"));
   assert.ok(!may("volumes/inventory/core", "backups/save/model"));
+});
+
+Deno.test("a file's layer is its folder, or else the end of its name", () => {
+  const plan = "src/features/volumes/core/plan.ts";
+  assert.equal(byLayer("src/features/volumes/moves/core/plan.ts"), plan);
+  assert.equal(byLayer("src/features/volumes/moves/plan.core.ts"), plan);
+  assert.equal(
+    byLayer("src/features/volumes/core/plan.adapters.ts"),
+    "src/features/volumes/core/plan.adapters.ts",
+  );
 });
 
 Deno.test("every import follows the table of src/README.md", async () => {

@@ -40,10 +40,15 @@ export function codeOnly(text: string): string {
 export const LAYERS = "model|core|calls|leader|node|routes|handlers|adapters|client|wiring".split(
   "|",
 );
-const SUBJECTS = new RegExp(`^(src/features/\\w+)/(?:\\w+/)*?((?:${LAYERS.join("|")})/)`);
+const IN_FOLDER = new RegExp(`^(src/features/\\w+)/(?:\\w+/)*?(${LAYERS.join("|")})/`);
+const IN_NAME = new RegExp(`^(src/features/\\w+)/(?:\\w+/)*(\\w+)\\.(${LAYERS.join("|")})(?=[._])`);
 
-/** A feature's file without the folders of its subject, so that its layer follows the feature. */
-export const byLayer = (file: string): string => file.replace(SUBJECTS, "$1/$2");
+/**
+ * A feature's file without the folders of its subject, so that its layer follows the feature.
+ * Both `moves/core/plan.ts` and `moves/plan.core.ts` become `core/plan.ts`.
+ */
+export const byLayer = (file: string): string =>
+  IN_FOLDER.test(file) ? file.replace(IN_FOLDER, "$1/$2/") : file.replace(IN_NAME, "$1/$3/$2");
 
 /** The file of the checkout that an import of `file` names, or undefined for a package. */
 export function importTarget(file: string, specifier: string): string | undefined {
