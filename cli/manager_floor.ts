@@ -6,7 +6,7 @@ import { FleetError } from "@/src/base/errors.ts";
 import { isOlder } from "@/src/base/versions.ts";
 import type { ApiClient } from "@/src/client/client.ts";
 import { fleetInfo } from "@/src/client/fleet_info.ts";
-import type { StackDetails } from "@/src/features/stacks/overview/model/listed_stack.ts";
+import type { StackDetails } from "@/src/features/stacks/overview/listed_stack.model.ts";
 import { FLOOR_VERSION, tooOldSentence } from "@/src/model/cluster/floor.ts";
 
 /**

@@ -6,7 +6,7 @@ import {
   sectionOf,
   type Settings,
   textOf,
-} from "@/src/features/stacks/docker_config/client/docker_config.ts";
+} from "@/src/features/stacks/docker_config/docker_config.client.ts";
 import {
   loginKey,
   type PullLogin,

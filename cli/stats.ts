@@ -7,7 +7,7 @@ import {
   type Stats,
   usedBy,
 } from "@/src/features/history/model/stats.ts";
-import type { ListedVolume } from "@/src/features/volumes/inventory/model/volume_list.ts";
+import type { ListedVolume } from "@/src/features/volumes/inventory/volume_list.model.ts";
 import { orDidYouMean } from "./nearest.ts";
 import { renderList } from "./render/list.ts";
 import { measureData, nodeCells, serviceCells, USAGE_HEADERS } from "./usage.ts";

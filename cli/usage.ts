@@ -9,7 +9,7 @@ import {
   type Stats,
   usedBy,
 } from "@/src/features/history/model/stats.ts";
-import type { ListedVolume } from "@/src/features/volumes/inventory/model/volume_list.ts";
+import type { ListedVolume } from "@/src/features/volumes/inventory/volume_list.model.ts";
 import type { ListOptions, ListShape } from "./render/list.ts";
 import { bytesText } from "./render/text.ts";
 import type { VerbContext } from "./verb.ts";

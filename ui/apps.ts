@@ -2,12 +2,12 @@
 import type { ListedFloating } from "@/src/features/floating/model/floating.ts";
 import { floatingAddressFor } from "@/src/features/floating/model/held.ts";
 import type { NodeRow, ServiceRow, TaskRow } from "@/src/api/ui/rows.ts";
-import type { ListedJob } from "@/src/features/jobs/model/listed_job.ts";
+import type { ListedJob } from "@/src/features/jobs/listed_job.model.ts";
 import type { DeploymentResult } from "@/src/features/stacks/records/model/stack.ts";
-import type { AppStatus } from "@/src/features/stacks/status/model/app_status.ts";
+import type { AppStatus } from "@/src/features/stacks/status/app_status.model.ts";
 import { type Finding, withResult } from "@/src/features/stacks/records/model/finding.ts";
 import type { ServiceUpdates } from "@/src/features/updates/newer_images/model/outdated.ts";
-import type { ListedVolume } from "@/src/features/volumes/inventory/model/volume_list.ts";
+import type { ListedVolume } from "@/src/features/volumes/inventory/volume_list.model.ts";
 import { portUrl } from "@/src/model/ports/port_url.ts";
 import { hasOutage, isAboutApp, STATE_WORDS } from "@/src/model/app_words.ts";
 import type { AppState, AppVerdict } from "@/src/model/app_verdict.ts";

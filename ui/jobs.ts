@@ -1,7 +1,7 @@
 /** The jobs that are under way, and their words. */
 import { createContext } from "preact";
 import { useContext } from "preact/hooks";
-import type { ListedJob } from "@/src/features/jobs/model/listed_job.ts";
+import type { ListedJob } from "@/src/features/jobs/listed_job.model.ts";
 
 /** The frame loads the jobs once, for all pages. */
 export const KnownJobs = createContext<readonly ListedJob[]>([]);

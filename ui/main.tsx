@@ -24,7 +24,7 @@ import { keepLinks, MOVE_AFTER_MS, moveOn, othersKnown } from "./elsewhere.ts";
 import { useLoaded, useNow, useRoute, useStore } from "./hooks.ts";
 import type { ProblemList } from "@/src/model/problem.ts";
 import { clusterState } from "./attention.ts";
-import type { ListedJob } from "@/src/features/jobs/model/listed_job.ts";
+import type { ListedJob } from "@/src/features/jobs/listed_job.model.ts";
 import { KnownJobs } from "./jobs.ts";
 import { KnownFloating, useLoadedFloating } from "./floating.ts";
 import { KnownProblems } from "./problems.ts";
@@ -37,7 +37,7 @@ import { Finder } from "./parts/finder.tsx";
 import { Lazy, preload } from "./parts/lazy.tsx";
 import { span } from "./format.ts";
 import { KeptStacks, stacksKey } from "./stack_rows.ts";
-import type { ListedStack } from "@/src/features/stacks/overview/model/listed_stack.ts";
+import type { ListedStack } from "@/src/features/stacks/overview/listed_stack.model.ts";
 import { store } from "./store.ts";
 import type { Loaded } from "./loading.ts";
 

@@ -2,7 +2,7 @@ import {
   failureOf,
   type Operation,
   type OperationRequest,
-} from "@/src/features/stacks/operations/model/operation.ts";
+} from "@/src/features/stacks/operations/operation.model.ts";
 import type { Upkeep } from "./stack_upkeep.ts";
 
 type Send = <T>(method: string, path: string, body?: unknown) => Promise<T>;

@@ -4,7 +4,7 @@ import type { ServiceRow } from "@/src/api/ui/rows.ts";
 import type {
   ListedStack,
   StackVersion,
-} from "@/src/features/stacks/overview/model/listed_stack.ts";
+} from "@/src/features/stacks/overview/listed_stack.model.ts";
 import { followsCompose } from "@/src/model/stacks/compose_labels.ts";
 import { isKeptConfig } from "@/src/model/stacks/stack_version.ts";
 import { useStore } from "./hooks.ts";

@@ -1,6 +1,6 @@
 /** The colour and the word for the state of a task, service or node. All pages use these. */
 import type { NodeRow, ServiceCount, ServiceRow, TaskRow } from "@/src/api/ui/rows.ts";
-import type { ListedJob } from "@/src/features/jobs/model/listed_job.ts";
+import type { ListedJob } from "@/src/features/jobs/listed_job.model.ts";
 import type { Problem } from "@/src/model/problem.ts";
 import type { ReadinessState } from "@/src/model/services/readiness.ts";
 import { jobWord, leadingJob } from "./jobs.ts";

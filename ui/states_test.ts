@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { ListedJob } from "@/src/features/jobs/model/listed_job.ts";
+import type { ListedJob } from "@/src/features/jobs/listed_job.model.ts";
 import type { ReadinessState } from "@/src/model/services/readiness.ts";
 import type { Problem } from "@/src/model/problem.ts";
 import { clusterState } from "./attention.ts";

@@ -1,7 +1,7 @@
 import {
   readDockerConfig,
   textOf,
-} from "@/src/features/stacks/docker_config/client/docker_config.ts";
+} from "@/src/features/stacks/docker_config/docker_config.client.ts";
 import { defineVerb } from "../verb.ts";
 import { addIndexFlag, runningOf } from "./containers.ts";
 import { runDocker } from "./docker_client.ts";

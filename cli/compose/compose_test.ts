@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { DeployRequest } from "@/src/features/stacks/request/model/request.ts";
+import type { DeployRequest } from "@/src/features/stacks/request/request.model.ts";
 import { PLACEHOLDER_LABEL, TAKEOVER_LABEL } from "@/src/model/stacks/compose_labels.ts";
 import { isStopped } from "@/src/model/services/stopped.ts";
 import type { CliCluster } from "@/tests/support/cli_cluster.ts";

@@ -9,7 +9,7 @@ import { type Container, graceMs, hasEnded, listContainers } from "./containers.
 import type { Project } from "./project.ts";
 import { untilServed } from "../project/addresses.ts";
 import { editedFiles, operate } from "../jobs/operate.ts";
-import type { OperationRequest, Target } from "@/src/features/stacks/operations/model/operation.ts";
+import type { OperationRequest, Target } from "@/src/features/stacks/operations/operation.model.ts";
 
 type Chosen = Pick<Project, "name" | "services">;
 

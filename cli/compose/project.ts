@@ -9,8 +9,8 @@ import { neededServices, NO_NEEDS } from "@/src/core/stack/load/unread_files.ts"
 import type { Provide, Provider } from "@/src/features/stacks/read/client/providers.ts";
 import { NoProjectError } from "@/src/features/stacks/read/client/find_compose.ts";
 import { readNames } from "@/src/features/stacks/read/client/read_names.ts";
-import { stackFilter } from "@/src/features/stacks/records/client/stack_filter.ts";
-import { unknownService } from "@/src/features/stacks/request/model/request.ts";
+import { stackFilter } from "@/src/features/stacks/records/stack_filter.client.ts";
+import { unknownService } from "@/src/features/stacks/request/request.model.ts";
 import { stackService } from "@/src/model/stacks/compose_labels.ts";
 import { isOneOff } from "@/src/model/services/one_off.ts";
 import { oldContainers } from "../project/compose_project.ts";

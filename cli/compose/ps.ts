@@ -7,7 +7,7 @@ import { addFormatFlags } from "../list_flags.ts";
 import {
   readDockerConfig,
   textOf,
-} from "@/src/features/stacks/docker_config/client/docker_config.ts";
+} from "@/src/features/stacks/docker_config/docker_config.client.ts";
 import { type ListShape, renderList } from "../render/list.ts";
 import { ago, ellipsis, labelsText, shortId } from "../render/text.ts";
 import { choice } from "../spec/values.ts";

@@ -1,7 +1,7 @@
 import { messageOf } from "@/src/base/errors.ts";
 import { ApiError } from "@/src/client/client.ts";
 import { runsBuiltImage } from "@/src/core/stack/naming.ts";
-import { stackPath } from "@/src/features/stacks/deploy/client/deployments.ts";
+import { stackPath } from "@/src/features/stacks/deploy/deployments.client.ts";
 import type { PullAnswer, PullRequest } from "@/src/features/stacks/images/model/pull_request.ts";
 import { clusterImage } from "@/src/model/images/cluster_image.ts";
 import { EXIT } from "../exit_codes.ts";

@@ -2,14 +2,14 @@ import { FleetError, messageOf } from "@/src/base/errors.ts";
 import { builtImage } from "@/src/core/stack/naming.ts";
 import type { StackFile } from "@/src/core/stack/stack_file.ts";
 import { buildImages } from "@/src/features/stacks/build/client/build.ts";
-import { stackPath } from "@/src/features/stacks/deploy/client/deployments.ts";
+import { stackPath } from "@/src/features/stacks/deploy/deployments.client.ts";
 import { readCompose } from "@/src/features/stacks/read/client/read_compose.ts";
 import {
   readUncheckedInput,
   type StackInput,
 } from "@/src/features/stacks/read/client/stack_input.ts";
-import type { RunRequest } from "@/src/features/stacks/request/model/run_request.ts";
-import { type DeployRequest, unknownService } from "@/src/features/stacks/request/model/request.ts";
+import type { RunRequest } from "@/src/features/stacks/request/run_request.model.ts";
+import { type DeployRequest, unknownService } from "@/src/features/stacks/request/request.model.ts";
 import { taggedImage } from "@/src/model/images/tagged_image.ts";
 import type { FlagsOf, FleetCommand } from "../fleet_command.ts";
 import { checkManagersReadFiles } from "../manager_floor.ts";
@@ -22,8 +22,8 @@ import { ACCEPT_DATA, START_EMPTY, submitter } from "../stack/lost_data.ts";
 import {
   readDockerConfig,
   textOf,
-} from "@/src/features/stacks/docker_config/client/docker_config.ts";
-import { withMeaningCheck } from "@/src/features/stacks/deploy/client/meaning_check.ts";
+} from "@/src/features/stacks/docker_config/docker_config.client.ts";
+import { withMeaningCheck } from "@/src/features/stacks/deploy/meaning_check.client.ts";
 import { thisMachine } from "../stack/machine.ts";
 import { managersStack } from "../stack/stack_details.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";

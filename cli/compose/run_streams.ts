@@ -7,7 +7,7 @@ import {
   FRAME,
   type ManagerMessage,
   type RunEnd,
-} from "@/src/features/stacks/one_offs/model/one_off.ts";
+} from "@/src/features/stacks/one_offs/one_off.model.ts";
 import type { CliEnvironment } from "../environment.ts";
 import type { VerbContext } from "../verb.ts";
 

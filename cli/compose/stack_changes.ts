@@ -1,4 +1,4 @@
-import { stackPath } from "@/src/features/stacks/deploy/client/deployments.ts";
+import { stackPath } from "@/src/features/stacks/deploy/deployments.client.ts";
 import type { VerbContext } from "../verb.ts";
 
 /** Time alone can end a wait, and so can a node's state. */

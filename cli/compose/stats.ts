@@ -3,7 +3,7 @@ import type { ApiClient } from "@/src/client/client.ts";
 import {
   readDockerConfig,
   textOf,
-} from "@/src/features/stacks/docker_config/client/docker_config.ts";
+} from "@/src/features/stacks/docker_config/docker_config.client.ts";
 import { interruptible } from "../interruptible.ts";
 import { renderList } from "../render/list.ts";
 import { bytesText, shortId } from "../render/text.ts";

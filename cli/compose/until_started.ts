@@ -1,6 +1,6 @@
 import type { ApiService } from "@/src/client/api_types.ts";
 import { filtersText } from "@/src/client/query.ts";
-import { stackFilter } from "@/src/features/stacks/records/client/stack_filter.ts";
+import { stackFilter } from "@/src/features/stacks/records/stack_filter.client.ts";
 import type { Deployment } from "@/src/features/stacks/records/model/stack.ts";
 import { EXIT } from "../exit_codes.ts";
 import { followDeployment } from "../stack/follow.ts";
@@ -8,7 +8,7 @@ import type { VerbContext } from "../verb.ts";
 import { isOwner, untilMembersFollow } from "./members.ts";
 import { goesOn, leavable } from "../jobs/follow.ts";
 import { linesOf, verdictsOn } from "../jobs/readiness.ts";
-import type { Verdict } from "@/src/features/stacks/operations/model/operation.ts";
+import type { Verdict } from "@/src/features/stacks/operations/operation.model.ts";
 
 /**
  * Follows a deployment as long as Docker Compose would. The leader gives a container that crashes or

@@ -3,7 +3,7 @@ import { networkRequest } from "@/src/core/stack/convert/desired.ts";
 import { nameOf, STACK_LABEL } from "@/src/core/stack/naming.ts";
 import { networkUses } from "@/src/core/stack/convert/convert_networks.ts";
 import type { StackFile } from "@/src/core/stack/stack_file.ts";
-import type { ListedVolume } from "@/src/features/volumes/inventory/model/volume_list.ts";
+import type { ListedVolume } from "@/src/features/volumes/inventory/volume_list.model.ts";
 import type { VerbContext } from "../verb.ts";
 import type { Project } from "./project.ts";
 

@@ -1,5 +1,5 @@
 import { mountsOf } from "@/src/core/stack/convert/unnamed_volumes.ts";
-import type { ListedVolume } from "@/src/features/volumes/inventory/model/volume_list.ts";
+import type { ListedVolume } from "@/src/features/volumes/inventory/volume_list.model.ts";
 import { nameOf } from "@/src/core/stack/naming.ts";
 import { addFormatFlags } from "../list_flags.ts";
 import { type ListShape, renderList } from "../render/list.ts";

@@ -1,7 +1,7 @@
 /** Waits for a project's containers by looking at them after each change. */
 import type { ApiService, ApiTask } from "@/src/client/api_types.ts";
 import { filtersText } from "@/src/client/query.ts";
-import { stackFilter } from "@/src/features/stacks/records/client/stack_filter.ts";
+import { stackFilter } from "@/src/features/stacks/records/stack_filter.client.ts";
 import { replicasOf } from "@/src/model/services/service.ts";
 import { isTerminal } from "@/src/model/tasks/task_state.ts";
 import type { VerbContext } from "../verb.ts";

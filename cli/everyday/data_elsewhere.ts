@@ -1,11 +1,11 @@
 import { FleetError } from "@/src/base/errors.ts";
 import { shellWord } from "@/src/base/shell_words.ts";
-import { slotsOf } from "@/src/features/volumes/listing/model/left_behind.ts";
+import { slotsOf } from "@/src/features/volumes/listing/left_behind.model.ts";
 import { ownLabel } from "@/src/model/labels/own_labels.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";
 import { VOLUMES_LABEL } from "@/src/model/data/volume.ts";
-import type { ListedVolume } from "@/src/features/volumes/inventory/model/volume_list.ts";
+import type { ListedVolume } from "@/src/features/volumes/inventory/volume_list.model.ts";
 
 /**
  * Refuses to tie a service to a node while its data is on another one, unless its label lets it

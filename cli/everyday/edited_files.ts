@@ -1,7 +1,7 @@
 /** Under Docker Compose, a restart shows a service its edited files. So it renews their copies. */
 import { messageOf } from "@/src/base/errors.ts";
 import type { ApiService } from "@/src/client/api_types.ts";
-import { stackPath } from "@/src/features/stacks/deploy/client/deployments.ts";
+import { stackPath } from "@/src/features/stacks/deploy/deployments.client.ts";
 import { readStackInput } from "@/src/features/stacks/read/client/stack_input.ts";
 import type {
   FilesAnswer,

@@ -1,6 +1,6 @@
 import { getNode } from "@/src/client/nodes.ts";
 import { filtersText } from "@/src/client/query.ts";
-import { stackFilter } from "@/src/features/stacks/records/client/stack_filter.ts";
+import { stackFilter } from "@/src/features/stacks/records/stack_filter.client.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
 import { chosenServices } from "./services.ts";
 import { isStopped } from "@/src/model/services/stopped.ts";

@@ -17,7 +17,7 @@ import { segment } from "@/src/client/query.ts";
 import { resolveReferences } from "../service/references.ts";
 import { referencesOf, withIds } from "@/src/core/stack/plan/references.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
-import { stackDetails, stackPath } from "@/src/features/stacks/deploy/client/deployments.ts";
+import { stackDetails, stackPath } from "@/src/features/stacks/deploy/deployments.client.ts";
 import { type Batch, batchOf, KINDS, stacksOf } from "./batches.ts";
 import { type ClusterPicture, importLines, type ImportPlan, planImport } from "./plan.ts";
 import { commonMounts } from "@/src/model/data/task_data.ts";

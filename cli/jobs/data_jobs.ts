@@ -1,7 +1,7 @@
 /** Where the follower finds moves, backups, restores and checks. Older managers have these routes. */
 import { FleetError } from "@/src/base/errors.ts";
 import { segment } from "@/src/client/query.ts";
-import { stackProgress, volumeProgress } from "@/src/features/backups/jobs/model/job_progress.ts";
+import { stackProgress, volumeProgress } from "@/src/features/backups/jobs/job_progress.model.ts";
 import type {
   StackDataStatus,
   StackJob,
@@ -14,7 +14,7 @@ import type { JobKind, JobResult } from "@/src/model/data/volume_backup.ts";
 import { bytesText } from "../render/text.ts";
 import type { VerbContext } from "../verb.ts";
 import { type Followed, onChange } from "./follow.ts";
-import { moveProgress } from "@/src/features/volumes/moves/model/move_progress.ts";
+import { moveProgress } from "@/src/features/volumes/moves/move_progress.model.ts";
 
 const LAST = { backup: "LastBackup", restore: "LastRestore", check: "LastCheck" } as const;
 

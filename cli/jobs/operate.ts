@@ -8,7 +8,7 @@ import {
   type OperationRequest,
   queuedNames,
   type Target,
-} from "@/src/features/stacks/operations/model/operation.ts";
+} from "@/src/features/stacks/operations/operation.model.ts";
 import { NotConvergedError } from "../exit_codes.ts";
 import { checkManagerFloor } from "../manager_floor.ts";
 import type { ProjectFlags } from "../project/project_flags.ts";

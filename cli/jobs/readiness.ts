@@ -5,7 +5,7 @@ import type {
   Awaited,
   ReadinessAnswer,
   Verdict,
-} from "@/src/features/stacks/operations/model/operation.ts";
+} from "@/src/features/stacks/operations/operation.model.ts";
 import type { VerbContext } from "../verb.ts";
 
 const MAX_WAIT_MS = 600_000;

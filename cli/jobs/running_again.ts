@@ -13,7 +13,7 @@ import { InterruptedError } from "../exit_codes.ts";
 import type { VerbContext } from "../verb.ts";
 import { projectOf } from "@/src/model/stacks/project_home.ts";
 import { followOperation } from "./operate.ts";
-import type { StackMoveAnswer } from "@/src/features/volumes/moves/model/stack_move.ts";
+import type { StackMoveAnswer } from "@/src/features/volumes/moves/stack_move.model.ts";
 
 /** The tasks that were meant to run before the work began. */
 export type Before = readonly ApiTask[];

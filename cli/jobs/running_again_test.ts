@@ -3,7 +3,7 @@ import { DEPENDS_LABEL } from "@/src/model/services/dependencies.ts";
 import { runCli } from "../main.ts";
 import { FakeAgent } from "../testing/fake_agent.ts";
 import { FakeEnvironment } from "../testing/fake_environment.ts";
-import type { OperationRequest } from "@/src/features/stacks/operations/model/operation.ts";
+import type { OperationRequest } from "@/src/features/stacks/operations/operation.model.ts";
 
 const Time = "2026-01-01T00:00:00Z";
 const Mode = { Replicated: { Replicas: 1 } };

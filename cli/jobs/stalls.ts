@@ -1,5 +1,5 @@
 import { printableLine } from "@/src/base/printable.ts";
-import type { ListedJob } from "@/src/features/jobs/model/listed_job.ts";
+import type { ListedJob } from "@/src/features/jobs/listed_job.model.ts";
 import { type JobName, jobTitle } from "@/src/model/job.ts";
 import type { VerbContext } from "../verb.ts";
 

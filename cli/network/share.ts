@@ -2,7 +2,7 @@ import { segment } from "@/src/client/query.ts";
 import type {
   ShareAnswer,
   ShareProgress,
-} from "@/src/features/stacks/networks/model/local_network.ts";
+} from "@/src/features/stacks/networks/local_network.model.ts";
 import { shellWord } from "@/src/base/shell_words.ts";
 import { confirm } from "../confirm.ts";
 import { NotConvergedError } from "../exit_codes.ts";

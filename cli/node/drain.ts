@@ -3,7 +3,7 @@ import { defineVerb } from "../verb.ts";
 import { addWaitFlags, drainOne } from "./drained.ts";
 import { moveVolumes } from "./move_volumes.ts";
 import { getNode } from "@/src/client/nodes.ts";
-import { drainMovesOf } from "@/src/features/volumes/listing/model/left_behind.ts";
+import { drainMovesOf } from "@/src/features/volumes/listing/left_behind.model.ts";
 import { confirmDrain, volumesForDrain } from "./left_data.ts";
 
 export const verb = defineVerb({

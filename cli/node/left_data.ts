@@ -6,8 +6,8 @@ import {
   drainMoveText,
   type Parting,
   wayOut,
-} from "@/src/features/volumes/listing/model/left_behind.ts";
-import type { ListedVolume } from "@/src/features/volumes/inventory/model/volume_list.ts";
+} from "@/src/features/volumes/listing/left_behind.model.ts";
+import type { ListedVolume } from "@/src/features/volumes/inventory/volume_list.model.ts";
 import type { ApiClient } from "@/src/client/client.ts";
 import { confirmOnTerminal } from "../confirm.ts";
 import type { VerbContext } from "../verb.ts";

@@ -1,6 +1,6 @@
 /** Commands that part a service from its data, against an agent that lists this data. */
 import assert from "node:assert/strict";
-import type { ListedVolume } from "@/src/features/volumes/inventory/model/volume_list.ts";
+import type { ListedVolume } from "@/src/features/volumes/inventory/volume_list.model.ts";
 import { FakeAgent, refusal } from "../testing/fake_agent.ts";
 import { runFleet } from "../testing/fake_environment.ts";
 import { answerFixture, NODES, SERVICES, TASKS } from "../testing/fixture.ts";

@@ -1,7 +1,7 @@
 import {
   isOfScaledAwayReplicas,
   nextToMove,
-} from "@/src/features/volumes/listing/model/left_behind.ts";
+} from "@/src/features/volumes/listing/left_behind.model.ts";
 import { ApiError } from "@/src/client/client.ts";
 import { errorLine } from "../several.ts";
 import { moveTo } from "../volume/move.ts";

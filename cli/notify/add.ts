@@ -1,5 +1,5 @@
 import { FleetError } from "@/src/base/errors.ts";
-import { CHANNEL_KINDS, FORMS, type Setting } from "@/src/features/notifications/model/kinds.ts";
+import { CHANNEL_KINDS, FORMS, type Setting } from "@/src/features/notifications/kinds.model.ts";
 import { secretIn } from "../user/shared.ts";
 import { defineVerb } from "../verb.ts";
 import { reportDelivery } from "./delivery.ts";

@@ -1,5 +1,5 @@
 import { FleetError } from "@/src/base/errors.ts";
-import type { ListedChannel } from "@/src/features/notifications/model/channel.ts";
+import type { ListedChannel } from "@/src/features/notifications/channel.model.ts";
 import type { VerbContext } from "../verb.ts";
 import { AGAIN, poll } from "../poll.ts";
 

@@ -1,4 +1,4 @@
-import type { ListedChannel } from "@/src/features/notifications/model/channel.ts";
+import type { ListedChannel } from "@/src/features/notifications/channel.model.ts";
 import { addFormatFlags } from "../list_flags.ts";
 import { type ListShape, renderList } from "../render/list.ts";
 import { ago } from "../render/text.ts";

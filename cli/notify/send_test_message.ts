@@ -1,5 +1,5 @@
 import { FleetError } from "@/src/base/errors.ts";
-import type { ListedChannel } from "@/src/features/notifications/model/channel.ts";
+import type { ListedChannel } from "@/src/features/notifications/channel.model.ts";
 import { segment } from "@/src/client/query.ts";
 import { defineVerb } from "../verb.ts";
 import { reportDelivery } from "./delivery.ts";

@@ -4,7 +4,7 @@ import type { ApiNode, ApiService, ApiTask } from "@/src/client/api_types.ts";
 import { ApiError } from "@/src/client/client.ts";
 import { ownNodeId } from "@/src/client/fleet_info.ts";
 import { filtersText, segment } from "@/src/client/query.ts";
-import { stackFilter } from "@/src/features/stacks/records/client/stack_filter.ts";
+import { stackFilter } from "@/src/features/stacks/records/stack_filter.client.ts";
 import { portUrl } from "@/src/model/ports/port_url.ts";
 import { isLoopback, portAddresses } from "@/src/model/ports/port_addresses.ts";
 import { isLocalPort } from "@/src/model/ports/port_source.ts";

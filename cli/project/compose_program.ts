@@ -3,7 +3,7 @@ import { FleetError, messageOf } from "@/src/base/errors.ts";
 import { shellWord } from "@/src/base/shell_words.ts";
 import { ignoreMissing } from "@/src/client/client.ts";
 import { segment } from "@/src/client/query.ts";
-import { childConfig } from "@/src/features/stacks/docker_config/client/child_config.ts";
+import { childConfig } from "@/src/features/stacks/docker_config/child_config.client.ts";
 import type { StackInput } from "@/src/features/stacks/read/client/stack_input.ts";
 import type { EjectPlan } from "@/src/features/stacks/takeover/model/eject.ts";
 import { localImage, nameOf } from "@/src/core/stack/naming.ts";

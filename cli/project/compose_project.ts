@@ -5,7 +5,7 @@ import {
   stackService,
 } from "@/src/model/stacks/compose_labels.ts";
 import type { ApiNetwork } from "@/src/client/api_types.ts";
-import { type Proxies, proxiesIn } from "@/src/features/stacks/docker_config/model/proxies.ts";
+import { type Proxies, proxiesIn } from "@/src/features/stacks/docker_config/proxies.model.ts";
 import { type ApiClient, ApiError, ignoreMissing } from "@/src/client/client.ts";
 import { filtersText } from "@/src/client/query.ts";
 import { bool, type Infer, labels, list, map, obj, openObj, opt, str } from "@/src/model/json.ts";

@@ -1,7 +1,7 @@
 import { checkStackName } from "@/src/core/stack/naming.ts";
 import { unnamedVolumes } from "@/src/core/stack/convert/unnamed_volumes.ts";
 import type { ApiService } from "@/src/client/api_types.ts";
-import type { DownRequest } from "@/src/features/stacks/down/model/down_request.ts";
+import type { DownRequest } from "@/src/features/stacks/down/down_request.model.ts";
 import type { KeptData } from "@/src/features/stacks/data/model/kept_data.ts";
 import { STACKS_FOLDER } from "@/src/model/containers/bind_settings.ts";
 import {

@@ -2,7 +2,7 @@
 import { FleetError, kindOf, messageOf } from "@/src/base/errors.ts";
 import { ignoreMissing, parseHost } from "@/src/client/client.ts";
 import { segment } from "@/src/client/query.ts";
-import { stackPath } from "@/src/features/stacks/deploy/client/deployments.ts";
+import { stackPath } from "@/src/features/stacks/deploy/deployments.client.ts";
 import { readStackInput } from "@/src/features/stacks/read/client/stack_input.ts";
 import type { EjectPlan, EjectRequest } from "@/src/features/stacks/takeover/model/eject.ts";
 import type { Volume } from "@/src/model/data/volume.ts";

@@ -2,9 +2,9 @@ import { FleetError } from "@/src/base/errors.ts";
 import type { ApiNetwork, ApiService } from "@/src/client/api_types.ts";
 import { filtersText } from "@/src/client/query.ts";
 import { STACK_LABEL } from "@/src/core/stack/naming.ts";
-import { stackPath } from "@/src/features/stacks/deploy/client/deployments.ts";
-import { stackFilter } from "@/src/features/stacks/records/client/stack_filter.ts";
-import type { DownAnswer, DownRequest } from "@/src/features/stacks/down/model/down_request.ts";
+import { stackPath } from "@/src/features/stacks/deploy/deployments.client.ts";
+import { stackFilter } from "@/src/features/stacks/records/stack_filter.client.ts";
+import type { DownAnswer, DownRequest } from "@/src/features/stacks/down/down_request.model.ts";
 import {
   PLACEHOLDER_LABEL,
   PROJECT_LABEL,

@@ -2,7 +2,7 @@ import type { ApiService, ApiTask } from "@/src/client/api_types.ts";
 import { ignoreMissing } from "@/src/client/client.ts";
 import { filtersText } from "@/src/client/query.ts";
 import { mountsOf } from "@/src/core/stack/convert/unnamed_volumes.ts";
-import { stackFilter } from "@/src/features/stacks/records/client/stack_filter.ts";
+import { stackFilter } from "@/src/features/stacks/records/stack_filter.client.ts";
 import { ANONYMOUS_LABEL } from "@/src/model/stacks/compose_labels.ts";
 import type { VerbContext } from "../verb.ts";
 import type { Takeover } from "./takeover_record.ts";

@@ -3,7 +3,7 @@ import { FleetError, messageOf } from "@/src/base/errors.ts";
 import { ApiError } from "@/src/client/client.ts";
 import { segment } from "@/src/client/query.ts";
 import type { DesiredStack } from "@/src/core/stack/convert/desired.ts";
-import type { StackDetails } from "@/src/features/stacks/overview/model/listed_stack.ts";
+import type { StackDetails } from "@/src/features/stacks/overview/listed_stack.model.ts";
 import { PROJECT_LABEL } from "@/src/model/stacks/compose_labels.ts";
 import { labelledName } from "@/src/model/containers/container_name.ts";
 import { EXIT } from "../exit_codes.ts";

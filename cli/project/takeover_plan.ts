@@ -9,8 +9,8 @@ import { isAnonymous } from "@/src/model/data/volume.ts";
 import { intToIPv4, parseCidr } from "@/src/base/cidr.ts";
 import type { OldContainer, OldNetwork } from "./compose_project.ts";
 import type { Takeover } from "./takeover_record.ts";
-import type { Proxies } from "@/src/features/stacks/docker_config/model/proxies.ts";
-import type { DeployRequest, ShownPlan } from "@/src/features/stacks/request/model/request.ts";
+import type { Proxies } from "@/src/features/stacks/docker_config/proxies.model.ts";
+import type { DeployRequest, ShownPlan } from "@/src/features/stacks/request/request.model.ts";
 
 /** Joins the engine's state with the record, which knows the state before an unfinished takeover. */
 export function takeoverOf(

@@ -17,7 +17,7 @@ import { followWithMembers, isOwner } from "../compose/members.ts";
 import { addressLines } from "./addresses.ts";
 import { addProjectFlags, composeFlags } from "./project_flags.ts";
 import { providing } from "./providers.ts";
-import { type Selection, unknownService } from "@/src/features/stacks/request/model/request.ts";
+import { type Selection, unknownService } from "@/src/features/stacks/request/request.model.ts";
 import { SAFE } from "../stack/follow_update.ts";
 
 /** When the manager asks the registry for a digest, for each value of `--pull`. */

@@ -6,7 +6,7 @@ import type {
   FoundState,
   RecoveredProject,
   RecoveryPlan,
-} from "@/src/features/backups/recovery/model/recovery.ts";
+} from "@/src/features/backups/recovery/recovery.model.ts";
 import { confirm } from "../confirm.ts";
 import { ensureAgent } from "../ensure_agent.ts";
 import { settledNodes } from "../node/settled.ts";

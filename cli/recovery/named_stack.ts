@@ -2,7 +2,7 @@ import type { ApiClient } from "@/src/client/client.ts";
 import type { ApiService } from "@/src/client/api_types.ts";
 import { filtersText } from "@/src/client/query.ts";
 import { STACK_LABEL } from "@/src/core/stack/naming.ts";
-import type { ListedStack } from "@/src/features/stacks/overview/model/listed_stack.ts";
+import type { ListedStack } from "@/src/features/stacks/overview/listed_stack.model.ts";
 
 /** Whether a word in the place of a file is the name of a stack. Without a manager, it is none. */
 export async function isStackName(client: ApiClient, word: string): Promise<boolean> {

@@ -1,6 +1,6 @@
 /** Lines of coloured text: their width, their wrapping, and their output. */
 import { printableSentence } from "@/src/base/printable.ts";
-import type { Tone } from "@/src/features/stacks/status/model/words.ts";
+import type { Tone } from "@/src/features/stacks/status/words.model.ts";
 
 /** A text in the terminal's own colour, or with a tone. */
 type Piece = string | { readonly tone: Tone | "strong"; readonly text: string };

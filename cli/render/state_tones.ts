@@ -1,5 +1,5 @@
 /** Says which columns of a table have states, and which colour a state has. */
-import type { Tone } from "@/src/features/stacks/status/model/words.ts";
+import type { Tone } from "@/src/features/stacks/status/words.model.ts";
 
 const STATE_TITLES = /^(CURRENT STATE|STATE|(\w+ )?STATUS|HEALTH|AVAILABILITY|RESULT)$/;
 

@@ -1,7 +1,7 @@
 import { parseDuration } from "@/src/base/duration.ts";
 import { FleetError } from "@/src/base/errors.ts";
-import { checkRepoUrl, FORGES } from "@/src/features/repos/model/repo.ts";
-import { type ListedRepo, repoNameIn } from "@/src/features/repos/model/repo_state.ts";
+import { checkRepoUrl, FORGES } from "@/src/features/repos/repo.model.ts";
+import { type ListedRepo, repoNameIn } from "@/src/features/repos/repo_state.model.ts";
 import { segment } from "@/src/client/query.ts";
 import { checkManagerFloor } from "../manager_floor.ts";
 import { choice } from "../spec/values.ts";

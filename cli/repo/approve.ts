@@ -3,7 +3,7 @@ import {
   type ListedRepo,
   shortCommit,
   waitingStacks,
-} from "@/src/features/repos/model/repo_state.ts";
+} from "@/src/features/repos/repo_state.model.ts";
 import { confirm } from "../confirm.ts";
 import { segment } from "@/src/client/query.ts";
 import { defineVerb } from "../verb.ts";

@@ -1,4 +1,4 @@
-import { type ListedRepo, stackState } from "@/src/features/repos/model/repo_state.ts";
+import { type ListedRepo, stackState } from "@/src/features/repos/repo_state.model.ts";
 import { segment } from "@/src/client/query.ts";
 import type { VerbContext } from "../verb.ts";
 import { printWarnings } from "./warnings.ts";

@@ -1,4 +1,4 @@
-import { type ListedRepo, shortCommit, stackState } from "@/src/features/repos/model/repo_state.ts";
+import { type ListedRepo, shortCommit, stackState } from "@/src/features/repos/repo_state.model.ts";
 import { addFormatFlags } from "../list_flags.ts";
 import { type ListShape, renderList } from "../render/list.ts";
 import { ago } from "../render/text.ts";

@@ -1,5 +1,5 @@
 import { parseDuration } from "@/src/base/duration.ts";
-import { FORGES } from "@/src/features/repos/model/repo.ts";
+import { FORGES } from "@/src/features/repos/repo.model.ts";
 import { segment } from "@/src/client/query.ts";
 import { choice } from "../spec/values.ts";
 import { defineVerb } from "../verb.ts";

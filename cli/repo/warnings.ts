@@ -1,5 +1,5 @@
-import type { ListedRepo } from "@/src/features/repos/model/repo_state.ts";
-import type { DeploymentRecord } from "@/src/features/stacks/overview/model/listed_stack.ts";
+import type { ListedRepo } from "@/src/features/repos/repo_state.model.ts";
+import type { DeploymentRecord } from "@/src/features/stacks/overview/listed_stack.model.ts";
 import { segment } from "@/src/client/query.ts";
 import type { VerbContext } from "../verb.ts";
 

@@ -7,7 +7,7 @@ import { followsCompose } from "@/src/model/stacks/compose_labels.ts";
 import {
   readDockerConfig,
   textOf,
-} from "@/src/features/stacks/docker_config/client/docker_config.ts";
+} from "@/src/features/stacks/docker_config/docker_config.client.ts";
 import { fullName } from "../everyday/short_names.ts";
 import { EXIT } from "../exit_codes.ts";
 import type { FlagsOf, FleetCommand } from "../fleet_command.ts";

@@ -1,6 +1,6 @@
 import { FleetError } from "@/src/base/errors.ts";
 import { STACK_LABEL } from "@/src/core/stack/naming.ts";
-import { keepText } from "@/src/features/backups/schedules/model/keep_words.ts";
+import { keepText } from "@/src/features/backups/schedules/keep_words.model.ts";
 import type { BackupPlan } from "@/src/model/data/volume_backup.ts";
 import {
   NEVER,

@@ -1,7 +1,7 @@
 import { FleetError } from "@/src/base/errors.ts";
 import { printableLine } from "@/src/base/printable.ts";
-import type { CancelOutcome } from "@/src/features/jobs/model/listed_job.ts";
-import { stackPath } from "@/src/features/stacks/deploy/client/deployments.ts";
+import type { CancelOutcome } from "@/src/features/jobs/listed_job.model.ts";
+import { stackPath } from "@/src/features/stacks/deploy/deployments.client.ts";
 import { EXIT } from "../exit_codes.ts";
 import { defineVerb } from "../verb.ts";
 

@@ -4,7 +4,7 @@ import { printableLine } from "@/src/base/printable.ts";
 import { shellWord } from "@/src/base/shell_words.ts";
 import { segment } from "@/src/client/query.ts";
 import { absolutePath } from "@/src/core/stack/paths.ts";
-import type { Checkout } from "@/src/features/stacks/read/model/checkout.ts";
+import type { Checkout } from "@/src/features/stacks/read/checkout.model.ts";
 import { cleanPath } from "@/src/model/data/task_data.ts";
 import type { CliEnvironment } from "../environment.ts";
 import { ago } from "../render/text.ts";

@@ -1,6 +1,6 @@
 /** Turns the manager's answer to `fleet stack checkout` into the files and folders to create. */
 import { FleetError } from "@/src/base/errors.ts";
-import type { Checkout } from "@/src/features/stacks/read/model/checkout.ts";
+import type { Checkout } from "@/src/features/stacks/read/checkout.model.ts";
 import { CHECKOUT_FILE, type PackedEntry, unpack } from "@/src/model/project_files/packed_files.ts";
 
 /** By their paths, in the order of writing. */

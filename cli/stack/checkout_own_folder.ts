@@ -6,7 +6,7 @@
 import { FleetError } from "@/src/base/errors.ts";
 import { printableLine } from "@/src/base/printable.ts";
 import { parseDotEnv, quoted } from "@/src/core/stack/variables/env_file.ts";
-import type { Checkout, OwnFolder } from "@/src/features/stacks/read/model/checkout.ts";
+import type { Checkout, OwnFolder } from "@/src/features/stacks/read/checkout.model.ts";
 import { type PackedEntry, REPLACED_FOLDER } from "@/src/model/project_files/packed_files.ts";
 import { confirm } from "../confirm.ts";
 import type { CliEnvironment, NewEntries } from "../environment.ts";

@@ -12,12 +12,12 @@ import {
   type Selection,
   type ShownPlan,
   wholeStackPruned,
-} from "@/src/features/stacks/request/model/request.ts";
+} from "@/src/features/stacks/request/request.model.ts";
 import type { ResolveImage } from "@/src/core/stack/plan/plan.ts";
 import { buildImages } from "@/src/features/stacks/build/client/build.ts";
 import type { BuildFlags } from "@/src/features/stacks/build/client/build_context.ts";
-import { recordAborted } from "@/src/features/stacks/deploy/client/deployments.ts";
-import { withMeaningCheck } from "@/src/features/stacks/deploy/client/meaning_check.ts";
+import { recordAborted } from "@/src/features/stacks/deploy/deployments.client.ts";
+import { withMeaningCheck } from "@/src/features/stacks/deploy/meaning_check.client.ts";
 import type { ComposeFlags } from "@/src/features/stacks/read/client/find_compose.ts";
 import {
   abortedText,

@@ -3,7 +3,7 @@ import type {
   DeployAnswer,
   ShownPlan,
   ShownService,
-} from "@/src/features/stacks/request/model/request.ts";
+} from "@/src/features/stacks/request/request.model.ts";
 
 export function doneLines({ Plan, Services }: DeployAnswer): string[] {
   const removed = Plan.Services.filter(({ Step }) => Step === "remove");

@@ -5,7 +5,7 @@
 import { confirm, mayAsk } from "../confirm.ts";
 import { offerSafe, unsafeNote } from "./follow_update.ts";
 import type { VerbContext } from "../verb.ts";
-import type { DeployAnswer, DeployRequest } from "@/src/features/stacks/request/model/request.ts";
+import type { DeployAnswer, DeployRequest } from "@/src/features/stacks/request/request.model.ts";
 
 interface SenderOptions {
   readonly submit: (request: DeployRequest) => Promise<DeployAnswer>;

@@ -3,7 +3,7 @@ import { defineVerb } from "../verb.ts";
 import { deployFiles, readByItsRules } from "./deploy.ts";
 import { addComposeFlags } from "./compose_flags.ts";
 import { addJsonFlag, printJson } from "../json_flag.ts";
-import type { ShownPlan } from "@/src/features/stacks/request/model/request.ts";
+import type { ShownPlan } from "@/src/features/stacks/request/request.model.ts";
 
 export const verb = defineVerb({
   define: (command) =>

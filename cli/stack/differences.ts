@@ -1,5 +1,5 @@
 import { ApiError } from "@/src/client/client.ts";
-import type { ListedStack } from "@/src/features/stacks/overview/model/listed_stack.ts";
+import type { ListedStack } from "@/src/features/stacks/overview/listed_stack.model.ts";
 import type { VerbContext } from "../verb.ts";
 
 /** Names the stacks, or the one stack, that are not as their files say. Older managers do not know. */

@@ -4,7 +4,7 @@ import { runningFile } from "@/src/core/stack/write/running_file.ts";
 import type { ApiConfig, ApiNetwork, ApiService } from "@/src/client/api_types.ts";
 import { filtersText } from "@/src/client/query.ts";
 import { defineVerb } from "../verb.ts";
-import { stackFilter } from "@/src/features/stacks/records/client/stack_filter.ts";
+import { stackFilter } from "@/src/features/stacks/records/stack_filter.client.ts";
 import { addJsonFlag } from "../json_flag.ts";
 import { printFile } from "./print_file.ts";
 import type { ApiClient } from "@/src/client/client.ts";

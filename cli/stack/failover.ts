@@ -8,7 +8,7 @@ import { segment } from "@/src/client/query.ts";
 import type {
   AppFailoverPlan,
   FailoverPlans,
-} from "@/src/features/volumes/standby/model/failover_plan.ts";
+} from "@/src/features/volumes/standby/failover_plan.model.ts";
 import { isOneOff } from "@/src/model/services/one_off.ts";
 import { confirm } from "../confirm.ts";
 import { EXIT } from "../exit_codes.ts";

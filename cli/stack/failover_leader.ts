@@ -1,7 +1,7 @@
 /** A failover needs a leader. These steps of `fleet stack failover` find one, or make one. */
 import { FleetError } from "@/src/base/errors.ts";
 import type { ApiInfo, ApiNode } from "@/src/client/api_types.ts";
-import type { FailoverPlans } from "@/src/features/volumes/standby/model/failover_plan.ts";
+import type { FailoverPlans } from "@/src/features/volumes/standby/failover_plan.model.ts";
 import type { VerbContext } from "../verb.ts";
 import { type OneOfTwo, workerText } from "./failover_texts.ts";
 import { AGAIN, poll } from "../poll.ts";

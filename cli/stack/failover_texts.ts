@@ -3,7 +3,7 @@ import { shellWord } from "@/src/base/shell_words.ts";
 import type {
   AppFailoverPlan,
   LeaderState,
-} from "@/src/features/volumes/standby/model/failover_plan.ts";
+} from "@/src/features/volumes/standby/failover_plan.model.ts";
 import { ago } from "../render/text.ts";
 
 export type OneOfTwo = Extract<LeaderState, { Kind: "one-of-two" }>;

@@ -3,7 +3,7 @@ import { FleetError } from "@/src/base/errors.ts";
 import { segment } from "@/src/client/query.ts";
 import type { StackDataStatus } from "@/src/features/backups/records/model/stack_backup.ts";
 import type { VerbContext } from "../verb.ts";
-import type { StackDataPlan } from "@/src/features/volumes/jobs/model/stack_data.ts";
+import type { StackDataPlan } from "@/src/features/volumes/jobs/stack_data.model.ts";
 
 export const stackPath = (stack: string): string => `/fleet/stacks/${segment(stack)}`;
 

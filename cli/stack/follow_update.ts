@@ -1,6 +1,6 @@
 /** Prints the steps and the result of a safe update. */
 import { printable, printableLine } from "@/src/base/printable.ts";
-import { stackPath, updateSource } from "@/src/features/stacks/deploy/client/deployments.ts";
+import { stackPath, updateSource } from "@/src/features/stacks/deploy/deployments.client.ts";
 import type { Deployment } from "@/src/features/stacks/records/model/stack.ts";
 import { findingText, withResult } from "@/src/features/stacks/records/model/finding.ts";
 import {

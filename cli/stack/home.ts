@@ -1,6 +1,6 @@
 /** `fleet stack home`: moves the stacks that are away back to their homes, one after the other. */
 import { FleetError } from "@/src/base/errors.ts";
-import type { AppStatus, ClusterStatus } from "@/src/features/stacks/status/model/app_status.ts";
+import type { AppStatus, ClusterStatus } from "@/src/features/stacks/status/app_status.model.ts";
 import { EXIT } from "../exit_codes.ts";
 import { warnOfFailure } from "../several.ts";
 import { defineVerb } from "../verb.ts";

@@ -7,11 +7,11 @@ import type { FlagsOf, FleetCommand } from "../fleet_command.ts";
 import { segment } from "@/src/client/query.ts";
 import type { VerbContext } from "../verb.ts";
 import { warningOnce } from "../warning_once.ts";
-import type { DeployAnswer } from "@/src/features/stacks/request/model/request.ts";
+import type { DeployAnswer } from "@/src/features/stacks/request/request.model.ts";
 import type {
   StackDetails,
   StackVersion,
-} from "@/src/features/stacks/overview/model/listed_stack.ts";
+} from "@/src/features/stacks/overview/listed_stack.model.ts";
 import { followDeployment } from "./follow.ts";
 import { ACCEPT_DATA, START_EMPTY, submitter } from "./lost_data.ts";
 import { offerSafe, SAFE, showUpdate, unsafeNote } from "./follow_update.ts";

@@ -1,13 +1,13 @@
 /** An edit in the cluster leaves the project's files behind. `up` and `eject` first settle that. */
 import { FleetError, kindOf } from "@/src/base/errors.ts";
 import { printableLine } from "@/src/base/printable.ts";
-import { stackPath } from "@/src/features/stacks/deploy/client/deployments.ts";
+import { stackPath } from "@/src/features/stacks/deploy/deployments.client.ts";
 import type { StackInput } from "@/src/features/stacks/read/client/stack_input.ts";
 import {
   behindSentence,
   type ImageBehind,
 } from "@/src/features/stacks/images/model/image_behind.ts";
-import type { StackDetails } from "@/src/features/stacks/overview/model/listed_stack.ts";
+import type { StackDetails } from "@/src/features/stacks/overview/listed_stack.model.ts";
 import type { StackProject } from "@/src/model/stacks/stack_project.ts";
 import { confirm, mayAsk, offer } from "../confirm.ts";
 import type { VerbContext } from "../verb.ts";

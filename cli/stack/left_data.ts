@@ -1,9 +1,9 @@
 /** What `fleet down` and `fleet stack rm` say about the data that they delete or leave. */
 import { FleetError } from "@/src/base/errors.ts";
 import { type ApiClient, ignoreMissing } from "@/src/client/client.ts";
-import { stackPath } from "@/src/features/stacks/deploy/client/deployments.ts";
-import type { StackDetails } from "@/src/features/stacks/overview/model/listed_stack.ts";
-import type { Removal } from "@/src/features/stacks/down/model/down_request.ts";
+import { stackPath } from "@/src/features/stacks/deploy/deployments.client.ts";
+import type { StackDetails } from "@/src/features/stacks/overview/listed_stack.model.ts";
+import type { Removal } from "@/src/features/stacks/down/down_request.model.ts";
 import type { KeptData } from "@/src/features/stacks/data/model/kept_data.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";
 import { isVolumeName } from "@/src/model/data/volume.ts";

@@ -1,13 +1,13 @@
 /** The flags and questions with which a person lets a deployment give up lost data or a login. */
 import { kindOf } from "@/src/base/errors.ts";
 import { printableLine } from "@/src/base/printable.ts";
-import { stackPath, submit } from "@/src/features/stacks/deploy/client/deployments.ts";
+import { stackPath, submit } from "@/src/features/stacks/deploy/deployments.client.ts";
 import {
   type LostData,
   lostSentence,
   startWithout,
 } from "@/src/features/stacks/data/model/lost_data.ts";
-import type { DeployAnswer, DeployRequest } from "@/src/features/stacks/request/model/request.ts";
+import type { DeployAnswer, DeployRequest } from "@/src/features/stacks/request/request.model.ts";
 import { cleanPath } from "@/src/model/data/task_data.ts";
 import { confirm, mayAsk } from "../confirm.ts";
 import type { VerbContext } from "../verb.ts";

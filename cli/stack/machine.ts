@@ -5,7 +5,7 @@ import { parseHost } from "@/src/client/client.ts";
 import { newFolders } from "@/src/core/stack/project_files/project_paths.ts";
 import { rulesOf } from "@/src/core/stack/rules.ts";
 import type { FilesRequest, StackInput } from "@/src/features/stacks/read/client/stack_input.ts";
-import type { StackDetails } from "@/src/features/stacks/overview/model/listed_stack.ts";
+import type { StackDetails } from "@/src/features/stacks/overview/listed_stack.model.ts";
 import type { Node } from "@/src/model/nodes/node.ts";
 import { registryOf } from "@/src/model/images/registry_login.ts";
 import { registryAuth } from "../registry_auth.ts";
@@ -14,7 +14,7 @@ import {
   proxyEntry,
   proxyVariables,
   readDockerConfig,
-} from "@/src/features/stacks/docker_config/client/docker_config.ts";
+} from "@/src/features/stacks/docker_config/docker_config.client.ts";
 import { onDisk } from "@/src/features/stacks/read/client/files_on_disk.ts";
 import { withoutDigest } from "@/src/model/images/image_digest.ts";
 

@@ -8,7 +8,7 @@ import { tasksBefore, untilRunningAgain } from "../jobs/running_again.ts";
 import { warnOfFailure } from "../several.ts";
 import type { VerbContext } from "../verb.ts";
 import { showPlan, stackPath } from "./follow_data.ts";
-import type { StackMoveAnswer } from "@/src/features/volumes/moves/model/stack_move.ts";
+import type { StackMoveAnswer } from "@/src/features/volumes/moves/stack_move.model.ts";
 
 interface MoveFlags {
   readonly dryRun?: boolean | undefined;

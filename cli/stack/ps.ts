@@ -3,7 +3,7 @@ import type { ApiTask } from "@/src/client/api_types.ts";
 import { filtersText } from "@/src/client/query.ts";
 import { addPsFlags, printTasks } from "../tasks.ts";
 import { defineVerb } from "../verb.ts";
-import { stackFilter } from "@/src/features/stacks/records/client/stack_filter.ts";
+import { stackFilter } from "@/src/features/stacks/records/stack_filter.client.ts";
 
 export const verb = defineVerb({
   define: (command) =>

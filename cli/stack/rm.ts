@@ -15,7 +15,7 @@ import { filtersText, segment } from "@/src/client/query.ts";
 import { interruptible } from "../interruptible.ts";
 import { errorLine, warnOfFailure } from "../several.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
-import { stackFilter } from "@/src/features/stacks/records/client/stack_filter.ts";
+import { stackFilter } from "@/src/features/stacks/records/stack_filter.client.ts";
 import { followsCompose } from "@/src/model/stacks/compose_labels.ts";
 import { dependencyGroups } from "@/src/model/services/dependencies.ts";
 import { followJob } from "../jobs/follow.ts";

@@ -5,7 +5,7 @@ import { OVERWRITE, overwriteConsent } from "../volume/overwrite.ts";
 import { addKeptFlags, deployKept, keptFile, type KeptFlags } from "./kept_file.ts";
 import { managersStack } from "./stack_details.ts";
 import { printableLine } from "@/src/base/printable.ts";
-import { stackPath } from "@/src/features/stacks/deploy/client/deployments.ts";
+import { stackPath } from "@/src/features/stacks/deploy/deployments.client.ts";
 import type { UpdateAnswer } from "@/src/features/updates/job/model/update.ts";
 import { confirm } from "../confirm.ts";
 import { showRollback } from "./follow_update.ts";

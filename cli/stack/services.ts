@@ -4,7 +4,7 @@ import { filtersText } from "@/src/client/query.ts";
 import { renderServices } from "../render/services.ts";
 import { listUsage } from "../usage.ts";
 import { defineVerb } from "../verb.ts";
-import { stackFilter } from "@/src/features/stacks/records/client/stack_filter.ts";
+import { stackFilter } from "@/src/features/stacks/records/stack_filter.client.ts";
 import { show } from "../show.ts";
 
 export const verb = defineVerb({

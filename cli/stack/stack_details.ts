@@ -1,8 +1,8 @@
 import { FleetError } from "@/src/base/errors.ts";
 import type { ApiInfo } from "@/src/client/api_types.ts";
 import { type ApiClient, ApiError } from "@/src/client/client.ts";
-import { stackDetails } from "@/src/features/stacks/deploy/client/deployments.ts";
-import type { StackDetails } from "@/src/features/stacks/overview/model/listed_stack.ts";
+import { stackDetails } from "@/src/features/stacks/deploy/deployments.client.ts";
+import type { StackDetails } from "@/src/features/stacks/overview/listed_stack.model.ts";
 
 /** @throws FleetError unavailable on a node that is not a manager, or an older one */
 export async function managersStack(client: ApiClient, stack: string): Promise<StackDetails> {

@@ -1,7 +1,7 @@
 import { humanDuration, NS_PER_MS, parseDuration } from "@/src/base/duration.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import { printable, printableLine } from "@/src/base/printable.ts";
-import { stackDetails, stackPath } from "@/src/features/stacks/deploy/client/deployments.ts";
+import { stackDetails, stackPath } from "@/src/features/stacks/deploy/deployments.client.ts";
 import {
   DEFAULT_MIN_AGE_MS,
   type UpdateAnswer,

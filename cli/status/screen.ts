@@ -6,7 +6,7 @@ import type {
   AppStatus,
   ClusterStatus,
   MachineStatus,
-} from "@/src/features/stacks/status/model/app_status.ts";
+} from "@/src/features/stacks/status/app_status.model.ts";
 import {
   adviceOf,
   awayText,
@@ -19,7 +19,7 @@ import {
   takeoverText,
   tellingOutlooks,
   type Words,
-} from "@/src/features/stacks/status/model/words.ts";
+} from "@/src/features/stacks/status/words.model.ts";
 import { causeText, hasOutage, STATE_WORDS, stepText } from "@/src/model/app_words.ts";
 import { stepWithoutQuorum } from "@/src/model/cluster/tolerance.ts";
 import { outsideText } from "@/src/model/networks/outside_words.ts";

@@ -1,6 +1,6 @@
 import { FleetError } from "@/src/base/errors.ts";
 import { ApiError } from "@/src/client/client.ts";
-import type { ClusterStatus } from "@/src/features/stacks/status/model/app_status.ts";
+import type { ClusterStatus } from "@/src/features/stacks/status/app_status.model.ts";
 import { addJsonFlag, printJson } from "../json_flag.ts";
 import { orDidYouMean } from "../nearest.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { AppStatus, ClusterStatus } from "@/src/features/stacks/status/model/app_status.ts";
+import type { AppStatus, ClusterStatus } from "@/src/features/stacks/status/app_status.model.ts";
 import { FakeAgent, refusal } from "../testing/fake_agent.ts";
 import { type FakeEnvironmentOptions, runFleet } from "../testing/fake_environment.ts";
 

@@ -1,5 +1,5 @@
 /** The data that this node leaves behind when it leaves the cluster. */
-import { boundedLines } from "@/src/features/volumes/listing/model/left_behind.ts";
+import { boundedLines } from "@/src/features/volumes/listing/left_behind.model.ts";
 import { cleanPath, dataTitle, isDataName } from "@/src/model/data/task_data.ts";
 import { isAnonymous } from "@/src/model/data/volume.ts";
 import type { ApiClient } from "@/src/client/client.ts";

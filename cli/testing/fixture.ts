@@ -1,4 +1,4 @@
-import type { OperationRequest } from "@/src/features/stacks/operations/model/operation.ts";
+import type { OperationRequest } from "@/src/features/stacks/operations/operation.model.ts";
 import type { Answer, SeenRequest } from "./fake_agent.ts";
 
 /**

@@ -1,8 +1,8 @@
-import type { DeployAnswer } from "@/src/features/stacks/request/model/request.ts";
+import type { DeployAnswer } from "@/src/features/stacks/request/request.model.ts";
 import type {
   StackDetails,
   StackVersion,
-} from "@/src/features/stacks/overview/model/listed_stack.ts";
+} from "@/src/features/stacks/overview/listed_stack.model.ts";
 import { type Answer, refusal } from "./fake_agent.ts";
 import { answerFixture, NETWORKS, NODES, SERVICES, TASKS } from "./fixture.ts";
 

@@ -4,7 +4,7 @@ import {
   growsForEver,
   NO_RULES_TEXT,
   PROPOSED_KEEP,
-} from "@/src/features/backups/schedules/model/keep_words.ts";
+} from "@/src/features/backups/schedules/keep_words.model.ts";
 import type { BackupPlan } from "@/src/model/data/volume_backup.ts";
 import type { VerbContext } from "../verb.ts";
 import type { FlagsOf, FleetCommand } from "../fleet_command.ts";

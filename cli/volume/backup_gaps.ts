@@ -1,8 +1,8 @@
 import { FleetError } from "@/src/base/errors.ts";
-import { longPauseText } from "@/src/features/volumes/freeze/model/long_pause.ts";
+import { longPauseText } from "@/src/features/volumes/freeze/long_pause.model.ts";
 import { lossText } from "@/src/features/backups/records/model/losses.ts";
 import { missingText } from "@/src/features/backups/records/model/missing_parts.ts";
-import { unaccepted, uncoveredText } from "@/src/features/backups/save/model/uncovered.ts";
+import { unaccepted, uncoveredText } from "@/src/features/backups/save/uncovered.model.ts";
 import { dataTitle, isFolder } from "@/src/model/data/task_data.ts";
 import type { BackupGaps } from "@/src/model/data/volume_backup.ts";
 import type { ListShape } from "../render/list.ts";

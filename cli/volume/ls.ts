@@ -1,11 +1,11 @@
-import type { ListedVolume } from "@/src/features/volumes/inventory/model/volume_list.ts";
+import type { ListedVolume } from "@/src/features/volumes/inventory/volume_list.model.ts";
 import { minuteText } from "@/src/model/meta.ts";
 import { addFormatFlags } from "../list_flags.ts";
 import { type ListShape, renderList } from "../render/list.ts";
 import { ago, bytesText } from "../render/text.ts";
 import { defineVerb } from "../verb.ts";
 import { show } from "../show.ts";
-import type { AsideVolume } from "@/src/features/volumes/set_aside/model/aside_volume.ts";
+import type { AsideVolume } from "@/src/features/volumes/set_aside/aside_volume.model.ts";
 
 interface Answer {
   readonly Volumes: readonly ListedVolume[];

@@ -1,5 +1,5 @@
 import { FleetError, kindOf } from "@/src/base/errors.ts";
-import type { ListedVolume } from "@/src/features/volumes/inventory/model/volume_list.ts";
+import type { ListedVolume } from "@/src/features/volumes/inventory/volume_list.model.ts";
 import { shellWord } from "@/src/base/shell_words.ts";
 import { confirmOnTerminal } from "../confirm.ts";
 import { bytesText } from "../render/text.ts";
@@ -8,7 +8,7 @@ import {
   type AsideVolume,
   isPrunedOnlyById,
   nameOfAside,
-} from "@/src/features/volumes/set_aside/model/aside_volume.ts";
+} from "@/src/features/volumes/set_aside/aside_volume.model.ts";
 
 interface Pruned {
   /** Older managers leave it out. */

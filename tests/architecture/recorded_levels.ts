@@ -3,7 +3,7 @@ import { StackRecord } from "@/src/features/backups/records/model/stack_backup.t
 import { levelOwners } from "@/src/model/levels.ts";
 import { FEATURES } from "@/src/wiring/features.ts";
 import { fromRoot } from "./source_files.ts";
-import { DeploymentOrder } from "@/src/features/stacks/plan/model/deploy_arguments.ts";
+import { DeploymentOrder } from "@/src/features/stacks/plan/deploy_arguments.model.ts";
 
 interface Stored {
   readonly name: string;

@@ -2,7 +2,7 @@ import { must } from "@/src/adapters/lab_hosts/process.ts";
 import { messageOf } from "@/src/base/errors.ts";
 import { silentLogger } from "@/src/base/log.ts";
 import { Mirrors } from "@/src/features/volumes/checkpoints/adapters/mirror.ts";
-import { NodeVolumes } from "@/src/features/volumes/node_volumes/adapters/node_volumes.ts";
+import { NodeVolumes } from "@/src/features/volumes/node_volumes/node_volumes.adapters.ts";
 import { OneContainer, withBackups } from "../support/backup_node.ts";
 import { withFolder } from "../support/changing_trees.ts";
 import { printTable, timed } from "./figures.ts";

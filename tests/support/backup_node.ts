@@ -1,8 +1,8 @@
 /** A node with a real restic repository, for the tests of backups. */
 import { type EngineApi, type EngineCall, EngineError } from "@/src/adapters/docker/engine.ts";
 import { silentLogger } from "@/src/base/log.ts";
-import { NodeBackups } from "@/src/features/backups/adapters/node_backups.ts";
-import { NodeVolumes } from "@/src/features/volumes/node_volumes/adapters/node_volumes.ts";
+import { NodeBackups } from "@/src/features/backups/node_backups.adapters.ts";
+import { NodeVolumes } from "@/src/features/volumes/node_volumes/node_volumes.adapters.ts";
 import { exists } from "@/src/features/volumes/disks/adapters/folders.ts";
 import { quickRepository } from "./quick_repository.ts";
 

@@ -5,7 +5,7 @@ import type { Backend } from "@/src/api/backend.ts";
 import type { ControlArgs } from "@/src/core/control/methods.ts";
 import type { Transaction } from "@/src/core/store/transaction.ts";
 import { advance } from "@/src/features/stacks/deploy/core/deployment_step.ts";
-import type { Write } from "@/src/features/stacks/writes/model/write.ts";
+import type { Write } from "@/src/features/stacks/writes/write.model.ts";
 import { levelsOf } from "@/src/model/levels.ts";
 import { timeText } from "@/src/model/meta.ts";
 import type { Node } from "@/src/model/nodes/node.ts";

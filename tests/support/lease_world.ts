@@ -13,7 +13,7 @@ import { NodeLeases } from "@/src/roles/agent/node_leases.ts";
 import { MemoryTaskStore } from "@/src/roles/agent/task_store.ts";
 import { Worker } from "@/src/roles/agent/worker.ts";
 import { Failovers } from "@/src/features/volumes/standby/leader/failovers.ts";
-import { VolumeWork } from "@/src/features/volumes/jobs/leader/volume_work.ts";
+import { VolumeWork } from "@/src/features/volumes/jobs/volume_work.leader.ts";
 import { answering } from "@/src/roles/exchange/node_calls.ts";
 import { AsyncTime } from "../sim/control/async_time.ts";
 import { FakeExecutor } from "./fake_executor.ts";

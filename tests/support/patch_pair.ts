@@ -3,7 +3,7 @@ import type { EngineApi } from "@/src/adapters/docker/engine.ts";
 import type { Duplex } from "@/src/base/duplex.ts";
 import { silentLogger } from "@/src/base/log.ts";
 import type { Quiet } from "@/src/features/volumes/freeze/adapters/consistent_reads.ts";
-import { NodeVolumes } from "@/src/features/volumes/node_volumes/adapters/node_volumes.ts";
+import { NodeVolumes } from "@/src/features/volumes/node_volumes/node_volumes.adapters.ts";
 import { contentOf, keyOf } from "@/src/features/volumes/disks/adapters/own_folder.ts";
 import type { StartHelper } from "@/src/features/volumes/patch/adapters/agent/helper_process.ts";
 import { PatchSender } from "@/src/features/volumes/patch/adapters/agent/patch_sender.ts";

@@ -5,8 +5,8 @@ import { silentLogger } from "@/src/base/log.ts";
 import { tagsOf } from "@/src/features/backups/repository/adapters/write_tags.ts";
 import { listAside } from "@/src/features/volumes/set_aside/adapters/entries.ts";
 import { Checkpoints } from "@/src/features/volumes/checkpoints/adapters/checkpoints.ts";
-import { NodeVolumes } from "@/src/features/volumes/node_volumes/adapters/node_volumes.ts";
-import { replaceStep } from "@/src/features/volumes/adapters/request_sources.ts";
+import { NodeVolumes } from "@/src/features/volumes/node_volumes/node_volumes.adapters.ts";
+import { replaceStep } from "@/src/features/volumes/request_sources.adapters.ts";
 import { Restic } from "@/src/features/backups/repository/adapters/restic.ts";
 import type {
   ReplaceRequest,

@@ -21,7 +21,7 @@ import type { Change } from "@/src/model/view.ts";
 import { decodeChanges, encodeChanges } from "./codec.ts";
 import { FEATURES } from "@/src/wiring/features.ts";
 import { nextOwnMoveStep } from "@/src/features/volumes/moves/core/own_moves.ts";
-import { homeReconciler } from "@/src/features/stacks/placement/leader/homes.ts";
+import { homeReconciler } from "@/src/features/stacks/placement/homes.leader.ts";
 
 export const EPOCH_MS = Date.UTC(2026, 0, 1);
 /**

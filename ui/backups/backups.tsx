@@ -1,4 +1,4 @@
-import type { ListedVolume } from "@/src/features/volumes/inventory/model/volume_list.ts";
+import type { ListedVolume } from "@/src/features/volumes/inventory/volume_list.model.ts";
 import type { Volume } from "@/src/model/data/volume.ts";
 import type { JobResult, VolumeJob } from "@/src/model/data/volume_backup.ts";
 import { lossNote } from "@/src/features/backups/records/model/losses.ts";

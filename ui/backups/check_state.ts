@@ -1,5 +1,5 @@
 /** What the checks of the repository say of an app's backups. */
-import type { ListedVolume } from "@/src/features/volumes/inventory/model/volume_list.ts";
+import type { ListedVolume } from "@/src/features/volumes/inventory/volume_list.model.ts";
 import { ago, counted } from "../format.ts";
 import { type State, state } from "../states.ts";
 import type { BackupCheck } from "@/src/model/data/volume_backup.ts";

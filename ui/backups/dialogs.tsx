@@ -1,13 +1,13 @@
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
-import type { ListedVolume } from "@/src/features/volumes/inventory/model/volume_list.ts";
+import type { ListedVolume } from "@/src/features/volumes/inventory/volume_list.model.ts";
 import type { BackupPlan } from "@/src/model/data/volume_backup.ts";
 import {
   growsForEver,
   keepText,
   NO_RULES_TEXT,
   PROPOSED_KEEP,
-} from "@/src/features/backups/schedules/model/keep_words.ts";
+} from "@/src/features/backups/schedules/keep_words.model.ts";
 import type { PlannedRestore } from "@/src/features/backups/records/model/snapshot.ts";
 import { getJson, send } from "../api.ts";
 import { dateTime } from "../format.ts";

@@ -2,14 +2,14 @@
 import { useState } from "preact/hooks";
 import { lossNote, unusual } from "@/src/features/backups/records/model/losses.ts";
 import { missingText } from "@/src/features/backups/records/model/missing_parts.ts";
-import { unaccepted, uncoveredText } from "@/src/features/backups/save/model/uncovered.ts";
+import { unaccepted, uncoveredText } from "@/src/features/backups/save/uncovered.model.ts";
 import {
   NEVER,
   type StackBackup,
   type StackDataStatus,
   type StackRestoreAnswer,
 } from "@/src/features/backups/records/model/stack_backup.ts";
-import type { ListedVolume } from "@/src/features/volumes/inventory/model/volume_list.ts";
+import type { ListedVolume } from "@/src/features/volumes/inventory/volume_list.model.ts";
 import { getJson, isOperator, mayDeploy, send } from "../api.ts";
 import { ago, dateTime } from "../format.ts";
 import { backTo, useLoaded, useStore } from "../hooks.ts";
@@ -19,8 +19,8 @@ import { checkState, damagedCount } from "./check_state.ts";
 import { keptText, PlanBackups } from "./dialogs.tsx";
 import { SET_ASIDE, useOverwrite } from "./overwrite.tsx";
 import { lacksText } from "@/src/features/backups/records/model/project_folder.ts";
-import type { StackDataPlan } from "@/src/features/volumes/jobs/model/stack_data.ts";
-import type { StackMoveAnswer } from "@/src/features/volumes/moves/model/stack_move.ts";
+import type { StackDataPlan } from "@/src/features/volumes/jobs/stack_data.model.ts";
+import type { StackMoveAnswer } from "@/src/features/volumes/moves/stack_move.model.ts";
 
 const STATUS_EVERY_MS = 1_500;
 

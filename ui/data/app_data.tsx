@@ -1,5 +1,5 @@
 /** An app's card on the page of all data: its backups, and below them its volumes. */
-import { unaccepted, uncoveredText } from "@/src/features/backups/save/model/uncovered.ts";
+import { unaccepted, uncoveredText } from "@/src/features/backups/save/uncovered.model.ts";
 import { isOperator, mayDeploy } from "../api.ts";
 import { backupState } from "../apps.ts";
 import { volumesCheckState } from "../backups/check_state.ts";

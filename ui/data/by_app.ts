@@ -3,12 +3,12 @@ import type {
   BackupSchedule,
   StackDataStatus,
 } from "@/src/features/backups/records/model/stack_backup.ts";
-import type { ListedVolume } from "@/src/features/volumes/inventory/model/volume_list.ts";
+import type { ListedVolume } from "@/src/features/volumes/inventory/volume_list.model.ts";
 import type { App } from "../apps.ts";
 import {
   type AsideVolume,
   nameOfAside,
-} from "@/src/features/volumes/set_aside/model/aside_volume.ts";
+} from "@/src/features/volumes/set_aside/aside_volume.model.ts";
 
 export interface ClusterData {
   readonly Volumes: readonly ListedVolume[];

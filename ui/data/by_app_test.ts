@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { ListedVolume } from "@/src/features/volumes/inventory/model/volume_list.ts";
+import type { ListedVolume } from "@/src/features/volumes/inventory/volume_list.model.ts";
 import type { App } from "../apps.ts";
 import { type ClusterData, dataByApp, schedulesText } from "./by_app.ts";
 

@@ -1,5 +1,5 @@
 /** An app's volumes, and each set of its set-aside data, as folded tables. */
-import type { ListedVolume } from "@/src/features/volumes/inventory/model/volume_list.ts";
+import type { ListedVolume } from "@/src/features/volumes/inventory/volume_list.model.ts";
 import { isOperator } from "../api.ts";
 import { backupsPage, DATA_PAGE } from "../backups/paths.ts";
 import { ago, bytes, counted, dateTime } from "../format.ts";
@@ -9,7 +9,7 @@ import type { AsideSet, DataGroup } from "./by_app.ts";
 import {
   type AsideVolume,
   nameOfAside,
-} from "@/src/features/volumes/set_aside/model/aside_volume.ts";
+} from "@/src/features/volumes/set_aside/aside_volume.model.ts";
 
 const ACTIONS = { move: "Move…", copies: "Copies…", remove: "Remove…" } as const;
 

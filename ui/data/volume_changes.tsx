@@ -1,6 +1,6 @@
 /** The dialogs that move, copy and remove one volume. */
 import { useState } from "preact/hooks";
-import type { ListedVolume } from "@/src/features/volumes/inventory/model/volume_list.ts";
+import type { ListedVolume } from "@/src/features/volumes/inventory/volume_list.model.ts";
 import { send } from "../api.ts";
 import { DATA_PAGE, volumePath } from "../backups/paths.ts";
 import { backTo, useParameter, useStore } from "../hooks.ts";

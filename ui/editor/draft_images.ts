@@ -1,4 +1,4 @@
-import type { StackVersion } from "@/src/features/stacks/overview/model/listed_stack.ts";
+import type { StackVersion } from "@/src/features/stacks/overview/listed_stack.model.ts";
 import type { StackProject } from "@/src/model/stacks/stack_project.ts";
 import { getJson } from "../api.ts";
 import { draftKeyOf, keepDraft, readDraft } from "../draft.ts";

@@ -1,6 +1,6 @@
 import type { ServiceRow } from "@/src/api/ui/rows.ts";
 import type { ListedDomain } from "@/src/features/domains/model/listed_domain.ts";
-import type { StackVersion } from "@/src/features/stacks/overview/model/listed_stack.ts";
+import type { StackVersion } from "@/src/features/stacks/overview/listed_stack.model.ts";
 import { ownLabel, withOwnLabel } from "@/src/model/labels/own_labels.ts";
 import { PROXY_NAME } from "@/src/model/domains/proxy_folder.ts";
 import { REPO_LABEL } from "@/src/model/stacks/repo_names.ts";

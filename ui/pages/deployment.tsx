@@ -1,9 +1,9 @@
-import { causeOf } from "@/src/features/stacks/verdict/model/deployment_findings.ts";
+import { causeOf } from "@/src/features/stacks/verdict/deployment_findings.model.ts";
 import { FINDING_TITLES } from "@/src/features/stacks/records/model/finding.ts";
 import type {
   DeploymentRecord,
   StackVersion,
-} from "@/src/features/stacks/overview/model/listed_stack.ts";
+} from "@/src/features/stacks/overview/listed_stack.model.ts";
 import type { Deployment as Job, Progress } from "@/src/features/stacks/records/model/stack.ts";
 import { getJson, mayDeploy } from "../api.ts";
 import { useLoaded, useStore } from "../hooks.ts";

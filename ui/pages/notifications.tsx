@@ -1,12 +1,12 @@
 import { useState } from "preact/hooks";
-import type { ListedChannel } from "@/src/features/notifications/model/channel.ts";
+import type { ListedChannel } from "@/src/features/notifications/channel.model.ts";
 import {
   CHANNEL_KINDS,
   type ChannelKind,
   FORMS,
   type Setting,
   SETTINGS,
-} from "@/src/features/notifications/model/kinds.ts";
+} from "@/src/features/notifications/kinds.model.ts";
 import { getJson, isOperator, send } from "../api.ts";
 import { ago } from "../format.ts";
 import { backTo, showPage, useLoaded, useNow, useStore } from "../hooks.ts";

@@ -5,7 +5,7 @@ import { byUrgency, whereabouts } from "../apps.ts";
 import { ago, dateTime } from "../format.ts";
 import { backTo, showPage } from "../hooks.ts";
 import { Badge, Dialog, Empty, Facts, Name, Table, Title } from "../parts/basics.tsx";
-import { authorText } from "@/src/features/stacks/overview/model/author_text.ts";
+import { authorText } from "@/src/features/stacks/overview/author_text.model.ts";
 import { currentFile, type StackRow } from "../stack_rows.ts";
 import { Repos } from "../repos/repos.tsx";
 import { Addresses, AppActions, appFacts, useApps } from "../parts/app_facts.tsx";

@@ -17,7 +17,7 @@ import { Empty, Failure, WhenLoaded } from "../parts/basics.tsx";
 import { useProblemList, useProblems } from "../problems.ts";
 import { useStacks } from "../stack_rows.ts";
 import { store } from "../store.ts";
-import { nameOfAside } from "@/src/features/volumes/set_aside/model/aside_volume.ts";
+import { nameOfAside } from "@/src/features/volumes/set_aside/aside_volume.model.ts";
 
 const LOOK_EVERY_MS = 5_000;
 

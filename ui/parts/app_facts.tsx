@@ -11,7 +11,7 @@ import {
 } from "lucide";
 import type { ServiceRow } from "@/src/api/ui/rows.ts";
 import { findingText } from "@/src/features/stacks/records/model/finding.ts";
-import type { ListedVolume } from "@/src/features/volumes/inventory/model/volume_list.ts";
+import type { ListedVolume } from "@/src/features/volumes/inventory/volume_list.model.ts";
 import { getJson, isOperator, mayDeploy, mayMaintain } from "../api.ts";
 import {
   type App,

@@ -1,7 +1,7 @@
 /** The facts of `fleet status` that only the managers can work out, for an app's card and page. */
 import { outsideText } from "@/src/model/networks/outside_words.ts";
 import type { ComponentChildren } from "preact";
-import type { AppStatus, ClusterStatus } from "@/src/features/stacks/status/model/app_status.ts";
+import type { AppStatus, ClusterStatus } from "@/src/features/stacks/status/app_status.model.ts";
 import {
   awayText,
   crowdedText,
@@ -10,7 +10,7 @@ import {
   standbyWords,
   stretchWords,
   tellingOutlooks,
-} from "@/src/features/stacks/status/model/words.ts";
+} from "@/src/features/stacks/status/words.model.ts";
 import { getJson } from "../api.ts";
 import { useLoaded } from "../hooks.ts";
 import { Dot } from "./basics.tsx";

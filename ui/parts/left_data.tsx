@@ -5,8 +5,8 @@ import {
   isOfScaledAwayReplicas,
   nextToMove,
   type Parting,
-} from "@/src/features/volumes/listing/model/left_behind.ts";
-import type { ListedVolume } from "@/src/features/volumes/inventory/model/volume_list.ts";
+} from "@/src/features/volumes/listing/left_behind.model.ts";
+import type { ListedVolume } from "@/src/features/volumes/inventory/volume_list.model.ts";
 import { getJson, send } from "../api.ts";
 import { useLoaded } from "../hooks.ts";
 import { Warnings } from "./basics.tsx";

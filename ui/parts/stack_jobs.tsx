@@ -3,7 +3,7 @@ import {
   type CancelOutcome,
   type ListedJob,
   needsAdministrator,
-} from "@/src/features/jobs/model/listed_job.ts";
+} from "@/src/features/jobs/listed_job.model.ts";
 import { jobTitle } from "@/src/model/job.ts";
 import { isOperator, mayDeploy, send } from "../api.ts";
 import { backTo } from "../hooks.ts";

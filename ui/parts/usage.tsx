@@ -5,7 +5,7 @@ import {
   type Stats,
   usedBy,
 } from "@/src/features/history/model/stats.ts";
-import type { ListedVolume } from "@/src/features/volumes/inventory/model/volume_list.ts";
+import type { ListedVolume } from "@/src/features/volumes/inventory/volume_list.model.ts";
 import { getJson } from "../api.ts";
 import { bytes, cpus } from "../format.ts";
 import { useLoaded } from "../hooks.ts";

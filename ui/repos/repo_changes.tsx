@@ -1,4 +1,4 @@
-import { type ListedRepo, repoNameIn } from "@/src/features/repos/model/repo_state.ts";
+import { type ListedRepo, repoNameIn } from "@/src/features/repos/repo_state.model.ts";
 import { send } from "../api.ts";
 import { Dialog, Warnings } from "../parts/basics.tsx";
 import { Check, Field, useForm } from "../parts/field.tsx";

@@ -4,7 +4,7 @@ import {
   shortCommit,
   stackState,
   waitingStacks,
-} from "@/src/features/repos/model/repo_state.ts";
+} from "@/src/features/repos/repo_state.model.ts";
 import { getJson, isOperator, send } from "../api.ts";
 import { backTo, showPage, useLoaded, useStore } from "../hooks.ts";
 import { Dialog, Name, Table } from "../parts/basics.tsx";

@@ -1,12 +1,12 @@
 import type { Feature } from "@/src/features/feature.ts";
 import { User } from "./model/user.ts";
 import { methods } from "./core/methods.ts";
-import { Accounts, registerAccountRoute } from "./node/accounts.ts";
+import { Accounts, registerAccountRoute } from "./accounts.node.ts";
 import { realClock } from "@/src/adapters/host/real_clock.ts";
 import { userRoutes } from "./routes/users.ts";
 import { accountRoutes } from "./routes/account.ts";
 import { signOnRoutes } from "./routes/sign_on.ts";
-import { ports } from "./wiring/ports.ts";
+import { ports } from "./ports.wiring.ts";
 
 export const accounts: Feature<Accounts> = {
   name: "accounts",

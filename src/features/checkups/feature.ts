@@ -3,11 +3,11 @@ import { lastCallMs } from "@/src/adapters/rpc/last_calls.ts";
 import { DEFAULT_PORT } from "@/src/roles/node/addresses.ts";
 import type { Feature } from "@/src/features/feature.ts";
 import type { Host } from "@/src/features/node_part.ts";
-import type { Witness } from "./calls/absences.ts";
-import { absenceOf, foundProblems, methods } from "./core/record.ts";
-import { repeatCheckups, watchAbsences } from "./leader/checkup_loops.ts";
+import type { Witness } from "./absences.calls.ts";
+import { absenceOf, foundProblems, methods } from "./record.core.ts";
+import { repeatCheckups, watchAbsences } from "./checkup_loops.leader.ts";
 import { Checkup, CHECKUP_LEVEL } from "./model/checkup.ts";
-import { checkupRoute } from "./routes/checkup.ts";
+import { checkupRoute } from "./checkup.routes.ts";
 
 const witness = (signal: AbortSignal): Witness => ({
   machineAnswers: (address) => machineAnswers(address, DEFAULT_PORT, signal),
@@ -28,7 +28,7 @@ export const checkups: Feature<Pick<Host, "node">> = {
     const { group, store, nodeId } = leader;
     const { signal } = group;
     const probe = async () => {
-      const { probeCluster, targetsOf } = await import("./handlers/probe_cluster.ts");
+      const { probeCluster, targetsOf } = await import("./probe_cluster.handlers.ts");
       const targets = targetsOf(store, { ...node.managerState(), selfId: nodeId });
       return (await probeCluster(leader, targets, { signal, measuresDisks: false })).checks;
     };

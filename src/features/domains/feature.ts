@@ -3,15 +3,15 @@ import { Certificate } from "./model/certificate.ts";
 import { methods } from "./core/methods.ts";
 import { makeRoom, settleDomains } from "./core/domains.ts";
 import { addWeb, webReach } from "./core/web_assignments.ts";
-import { OwnProxy } from "./wiring/proxy.ts";
-import { domainTools } from "./wiring/tools.ts";
+import { OwnProxy } from "./proxy.wiring.ts";
+import { domainTools } from "./tools.wiring.ts";
 import { startDomains } from "./leader/leader_domains.ts";
 import { PortWatch } from "./leader/port_watch.ts";
 import { problems } from "./core/problems.ts";
 import { domainRoutes } from "./routes/domains.ts";
 import { checkDomains, checkTakeOver } from "./core/rights.ts";
 import { dashboardRoutes } from "./routes/dashboard.ts";
-import { watchAccess } from "./handlers/enforced_access.ts";
+import { watchAccess } from "./enforced_access.handlers.ts";
 import { beforeLevels, recordLeftOpen } from "./core/left_open.ts";
 
 export const domains: Feature<OwnProxy> = {

@@ -2,11 +2,11 @@ import type { Feature } from "@/src/features/feature.ts";
 import { addFloating, floatingReach } from "./core/members.ts";
 import { methods } from "./core/methods.ts";
 import { problems } from "./core/problems.ts";
-import { watchHolders } from "./leader/holder_watch.ts";
+import { watchHolders } from "./holder_watch.leader.ts";
 import { Floating } from "./model/floating.ts";
-import type { NodeAddresses } from "./node/node_addresses.ts";
-import { floatingRoutes } from "./routes/floating.ts";
-import { addressCalls, openAddresses } from "./wiring/addresses.ts";
+import type { NodeAddresses } from "./node_addresses.node.ts";
+import { floatingRoutes } from "./floating.routes.ts";
+import { addressCalls, openAddresses } from "./addresses.wiring.ts";
 
 export const floating: Feature<NodeAddresses> = {
   name: "floating",

@@ -1,8 +1,8 @@
 import type { Feature } from "@/src/features/feature.ts";
-import { recordHistory } from "./leader/recorder.ts";
+import { recordHistory } from "./recorder.leader.ts";
 import { Happening } from "./model/happening.ts";
-import { historyRoute } from "./routes/history.ts";
-import { statsRoute } from "./routes/stats.ts";
+import { historyRoute } from "./history.routes.ts";
+import { statsRoute } from "./stats.routes.ts";
 import { sight } from "./core/sight.ts";
 
 export const history: Feature = {

@@ -1,9 +1,9 @@
 import type { Feature } from "@/src/features/feature.ts";
-import { stalledJobs } from "./core/listing.ts";
-import { methods } from "./core/methods.ts";
-import { recordStalls } from "./leader/record_stalls.ts";
-import { Stall } from "./model/stall.ts";
-import { jobRoutes } from "./routes/jobs.ts";
+import { stalledJobs } from "./listing.core.ts";
+import { methods } from "./methods.core.ts";
+import { recordStalls } from "./record_stalls.leader.ts";
+import { Stall } from "./stall.model.ts";
+import { jobRoutes } from "./jobs.routes.ts";
 
 export const jobs: Feature = {
   name: "jobs",

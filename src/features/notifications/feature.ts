@@ -3,10 +3,10 @@ import type { Feature } from "@/src/features/feature.ts";
 import type { Host } from "@/src/features/node_part.ts";
 import { methods } from "./core/methods.ts";
 import { problems } from "./core/problems.ts";
-import { Notifier, type Send } from "./leader/notifier.ts";
-import { Channel } from "./model/channel.ts";
-import { LeaderWatch } from "./node/leader_watch.ts";
-import { channelRoutes } from "./routes/channels.ts";
+import { Notifier, type Send } from "./notifier.leader.ts";
+import { Channel } from "./channel.model.ts";
+import { LeaderWatch } from "./leader_watch.node.ts";
+import { channelRoutes } from "./channels.routes.ts";
 
 const send: Send = async (...args) => await (await import("./adapters/send.ts")).send(...args);
 

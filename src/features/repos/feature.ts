@@ -1,11 +1,11 @@
 import type { Feature } from "@/src/features/feature.ts";
-import { Repo } from "./model/repo.ts";
+import { Repo } from "./repo.model.ts";
 import { methods } from "./core/methods.ts";
 import { OwnRepos } from "./wiring/tools.ts";
 import { startRepos } from "./leader/leader_repos.ts";
 import { figures, problems } from "./core/problems.ts";
 import { repoEvent } from "./core/repo_event.ts";
-import { repoRoutes } from "./routes/repos.ts";
+import { repoRoutes } from "./repos.routes.ts";
 import { sight } from "./core/sight.ts";
 
 export const repos: Feature<OwnRepos> = {
@@ -21,7 +21,7 @@ export const repos: Feature<OwnRepos> = {
   liveTables: ["repo"],
   webhooks: {
     "/hooks/:name": async (backend, { name = "" }, request) =>
-      await (await import("./routes/hooks.ts")).heardHook(backend, name, request),
+      await (await import("./hooks.routes.ts")).heardHook(backend, name, request),
   },
   readerJobs: {
     readRepoStack: async (place) =>

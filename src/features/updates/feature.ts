@@ -5,7 +5,7 @@
  */
 import type { NodeCalls } from "@/src/roles/exchange/node_calls.ts";
 import type { Feature } from "@/src/features/feature.ts";
-import { registriesOf } from "./newer_images/adapters/registries.ts";
+import { registriesOf } from "./newer_images/registries.adapters.ts";
 import { forgetJobs, stepJobTimes } from "./safe_update/core/steps.ts";
 import { beginUpdate } from "./safe_update/core/begin_job.ts";
 import { methods } from "./core/methods.ts";
@@ -21,9 +21,9 @@ import { checkTags } from "./newer_images/leader/check_loop.ts";
 import { runUpdates } from "./safe_update/leader/updater.ts";
 import { Tag } from "./newer_images/model/tag.ts";
 import { StackUpdates } from "./job/model/update.ts";
-import { outdatedRoutes } from "./newer_images/routes/outdated.ts";
-import { updateRoutes } from "./safe_update/routes/update_routes.ts";
-import { updateCalls } from "./wiring/node_calls.ts";
+import { outdatedRoutes } from "./newer_images/outdated.routes.ts";
+import { updateRoutes } from "./safe_update/update.routes.ts";
+import { updateCalls } from "./node_calls.wiring.ts";
 import { historyEntriesOfUpdate } from "./core/events.ts";
 import { updateJobs } from "./safe_update/core/running_jobs.ts";
 import { assignClosedApps, nodesOfClosedApps } from "./job/core/closed_networks.ts";

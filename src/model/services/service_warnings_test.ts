@@ -6,7 +6,7 @@ import { scalingOf } from "./scaling.ts";
 import { scheduleOf } from "./schedule.ts";
 import type { ServiceSpec } from "./service_spec.ts";
 import { serviceWarnings } from "./service_warnings.ts";
-import { backupLabels, commandsAt } from "@/src/features/backups/save/model/backup_labels.ts";
+import { backupLabels, commandsAt } from "@/src/features/backups/save/backup_labels.model.ts";
 
 const DATA: Mount = { Type: "volume", Source: "data", Target: "/data" };
 const db = (more: ServiceSpec = {}, container = {}): ServiceSpec => ({

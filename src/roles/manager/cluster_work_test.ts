@@ -9,7 +9,7 @@ import type { FromDispatcher } from "../../model/calls/session.ts";
 import { volumesFingerprint } from "../../model/data/volume.ts";
 import { startClusterWork } from "./cluster_work.ts";
 import type { Writer } from "./writer.ts";
-import { leadVolumes } from "@/src/features/volumes/leader/leader_volumes.ts";
+import { leadVolumes } from "@/src/features/volumes/leader_volumes.leader.ts";
 
 Deno.test("a heartbeat whose fingerprint differs from the stored volumes makes the leader ask the node", async () => {
   const clock = new ManualClock();

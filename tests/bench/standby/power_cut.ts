@@ -1,5 +1,5 @@
 /** Measures the writes that an app loses if its machine dies shortly before the next copy arrives. */
-import type { ClusterStatus, Loss } from "@/src/features/stacks/status/model/app_status.ts";
+import type { ClusterStatus, Loss } from "@/src/features/stacks/status/app_status.model.ts";
 import { type HomeServer, withHomeServer } from "../../lab/support/home_server/home_server.ts";
 import { until } from "../../support/until.ts";
 import type { Pace } from "./copy_cost.ts";

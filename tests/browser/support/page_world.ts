@@ -5,13 +5,13 @@
  */
 import type { Page } from "playwright-core";
 import { realClock, realRandom } from "@/src/adapters/host/real_clock.ts";
-import { OpenIdProvider } from "@/src/features/accounts/adapters/open_id.ts";
+import { OpenIdProvider } from "@/src/features/accounts/open_id.adapters.ts";
 import { createUi } from "@/src/api/ui/app.ts";
 import { type UiRole, UiSessions } from "@/src/api/ui/sessions.ts";
 import type { Backend } from "@/src/api/backend.ts";
 import { answerConnection } from "@/src/base/http/answer.ts";
 import { silentLogger } from "@/src/base/log.ts";
-import { recordHistory } from "@/src/features/history/leader/recorder.ts";
+import { recordHistory } from "@/src/features/history/recorder.leader.ts";
 import type { FoundProject } from "@/src/features/stacks/takeover/model/compose_projects.ts";
 import type { NodeUsage } from "@/src/model/nodes/node_usage.ts";
 import { Transaction } from "@/src/core/store/transaction.ts";

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { reportCommit } from "@/src/features/repos/adapters/commit_status.ts";
 import { checkOut, newestCommit } from "@/src/features/repos/adapters/git.ts";
 import { accessTo } from "@/src/features/repos/core/access.ts";
-import type { RepoSpec } from "@/src/features/repos/model/repo.ts";
+import type { RepoSpec } from "@/src/features/repos/repo.model.ts";
 import { storeWith } from "../../support/problem_state.ts";
 import { withGitea } from "../../support/repos/gitea.ts";
 

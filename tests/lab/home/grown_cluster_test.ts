@@ -1,6 +1,6 @@
 /** An image that only the first machine's engine had reaches the machines that join later. */
 import assert from "node:assert/strict";
-import type { ClusterStatus } from "@/src/features/stacks/status/model/app_status.ts";
+import type { ClusterStatus } from "@/src/features/stacks/status/app_status.model.ts";
 import { until } from "../../support/until.ts";
 import { type HomeServer, PROJECTS, withHomeServer } from "../support/home_server/home_server.ts";
 import { idleService } from "../support/home_server/images.ts";

@@ -1,6 +1,6 @@
 /** What the status says, and what follows, when several machines are off or a router is between. */
 import assert from "node:assert/strict";
-import type { ClusterStatus } from "@/src/features/stacks/status/model/app_status.ts";
+import type { ClusterStatus } from "@/src/features/stacks/status/app_status.model.ts";
 import { SLOW_BOOT_MS } from "@/src/model/data/planned_stop.ts";
 import { until } from "../../support/until.ts";
 import { powerOn } from "../support/home_server/events.ts";

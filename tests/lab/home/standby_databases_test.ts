@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { realClock } from "@/src/adapters/host/real_clock.ts";
 import { sleep } from "@/src/base/clock.ts";
-import type { ClusterStatus } from "@/src/features/stacks/status/model/app_status.ts";
+import type { ClusterStatus } from "@/src/features/stacks/status/app_status.model.ts";
 import { until } from "../../support/until.ts";
 import {
   BANK,

@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import type { Volume } from "@/src/model/data/volume.ts";
-import type { ListedVolume } from "@/src/features/volumes/inventory/model/volume_list.ts";
+import type { ListedVolume } from "@/src/features/volumes/inventory/volume_list.model.ts";
 import { must } from "@/src/adapters/lab_hosts/process.ts";
 import { type FleetLab, withFleetLab } from "../support/fleet_lab.ts";
 import { inContainer } from "../support/in_container.ts";

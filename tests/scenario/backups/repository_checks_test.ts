@@ -4,7 +4,7 @@ import { FleetError } from "@/src/base/errors.ts";
 import { checkProblems } from "@/src/features/backups/checks/core/check_problems.ts";
 import { DAY_MS, nextReadMs, nextShare } from "@/src/features/backups/checks/core/read_rounds.ts";
 import { stackProblems } from "@/src/features/backups/schedules/core/stack_backup_problems.ts";
-import type { Inspection } from "@/src/features/backups/checks/model/check_calls.ts";
+import type { Inspection } from "@/src/features/backups/checks/check_calls.model.ts";
 import type {
   Damage,
   Inventory,

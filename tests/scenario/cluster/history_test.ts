@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { silentLogger } from "@/src/base/log.ts";
 import { MAX_HAPPENINGS, MAX_OF_APP, record } from "@/src/features/history/core/record.ts";
 import { searchHistory } from "@/src/features/history/core/search.ts";
-import { recordHistory } from "@/src/features/history/leader/recorder.ts";
+import { recordHistory } from "@/src/features/history/recorder.leader.ts";
 import type { News } from "@/src/features/history/model/happening.ts";
 import { levelsOf } from "@/src/model/levels.ts";
 import { timeText } from "@/src/model/meta.ts";

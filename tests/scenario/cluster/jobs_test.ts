@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { FleetError } from "@/src/base/errors.ts";
 import type { Transaction } from "@/src/core/store/transaction.ts";
-import { stalledJobs } from "@/src/features/jobs/core/listing.ts";
-import type { CancelOutcome } from "@/src/features/jobs/model/listed_job.ts";
+import { stalledJobs } from "@/src/features/jobs/listing.core.ts";
+import type { CancelOutcome } from "@/src/features/jobs/listed_job.model.ts";
 import { findCauses } from "@/src/features/notifications/core/causes.ts";
 import { heldDeployment } from "@/src/features/updates/job/model/held_deployment.ts";
 import { levelsOf } from "@/src/model/levels.ts";

@@ -7,7 +7,7 @@ import type { RouteParts } from "@/src/api/routes/parts.ts";
 import { pullImage } from "@/src/features/stacks/images/handlers/pull.ts";
 import { newAside } from "@/src/features/volumes/set_aside/adapters/entries.ts";
 import { AsideTimes } from "@/src/features/volumes/receive/adapters/entry_times.ts";
-import { contentOf } from "@/src/features/volumes/content/adapters/data_facts.ts";
+import { contentOf } from "@/src/features/volumes/content/data_facts.adapters.ts";
 import { writableLinks } from "@/src/features/volumes/freeze/adapters/writable_files.ts";
 import { equalFiles } from "@/src/features/volumes/transfer/adapters/local_rsync.ts";
 import { FakeEngine } from "../../support/fake_engine.ts";

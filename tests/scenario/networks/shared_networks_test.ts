@@ -11,7 +11,7 @@ import { noteRemoval } from "@/src/features/stacks/networks/core/share_progress.
 import type {
   FoundNetwork,
   OwnContainer,
-} from "@/src/features/stacks/networks/model/local_network.ts";
+} from "@/src/features/stacks/networks/local_network.model.ts";
 import { moveStandIns } from "@/src/features/backups/save/core/saved_networks.ts";
 import { stateOf } from "@/src/features/backups/save/core/stack_state.ts";
 import { fileWrites, specsToCreate } from "@/src/features/backups/restore/core/state_writes.ts";

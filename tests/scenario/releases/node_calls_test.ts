@@ -5,12 +5,12 @@ import { resultOf } from "@/src/base/http/result_lines.ts";
 import { PROXY_CALLS } from "@/src/features/domains/model/proxy_calls.ts";
 import { FLOATING_CALLS } from "@/src/features/floating/model/floating_calls.ts";
 import { IMAGE_CALLS } from "@/src/features/images/model/image_calls.ts";
-import { STACK_CALLS } from "@/src/features/stacks/model/stack_calls.ts";
+import { STACK_CALLS } from "@/src/features/stacks/stack_calls.model.ts";
 import { UPDATE_CALLS } from "@/src/features/updates/job/model/update_calls.ts";
 import { BACKUP_CALLS, STATE_CALLS } from "@/src/features/backups/repository/model/backup_calls.ts";
-import { CHECK_CALLS } from "@/src/features/backups/checks/model/check_calls.ts";
+import { CHECK_CALLS } from "@/src/features/backups/checks/check_calls.model.ts";
 import { FILE_CALLS } from "@/src/features/backups/files/model/file_calls.ts";
-import { DATA_CALLS } from "@/src/features/volumes/jobs/model/data_calls.ts";
+import { DATA_CALLS } from "@/src/features/volumes/jobs/data_calls.model.ts";
 import { callNode, type NodeLink } from "@/src/model/calls/call_node.ts";
 import { DASHBOARD_CALLS, KERNEL_CALLS, MACHINE_CALLS } from "@/src/model/calls/kernel_calls.ts";
 import { LEASE_CALLS } from "@/src/model/calls/lease_calls.ts";
@@ -24,7 +24,7 @@ import type { OwnAnswers } from "@/src/roles/exchange/node.ts";
 import { answering, type CallContext, serveCalls } from "@/src/roles/exchange/node_calls.ts";
 import { ManualClock } from "../../support/manual_clock.ts";
 import { REPLACE_CALLS } from "@/src/features/volumes/replace/model/replace_calls.ts";
-import { CHECKPOINT_CALLS } from "@/src/features/volumes/checkpoints/model/checkpoint_calls.ts";
+import { CHECKPOINT_CALLS } from "@/src/features/volumes/checkpoints/checkpoint_calls.model.ts";
 
 const CALLS: Readonly<Record<string, NodeCall>> = {
   ...{ ...MACHINE_CALLS, ...KERNEL_CALLS, ...DASHBOARD_CALLS, ...LEASE_CALLS, ...STACK_CALLS },

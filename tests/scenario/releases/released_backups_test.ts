@@ -5,8 +5,8 @@
 import assert from "node:assert/strict";
 import { openBackup } from "@/src/adapters/crypto/backup_file.ts";
 import { must } from "@/src/adapters/lab_hosts/process.ts";
-import { ClusterSnapshots } from "@/src/features/backups/recovery/adapters/cluster_snapshots.ts";
-import { NodeBackups } from "@/src/features/backups/adapters/node_backups.ts";
+import { ClusterSnapshots } from "@/src/features/backups/recovery/cluster_snapshots.adapters.ts";
+import { NodeBackups } from "@/src/features/backups/node_backups.adapters.ts";
 import { recordSeal } from "@/src/features/backups/repository/adapters/record_seal.ts";
 import { snapshotSource } from "@/src/features/backups/restore/adapters/snapshot_source.ts";
 import { recordFrom } from "@/src/features/backups/records/model/stack_backup.ts";

@@ -2,7 +2,7 @@
 import { fromRoot } from "@/scripts/run.ts";
 import { must } from "@/src/adapters/lab_hosts/process.ts";
 import { silentLogger } from "@/src/base/log.ts";
-import { NodeVolumes } from "@/src/features/volumes/node_volumes/adapters/node_volumes.ts";
+import { NodeVolumes } from "@/src/features/volumes/node_volumes/node_volumes.adapters.ts";
 import { OneContainer } from "../../support/backup_node.ts";
 
 /** The releases that have a sample. */

@@ -5,7 +5,7 @@ import { forgetSuperseded } from "@/src/core/orchestrator/superseded.ts";
 import { STACK_LABEL } from "@/src/core/stack/naming.ts";
 import { Transaction } from "@/src/core/store/transaction.ts";
 import { usedImages } from "@/src/features/images/core/catalogue.ts";
-import { stackReconcilers } from "@/src/features/stacks/leader/loops.ts";
+import { stackReconcilers } from "@/src/features/stacks/loops.leader.ts";
 import { MAX_STACK_VERSIONS } from "@/src/features/stacks/records/model/stack.ts";
 import { FLOOR_LEVEL } from "@/src/model/cluster/floor.ts";
 import { unpack } from "@/src/model/project_files/packed_files.ts";

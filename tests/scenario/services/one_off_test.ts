@@ -7,7 +7,7 @@ import type { Backend } from "@/src/api/backend.ts";
 import { chunksOf, writeAll } from "@/src/base/duplex.ts";
 import { frame } from "@/src/base/log_frames.ts";
 import type { StackFile } from "@/src/core/stack/stack_file.ts";
-import { oneOffPlan } from "@/src/features/stacks/one_offs/core/one_off_spec.ts";
+import { oneOffPlan } from "@/src/features/stacks/one_offs/one_off_spec.core.ts";
 import {
   clientOf,
   expire,
@@ -15,8 +15,8 @@ import {
   LEASE_MS,
   oneOffState,
   type Step,
-} from "@/src/features/stacks/one_offs/core/life_cycle.ts";
-import { serveOneOff } from "@/src/features/stacks/one_offs/handlers/attach.ts";
+} from "@/src/features/stacks/one_offs/life_cycle.core.ts";
+import { serveOneOff } from "@/src/features/stacks/one_offs/attach.handlers.ts";
 import { explainDatabaseInUse } from "@/src/features/volumes/guard/core/task_writers.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { Task, TaskStatus } from "@/src/model/tasks/task.ts";

@@ -7,7 +7,7 @@ import {
   MAX_ABORTED_VERSIONS,
   MAX_STACK_VERSIONS,
 } from "@/src/features/stacks/records/model/stack.ts";
-import type { StackVersion } from "@/src/features/stacks/overview/model/listed_stack.ts";
+import type { StackVersion } from "@/src/features/stacks/overview/listed_stack.model.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import { makeTask } from "../../support/make_task.ts";
 import { withContainer, world } from "../access/accounts_world.ts";

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { FleetError } from "@/src/base/errors.ts";
 import { accessMarks } from "@/src/features/domains/core/access_marks.ts";
-import { untilEnforced } from "@/src/features/domains/handlers/enforced_access.ts";
+import { untilEnforced } from "@/src/features/domains/enforced_access.handlers.ts";
 import { wantedWeb } from "@/src/features/domains/core/web_assignments.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import { clusterOf } from "@/src/model/view.ts";

@@ -4,12 +4,12 @@ import { homeStateOf } from "@/src/core/scheduler/homecoming.ts";
 import { sentenceOf } from "@/src/features/history/core/sentence.ts";
 import { homeNews } from "@/src/features/stacks/placement/core/home_news.ts";
 import { startProjectOn } from "@/src/features/stacks/placement/core/home.ts";
-import { listVolumes } from "@/src/features/volumes/listing/core/volume_list.ts";
+import { listVolumes } from "@/src/features/volumes/listing/volume_list.core.ts";
 import {
   describeDataLeftBehind,
   drainMovesOf,
   drainMoveText,
-} from "@/src/features/volumes/listing/model/left_behind.ts";
+} from "@/src/features/volumes/listing/left_behind.model.ts";
 import { withDrainMoves } from "@/src/features/volumes/moves/core/drain_prospects.ts";
 import { ownMoveProblems } from "@/src/features/volumes/moves/core/own_move_problems.ts";
 import { withRestoreResult } from "@/src/features/volumes/jobs/core/restore_results.ts";

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { advance } from "@/src/features/stacks/deploy/core/deployment_step.ts";
 import { Transaction } from "@/src/core/store/transaction.ts";
-import type { DeployRequest } from "@/src/features/stacks/request/model/request.ts";
+import type { DeployRequest } from "@/src/features/stacks/request/request.model.ts";
 import type { Deployment } from "@/src/features/stacks/records/model/stack.ts";
 import { StackWorld } from "../../sim/control/stacks/world.ts";
 import { StartError } from "@/src/core/task/controller.ts";

@@ -1,6 +1,6 @@
 /** The subnet of a takeover in plans and deployments. renumbering_test.ts has the tasks' side. */
 import assert from "node:assert/strict";
-import type { DeployAnswer } from "@/src/features/stacks/request/model/request.ts";
+import type { DeployAnswer } from "@/src/features/stacks/request/request.model.ts";
 import { stateOf } from "@/src/features/backups/save/core/stack_state.ts";
 import { keptSubnetOf } from "@/src/model/networks/kept_subnets.ts";
 import type { IPAMConfig } from "@/src/model/networks/network.ts";

@@ -1,7 +1,7 @@
 /** No deployment starts without its data or beside another writer, and `down` says what it keeps. */
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
-import { listVolumes } from "@/src/features/volumes/listing/core/volume_list.ts";
+import { listVolumes } from "@/src/features/volumes/listing/volume_list.core.ts";
 import { historyEntriesOfData } from "@/src/features/volumes/core/events.ts";
 import { sentenceOf } from "@/src/features/history/core/sentence.ts";
 import type { LostData } from "@/src/features/stacks/data/model/lost_data.ts";

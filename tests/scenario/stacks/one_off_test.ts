@@ -1,7 +1,7 @@
 /** What `fleet compose run` creates. No task runs here: `tests/scenario/services/one_off_test.ts` has the rest. */
 import assert from "node:assert/strict";
 import { stateOf } from "@/src/features/backups/save/core/stack_state.ts";
-import { takeStep } from "@/src/features/stacks/one_offs/core/life_cycle.ts";
+import { takeStep } from "@/src/features/stacks/one_offs/life_cycle.core.ts";
 import { mountsOf } from "@/src/core/stack/convert/unnamed_volumes.ts";
 import { forgetSuperseded } from "@/src/core/orchestrator/superseded.ts";
 import { STACK, World } from "./world.ts";

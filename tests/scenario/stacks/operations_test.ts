@@ -1,7 +1,7 @@
 /** Stop, start, restart and down, with real control loops and agents in virtual time. */
 import assert from "node:assert/strict";
 import { StartError } from "@/src/core/task/controller.ts";
-import type { Operation } from "@/src/features/stacks/operations/model/operation.ts";
+import type { Operation } from "@/src/features/stacks/operations/operation.model.ts";
 import { operate } from "@/ui/operate.ts";
 import { LiveWorld } from "./live_world.ts";
 import { newsOf } from "@/src/features/history/core/news.ts";

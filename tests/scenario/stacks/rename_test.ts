@@ -1,7 +1,7 @@
 /** An app gets another name or folder, and no command or advice costs it its data. */
 import assert from "node:assert/strict";
 import { stackDatasets } from "@/src/features/volumes/inventory/core/stack_data.ts";
-import { listVolumes } from "@/src/features/volumes/listing/core/volume_list.ts";
+import { listVolumes } from "@/src/features/volumes/listing/volume_list.core.ts";
 import type { VolumePlace } from "@/src/model/data/volume.ts";
 import { timeText } from "@/src/model/meta.ts";
 import { World } from "./world.ts";

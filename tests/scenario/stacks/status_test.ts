@@ -8,7 +8,7 @@ import {
   outlookWords,
   stretchWords,
   survivorsText,
-} from "@/src/features/stacks/status/model/words.ts";
+} from "@/src/features/stacks/status/words.model.ts";
 import { problems } from "@/src/features/volumes/core/problems.ts";
 import type { CopyCost, Volume, VolumePolicy } from "@/src/model/data/volume.ts";
 import { IMAGE_REGISTRY } from "@/src/model/images/cluster_image.ts";

@@ -16,7 +16,7 @@ import type { Host } from "@/src/features/node_part.ts";
 import { OwnRepos } from "@/src/features/repos/wiring/tools.ts";
 import { advance } from "@/src/features/stacks/deploy/core/deployment_step.ts";
 import { historyOf } from "@/src/features/stacks/versions/core/history.ts";
-import type { DeployAnswer, DeployRequest } from "@/src/features/stacks/request/model/request.ts";
+import type { DeployAnswer, DeployRequest } from "@/src/features/stacks/request/request.model.ts";
 import type { DetachedMount } from "@/src/features/stacks/project_files/model/stale_files.ts";
 import type { PlainUser } from "@/src/model/data/plain_user.ts";
 import { DATA_LEVEL, type NodeData } from "@/src/model/data/volume.ts";
@@ -30,7 +30,7 @@ import { FEATURES } from "@/src/wiring/features.ts";
 import { decodeChanges, encodeChanges } from "../../support/codec.ts";
 import { api } from "../cluster_api.ts";
 import { FakeImages } from "./fake_images.ts";
-import { findProjects } from "@/src/features/stacks/takeover/adapters/compose_projects.ts";
+import { findProjects } from "@/src/features/stacks/takeover/compose_projects.adapters.ts";
 import { FakeEngine } from "../../support/fake_engine.ts";
 import {
   advanceOperations,

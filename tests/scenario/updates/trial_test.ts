@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { FleetError } from "@/src/base/errors.ts";
 import { stateOf } from "@/src/core/orchestrator/service_state.ts";
-import { findingsOf } from "@/src/features/stacks/verdict/model/deployment_findings.ts";
+import { findingsOf } from "@/src/features/stacks/verdict/deployment_findings.model.ts";
 import { lastResult } from "@/src/features/updates/safe_update/core/update_status.ts";
 import { resultText } from "@/src/features/updates/job/model/update_texts.ts";
 import { timeText } from "@/src/model/meta.ts";

@@ -22,7 +22,7 @@ import { FakeDisk } from "../../support/fake_disk.ts";
 import { ManualClock } from "../../support/manual_clock.ts";
 import { api } from "../cluster_api.ts";
 import { JobWatch } from "@/src/roles/manager/job_watch.ts";
-import { recordStalls } from "@/src/features/jobs/leader/record_stalls.ts";
+import { recordStalls } from "@/src/features/jobs/record_stalls.leader.ts";
 import { advanceOperations } from "@/src/features/stacks/operations/core/records.ts";
 
 /** Each version of the app is a digit. 2 and 3 work, 5 never listens, 7 answers 500, and 8 and 9 crash. */

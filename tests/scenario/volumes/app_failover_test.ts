@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { waitsForData } from "@/src/core/data/waits/reasons.ts";
 import { nextTaskOf } from "@/src/core/data/location/task_data.ts";
 import { failoverPlans } from "@/src/features/volumes/standby/core/failover_plans.ts";
-import { listVolumes } from "@/src/features/volumes/listing/core/volume_list.ts";
-import { describeDataLeftBehind } from "@/src/features/volumes/listing/model/left_behind.ts";
+import { listVolumes } from "@/src/features/volumes/listing/volume_list.core.ts";
+import { describeDataLeftBehind } from "@/src/features/volumes/listing/left_behind.model.ts";
 import { sentenceOf } from "@/src/model/tasks/wait.ts";
 import { SHOP, stackDataWorld } from "./stack_data_world.ts";
 

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { DEPENDS_LABEL } from "@/src/model/services/dependencies.ts";
 import { HEALTH_MESSAGES } from "@/src/model/tasks/task_health.ts";
 import { DataCluster } from "../../support/data_cluster.ts";
-import { type JobLink, whenUnused } from "@/src/features/volumes/jobs/calls/job_link.ts";
+import { type JobLink, whenUnused } from "@/src/features/volumes/jobs/job_link.calls.ts";
 import { AsyncTime } from "../../sim/control/async_time.ts";
 
 const needs = (name: string) => ({ Labels: { [DEPENDS_LABEL]: `${name}=service_healthy` } });

@@ -6,7 +6,7 @@ import { silentLogger } from "@/src/base/log.ts";
 import { Moments } from "@/src/features/backups/save/adapters/shared_moment.ts";
 import { VolumeBackups } from "@/src/features/backups/leader/run_jobs.ts";
 import { VolumeMoves } from "@/src/features/volumes/moves/leader/run_moves.ts";
-import { VolumeWork } from "@/src/features/volumes/jobs/leader/volume_work.ts";
+import { VolumeWork } from "@/src/features/volumes/jobs/volume_work.leader.ts";
 import {
   PIECE_CHARS,
   type StackBackup,
@@ -24,7 +24,7 @@ import { ManualClock } from "../../support/manual_clock.ts";
 import { api } from "../cluster_api.ts";
 import { fakeSeal } from "../../support/fake_seal.ts";
 import { JobWatch } from "@/src/roles/manager/job_watch.ts";
-import { recordStalls } from "@/src/features/jobs/leader/record_stalls.ts";
+import { recordStalls } from "@/src/features/jobs/record_stalls.leader.ts";
 import { RepositoryChecks } from "@/src/features/backups/checks/leader/run_checks.ts";
 import { readProject } from "@/src/core/stack/load/pasted_project.ts";
 

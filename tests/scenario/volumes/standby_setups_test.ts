@@ -5,7 +5,7 @@ import { failoverPlan } from "@/src/features/volumes/standby/core/failover_plans
 import { dueCopies } from "@/src/features/volumes/standby/core/due_copies.ts";
 import { splitByApp } from "@/src/features/volumes/standby/leader/adopt_copies.ts";
 import type { ControlContext } from "@/src/core/control/context.ts";
-import { checkpoints } from "@/src/features/volumes/checkpoints/core/checkpoint_records.ts";
+import { checkpoints } from "@/src/features/volumes/checkpoints/checkpoint_records.core.ts";
 import { dataAdvice } from "@/src/model/data/data_waits.ts";
 import { RULES_LABEL } from "@/src/model/stacks/compose_labels.ts";
 import { standbyState } from "@/src/core/data/standby/standby_state.ts";

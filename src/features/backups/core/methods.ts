@@ -38,7 +38,7 @@ import {
   requestCheck,
 } from "../checks/core/check_records.ts";
 import type { Inventory, RepositoryCheck } from "../records/model/repository_check.ts";
-import type { StackPart } from "@/src/features/volumes/jobs/model/stack_data.ts";
+import type { StackPart } from "@/src/features/volumes/jobs/stack_data.model.ts";
 
 interface Methods {
   /** Sets the repository for backups of volumes. */

@@ -7,8 +7,8 @@ import type { CallProgress } from "@/src/model/calls/node_call.ts";
 import { repositoryAccess } from "../repository/core/repository_access.ts";
 import { BACKUP_CALLS } from "../repository/model/backup_calls.ts";
 import type { VolumeJob } from "@/src/model/data/volume_backup.ts";
-import { retrying } from "@/src/features/volumes/jobs/calls/job_link.ts";
-import type { JobRun } from "../jobs/leader/job_run.ts";
+import { retrying } from "@/src/features/volumes/jobs/job_link.calls.ts";
+import type { JobRun } from "../jobs/job_run.leader.ts";
 
 /** The least time between two writes of the job's progress. */
 const PROGRESS_MS = 2_000;

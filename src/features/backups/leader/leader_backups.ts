@@ -3,9 +3,9 @@ import type { Leader } from "@/src/roles/manager/cluster_work.ts";
 import { VolumeBackups } from "./run_jobs.ts";
 import { StateBackups } from "../recovery/leader/state_backups.ts";
 import type { StateSource } from "../recovery/leader/save_state.ts";
-import { VolumeWork } from "@/src/features/volumes/jobs/leader/volume_work.ts";
+import { VolumeWork } from "@/src/features/volumes/jobs/volume_work.leader.ts";
 import { RepositoryChecks } from "../checks/leader/run_checks.ts";
-import type { StackTools } from "../jobs/leader/job_run.ts";
+import type { StackTools } from "../jobs/job_run.leader.ts";
 
 /**
  * @param source provides the cluster's own state for its backups. Without it, the state is not

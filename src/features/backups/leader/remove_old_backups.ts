@@ -7,9 +7,9 @@ import type { ArgsOf } from "@/src/model/calls/node_call.ts";
 import { backedUp, planOf } from "../schedules/core/stack_schedules.ts";
 import { timeMs } from "@/src/model/meta.ts";
 import { BACKUP_CALLS } from "../repository/model/backup_calls.ts";
-import { retrying } from "@/src/features/volumes/jobs/calls/job_link.ts";
+import { retrying } from "@/src/features/volumes/jobs/job_link.calls.ts";
 import { removingBackups } from "../checks/leader/removed_backups.ts";
-import { hostsOf, type JobRun } from "../jobs/leader/job_run.ts";
+import { hostsOf, type JobRun } from "../jobs/job_run.leader.ts";
 import { currentCheck } from "../records/model/repository_check.ts";
 import type { BackupRepository } from "@/src/model/data/volume_backup.ts";
 

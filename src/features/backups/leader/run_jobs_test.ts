@@ -19,7 +19,7 @@ import { VolumeBackups } from "./run_jobs.ts";
 import {
   type LeaderVolumesOptions,
   VolumeWork,
-} from "@/src/features/volumes/jobs/leader/volume_work.ts";
+} from "@/src/features/volumes/jobs/volume_work.leader.ts";
 import { decodeChanges, encodeChanges } from "@/tests/support/codec.ts";
 import { FEATURES } from "@/src/wiring/features.ts";
 import { Faults } from "@/src/base/faults.ts";

@@ -5,13 +5,13 @@
  */
 import { factsOf, FleetError, messageOf } from "@/src/base/errors.ts";
 import type { VolumeJob } from "@/src/model/data/volume_backup.ts";
-import { followDisk } from "../repository/leader/follow_disk.ts";
-import type { JobRun } from "../jobs/leader/job_run.ts";
+import { followDisk } from "../repository/follow_disk.leader.ts";
+import type { JobRun } from "../jobs/job_run.leader.ts";
 import { backUpStack } from "../save/leader/stack_backups.ts";
 import { restoreStack } from "../restore/leader/stack_restores.ts";
 import { backUpVolume } from "../save/leader/volume_backups.ts";
 import { restoreVolume } from "../restore/leader/volume_restores.ts";
-import type { VolumeWork } from "@/src/features/volumes/jobs/leader/volume_work.ts";
+import type { VolumeWork } from "@/src/features/volumes/jobs/volume_work.leader.ts";
 import { checkSnapshot } from "./check_snapshot.ts";
 import type { TidyRequest } from "./remove_old_backups.ts";
 

@@ -14,7 +14,7 @@ import { DASHBOARD_CALLS } from "@/src/model/calls/kernel_calls.ts";
 import { nodeName } from "@/src/model/nodes/node.ts";
 import { dashboardDomain } from "../model/listed_domain.ts";
 import { DASHBOARD_SERVICE } from "../core/web_assignments.ts";
-import { checkConfirmed, watchAccess } from "../handlers/enforced_access.ts";
+import { checkConfirmed, watchAccess } from "../enforced_access.handlers.ts";
 
 /** The routes of `fleet ui status`, `enable` and `disable`. */
 export const dashboardRoutes: readonly Route[] = [

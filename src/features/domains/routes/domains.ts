@@ -12,7 +12,7 @@ import { read } from "@/src/api/routes/read.ts";
 import { type Route, route } from "@/src/api/routes/route.ts";
 import { PROXY_CALLS } from "../model/proxy_calls.ts";
 import { DASHBOARD_SERVICE } from "../core/web_assignments.ts";
-import { checkConfirmed, watchAccess } from "../handlers/enforced_access.ts";
+import { checkConfirmed, watchAccess } from "../enforced_access.handlers.ts";
 import { servedRoute } from "./served.ts";
 import { seenBy, withoutHiddenNames } from "@/src/api/sight/narrowed_view.ts";
 import type { Person } from "@/src/model/access/person.ts";

@@ -1,5 +1,5 @@
 /** What the apps and nodes use now. CPU is in billionths of a CPU, and all else in bytes. */
-import type { ListedVolume } from "@/src/features/volumes/inventory/model/volume_list.ts";
+import type { ListedVolume } from "@/src/features/volumes/inventory/volume_list.model.ts";
 
 export interface Used {
   readonly Cpu: number;

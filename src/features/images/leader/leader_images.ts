@@ -39,7 +39,7 @@ import { ImageCopies } from "./copies.ts";
 import { EarlyCopies } from "./early_copies.ts";
 import { isDigest, storedAs } from "@/src/model/images/cluster_image.ts";
 import type { Leader } from "@/src/roles/manager/cluster_work.ts";
-import { maybeStoreFromEngine } from "../calls/store_from_engine.ts";
+import { maybeStoreFromEngine } from "../store_from_engine.calls.ts";
 
 /**
  * A file is sent in messages of this size. Each message fits into one frame, so the receiver does

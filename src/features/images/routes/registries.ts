@@ -2,7 +2,7 @@ import { type Infer, obj, opt, str } from "@/src/model/json.ts";
 import { clusterOf } from "@/src/model/view.ts";
 import { type EngineFetch, targetOf } from "@/src/api/engine_fetch.ts";
 import { read } from "@/src/api/routes/read.ts";
-import { checkHelper } from "../calls/credential_helper.ts";
+import { checkHelper } from "../credential_helper.calls.ts";
 import { askWithLogins, lookupLogins } from "@/src/api/routes/services/lookup_logins.ts";
 import { type Route, route } from "@/src/api/routes/route.ts";
 import { looseBoolean } from "@/src/api/routes/query.ts";

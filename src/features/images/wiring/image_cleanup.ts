@@ -10,7 +10,7 @@ import { sleep, untilBeat } from "@/src/base/clock.ts";
 import { messageOf } from "@/src/base/errors.ts";
 import { Group } from "@/src/base/group.ts";
 import type { Logger } from "@/src/base/log.ts";
-import type { NodeImages } from "../node/node_images.ts";
+import type { NodeImages } from "../node_images.node.ts";
 
 /** The free share of a disk below which even new files without an image are deleted. */
 const NEARLY_FULL = 0.05;

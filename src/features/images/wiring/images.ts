@@ -18,7 +18,7 @@ import { isImageReference } from "@/src/model/images/image_reference.ts";
 import { LOOKUP_MS } from "@/src/model/images/pinned_image.ts";
 import { loginInHeader, registryOf } from "@/src/model/images/registry_login.ts";
 import { FleetError, kindOf, messageOf } from "@/src/base/errors.ts";
-import { NodeImages } from "../node/node_images.ts";
+import { NodeImages } from "../node_images.node.ts";
 import { ImageCleanup } from "./image_cleanup.ts";
 import { ownCommand } from "@/src/wiring/own_command.ts";
 import { clusterImage, IMAGE_REGISTRY, isDigest } from "@/src/model/images/cluster_image.ts";

@@ -6,7 +6,7 @@ import { abortable } from "@/src/base/abortable.ts";
 import { messageOf } from "@/src/base/errors.ts";
 import { recipientsOf } from "../core/check_spec.ts";
 import type { Message, Refusal } from "../core/message.ts";
-import type { ChannelSpec } from "../model/channel.ts";
+import type { ChannelSpec } from "../channel.model.ts";
 
 /** By nodemailer's error code. */
 const REFUSED: Readonly<Record<string, string>> = {

@@ -7,7 +7,7 @@ import { needing } from "@/tests/support/needs.ts";
 import { selfSigned } from "@/tests/support/self_signed.ts";
 import { messageFor } from "../core/message.ts";
 import { testNews } from "../core/outbox.ts";
-import type { ChannelSpec } from "../model/channel.ts";
+import type { ChannelSpec } from "../channel.model.ts";
 import { greetingName } from "./mail.ts";
 import { send } from "./send.ts";
 

@@ -2,8 +2,8 @@
 import { Buffer } from "node:buffer";
 import { createHmac } from "node:crypto";
 import { type Message, shortened } from "../core/message.ts";
-import type { ChannelSpec } from "../model/channel.ts";
-import type { ChannelKind } from "../model/kinds.ts";
+import type { ChannelSpec } from "../channel.model.ts";
+import type { ChannelKind } from "../kinds.model.ts";
 
 const TELEGRAM = "https://api.telegram.org";
 /** ntfy turns a longer message into an attachment. */

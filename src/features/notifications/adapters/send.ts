@@ -3,7 +3,7 @@ import { fetchOutside } from "@/src/adapters/outgoing/fetch_outside.ts";
 import { messageOf } from "@/src/base/errors.ts";
 import { readText } from "@/src/base/read_text.ts";
 import type { Message, Refusal } from "../core/message.ts";
-import type { ChannelSpec } from "../model/channel.ts";
+import type { ChannelSpec } from "../channel.model.ts";
 import { REQUESTS } from "./requests.ts";
 
 const TIMEOUT_MS = 20_000;

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { createHmac } from "node:crypto";
 import { messageFor } from "../core/message.ts";
 import { testNews } from "../core/outbox.ts";
-import type { ChannelSpec, News } from "../model/channel.ts";
+import type { ChannelSpec, News } from "../channel.model.ts";
 import { send } from "./send.ts";
 
 const MARKUP = "@everyone <!channel> <@U1> ``` [click](http://a.test) @ann";

@@ -5,7 +5,7 @@ import { causeText, eventOf, hasOutage, namesText, plainCause } from "@/src/mode
 import type { AppVerdict } from "@/src/model/app_verdict.ts";
 import type { Problem } from "@/src/model/problem.ts";
 import type { View } from "@/src/model/view.ts";
-import type { Cause, News } from "../model/channel.ts";
+import type { Cause, News } from "../channel.model.ts";
 import { alertOf } from "./alert.ts";
 import { shortened } from "./message.ts";
 

@@ -1,6 +1,6 @@
 import { FleetError } from "@/src/base/errors.ts";
-import type { ChannelSpec } from "../model/channel.ts";
-import { FORMS, SETTINGS } from "../model/kinds.ts";
+import type { ChannelSpec } from "../channel.model.ts";
+import { FORMS, SETTINGS } from "../kinds.model.ts";
 
 const MAX_SETTING_CHARS = 2_000;
 const MAILBOX = /^[^\s@<>,;"]+@[^\s@<>,;"]+$/;

@@ -2,7 +2,7 @@ import { DOCTOR, stepText } from "@/src/model/app_words.ts";
 import { minuteText } from "@/src/model/meta.ts";
 import { nodeName } from "@/src/model/nodes/node.ts";
 import type { View } from "@/src/model/view.ts";
-import type { News } from "../model/channel.ts";
+import type { News } from "../channel.model.ts";
 
 /** With its title and last lines, a message stays below Discord's 2,000 characters. */
 const MAX_BODY_CHARS = 1_550;

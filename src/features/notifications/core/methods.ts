@@ -2,7 +2,7 @@ import { FleetError } from "@/src/base/errors.ts";
 import type { Handlers } from "@/src/core/control/feature.ts";
 import { checkFloor } from "@/src/model/cluster/floor.ts";
 import type { View } from "@/src/model/view.ts";
-import type { Channel, ChannelSpec } from "../model/channel.ts";
+import type { Channel, ChannelSpec } from "../channel.model.ts";
 import { checkSpec } from "./check_spec.ts";
 
 const MAX_CHANNELS = 20;

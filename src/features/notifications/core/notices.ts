@@ -4,7 +4,7 @@ import type { WatchedFeature } from "@/src/core/problems/list.ts";
 import { managerBelowFloor } from "@/src/model/cluster/floor.ts";
 import { timeMs, timeText } from "@/src/model/meta.ts";
 import type { View } from "@/src/model/view.ts";
-import type { Channel, News } from "../model/channel.ts";
+import type { Channel, News } from "../channel.model.ts";
 import { shortened } from "./message.ts";
 
 const EVERY_MS = 86_400_000;

@@ -1,6 +1,6 @@
 import { action, type Check, fine } from "@/src/model/problem.ts";
 import type { View } from "@/src/model/view.ts";
-import type { Channel } from "../model/channel.ts";
+import type { Channel } from "../channel.model.ts";
 
 export const subjectOf = ({ Spec }: Channel): string => `channel ${Spec.Name}`;
 

@@ -1,4 +1,4 @@
-import type { Cause } from "../model/channel.ts";
+import type { Cause } from "../channel.model.ts";
 import { type Described, type Findings, isCrash } from "./causes.ts";
 
 /** A cause is reported once it is this old, so a single restart of a task or agent is no news. */

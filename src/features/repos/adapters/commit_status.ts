@@ -1,7 +1,7 @@
 import { fetchOutside, type OutsideRequest } from "@/src/adapters/outgoing/fetch_outside.ts";
 import { FleetError, messageOf } from "@/src/base/errors.ts";
 import { webAddressOf } from "../core/addresses.ts";
-import { isOverSsh, type RepoSpec } from "../model/repo.ts";
+import { isOverSsh, type RepoSpec } from "../repo.model.ts";
 
 const TIMEOUT_MS = 30_000;
 const MAX_TEXT = 140;

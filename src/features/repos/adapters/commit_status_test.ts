@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { reportCommit } from "./commit_status.ts";
 import { createWebCertificate } from "@/src/adapters/crypto/web_certificate.ts";
-import type { RepoSpec } from "../model/repo.ts";
+import type { RepoSpec } from "../repo.model.ts";
 import { newestCommit } from "./git.ts";
 import { needing } from "@/tests/support/needs.ts";
 

@@ -1,6 +1,6 @@
 import { FleetError } from "@/src/base/errors.ts";
 import { highestTag } from "../core/tags.ts";
-import type { RepoAccess, RepoHead } from "../model/repo.ts";
+import type { RepoAccess, RepoHead } from "../repo.model.ts";
 import { withKeys } from "./git_login.ts";
 import { git, type Variables } from "./run_git.ts";
 import { fillSubmodules } from "./submodules.ts";

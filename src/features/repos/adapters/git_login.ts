@@ -1,7 +1,7 @@
 import { machineBundles } from "@/src/adapters/outgoing/self_signed.ts";
 import { quoted } from "@/src/base/shell_words.ts";
 import { webAddressOf } from "../core/addresses.ts";
-import { isOverSsh, type RepoAccess } from "../model/repo.ts";
+import { isOverSsh, type RepoAccess } from "../repo.model.ts";
 import type { Variables } from "./run_git.ts";
 
 const CONNECT_S = 15;

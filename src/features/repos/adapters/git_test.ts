@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { GitServer } from "@/tests/support/repos/git_server.ts";
 import { SERVICE_UMASK } from "@/src/base/service_settings.ts";
-import type { RepoAccess } from "../model/repo.ts";
+import type { RepoAccess } from "../repo.model.ts";
 import { must } from "@/src/adapters/lab_hosts/process.ts";
 import { checkOut, newestCommit } from "./git.ts";
 import { needing } from "@/tests/support/needs.ts";

@@ -1,4 +1,4 @@
-import type { FoundStacks } from "../model/repo.ts";
+import type { FoundStacks } from "../repo.model.ts";
 
 const COMPOSE_FILE = /^(docker-)?compose\.ya?ml$|^docker-stack\.yml$/;
 

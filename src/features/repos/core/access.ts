@@ -1,6 +1,6 @@
 import { clusterOf, type View } from "@/src/model/view.ts";
 import { isPublicHost, NO_AUTHORITY } from "@/src/features/domains/model/certificate.ts";
-import { type Repo, type RepoAccess, type RepoSecret, repoSecretName } from "../model/repo.ts";
+import { type Repo, type RepoAccess, type RepoSecret, repoSecretName } from "../repo.model.ts";
 import { webAddressOf } from "./addresses.ts";
 
 /** @throws FleetError invalid if the repository's address has no valid host */

@@ -1,5 +1,5 @@
 import { FleetError } from "@/src/base/errors.ts";
-import { checkRepoUrl, isOverSsh } from "../model/repo.ts";
+import { checkRepoUrl, isOverSsh } from "../repo.model.ts";
 
 /** Splits an address after `https://host/`, `ssh://git@host:22/` or `git@host:`. */
 function split(url: string): [server: string, path: string] {

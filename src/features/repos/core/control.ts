@@ -12,8 +12,8 @@ import {
   repoSecretName,
   type RepoSpec,
   type RepoStack,
-} from "../model/repo.ts";
-import { shortCommit } from "../model/repo_state.ts";
+} from "../repo.model.ts";
+import { shortCommit } from "../repo_state.model.ts";
 import { checkData } from "@/src/core/control/file_objects.ts";
 import type { ControlContext } from "@/src/core/control/context.ts";
 import { find } from "@/src/core/control/lookup.ts";

@@ -1,5 +1,5 @@
 import type { Handlers } from "@/src/core/control/feature.ts";
-import type { Repo, RepoSecret, RepoSpec, RepoStack } from "../model/repo.ts";
+import type { Repo, RepoSecret, RepoSpec, RepoStack } from "../repo.model.ts";
 import { createRepo, lookAtRepo, recordLook, removeRepo, updateRepo } from "./control.ts";
 
 interface Methods {

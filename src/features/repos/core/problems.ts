@@ -1,4 +1,4 @@
-import { type Repo, type RepoTrouble, repoTroubles } from "../model/repo.ts";
+import { type Repo, type RepoTrouble, repoTroubles } from "../repo.model.ts";
 import { shellWord } from "@/src/base/shell_words.ts";
 import { timeMs } from "@/src/model/meta.ts";
 import type { View } from "@/src/model/view.ts";

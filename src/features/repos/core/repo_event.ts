@@ -1,5 +1,5 @@
 import { timeMs } from "@/src/model/meta.ts";
-import { shortCommit } from "../model/repo_state.ts";
+import { shortCommit } from "../repo_state.model.ts";
 import type { Applied, ChangeEvent } from "@/src/model/view.ts";
 
 /**

@@ -1,8 +1,8 @@
 import type {
   StackDetails,
   StackVersion,
-} from "@/src/features/stacks/overview/model/listed_stack.ts";
-import type { RepoSpec } from "../model/repo.ts";
+} from "@/src/features/stacks/overview/listed_stack.model.ts";
+import type { RepoSpec } from "../repo.model.ts";
 
 type Known = Pick<StackDetails, "Rules" | "Services" | "Data"> & {
   readonly Versions: readonly Pick<StackVersion, "Result">[];

@@ -1,6 +1,6 @@
 /** The loop that checks one Git repository, and begins a round of deployments for each new commit. */
 import { kindOf, messageOf } from "@/src/base/errors.ts";
-import type { Repo, RepoHead, RepoStack } from "../model/repo.ts";
+import type { Repo, RepoHead, RepoStack } from "../repo.model.ts";
 import { accessTo } from "../core/access.ts";
 import { RepoRound } from "./round.ts";
 import { isRunning, type LeaderReposOptions, passes, type RepoJob } from "./tools.ts";

@@ -8,7 +8,7 @@ import type { ControlArgs, ControlMethod, ControlResult } from "@/src/core/contr
 import { perform } from "@/src/core/control/perform.ts";
 import { MemoryStore } from "@/src/core/store/memory_store.ts";
 import { Transaction } from "@/src/core/store/transaction.ts";
-import type { RepoSpec } from "../model/repo.ts";
+import type { RepoSpec } from "../repo.model.ts";
 import { startRepos } from "./leader_repos.ts";
 import type { RepoTools } from "./tools.ts";
 import { decodeChanges, encodeChanges } from "@/tests/support/codec.ts";

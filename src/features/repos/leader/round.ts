@@ -8,7 +8,7 @@ import {
   type Repo,
   type RepoAccess,
   type RepoStack,
-} from "../model/repo.ts";
+} from "../repo.model.ts";
 import {
   type CommitResult,
   foreignService,

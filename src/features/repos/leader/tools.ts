@@ -1,7 +1,7 @@
 import { kindOf } from "@/src/base/errors.ts";
 import type { MemoryStore } from "@/src/core/store/memory_store.ts";
 import { STACK_LABEL } from "@/src/core/stack/naming.ts";
-import type { FoundStack, FoundStacks, Repo, RepoAccess, RepoHead } from "../model/repo.ts";
+import type { FoundStack, FoundStacks, Repo, RepoAccess, RepoHead } from "../repo.model.ts";
 import type { Service } from "@/src/model/services/service.ts";
 import { REPO_LABEL } from "@/src/model/stacks/repo_names.ts";
 import type { Leader } from "@/src/roles/manager/cluster_work.ts";

@@ -1,5 +1,5 @@
-import type { Repo } from "../model/repo.ts";
-import { shortCommit } from "../model/repo_state.ts";
+import type { Repo } from "../repo.model.ts";
+import { shortCommit } from "../repo_state.model.ts";
 
 /** After this many leaders have ended during a commit's deployment, the commit may be the cause. */
 const MAX_TRIES = 3;

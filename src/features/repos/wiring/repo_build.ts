@@ -9,7 +9,7 @@ import type { RepoFiles } from "../adapters/repo_files.ts";
 import type { FileEntry } from "@/src/core/stack/stack_file.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import type { BuildLog } from "@/src/core/stack/build/build_log.ts";
-import type { BuiltImages } from "@/src/features/stacks/request/model/request.ts";
+import type { BuiltImages } from "@/src/features/stacks/request/request.model.ts";
 import type { Host } from "@/src/features/node_part.ts";
 import type { BuildContext } from "@/src/features/stacks/build/client/build_context.ts";
 import type { ReadRepoStack } from "./repo_stack.ts";

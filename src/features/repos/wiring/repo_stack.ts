@@ -16,7 +16,7 @@ import type { Rules } from "@/src/core/stack/rules.ts";
 import { withContexts } from "@/src/core/stack/build/build_order.ts";
 import type { ServiceEntry, StackFile } from "@/src/core/stack/stack_file.ts";
 import { withoutValues } from "@/src/core/stack/yaml/without_values.ts";
-import type { FoundStack } from "../model/repo.ts";
+import type { FoundStack } from "../repo.model.ts";
 
 export interface RepoStackPlace {
   /** The real path of the checkout. */

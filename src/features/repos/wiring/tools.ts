@@ -5,9 +5,9 @@ import { BuildOutput } from "../adapters/builds.ts";
 import { RepoFiles } from "../adapters/repo_files.ts";
 import { FleetError, kindOf, messageOf } from "@/src/base/errors.ts";
 import { withoutValues } from "@/src/core/stack/yaml/without_values.ts";
-import type { FoundStacks, Repo, RepoAccess } from "../model/repo.ts";
+import type { FoundStacks, Repo, RepoAccess } from "../repo.model.ts";
 import { rulesFor } from "../core/rules.ts";
-import { shortCommit } from "../model/repo_state.ts";
+import { shortCommit } from "../repo_state.model.ts";
 import { passes, type RepoJob, type RepoTools } from "../leader/tools.ts";
 import { fileReader } from "@/src/wiring/file_reader.ts";
 import type { Host } from "@/src/features/node_part.ts";
@@ -20,8 +20,8 @@ import {
   stackDetails,
   submit,
   updateSource,
-} from "@/src/features/stacks/deploy/client/deployments.ts";
-import type { DeployAnswer } from "@/src/features/stacks/request/model/request.ts";
+} from "@/src/features/stacks/deploy/deployments.client.ts";
+import type { DeployAnswer } from "@/src/features/stacks/request/request.model.ts";
 import { stackService } from "@/src/model/stacks/compose_labels.ts";
 import { resultText } from "@/src/features/updates/job/model/update_texts.ts";
 import { untilEnded } from "@/src/client/until_ended.ts";

@@ -20,10 +20,10 @@ import type {
   VolumeMove,
 } from "@/src/model/data/volume.ts";
 import { moveStack } from "../moves/core/stack_moves.ts";
-import { recordAside } from "../set_aside/core/records.ts";
+import { recordAside } from "../set_aside/records.core.ts";
 import { beginFailover, endFailover } from "../standby/core/failover_records.ts";
 import { correctCopies, planCopies, recordCopy } from "../standby/core/copy_records.ts";
-import type { CopyStates } from "../jobs/model/data_calls.ts";
+import type { CopyStates } from "../jobs/data_calls.model.ts";
 import {
   endLoss,
   recordDoubt,
@@ -38,7 +38,7 @@ import { findVolume, forgetVolume } from "../inventory/core/volume_records.ts";
 import { cancelling, type CancelMethod } from "@/src/core/control/jobs.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";
-import type { StackMoveAnswer } from "../moves/model/stack_move.ts";
+import type { StackMoveAnswer } from "../moves/stack_move.model.ts";
 
 interface Methods {
   /** Records which volumes and folders a node has. */

@@ -2,10 +2,10 @@
  * The problems of single volumes, for `fleet doctor` and the dashboard: tasks without their data,
  * late standby copies, and a policy that lets tasks start without their data.
  */
-import type { ListedVolume } from "../inventory/model/volume_list.ts";
+import type { ListedVolume } from "../inventory/volume_list.model.ts";
 import { failoverProblems } from "../standby/core/failover_problems.ts";
 import { copyLossProblems } from "../standby/core/loss_problems.ts";
-import { listVolumes } from "../listing/core/volume_list.ts";
+import { listVolumes } from "../listing/volume_list.core.ts";
 import { dataFlaw } from "@/src/core/data/waits/data_flaws.ts";
 import { shellWord } from "@/src/base/shell_words.ts";
 import { humanDuration } from "@/src/base/duration.ts";

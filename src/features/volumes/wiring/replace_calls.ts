@@ -4,7 +4,7 @@
  */
 import { type NodeCalls, serveCalls } from "@/src/roles/exchange/node_calls.ts";
 import type { DataGuard } from "../guard/node/data_guard.ts";
-import { replaceStep, type Sources } from "../adapters/request_sources.ts";
+import { replaceStep, type Sources } from "../request_sources.adapters.ts";
 import type { ReplaceRequest, ReplaceStep } from "../replace/model/replacement.ts";
 import { REPLACE_CALLS } from "../replace/model/replace_calls.ts";
 

@@ -1,6 +1,6 @@
 /** Three managers with the apps of `apps.ts`, a floating address, a customer, and their owner. */
 import assert from "node:assert/strict";
-import type { AppStatus, ClusterStatus } from "@/src/features/stacks/status/model/app_status.ts";
+import type { AppStatus, ClusterStatus } from "@/src/features/stacks/status/app_status.model.ts";
 import { messageOf } from "@/src/base/errors.ts";
 import { until } from "../../../support/until.ts";
 import type { Loss } from "../databases/ledger.ts";

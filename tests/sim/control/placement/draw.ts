@@ -1,6 +1,6 @@
 /** Draws a project, a machine with all that it needs, and other machines that lack some of it. */
 import { randomInt, SeededRandom } from "@/src/base/random.ts";
-import type { DeployRequest } from "@/src/features/stacks/request/model/request.ts";
+import type { DeployRequest } from "@/src/features/stacks/request/request.model.ts";
 
 export const PROJECT = "/home/me/app";
 const DEVICES = ["/dev/dri", "/dev/ttyUSB0"];

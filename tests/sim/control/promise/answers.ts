@@ -5,10 +5,10 @@ import { resultLines } from "@/src/base/http/result_lines.ts";
 import { decodeArgs } from "@/src/model/calls/node_call.ts";
 import { answer, type Host } from "../data/answers.ts";
 import { BACKUP_CALLS } from "@/src/features/backups/repository/model/backup_calls.ts";
-import { DATA_CALLS } from "@/src/features/volumes/jobs/model/data_calls.ts";
+import { DATA_CALLS } from "@/src/features/volumes/jobs/data_calls.model.ts";
 import type { Machine } from "./machine.ts";
 import { REPLACE_CALLS } from "@/src/features/volumes/replace/model/replace_calls.ts";
-import { CHECKPOINT_CALLS } from "@/src/features/volumes/checkpoints/model/checkpoint_calls.ts";
+import { CHECKPOINT_CALLS } from "@/src/features/volumes/checkpoints/checkpoint_calls.model.ts";
 
 const ANSWERS: Readonly<Record<string, (machine: Machine, query: URLSearchParams) => unknown>> = {
   "backup-recall": recallBackup,

@@ -1,6 +1,6 @@
 /** The commands of the simulated person. Each takes the routes that the command line takes. */
-import type { ClusterStatus } from "@/src/features/stacks/status/model/app_status.ts";
-import type { FailoverPlans } from "@/src/features/volumes/standby/model/failover_plan.ts";
+import type { ClusterStatus } from "@/src/features/stacks/status/app_status.model.ts";
+import type { FailoverPlans } from "@/src/features/volumes/standby/failover_plan.model.ts";
 import type { NodeSpec } from "@/src/model/nodes/node.ts";
 import type { Problem, ProblemList } from "@/src/model/problem.ts";
 import type { Machine } from "./machine.ts";

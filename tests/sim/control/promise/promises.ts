@@ -4,8 +4,8 @@ import {
   type ClusterStatus,
   MAX_NAMED_MACHINES,
   type Outlook,
-} from "@/src/features/stacks/status/model/app_status.ts";
-import { outlookWords } from "@/src/features/stacks/status/model/words.ts";
+} from "@/src/features/stacks/status/app_status.model.ts";
+import { outlookWords } from "@/src/features/stacks/status/words.model.ts";
 import type { Machine } from "./machine.ts";
 import type { AppOptions } from "./options.ts";
 import { type Person, servicesOf } from "./person.ts";

@@ -1,6 +1,6 @@
 /** Founds the cluster, and makes all well again after an event, as a person would. */
 import { initialClusterSpec } from "@/src/core/control/cluster.ts";
-import type { AppStatus } from "@/src/features/stacks/status/model/app_status.ts";
+import type { AppStatus } from "@/src/features/stacks/status/app_status.model.ts";
 import { CLUSTER_DEFAULTS } from "@/src/model/cluster/cluster.ts";
 import { levelsOf } from "@/src/model/levels.ts";
 import { FEATURES } from "@/src/wiring/features.ts";

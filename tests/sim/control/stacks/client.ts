@@ -1,6 +1,6 @@
 import { FleetError } from "@/src/base/errors.ts";
 import type { Backend } from "@/src/api/backend.ts";
-import type { DeployAnswer, DeployRequest } from "@/src/features/stacks/request/model/request.ts";
+import type { DeployAnswer, DeployRequest } from "@/src/features/stacks/request/request.model.ts";
 import type { Deployment } from "@/src/features/stacks/records/model/stack.ts";
 import { api } from "../../../scenario/cluster_api.ts";
 import type { Managers } from "../managers.ts";

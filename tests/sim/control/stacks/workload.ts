@@ -1,5 +1,5 @@
 import { randomInt, type SeededRandom } from "@/src/base/random.ts";
-import type { DeployRequest } from "@/src/features/stacks/request/model/request.ts";
+import type { DeployRequest } from "@/src/features/stacks/request/request.model.ts";
 import type { View } from "@/src/model/view.ts";
 import { pick } from "../workload.ts";
 import type { StackClient } from "./client.ts";

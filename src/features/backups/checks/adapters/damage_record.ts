@@ -6,7 +6,7 @@
  * A repair brings no data back. It only makes sure that new backups do not rely on lost data, so a
  * repaired repository can still have damaged backups. `request.known` is the last check's result.
  */
-import type { Inspection } from "../model/check_calls.ts";
+import type { Inspection } from "../check_calls.model.ts";
 import {
   type Damage,
   type DamagedBackups,

@@ -16,7 +16,7 @@ import {
   RESTIC,
 } from "../../repository/model/backup_repository.ts";
 import { shortResticId } from "../../repository/model/restic_ids.ts";
-import type { Inspection } from "../model/check_calls.ts";
+import type { Inspection } from "../check_calls.model.ts";
 import type { ReadRound, RepositoryCheck } from "../../records/model/repository_check.ts";
 import { confirmDamage, type Scan } from "./confirm_damage.ts";
 import { damageRecord } from "./damage_record.ts";

@@ -9,7 +9,7 @@ import { needing } from "@/tests/support/needs.ts";
 import { quickRepository } from "@/tests/support/quick_repository.ts";
 import { isOlder } from "@/src/base/versions.ts";
 import { type RepositoryAccess, RESTIC } from "../../repository/model/backup_repository.ts";
-import type { Inspection } from "../model/check_calls.ts";
+import type { Inspection } from "../check_calls.model.ts";
 import { backupCheck, type RepositoryCheck } from "../../records/model/repository_check.ts";
 import { discardTree } from "@/src/features/volumes/disks/adapters/folders.ts";
 import { snapshotSource } from "../../restore/adapters/snapshot_source.ts";

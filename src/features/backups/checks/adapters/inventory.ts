@@ -4,7 +4,7 @@
  * check compares it with the repository. A backup's "owner" is the stack or volume that it saves.
  */
 import { timeMs } from "@/src/model/meta.ts";
-import type { Inspection } from "../model/check_calls.ts";
+import type { Inspection } from "../check_calls.model.ts";
 import type { Inventory } from "../../records/model/repository_check.ts";
 import { type OwnedBackup, ownerKey } from "./owned_backups.ts";
 

@@ -5,7 +5,7 @@
  */
 import { shortResticId } from "../../repository/model/restic_ids.ts";
 import { isInShare, nextShare } from "../core/read_rounds.ts";
-import type { Inspection } from "../model/check_calls.ts";
+import type { Inspection } from "../check_calls.model.ts";
 import type { ReadRound } from "../../records/model/repository_check.ts";
 import type { RepositoryReader } from "../../repository/adapters/repository_reader.ts";
 import { checkFiles, type CheckOutcome, checkPackList } from "./restic_check.ts";

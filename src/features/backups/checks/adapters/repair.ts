@@ -10,7 +10,7 @@ import { discardTree } from "@/src/features/volumes/disks/adapters/folders.ts";
 import { silentMounts } from "@/src/features/volumes/disks/adapters/silent_mounts.ts";
 import type { Restic } from "../../repository/adapters/restic.ts";
 import { isFullId, shortResticId } from "../../repository/model/restic_ids.ts";
-import type { Inspection } from "../model/check_calls.ts";
+import type { Inspection } from "../check_calls.model.ts";
 import type { BadFile, Damage } from "../../records/model/repository_check.ts";
 import type { CheckingNode } from "./inspect.ts";
 import { RepositoryReader } from "../../repository/adapters/repository_reader.ts";

@@ -9,7 +9,7 @@ import { timeMs } from "@/src/model/meta.ts";
 import { clusterOf, type View } from "@/src/model/view.ts";
 import { newestBackup } from "../../records/model/stack_backup.ts";
 import { backedUp } from "../../schedules/core/stack_schedules.ts";
-import type { Inspection } from "../model/check_calls.ts";
+import type { Inspection } from "../check_calls.model.ts";
 import { CHECKS, currentCheck } from "../../records/model/repository_check.ts";
 import { DAY_MS } from "./read_rounds.ts";
 

@@ -5,10 +5,10 @@
  * day. `dailyBytes` is a person's limit for that reading, and is undefined if nobody has set one.
  */
 import type { ArgsOf } from "@/src/model/calls/node_call.ts";
-import { callWithRetries } from "@/src/features/volumes/jobs/calls/job_link.ts";
-import type { JobRun } from "../../jobs/leader/job_run.ts";
+import { callWithRetries } from "@/src/features/volumes/jobs/job_link.calls.ts";
+import type { JobRun } from "../../jobs/job_run.leader.ts";
 import { nextReadMs } from "../core/read_rounds.ts";
-import { CHECK_CALLS, type Inspection } from "../model/check_calls.ts";
+import { CHECK_CALLS, type Inspection } from "../check_calls.model.ts";
 import { type CheckRequest, CHECKS, currentCheck } from "../../records/model/repository_check.ts";
 import { removingBackups } from "./removed_backups.ts";
 import {

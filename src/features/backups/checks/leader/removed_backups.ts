@@ -3,7 +3,7 @@
  * repository stores an inventory of the backups' ids, and the next check reports those that have
  * vanished. So every removal of backups must take their ids out of the inventory.
  */
-import type { JobRun } from "../../jobs/leader/job_run.ts";
+import type { JobRun } from "../../jobs/job_run.leader.ts";
 import { currentCheck } from "../../records/model/repository_check.ts";
 
 /**

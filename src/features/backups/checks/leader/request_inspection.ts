@@ -9,11 +9,11 @@ import { isBelowFloor } from "@/src/model/cluster/floor.ts";
 import { timeText } from "@/src/model/meta.ts";
 import { type Node, nodeName } from "@/src/model/nodes/node.ts";
 import { clusterOf, type View } from "@/src/model/view.ts";
-import { callWithRetries } from "@/src/features/volumes/jobs/calls/job_link.ts";
-import type { JobRun } from "../../jobs/leader/job_run.ts";
+import { callWithRetries } from "@/src/features/volumes/jobs/job_link.calls.ts";
+import type { JobRun } from "../../jobs/job_run.leader.ts";
 import { nodesForBackups, repositoryAccess } from "../../repository/core/repository_access.ts";
 import { backupsSinceMs, expectedBackups, hasPendingBackups } from "../core/due_checks.ts";
-import { CHECK_CALLS, type Inspection } from "../model/check_calls.ts";
+import { CHECK_CALLS, type Inspection } from "../check_calls.model.ts";
 import {
   checkOf,
   CHECKS,

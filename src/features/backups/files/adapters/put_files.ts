@@ -17,7 +17,7 @@ import type { PutResult } from "../model/backup_files.ts";
 import { ChangeWriter } from "./apply_changes.ts";
 import { OpenForWriting } from "./databases.ts";
 import { ChangePlanner } from "./plan_changes.ts";
-import { roomText } from "@/src/features/volumes/disks/model/room_text.ts";
+import { roomText } from "@/src/features/volumes/disks/room_text.model.ts";
 
 export interface PutJob {
   readonly stack: string;

@@ -6,7 +6,7 @@ import { basename, dirname } from "node:path";
 import { isSetIdForbidden, SET_ID_FORBIDDEN } from "@/src/adapters/host/set_id_bits.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import { dataTitle, isInside } from "@/src/model/data/task_data.ts";
-import type { NodeVolumes } from "@/src/features/volumes/node_volumes/adapters/node_volumes.ts";
+import type { NodeVolumes } from "@/src/features/volumes/node_volumes/node_volumes.adapters.ts";
 import { bytePath } from "@/src/features/volumes/disks/adapters/byte_paths.ts";
 import { firstLink, isDirectory, realPath } from "@/src/features/volumes/disks/adapters/places.ts";
 import { restorePaths } from "../../restore/adapters/snapshot_source.ts";

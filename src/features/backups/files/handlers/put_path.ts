@@ -8,7 +8,7 @@ import { overlaps } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
 import { accessOf } from "../../repository/model/backup_repository.ts";
 import { repositoryInPlace } from "../../repository/handlers/read_repository.ts";
-import { sendInPieces } from "../../restore/calls/write_project.ts";
+import { sendInPieces } from "../../restore/write_project.calls.ts";
 import { isOnNoNode } from "../../records/model/project_folder.ts";
 import type { InData } from "../core/backup_paths.ts";
 import { checkNoJob, checkNotReplaced, presentNode, writableFolders } from "../core/put_checks.ts";

@@ -14,7 +14,7 @@ import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
 import { mayDifferFromBackups } from "../../records/core/backed_up_data.ts";
 import { type Node, nodeName } from "@/src/model/nodes/node.ts";
 import { isReplica } from "@/src/model/data/volume_backup.ts";
-import type { StackPart } from "@/src/features/volumes/jobs/model/stack_data.ts";
+import type { StackPart } from "@/src/features/volumes/jobs/stack_data.model.ts";
 import { workingNode } from "@/src/features/volumes/jobs/core/job_checks.ts";
 
 /**

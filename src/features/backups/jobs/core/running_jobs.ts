@@ -9,7 +9,7 @@ import { dataTitle } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
 import type { Volume } from "@/src/model/data/volume.ts";
 import type { VolumeJob } from "@/src/model/data/volume_backup.ts";
-import { stackProgress, volumeProgress } from "../model/job_progress.ts";
+import { stackProgress, volumeProgress } from "../job_progress.model.ts";
 import type { StackJob } from "../../records/model/stack_backup.ts";
 import { namesOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
 import { endStackJob } from "./stack_job_ends.ts";

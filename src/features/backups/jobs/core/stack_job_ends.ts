@@ -19,7 +19,7 @@ import { release } from "@/src/features/volumes/jobs/core/reservations.ts";
 import { putStackBackups, restorerOf } from "../../records/core/stack_records.ts";
 import { runningJob } from "./stack_job_progress.ts";
 import { recordBackup, recordPart } from "./stack_job_results.ts";
-import type { StackPart } from "@/src/features/volumes/jobs/model/stack_data.ts";
+import type { StackPart } from "@/src/features/volumes/jobs/stack_data.model.ts";
 
 type JobEnd = ControlArgs<"stack.job-ended">;
 

@@ -11,7 +11,7 @@ import { withRestoreResult } from "@/src/features/volumes/jobs/core/restore_resu
 import { withBackupResult } from "../../records/core/backup_results.ts";
 import { volumeToFill } from "./new_job.ts";
 import { putStackBackups } from "../../records/core/stack_records.ts";
-import type { StackPart } from "@/src/features/volumes/jobs/model/stack_data.ts";
+import type { StackPart } from "@/src/features/volumes/jobs/stack_data.model.ts";
 
 /** Records in the volume's own record that the job has saved or restored this part. */
 export function recordPart(

@@ -12,7 +12,7 @@ import { lineageOf } from "./lineage.ts";
 import { placeOn } from "@/src/core/data/location/places.ts";
 import { withPlace } from "@/src/core/data/location/uses.ts";
 import { savedSlotsOn } from "@/src/features/volumes/inventory/core/saved_data.ts";
-import { LOSS_LEVEL } from "@/src/features/volumes/inventory/model/levels.ts";
+import { LOSS_LEVEL } from "@/src/features/volumes/inventory/levels.model.ts";
 
 const MAX_SAVED_SLOTS = 1_000;
 

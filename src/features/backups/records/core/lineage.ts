@@ -7,7 +7,7 @@ import { placeOn, slotsWithDataOn } from "@/src/core/data/location/places.ts";
 import { generationOf } from "@/src/model/data/data_records.ts";
 import type { View } from "@/src/model/view.ts";
 import type { Volume } from "@/src/model/data/volume.ts";
-import type { Lineage } from "@/src/features/volumes/content/model/content.ts";
+import type { Lineage } from "@/src/features/volumes/content/content.model.ts";
 
 /**
  * The lineage of the volume's data on one node. Each snapshot stores the origin, so the backups of

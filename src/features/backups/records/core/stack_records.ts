@@ -8,7 +8,7 @@ import type { Transaction } from "@/src/core/store/transaction.ts";
 import type { View } from "@/src/model/view.ts";
 import type { StackBackups, StackJob } from "../model/stack_backup.ts";
 import { reserve } from "@/src/features/volumes/jobs/core/reservations.ts";
-import type { StackPart } from "@/src/features/volumes/jobs/model/stack_data.ts";
+import type { StackPart } from "@/src/features/volumes/jobs/stack_data.model.ts";
 
 type Fields = {
   readonly [K in Exclude<keyof StackBackups, "ID">]?: StackBackups[K] | undefined;

@@ -38,7 +38,7 @@ import {
 } from "@/src/model/data/volume_backup.ts";
 import { Stack, Version } from "@/src/features/stacks/records/model/stack.ts";
 import { Lack } from "./project_folder.ts";
-import { type StackDataPlan, StackPart } from "@/src/features/volumes/jobs/model/stack_data.ts";
+import { type StackDataPlan, StackPart } from "@/src/features/volumes/jobs/stack_data.model.ts";
 
 /** The level of `volumes` that a stack's backup needs on managers, and on nodes with its data. */
 export const STACK_LEVEL = 3;

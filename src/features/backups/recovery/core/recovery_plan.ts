@@ -7,7 +7,7 @@
 import { isFilledBy } from "@/src/core/data/waits/awaited_after_loss.ts";
 import type { View } from "@/src/model/view.ts";
 import type { AwaitedData } from "@/src/model/data/volume_backup.ts";
-import type { RecoveryPlan } from "../model/recovery.ts";
+import type { RecoveryPlan } from "../recovery.model.ts";
 import type { PlannedRestore, Snapshot } from "../../records/model/snapshot.ts";
 import type { StackBackup } from "../../records/model/stack_backup.ts";
 import { planRestores } from "../../restore/core/restore_plan.ts";

@@ -6,7 +6,7 @@ import type { Backend } from "@/src/api/backend.ts";
 import { nodeLink } from "@/src/api/node_answer.ts";
 import { shellWord } from "@/src/base/shell_words.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
-import { DATA_CALLS } from "@/src/features/volumes/jobs/model/data_calls.ts";
+import { DATA_CALLS } from "@/src/features/volumes/jobs/data_calls.model.ts";
 import type { PlannedRestore } from "../../records/model/snapshot.ts";
 import { formerLinks, formerMounts, unsavedPaths } from "../core/former_paths.ts";
 import { nodesWithVolumes } from "@/src/features/volumes/inventory/core/volume_users.ts";

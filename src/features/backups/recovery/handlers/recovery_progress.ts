@@ -4,7 +4,7 @@
  */
 import type { Backend } from "@/src/api/backend.ts";
 import { planRecovery } from "../core/recovery_plan.ts";
-import type { RecoveryPlan } from "../model/recovery.ts";
+import type { RecoveryPlan } from "../recovery.model.ts";
 import type { PlannedRestore } from "../../records/model/snapshot.ts";
 import { snapshotsOf } from "../../repository/handlers/read_repository.ts";
 import { withRoom } from "../../restore/handlers/room_in_plans.ts";

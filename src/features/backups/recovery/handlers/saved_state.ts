@@ -12,7 +12,7 @@ import { shortResticId } from "../../repository/model/restic_ids.ts";
 import type { Salvage } from "../core/total_loss.ts";
 import { BACKUP_CALLS, STATE_CALLS } from "../../repository/model/backup_calls.ts";
 import type { RepositoryAccess } from "../../repository/model/backup_repository.ts";
-import type { FoundState, StateSnapshot } from "../model/recovery.ts";
+import type { FoundState, StateSnapshot } from "../recovery.model.ts";
 import {
   checkRepository,
   shownUrl,

@@ -14,7 +14,7 @@ import { StateBackups } from "./state_backups.ts";
 import {
   type LeaderVolumesOptions,
   VolumeWork,
-} from "@/src/features/volumes/jobs/leader/volume_work.ts";
+} from "@/src/features/volumes/jobs/volume_work.leader.ts";
 
 const PASSWORD = "the person's password";
 const MINUTE_MS = 60_000;

@@ -8,7 +8,7 @@ import { Snapshots } from "./snapshots.ts";
 import { BackupLists } from "./backup_lists.ts";
 import { HAS, PARTIAL, RECORD } from "./tag_names.ts";
 import { missingTags, originTags, tagsOf } from "./write_tags.ts";
-import type { Content } from "@/src/features/volumes/content/model/content.ts";
+import type { Content } from "@/src/features/volumes/content/content.model.ts";
 
 const signal = new AbortController().signal;
 const access = { url: "/repository", password: "", env: {} };

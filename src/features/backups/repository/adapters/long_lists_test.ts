@@ -9,7 +9,7 @@ import { callNode } from "@/src/model/calls/call_node.ts";
 import { BACKUP_CALLS } from "../model/backup_calls.ts";
 import { backupCheck, MAX_DAMAGED } from "../../records/model/repository_check.ts";
 import { inspectRepository } from "../../checks/adapters/inspect.ts";
-import { ClusterSnapshots } from "../../recovery/adapters/cluster_snapshots.ts";
+import { ClusterSnapshots } from "../../recovery/cluster_snapshots.adapters.ts";
 import { STATE } from "./tag_names.ts";
 
 const { test } = needing("restic");

@@ -17,7 +17,7 @@ import {
   SET,
   SLOT,
 } from "./tag_names.ts";
-import { Content } from "@/src/features/volumes/content/model/content.ts";
+import { Content } from "@/src/features/volumes/content/content.model.ts";
 
 /** restic prints null, or no field, for a snapshot without tags. */
 type Tags = readonly string[] | null | undefined;

@@ -18,7 +18,7 @@ import {
   STACK,
   WHOLE,
 } from "./tag_names.ts";
-import type { Content, Lineage } from "@/src/features/volumes/content/model/content.ts";
+import type { Content, Lineage } from "@/src/features/volumes/content/content.model.ts";
 
 /** The node's name in tags. An older leader sends no name, so the host name stands in for it. */
 export const taggedNode = (name: string = Deno.hostname()): string => name.replaceAll(",", "");

@@ -11,8 +11,8 @@ import {
   hasShrunk,
   isDataBack,
   lossBetween,
-} from "@/src/features/volumes/content/core/compare_content.ts";
-import type { Content } from "@/src/features/volumes/content/model/content.ts";
+} from "@/src/features/volumes/content/compare_content.core.ts";
+import type { Content } from "@/src/features/volumes/content/content.model.ts";
 
 /** How many of the newest losses of each volume or folder count, beside its largest loss. */
 const MAX_NEWEST_LOSSES = 2;

@@ -8,7 +8,7 @@ import { messageOf } from "@/src/base/errors.ts";
 import { isOlder } from "@/src/base/versions.ts";
 import { BACKUP_CALLS } from "../model/backup_calls.ts";
 import { NEWER_RESTIC, type RepositoryAccess, RESTIC } from "../model/backup_repository.ts";
-import { knowsDisks, onRepositoryDisk } from "../calls/same_disk.ts";
+import { knowsDisks, onRepositoryDisk } from "../same_disk.calls.ts";
 import { sameDiskText } from "../model/same_disk.ts";
 import { placeOn } from "@/src/core/data/location/places.ts";
 import type { Ask, ResticNode } from "./find_opener.ts";

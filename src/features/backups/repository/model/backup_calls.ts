@@ -17,12 +17,12 @@ import {
 } from "@/src/model/calls/node_call.ts";
 import { KeepRules } from "@/src/model/data/volume_backup.ts";
 import { NodesKey, REPOSITORIES_LEVEL } from "./backup_repository.ts";
-import { DataName } from "@/src/features/volumes/jobs/model/data_calls.ts";
+import { DataName } from "@/src/features/volumes/jobs/data_calls.model.ts";
 import { PARTIAL_LEVEL } from "../../records/model/missing_parts.ts";
 import { isSnapshotId } from "../../records/model/snapshot.ts";
 import { StackBackup } from "../../records/model/stack_backup.ts";
 import { PROJECT_LEVEL, WrittenProject } from "../../records/model/project_folder.ts";
-import { Lineage } from "@/src/features/volumes/content/model/content.ts";
+import { Lineage } from "@/src/features/volumes/content/content.model.ts";
 import { access } from "@/src/features/volumes/replace/model/repository_access.ts";
 
 export const snapshot = textThat(isSnapshotId, "is not a snapshot");

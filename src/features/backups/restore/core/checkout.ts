@@ -7,7 +7,7 @@ import { stackService } from "@/src/model/stacks/compose_labels.ts";
 import { cleanPath, overlaps, writtenSources } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
 import type { StackFile } from "@/src/core/stack/stack_file.ts";
-import type { Checkout, CheckoutMark } from "@/src/features/stacks/read/model/checkout.ts";
+import type { Checkout, CheckoutMark } from "@/src/features/stacks/read/checkout.model.ts";
 import type { StackState } from "../../records/model/stack_backup.ts";
 import type { ProjectItem } from "../../records/model/project_folder.ts";
 import { ownFolder } from "./own_folder.ts";

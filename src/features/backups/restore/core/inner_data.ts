@@ -6,7 +6,7 @@ import { liesIn } from "@/src/core/data/location/real_paths.ts";
 import { serviceOfSlot } from "@/src/core/data/location/task_data.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
-import type { StackPart } from "@/src/features/volumes/jobs/model/stack_data.ts";
+import type { StackPart } from "@/src/features/volumes/jobs/stack_data.model.ts";
 
 /**
  * One warning for each data folder that lies inside a restored folder on the same node. The data

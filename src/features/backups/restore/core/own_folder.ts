@@ -6,7 +6,7 @@ import { STACKS_FOLDER } from "@/src/model/containers/bind_settings.ts";
 import { cleanPath, overlaps, writtenSources } from "@/src/model/data/task_data.ts";
 import { unpack } from "@/src/model/project_files/packed_files.ts";
 import type { View } from "@/src/model/view.ts";
-import type { OwnFolder } from "@/src/features/stacks/read/model/checkout.ts";
+import type { OwnFolder } from "@/src/features/stacks/read/checkout.model.ts";
 import type { Version } from "@/src/features/stacks/records/model/stack.ts";
 import { contentOf, storedVersions } from "@/src/features/stacks/versions/model/stack_lookups.ts";
 import { isWithin } from "./project_plan.ts";

@@ -17,7 +17,7 @@ import { isTrusted } from "./project_trust.ts";
 import { versionInUse } from "@/src/features/stacks/versions/model/stack_lookups.ts";
 import { currentVersions } from "@/src/features/stacks/versions/model/rollback_parts.ts";
 import type { StackFile } from "@/src/core/stack/stack_file.ts";
-import type { ProjectPlan } from "../model/project_plan.ts";
+import type { ProjectPlan } from "../project_plan.model.ts";
 import type { Project } from "../../records/core/stored_project.ts";
 
 interface ProjectRequest {

@@ -5,7 +5,7 @@
 import type { View } from "@/src/model/view.ts";
 import { type NodeShare, nodeShares } from "@/src/features/volumes/replace/model/replacement.ts";
 import type { StackJob } from "../../records/model/stack_backup.ts";
-import type { StackPart } from "@/src/features/volumes/jobs/model/stack_data.ts";
+import type { StackPart } from "@/src/features/volumes/jobs/stack_data.model.ts";
 import { repositoryAccess } from "../../repository/core/repository_access.ts";
 
 /** A part comes from a snapshot, or from old data that its node has set aside at `Time`. */

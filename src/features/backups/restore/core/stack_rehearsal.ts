@@ -24,7 +24,7 @@ import type { StackBackup, StackRecord } from "../../records/model/stack_backup.
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { lostImages } from "./lost_images.ts";
 import { checkOwnData } from "./restore_rights.ts";
-import type { StackDataPlan } from "@/src/features/volumes/jobs/model/stack_data.ts";
+import type { StackDataPlan } from "@/src/features/volumes/jobs/stack_data.model.ts";
 import { rehearsal } from "@/src/features/volumes/jobs/core/rehearsal.ts";
 
 interface StackRestoreRequest {

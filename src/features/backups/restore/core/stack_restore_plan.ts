@@ -20,7 +20,7 @@ import { ownerText } from "./restore_sources.ts";
 import { fileWarnings, serviceLines } from "./stack_restore_changes.ts";
 import { dataWarnings, whyBarred } from "./stack_restore_warnings.ts";
 import type { VolumePlace } from "@/src/model/data/volume.ts";
-import type { StackDataPlan, StackPart } from "@/src/features/volumes/jobs/model/stack_data.ts";
+import type { StackDataPlan, StackPart } from "@/src/features/volumes/jobs/stack_data.model.ts";
 
 export interface StackRestorePlan extends StackDataPlan {
   readonly Parts: readonly StackPart[];

@@ -12,7 +12,7 @@ import { whyRuledOut } from "@/src/core/data/location/ruled_out.ts";
 import { nextTaskOf } from "@/src/core/data/location/task_data.ts";
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
 import { liesIn } from "@/src/core/data/location/real_paths.ts";
-import { uncoveredText } from "../../save/model/uncovered.ts";
+import { uncoveredText } from "../../save/uncovered.model.ts";
 import { backupCover } from "../../schedules/core/covered_data.ts";
 import { dataTitle, writtenSources } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
@@ -29,7 +29,7 @@ import {
   othersMounting,
   stackDatasets,
 } from "@/src/features/volumes/inventory/core/stack_data.ts";
-import type { StackPart } from "@/src/features/volumes/jobs/model/stack_data.ts";
+import type { StackPart } from "@/src/features/volumes/jobs/stack_data.model.ts";
 
 /** @param parts the backup's data, with the nodes that will get it */
 export function dataWarnings(

@@ -7,7 +7,7 @@ import { FleetError, kindOf } from "@/src/base/errors.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
 import { planAsideRestore } from "../core/aside_plan.ts";
 import type { RestorePlan } from "../core/restore_plan.ts";
-import { DATA_CALLS } from "@/src/features/volumes/jobs/model/data_calls.ts";
+import { DATA_CALLS } from "@/src/features/volumes/jobs/data_calls.model.ts";
 import type { Backend } from "@/src/api/backend.ts";
 import { nodesWithVolumes } from "@/src/features/volumes/inventory/core/volume_users.ts";
 

@@ -23,7 +23,7 @@ import { roomForRestore } from "./room_in_plans.ts";
 import { rehearseRestore } from "../core/stack_rehearsal.ts";
 import { clusterOf } from "@/src/model/view.ts";
 import { damagedChoiceText, damagedWarning } from "../../records/model/damage_words.ts";
-import type { StackDataPlan } from "@/src/features/volumes/jobs/model/stack_data.ts";
+import type { StackDataPlan } from "@/src/features/volumes/jobs/stack_data.model.ts";
 
 interface RestoreRequest {
   readonly name: string;

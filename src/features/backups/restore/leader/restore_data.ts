@@ -13,12 +13,12 @@ import {
   FinalSteps,
   isUntouchedOnNodes,
 } from "@/src/features/volumes/replace/calls/final_steps.ts";
-import { onAllNodes, whenStackStopped } from "@/src/features/volumes/jobs/calls/job_link.ts";
+import { onAllNodes, whenStackStopped } from "@/src/features/volumes/jobs/job_link.calls.ts";
 import { keptNote } from "@/src/features/volumes/replace/model/old_data_words.ts";
 import type { NodeShare, PartResult } from "@/src/features/volumes/replace/model/replacement.ts";
 import { dropStaged, replaceOnNodes } from "@/src/features/volumes/replace/calls/replace_steps.ts";
 import type { StackJob } from "../../records/model/stack_backup.ts";
-import type { JobRun } from "../../jobs/leader/job_run.ts";
+import type { JobRun } from "../../jobs/job_run.leader.ts";
 import { refuseOtherNames } from "@/src/features/volumes/inventory/leader/other_names.ts";
 
 /** How often a restore that is stuck halfway is tried again. It is tried until it ends. */

@@ -13,10 +13,10 @@ import { imagePull } from "@/src/features/updates/job/model/image_pull.ts";
 import { UPDATE_CALLS } from "@/src/features/updates/job/model/update_calls.ts";
 import { nodesForBackups, repositoryAccess } from "../../repository/core/repository_access.ts";
 import { BACKUP_CALLS } from "../../repository/model/backup_calls.ts";
-import { callWithRetries, onAllNodes } from "@/src/features/volumes/jobs/calls/job_link.ts";
+import { callWithRetries, onAllNodes } from "@/src/features/volumes/jobs/job_link.calls.ts";
 import { recordFrom, type StackJob, type StackRecord } from "../../records/model/stack_backup.ts";
 import { clusterOf } from "@/src/model/view.ts";
-import type { JobRun } from "../../jobs/leader/job_run.ts";
+import type { JobRun } from "../../jobs/job_run.leader.ts";
 import { restoreParts } from "./restore_data.ts";
 import { startServices } from "./start_services.ts";
 

@@ -11,11 +11,11 @@ import { versionInUse } from "@/src/features/stacks/versions/model/stack_lookups
 import type { Source } from "@/src/features/stacks/records/model/stack.ts";
 import { fileWrites, specsToCreate } from "../core/state_writes.ts";
 import type { StackJob, StackState } from "../../records/model/stack_backup.ts";
-import type { JobRun } from "../../jobs/leader/job_run.ts";
+import type { JobRun } from "../../jobs/job_run.leader.ts";
 import { storedSentence } from "@/src/features/volumes/inventory/core/volume_records.ts";
 import { restoredFolder } from "../core/project_trust.ts";
 import { NO_NEEDS } from "@/src/core/stack/load/unread_files.ts";
-import { type ReturnedProject, returnProject } from "../calls/write_project.ts";
+import { type ReturnedProject, returnProject } from "../write_project.calls.ts";
 
 /** Brings back all but the data. One write then creates the services and ends the job. */
 export async function startServices(

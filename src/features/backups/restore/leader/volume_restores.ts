@@ -4,7 +4,7 @@
  * in `restore_data.ts`; this file connects them to the job's record, which each volume has.
  */
 import type { VolumeJob } from "@/src/model/data/volume_backup.ts";
-import type { JobRun } from "../../jobs/leader/job_run.ts";
+import type { JobRun } from "../../jobs/job_run.leader.ts";
 import { restoreParts } from "./restore_data.ts";
 
 export function restoreVolume(run: JobRun, name: string, job: VolumeJob): Promise<void> {

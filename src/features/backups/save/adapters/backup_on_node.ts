@@ -9,7 +9,7 @@ import { type Origin, taggedNode } from "../../repository/adapters/write_tags.ts
 import type { CommandLabels } from "./container_commands.ts";
 import { mountsInside, readMounts } from "@/src/features/volumes/disks/adapters/mounts.ts";
 import type { Meet } from "./shared_moment.ts";
-import type { NodeVolumes } from "@/src/features/volumes/node_volumes/adapters/node_volumes.ts";
+import type { NodeVolumes } from "@/src/features/volumes/node_volumes/node_volumes.adapters.ts";
 import { bytePath } from "@/src/features/volumes/disks/adapters/byte_paths.ts";
 import { FileCalls } from "@/src/features/volumes/disks/adapters/file_calls.ts";
 import { flushAll } from "@/src/features/volumes/disks/adapters/file_systems.ts";

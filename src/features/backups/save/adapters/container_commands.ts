@@ -2,7 +2,7 @@
 import { pause } from "@/src/base/abortable.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import { shellWords } from "@/src/base/shell_words.ts";
-import { type CommandMoment, commandsAt, type ContainerCommand } from "../model/backup_labels.ts";
+import { type CommandMoment, commandsAt, type ContainerCommand } from "../backup_labels.model.ts";
 import { listAmong } from "@/src/adapters/docker/container_lists.ts";
 import { type EngineApi, EngineError, engineGet } from "@/src/adapters/docker/engine.ts";
 import type { Inspection } from "@/src/adapters/docker/inspection.ts";

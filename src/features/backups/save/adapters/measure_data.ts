@@ -4,13 +4,13 @@
  */
 import { FleetError } from "@/src/base/errors.ts";
 import { tagsOf } from "../../repository/adapters/write_tags.ts";
-import { lossBetween } from "@/src/features/volumes/content/core/compare_content.ts";
-import { contentOf } from "@/src/features/volumes/content/adapters/data_facts.ts";
+import { lossBetween } from "@/src/features/volumes/content/compare_content.core.ts";
+import { contentOf } from "@/src/features/volumes/content/data_facts.adapters.ts";
 import { isWithin } from "@/src/features/volumes/disks/adapters/byte_paths.ts";
 import { parentsOf } from "@/src/features/volumes/disks/adapters/parents.ts";
 import type { Outcome, Source } from "./restic_backup.ts";
 import { type Backup, dataOf } from "./backup_on_node.ts";
-import type { Content } from "@/src/features/volumes/content/model/content.ts";
+import type { Content } from "@/src/features/volumes/content/content.model.ts";
 
 /** Counts the data's files and bytes. Returns their sum, and the tags for the final snapshot. */
 export async function measureData(

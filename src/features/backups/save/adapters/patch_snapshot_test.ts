@@ -9,7 +9,7 @@ import {
 import { needing } from "@/tests/support/needs.ts";
 import { must } from "@/src/adapters/lab_hosts/process.ts";
 import { namesIn } from "@/src/features/volumes/disks/adapters/folders.ts";
-import { NodeBackups } from "../../adapters/node_backups.ts";
+import { NodeBackups } from "../../node_backups.adapters.ts";
 
 const { test } = needing("mount rights", "restic", "python3");
 const { signal } = new AbortController();

@@ -4,7 +4,7 @@
  * the final snapshot, and has only the latest changes left to read while the app is paused.
  */
 import type { Faults } from "@/src/base/faults.ts";
-import type { NodeVolumes } from "@/src/features/volumes/node_volumes/adapters/node_volumes.ts";
+import type { NodeVolumes } from "@/src/features/volumes/node_volumes/node_volumes.adapters.ts";
 import { tagsOf } from "../../repository/adapters/write_tags.ts";
 import { LivePasses } from "./live_passes.ts";
 import { type Backup, BackupOnNode, type NodeResources } from "./backup_on_node.ts";

@@ -20,7 +20,7 @@ import {
   slotsOn,
 } from "@/src/features/volumes/inventory/core/data_owners.ts";
 import { servicesOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
-import type { StackPart } from "@/src/features/volumes/jobs/model/stack_data.ts";
+import type { StackPart } from "@/src/features/volumes/jobs/stack_data.model.ts";
 
 /** A result must fit in one entry of the Raft log. */
 const MAX_PROBLEM_CHARS = 400;

@@ -3,7 +3,7 @@
  * writes a dump first, or the request to stop the tasks.
  */
 import type { View } from "@/src/model/view.ts";
-import { backupLabels, stopsForBackup } from "../model/backup_labels.ts";
+import { backupLabels, stopsForBackup } from "../backup_labels.model.ts";
 import { isOutsideReader } from "@/src/core/data/location/readers.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import { tasksWith } from "@/src/features/volumes/inventory/core/volume_users.ts";

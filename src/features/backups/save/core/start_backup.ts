@@ -26,7 +26,7 @@ import { checkIdle, reservationOf } from "@/src/core/data/jobs/reservation.ts";
 import type { Transaction } from "@/src/core/store/transaction.ts";
 import { checkSameData } from "../../jobs/core/job_checks.ts";
 import { type JobRequest, namesField, type NewJob } from "../../jobs/core/new_job.ts";
-import type { StackPart } from "@/src/features/volumes/jobs/model/stack_data.ts";
+import type { StackPart } from "@/src/features/volumes/jobs/stack_data.model.ts";
 import { checkPresent, workingNode } from "@/src/features/volumes/jobs/core/job_checks.ts";
 
 interface BackupStart {

@@ -36,7 +36,7 @@ import { findVolume } from "@/src/features/volumes/inventory/core/volume_records
 import { checkIdle, reservationOf } from "@/src/core/data/jobs/reservation.ts";
 import { checkStackFree, jobInTheWay } from "@/src/core/control/jobs.ts";
 import { putStackBackups, storeStackJob } from "../../records/core/stack_records.ts";
-import type { StackPart } from "@/src/features/volumes/jobs/model/stack_data.ts";
+import type { StackPart } from "@/src/features/volumes/jobs/stack_data.model.ts";
 import { keepsLastGood } from "@/src/features/volumes/inventory/core/saved_data.ts";
 import { checkPresent, workingNode } from "@/src/features/volumes/jobs/core/job_checks.ts";
 

@@ -8,9 +8,9 @@ import type { BackupGaps } from "@/src/model/data/volume_backup.ts";
 import { managerBelow } from "@/src/model/levels.ts";
 import { BACKUP_CALLS, type BackupSubject } from "../../repository/model/backup_calls.ts";
 import { unusual } from "../../records/model/losses.ts";
-import { noteFailure, type VolumeWork } from "@/src/features/volumes/jobs/leader/volume_work.ts";
+import { noteFailure, type VolumeWork } from "@/src/features/volumes/jobs/volume_work.leader.ts";
 import type { DataLoss } from "@/src/model/data/data_loss.ts";
-import { LOSS_LEVEL } from "@/src/features/volumes/inventory/model/levels.ts";
+import { LOSS_LEVEL } from "@/src/features/volumes/inventory/levels.model.ts";
 
 /** A result must fit in one entry of the Raft log. */
 const MAX_LOSSES = 100;

@@ -9,10 +9,10 @@ import { cleanPath, isDataName, isFolder, writtenSources } from "@/src/model/dat
 import type { Lack } from "../../records/model/project_folder.ts";
 import type { StackState } from "../../records/model/stack_backup.ts";
 import { editedOriginals } from "@/src/features/stacks/project_files/calls/edited_originals.ts";
-import type { JobRun } from "../../jobs/leader/job_run.ts";
+import type { JobRun } from "../../jobs/job_run.leader.ts";
 import { localImages } from "./local_images.ts";
 import { type SourceFolder, sourceFolders } from "./source_folders.ts";
-import type { StackPart } from "@/src/features/volumes/jobs/model/stack_data.ts";
+import type { StackPart } from "@/src/features/volumes/jobs/stack_data.model.ts";
 
 /** The limit for each kind, because a result must fit in one entry of the Raft log. */
 const MAX_LACKS = 30;

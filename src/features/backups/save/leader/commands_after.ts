@@ -2,8 +2,8 @@
 import { messageOf } from "@/src/base/errors.ts";
 import { serviceLabels } from "../core/service_labels.ts";
 import { BACKUP_CALLS } from "../../repository/model/backup_calls.ts";
-import { callWithRetries, errorOn } from "@/src/features/volumes/jobs/calls/job_link.ts";
-import type { JobRun } from "../../jobs/leader/job_run.ts";
+import { callWithRetries, errorOn } from "@/src/features/volumes/jobs/job_link.calls.ts";
+import type { JobRun } from "../../jobs/job_run.leader.ts";
 import type { NodeBackup } from "./parts_backup.ts";
 
 /**

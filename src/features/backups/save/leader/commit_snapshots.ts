@@ -6,7 +6,7 @@ import { factsOf, FleetError, messageOf } from "@/src/base/errors.ts";
 import type { ArgsOf } from "@/src/model/calls/node_call.ts";
 import { clusterOf } from "@/src/model/view.ts";
 import type { BACKUP_CALLS } from "../../repository/model/backup_calls.ts";
-import type { JobRun } from "../../jobs/leader/job_run.ts";
+import type { JobRun } from "../../jobs/job_run.leader.ts";
 import type { NodeBackup, PartsBackup } from "./parts_backup.ts";
 import { takeSnapshots } from "./take_snapshots.ts";
 import type { FinalSnapshots } from "./final_snapshots.ts";

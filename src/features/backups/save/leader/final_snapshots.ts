@@ -6,12 +6,12 @@ import { callNode } from "@/src/model/calls/call_node.ts";
 import { timeText } from "@/src/model/meta.ts";
 import type { JobResult } from "@/src/model/data/volume_backup.ts";
 import { BACKUP_CALLS } from "../../repository/model/backup_calls.ts";
-import { whenUnused } from "@/src/features/volumes/jobs/calls/job_link.ts";
-import type { JobRun } from "../../jobs/leader/job_run.ts";
+import { whenUnused } from "@/src/features/volumes/jobs/job_link.calls.ts";
+import type { JobRun } from "../../jobs/job_run.leader.ts";
 import { atOneMoment } from "./shared_moment.ts";
 import { shortResticId } from "../../repository/model/restic_ids.ts";
 import type { NodeBackup, PartsBackup } from "./parts_backup.ts";
-import type { StackPart } from "@/src/features/volumes/jobs/model/stack_data.ts";
+import type { StackPart } from "@/src/features/volumes/jobs/stack_data.model.ts";
 
 export interface FinalSnapshots
   extends Required<Pick<JobResult, "At" | "Bytes" | "Added" | "PauseMs">> {

@@ -4,9 +4,9 @@ import { clusterImage, storedAs } from "@/src/model/images/cluster_image.ts";
 import { taggedImage } from "@/src/model/images/tagged_image.ts";
 import { heldName, isFromEngine } from "@/src/features/images/model/engine_copy.ts";
 import type { StackState } from "../../records/model/stack_backup.ts";
-import type { JobRun } from "../../jobs/leader/job_run.ts";
+import type { JobRun } from "../../jobs/job_run.leader.ts";
 import { withoutDigest } from "@/src/model/images/image_digest.ts";
-import type { StackPart } from "@/src/features/volumes/jobs/model/stack_data.ts";
+import type { StackPart } from "@/src/features/volumes/jobs/stack_data.model.ts";
 import { FIND_IMAGE_CALLS } from "@/src/features/stacks/images/model/find_image_call.ts";
 
 /** The services' local images. `parts` is the saved data, whose first node is asked. */

@@ -12,9 +12,9 @@ import { sortVolumeParts } from "../core/start_backup.ts";
 import { type SortedParts, sortParts } from "../core/missing_parts.ts";
 import { planOf, runningStacks } from "../../schedules/core/stack_schedules.ts";
 import { NEVER } from "../../records/model/stack_backup.ts";
-import type { JobRun } from "../../jobs/leader/job_run.ts";
+import type { JobRun } from "../../jobs/job_run.leader.ts";
 import { unsoundParts } from "./unsound_parts.ts";
-import type { StackPart } from "@/src/features/volumes/jobs/model/stack_data.ts";
+import type { StackPart } from "@/src/features/volumes/jobs/stack_data.model.ts";
 
 type BackupResult = BackupGaps & { readonly ID: string; readonly At: string };
 

@@ -10,8 +10,8 @@ import { lineagesOf } from "../../records/core/lineage.ts";
 import { repositoryAccess } from "../../repository/core/repository_access.ts";
 import { namesOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
 import type { BackupSubject } from "../../repository/model/backup_calls.ts";
-import type { JobRun } from "../../jobs/leader/job_run.ts";
-import type { StackPart } from "@/src/features/volumes/jobs/model/stack_data.ts";
+import type { JobRun } from "../../jobs/job_run.leader.ts";
+import type { StackPart } from "@/src/features/volumes/jobs/stack_data.model.ts";
 
 /** How many slots (replicas, such as `db.1`) a snapshot names for each volume or folder. */
 const MAX_NAMED_SLOTS = 20;

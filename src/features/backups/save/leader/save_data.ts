@@ -5,9 +5,9 @@
  * the backup goes on without it.
  */
 import { clusterOf } from "@/src/model/view.ts";
-import { knowsDisks, onRepositoryDisk } from "../../repository/calls/same_disk.ts";
+import { knowsDisks, onRepositoryDisk } from "../../repository/same_disk.calls.ts";
 import { gapsOf } from "./backup_gaps.ts";
-import type { JobRun } from "../../jobs/leader/job_run.ts";
+import type { JobRun } from "../../jobs/job_run.leader.ts";
 import { unreadParts } from "./unsound_parts.ts";
 import { divideAmongNodes, type NodeBackup, type PartsBackup } from "./parts_backup.ts";
 import { runCommandsAfter } from "./commands_after.ts";

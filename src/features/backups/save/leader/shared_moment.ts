@@ -12,7 +12,7 @@ import { FleetError } from "@/src/base/errors.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
 import type { CallProgress } from "@/src/model/calls/node_call.ts";
 import { BACKUP_CALLS } from "../../repository/model/backup_calls.ts";
-import { errorOn, type JobLink, onAllNodes } from "@/src/features/volumes/jobs/calls/job_link.ts";
+import { errorOn, type JobLink, onAllNodes } from "@/src/features/volumes/jobs/job_link.calls.ts";
 
 /**
  * Calls `send` for all nodes at once. Each call makes its node join the moment `id`, and reports

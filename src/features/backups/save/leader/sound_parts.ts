@@ -6,10 +6,10 @@ import type { MissingPart } from "@/src/model/data/volume_backup.ts";
 import { hasToStop } from "../core/service_labels.ts";
 import { allowsPartialBackups, sharesTask, sortParts } from "../core/missing_parts.ts";
 import { namesOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
-import type { JobRun } from "../../jobs/leader/job_run.ts";
+import type { JobRun } from "../../jobs/job_run.leader.ts";
 import { unsoundParts } from "./unsound_parts.ts";
 import type { PartsBackup } from "./parts_backup.ts";
-import type { StackPart } from "@/src/features/volumes/jobs/model/stack_data.ts";
+import type { StackPart } from "@/src/features/volumes/jobs/stack_data.model.ts";
 
 /**
  * Moves the parts that cannot be saved from `parts` to `missing`. If no part can be saved, the

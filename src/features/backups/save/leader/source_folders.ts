@@ -5,7 +5,7 @@ import { stackService } from "@/src/model/stacks/compose_labels.ts";
 import { isFolder } from "@/src/model/data/task_data.ts";
 import { isOnNoNode } from "../../records/model/project_folder.ts";
 import type { StackState } from "../../records/model/stack_backup.ts";
-import type { JobRun } from "../../jobs/leader/job_run.ts";
+import type { JobRun } from "../../jobs/job_run.leader.ts";
 
 /** A folder that a service needs for its build, or once its profile is turned on. */
 export interface SourceFolder {

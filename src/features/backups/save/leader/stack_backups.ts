@@ -14,14 +14,14 @@ import { planOf } from "../../schedules/core/stack_schedules.ts";
 import { codeOf, stateOf } from "../core/stack_state.ts";
 import { NEVER, type StackJob, type StackState } from "../../records/model/stack_backup.ts";
 import { reservationOf } from "@/src/core/data/jobs/reservation.ts";
-import type { JobRun } from "../../jobs/leader/job_run.ts";
+import type { JobRun } from "../../jobs/job_run.leader.ts";
 import type { Tidy } from "./commit_snapshots.ts";
 import { saveParts } from "./save_data.ts";
 import { lacksOf } from "./backup_lacks.ts";
 import type { Uncovered } from "@/src/model/data/uncovered.ts";
 import type { PartsBackup } from "./parts_backup.ts";
 import { writeStackRecord } from "./write_stack_record.ts";
-import type { StackPart } from "@/src/features/volumes/jobs/model/stack_data.ts";
+import type { StackPart } from "@/src/features/volumes/jobs/stack_data.model.ts";
 
 interface StackBackupSteps extends PartsBackup {
   /** The stack's services, secrets and configs, as they were at the last attempt's snapshots. */

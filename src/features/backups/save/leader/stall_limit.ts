@@ -1,7 +1,7 @@
 /** Ends a backup that makes no progress while the tasks are stopped for it. */
 import { FleetError } from "@/src/base/errors.ts";
 import type { CallWatch } from "@/src/model/calls/call_node.ts";
-import type { JobRun } from "../../jobs/leader/job_run.ts";
+import type { JobRun } from "../../jobs/job_run.leader.ts";
 
 /**
  * How long the tasks stay stopped for a backup that makes no progress. Such a backup is not tried

@@ -11,13 +11,13 @@ import {
   onAllNodes,
   POLL_MS,
   whenUnused,
-} from "@/src/features/volumes/jobs/calls/job_link.ts";
-import type { JobRun } from "../../jobs/leader/job_run.ts";
+} from "@/src/features/volumes/jobs/job_link.calls.ts";
+import type { JobRun } from "../../jobs/job_run.leader.ts";
 import { untilOneOffsEnd } from "./wait_for_one_offs.ts";
 import type { NodeBackup, PartsBackup } from "./parts_backup.ts";
 import { type FinalSnapshots, takeFinalSnapshots } from "./final_snapshots.ts";
 import { withStallLimit } from "./stall_limit.ts";
-import type { StackPart } from "@/src/features/volumes/jobs/model/stack_data.ts";
+import type { StackPart } from "@/src/features/volumes/jobs/stack_data.model.ts";
 import { tasksWith } from "@/src/features/volumes/inventory/core/volume_users.ts";
 
 /** How long to wait for stopped tasks to start again. A slower task does not fail the backup. */

@@ -10,8 +10,8 @@ import {
   type JobLink,
   onAllNodes,
   retrying,
-} from "@/src/features/volumes/jobs/calls/job_link.ts";
-import type { JobRun } from "../../jobs/leader/job_run.ts";
+} from "@/src/features/volumes/jobs/job_link.calls.ts";
+import type { JobRun } from "../../jobs/job_run.leader.ts";
 import { refuseOtherNames } from "@/src/features/volumes/inventory/leader/other_names.ts";
 import type { NodeBackup, PartsBackup } from "./parts_backup.ts";
 import { type FinalSnapshots, takeFinalSnapshots } from "./final_snapshots.ts";

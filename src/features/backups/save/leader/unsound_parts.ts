@@ -15,9 +15,9 @@ import {
   callWithRetries,
   errorOn,
   type JobLink,
-} from "@/src/features/volumes/jobs/calls/job_link.ts";
+} from "@/src/features/volumes/jobs/job_link.calls.ts";
 import type { View } from "@/src/model/view.ts";
-import type { StackPart } from "@/src/features/volumes/jobs/model/stack_data.ts";
+import type { StackPart } from "@/src/features/volumes/jobs/stack_data.model.ts";
 
 /**
  * Asks all nodes at once, and returns the unsound parts with their reasons. All parts of a node

@@ -9,7 +9,7 @@ import { isCountedApart, keepRulesOf } from "../../schedules/core/volume_keep_ru
 import { lackedByVolumes } from "../../schedules/core/covered_data.ts";
 import { slotsOn } from "@/src/features/volumes/inventory/core/data_owners.ts";
 import { namesOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
-import type { JobRun } from "../../jobs/leader/job_run.ts";
+import type { JobRun } from "../../jobs/job_run.leader.ts";
 import type { Tidy } from "./commit_snapshots.ts";
 import { saveParts } from "./save_data.ts";
 import type { PartsBackup } from "./parts_backup.ts";

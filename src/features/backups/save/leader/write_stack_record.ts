@@ -13,7 +13,7 @@ import { shortResticId } from "../../repository/model/restic_ids.ts";
 import { nodesForBackups, repositoryAccess } from "../../repository/core/repository_access.ts";
 import { namesOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
 import { BACKUP_CALLS } from "../../repository/model/backup_calls.ts";
-import { retrying } from "@/src/features/volumes/jobs/calls/job_link.ts";
+import { retrying } from "@/src/features/volumes/jobs/job_link.calls.ts";
 import { PARTIAL_LEVEL } from "../../records/model/missing_parts.ts";
 import {
   MAX_RECORD_CHARS,
@@ -23,8 +23,8 @@ import {
   type StackRecord,
   type StackState,
 } from "../../records/model/stack_backup.ts";
-import type { JobRun } from "../../jobs/leader/job_run.ts";
-import type { StackPart } from "@/src/features/volumes/jobs/model/stack_data.ts";
+import type { JobRun } from "../../jobs/job_run.leader.ts";
+import type { StackPart } from "@/src/features/volumes/jobs/stack_data.model.ts";
 
 export interface SavedStack {
   readonly parts: readonly Required<StackPart>[];

@@ -10,7 +10,7 @@ import { type ApiClient, connect } from "@/src/client/client.ts";
 import { findMachine } from "@/src/client/find_machine.ts";
 import { getNode } from "@/src/client/nodes.ts";
 import type { BuildContext } from "./build_context.ts";
-import { LOCAL_ENGINE } from "../../docker_config/client/docker_config.ts";
+import { LOCAL_ENGINE } from "../../docker_config/docker_config.client.ts";
 import { IMAGE_REGISTRY } from "@/src/model/images/cluster_image.ts";
 
 /** A Docker Engine that builds images and pushes them into the cluster. */

@@ -6,7 +6,7 @@ import { FleetError } from "@/src/base/errors.ts";
 import { requireProgram } from "@/src/base/installed.ts";
 import { BuildError } from "@/src/core/stack/build/build_error.ts";
 import type { BuildLog } from "@/src/core/stack/build/build_log.ts";
-import { childConfig } from "../../docker_config/client/child_config.ts";
+import { childConfig } from "../../docker_config/child_config.client.ts";
 import { buildArguments, type BuildJob } from "./build_arguments.ts";
 import type { BuildContext } from "./build_context.ts";
 import type { Builder } from "./choose_builder.ts";

@@ -4,7 +4,7 @@
  */
 import { type ApiClient, ApiError } from "@/src/client/client.ts";
 import type { Distribution } from "@/src/model/images/pinned_image.ts";
-import type { BuiltImages } from "../../request/model/request.ts";
+import type { BuiltImages } from "../../request/request.model.ts";
 
 export type StoredImage = BuiltImages[string];
 

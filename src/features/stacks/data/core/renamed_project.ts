@@ -5,7 +5,7 @@
 import { mountsOf } from "@/src/core/stack/convert/unnamed_volumes.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { View } from "@/src/model/view.ts";
-import type { DeployRequest } from "../../request/model/request.ts";
+import type { DeployRequest } from "../../request/request.model.ts";
 import type { Version } from "../../records/model/stack.ts";
 import { nodeOfFolder } from "../../project_files/core/project_folder.ts";
 import { currentVersion } from "../../versions/core/history.ts";

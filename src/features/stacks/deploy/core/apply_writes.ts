@@ -10,7 +10,7 @@ import { checkNotHeld } from "@/src/model/stacks/stack_hold.ts";
 import { storeStack } from "../../records/core/data_list.ts";
 import { withOneOffs } from "../../records/core/stack_services.ts";
 import { startProjectOn } from "../../placement/core/home.ts";
-import type { DeployCall } from "../../plan/model/deploy_arguments.ts";
+import type { DeployCall } from "../../plan/deploy_arguments.model.ts";
 import { withCurrentIds } from "../../writes/core/writes.ts";
 import { storeOriginals } from "../../project_files/core/store_originals.ts";
 import { currentVersion } from "../../versions/core/history.ts";

@@ -5,9 +5,9 @@
 import type { Transaction } from "@/src/core/store/transaction.ts";
 import type { Service } from "@/src/model/services/service.ts";
 import { firstRunMs, usualRunMs } from "@/src/model/tasks/clean_exits.ts";
-import type { DeployCall } from "../../plan/model/deploy_arguments.ts";
+import type { DeployCall } from "../../plan/deploy_arguments.model.ts";
 import type { Progress } from "../../records/model/stack.ts";
-import { keepsFindings } from "../../verdict/model/deployment_findings.ts";
+import { keepsFindings } from "../../verdict/deployment_findings.model.ts";
 
 type AwaitedService = Pick<Progress, "Name" | "Changed" | "Held">;
 

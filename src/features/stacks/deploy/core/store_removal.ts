@@ -7,14 +7,14 @@ import type { Service } from "@/src/model/services/service.ts";
 import { withOneOffs } from "../../records/core/stack_services.ts";
 import { applyWrites } from "./apply_writes.ts";
 import { newDeployment, openDeployment } from "./open_deployment.ts";
-import type { Write } from "../../writes/model/write.ts";
+import type { Write } from "../../writes/write.model.ts";
 import { type Deployment, type Progress, recordId } from "../../records/model/stack.ts";
 import { stopLimitMs } from "../../operations/core/stop_progress.ts";
 import { beginOperation } from "../../operations/core/records.ts";
-import type { NewOperation } from "../../operations/model/operation.ts";
+import type { NewOperation } from "../../operations/operation.model.ts";
 import { noteRemoval } from "../../versions/core/edits.ts";
 import { currentDeployment } from "../../versions/model/stack_lookups.ts";
-import { keepsFindings } from "../../verdict/model/deployment_findings.ts";
+import { keepsFindings } from "../../verdict/deployment_findings.model.ts";
 
 /** Time for the tasks to stop, in addition to their grace period. */
 const STOP_MARGIN_MS = 120_000;

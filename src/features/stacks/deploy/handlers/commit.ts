@@ -7,11 +7,11 @@ import type { Backend } from "@/src/api/backend.ts";
 import type { RouteParts } from "@/src/api/routes/parts.ts";
 import { kindOf, messageOf } from "@/src/base/errors.ts";
 import type { ControlArgs } from "@/src/core/control/methods.ts";
-import type { Write } from "../../writes/model/write.ts";
-import type { DeployAnswer } from "../../request/model/request.ts";
+import type { Write } from "../../writes/write.model.ts";
+import type { DeployAnswer } from "../../request/request.model.ts";
 import type { Deployment } from "../../records/model/stack.ts";
-import { clientOf, KEEP_MS } from "../../one_offs/core/life_cycle.ts";
-import type { RunRequest } from "../../request/model/run_request.ts";
+import { clientOf, KEEP_MS } from "../../one_offs/life_cycle.core.ts";
+import type { RunRequest } from "../../request/run_request.model.ts";
 import { bounded, bytesOf } from "../../versions/core/version_limits.ts";
 
 /** The room for the writes and the version in one entry of the log, which has 1.5 MiB. */

@@ -16,12 +16,12 @@ import { servicesOf } from "../../records/core/stack_services.ts";
 import { currentVersion } from "../../versions/core/history.ts";
 import { bounded, bytesOf } from "../../versions/core/version_limits.ts";
 import { checkManagersDeploy } from "../../records/core/manager_levels.ts";
-import type { Write } from "../../writes/model/write.ts";
+import type { Write } from "../../writes/write.model.ts";
 import { joinRefusals } from "../../writes/core/joined_refusals.ts";
 import { commit } from "./commit.ts";
 import { checkSize, rehearse } from "../../writes/core/rehearsal.ts";
 import { writtenFile } from "../../versions/core/written_file.ts";
-import { readAs } from "../../request/handlers/read_as.ts";
+import { readAs } from "../../request/read_as.handlers.ts";
 import type { ControlArgs } from "@/src/core/control/methods.ts";
 import type { View } from "@/src/model/view.ts";
 

@@ -8,7 +8,7 @@ import { servicesOf } from "../../records/core/stack_services.ts";
 import { declaredVolumes } from "../../records/core/named_volumes.ts";
 import { currentVersion } from "../../versions/core/history.ts";
 import { dataOfStack } from "../../data/core/own_data.ts";
-import { desiredByVersion } from "../../data/handlers/file_data.ts";
+import { desiredByVersion } from "../../data/file_data.handlers.ts";
 import { isAnonymous, isVolumeName } from "@/src/model/data/volume.ts";
 
 export interface OwnVolume {

@@ -7,7 +7,7 @@ import { FleetError, kindOf, messageOf } from "@/src/base/errors.ts";
 import { withOneOffs } from "../../records/core/stack_services.ts";
 import { dependencyGroups } from "@/src/model/services/dependencies.ts";
 import { takeDown, untilStopped } from "./take_down.ts";
-import { idsInStack } from "../core/plan_down.ts";
+import { idsInStack } from "../plan_down.core.ts";
 
 /** Services are removed first, because they use the other objects. */
 const KINDS = ["service", "secret", "config", "network"] as const;

@@ -12,9 +12,9 @@ import { servicesMounting } from "@/src/model/relations.ts";
 import type { View } from "@/src/model/view.ts";
 import type { NodeData, Volume } from "@/src/model/data/volume.ts";
 import { otherApp, outsideUser, wasUsedBy } from "../../data/core/own_data.ts";
-import { dataOfDownStacks } from "../../data/handlers/file_data.ts";
+import { dataOfDownStacks } from "../../data/file_data.handlers.ts";
 import type { UsersByNode } from "@/src/model/data/plain_user.ts";
-import type { Removal } from "../model/down_request.ts";
+import type { Removal } from "../down_request.model.ts";
 import { reservationOf } from "@/src/core/data/jobs/reservation.ts";
 import type { OwnVolume } from "./own_volumes.ts";
 

@@ -8,20 +8,20 @@ import { nodesData } from "@/src/api/data_feature.ts";
 import type { RouteParts } from "@/src/api/routes/parts.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import { dataOfServices } from "../../data/core/own_data.ts";
-import type { DownAnswer, DownRequest, Removal } from "../model/down_request.ts";
+import type { DownAnswer, DownRequest, Removal } from "../down_request.model.ts";
 import type { Deployment } from "../../records/model/stack.ts";
-import { checkProtectionLasts } from "../../protection/handlers/check_removal.ts";
-import { IN_PROCESS } from "../../request/handlers/compose_reader.ts";
+import { checkProtectionLasts } from "../../protection/check_removal.handlers.ts";
+import { IN_PROCESS } from "../../request/compose_reader.handlers.ts";
 import { nextRecord } from "../../deploy/handlers/follow.ts";
 import { type OwnVolume, ownVolumes } from "./own_volumes.ts";
 import { removeVolumes } from "./remove_volumes.ts";
 import { currentDeployment } from "../../versions/model/stack_lookups.ts";
-import { readAs } from "../../request/handlers/read_as.ts";
-import { carryOut } from "../../operations/handlers/carry_out.ts";
-import { failureOf } from "../../operations/model/operation.ts";
+import { readAs } from "../../request/read_as.handlers.ts";
+import { carryOut } from "../../operations/carry_out.handlers.ts";
+import { failureOf } from "../../operations/operation.model.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
-import { planDown } from "../core/plan_down.ts";
-import { requesterOf } from "../../operations/handlers/begin_operation.ts";
+import { planDown } from "../plan_down.core.ts";
+import { requesterOf } from "../../operations/begin_operation.handlers.ts";
 
 /** If a `down` has no result this long after its timeout, no leader is working on it. */
 const LATE_MS = 120_000;

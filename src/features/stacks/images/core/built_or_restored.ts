@@ -10,7 +10,7 @@ import {
 } from "@/src/core/stack/plan/plan.ts";
 import { type Distribution, pinnedSpec } from "@/src/model/images/pinned_image.ts";
 import { taggedImage } from "@/src/model/images/tagged_image.ts";
-import type { DeployRequest } from "../../request/model/request.ts";
+import type { DeployRequest } from "../../request/request.model.ts";
 import type { Version } from "../../records/model/stack.ts";
 import { digestIn, withoutDigest } from "@/src/model/images/image_digest.ts";
 

@@ -9,7 +9,7 @@ import { clusterImage } from "@/src/model/images/cluster_image.ts";
 import { settingsOf } from "@/src/model/containers/container_settings.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { imageOf } from "./spec_image.ts";
-import type { DeployRequest } from "../../request/model/request.ts";
+import type { DeployRequest } from "../../request/request.model.ts";
 
 /**
  * Whether the service's image must be available before the deployment changes anything, as with

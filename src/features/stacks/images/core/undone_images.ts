@@ -10,7 +10,7 @@ import { imageOf } from "./spec_image.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import type { Source, Version } from "../../records/model/stack.ts";
 import { specsOf } from "../../writes/core/writes.ts";
-import type { Write } from "../../writes/model/write.ts";
+import type { Write } from "../../writes/write.model.ts";
 import { areAlike, lastImages } from "./image_history.ts";
 
 /** One warning for each service that gets an image whose last try was undone. */

@@ -1,5 +1,5 @@
 /** The values that the steps share which choose a service's image from this node's engine. */
-import type { DeployRequest } from "../../request/model/request.ts";
+import type { DeployRequest } from "../../request/request.model.ts";
 import type { EngineImage, ImageSources } from "./image_sources.ts";
 import type { ImageHistory } from "../core/image_history.ts";
 

@@ -17,7 +17,7 @@ import { loginInHeader } from "@/src/model/images/registry_login.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { taggedImage } from "@/src/model/images/tagged_image.ts";
 import { storedManifests } from "@/src/features/images/model/engine_copy.ts";
-import type { DeployRequest } from "../../request/model/request.ts";
+import type { DeployRequest } from "../../request/request.model.ts";
 import { digestIn, withoutDigest } from "@/src/model/images/image_digest.ts";
 
 const PULL_TIMEOUT_MS = 30 * 60_000;

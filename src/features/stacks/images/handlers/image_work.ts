@@ -1,5 +1,5 @@
 /** What the steps share that resolve the images of one request to deploy a stack. */
-import type { DeployRequest } from "../../request/model/request.ts";
+import type { DeployRequest } from "../../request/request.model.ts";
 import type { ImageSources } from "./image_sources.ts";
 
 export interface ImageWork {

@@ -19,7 +19,7 @@ import {
   withImage,
   withPolicy,
 } from "../core/spec_image.ts";
-import type { DeployRequest } from "../../request/model/request.ts";
+import type { DeployRequest } from "../../request/request.model.ts";
 import type { EngineImage, ImageSources } from "./image_sources.ts";
 import { forced } from "@/src/model/services/service.ts";
 import type { Choice, Local } from "./image_choice.ts";

@@ -16,7 +16,7 @@ import { isImageReference } from "@/src/model/images/image_reference.ts";
 import { type Distribution, pinnedSpec } from "@/src/model/images/pinned_image.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { imageOf, withPolicy } from "../core/spec_image.ts";
-import type { DeployRequest } from "../../request/model/request.ts";
+import type { DeployRequest } from "../../request/request.model.ts";
 import type { Version } from "../../records/model/stack.ts";
 import { lacksHealthCheck, newVolumesOf } from "./image_contents.ts";
 import { ImageSources, type PullFailure } from "./image_sources.ts";

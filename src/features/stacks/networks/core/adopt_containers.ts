@@ -12,7 +12,7 @@ import { type Network, subnetOf } from "@/src/model/networks/network.ts";
 import { tasksOnNetwork } from "@/src/model/relations.ts";
 import { isTerminal } from "@/src/model/tasks/task_state.ts";
 import type { View } from "@/src/model/view.ts";
-import type { FoundNetwork, OwnContainer } from "../model/local_network.ts";
+import type { FoundNetwork, OwnContainer } from "../local_network.model.ts";
 import { nameOfNode } from "./share_checks.ts";
 
 /** @throws FleetError conflict if a container would lose an address that its owner has chosen */

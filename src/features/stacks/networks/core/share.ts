@@ -19,7 +19,7 @@ import { lastTasks } from "@/src/model/tasks/task_endings.ts";
 import { isTerminal } from "@/src/model/tasks/task_state.ts";
 import type { ServiceSpec, TaskSpec } from "@/src/model/services/service_spec.ts";
 import type { View } from "@/src/model/view.ts";
-import type { FoundNetwork, ShareAnswer } from "../model/local_network.ts";
+import type { FoundNetwork, ShareAnswer } from "../local_network.model.ts";
 import { adoptContainers, checkFixedAddresses } from "./adopt_containers.ts";
 import {
   checkLocalNetwork,

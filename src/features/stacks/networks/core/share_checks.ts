@@ -10,7 +10,7 @@ import { nodeName } from "@/src/model/nodes/node.ts";
 import type { Service } from "@/src/model/services/service.ts";
 import type { View } from "@/src/model/view.ts";
 import { stackOf } from "../../records/core/stack_services.ts";
-import { type FoundNetwork, MAX_CONTAINERS } from "../model/local_network.ts";
+import { type FoundNetwork, MAX_CONTAINERS } from "../local_network.model.ts";
 
 /** Options of a bridge with the values that a network of the cluster has too. */
 const USUAL_OPTIONS: Readonly<Record<string, string>> = {

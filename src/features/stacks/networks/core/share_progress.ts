@@ -7,7 +7,7 @@ import { isExternal } from "@/src/model/networks/node_networks.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import { compareStates, isTerminal } from "@/src/model/tasks/task_state.ts";
 import type { View } from "@/src/model/view.ts";
-import type { ShareProgress } from "../model/local_network.ts";
+import type { ShareProgress } from "../local_network.model.ts";
 import { nameOfNode } from "./share_checks.ts";
 
 /** Records that a node's local network is gone, which lets the shared one come to that node. */

@@ -11,7 +11,7 @@ import type { Task } from "@/src/model/tasks/task.ts";
 import type { View } from "@/src/model/view.ts";
 import { graceMs } from "./stop_progress.ts";
 import { managersOperate, OPERATIONS_LEVEL } from "./step.ts";
-import { isStop, type Operation, type OperationRequest } from "../model/operation.ts";
+import { isStop, type Operation, type OperationRequest } from "../operation.model.ts";
 import type { Person } from "@/src/model/access/person.ts";
 
 const MAX_GRACE_SECONDS = 24 * 3_600;

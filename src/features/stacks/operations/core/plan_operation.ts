@@ -10,8 +10,8 @@ import { isJobMode, modeOf } from "@/src/model/services/service.ts";
 import { checkNotHeld } from "@/src/model/stacks/stack_hold.ts";
 import type { View } from "@/src/model/view.ts";
 import { OPERATIONS_LEVEL, writeFor } from "./step.ts";
-import { isStop, type NewOperation, type Target } from "../model/operation.ts";
-import { updateFor } from "../model/operation_spec.ts";
+import { isStop, type NewOperation, type Target } from "../operation.model.ts";
+import { updateFor } from "../operation_spec.model.ts";
 import { graceFor, type Request } from "./grace_period.ts";
 import type { Person } from "@/src/model/access/person.ts";
 

@@ -19,7 +19,7 @@ import {
   type NewOperation,
   Operation,
   type Target,
-} from "../model/operation.ts";
+} from "../operation.model.ts";
 import { noteRemoval } from "../../versions/core/edits.ts";
 import { step, withWarnings } from "./step.ts";
 

@@ -11,7 +11,7 @@ import type { Readiness } from "@/src/model/services/readiness.ts";
 import type { Service } from "@/src/model/services/service.ts";
 import { waitOf } from "@/src/model/tasks/task.ts";
 import type { View } from "@/src/model/view.ts";
-import type { NewOperation, Target } from "../model/operation.ts";
+import type { NewOperation, Target } from "../operation.model.ts";
 import { DEFAULT_TIMEOUT_MS } from "../../records/model/stack.ts";
 import { awaitedStates } from "./verdict.ts";
 import type { Moment } from "./moment.ts";

@@ -10,7 +10,7 @@ import { timeMs } from "@/src/model/meta.ts";
 import { hasStarted, type Readiness } from "@/src/model/services/readiness.ts";
 import { isPaused, isRollingOut } from "@/src/model/services/service.ts";
 import { isStopped } from "@/src/model/services/stopped.ts";
-import type { NewOperation, Target, Verdict } from "../model/operation.ts";
+import type { NewOperation, Target, Verdict } from "../operation.model.ts";
 import {
   type DependsOnEntry,
   followed,

@@ -12,9 +12,9 @@ import { isJobMode, modeOf, type Service } from "@/src/model/services/service.ts
 import type { Readiness } from "@/src/model/services/readiness.ts";
 import { isStopped } from "@/src/model/services/stopped.ts";
 import type { View } from "@/src/model/view.ts";
-import { isStop, type NewOperation, type Target } from "../model/operation.ts";
-import { updateFor } from "../model/operation_spec.ts";
-import type { Write } from "../../writes/model/write.ts";
+import { isStop, type NewOperation, type Target } from "../operation.model.ts";
+import { updateFor } from "../operation_spec.model.ts";
+import type { Write } from "../../writes/write.model.ts";
 import { lostNodes, stopProgress } from "./stop_progress.ts";
 import { startProgress } from "./start_progress.ts";
 import { needsOf } from "./verdict.ts";

@@ -13,7 +13,7 @@ import type { TaskSpec } from "@/src/model/services/service_spec.ts";
 import { isStopped } from "@/src/model/services/stopped.ts";
 import { isOnNode } from "@/src/model/tasks/task_transitions.ts";
 import type { View } from "@/src/model/view.ts";
-import type { NewOperation, Target, Verdict } from "../model/operation.ts";
+import type { NewOperation, Target, Verdict } from "../operation.model.ts";
 import { describeReplica, verdict } from "./verdict.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import type { Moment } from "./moment.ts";

@@ -21,7 +21,7 @@ import { isUp } from "@/src/model/tasks/task_restarts.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import { isTerminal } from "@/src/model/tasks/task_state.ts";
 import type { View } from "@/src/model/view.ts";
-import type { Verdict } from "../model/operation.ts";
+import type { Verdict } from "../operation.model.ts";
 
 const WORST_FIRST = ["failed", "unmet", "waiting"] as const;
 

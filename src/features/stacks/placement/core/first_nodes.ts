@@ -17,7 +17,7 @@ import type { PortConfig, ServiceSpec } from "@/src/model/services/service_spec.
 import type { Task } from "@/src/model/tasks/task.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
-import { neededPorts, portKey, refusingNodes, type TakenPorts } from "../model/taken_ports.ts";
+import { neededPorts, portKey, refusingNodes, type TakenPorts } from "../taken_ports.model.ts";
 import { nodeOfProject, projectOf } from "@/src/model/stacks/project_home.ts";
 
 const MAX_NAMED_NODES = 3;

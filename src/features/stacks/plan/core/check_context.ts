@@ -6,7 +6,7 @@
 import type { ServicePlan } from "@/src/core/stack/plan/plan.ts";
 import type { UsersByNode } from "@/src/model/data/plain_user.ts";
 import type { View } from "@/src/model/view.ts";
-import type { FreedSubnet } from "../../writes/model/write.ts";
+import type { FreedSubnet } from "../../writes/write.model.ts";
 import type { Draft } from "./draft_plan.ts";
 import type { PlanInput } from "./plan_input.ts";
 

@@ -12,7 +12,7 @@ import { proxyOf } from "@/src/model/domains/web_ports.ts";
 import { keptSubnetOf } from "@/src/model/networks/kept_subnets.ts";
 import { isStopped } from "@/src/model/services/stopped.ts";
 import type { View } from "@/src/model/view.ts";
-import type { FreedSubnet, Write } from "../../writes/model/write.ts";
+import type { FreedSubnet, Write } from "../../writes/write.model.ts";
 import type { Loss } from "../../data/core/lost_data.ts";
 import type { NeededMount } from "../../data/core/needed_data.ts";
 import { outsideUser } from "../../data/core/own_data.ts";

@@ -8,7 +8,7 @@ import { FleetError } from "@/src/base/errors.ts";
 import type { StackPlan } from "@/src/core/stack/plan/plan.ts";
 import { rulesOf } from "@/src/core/stack/rules.ts";
 import { hasEntries } from "@/src/model/stacks/stack_project.ts";
-import type { DeployRequest } from "../../request/model/request.ts";
+import type { DeployRequest } from "../../request/request.model.ts";
 import { refuseRepeat } from "../../images/core/undone_images.ts";
 import type { Source, Version } from "../../records/model/stack.ts";
 import type { CheckedPlan } from "./check_plan.ts";
@@ -21,7 +21,7 @@ import { runsTheSame } from "../../versions/core/same_versions.ts";
 import { editsOf } from "../../versions/core/undone_changes.ts";
 import { bounded, bytesOf, MAX_VERSION_BYTES } from "../../versions/core/version_limits.ts";
 import type { View } from "@/src/model/view.ts";
-import type { DeployCall } from "../model/deploy_arguments.ts";
+import type { DeployCall } from "../deploy_arguments.model.ts";
 
 /**
  * The version that the deployment adds to the history.

@@ -8,7 +8,7 @@ import { mountsOf } from "@/src/core/stack/convert/unnamed_volumes.ts";
 import type { ServicePlan, StackPlan } from "@/src/core/stack/plan/plan.ts";
 import { policyRefusal } from "@/src/model/access/host_access.ts";
 import { clusterOf } from "@/src/model/view.ts";
-import { wholeStackPruned } from "../../request/model/request.ts";
+import { wholeStackPruned } from "../../request/request.model.ts";
 import {
   idleStartIntervals,
   sharedContainerNames,

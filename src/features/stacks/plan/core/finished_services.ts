@@ -11,7 +11,7 @@ import { isStopped } from "@/src/model/services/stopped.ts";
 import { finishedTasks } from "@/src/model/tasks/task_endings.ts";
 import { isTerminal } from "@/src/model/tasks/task_state.ts";
 import type { View } from "@/src/model/view.ts";
-import type { DeployRequest } from "../../request/model/request.ts";
+import type { DeployRequest } from "../../request/request.model.ts";
 import { forced, type Service } from "@/src/model/services/service.ts";
 
 /**

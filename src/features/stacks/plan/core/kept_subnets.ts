@@ -8,8 +8,8 @@ import type { NetworkSpec } from "@/src/model/networks/network.ts";
 import { nodeName } from "@/src/model/nodes/node.ts";
 import { isNodeNetwork } from "@/src/model/networks/node_networks.ts";
 import type { View } from "@/src/model/view.ts";
-import type { DeployRequest } from "../../request/model/request.ts";
-import type { FreedSubnet } from "../../writes/model/write.ts";
+import type { DeployRequest } from "../../request/request.model.ts";
+import type { FreedSubnet } from "../../writes/write.model.ts";
 
 type NodeSubnets = readonly FreedSubnet[];
 

@@ -4,9 +4,9 @@ import type { Needs } from "@/src/core/stack/load/unread_files.ts";
 import type { Person } from "@/src/model/access/person.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { View } from "@/src/model/view.ts";
-import type { DeployRequest } from "../../request/model/request.ts";
+import type { DeployRequest } from "../../request/request.model.ts";
 import type { Source, Version } from "../../records/model/stack.ts";
-import type { TakenPorts } from "../../placement/model/taken_ports.ts";
+import type { TakenPorts } from "../../placement/taken_ports.model.ts";
 import { currentVersion, findVersion } from "../../versions/core/history.ts";
 import { wholeProject } from "../../versions/model/version_files.ts";
 

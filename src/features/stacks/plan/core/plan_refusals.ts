@@ -11,7 +11,7 @@ import { clusterOf, type View } from "@/src/model/view.ts";
 import { dataOnTwoNodesRefusals } from "../../data/core/data_on_two_nodes.ts";
 import { duplicateServiceRefusals } from "../../data/core/duplicate_services.ts";
 import { secondWriters } from "../../data/core/second_writers.ts";
-import type { DeployRequest } from "../../request/model/request.ts";
+import type { DeployRequest } from "../../request/request.model.ts";
 import type { CheckContext } from "./check_context.ts";
 import type { RehearsedPlan } from "./rehearse_plan.ts";
 import { asErrors, fileRefusals } from "./file_refusals.ts";

@@ -9,8 +9,8 @@ import { followsCompose } from "@/src/model/stacks/compose_labels.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { View } from "@/src/model/view.ts";
 import { carryoversOf } from "../../protection/model/carryover.ts";
-import { type Proxies, proxiesOf, withProxies } from "../../docker_config/model/proxies.ts";
-import type { DeployRequest } from "../../request/model/request.ts";
+import { type Proxies, proxiesOf, withProxies } from "../../docker_config/proxies.model.ts";
+import type { DeployRequest } from "../../request/request.model.ts";
 import { servicesOf } from "../../records/core/stack_services.ts";
 
 const isEmpty = (proxies: Proxies = {}): boolean => Object.keys(proxies).length === 0;

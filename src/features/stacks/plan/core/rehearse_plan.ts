@@ -16,7 +16,7 @@ import { type Loss, lostData } from "../../data/core/lost_data.ts";
 import { neededData, type NeededMount } from "../../data/core/needed_data.ts";
 import { newlyWritten } from "../../data/core/second_writers.ts";
 import { withConstraints } from "../../placement/core/constraints.ts";
-import type { DeployRequest } from "../../request/model/request.ts";
+import type { DeployRequest } from "../../request/request.model.ts";
 import { keepsHomes } from "../../placement/core/home.ts";
 import { fitsNowhere, placementProblem } from "../../placement/core/try_placement.ts";
 import { imageOf } from "../../images/core/spec_image.ts";

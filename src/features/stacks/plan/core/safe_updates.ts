@@ -7,8 +7,8 @@ import { controlFeatures } from "@/src/core/control/feature.ts";
 import type { View } from "@/src/model/view.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { UpdatePlan } from "@/src/features/updates/job/model/update.ts";
-import type { CheckpointShare } from "@/src/features/volumes/checkpoints/model/checkpoint.ts";
-import type { DeployCall } from "../model/deploy_arguments.ts";
+import type { CheckpointShare } from "@/src/features/volumes/checkpoints/checkpoint.model.ts";
+import type { DeployCall } from "../deploy_arguments.model.ts";
 
 interface SafeUpdates {
   /**

@@ -18,7 +18,7 @@ import {
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { stackService } from "@/src/model/stacks/compose_labels.ts";
 import { isStopped, resumedSpec, withStop } from "@/src/model/services/stopped.ts";
-import { type Selection, unknownService } from "../../request/model/request.ts";
+import { type Selection, unknownService } from "../../request/request.model.ts";
 import { forced } from "@/src/model/services/service.ts";
 
 /**

@@ -2,7 +2,7 @@
 import type { ServicePlan, StackPlan } from "@/src/core/stack/plan/plan.ts";
 import { planLines } from "@/src/core/stack/plan/plan_text.ts";
 import { mountsOf, pathOf } from "@/src/core/stack/convert/unnamed_volumes.ts";
-import type { ShownPlan } from "../../request/model/request.ts";
+import type { ShownPlan } from "../../request/request.model.ts";
 
 /**
  * A plan as the API shows it. It has no whole specs, and no data of secrets and configs.

@@ -8,7 +8,7 @@ import { comparedMeaning } from "@/src/core/stack/load/compared_meaning.ts";
 import { neededServices, type Needs } from "@/src/core/stack/load/unread_files.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import type { PastedProject } from "@/src/core/stack/load/pasted_project.ts";
-import type { Meaning } from "../../request/model/request.ts";
+import type { Meaning } from "../../request/request.model.ts";
 
 /** The files do not give the stack that the client has read. It then sends them in another form. */
 export class OtherMeaningError extends FleetError {

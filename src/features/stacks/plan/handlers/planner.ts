@@ -11,7 +11,7 @@ import type { NodeData } from "@/src/model/data/volume.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { changedVolumes } from "../../data/core/changed_volumes.ts";
 import type { LostData } from "../../data/model/lost_data.ts";
-import type { DeployAnswer, DeployRequest } from "../../request/model/request.ts";
+import type { DeployAnswer, DeployRequest } from "../../request/request.model.ts";
 import type { OlderImage } from "../../images/core/files_behind.ts";
 import { shownPlan } from "../core/shown_plan.ts";
 import type { CheckedPlan } from "../core/check_plan.ts";
@@ -20,7 +20,7 @@ import type { Draft } from "../core/draft_plan.ts";
 import { planWithNodes } from "./plan_with_nodes.ts";
 import { beginPlanning, type Planning, readCluster } from "./planning.ts";
 import { type UpdateSafety, updateSafety } from "../core/update_safety.ts";
-import type { DeployCall } from "../model/deploy_arguments.ts";
+import type { DeployCall } from "../deploy_arguments.model.ts";
 
 /** How often a request is planned, if a service changes between the plan and its writes. */
 export const MAX_PLAN_ATTEMPTS = 5;

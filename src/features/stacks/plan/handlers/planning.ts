@@ -5,13 +5,13 @@
  */
 import type { RouteParts } from "@/src/api/routes/parts.ts";
 import type { View } from "@/src/model/view.ts";
-import type { FreedSubnet } from "../../writes/model/write.ts";
-import type { DeployRequest } from "../../request/model/request.ts";
+import type { FreedSubnet } from "../../writes/write.model.ts";
+import type { DeployRequest } from "../../request/request.model.ts";
 import { Images } from "../../images/handlers/resolve_images.ts";
 import { readRequest } from "./read_request.ts";
 import type { PlanInput } from "../core/plan_input.ts";
-import { replacedFiles } from "../../project_files/handlers/replaced_files.ts";
-import { readAs } from "../../request/handlers/read_as.ts";
+import { replacedFiles } from "../../project_files/replaced_files.handlers.ts";
+import { readAs } from "../../request/read_as.handlers.ts";
 
 export interface Planning {
   readonly parts: RouteParts;

@@ -14,7 +14,7 @@ import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { View } from "@/src/model/view.ts";
 import { BACKUP_CALLS } from "@/src/features/backups/repository/model/backup_calls.ts";
 import type { StackState } from "@/src/features/backups/records/model/stack_backup.ts";
-import type { JobLink } from "@/src/features/volumes/jobs/calls/job_link.ts";
+import type { JobLink } from "@/src/features/volumes/jobs/job_link.calls.ts";
 
 const EDITED = BACKUP_CALLS["project-edited"];
 /** Further paths of a stack are not compared. */

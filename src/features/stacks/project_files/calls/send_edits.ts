@@ -8,7 +8,7 @@ import { nodeName } from "@/src/model/nodes/node.ts";
 import { isInside } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
 import { listedData } from "../../versions/model/stack_lookups.ts";
-import { DATA_CALLS } from "@/src/features/volumes/jobs/model/data_calls.ts";
+import { DATA_CALLS } from "@/src/features/volumes/jobs/data_calls.model.ts";
 
 /**
  * Returns those of `names` that a compose file mounts from its project's folder on this node. Paths

@@ -11,7 +11,7 @@ import type { StackFile } from "@/src/core/stack/stack_file.ts";
 import { cleanPath, overlaps } from "@/src/model/data/task_data.ts";
 import { stackService } from "@/src/model/stacks/compose_labels.ts";
 import type { View } from "@/src/model/view.ts";
-import type { DeployRequest } from "../../request/model/request.ts";
+import type { DeployRequest } from "../../request/request.model.ts";
 import type { StackData, Version } from "../../records/model/stack.ts";
 import type { PlannedFile } from "../../writes/core/writes.ts";
 import { stackOf } from "../../records/core/stack_services.ts";

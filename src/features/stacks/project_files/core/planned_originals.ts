@@ -14,7 +14,7 @@ import type { Service } from "@/src/model/services/service.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { followsCompose, stackService } from "@/src/model/stacks/compose_labels.ts";
 import type { View } from "@/src/model/view.ts";
-import type { Write } from "../../writes/model/write.ts";
+import type { Write } from "../../writes/write.model.ts";
 import type { PlannedBind } from "./planned_bind.ts";
 
 /** By the names of services. */

@@ -5,7 +5,7 @@
 import type { Rules } from "@/src/core/stack/rules.ts";
 import type { Transaction } from "@/src/core/store/transaction.ts";
 import type { View } from "@/src/model/view.ts";
-import type { DeployRequest } from "../../request/model/request.ts";
+import type { DeployRequest } from "../../request/request.model.ts";
 import type { FolderOrigin, Source, Version } from "../../records/model/stack.ts";
 import { isWrittenBy } from "./gets_copy.ts";
 import type { PlannedBind } from "./planned_bind.ts";

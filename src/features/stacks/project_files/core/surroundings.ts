@@ -19,7 +19,7 @@ import { stackService } from "@/src/model/stacks/compose_labels.ts";
 import { nodeOfProject } from "@/src/model/stacks/project_home.ts";
 import type { View } from "@/src/model/view.ts";
 import { isFolderEntry } from "../../records/core/data_entries.ts";
-import type { DeployRequest } from "../../request/model/request.ts";
+import type { DeployRequest } from "../../request/request.model.ts";
 import type { StackData } from "../../records/model/stack.ts";
 
 export interface Surroundings {

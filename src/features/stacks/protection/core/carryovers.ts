@@ -17,7 +17,7 @@ import { carriedSpec, type Carryover, CARRYOVER_LEVEL, carryoversOf } from "../m
 import { isProtected } from "../model/protection.ts";
 import { declaringVersions, deployedVersions } from "./declaring_versions.ts";
 import { defined } from "@/src/base/records.ts";
-import { proxiesOf } from "../../docker_config/model/proxies.ts";
+import { proxiesOf } from "../../docker_config/proxies.model.ts";
 import { containerLabels, domainsOf, hasRoutes, routingLabels } from "../model/routing.ts";
 
 /** The number of rows for one stack. Beyond it, the oldest rows are removed. */

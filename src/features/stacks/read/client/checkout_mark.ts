@@ -3,7 +3,7 @@ import { FleetError, messageOf } from "@/src/base/errors.ts";
 import { maybeJson } from "@/src/base/parse_json.ts";
 import { decode } from "@/src/model/json.ts";
 import { CHECKOUT_FILE } from "@/src/model/project_files/packed_files.ts";
-import { CheckoutMark } from "../model/checkout.ts";
+import { CheckoutMark } from "../checkout.model.ts";
 import type { FileEnvironment } from "./file_context.ts";
 
 /**

@@ -15,7 +15,7 @@ import type { Lookup } from "@/src/core/stack/variables/interpolate.ts";
 import type { StackFile } from "@/src/core/stack/stack_file.ts";
 import { parseDotEnv } from "@/src/core/stack/variables/env_file.ts";
 import { withComposeRules } from "@/src/core/stack/write/rules_line.ts";
-import type { Meaning } from "../../request/model/request.ts";
+import type { Meaning } from "../../request/request.model.ts";
 import type { ReadStack } from "./read_compose.ts";
 import { wholeProject } from "../../versions/model/version_files.ts";
 

@@ -16,7 +16,7 @@ import { absolutePath } from "@/src/core/stack/paths.ts";
 import type { ProjectPath } from "@/src/core/stack/project_files/project_paths.ts";
 import { rulesOf } from "@/src/core/stack/rules.ts";
 import type { StackFile } from "@/src/core/stack/stack_file.ts";
-import type { DeployRequest } from "../../request/model/request.ts";
+import type { DeployRequest } from "../../request/request.model.ts";
 import { withoutSources, withSources } from "./build_sources.ts";
 import type { FileContext, FileEnvironment } from "./file_context.ts";
 import { readCheckoutMark, withFormerPlaces } from "./checkout_mark.ts";

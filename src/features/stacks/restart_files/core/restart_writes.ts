@@ -10,7 +10,7 @@ import { isEdited, withEditedFiles } from "./edited_files.ts";
 import { stackOf } from "../../records/core/stack_services.ts";
 import { spareParts } from "../../versions/core/packed_secrets.ts";
 import { type PlannedFile, writesOf } from "../../writes/core/writes.ts";
-import type { Write } from "../../writes/model/write.ts";
+import type { Write } from "../../writes/write.model.ts";
 import { type ServiceFiles, withFiles } from "../../project_files/model/service_files.ts";
 import { joinRefusals } from "../../writes/core/joined_refusals.ts";
 import { rehearse } from "../../writes/core/rehearsal.ts";

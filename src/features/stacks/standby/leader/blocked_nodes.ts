@@ -9,8 +9,8 @@ import { STACK_LABEL } from "@/src/core/data/location/task_data.ts";
 import type { StandbyNode } from "@/src/model/stacks/standby.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import type { View } from "@/src/model/view.ts";
-import { isDataBlocked } from "@/src/features/volumes/jobs/calls/find_stranger.ts";
-import { findTakenPort } from "../../placement/calls/find_taken_port.ts";
+import { isDataBlocked } from "@/src/features/volumes/jobs/find_stranger.calls.ts";
+import { findTakenPort } from "../../placement/find_taken_port.calls.ts";
 
 /** One search for a free node asks at most this many. */
 const MAX_ASKED = 8;

@@ -2,8 +2,8 @@
 import { callNode } from "@/src/model/calls/call_node.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import type { Leader } from "@/src/roles/manager/cluster_work.ts";
-import { maybeStoreFromEngine } from "@/src/features/images/calls/store_from_engine.ts";
-import { DATA_CALLS } from "@/src/features/volumes/jobs/model/data_calls.ts";
+import { maybeStoreFromEngine } from "@/src/features/images/store_from_engine.calls.ts";
+import { DATA_CALLS } from "@/src/features/volumes/jobs/data_calls.model.ts";
 
 /**
  * If no registry serves the image, it comes from the engine of the app's own node, `from`.

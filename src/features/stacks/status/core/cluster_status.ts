@@ -19,7 +19,7 @@ import { standbyOf } from "@/src/model/stacks/standby.ts";
 import type { View } from "@/src/model/view.ts";
 import { appAddress } from "@/src/features/floating/model/app_address.ts";
 import { stackNames, takenDownMs } from "../../versions/model/stack_lookups.ts";
-import type { AppHome, AppStatus, ClusterStatus, MachineStatus } from "../model/app_status.ts";
+import type { AppHome, AppStatus, ClusterStatus, MachineStatus } from "../app_status.model.ts";
 import { type App, listApps } from "./apps.ts";
 import { crowdingIn } from "./crowding.ts";
 import { outlooksOf } from "./outlooks.ts";

@@ -14,7 +14,7 @@ import { isGone } from "@/src/core/orchestrator/slots.ts";
 import { timeMs } from "@/src/model/meta.ts";
 import { isPassedOver, standbyOf } from "@/src/model/stacks/standby.ts";
 import type { View } from "@/src/model/view.ts";
-import type { Loss } from "../model/app_status.ts";
+import type { Loss } from "../app_status.model.ts";
 
 export interface CopyOutlook {
   readonly nodeId: string;

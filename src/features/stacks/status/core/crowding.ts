@@ -4,7 +4,7 @@ import { isAvailable } from "@/src/core/scheduler/filters.ts";
 import { planRebalance } from "@/src/core/scheduler/rebalance.ts";
 import { isRunning } from "@/src/model/services/service_status.ts";
 import type { View } from "@/src/model/view.ts";
-import type { CrowdedService } from "../model/app_status.ts";
+import type { CrowdedService } from "../app_status.model.ts";
 import { type App, serviceName } from "./apps.ts";
 
 /** Returns a function that finds them in an app. It finds none if only one node takes tasks. */

@@ -19,7 +19,7 @@ import { standbyNodeOf } from "@/src/model/stacks/standby.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import type { View } from "@/src/model/view.ts";
 import { hasImageElsewhere, imageWithout } from "@/src/features/images/model/image_elsewhere.ts";
-import { type Fate, type Loss, MAX_NAMED_MACHINES, type Obstacle } from "../model/app_status.ts";
+import { type Fate, type Loss, MAX_NAMED_MACHINES, type Obstacle } from "../app_status.model.ts";
 import { type App, serviceName } from "./apps.ts";
 import type { CopyOutlook } from "./copy_outlook.ts";
 import { fitAfterLoss } from "@/src/core/data/standby/shared_room.ts";

@@ -10,7 +10,7 @@ import { isAwaited, type Node, nodeName } from "@/src/model/nodes/node.ts";
 import { isRunning } from "@/src/model/services/service_status.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import { clusterOf, type View } from "@/src/model/view.ts";
-import { MAX_OUTLOOKS, type Outlook } from "../model/app_status.ts";
+import { MAX_OUTLOOKS, type Outlook } from "../app_status.model.ts";
 import type { App } from "./apps.ts";
 import { copyOutlook } from "./copy_outlook.ts";
 import { type Death, fateOfApp, worstFirst } from "./outlook.ts";

@@ -4,7 +4,7 @@ import { hasCopyOf } from "@/src/core/data/location/places.ts";
 import type { View } from "@/src/model/view.ts";
 import { volumeBackupCheck } from "@/src/features/backups/records/model/volume_backup_check.ts";
 import { backupsOfStack } from "@/src/features/backups/records/model/stack_backup.ts";
-import type { AppBackup } from "../model/app_status.ts";
+import type { AppBackup } from "../app_status.model.ts";
 import type { App, AppData } from "./apps.ts";
 
 export function backupOfApp(view: View, app: App): AppBackup {

@@ -4,7 +4,7 @@
  */
 import { FleetError } from "@/src/base/errors.ts";
 import type { EjectRequest } from "../model/eject.ts";
-import type { ShownPlan } from "../../request/model/request.ts";
+import type { ShownPlan } from "../../request/request.model.ts";
 
 /** The stack that leaves fleet, and where it goes. */
 export interface Leaving {

@@ -11,8 +11,8 @@ import { type Task, wasRefused } from "@/src/model/tasks/task.ts";
 import { withCrashes } from "@/src/model/tasks/task_restarts.ts";
 import type { Progress } from "../../records/model/stack.ts";
 import { MAX_SENTENCE_CHARS } from "../../versions/core/version_limits.ts";
-import { keepsFindings } from "../model/deployment_findings.ts";
-import { findingOf } from "../model/observation.ts";
+import { keepsFindings } from "../deployment_findings.model.ts";
+import { findingOf } from "../observation.model.ts";
 import { hopelessCause } from "./blocked_services.ts";
 import type { Context, Subject } from "./assessed_service.ts";
 import {

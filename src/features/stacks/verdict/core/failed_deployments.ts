@@ -11,7 +11,7 @@ import {
   type StackHistoryEntry,
   stacksWithVersions,
 } from "../../versions/core/history.ts";
-import { findingIn } from "../model/deployment_findings.ts";
+import { findingIn } from "../deployment_findings.model.ts";
 import { findingText } from "../../records/model/finding.ts";
 import { failedServices } from "../../versions/model/rollback_parts.ts";
 import type { Progress } from "../../records/model/stack.ts";

@@ -5,7 +5,7 @@
  */
 import type { View } from "@/src/model/view.ts";
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
-import type { DeployRequest } from "../../request/model/request.ts";
+import type { DeployRequest } from "../../request/request.model.ts";
 import type { Version } from "../../records/model/stack.ts";
 import { hasRun, historyOf } from "./history.ts";
 import { takesBack, type Texts, textsOfVersion } from "./version_texts.ts";

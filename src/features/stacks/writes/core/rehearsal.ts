@@ -15,7 +15,7 @@ import type { Person } from "@/src/model/access/person.ts";
 import { modeOf } from "@/src/model/services/service.ts";
 import type { View } from "@/src/model/view.ts";
 import { withCurrentIds } from "./writes.ts";
-import type { FreedSubnet, Write } from "../model/write.ts";
+import type { FreedSubnet, Write } from "../write.model.ts";
 
 export interface Rehearsal {
   /** The cluster as it would be afterwards. */

@@ -11,7 +11,7 @@ import { referencesOf, withIds } from "@/src/core/stack/plan/references.ts";
 import type { NetworkSpec } from "@/src/model/networks/network.ts";
 import type { View } from "@/src/model/view.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
-import type { Write } from "../model/write.ts";
+import type { Write } from "../write.model.ts";
 import { restartsInPlace } from "@/src/model/containers/kept_containers.ts";
 
 /** A secret or config in a compose file, and what a deployment does with it. */

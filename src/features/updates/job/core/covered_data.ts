@@ -13,11 +13,11 @@ import {
   excludeFlags,
   unaccepted,
   uncoveredText,
-} from "@/src/features/backups/save/model/uncovered.ts";
-import type { CheckpointShare } from "@/src/features/volumes/checkpoints/model/checkpoint.ts";
+} from "@/src/features/backups/save/uncovered.model.ts";
+import type { CheckpointShare } from "@/src/features/volumes/checkpoints/checkpoint.model.ts";
 import { checkpointHooks, servicesOf } from "./records.ts";
 import { FleetError } from "@/src/base/errors.ts";
-import type { StackPart } from "@/src/features/volumes/jobs/model/stack_data.ts";
+import type { StackPart } from "@/src/features/volumes/jobs/stack_data.model.ts";
 
 /**
  * The data that the stack's services write to now or with `specs`, divided into the parts that a

@@ -15,7 +15,7 @@ import { printable, printableSentence } from "@/src/base/printable.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import { isTerminal } from "@/src/model/tasks/task_state.ts";
 import type { Version } from "@/src/features/stacks/records/model/stack.ts";
-import type { DeploymentOrder } from "@/src/features/stacks/plan/model/deploy_arguments.ts";
+import type { DeploymentOrder } from "@/src/features/stacks/plan/deploy_arguments.model.ts";
 import { savedNetwork } from "@/src/model/networks/shared_networks.ts";
 import { sourcesOf } from "@/src/core/data/failover/copied_sets.ts";
 import { placeOn } from "@/src/core/data/location/places.ts";

@@ -6,7 +6,7 @@
 import { maybeJson } from "@/src/base/parse_json.ts";
 import { decode } from "@/src/model/json.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
-import { DeploymentOrder } from "@/src/features/stacks/plan/model/deploy_arguments.ts";
+import { DeploymentOrder } from "@/src/features/stacks/plan/deploy_arguments.model.ts";
 import type { Job } from "./update.ts";
 
 /** The specs of the services that a deployment creates or updates. */

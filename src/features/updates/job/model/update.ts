@@ -14,7 +14,7 @@ import { Finding } from "@/src/features/stacks/records/model/finding.ts";
 import { Stack } from "@/src/features/stacks/records/model/stack.ts";
 import { Uncovered } from "@/src/model/data/uncovered.ts";
 import type { View } from "@/src/model/view.ts";
-import { StackPart } from "@/src/features/volumes/jobs/model/stack_data.ts";
+import { StackPart } from "@/src/features/volumes/jobs/stack_data.model.ts";
 
 /** How long a checkpoint is kept. */
 export const KEPT_DAYS = 7;

@@ -4,7 +4,7 @@
  * update, and "uncovered" data is missing from that copy.
  */
 import { findingsText, withResult } from "@/src/features/stacks/records/model/finding.ts";
-import { uncoveredText } from "@/src/features/backups/save/model/uncovered.ts";
+import { uncoveredText } from "@/src/features/backups/save/uncovered.model.ts";
 import type { UpdateResult, UpdateStatus } from "./update.ts";
 
 export function stepText({ Step, HasData, IsRollback }: NonNullable<UpdateStatus["Job"]>): string {

@@ -31,7 +31,7 @@ import { usableCheckpoint } from "../../undo/core/rollback_plan.ts";
 import { checkStackFree } from "@/src/core/control/jobs.ts";
 import { specsOf } from "../../job/model/held_deployment.ts";
 import { originalsField } from "../../job/core/return_to_checkpoint.ts";
-import type { DeploymentOrder } from "@/src/features/stacks/plan/model/deploy_arguments.ts";
+import type { DeploymentOrder } from "@/src/features/stacks/plan/deploy_arguments.model.ts";
 import { restoreServices } from "../../undo/core/restore_services.ts";
 
 /**

@@ -18,7 +18,7 @@ import {
 } from "../../job/core/records.ts";
 import { heldDeployment, specsOf } from "../../job/model/held_deployment.ts";
 import { pastField, resumeServices } from "../../job/core/return_to_checkpoint.ts";
-import type { DeploymentOrder } from "@/src/features/stacks/plan/model/deploy_arguments.ts";
+import type { DeploymentOrder } from "@/src/features/stacks/plan/deploy_arguments.model.ts";
 
 /** The longest trial of a new version, in the step `judge`. An app with data is closed so long. */
 const MAX_TRIAL_MS = 6 * 3_600_000;

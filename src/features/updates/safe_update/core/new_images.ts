@@ -16,7 +16,7 @@ import { listUpdates, movedTag } from "../../newer_images/core/outdated_report.t
 import { outsideImages, type Watched } from "../../newer_images/core/watched_services.ts";
 import { withInstructions } from "../../newer_images/core/update_commands.ts";
 import { keptParts } from "@/src/features/stacks/versions/model/rollback_parts.ts";
-import type { DeploymentOrder } from "@/src/features/stacks/plan/model/deploy_arguments.ts";
+import type { DeploymentOrder } from "@/src/features/stacks/plan/deploy_arguments.model.ts";
 import type { Tag } from "../../newer_images/model/tag.ts";
 
 /** Watchtower's label for "report, but do not update". A schedule obeys it. */

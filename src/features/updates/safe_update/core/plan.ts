@@ -9,7 +9,7 @@ import { makesSameTasks } from "@/src/model/services/significant_spec.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
 import type { Uncovered } from "@/src/model/data/uncovered.ts";
-import { uncoveredText } from "@/src/features/backups/save/model/uncovered.ts";
+import { uncoveredText } from "@/src/features/backups/save/uncovered.model.ts";
 import { KEPT_DAYS, type UpdatePlan } from "../../job/model/update.ts";
 import { servicesOf, withNetworkIds } from "../../job/core/records.ts";
 import { FleetError } from "@/src/base/errors.ts";

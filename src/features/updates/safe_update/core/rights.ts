@@ -11,7 +11,7 @@ import { planUpdate } from "./plan.ts";
 import { servicesOf } from "../../job/core/records.ts";
 import type { UpdateStatus } from "../../job/model/update.ts";
 import { checkOwnData } from "@/src/core/access/feature.ts";
-import type { DeploymentOrder } from "@/src/features/stacks/plan/model/deploy_arguments.ts";
+import type { DeploymentOrder } from "@/src/features/stacks/plan/deploy_arguments.model.ts";
 import { withoutDigest } from "@/src/model/images/image_digest.ts";
 
 type Writes = NonNullable<DeploymentOrder["writes"]>;

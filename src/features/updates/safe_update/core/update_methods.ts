@@ -10,7 +10,7 @@ import type { Handlers } from "@/src/core/control/feature.ts";
 import { checkFloor } from "@/src/model/cluster/floor.ts";
 import { cronRule } from "@/src/model/services/cron_rule.ts";
 import { timeText } from "@/src/model/meta.ts";
-import { trialChanges } from "@/src/features/stacks/verdict/model/deployment_findings.ts";
+import { trialChanges } from "@/src/features/stacks/verdict/deployment_findings.model.ts";
 import type { Finding } from "@/src/features/stacks/records/model/finding.ts";
 import { storedStack } from "@/src/features/stacks/versions/model/stack_lookups.ts";
 import { managersStoreTrials } from "../../job/core/return_to_checkpoint.ts";
@@ -28,7 +28,7 @@ import {
   shortSentence,
 } from "../../job/core/records.ts";
 import { beginScheduled } from "./unattended.ts";
-import type { DeploymentOrder } from "@/src/features/stacks/plan/model/deploy_arguments.ts";
+import type { DeploymentOrder } from "@/src/features/stacks/plan/deploy_arguments.model.ts";
 import type { ControlArgs } from "@/src/core/control/methods.ts";
 import type { Progress } from "../../job/model/progress.ts";
 

@@ -7,7 +7,7 @@ import type { Action, Problem } from "@/src/model/problem.ts";
 import { timeMs } from "@/src/model/meta.ts";
 import type { View } from "@/src/model/view.ts";
 import { takenDownMs, versionInUse } from "@/src/features/stacks/versions/model/stack_lookups.ts";
-import { excludeFlags, unaccepted } from "@/src/features/backups/save/model/uncovered.ts";
+import { excludeFlags, unaccepted } from "@/src/features/backups/save/uncovered.model.ts";
 import { KEPT_DAYS, type StackUpdates, type UpdateResult } from "../../job/model/update.ts";
 import { logLines, resultText } from "../../job/model/update_texts.ts";
 import { servicesOf } from "../../job/core/records.ts";

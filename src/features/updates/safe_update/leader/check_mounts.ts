@@ -5,10 +5,10 @@
 import { isBelowFloor } from "@/src/model/cluster/floor.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { commonMounts, isDataName, nameBatches } from "@/src/model/data/task_data.ts";
-import { DATA_CALLS } from "@/src/features/volumes/jobs/model/data_calls.ts";
-import { onAllNodes } from "@/src/features/volumes/jobs/calls/job_link.ts";
+import { DATA_CALLS } from "@/src/features/volumes/jobs/data_calls.model.ts";
+import { onAllNodes } from "@/src/features/volumes/jobs/job_link.calls.ts";
 import { liveTasks, servicesOf } from "../../job/core/records.ts";
-import { callWithin, type Run } from "../../job/leader/update_run.ts";
+import { callWithin, type Run } from "../../job/update_run.leader.ts";
 
 const CHECK_MS = 60_000;
 

@@ -9,7 +9,7 @@ import { followsCompose } from "@/src/model/stacks/compose_labels.ts";
 import type { Service } from "@/src/model/services/service.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { cleanPath } from "@/src/model/data/task_data.ts";
-import { type JobLink, onAllNodes } from "@/src/features/volumes/jobs/calls/job_link.ts";
+import { type JobLink, onAllNodes } from "@/src/features/volumes/jobs/job_link.calls.ts";
 import { lacksConsent, roomPlan } from "@/src/features/volumes/replace/model/old_data_words.ts";
 import { replaceOnNodes } from "@/src/features/volumes/replace/calls/replace_steps.ts";
 import { comingSpecs } from "../../job/model/held_deployment.ts";
@@ -22,7 +22,7 @@ import {
   onCheckpoints,
   type Run,
   sharesToRestore,
-} from "../../job/leader/update_run.ts";
+} from "../../job/update_run.leader.ts";
 import { checkMounts } from "./check_mounts.ts";
 import { observeOldVersion } from "../../trial/leader/old_version.ts";
 

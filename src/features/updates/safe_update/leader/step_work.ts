@@ -6,14 +6,14 @@
 import { sleep } from "@/src/base/clock.ts";
 import { kindOf, messageOf } from "@/src/base/errors.ts";
 import { isUntouchedOnNodes } from "@/src/features/volumes/replace/calls/final_steps.ts";
-import { whenStackStopped } from "@/src/features/volumes/jobs/calls/job_link.ts";
+import { whenStackStopped } from "@/src/features/volumes/jobs/job_link.calls.ts";
 import { keptNote, undoneNote } from "@/src/features/volumes/replace/model/old_data_words.ts";
 import { replaceOnNodes } from "@/src/features/volumes/replace/calls/replace_steps.ts";
 import { nextToStop } from "../core/steps.ts";
 import { hasData, hasFailedOver, servicesOf } from "../../job/core/records.ts";
 import type { Job } from "../../job/model/update.ts";
 import { prepare } from "./prepare.ts";
-import { onCheckpoints, report, type Run, sharesToRestore } from "../../job/leader/update_run.ts";
+import { onCheckpoints, report, type Run, sharesToRestore } from "../../job/update_run.leader.ts";
 import { verdict } from "../../trial/leader/verdict.ts";
 
 /** The pause before a step begins again. */

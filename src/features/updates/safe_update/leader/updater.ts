@@ -11,7 +11,7 @@ import { dropStaged } from "@/src/features/volumes/replace/calls/replace_steps.t
 import { dueStacks } from "../core/unattended.ts";
 import { sharesOfJob } from "../../job/core/checkpoint_shares.ts";
 import type { Job } from "../../job/model/update.ts";
-import { type LeaderParts, limits, onCheckpoints, type Run } from "../../job/leader/update_run.ts";
+import { type LeaderParts, limits, onCheckpoints, type Run } from "../../job/update_run.leader.ts";
 import { workUntilNextStep } from "./step_work.ts";
 import { hasFailedOver } from "../../job/core/records.ts";
 

@@ -10,9 +10,9 @@ import type { Service } from "@/src/model/services/service.ts";
 import { makesSameTasks } from "@/src/model/services/significant_spec.ts";
 import type { Deployment } from "@/src/features/stacks/records/model/stack.ts";
 import type { Finding } from "@/src/features/stacks/records/model/finding.ts";
-import { findingOf } from "@/src/features/stacks/verdict/model/observation.ts";
+import { findingOf } from "@/src/features/stacks/verdict/observation.model.ts";
 import { servicesOf, withNetworkIds } from "../../job/core/records.ts";
-import type { Run } from "../../job/leader/update_run.ts";
+import type { Run } from "../../job/update_run.leader.ts";
 import { isError, sendProbes } from "./repeat_probes.ts";
 import { type Role, runningState } from "./running_state.ts";
 

@@ -2,13 +2,13 @@
  * Before a safe update stops the old version, this records on which ports it listens and which
  * probes (test requests) it answers. The new version is later required to do the same.
  */
-import { retrying } from "@/src/features/volumes/jobs/calls/job_link.ts";
-import { exposedProbes, MAX_PROBES, probesOf, servingTask } from "../core/probes.ts";
+import { retrying } from "@/src/features/volumes/jobs/job_link.calls.ts";
+import { exposedProbes, MAX_PROBES, probesOf, servingTask } from "../probes.core.ts";
 import { servicesOf } from "../../job/core/records.ts";
 import { managersStoreTrials } from "../../job/core/return_to_checkpoint.ts";
 import type { OldVersion, Probe } from "../../job/model/update.ts";
 import { portsOfTask, statusAt } from "./probe_containers.ts";
-import type { Run } from "../../job/leader/update_run.ts";
+import type { Run } from "../../job/update_run.leader.ts";
 import type { Service } from "@/src/model/services/service.ts";
 
 export async function observeOldVersion(run: Run): Promise<OldVersion> {

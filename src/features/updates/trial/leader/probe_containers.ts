@@ -5,10 +5,10 @@
 import { knowsCall } from "@/src/model/calls/node_call.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
-import { servingTask } from "../core/probes.ts";
+import { servingTask } from "../probes.core.ts";
 import type { Probe } from "../../job/model/update.ts";
 import { type OwnPorts, UPDATE_CALLS } from "../../job/model/update_calls.ts";
-import type { Run } from "../../job/leader/update_run.ts";
+import type { Run } from "../../job/update_run.leader.ts";
 
 const PORTS = UPDATE_CALLS["update-ports"];
 

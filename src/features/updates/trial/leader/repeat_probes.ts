@@ -3,11 +3,11 @@
  * before a safe update. The answers show whether the new version works.
  */
 import type { Service } from "@/src/model/services/service.ts";
-import { type Answer, isWorse } from "@/src/features/stacks/verdict/model/observation.ts";
-import { probesOfService } from "../core/probes.ts";
+import { type Answer, isWorse } from "@/src/features/stacks/verdict/observation.model.ts";
+import { probesOfService } from "../probes.core.ts";
 import type { Probe } from "../../job/model/update.ts";
 import { statusAt } from "./probe_containers.ts";
-import type { Run } from "../../job/leader/update_run.ts";
+import type { Run } from "../../job/update_run.leader.ts";
 
 /** Proxies and apps answer with these statuses while an app starts or migrates. */
 const STILL_STARTING = [502, 503, 504];

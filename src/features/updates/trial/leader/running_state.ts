@@ -7,9 +7,9 @@ import type { Service } from "@/src/model/services/service.ts";
 import { hasLooped } from "@/src/model/tasks/clean_exits.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import type { Progress } from "@/src/features/stacks/records/model/stack.ts";
-import type { Run } from "../../job/leader/update_run.ts";
+import type { Run } from "../../job/update_run.leader.ts";
 import type { OwnPorts } from "../../job/model/update_calls.ts";
-import { servingTask } from "../core/probes.ts";
+import { servingTask } from "../probes.core.ts";
 import { portsOfTask } from "./probe_containers.ts";
 
 /** The service's container, as its node describes it. */

@@ -10,14 +10,14 @@ import { timeMs } from "@/src/model/meta.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import { currentDeployment } from "@/src/features/stacks/versions/model/stack_lookups.ts";
 import type { Deployment } from "@/src/features/stacks/records/model/stack.ts";
-import { findingsOf } from "@/src/features/stacks/verdict/model/deployment_findings.ts";
+import { findingsOf } from "@/src/features/stacks/verdict/deployment_findings.model.ts";
 import { type Finding, findingText } from "@/src/features/stacks/records/model/finding.ts";
 import { shortLog } from "../../job/core/records.ts";
-import { servingTask } from "../core/probes.ts";
+import { servingTask } from "../probes.core.ts";
 import type { Failure } from "../../job/model/update.ts";
 import { UPDATE_CALLS } from "../../job/model/update_calls.ts";
 import { containerOf } from "./probe_containers.ts";
-import type { Run } from "../../job/leader/update_run.ts";
+import type { Run } from "../../job/update_run.leader.ts";
 import { type Observation, observeServices } from "./observe_services.ts";
 
 const POLL_MS = 500;

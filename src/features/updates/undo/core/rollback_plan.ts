@@ -12,7 +12,7 @@ import type { View } from "@/src/model/view.ts";
 import { type Checkpoint, KEPT_DAYS, type UpdatePlan } from "../../job/model/update.ts";
 import { liesIn } from "@/src/core/data/location/real_paths.ts";
 import type { Uncovered } from "@/src/model/data/uncovered.ts";
-import { uncoveredText } from "@/src/features/backups/save/model/uncovered.ts";
+import { uncoveredText } from "@/src/features/backups/save/uncovered.model.ts";
 import { coverOf, titlesOf, uncoveredField } from "../../job/core/covered_data.ts";
 import { checkpointHooks, servicesOf } from "../../job/core/records.ts";
 

@@ -4,7 +4,7 @@
  * describes it. The node's `Replacer` swaps the files, with the checkpoints as its source. A "name"
  * is a volume's name or a folder's path, and a "part" of a request is one such volume or folder.
  */
-import type { NodeVolumes } from "../../node_volumes/adapters/node_volumes.ts";
+import type { NodeVolumes } from "../../node_volumes/node_volumes.adapters.ts";
 import { below } from "../../disks/adapters/byte_paths.ts";
 import { exists, removeTree } from "../../disks/adapters/folders.ts";
 import { refuseHostWrites } from "../../replace/adapters/host_writers.ts";

@@ -14,7 +14,7 @@ import { diskOf, zoneOf } from "../../disks/adapters/places.ts";
 import { placesOutside } from "../../disks/adapters/work_folders.ts";
 import { canClone } from "./can_clone.ts";
 import { measureRooms, type Room } from "./measure_room.ts";
-import { roomText } from "../../disks/model/room_text.ts";
+import { roomText } from "../../disks/room_text.model.ts";
 
 export interface CheckpointPlace {
   /** The folder that takes the checkpoint. */

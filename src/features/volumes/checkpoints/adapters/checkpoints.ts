@@ -9,7 +9,7 @@
  */
 import { NewestWins } from "@/src/base/newest_wins.ts";
 import { shellWord } from "@/src/base/shell_words.ts";
-import type { NodeVolumes } from "../../node_volumes/adapters/node_volumes.ts";
+import type { NodeVolumes } from "../../node_volumes/node_volumes.adapters.ts";
 import { isWithin } from "../../disks/adapters/byte_paths.ts";
 import { refuseHostWrites } from "../../replace/adapters/host_writers.ts";
 import type { LocalVolume } from "../../inventory/adapters/engine_volumes.ts";
@@ -17,7 +17,7 @@ import { checkReplaceable } from "../../replace/adapters/read_only_paths.ts";
 import { realPath } from "../../disks/adapters/places.ts";
 import { newWorkPath } from "../../disks/adapters/work_folders.ts";
 import type { PartResult, ReplaceStep } from "../../replace/model/replacement.ts";
-import type { CheckpointRequest } from "../model/checkpoint.ts";
+import type { CheckpointRequest } from "../checkpoint.model.ts";
 import { CheckpointDrafts, type Draft } from "./checkpoint_drafts.ts";
 import {
   checkpointDeleted,

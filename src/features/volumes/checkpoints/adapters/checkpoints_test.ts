@@ -7,7 +7,7 @@ import { silentLogger } from "@/src/base/log.ts";
 import { type Aside, listAside } from "../../set_aside/adapters/entries.ts";
 import { Checkpoints } from "./checkpoints.ts";
 import { namesIn } from "../../disks/adapters/folders.ts";
-import { NodeVolumes } from "../../node_volumes/adapters/node_volumes.ts";
+import { NodeVolumes } from "../../node_volumes/node_volumes.adapters.ts";
 import { undoneNote } from "../../replace/model/old_data_words.ts";
 
 const { test } = needing("mount rights", "rsync", "mkfs.ext4", "mkfs.xfs");

@@ -4,8 +4,8 @@
  * copy. The trees are only read once those facts suggest a loss.
  */
 import { timeMs } from "@/src/model/meta.ts";
-import { sizesOf } from "../../content/adapters/data_facts.ts";
-import { isTrifle, lossBetween } from "../../content/core/compare_content.ts";
+import { sizesOf } from "../../content/data_facts.adapters.ts";
+import { isTrifle, lossBetween } from "../../content/compare_content.core.ts";
 import { bytePath } from "../../disks/adapters/byte_paths.ts";
 import { isEmpty } from "../../disks/adapters/folders.ts";
 import { find } from "../../disks/adapters/walk.ts";
@@ -18,7 +18,7 @@ import {
   nextLowMark,
   PASSING_MS,
   stillLacks,
-} from "../core/copy_losses.ts";
+} from "../copy_losses.core.ts";
 import {
   type CopyFacts,
   copyNote,
@@ -26,7 +26,7 @@ import {
   type NotedLoss,
   openLosses,
 } from "./kept_copies.ts";
-import type { Content } from "../../content/model/content.ts";
+import type { Content } from "../../content/content.model.ts";
 
 interface Arrival {
   readonly place: string;

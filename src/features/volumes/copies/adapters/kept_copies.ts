@@ -9,8 +9,8 @@ import { newAside, timeOfAside } from "../../set_aside/adapters/entries.ts";
 import { exists, firstFolder, isEmpty, removeTree } from "../../disks/adapters/folders.ts";
 import { readNote } from "../../disks/adapters/own_folder.ts";
 import type { Parent } from "../../disks/adapters/parents.ts";
-import type { LowMark } from "../core/copy_losses.ts";
-import type { Content } from "../../content/model/content.ts";
+import type { LowMark } from "../copy_losses.core.ts";
+import type { Content } from "../../content/content.model.ts";
 
 /** What the source node reported about its data at the moment of a copy. */
 export interface CopyFacts extends Content {

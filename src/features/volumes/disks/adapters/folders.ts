@@ -12,7 +12,7 @@ import { makeOpenFolders } from "@/src/adapters/host/open_folders.ts";
 import { copyCommand, isGnu } from "./coreutils.ts";
 import { bytePath } from "./byte_paths.ts";
 import { FileCalls } from "./file_calls.ts";
-import type { NewFolder } from "../model/new_folder.ts";
+import type { NewFolder } from "../new_folder.model.ts";
 
 /** @throws if the disk cannot tell, because callers delete or replace data that seems absent */
 export function exists(path: string): boolean {

@@ -8,7 +8,7 @@ import { exists } from "./folders.ts";
 import { mountOf, readMounts } from "./mounts.ts";
 import { OpenFolder, type Owner } from "./open_folder.ts";
 import { bytePath } from "./byte_paths.ts";
-import { spareBytes } from "../core/spare_room.ts";
+import { spareBytes } from "../spare_room.core.ts";
 
 /** The free bytes of a disk. */
 interface Room {

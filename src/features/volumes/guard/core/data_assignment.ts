@@ -20,7 +20,7 @@ import type { Task } from "@/src/model/tasks/task.ts";
 import { isOnNode } from "@/src/model/tasks/task_transitions.ts";
 import type { Applied, View } from "@/src/model/view.ts";
 import type { Volume, VolumePlace, VolumeUser } from "@/src/model/data/volume.ts";
-import { DATA_CHECK_LEVEL } from "../../inventory/model/levels.ts";
+import { DATA_CHECK_LEVEL } from "../../inventory/levels.model.ts";
 
 /**
  * Adds the list of the node's data, and of what its tasks need, to the node's assignments. `needs`

@@ -6,7 +6,7 @@
 import { followsCompose } from "@/src/model/stacks/compose_labels.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import { cleanPath, isDataName, isFolder, isScratch } from "@/src/model/data/task_data.ts";
-import type { NewFolder } from "../../disks/model/new_folder.ts";
+import type { NewFolder } from "../../disks/new_folder.model.ts";
 
 /** Devices, sockets and removable media come by other means, and a folder would be in their way. */
 const NOT_A_FOLDER = /^\/(dev(?!\/shm\/)|run\/media)\/|\.sock(et)?$|\{\{/;

@@ -35,7 +35,7 @@ import { explainDatabaseInUse } from "../core/task_writers.ts";
 import { DataMonitor, type MonitorPorts } from "./data_monitor.ts";
 import { StartWaits, type Step, type WaitPorts } from "./start_waits.ts";
 import { DiskWatch } from "./disk_watch.ts";
-import type { NewFolder } from "../../disks/model/new_folder.ts";
+import type { NewFolder } from "../../disks/new_folder.model.ts";
 import { formerRefusal } from "../../inventory/core/former_user.ts";
 
 export interface DataPorts extends MonitorPorts, WaitPorts {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { DataCluster } from "@/tests/support/data_cluster.ts";
 import { boundVolumes } from "./aliases.ts";
-import { listVolumes } from "../../listing/core/volume_list.ts";
+import { listVolumes } from "../../listing/volume_list.core.ts";
 import { servicesWith } from "./volume_users.ts";
 
 Deno.test("a volume with o=bind is its folder, unless its name means several things", async () => {

@@ -2,7 +2,7 @@
 import { controlFeatures } from "@/src/core/control/feature.ts";
 import type { JobResult } from "@/src/model/data/volume_backup.ts";
 import type { View } from "@/src/model/view.ts";
-import type { ListedVolume } from "../model/volume_list.ts";
+import type { ListedVolume } from "../volume_list.model.ts";
 
 export interface BackupLookups {
   /** Whether the stack has a schedule, a job or a result of backups. */

@@ -6,7 +6,7 @@ import { liesIn } from "@/src/core/data/location/real_paths.ts";
 import type { Uncovered } from "@/src/model/data/uncovered.ts";
 import type { View } from "@/src/model/view.ts";
 import { stackDatasets } from "./stack_data.ts";
-import type { StackPart } from "../../jobs/model/stack_data.ts";
+import type { StackPart } from "../../jobs/stack_data.model.ts";
 
 /** A volume or folder on one node. */
 export type Location = Pick<StackPart, "Name" | "NodeID">;

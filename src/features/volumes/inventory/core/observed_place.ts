@@ -19,7 +19,7 @@ import {
   type Observation,
 } from "./observation.ts";
 import { withPresentData } from "./present_place.ts";
-import { DATA_CHECK_LEVEL } from "../model/levels.ts";
+import { DATA_CHECK_LEVEL } from "../levels.model.ts";
 
 /** Adds, updates or drops the volume's place on the reporting node. */
 export function withObservedPlace(volume: Volume, observation: Observation): Volume {

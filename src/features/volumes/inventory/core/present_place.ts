@@ -14,7 +14,7 @@ import { withOtherData } from "./volume_records.ts";
 import { type Comparison, isReplacement, type Observation } from "./observation.ts";
 import { withoutGoneMarks } from "./missing_place.ts";
 import { keepsLastGood } from "./saved_data.ts";
-import { DATA_CHECK_LEVEL } from "../model/levels.ts";
+import { DATA_CHECK_LEVEL } from "../levels.model.ts";
 
 /** How long users are told that a volume was made anew. */
 const ANEW_NOTICE_MS = 7 * 24 * 60 * 60_000;

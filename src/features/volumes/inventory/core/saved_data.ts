@@ -6,7 +6,7 @@ import { isReplica } from "@/src/model/data/volume_backup.ts";
 import { slotsWithDataOn } from "@/src/core/data/location/places.ts";
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
 import { serviceOfSlot } from "@/src/core/data/location/task_data.ts";
-import { LOSS_LEVEL } from "../model/levels.ts";
+import { LOSS_LEVEL } from "../levels.model.ts";
 
 /** Whether all nodes are new enough to keep the last good backup before a loss. */
 export const keepsLastGood = (view: View): boolean =>

@@ -12,7 +12,7 @@ import type { View } from "@/src/model/view.ts";
 import type { Volume } from "@/src/model/data/volume.ts";
 import { placeOn } from "@/src/core/data/location/places.ts";
 import { boundVolumes, isTasksName } from "../core/aliases.ts";
-import { DATA_CALLS } from "../../jobs/model/data_calls.ts";
+import { DATA_CALLS } from "../../jobs/data_calls.model.ts";
 import { reservationOf } from "@/src/core/data/jobs/reservation.ts";
 import { FleetError } from "@/src/base/errors.ts";
 

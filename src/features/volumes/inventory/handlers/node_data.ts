@@ -20,8 +20,8 @@ import type { Node } from "@/src/model/nodes/node.ts";
 import { isUnlisted, nameBatches } from "@/src/model/data/task_data.ts";
 import type { PlainUser } from "@/src/model/data/plain_user.ts";
 import type { NodeData } from "@/src/model/data/volume.ts";
-import { asideIn, goneNames, withCompanions } from "../../set_aside/core/entry_lists.ts";
-import { DATA_CALLS } from "../../jobs/model/data_calls.ts";
+import { asideIn, goneNames, withCompanions } from "../../set_aside/entry_lists.core.ts";
+import { DATA_CALLS } from "../../jobs/data_calls.model.ts";
 import type { View } from "@/src/model/view.ts";
 
 /**

@@ -2,7 +2,7 @@
 import { nodeLink } from "@/src/api/node_answer.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
 import type { Backend } from "@/src/api/backend.ts";
-import { DATA_CALLS } from "../../jobs/model/data_calls.ts";
+import { DATA_CALLS } from "../../jobs/data_calls.model.ts";
 import { nodesWithVolumes } from "../core/volume_users.ts";
 
 /** How long a request waits for the nodes' lists of volumes. */

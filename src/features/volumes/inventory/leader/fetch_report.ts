@@ -14,8 +14,8 @@ import type { Task } from "@/src/model/tasks/task.ts";
 import { innerMounts, isUnlisted, nameBatches } from "@/src/model/data/task_data.ts";
 import { isTerminal } from "@/src/model/tasks/task_state.ts";
 import type { NodeData, Volume } from "@/src/model/data/volume.ts";
-import { DATA_CALLS } from "../../jobs/model/data_calls.ts";
-import type { LeaderVolumesOptions } from "../../jobs/leader/volume_work.ts";
+import { DATA_CALLS } from "../../jobs/data_calls.model.ts";
+import type { LeaderVolumesOptions } from "../../jobs/volume_work.leader.ts";
 import { addsToStore } from "../core/recall_after_restore.ts";
 import type { View } from "@/src/model/view.ts";
 

@@ -13,8 +13,8 @@ import { slotName, type Task } from "@/src/model/tasks/task.ts";
 import { canLeaveReadersRunning, isOutsider } from "@/src/core/data/location/readers.ts";
 import { liesIn } from "@/src/core/data/location/real_paths.ts";
 import { dataMounts, dataNames, dataTitle } from "@/src/model/data/task_data.ts";
-import { DATA_CALLS } from "../../jobs/model/data_calls.ts";
-import { noteFailure, type VolumeWork } from "../../jobs/leader/volume_work.ts";
+import { DATA_CALLS } from "../../jobs/data_calls.model.ts";
+import { noteFailure, type VolumeWork } from "../../jobs/volume_work.leader.ts";
 import type { View } from "@/src/model/view.ts";
 
 /** The data that a job is about to work on. */

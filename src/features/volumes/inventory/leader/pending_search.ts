@@ -6,7 +6,7 @@ import { sleep } from "@/src/base/clock.ts";
 import { nodesToAsk } from "@/src/core/data/location/nodes_to_ask.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import { managerBelow } from "@/src/model/levels.ts";
-import { noteFailure, type VolumeWork } from "../../jobs/leader/volume_work.ts";
+import { noteFailure, type VolumeWork } from "../../jobs/volume_work.leader.ts";
 import { runPool } from "@/src/base/worker_pool.ts";
 import { fetchReport } from "./fetch_report.ts";
 

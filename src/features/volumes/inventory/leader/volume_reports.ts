@@ -9,7 +9,7 @@ import { placeOn } from "@/src/core/data/location/places.ts";
 import { dataNames, isUnlisted } from "@/src/model/data/task_data.ts";
 import type { Applied } from "@/src/model/view.ts";
 import { VOLUME_FINGERPRINT_INTERVAL_MS, volumesFingerprint } from "@/src/model/data/volume.ts";
-import { noteFailure, type VolumeWork } from "../../jobs/leader/volume_work.ts";
+import { noteFailure, type VolumeWork } from "../../jobs/volume_work.leader.ts";
 import { nodeName } from "@/src/model/nodes/node.ts";
 import { messageOf } from "@/src/base/errors.ts";
 import { servicesMounting } from "@/src/model/relations.ts";

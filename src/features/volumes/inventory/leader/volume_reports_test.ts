@@ -10,7 +10,7 @@ import { Transaction } from "@/src/core/store/transaction.ts";
 import type { Node } from "@/src/model/nodes/node.ts";
 import { volumesFingerprint } from "@/src/model/data/volume.ts";
 import { VolumeReports } from "./volume_reports.ts";
-import { type LeaderVolumesOptions, VolumeWork } from "../../jobs/leader/volume_work.ts";
+import { type LeaderVolumesOptions, VolumeWork } from "../../jobs/volume_work.leader.ts";
 import { FEATURES } from "@/src/wiring/features.ts";
 
 function setUp() {

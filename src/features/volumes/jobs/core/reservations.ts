@@ -9,7 +9,7 @@ import type { Transaction } from "@/src/core/store/transaction.ts";
 import { managerBelow } from "@/src/model/levels.ts";
 import type { Volume } from "@/src/model/data/volume.ts";
 import type { StackReservation } from "@/src/model/data/volume_backup.ts";
-import type { StackPart } from "../model/stack_data.ts";
+import type { StackPart } from "../stack_data.model.ts";
 
 /** Below this level, managers understand a reservation only in the form of a job. */
 const RESERVATION_LEVEL = 4;

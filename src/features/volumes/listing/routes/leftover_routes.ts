@@ -12,7 +12,7 @@ import type { AnswerOf } from "@/src/model/calls/node_call.ts";
 import { dueCopies } from "../../standby/core/due_copies.ts";
 import { bool, list, obj, opt, str } from "@/src/model/json.ts";
 import type { View } from "@/src/model/view.ts";
-import { DATA_CALLS } from "../../jobs/model/data_calls.ts";
+import { DATA_CALLS } from "../../jobs/data_calls.model.ts";
 import type { Backend } from "@/src/api/backend.ts";
 import { type Route, route } from "@/src/api/routes/route.ts";
 import { mayBeReplaced, reservationOf } from "@/src/core/data/jobs/reservation.ts";
@@ -21,7 +21,7 @@ import {
   type AsideVolume,
   isPrunedOnlyById,
   nameOfAside,
-} from "../../set_aside/model/aside_volume.ts";
+} from "../../set_aside/aside_volume.model.ts";
 
 /** `Named` says that a person has named the id, and so allows the deletion of a last copy. */
 const Chosen = obj({ Aside: list(obj({ ID: str, Node: str, Named: opt(bool) })) });

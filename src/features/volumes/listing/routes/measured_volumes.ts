@@ -5,16 +5,16 @@
 import { nodeLink } from "@/src/api/node_answer.ts";
 import { messageOf } from "@/src/base/errors.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
-import { listVolumes } from "../core/volume_list.ts";
+import { listVolumes } from "../volume_list.core.ts";
 import type { View } from "@/src/model/view.ts";
 import { withDrainMoves } from "../../moves/core/drain_prospects.ts";
-import { DATA_CALLS } from "../../jobs/model/data_calls.ts";
+import { DATA_CALLS } from "../../jobs/data_calls.model.ts";
 import type { Backend } from "@/src/api/backend.ts";
 import { foldersForRequest } from "../../inventory/handlers/data_name.ts";
 import { asideRows } from "./leftover_routes.ts";
-import type { ListedVolume } from "../../inventory/model/volume_list.ts";
+import type { ListedVolume } from "../../inventory/volume_list.model.ts";
 import { nodesWithVolumes } from "../../inventory/core/volume_users.ts";
-import { type AsideVolume, nameOfAside } from "../../set_aside/model/aside_volume.ts";
+import { type AsideVolume, nameOfAside } from "../../set_aside/aside_volume.model.ts";
 import { looseBoolean, plainText } from "@/src/api/routes/query.ts";
 import { type Route, route } from "@/src/api/routes/route.ts";
 

@@ -7,7 +7,7 @@ import { companions } from "@/src/core/data/failover/companions.ts";
 import { copiedSetOf, sourcesOf } from "@/src/core/data/failover/copied_sets.ts";
 import { failoverNote, mayStillRun } from "@/src/core/data/failover/lease_notes.ts";
 import { hasCurrentLease } from "@/src/core/data/failover/lease_terms.ts";
-import { listVolumes } from "../core/volume_list.ts";
+import { listVolumes } from "../volume_list.core.ts";
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
 import type { View } from "@/src/model/view.ts";
 import type { Volume } from "@/src/model/data/volume.ts";

@@ -19,7 +19,7 @@ import {
 } from "../../set_aside/adapters/sent_notes.ts";
 import { isFolder } from "@/src/model/data/task_data.ts";
 import { maybeLeave, staysInProject } from "./left_files.ts";
-import type { NodeVolumes } from "../../node_volumes/adapters/node_volumes.ts";
+import type { NodeVolumes } from "../../node_volumes/node_volumes.adapters.ts";
 
 /**
  * Records that a move has sent this data, which allows {@link leave}.

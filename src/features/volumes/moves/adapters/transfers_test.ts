@@ -4,7 +4,7 @@ import { MOVED_KEPT_MS } from "@/src/model/data/volume.ts";
 import type { EngineApi } from "@/src/adapters/docker/engine.ts";
 import { must } from "@/src/adapters/lab_hosts/process.ts";
 import { exists, namesIn } from "../../disks/adapters/folders.ts";
-import { NodeVolumes } from "../../node_volumes/adapters/node_volumes.ts";
+import { NodeVolumes } from "../../node_volumes/node_volumes.adapters.ts";
 import { keyOf, writeNote } from "../../disks/adapters/own_folder.ts";
 import { needing } from "@/tests/support/needs.ts";
 import { landingOf } from "../../copies/adapters/kept_copies.ts";

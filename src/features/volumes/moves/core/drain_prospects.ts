@@ -11,7 +11,7 @@ import { outsideWarnings } from "@/src/core/data/location/outside_containers.ts"
 import { nodeName } from "@/src/model/nodes/node.ts";
 import { stacksThatMayMove, stuckMoveOf } from "@/src/model/stacks/stuck_move.ts";
 import type { View } from "@/src/model/view.ts";
-import type { DrainMove, ListedVolume } from "../../inventory/model/volume_list.ts";
+import type { DrainMove, ListedVolume } from "../../inventory/volume_list.model.ts";
 import { planDrainMove } from "./own_move_plans.ts";
 import { isGivenUp } from "./stuck_moves.ts";
 

@@ -1,10 +1,10 @@
 /** Tries the move of a whole stack without storing anything, for its dry run. */
 import { tryStackMove } from "./stack_moves.ts";
 import type { View } from "@/src/model/view.ts";
-import type { StackMoveAnswer } from "../model/stack_move.ts";
+import type { StackMoveAnswer } from "../stack_move.model.ts";
 import { rehearsal } from "../../jobs/core/rehearsal.ts";
 import { liesIn } from "@/src/core/data/location/real_paths.ts";
-import type { DataOnNode } from "../../jobs/model/stack_data.ts";
+import type { DataOnNode } from "../../jobs/stack_data.model.ts";
 
 interface RehearsedMove {
   readonly plan: StackMoveAnswer;

@@ -18,7 +18,7 @@ import { recordOfProject } from "@/src/model/stacks/project_home.ts";
 import { servicesOfProject } from "@/src/model/relations.ts";
 import type { View } from "@/src/model/view.ts";
 import { stoppedLine } from "./stack_move_lines.ts";
-import type { StackMoveAnswer } from "../model/stack_move.ts";
+import type { StackMoveAnswer } from "../stack_move.model.ts";
 
 interface StartedMoves extends Pick<StackMoveAnswer, "Moves"> {
   readonly stack: string;

@@ -2,7 +2,7 @@
 import type { RunningJob } from "@/src/core/control/jobs.ts";
 import type { Volume } from "@/src/model/data/volume.ts";
 import { endMove } from "./move_ends.ts";
-import { jobOfMove, moveProgress } from "../model/move_progress.ts";
+import { jobOfMove, moveProgress } from "../move_progress.model.ts";
 import type { View } from "@/src/model/view.ts";
 import { CANCELLED } from "@/src/model/job.ts";
 

@@ -32,7 +32,7 @@ import {
 import { outsideWarnings } from "@/src/core/data/location/outside_containers.ts";
 import { copiesAdvice, moveLines, subnetAdvice } from "./stack_move_lines.ts";
 import { restOfProject } from "./rest_of_project.ts";
-import type { StackMoveAnswer } from "../model/stack_move.ts";
+import type { StackMoveAnswer } from "../stack_move.model.ts";
 
 /**
  * Starts one move for each node that has data, unless any of them is refused. Data stays if a

@@ -8,8 +8,8 @@ import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
 import { bindSources } from "@/src/core/scheduler/node_info.ts";
 import { cleanPath, isDataName, overlaps } from "@/src/model/data/task_data.ts";
 import type { VolumeMove } from "@/src/model/data/volume.ts";
-import { callWithRetries, type JobLink } from "../../jobs/calls/job_link.ts";
-import { DATA_CALLS } from "../../jobs/model/data_calls.ts";
+import { callWithRetries, type JobLink } from "../../jobs/job_link.calls.ts";
+import { DATA_CALLS } from "../../jobs/data_calls.model.ts";
 import { runningTasksWith } from "./pull_images.ts";
 
 const MAX_PATHS = 50;

@@ -7,23 +7,23 @@ import { FleetError } from "@/src/base/errors.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";
 import type { VolumeMove } from "@/src/model/data/volume.ts";
-import { DATA_CALLS } from "../../jobs/model/data_calls.ts";
+import { DATA_CALLS } from "../../jobs/data_calls.model.ts";
 import {
   callWithRetries,
   type JobLimits,
   type JobLink,
   retrying,
   whenUnused,
-} from "../../jobs/calls/job_link.ts";
+} from "../../jobs/job_link.calls.ts";
 import { replaceOnNodes } from "../../replace/calls/replace_steps.ts";
 import { pullImagesOnTarget, runningTasksWith } from "./pull_images.ts";
 import { refuseOtherNames } from "../../inventory/leader/other_names.ts";
-import type { LeaderVolumesOptions, Passed, VolumeWork } from "../../jobs/leader/volume_work.ts";
+import type { LeaderVolumesOptions, Passed, VolumeWork } from "../../jobs/volume_work.leader.ts";
 import { inProjectOn, sendEdit } from "@/src/features/stacks/project_files/calls/send_edits.ts";
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
-import { findStranger } from "../../jobs/calls/find_stranger.ts";
+import { findStranger } from "../../jobs/find_stranger.calls.ts";
 import { servicesOfProject } from "@/src/model/relations.ts";
-import { findTakenPort } from "@/src/features/stacks/placement/calls/find_taken_port.ts";
+import { findTakenPort } from "@/src/features/stacks/placement/find_taken_port.calls.ts";
 import { checkHostPaths } from "./host_paths.ts";
 
 /**

@@ -6,8 +6,8 @@ import { untilBeat } from "@/src/base/clock.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
 import { timeMs } from "@/src/model/meta.ts";
 import { MOVED_KEPT_MS, type Volume } from "@/src/model/data/volume.ts";
-import { DATA_CALLS } from "../../jobs/model/data_calls.ts";
-import { noteFailure, type VolumeWork } from "../../jobs/leader/volume_work.ts";
+import { DATA_CALLS } from "../../jobs/data_calls.model.ts";
+import { noteFailure, type VolumeWork } from "../../jobs/volume_work.leader.ts";
 import { reservationOf } from "@/src/core/data/jobs/reservation.ts";
 
 const ASK_EVERY_MS = 60_000;

@@ -11,8 +11,8 @@ import { servicesOfProject } from "@/src/model/relations.ts";
 import { dependenciesOf } from "@/src/model/services/dependencies.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import type { View } from "@/src/model/view.ts";
-import { callWithRetries, type JobLink } from "../../jobs/calls/job_link.ts";
-import { DATA_CALLS } from "../../jobs/model/data_calls.ts";
+import { callWithRetries, type JobLink } from "../../jobs/job_link.calls.ts";
+import { DATA_CALLS } from "../../jobs/data_calls.model.ts";
 
 const MAX_IMAGES = 10;
 /** The time for all pulls of one move together. */

@@ -7,9 +7,9 @@ import { sleep } from "@/src/base/clock.ts";
 import { compareText } from "@/src/base/compare_text.ts";
 import { messageOf } from "@/src/base/errors.ts";
 import type { VolumeMove } from "@/src/model/data/volume.ts";
-import { POLL_MS } from "../../jobs/calls/job_link.ts";
+import { POLL_MS } from "../../jobs/job_link.calls.ts";
 import { MovedData } from "./moved_data.ts";
-import { noteFailure, type VolumeWork } from "../../jobs/leader/volume_work.ts";
+import { noteFailure, type VolumeWork } from "../../jobs/volume_work.leader.ts";
 import {
   copyWhileTasksRun,
   prepareMove,
@@ -17,7 +17,7 @@ import {
   type RunningMove,
   switchToTarget,
 } from "./move_steps.ts";
-import { jobOfMove } from "../model/move_progress.ts";
+import { jobOfMove } from "../move_progress.model.ts";
 
 /**
  * Maximum number of concurrent moves in the cluster. Further moves wait in the store, without a

@@ -12,7 +12,7 @@ import { levelsOf } from "@/src/model/levels.ts";
 import type { Node } from "@/src/model/nodes/node.ts";
 import { DATA_LEVEL } from "@/src/model/data/volume.ts";
 import { VolumeMoves } from "./run_moves.ts";
-import { type LeaderVolumesOptions, VolumeWork } from "../../jobs/leader/volume_work.ts";
+import { type LeaderVolumesOptions, VolumeWork } from "../../jobs/volume_work.leader.ts";
 import { FEATURES } from "@/src/wiring/features.ts";
 
 const OFFER = {

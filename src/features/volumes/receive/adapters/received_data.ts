@@ -11,7 +11,7 @@ import { Stores } from "./incoming_stores.ts";
 import type { EngineVolumes, LocalVolume } from "../../inventory/adapters/engine_volumes.ts";
 import { exists } from "../../disks/adapters/folders.ts";
 import { copyState } from "../../copies/adapters/copy_state.ts";
-import type { CopyStates } from "../../jobs/model/data_calls.ts";
+import type { CopyStates } from "../../jobs/data_calls.model.ts";
 import { lossesOf, removeCopy, setCopyAside } from "../../copies/adapters/kept_copies.ts";
 import type { LocalData } from "../../inventory/adapters/local_data.ts";
 import { readNote } from "../../disks/adapters/own_folder.ts";

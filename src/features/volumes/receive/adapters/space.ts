@@ -7,7 +7,7 @@ import { dataTitle } from "@/src/model/data/task_data.ts";
 import { asideBytesOn } from "../../set_aside/adapters/entries.ts";
 import { discardTree, DISK_FULL, sizeOf } from "../../disks/adapters/folders.ts";
 import { diskOf, roomAt } from "../../disks/adapters/places.ts";
-import { roomText } from "../../disks/model/room_text.ts";
+import { roomText } from "../../disks/room_text.model.ts";
 
 /**
  * Before a transfer, this node may measure how much of the volume's data it already has. This is

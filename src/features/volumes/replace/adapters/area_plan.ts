@@ -9,7 +9,7 @@ import type { Area } from "./areas.ts";
 import type { HashSet } from "./hash_set.ts";
 import type { Selection } from "./selection.ts";
 import type { Source } from "./source.ts";
-import { roomText } from "../../disks/model/room_text.ts";
+import { roomText } from "../../disks/room_text.model.ts";
 
 /**
  * `kept` says how much of the area's old data is set aside: the `whole` data, only the files that

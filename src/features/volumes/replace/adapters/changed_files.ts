@@ -4,7 +4,7 @@
  * "area", the part of a volume or folder on one mount or subvolume.
  */
 import { bytePath, isWithin } from "../../disks/adapters/byte_paths.ts";
-import type { NeededBytes } from "../core/room_for_old_data.ts";
+import type { NeededBytes } from "../room_for_old_data.core.ts";
 import type { AreaPlan, PlanOptions } from "./area_plan.ts";
 import type { Area } from "./areas.ts";
 import { compareWithSource, type SourceComparison } from "./compare_with_source.ts";

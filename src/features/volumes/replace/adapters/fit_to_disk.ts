@@ -7,11 +7,11 @@
  */
 import { FleetError } from "@/src/base/errors.ts";
 import { asideBytesOn } from "../../set_aside/adapters/entries.ts";
-import { chooseKept } from "../core/room_for_old_data.ts";
+import { chooseKept } from "../room_for_old_data.core.ts";
 import { type AreaPlan, type PlanOptions, titlesOf } from "./area_plan.ts";
 import { roomAt } from "../../disks/adapters/places.ts";
 import { bytesToStage, changesOf } from "./changed_files.ts";
-import { roomText } from "../../disks/model/room_text.ts";
+import { roomText } from "../../disks/room_text.model.ts";
 
 const sum = (numbers: readonly number[]): number => numbers.reduce((a, b) => a + b, 0);
 

@@ -30,7 +30,7 @@ import {
   placesOutside,
   treeOrItsWorkFolder,
 } from "../../disks/adapters/work_folders.ts";
-import { FOREIGN_PART } from "../core/room_for_old_data.ts";
+import { FOREIGN_PART } from "../room_for_old_data.core.ts";
 
 /** The tree of each piece, by the piece's path below the data. That path is "" for the top. */
 type Pieces = Readonly<Record<string, string>>;

@@ -7,7 +7,7 @@
 import { FleetError } from "@/src/base/errors.ts";
 import { isTemporary } from "@/src/base/retry.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
-import type { JobLink } from "../../jobs/calls/job_link.ts";
+import type { JobLink } from "../../jobs/job_link.calls.ts";
 import type { NodeShare, PartResult } from "../model/replacement.ts";
 import { replaceOnNodes } from "./replace_steps.ts";
 import { REPLACE_CALLS } from "../model/replace_calls.ts";

@@ -7,7 +7,7 @@
 import { kindOf } from "@/src/base/errors.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
 import { clusterOf, type View } from "@/src/model/view.ts";
-import { type JobLink, onAllNodes, retrying, whenUnused } from "../../jobs/calls/job_link.ts";
+import { type JobLink, onAllNodes, retrying, whenUnused } from "../../jobs/job_link.calls.ts";
 import type { NodeShare, PartResult, ReplaceRequest, ReplaceStep } from "../model/replacement.ts";
 import { REPLACE_CALLS } from "../model/replace_calls.ts";
 

@@ -6,7 +6,7 @@
 import { FleetError } from "@/src/base/errors.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";
 import type { PartResult, Spared } from "./replacement.ts";
-import { roomText } from "../../disks/model/room_text.ts";
+import { roomText } from "../../disks/room_text.model.ts";
 
 export interface RoomPlan {
   readonly Warnings: readonly string[];

@@ -1,7 +1,7 @@
 /** The calls with which the leader has a node replace data, whatever its source. */
 import { callTable, textThat, UNLIMITED } from "@/src/model/calls/node_call.ts";
 import { bool, labels, list, obj, oneOf, opt } from "@/src/model/json.ts";
-import { DataName, Time } from "../../jobs/model/data_calls.ts";
+import { DataName, Time } from "../../jobs/data_calls.model.ts";
 import { PartResult, REPLACE_LEVEL, REPLACE_STEPS, ReplaceRequest } from "./replacement.ts";
 import { access } from "./repository_access.ts";
 

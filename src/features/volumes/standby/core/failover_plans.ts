@@ -28,7 +28,7 @@ import { keepsAway, recordOfProject } from "@/src/model/stacks/project_home.ts";
 import { slotName } from "@/src/model/tasks/task.ts";
 import type { View } from "@/src/model/view.ts";
 import { isAway } from "../../inventory/core/volume_records.ts";
-import type { AppFailoverPlan, FailoverPlans, LeaderState } from "../model/failover_plan.ts";
+import type { AppFailoverPlan, FailoverPlans, LeaderState } from "../failover_plan.model.ts";
 import { tasksWith } from "../../inventory/core/volume_users.ts";
 
 interface Moment {

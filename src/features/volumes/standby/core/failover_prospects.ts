@@ -4,7 +4,7 @@
  */
 import { replicasOf } from "@/src/model/services/service.ts";
 import type { View } from "@/src/model/view.ts";
-import type { ListedVolume } from "../../inventory/model/volume_list.ts";
+import type { ListedVolume } from "../../inventory/volume_list.model.ts";
 import type { CopiedSet } from "@/src/core/data/failover/copied_sets.ts";
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
 import { appFailover } from "@/src/core/data/failover/app_failover.ts";

@@ -3,10 +3,10 @@ import { META, VolumeWorld } from "@/tests/support/volume_world.ts";
 import { dataWait, waitsForOwnNode, waitsForPerson } from "@/src/model/data/data_waits.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import { taskJson } from "@/src/core/projection/task.ts";
-import { describeDataLeftBehind, type Parting } from "../../listing/model/left_behind.ts";
+import { describeDataLeftBehind, type Parting } from "../../listing/left_behind.model.ts";
 import { timeText } from "@/src/model/meta.ts";
 import { roomFor } from "@/src/core/scheduler/carry.ts";
-import { listVolumes } from "../../listing/core/volume_list.ts";
+import { listVolumes } from "../../listing/volume_list.core.ts";
 
 function worldWith(nodes: string[], { stays = true, Replicas = 1 } = {}) {
   const world = new VolumeWorld(...nodes);

@@ -5,7 +5,7 @@ import { stretchReason, stretchRemedy } from "@/src/model/data/copy_stretch.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";
 import type { Problem } from "@/src/model/problem.ts";
 import type { View } from "@/src/model/view.ts";
-import { LONG_PAUSE_MS } from "../../freeze/model/long_pause.ts";
+import { LONG_PAUSE_MS } from "../../freeze/long_pause.model.ts";
 
 /** Up to this many chosen intervals, only `fleet status` tells of the longer one. */
 const MAX_QUIET_INTERVALS = 2;

@@ -8,8 +8,8 @@ import { overlaps } from "@/src/model/data/task_data.ts";
 import { timeMs, timeText } from "@/src/model/meta.ts";
 import type { View } from "@/src/model/view.ts";
 import { knowsCall } from "@/src/model/calls/node_call.ts";
-import { DATA_CALLS } from "../../jobs/model/data_calls.ts";
-import { callWithRetries, type JobLink } from "../../jobs/calls/job_link.ts";
+import { DATA_CALLS } from "../../jobs/data_calls.model.ts";
+import { callWithRetries, type JobLink } from "../../jobs/job_link.calls.ts";
 import { replaceOnNodes } from "../../replace/calls/replace_steps.ts";
 import { REPLACE_CALLS } from "../../replace/model/replace_calls.ts";
 

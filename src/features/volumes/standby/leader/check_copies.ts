@@ -1,8 +1,8 @@
 /** Asks a node what it really has of some standby copies, because only that node can know. */
 import { callNode } from "@/src/model/calls/call_node.ts";
 import { knowsCall } from "@/src/model/calls/node_call.ts";
-import type { VolumeWork } from "../../jobs/leader/volume_work.ts";
-import { type CopyStates, DATA_CALLS } from "../../jobs/model/data_calls.ts";
+import type { VolumeWork } from "../../jobs/volume_work.leader.ts";
+import { type CopyStates, DATA_CALLS } from "../../jobs/data_calls.model.ts";
 import { correctedVolumes } from "../core/copy_records.ts";
 
 interface Question {

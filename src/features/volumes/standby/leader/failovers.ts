@@ -10,11 +10,11 @@ import { dueFailovers, endedLosses, type Failover } from "@/src/core/data/failov
 import type { Lapse } from "@/src/model/data/lease.ts";
 import type { Applied } from "@/src/model/view.ts";
 import type { MachineAnswers } from "@/src/roles/manager/lost_agents.ts";
-import type { JobLimits } from "../../jobs/calls/job_link.ts";
+import type { JobLimits } from "../../jobs/job_link.calls.ts";
 import { checkCopies } from "./check_copies.ts";
 import { Lapses } from "./lease_lapses.ts";
 import { Leases } from "./leases.ts";
-import type { VolumeWork } from "../../jobs/leader/volume_work.ts";
+import type { VolumeWork } from "../../jobs/volume_work.leader.ts";
 import { adoptCopies, pendingAdoptions, splitByApp } from "./adopt_copies.ts";
 
 const POLL_MS = 5_000;

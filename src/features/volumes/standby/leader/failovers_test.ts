@@ -7,7 +7,7 @@ import { resultLines } from "@/src/base/http/result_lines.ts";
 import { silentLogger } from "@/src/base/log.ts";
 import { SeededRandom } from "@/src/base/random.ts";
 import { Failovers } from "./failovers.ts";
-import { VolumeWork } from "../../jobs/leader/volume_work.ts";
+import { VolumeWork } from "../../jobs/volume_work.leader.ts";
 
 Deno.test("a copy that cannot be put in place is a fault, unless its node is down", async () => {
   const faultsIf = async (state: string) => {

@@ -14,7 +14,7 @@ import { LEASE_CALLS } from "@/src/model/calls/lease_calls.ts";
 import type { Node } from "@/src/model/nodes/node.ts";
 import type { View } from "@/src/model/view.ts";
 import type { MachineAnswers } from "@/src/roles/manager/lost_agents.ts";
-import type { VolumeWork } from "../../jobs/leader/volume_work.ts";
+import type { VolumeWork } from "../../jobs/volume_work.leader.ts";
 import { tunnelAddressOf } from "@/src/model/networks/tunnel_plan.ts";
 import { machineAddressOf } from "@/src/model/networks/data_path.ts";
 

@@ -14,7 +14,7 @@ import { callNode } from "@/src/model/calls/call_node.ts";
 import type { LeaseState, LeaseTerms, NodeLease, Witness } from "@/src/model/data/lease.ts";
 import { LEASE_CALLS } from "@/src/model/calls/lease_calls.ts";
 import type { Node } from "@/src/model/nodes/node.ts";
-import { noteFailure, type VolumeWork } from "../../jobs/leader/volume_work.ts";
+import { noteFailure, type VolumeWork } from "../../jobs/volume_work.leader.ts";
 
 /** Maximum number of nodes that are asked concurrently. */
 const MAX_ASKED = 16;

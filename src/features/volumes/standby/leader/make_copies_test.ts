@@ -8,7 +8,7 @@ import { Transaction } from "@/src/core/store/transaction.ts";
 import { levelsOf } from "@/src/model/levels.ts";
 import type { Node } from "@/src/model/nodes/node.ts";
 import { VolumeCopies } from "./make_copies.ts";
-import { VolumeWork } from "../../jobs/leader/volume_work.ts";
+import { VolumeWork } from "../../jobs/volume_work.leader.ts";
 import { FEATURES } from "@/src/wiring/features.ts";
 
 function storeWithPlan(): MemoryStore {

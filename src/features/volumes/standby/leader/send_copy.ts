@@ -5,7 +5,7 @@
 import type { DueCopy } from "../core/due_copies.ts";
 import type { CopyLosses } from "@/src/model/data/data_loss.ts";
 import { timeText } from "@/src/model/meta.ts";
-import type { VolumeWork } from "../../jobs/leader/volume_work.ts";
+import type { VolumeWork } from "../../jobs/volume_work.leader.ts";
 
 /** If a copy pass takes longer than this, another pass runs before the containers are frozen. */
 const LONG_PASS_MS = 3_000;

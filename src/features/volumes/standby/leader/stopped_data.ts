@@ -6,8 +6,8 @@ import { sleep } from "@/src/base/clock.ts";
 import { settledTimes } from "@/src/core/data/failover/last_copies.ts";
 import { writesTo } from "@/src/core/data/failover/planned_stops.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
-import type { VolumeWork } from "../../jobs/leader/volume_work.ts";
-import { DATA_CALLS } from "../../jobs/model/data_calls.ts";
+import type { VolumeWork } from "../../jobs/volume_work.leader.ts";
+import { DATA_CALLS } from "../../jobs/data_calls.model.ts";
 import type { DueCopy } from "../core/due_copies.ts";
 
 /** A last copy waits this long for tasks to end. A later attempt then waits again. */

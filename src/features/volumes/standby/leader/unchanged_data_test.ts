@@ -6,7 +6,7 @@ import { MemoryStore } from "@/src/core/store/memory_store.ts";
 import { Transaction } from "@/src/core/store/transaction.ts";
 import type { Node } from "@/src/model/nodes/node.ts";
 import { FEATURES } from "@/src/wiring/features.ts";
-import type { CopyStates } from "../../jobs/model/data_calls.ts";
+import type { CopyStates } from "../../jobs/data_calls.model.ts";
 import { correctCopies, recordCopy } from "../core/copy_records.ts";
 import { ChangedDataSender } from "./unchanged_data.ts";
 

@@ -2,7 +2,7 @@
  * Makes the message in which the source of a transfer announces one part (a volume or folder) to
  * the target: what may have changed, and what the target must know to store the data.
  */
-import { birthsIn } from "../../content/adapters/data_facts.ts";
+import { birthsIn } from "../../content/data_facts.adapters.ts";
 import type { LocalVolume } from "../../inventory/adapters/engine_volumes.ts";
 import type { Differences } from "../../freeze/adapters/differences.ts";
 import { parentsOf } from "../../disks/adapters/parents.ts";

@@ -1,6 +1,6 @@
 /** The job of a source's helper: one patch, from its first message to the commit of the index. */
 import { basename } from "node:path";
-import { birthsIn } from "../../../content/adapters/data_facts.ts";
+import { birthsIn } from "../../../content/data_facts.adapters.ts";
 import { type BytePath, bytePath } from "../../../disks/adapters/byte_paths.ts";
 import { provesByTime } from "../../../disks/adapters/file_systems.ts";
 import { parentsOf } from "../../../disks/adapters/parents.ts";

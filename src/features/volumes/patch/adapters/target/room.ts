@@ -3,7 +3,7 @@ import { statfsSync } from "node:fs";
 import { FleetError } from "@/src/base/errors.ts";
 import { diskOf, roomAt } from "../../../disks/adapters/places.ts";
 import type { ReceivedPart } from "../jobs.ts";
-import { roomText } from "../../../disks/model/room_text.ts";
+import { roomText } from "../../../disks/room_text.model.ts";
 
 /** Other programs write too, so the free room is measured again after this much. */
 const STEP_BYTES = 4 * 1024 * 1024;

@@ -1,0 +1,175 @@
+import type { Clock } from "@/src/base/clock.ts";
+import { FleetError, kindOf, messageOf } from "@/src/base/errors.ts";
+import { hasAccounts } from "./core/barred_names.ts";
+import { findPerson } from "./core/users.ts";
+import { rolesOf } from "@/src/core/pki/route_roles.ts";
+import { decodeFromNode } from "@/src/model/calls/from_agent.ts";
+import { int, obj, opt, str } from "@/src/model/json.ts";
+import type { RouteTable } from "@/src/model/calls/rpc.ts";
+import type { View } from "@/src/model/view.ts";
+import type { Manager } from "@/src/roles/manager/manager.ts";
+import { NO_ACCOUNTS, storedAddresses } from "@/src/roles/node/identity.ts";
+import { callLeader } from "@/src/roles/node/leader_dial.ts";
+import type { StateFiles } from "@/src/roles/node/ports.ts";
+import type { Running } from "@/src/roles/node/running.ts";
+import type { FoundPerson, Proof } from "@/src/model/access/person.ts";
+import { LIMITED_LEVEL } from "./model/user.ts";
+
+/** The parts of a running node that are needed to find an account. */
+type AccountsNode = Pick<Running, "manager" | "dialer" | "identity">;
+
+/** `level` is the asking node's level of `accounts`. Nodes before 0.7.0 send none. */
+const ProofBody = obj({ name: opt(str), token: opt(str), level: opt(int) });
+/** Timeout for a manager's response. The client's request is blocked in the meantime. */
+const TIMEOUT_MS = 5_000;
+/** How long a worker caches a manager's response about a client. */
+const KEPT_MS = 2_000;
+/**
+ * How long a manager's response is cached if the cluster has no accounts. This is longer than
+ * {@link KEPT_MS}, so that few requests have to wait for a manager.
+ */
+const KEPT_WITHOUT_ACCOUNTS_MS = 30_000;
+/** Maximum number of cached responses; the oldest are evicted first. */
+const MAX_KEPT = 1_000;
+
+/** A manager's answer when a worker looks up a client's account. */
+interface Answer {
+  readonly found: FoundPerson | null;
+  /** Whether the cluster has any accounts. */
+  readonly some: boolean;
+}
+
+/** Finds the accounts of this node's API clients. */
+export class Accounts {
+  readonly #running: () => AccountsNode | undefined;
+  readonly #clock: Clock;
+  readonly #files: StateFiles;
+  readonly #kept = new Map<
+    string,
+    { readonly answer: Promise<Answer>; untilMs: number }
+  >();
+
+  constructor(running: () => AccountsNode | undefined, clock: Clock, files: StateFiles) {
+    this.#running = running;
+    this.#clock = clock;
+    this.#files = files;
+  }
+
+  /**
+   * The account of a client; undefined if it has none.
+   * @throws FleetError unavailable when no manager can answer the lookup
+   */
+  async find(proof: Proof): Promise<FoundPerson | undefined> {
+    const running = this.#running();
+    if (!running) {
+      // While the cluster has no accounts, a node that is locked or starting accepts every client.
+      if (this.#files.read(NO_ACCOUNTS) !== undefined) return undefined;
+      throw new FleetError("unavailable", "this node's manager does not run");
+    }
+    const { manager } = running;
+    if (manager) {
+      // Fast path for clusters without accounts, the common case: skip `read`, which would first
+      // contact the other managers.
+      if (!hasAccounts(manager.store) && this.#hadNone(running)) return undefined;
+      const { value, stale } = await manager.read((view) =>
+        answerTo(view, proof, this.#clock.now())
+      );
+      if (!stale) this.#remember(running.identity.nodeId, value.some);
+      return value.found ?? undefined;
+    }
+    try {
+      return (await this.#ask(running, proof)).found ?? undefined;
+    } catch (error) {
+      // `unimplemented` comes from an older manager that does not support accounts. Accounts can
+      // only exist if all managers support them, so the cluster has no accounts in that case.
+      if (kindOf(error) === "unimplemented" || this.#hadNone(running)) return undefined;
+      throw new FleetError("unavailable", `no manager answers: ${messageOf(error)}`);
+    }
+  }
+
+  /**
+   * Call this after any account has changed, so that `find` stops assuming that the cluster has no
+   * accounts.
+   */
+  begin(): void {
+    if (this.#files.read(NO_ACCOUNTS) !== undefined) this.#files.remove(NO_ACCOUNTS);
+  }
+
+  /** Asks the leader about a client, unless a recent response is cached. */
+  #ask(running: AccountsNode, proof: Proof): Promise<Answer> {
+    const key = JSON.stringify([running.identity.nodeId, proof]);
+    const now = this.#clock.monotonic();
+    const known = this.#kept.get(key);
+    if (known && now < known.untilMs) return known.answer;
+    const answer = this.#askLeader(running, proof);
+    const kept = { answer, untilMs: now + KEPT_MS };
+    this.#kept.delete(key);
+    this.#kept.set(key, kept);
+    answer.then(({ some }) => {
+      if (!some) kept.untilMs = now + KEPT_WITHOUT_ACCOUNTS_MS;
+    }, () => {});
+    for (const oldest of this.#kept.keys()) {
+      if (this.#kept.size <= MAX_KEPT) break;
+      this.#kept.delete(oldest);
+    }
+    return answer;
+  }
+
+  async #askLeader({ identity, dialer }: AccountsNode, proof: Proof): Promise<Answer> {
+    const late = new AbortController();
+    const cancel = this.#clock.after(
+      TIMEOUT_MS,
+      () => late.abort(new FleetError("timeout", `no answer within ${TIMEOUT_MS / 1_000} s`)),
+    );
+    try {
+      const addresses = storedAddresses(identity);
+      const limits = { signal: late.signal };
+      const body = { ...proof, level: LIMITED_LEVEL };
+      const answer = await callLeader(dialer, addresses, "accounts.find", body, limits) as Answer;
+      this.#remember(identity.nodeId, answer.some);
+      return answer;
+    } finally {
+      cancel();
+    }
+  }
+
+  /**
+   * Whether the cluster had no accounts when this node last checked. The result is kept in a file,
+   * so that it survives a restart.
+   */
+  #hadNone({ identity }: AccountsNode): boolean {
+    return this.#files.read(NO_ACCOUNTS) === identity.nodeId;
+  }
+
+  #remember(nodeId: string, some: boolean): void {
+    const had = this.#files.read(NO_ACCOUNTS) === nodeId;
+    if (some && had) this.#files.remove(NO_ACCOUNTS);
+    if (!some && !had) this.#files.write(NO_ACCOUNTS, nodeId);
+  }
+}
+
+const answerTo = (view: View, proof: Proof, nowMs: number): Answer => ({
+  found: findPerson(view, proof, nowMs) ?? null,
+  some: hasAccounts(view),
+});
+
+/**
+ * Registers the leader's route for account lookups. Workers call it to find the account of a client
+ * that uses the API over TCP.
+ */
+export function registerAccountRoute(
+  table: RouteTable,
+  manager: () => Manager,
+  clock: Clock,
+): void {
+  table.route("accounts.find", rolesOf("accounts.find"), (body) => {
+    if (!manager().leaderWork) throw new FleetError("unavailable", "this manager does not lead");
+    const { name, token, level = 0 } = decodeFromNode(ProofBody, body, "accounts.find");
+    const proof = token === undefined ? { name: name ?? "" } : { token };
+    const { found, some } = answerTo(manager().store, proof, clock.now());
+    // An older node would show a limited account all events and networks of its engine. It takes
+    // an error for a lost manager, and then serves a certificate as a viewer's.
+    const isRefused = found?.person.hideOthers && level < LIMITED_LEVEL;
+    return Promise.resolve({ found: isRefused ? { ...found, disabled: true } : found, some });
+  });
+}

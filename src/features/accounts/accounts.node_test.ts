@@ -1,0 +1,89 @@
+import assert from "node:assert/strict";
+import { FleetError } from "@/src/base/errors.ts";
+import type { RouteTable, RpcCaller, RpcDialer } from "@/src/model/calls/rpc.ts";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
+import { Accounts, registerAccountRoute } from "./accounts.node.ts";
+import type { Running } from "@/src/roles/node/running.ts";
+import { world } from "@/tests/scenario/access/accounts_world.ts";
+import type { FoundPerson } from "@/src/model/access/person.ts";
+import type { Manager } from "@/src/roles/manager/manager.ts";
+
+function worker() {
+  const clock = new ManualClock();
+  const stored = new Map<string, string>();
+  const files = {
+    read: (name: string) => stored.get(name),
+    write: (name: string, text: string) => void stored.set(name, text),
+    remove: (name: string) => void stored.delete(name),
+  };
+  const state = { some: false, reachable: true, silent: false, asked: 0 };
+  const call = (route: string) =>
+    Promise.resolve(
+      route === "cluster.leader"
+        ? { nodeId: "m1", addr: "10.0.0.1:2377" }
+        : { found: null, some: state.some, asked: ++state.asked },
+    );
+  const dialer: RpcDialer = {
+    connect: (_address, { signal } = {}) => {
+      if (state.silent) {
+        return new Promise((_, reject) =>
+          signal?.addEventListener("abort", () => reject(signal.reason))
+        );
+      }
+      if (!state.reachable) return Promise.reject(new FleetError("unavailable", "no route"));
+      return Promise.resolve({ call, close: () => {} } as unknown as RpcCaller);
+    },
+  };
+  const identity = { nodeId: "w1", managers: [{ addr: "10.0.0.1:2377" }] };
+  const running = { manager: undefined, dialer, identity } as unknown as Running;
+  return { clock, state, accounts: () => new Accounts(() => running, clock, files) };
+}
+
+Deno.test("a worker asks the managers once for many requests of a client", async () => {
+  const { clock, state, accounts } = worker();
+  const own = accounts();
+  for (let i = 0; i < 10; i++) await own.find({ name: "ann" });
+  assert.equal(state.asked, 1);
+  await own.find({ name: "bob" });
+  await clock.advance(29_000);
+  await own.find({ name: "ann" });
+  assert.equal(state.asked, 2);
+  // Once the cluster has accounts, the worker caches the managers' answers for a shorter time, so
+  // that changes to an account take effect quickly.
+  state.some = true;
+  await clock.advance(1_000);
+  await own.find({ name: "ann" });
+  await clock.advance(2_000);
+  await own.find({ name: "ann" });
+  assert.equal(state.asked, 4);
+  assert.equal(clock.timers, 0);
+});
+
+Deno.test("without managers, a worker refuses only if somebody had an account, also after a restart", async () => {
+  const { clock, state, accounts } = worker();
+  state.reachable = false;
+  await assert.rejects(accounts().find({ name: "ann" }), /no manager answers: .*no route/);
+  state.reachable = true;
+  await accounts().find({ name: "ann" });
+  state.reachable = false;
+  assert.equal(await accounts().find({ name: "ann" }), undefined);
+  Object.assign(state, { reachable: true, some: true });
+  await accounts().find({ name: "ann" });
+  state.silent = true;
+  const late = assert.rejects(accounts().find({ name: "ann" }), /no answer within 5 s/);
+  await clock.advance(5_000);
+  await late;
+});
+
+Deno.test("a worker of 0.6.0 learns that a limited account is disabled", async () => {
+  const { root, store } = await world();
+  await root("POST", "/fleet/users", { Name: "tom", Stacks: ["blog"], HideOthers: true });
+  let find = (_: object) => Promise.resolve({ found: {} as FoundPerson });
+  const table = { route: (_name: string, _roles: unknown, serve: typeof find) => find = serve };
+  const manager = { store, leaderWork: {} } as unknown as Manager;
+  registerAccountRoute(table as unknown as RouteTable, () => manager, new ManualClock());
+  const isDisabled = async (body: object) => (await find(body)).found.disabled;
+  assert.equal(await isDisabled({ name: "tom" }), true);
+  assert.equal(await isDisabled({ name: "tom", level: 7 }), false);
+  assert.equal(await isDisabled({ name: "viewer" }), false);
+});

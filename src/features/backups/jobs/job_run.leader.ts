@@ -1,0 +1,62 @@
+/**
+ * What one backup, restore or check needs while this leader carries it out: its connection to the
+ * nodes, its limits, and the removal of a stale restic lock before a retry.
+ */
+import { factsOf } from "@/src/base/errors.ts";
+import { callNode } from "@/src/model/calls/call_node.ts";
+import type { View } from "@/src/model/view.ts";
+import type { Leader } from "@/src/roles/manager/cluster_work.ts";
+import { nodesForBackups, repositoryAccess } from "../repository/core/repository_access.ts";
+import { BACKUP_CALLS } from "../repository/model/backup_calls.ts";
+import type { JobLimits, JobLink } from "@/src/features/volumes/jobs/job_link.calls.ts";
+import { noteFailure, type VolumeWork } from "@/src/features/volumes/jobs/volume_work.leader.ts";
+import type { RecordSeal } from "../records/model/stack_backup.ts";
+import type { readProject } from "@/src/core/stack/load/pasted_project.ts";
+
+export const RETRY_MS = 5_000;
+const LIMITS: JobLimits = { attempts: 5, retryMs: RETRY_MS, stopMs: 3 * 60_000 };
+
+/** What only the backups and restores of stacks need. */
+export interface StackTools {
+  /** Encrypts the record of a stack's backup. */
+  readonly seal?: RecordSeal | undefined;
+  /** Parses a stack's compose files. */
+  readonly readProject?: typeof readProject | undefined;
+}
+
+export interface JobRun extends JobLink, StackTools {
+  readonly work: VolumeWork;
+  readonly perform: Leader["perform"];
+  /** Aborts only when this manager no longer leads. */
+  readonly leading: AbortSignal;
+}
+
+/**
+ * @param isAlone says whether no other job runs. Only then may a retry remove the old locks of all
+ * the cluster's nodes.
+ */
+export const jobRun = (
+  work: VolumeWork,
+  job: Pick<JobRun, "signal" | "leading" | "stack"> & StackTools,
+  isAlone: () => boolean,
+): JobRun => ({
+  ...work.options,
+  ...job,
+  work,
+  limits: LIMITS,
+  async beforeRetry(error, nodeId) {
+    // Only the machine of a killed restic can tell that its lock is stale. If that machine is gone,
+    // another node removes the lock once it is old enough.
+    const { store } = work.options;
+    const host = factsOf(error)?.lockHolder;
+    if (host === undefined) return;
+    const holder = nodesForBackups(store).find(({ Description }) => Description?.Hostname === host);
+    const request = { access: repositoryAccess(store), hosts: isAlone() ? hostsOf(store) : [] };
+    await callNode(work.options, holder?.ID ?? nodeId, BACKUP_CALLS["backup-unlock"], request, job)
+      .catch((error: unknown) => noteFailure(work.options, "a lock stays", error));
+  },
+});
+
+/** The host names of all nodes. restic names the holder of a lock by its host. */
+export const hostsOf = (view: View): string[] =>
+  [...view.all("node")].flatMap(({ Description }) => Description?.Hostname ?? []);

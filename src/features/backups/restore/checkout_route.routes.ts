@@ -1,0 +1,42 @@
+/** The route of `fleet stack checkout`. Its answer has secrets, so it is for administrators only. */
+import { type Route, route } from "@/src/api/routes/route.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { NO_NEEDS } from "@/src/core/stack/load/unread_files.ts";
+import { checkStackName } from "@/src/core/stack/naming.ts";
+import { obj, opt, str } from "@/src/model/json.ts";
+import { stateOf } from "../save/core/stack_state.ts";
+
+/**
+ * `FolderName` is the name of the folder that gets the files, by default the stack's. `Folder` is
+ * its absolute path, by which the manager recognizes the project's own folder.
+ */
+const CheckoutBody = obj({ FolderName: opt(str), Folder: opt(str) });
+
+export const checkoutRoute: Route = route(
+  "POST /fleet/stacks/:stack/checkout",
+  "Read all files of a project, with its secrets",
+  {
+    body: [CheckoutBody, "checkout"],
+    async serve(c, { backend, reader, body }) {
+      const stack = c.req.param("stack");
+      checkStackName(stack);
+      const { signal } = c.req.raw;
+      const { value: state } = await backend.read((view) => stateOf(view, stack), signal);
+      if (!state.Version) {
+        throw new FleetError(
+          "not-found",
+          `the cluster keeps no files of ${stack}: see fleet stack ls, or use fleet stack export`,
+        );
+      }
+      // The code for YAML loads only when it is needed, to save memory.
+      const { planCheckout } = await import("./core/checkout.ts");
+      const { readProject } = reader ??
+        await import("@/src/core/stack/load/pasted_project.ts");
+      const { file, inactive = [] } = await readProject(stack, state.Version, NO_NEEDS);
+      const { FolderName: folderName = stack, Folder: folder } = body;
+      const request = { stack, state, file, inactive, folderName, folder };
+      const { value } = await backend.read((view) => planCheckout(view, request), signal);
+      return c.json(value);
+    },
+  },
+);

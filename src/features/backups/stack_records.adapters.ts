@@ -1,0 +1,110 @@
+/**
+ * Stores the record of a stack's backup as a snapshot, and reads it back. The record says what the
+ * stack ran, and its tags name the snapshots of the data. The managers encrypt it, and send and
+ * fetch it in pieces, because a call to a node has a limited size.
+ */
+import { FleetError } from "@/src/base/errors.ts";
+import type { RepositoryAccess } from "./repository/model/backup_repository.ts";
+import { isSnapshotId } from "./records/model/snapshot.ts";
+import { MAX_RECORD_CHARS, PIECE_CHARS, type RecordPiece } from "./records/model/stack_backup.ts";
+import type { Restic } from "./repository/adapters/restic.ts";
+import { checkRestorable, readSnapshot } from "./checks/adapters/restorable.ts";
+import { HAS, PARTIAL, RECORD, VERSION } from "./repository/adapters/tag_names.ts";
+import { missingTags, type Origin, originTags, tagArgs } from "./repository/adapters/write_tags.ts";
+
+const FILE = "stack.sealed";
+/** The length of a piece that `read` returns. It is long, because each costs a run of restic. */
+const ANSWER_CHARS = 3 * PIECE_CHARS;
+
+export class StackRecords {
+  readonly #open: (access: RepositoryAccess) => Restic;
+  /** The pieces of the record that have arrived. The cluster makes only one backup at a time. */
+  #received = "";
+
+  constructor(open: (access: RepositoryAccess) => Restic) {
+    this.#open = open;
+  }
+
+  /**
+   * Takes the next piece of a record. The last piece stores the record, and returns its snapshot's
+   * id. Earlier pieces return an empty text.
+   * @throws FleetError invalid, unavailable
+   */
+  async write(
+    origin: Origin,
+    { offset, text = "", last }: RecordPiece,
+    signal: AbortSignal,
+  ): Promise<string> {
+    if (offset > this.#received.length) throw new FleetError("unavailable", "a piece is missing");
+    // A piece that is sent again replaces its first copy.
+    const record = this.#received.slice(0, offset) + text;
+    const partIds = last?.parts ?? [];
+    if (record.length > MAX_RECORD_CHARS || !partIds.every(isSnapshotId)) {
+      throw new FleetError("invalid", "this is not the record of a stack");
+    }
+    if (!last) {
+      this.#received = record;
+      return "";
+    }
+    this.#received = "";
+    return await this.#store(origin, record, recordTags(origin, last), signal);
+  }
+
+  async #store(
+    origin: Origin,
+    record: string,
+    tags: readonly string[],
+    signal: AbortSignal,
+  ): Promise<string> {
+    const source = ["--stdin", "--stdin-filename", FILE];
+    // Older versions read the host as a volume's name. With the `@`, it cannot be one.
+    const args = ["backup", "--json", ...source, "--host", `${origin.stack}@`, ...tagArgs(tags)];
+    let snapshotId: string | undefined;
+    await this.#open(origin.access).command(args, {
+      signal,
+      input: new TextEncoder().encode(record),
+      onLine: (line) => {
+        if (line.includes('"summary"')) snapshotId = JSON.parse(line).snapshot_id;
+      },
+    });
+    if (snapshotId !== undefined) return snapshotId;
+    throw new FleetError("unavailable", "restic ended without a snapshot");
+  }
+
+  /**
+   * Returns the piece of a record that begins at `offset`. Before the first piece, it checks that
+   * the snapshot can be restored.
+   */
+  async read(
+    access: RepositoryAccess,
+    snapshot: string,
+    offset: number,
+    signal: AbortSignal,
+  ): Promise<{ Text: string; IsLast: boolean }> {
+    let text = "";
+    const decoder = new TextDecoder();
+    const onBytes = (bytes: Uint8Array): void => {
+      text += decoder.decode(bytes, { stream: true });
+      if (text.length <= MAX_RECORD_CHARS) return;
+      throw new FleetError("invalid", `snapshot ${snapshot} is not the record of a stack`);
+    };
+    // Without `--quiet`, old versions print notes on their cache before the file.
+    const args = ["dump", snapshot, `/${FILE}`, "--quiet"] as const;
+    if (offset === 0) await checkRestorable(this.#open(access), [snapshot], signal);
+    await readSnapshot(this.#open(access), args, { signal, onBytes });
+    const end = offset + ANSWER_CHARS;
+    return { Text: text.slice(offset, end), IsLast: end >= text.length };
+  }
+}
+
+/** The tags say where the record comes from, which snapshots have its data, and what is missing. */
+function recordTags(
+  origin: Origin,
+  { parts, version }: NonNullable<RecordPiece["last"]>,
+): string[] {
+  const tags = [RECORD, ...originTags(origin.access, origin.node, origin.stack)];
+  tags.push(...parts.map((id) => HAS + id));
+  if (origin.missing?.length) tags.push(PARTIAL, ...missingTags(origin));
+  if (version !== undefined) tags.push(VERSION + Number(version));
+  return tags;
+}

@@ -1,0 +1,123 @@
+/**
+ * Submits a deployment to the cluster and follows it, for the command line and for Git. The leader
+ * ends a deployment with a "verdict", such as `converged` or `failed`. A client can stop following
+ * earlier, once the services have met its "goal", for example that all have started.
+ */
+import { FleetError, messageOf } from "@/src/base/errors.ts";
+import { type ApiClient, ApiError } from "@/src/client/client.ts";
+import { segment } from "@/src/client/query.ts";
+import type { DeployAnswer, DeployRequest } from "../request/request.model.ts";
+import type { StackDetails } from "../overview/listed_stack.model.ts";
+import type { Deployment } from "../records/model/stack.ts";
+import { BuildError } from "@/src/core/stack/build/build_error.ts";
+import type { JobSource } from "@/src/client/until_ended.ts";
+import type { UpdateResult, UpdateStatus } from "@/src/features/updates/job/model/update.ts";
+
+/** A verdict that is this late will not come, because the cluster has no leader. */
+const MAX_LATE_MS = 120_000;
+
+export const stackPath = (stack: string): string => `/fleet/stacks/${segment(stack)}`;
+
+/**
+ * Reads the stack's services, versions and data from the manager.
+ * @throws FleetError unavailable if the manager is older than 0.3.0
+ */
+export async function stackDetails(client: ApiClient, stack: string): Promise<StackDetails> {
+  try {
+    return await client.get<StackDetails>(stackPath(stack));
+  } catch (error) {
+    if (!(error instanceof ApiError && error.status === 404)) throw error;
+    throw new FleetError(
+      "unavailable",
+      `the manager at ${client.host} has an older version of fleet, which deploys stacks another way: upgrade the managers first (fleet upgrade --all)`,
+    );
+  }
+}
+
+export const submit = (
+  client: ApiClient,
+  stack: string,
+  body: DeployRequest,
+): Promise<DeployAnswer> => client.post(`${stackPath(stack)}/deploy`, { body });
+
+/** Records why a file was not deployed. The caller reports `error`, even if this fails. */
+export async function recordAborted(
+  client: ApiClient,
+  stack: string,
+  log: Pick<DeployRequest, "File" | "Warnings" | "Output">,
+  error: unknown,
+): Promise<void> {
+  const body = { ...log, Reason: error instanceof BuildError ? error.reason : messageOf(error) };
+  await client.post(`${stackPath(stack)}/aborted`, { body }).catch(() => {});
+}
+
+/** Each goal includes the ones before it. */
+const GOALS: readonly Deployment["Goal"][] = ["started", "healthy", "stable"];
+
+/**
+ * Whether the deployment has met a client's goal. The leader's verdict may still follow.
+ * @param goal the caller's own goal. The record has another one if a second client has deployed the
+ * same version meanwhile, with other flags.
+ */
+export function hasSucceeded({ Result, ReachedAt, Goal }: Deployment, goal = Goal): boolean {
+  if (Result === "converged") return true;
+  const hasReachedGoal = ReachedAt !== undefined && GOALS.indexOf(Goal) >= GOALS.indexOf(goal);
+  if (!hasReachedGoal) return false;
+  // A later failure does not change that the services have started.
+  return Result === "deploying" || goal === "started";
+}
+
+/**
+ * Returns a poller for the deployment's record. It has its result once the deployment has met the
+ * goal or has its verdict.
+ * @param first the record as the manager has answered it
+ * @param show gets each state of the record, the first one too
+ */
+export function deploymentSource(
+  { client, env }: { readonly client: ApiClient; readonly env: { now(): number } },
+  first: Deployment,
+  show?: (record: Deployment) => void,
+): JobSource<Deployment> {
+  const path = `${stackPath(first.Stack)}/deployments/${first.ID.slice(first.Stack.length + 1)}`;
+  let record = first;
+  let changedMs = env.now();
+  return {
+    title: `deployment of ${first.Stack}`,
+    async poll(signal) {
+      show?.(record);
+      if (record.Result !== "deploying" || hasSucceeded(record, first.Goal)) {
+        return { result: record };
+      }
+      if (env.now() > changedMs + record.TimeoutMs + MAX_LATE_MS) {
+        throw new FleetError("timeout", `no leader has judged ${first.Stack}: see "fleet doctor"`);
+      }
+      const after = record.Version.Index;
+      const next = await client.get<Deployment>(path, { query: { after }, signal });
+      if (next.Version.Index > after) {
+        record = next;
+        changedMs = env.now();
+      }
+      return "waited";
+    },
+  };
+}
+
+/**
+ * Returns a poller for the result of the safe update `id`. A safe update saves the stack's data
+ * before it deploys, and goes back if the new version fails.
+ */
+export const updateSource = (
+  client: ApiClient,
+  { stack, id }: { readonly stack: string; readonly id: string },
+  show?: (job: NonNullable<UpdateStatus["Job"]>) => void,
+): JobSource<UpdateResult> => ({
+  title: `update of ${stack}`,
+  async poll(signal) {
+    const updates = await client.get<UpdateStatus[]>("/fleet/updates", { signal });
+    const { Job, Last } = updates.find(({ Stack }) => Stack === stack) ?? {};
+    if (Last?.ID === id) return { result: Last };
+    if (Job?.ID !== id) return "unknown";
+    show?.(Job);
+    return "runs";
+  },
+});

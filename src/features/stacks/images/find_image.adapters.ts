@@ -1,0 +1,42 @@
+/**
+ * Answers a manager's question whether this node has an image or can pull it. A deployment asks
+ * before it refuses an image that the manager's own engine cannot get.
+ */
+import {
+  type EngineApi,
+  EngineError,
+  engineFind,
+  engineGet,
+} from "@/src/adapters/docker/engine.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { copyOf } from "@/src/model/images/cluster_image.ts";
+import { isImageReference } from "@/src/model/images/image_reference.ts";
+import { LOOKUP_MS } from "@/src/model/images/pinned_image.ts";
+import { pullProblem } from "@/src/model/images/pull_problem.ts";
+import type { ImagePlace } from "./model/find_image_call.ts";
+
+/**
+ * Says where this node can get an image: `here` in its engine, from its `registry`, or `nowhere`.
+ * `refused` means that the registry wants a login, which this lookup never sends. Without
+ * `asksRegistry`, only the engine is asked.
+ * @throws FleetError invalid if `image` is no name of an image
+ */
+export async function findImage(
+  engine: EngineApi,
+  { image, asksRegistry }: { readonly image: string; readonly asksRegistry: boolean },
+  signal: AbortSignal,
+): Promise<ImagePlace> {
+  if (!isImageReference(image)) throw new FleetError("invalid", "that is no name of an image");
+  for (const name of new Set([image, copyOf(image) ?? image])) {
+    if (await engineFind(engine, `/images/${name}/json`, signal)) return "here";
+  }
+  if (!asksRegistry) return "nowhere";
+  const limit = AbortSignal.any([signal, AbortSignal.timeout(LOOKUP_MS.leader)]);
+  try {
+    await engineGet(engine, `/distribution/${image}/json`, limit);
+    return "registry";
+  } catch (error) {
+    const isRefused = error instanceof EngineError && pullProblem(error) === "unauthorized";
+    return isRefused ? "refused" : "nowhere";
+  }
+}

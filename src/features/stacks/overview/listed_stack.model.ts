@@ -1,0 +1,61 @@
+/** A stack and its versions as clients read them. */
+import type { DeploymentResult, Stack, VersionCause } from "../records/model/stack.ts";
+import type { Finding } from "../records/model/finding.ts";
+import type { KeptData } from "../data/model/kept_data.ts";
+import type { Origin } from "../versions/model/origin.ts";
+
+/** A version as lists show it. */
+export interface StackVersion {
+  readonly Version: number;
+  readonly Time: string;
+  readonly Author: string;
+  /** Why this version brings back an earlier one. Absent for an ordinary deployment. */
+  readonly Cause?: VersionCause;
+  /** Absent if fleet 0.1.0 has stored the version. */
+  readonly Result?: DeploymentResult;
+  /** Set once the data was restored from a checkpoint that is older than this version. */
+  readonly Undone?: boolean;
+  /** Set if this version has brought the old one back after a safe update. */
+  readonly IsWayBack?: boolean;
+  readonly WarningCount?: number;
+  /** The project's files that are merged over the compose file. */
+  readonly Overrides?: readonly string[];
+  /** Marks the version that a rollback restores by default. */
+  readonly Previous?: boolean;
+}
+
+/** A version with the texts that can quote the stack's files. Viewers must not see it. */
+export interface DeploymentRecord extends StackVersion {
+  readonly Warnings: readonly string[];
+  readonly Output: string;
+  /** Why the deployment was aborted or has failed. */
+  readonly Reason?: string;
+  readonly Findings?: readonly Finding[];
+}
+
+export interface ListedStack extends Origin {
+  readonly Name: string;
+  /** Newest first, with the aborted ones. */
+  readonly Versions: readonly StackVersion[];
+  /** One sentence for each service that is not as the newest version has left it. */
+  readonly Differences: readonly string[];
+  /** The ids of the services whose trouble, if they have any, is due to the last deployment. */
+  readonly Deployed: readonly string[];
+  /** The result of each service in the last deployment. */
+  readonly Findings?: readonly Finding[];
+}
+
+export interface StackDetails extends ListedStack, Pick<Stack, "Rules" | "Data"> {
+  /** The names of its services. */
+  readonly Services: readonly string[];
+  /** The folders that its services mount. */
+  readonly Folders: readonly string[];
+  /** The data that it has used, also after its removal. Managers before level 6 leave it out. */
+  readonly UsedData?: readonly KeptData[];
+  /** Before its first deployment: the folders from which other stacks were deployed. */
+  readonly OtherProjects?: readonly string[];
+  /** The node that answers. */
+  readonly NodeID: string;
+  /** Set if all managers check the `Meaning` of a deployment. An older one would ignore it. */
+  readonly ChecksMeaning?: boolean;
+}

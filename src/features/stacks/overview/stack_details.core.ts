@@ -1,0 +1,46 @@
+/** Presents a stack to clients, in lists and by itself. */
+import { mountsOf } from "@/src/core/stack/convert/unnamed_volumes.ts";
+import { managerBelowFloor } from "@/src/model/cluster/floor.ts";
+import type { View } from "@/src/model/view.ts";
+import { rulesOfStack, servicesOf } from "../records/core/stack_services.ts";
+import { deployedBy, differencesOf } from "../versions/core/changed_services.ts";
+import { originOf } from "../versions/core/files_origin.ts";
+import { currentVersion } from "../versions/core/history.ts";
+import { versionsOf } from "./version_summaries.core.ts";
+import type { ListedStack, StackDetails } from "./listed_stack.model.ts";
+import { findingsField } from "../verdict/deployment_findings.model.ts";
+import { dataOfStack } from "../data/core/own_data.ts";
+import { otherProjectFolders } from "../data/core/renamed_project.ts";
+
+/**
+ * A stack with its history, and with what has changed since its last deployment. `ListedStack`
+ * explains the fields.
+ */
+export function listedStack(view: View, Name: string): ListedStack {
+  const current = currentVersion(view, Name);
+  const Differences = current ? differencesOf(view, current) : [];
+  const Deployed = current ? deployedBy(view, current) : [];
+  const origin = current && originOf(view, current);
+  const findings = findingsField(current && view.get("deployment", current.ID));
+  const withAborted = true;
+  const Versions = versionsOf(view, Name, withAborted);
+  return { Name, Versions, Differences, Deployed, ...origin, ...findings };
+}
+
+export function stackDetails(view: View, name: string, NodeID: string): StackDetails {
+  const specs = servicesOf(view, name).map(({ Spec }) => Spec);
+  const Data = view.get("stack", name)?.Data ?? [];
+  const sources = [...specs.flatMap(mountsOf), ...Data].map(({ Source = "" }) => Source);
+  const OtherProjects = otherProjectFolders(view, name);
+  return {
+    ...listedStack(view, name),
+    Data,
+    NodeID,
+    Rules: rulesOfStack(view, name),
+    Services: specs.map(({ Name = "" }) => Name),
+    Folders: [...new Set(sources.filter((source) => source.startsWith("/")))],
+    UsedData: dataOfStack(view, name),
+    ...(OtherProjects.length > 0 && { OtherProjects }),
+    ...(!managerBelowFloor(view) && { ChecksMeaning: true }),
+  };
+}

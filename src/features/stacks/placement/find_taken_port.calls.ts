@@ -1,0 +1,63 @@
+/**
+ * Asks a node whether a program there listens at a port of tasks that may come to it. The scheduler
+ * learns of such a program only from a failed start, when the tasks have left their old node.
+ */
+import { callNode, type NodeLink } from "@/src/model/calls/call_node.ts";
+import { knowsCall } from "@/src/model/calls/node_call.ts";
+import { THE_AGENT } from "@/src/model/networks/network_problem.ts";
+import { nodeName } from "@/src/model/nodes/node.ts";
+import { portAddresses } from "@/src/model/ports/port_addresses.ts";
+import { enginePorts } from "@/src/model/ports/publishing.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
+import type { View } from "@/src/model/view.ts";
+import {
+  type AskedPort,
+  FIRST_CLIENT_PORT,
+  MAX_ASKED_PORTS,
+  PLACEMENT_CALLS,
+} from "./placement_calls.model.ts";
+
+const CALL = PLACEMENT_CALLS["port-users"];
+
+/**
+ * A sentence about the first taken port. Undefined also if the node cannot tell.
+ * @param tasks tasks that run on another node
+ */
+export async function findTakenPort(
+  link: NodeLink & { readonly store: View },
+  { nodeId, tasks }: { readonly nodeId: string; readonly tasks: readonly Task[] },
+  signal: AbortSignal,
+): Promise<string | undefined> {
+  const node = link.store.get("node", nodeId);
+  // A global service has its own task there, which has the port.
+  const needs = tasks.filter(({ Slot }) => Slot !== undefined)
+    .flatMap((task) => portsOf(task).map((port) => ({ task, port })))
+    .slice(0, MAX_ASKED_PORTS);
+  if (needs.length === 0 || !node || !knowsCall(node, CALL)) return undefined;
+  const ports = needs.map(({ port }) => port);
+  const users = await callNode(link, nodeId, CALL, { ports }, { signal }).catch(() => undefined);
+  for (const { task, port: { protocol, port } } of needs) {
+    const user = users?.[`${protocol}/${port}`];
+    // The routing mesh hands its ports over to the task.
+    if (user === undefined || user === THE_AGENT) continue;
+    const service = task.ServiceAnnotations?.Name;
+    return `${user} on ${nodeName(node)} has port ${port}/${protocol}, which ${service} needs`;
+  }
+  return undefined;
+}
+
+/** The ports that the engine must bind for the task, as far as a node can tell who has them. */
+export function portsOf(task: Task): AskedPort[] {
+  const addressesOf = portAddresses({
+    TaskTemplate: task.Spec,
+    EndpointSpec: task.EndpointSpec ?? {},
+  });
+  return enginePorts(task).flatMap((config): AskedPort | [] => {
+    const protocol = config.Protocol || "tcp";
+    const port = config.PublishedPort;
+    if (!port || (protocol !== "tcp" && protocol !== "udp")) return [];
+    if (protocol === "udp" && port >= FIRST_CLIENT_PORT) return [];
+    const addresses = addressesOf(config);
+    return { protocol, port, ...(addresses && { addresses }) };
+  });
+}

@@ -1,0 +1,78 @@
+/**
+ * The leader's loop that keeps the record `Home` of each project up to date. A project is a stack
+ * under Compose's rules, whose services run together on one node. The record names that node, and
+ * the project's home if it is away. If the record has the mark `Gathers`, the loop also brings the
+ * project's tasks to the node. `own_moves.ts` starts the returns.
+ */
+import { isAvailable } from "@/src/core/scheduler/filters.ts";
+import { gather } from "@/src/core/scheduler/gathering.ts";
+import { nextRecord } from "@/src/core/scheduler/project_home.ts";
+import { STACK_LABEL } from "@/src/core/stack/naming.ts";
+import { type ProjectHome, projectOf } from "@/src/model/stacks/project_home.ts";
+import type { Applied, Change, View } from "@/src/model/view.ts";
+import type { Reconciler } from "@/src/roles/manager/control_loop.ts";
+import type { Stack } from "../records/model/stack.ts";
+import { keepsHomes } from "./core/home.ts";
+
+const allProjects = (view: View): string[] =>
+  [...view.all("stack")].filter(({ Rules }) => Rules === "compose").map(({ ID }) => ID).sort();
+
+/** The projects whose record a change of the store can affect. */
+function affectedProjects({ table, op, object, previous }: Applied, view: View): string[] {
+  if (table === "stack") return [object.ID];
+  if (table === "service") {
+    const project = projectOf(object.Spec);
+    return project === undefined ? [] : [project];
+  }
+  if (table === "volume") {
+    // A project follows its data. These are the stacks that have used the volume on any node.
+    return object.Places.flatMap(({ Users = [] }) => Users).flatMap(({ Stack }) => Stack ?? []);
+  }
+  if (table === "task") {
+    const stack = view.get("stack", object.ServiceAnnotations?.Labels?.[STACK_LABEL] ?? "");
+    if (stack?.Rules !== "compose") return [];
+    // Tasks matter only while the project has no record, or while they must still move to its node.
+    const isGathered = stack.Home && !stack.Home.Gathers;
+    return isGathered ? [] : [stack.ID];
+  }
+  // Of a node's fields, only its state and its availability matter for a project.
+  const isMinorNodeUpdate = table === "node" && op === "update" &&
+    object.Status.State === previous?.Status.State &&
+    object.Spec.Availability === previous.Spec.Availability;
+  return isMinorNodeUpdate ? [] : allProjects(view);
+}
+
+/** A changed record is stored first. The loop's next run then gathers the tasks. */
+function changesOfProject(view: View, name: string, nowMs: number): Change[] {
+  const stack = view.get("stack", name);
+  // `keepsHomes` is false while a manager is too old to store the record.
+  if (!stack || !keepsHomes(view)) return [];
+  const record = nextRecord(view, name, stack.Home, nowMs);
+  if (!record) return [];
+  if (record !== stack.Home) return [storeRecord(stack, record)];
+  return record.Gathers ? gatherTasks(view, stack, record, nowMs) : [];
+}
+
+/** Tells the tasks on other nodes to move to the project's node, and removes the mark `Gathers`. */
+function gatherTasks(view: View, stack: Stack, record: ProjectHome, nowMs: number): Change[] {
+  const node = view.get("node", record.NodeID);
+  if (!node || !isAvailable({ node })) return [];
+  const taskChanges = gather(view, stack.ID, node, nowMs);
+  // Without a result, other work is replacing the tasks, so the mark stays for a later run.
+  if (!taskChanges) return [];
+  const { Gathers: _, ...withoutMark } = record;
+  return [...taskChanges, storeRecord(stack, withoutMark)];
+}
+
+function storeRecord(stack: Stack, Home: ProjectHome): Change {
+  return { op: "update", table: "stack", object: { ...stack, Home } };
+}
+
+export const homeReconciler: Reconciler = {
+  name: "homes of projects",
+  // The cluster's object changes when the last manager is upgraded.
+  tables: ["stack", "service", "task", "volume", "node", "cluster"],
+  allKeys: allProjects,
+  keysOf: affectedProjects,
+  reconcile: (view, name, nowMs) => ({ changes: changesOfProject(view, name, nowMs) }),
+};

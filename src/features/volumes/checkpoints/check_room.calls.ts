@@ -1,0 +1,46 @@
+/**
+ * Asks the nodes whether they have room for a checkpoint, for the dry run of an update. A
+ * checkpoint is the copy of a stack's data that a safe update keeps on the same node, so that it
+ * can be undone. The update itself checks again before it stops the app.
+ */
+import { kindOf, messageOf } from "@/src/base/errors.ts";
+import { isBelowFloor } from "@/src/model/cluster/floor.ts";
+import { callNode, type NodeLink } from "@/src/model/calls/call_node.ts";
+import { nodeName } from "@/src/model/nodes/node.ts";
+import type { CheckpointShare } from "./checkpoint.model.ts";
+import { CHECKPOINT_CALLS } from "./checkpoint_calls.model.ts";
+
+/**
+ * Returns a warning for each node that lacks room or has not answered. A "share" is a node with the
+ * names of the stack's volumes and folders there. Nodes that are too old for the call are skipped.
+ */
+export async function checkCheckpointRoom(
+  link: NodeLink,
+  { stack, shares }: { readonly stack: string; readonly shares: readonly CheckpointShare[] },
+  signal: AbortSignal,
+): Promise<string[]> {
+  const capable = shares.filter((share) => !isBelowFloor(share.node));
+  const warnings = await Promise.all(capable.map((share) => askNode(link, stack, share, signal)));
+  return warnings.filter((warning) => warning !== undefined);
+}
+
+/** Returns a warning, or undefined if the node has room. */
+async function askNode(
+  link: NodeLink,
+  stack: string,
+  { node, names }: CheckpointShare,
+  signal: AbortSignal,
+): Promise<string | undefined> {
+  try {
+    await callNode(link, node.ID, CHECKPOINT_CALLS["checkpoint-room"], { stack, names }, {
+      signal,
+    });
+    return undefined;
+  } catch (error) {
+    signal.throwIfAborted();
+    if (kindOf(error) === "invalid") {
+      return `this update will change nothing: ${nodeName(node)}: ${messageOf(error)}`;
+    }
+    return `the room on ${nodeName(node)} is not checked yet: ${messageOf(error)}`;
+  }
+}

@@ -1,0 +1,104 @@
+/**
+ * Decides which of a stack's data a checkpoint saves, and why it lacks the rest (`uncovered`). A
+ * checkpoint is the copy that a safe update takes first, for its rollback. A part is one volume or
+ * folder on one node.
+ */
+import { slotsWithDataOn } from "@/src/core/data/location/places.ts";
+import { canLeaveReadersRunning } from "@/src/core/data/location/readers.ts";
+import { liesIn } from "@/src/core/data/location/real_paths.ts";
+import { serviceOfSlot } from "@/src/core/data/location/task_data.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { type DataMount, overlaps } from "@/src/model/data/task_data.ts";
+import type { Uncovered } from "@/src/model/data/uncovered.ts";
+import type { View } from "@/src/model/view.ts";
+import { stackOf } from "../inventory/core/stack_data.ts";
+import { type Cover, type Location, partAround, partsOf } from "../inventory/core/cover.ts";
+import { applyExclusions } from "../inventory/core/exclusions.ts";
+import { dataOutside, mountsOf } from "../inventory/core/unsaved_data.ts";
+import type { StackPart } from "../jobs/stack_data.model.ts";
+
+/**
+ * A checkpoint saves the data that the services `specs` write to. Data that is shared with
+ * another stack stays out, because a rollback must not undo what that stack has written.
+ */
+export function checkpointCover(
+  view: View,
+  stack: string,
+  specs: readonly ServiceSpec[],
+  excluded: readonly string[],
+): Cover {
+  const mounts = specs.flatMap(mountsOf);
+  const written = new Set(mounts.filter((mount) => mount.writes).map((mount) => mount.name));
+  const onlyRead = new Set(mounts.map((mount) => mount.name)).difference(written);
+  // Of the parts that the services use, the update can change all that they do not only read.
+  const usedParts = partsUsedBy(view, stack, specs, written);
+  const changingParts = usedParts.filter((part) => !onlyRead.has(part.Name));
+  // Of those, the checkpoint saves the parts in which no other stack keeps data.
+  const sharedData = sharedWithOtherStacks(view, stack, changingParts);
+  const ownParts = changingParts
+    .filter((part) => !sharedData.some((data) => data.Name === part.Name));
+  // The services can also write to data that is no part at all, such as a network file system.
+  const dataInNoPart = dataOutside(view, specs, changingParts)
+    .filter((data) => !onlyRead.has(data.Name));
+  // A part inside a saved part is saved with it, even if it is shared or only read.
+  const parts = usedParts
+    .filter((part) => ownParts.includes(part) || partAround(view, part, ownParts));
+  return applyExclusions(view, { parts, uncovered: [...sharedData, ...dataInNoPart] }, excluded);
+}
+
+/** The stack's parts that a replica of these services uses, or that have a `written` name. */
+function partsUsedBy(
+  view: View,
+  stack: string,
+  specs: readonly ServiceSpec[],
+  written: ReadonlySet<string>,
+): StackPart[] {
+  const services = new Set(specs.map((spec) => spec.Name));
+  return partsOf(view, stack).filter((part) =>
+    written.has(part.Name) || part.Slots.some((slot) => services.has(serviceOfSlot(slot)))
+  );
+}
+
+function sharedWithOtherStacks(view: View, stack: string, parts: readonly Location[]): Uncovered[] {
+  const otherSpecs = [...view.all("service")]
+    .filter((service) => stackOf(service) !== stack)
+    .map((service) => service.Spec)
+    .sort((a, b) => a.Name! < b.Name! ? -1 : 1);
+  return parts.flatMap((part): Uncovered[] => {
+    const user = otherSpecs.find((spec) => keepsDataIn(view, spec, part))?.Name;
+    return user ? [{ Name: part.Name, Reason: "shared", With: user }] : [];
+  });
+}
+
+/**
+ * Whether a service keeps data of its own in the part. A file manager that mounts the folder around
+ * the part does not. Otherwise one file manager would cost every database its checkpoint.
+ */
+function keepsDataIn(view: View, spec: ServiceSpec, part: Location): boolean {
+  return mountsOf(spec).some((mount) => {
+    if (!canLeaveReadersRunning(view, part.NodeID)) return blocksOlderNode(spec, mount, part);
+    if (!mount.writes || !liesIn(view, mount.name, part.Name, part.NodeID)) return false;
+    const nodeIds = nodesWithDataOf(view, spec, mount.name);
+    // A service whose data is on no node yet may still come to the part's node.
+    return nodeIds.length === 0 || nodeIds.includes(part.NodeID);
+  });
+}
+
+/**
+ * An older node restores data only when all of its users have stopped. So readers count too, except
+ * those of global services.
+ */
+function blocksOlderNode(spec: ServiceSpec, mount: DataMount, part: Location): boolean {
+  return (mount.writes || !spec.Mode?.Global) && overlaps(mount.name, part.Name);
+}
+
+/** The nodes on which the service's replicas ("slots") have their current data `name`. */
+function nodesWithDataOf(view: View, spec: ServiceSpec, name: string): string[] {
+  const volume = view.get("volume", name);
+  if (!volume) return [];
+  return volume.Places
+    .map((place) => place.NodeID)
+    .filter((nodeId) =>
+      slotsWithDataOn(volume, nodeId).some((slot) => serviceOfSlot(slot) === spec.Name)
+    );
+}

@@ -1,0 +1,158 @@
+/**
+ * What the leader's loops for volumes share: the store, the calls to nodes, and the transfer of
+ * data. A "pass" is one transfer from node to node. Moves and standby copies take several, and each
+ * sends what has changed since the one before.
+ */
+import { messageOf } from "@/src/base/errors.ts";
+import { callNode, type NodeLink } from "@/src/model/calls/call_node.ts";
+import type { CopyLosses } from "@/src/model/data/data_loss.ts";
+import { timeMs } from "@/src/model/meta.ts";
+import { tunnelAddressOf } from "@/src/model/networks/tunnel_plan.ts";
+import type { Leader } from "@/src/roles/manager/cluster_work.ts";
+import { nodeLevel } from "@/src/model/levels.ts";
+import { DATA_CALLS, PATCH_LEVEL } from "./data_calls.model.ts";
+import type { Job } from "@/src/model/job.ts";
+
+export interface LeaderVolumesOptions
+  extends
+    Pick<Leader, "store" | "clock" | "logger" | "ask" | "perform">,
+    Partial<Pick<Leader, "jobWatch" | "nodeId">>,
+    Pick<NodeLink, "watch"> {}
+
+export class VolumeWork {
+  readonly options: LeaderVolumesOptions;
+
+  constructor(options: LeaderVolumesOptions) {
+    this.options = options;
+  }
+
+  /** Returns a `VolumeWork` whose calls to nodes count as the progress of this job. */
+  of(job: Pick<Job, "ID" | "Kind">): VolumeWork {
+    return new VolumeWork({ ...this.options, watch: this.options.jobWatch?.of(job) });
+  }
+
+  /**
+   * Returns the time at which the volume's tasks began to stop for a move or a job. The tasks stop
+   * when the phase becomes `switch` or `stop`. That phase change is the volume's most recent
+   * update, so the volume's `UpdatedAt` gives the time, even after a change of leader.
+   */
+  pauseBeganMs(name: string): number {
+    const { store, clock } = this.options;
+    return timeMs(store.get("volume", name)?.UpdatedAt) || clock.now();
+  }
+
+  /** Whether a pass between these nodes is a patch. */
+  canPatch(...nodeIds: readonly string[]): boolean {
+    return nodeIds.every((id) => {
+      const node = this.options.store.get("node", id);
+      return node !== undefined && nodeLevel(node, "volumes") >= PATCH_LEVEL;
+    });
+  }
+
+  /**
+   * Runs one pass over several volumes and folders. A pass with `at` is the last one: it is of one
+   * moment, and ends with the data on the target's disk.
+   * @throws FleetError unavailable, conflict
+   */
+  async pass(
+    { names, from, to, store, quiet, first = false, at }: Pass,
+    signal: AbortSignal,
+    onBytes: (bytes: number, total: number) => void = () => {},
+  ): Promise<Passed> {
+    const isPatch = this.canPatch(from, to);
+    // The source offers the data under a ticket, and the target fetches it from there.
+    const { sizes, strangers, ...ticket } = await callNode(
+      this.options,
+      from,
+      DATA_CALLS["data-offer"],
+      { names, quiet, ...(isPatch && { to }) },
+      { signal },
+    );
+    const total = sizes.reduce((sum, bytes) => sum + bytes, 0);
+    const parts = names.map((name) => ({ name, ...this.#heldCopy(name, from, to) }));
+    const last = at === undefined ? {} : { at, from };
+    const query = { parts, store, first, address: this.#addressOf(from), ...ticket, ...last };
+    const { Bytes, Labels, PauseMs = 0, Lost = [], Patch } = await callNode(
+      this.options,
+      to,
+      DATA_CALLS["data-fetch"],
+      { ...query, ...(isPatch && { isPatch }) },
+      {
+        signal,
+        onProgress: ({ Bytes = 0 }) => onBytes(Bytes, total),
+      },
+    );
+    return {
+      bytes: Bytes,
+      sizes: Patch?.Sizes ?? sizes,
+      labels: Labels,
+      strangers,
+      pauseMs: PauseMs,
+      afterMs: Patch?.AfterMs ?? 0,
+      workMs: Patch?.WorkMs ?? 0,
+      lost: Lost,
+    };
+  }
+
+  #addressOf(nodeId: string): string {
+    const node = this.options.store.get("node", nodeId);
+    return tunnelAddressOf(node) || node?.Status.Addr || node?.Description?.Overlay?.Addr || "";
+  }
+
+  /**
+   * Describes the standby copy that the target may already hold. It `continues` if it came from the
+   * same source, and `isSpare` allows the target to delete a copy from another source.
+   */
+  #heldCopy(name: string, from: string, to: string): { continues: boolean; isSpare: boolean } {
+    const { store } = this.options;
+    const volume = store.get("volume", name);
+    const copy = volume?.Copies?.find(({ NodeID }) => NodeID === to);
+    if (!volume || !copy) return { continues: false, isSpare: false };
+    if (copy.From === from) return { continues: true, isSpare: false };
+    // A copy names its own node as its source once it matches no data in use, as after a reset of
+    // the volume. Such a copy must stay.
+    if (copy.From === to) return { continues: false, isSpare: false };
+    // Deleting is safe only if the copy's source is ready and still has the data.
+    const isSourceReady = store.get("node", copy.From)?.Status.State === "ready";
+    const hasOriginal = volume.Places.some(({ NodeID, GoneAt }) => NodeID === copy.From && !GoneAt);
+    return { continues: false, isSpare: isSourceReady && hasOriginal };
+  }
+}
+
+interface Pass {
+  readonly names: readonly string[];
+  readonly from: string;
+  readonly to: string;
+  /** Where the target keeps the data: `incoming` for a move, `copies` for a standby copy. */
+  readonly store: "incoming" | "copies";
+  /** Whether the data's containers keep running, are paused, or must have stopped. */
+  readonly quiet: "use" | "freeze" | "unused";
+  /** Set for the first pass of a standby copy, which clears the remains of earlier attempts. */
+  readonly first?: boolean;
+  /** The time of the data. Only the last pass has it. */
+  readonly at?: string;
+}
+
+/**
+ * The result of a pass. `bytes` counts what was sent. `sizes` and `labels` describe each volume or
+ * folder, in the order of the names. The last pass of rsync has no sizes.
+ */
+export interface Passed {
+  readonly bytes: number;
+  /** How long containers were frozen; 0 with a node of 0.4.0. */
+  readonly pauseMs: number;
+  /** Of a patch: how much later than `at` its moment was, and how long the busier node worked. */
+  readonly afterMs: number;
+  readonly workMs: number;
+  readonly sizes: readonly number[];
+  readonly labels: readonly Readonly<Record<string, string>>[];
+  /** Containers that use the data but belong to no service, so the cluster cannot stop them. */
+  readonly strangers: readonly string[];
+  /** After the last pass of a standby copy, the data that it lacks although an earlier one has it. */
+  readonly lost: CopyLosses;
+}
+
+/** Logs a failure at debug level, because a retry may succeed. */
+export function noteFailure({ logger }: LeaderVolumesOptions, what: string, error: unknown): void {
+  logger.log("debug", what, { error: messageOf(error) });
+}

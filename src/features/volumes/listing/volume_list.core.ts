@@ -1,0 +1,123 @@
+/**
+ * Builds the rows of `fleet volume ls` and of the dashboard from the store.
+ * A volume's record has one "place" for each node with data, and each place becomes a row.
+ * A "slot" is one replica, such as `shop_db.1`.
+ */
+import { slotName } from "@/src/model/tasks/task.ts";
+import type { View } from "@/src/model/view.ts";
+import { isFolder } from "@/src/model/data/task_data.ts";
+import type { ListedVolume } from "../inventory/volume_list.model.ts";
+import { backupTrouble, goodBackupAt } from "@/src/core/data/jobs/backup_state.ts";
+import { type CopiedSet, copiedSets } from "@/src/core/data/failover/copied_sets.ts";
+import { slotsWithDataOn } from "@/src/core/data/location/places.ts";
+import { dataNote } from "@/src/core/data/waits/data_flaws.ts";
+import { nameOfNode, nameOfPlace } from "@/src/core/data/waits/phrases.ts";
+import { isFormerFolder } from "@/src/features/stacks/data/model/former_folders.ts";
+import { boundVolumes } from "../inventory/core/aliases.ts";
+import { prospects } from "../standby/core/failover_prospects.ts";
+import { slotsInNeed } from "@/src/core/data/location/slots_in_need.ts";
+import type { Volume, VolumePlace } from "@/src/model/data/volume.ts";
+import { tasksWith } from "../inventory/core/volume_users.ts";
+import { backupLookups } from "../inventory/core/backup_lookups.ts";
+
+/** Lists the volumes. A volume has one row for each node that holds data for it. */
+export function listVolumes(view: View, nowMs = 0): ListedVolume[] {
+  const rows: ListedVolume[] = [];
+  // A "set" is the data of one node that gets its standby copies together.
+  const sets = copiedSets(view);
+  const bound = boundVolumes(view);
+  const leftOut = backupLookups(view).leftOut(view);
+  for (const volume of [...view.all("volume")].sort((a, b) => a.ID < b.ID ? -1 : 1)) {
+    if (isListedAsFolder(view, volume, bound)) continue;
+    const common = volumeFields(view, volume, { bound, leftOut, nowMs });
+    for (const place of volume.Places.filter(({ Shared }) => !Shared)) {
+      if (isFormerFolder(view, volume, place)) continue;
+      const set = sets.find(({ names, from }) =>
+        from === place.NodeID && names.includes(volume.ID)
+      );
+      rows.push({ ...common, ...placeFields(view, volume, place, set) });
+    }
+  }
+  return rows;
+}
+
+/**
+ * A volume with `o=bind` is only another name of a folder, so the list shows just that folder. The
+ * exception is a volume that has got its own schedule of copies or backups under fleet 0.2.0.
+ */
+function isListedAsFolder(view: View, volume: Volume, bound: ReadonlyMap<string, string>): boolean {
+  if (volume.CopyPlan ?? volume.BackupPlan?.Schedule) return false;
+  const folder = bound.get(volume.ID);
+  return folder !== undefined && view.get("volume", folder) !== undefined;
+}
+
+interface ListContext {
+  /** The folder of each volume with `o=bind`. */
+  readonly bound: ReadonlyMap<string, string>;
+  /** The names that the backups of stacks leave out. */
+  readonly leftOut: ReadonlySet<string>;
+  readonly nowMs: number;
+}
+
+/** The fields that all rows of a volume have in common. */
+function volumeFields(view: View, volume: Volume, { bound, leftOut, nowMs }: ListContext) {
+  const { ID: Name, CopyPlan, CopyProblem, LastMove } = volume;
+  const Aliases = [...bound.keys()].filter((alias) => bound.get(alias) === Name).sort();
+  const BackupProblem = backupTrouble(view, volume, nowMs);
+  return {
+    Name,
+    ...(Aliases.length > 0 ? { Aliases } : {}),
+    ...(BackupProblem === undefined ? {} : { BackupProblem }),
+    ...(leftOut.has(Name) ? { LeftOut: true } : {}),
+    ...(CopyPlan ? { CopyPlan } : {}),
+    ...(CopyProblem === undefined ? {} : { CopyProblem }),
+    ...(LastMove ? { LastMove } : {}),
+  };
+}
+
+/**
+ * The fields about the data on one node. `set` is the data that is copied together with it. In the
+ * place, `GoneAt` marks missing data. `Other` adds that other files are there, and `Unmounted` that
+ * a disk is not mounted. `ListedVolume` explains each field of a row.
+ */
+function placeFields(
+  view: View,
+  volume: Volume,
+  place: VolumePlace,
+  set: CopiedSet | undefined,
+): Omit<ListedVolume, "Name"> {
+  const { ID: name, Move } = volume;
+  const Slots = slotsInNeed(view, volume, place.NodeID).sort();
+  const tasks = tasksWith(view, place.NodeID, name);
+  const node = view.get("node", place.NodeID);
+  const [Note] = tasks.flatMap((task) => dataNote(view, task) ?? []);
+  const backup = goodBackupAt(volume, place);
+  return {
+    ...(backup ? { BackupAt: backup.At, ...backupLookups(view).checkOf(view, name, backup) } : {}),
+    ...(set ? { CopyPlan: set.plan } : {}),
+    Node: nameOfPlace(view, place),
+    NodeID: place.NodeID,
+    Available: node?.Status.State === "ready" && !place.GoneAt,
+    ...(place.GoneAt ? { Missing: true } : {}),
+    ...(place.Other && !place.Unmounted ? { Replaced: true } : {}),
+    ...(node ? {} : { Removed: true }),
+    Slots,
+    ...(isFolder(name) ? { UsedBy: slotsWithDataOn(volume, place.NodeID).sort() } : {}),
+    // These fields say what each slot would do without the node.
+    ...prospects(view, name, Slots, set),
+    Tasks: tasks.map(slotName).sort(),
+    // A task without a slot number belongs to a global service, whose data cannot move.
+    ...(tasks.some(({ Slot }) => Slot === undefined) ? { Fixed: true } : {}),
+    ...(place.UsedAt === undefined ? {} : { UsedAt: place.UsedAt }),
+    Copies: copiesOf(view, volume, place),
+    ...(Move?.From === place.NodeID
+      ? { Move: { ...Move, ToName: nameOfNode(view, Move.To) } }
+      : {}),
+    ...(Note === undefined ? {} : { Note }),
+  };
+}
+
+function copiesOf(view: View, { Copies = [] }: Volume, place: VolumePlace): ListedVolume["Copies"] {
+  return Copies.filter(({ From }) => From === place.NodeID)
+    .map(({ NodeID, At, Bytes }) => ({ Node: nameOfNode(view, NodeID), At, Bytes }));
+}

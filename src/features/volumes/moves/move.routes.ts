@@ -1,0 +1,117 @@
+/** The routes that move a volume or a whole stack, and cancel that. */
+import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
+import { bool, obj, opt, str } from "@/src/model/json.ts";
+import type { View } from "@/src/model/view.ts";
+import { MOVED_KEPT_MS } from "@/src/model/data/volume.ts";
+import { lookUp, stackIn } from "@/src/api/routes/lookup.ts";
+import { dataNameOf } from "../inventory/handlers/data_name.ts";
+import { ensureReported } from "../inventory/handlers/refresh_records.ts";
+import { type Route, route } from "@/src/api/routes/route.ts";
+import { projectData, projectOfData } from "@/src/core/data/location/project_data.ts";
+import { checkFloor } from "@/src/model/cluster/floor.ts";
+import { rehearseMove } from "./core/move_rehearsal.ts";
+import type { StackMoveAnswer } from "./stack_move.model.ts";
+import type { Backend } from "@/src/api/backend.ts";
+import { next } from "@/src/api/routes/next.ts";
+import { endsJudging, isOnlyWatched } from "@/src/features/stacks/versions/model/stack_lookups.ts";
+import { roomForMove } from "./room_for_move.calls.ts";
+import { checkStackExists } from "../inventory/core/stack_data.ts";
+import { nodeLink } from "@/src/api/node_answer.ts";
+
+const MoveBody = obj({ From: opt(str), To: opt(str), ForDrain: opt(bool) });
+const StackMoveBody = obj({ Node: str, DryRun: opt(bool) });
+
+export const moveRoutes: readonly Route[] = [
+  route("POST /fleet/volumes/:name/move", "Move a volume", {
+    dashboard: "operator",
+    body: [MoveBody, "move"],
+    async serve(c, { backend, body: { From, To, ForDrain } }) {
+      const name = await dataNameOf(backend, c.req.param("name"), c.req.raw.signal);
+      await ensureReported(backend, name, c.req.raw.signal);
+      const { value: nodeIds } = await backend.read((view) => ({
+        ...(To === undefined ? {} : { to: lookUp(view, "node", To).ID }),
+        ...(From === undefined ? {} : { from: lookUp(view, "node", From).ID }),
+      }));
+      const args = { name, ...nodeIds, ...(ForDrain && { isForDrain: true }) };
+      const { id, to } = await backend.call("volume.move", args, c.req.raw.signal);
+      const { value: answer } = await backend.read((view) => startedMove(view, name, id, to));
+      return c.json(answer, 201);
+    },
+  }),
+  route("POST /fleet/volumes/:name/cancel", "Cancel a move", {
+    async serve(c, { backend }) {
+      const name = await dataNameOf(backend, c.req.param("name"), c.req.raw.signal);
+      await backend.call("volume.cancel", { name }, c.req.raw.signal);
+      return c.body(null, 204);
+    },
+  }),
+  route("POST /fleet/stacks/:stack/move", "Move all of a stack's data to a node", {
+    dashboard: "operator",
+    body: [StackMoveBody, "move"],
+    async serve(c, { backend, body: { Node, DryRun } }) {
+      const name = stackIn(c);
+      const { signal } = c.req.raw;
+      await untilStable(backend, name, signal);
+      const { value: { target, plan, data } } = await backend.read((view) => {
+        checkStackExists(view, name);
+        const target = lookUp(view, "node", Node);
+        return { target, ...rehearseMove(view, name, target.ID, Date.now()) };
+      });
+      if (!DryRun) return c.json(await backend.call("stack.move", { name, to: target.ID }, signal));
+      if (plan.Problems.length > 0) return c.json(plan);
+      const Problems = await roomForMove(nodeLink(backend), data, target, signal);
+      const answer: StackMoveAnswer = { ...plan, Problems };
+      return c.json(answer);
+    },
+  }),
+  route("POST /fleet/stacks/:stack/cancel-move", "Cancel a stack's move", {
+    dashboard: "operator",
+    async serve(c, { backend }) {
+      await backend.read((view) => checkFloor(view, "the data of whole stacks"));
+      await backend.call("stack.cancel-move", { name: stackIn(c) }, c.req.raw.signal);
+      return c.body(null, 204);
+    },
+  }),
+];
+
+/**
+ * Describes the move `id` of the volume `name` to the node `to`. `With` is the other data that
+ * moves along, and `Kept` says how long the source keeps the old data. `Splits` is a project whose
+ * other data stays on another node.
+ */
+function startedMove(view: View, name: string, id: string, to: string) {
+  const moving = [...view.all("volume")].filter(({ Move, LastMove }) =>
+    (Move ?? LastMove)?.ID === id
+  );
+  const move = moving[0]?.Move ?? moving[0]?.LastMove;
+  const source = view.get("node", move?.From ?? "");
+  const With = moving.map(({ ID }) => ID).filter((other) => other !== name).sort();
+  const project = projectOfData(view, name, source?.ID ?? "");
+  const splitsProject = projectData(view, project)
+    .some((data) => data.nodeId !== to && !moving.some(({ ID }) => ID === data.name));
+  return {
+    ID: id,
+    To: nameOfNode(view, to),
+    ...(With.length > 0 ? { With } : {}),
+    ...(source && { Kept: { Node: nameOfNode(view, source.ID), ForMs: MOVED_KEPT_MS } }),
+    ...(splitsProject && project !== undefined && { Splits: project }),
+  };
+}
+
+/**
+ * Waits for the end of a deployment that has reached its goal and is only being watched. `fleet up`
+ * returns at that goal, a few seconds before the end, and a move right after it must not be
+ * refused.
+ */
+async function untilStable(
+  backend: Backend,
+  stack: string,
+  signal: AbortSignal,
+): Promise<void> {
+  // Unless `isNew` accepts the value, `next` waits a limited time for a change that `matters`.
+  await next(backend, {
+    read: (view) => isOnlyWatched(view, stack),
+    isNew: (isWatched) => !isWatched,
+    matters: (change) => endsJudging(change, stack),
+  }, signal);
+}
