@@ -1,6 +1,6 @@
 /**
- * The command line works with managers of 0.6.0 and newer. An older manager lacks some routes, and
- * ignores fields that it does not know. A command that could do harm there is refused here.
+ * Refuses the commands that could do harm on a manager older than 0.6.0, which lacks some routes
+ * and ignores fields that it does not know.
  */
 import { FleetError } from "@/src/base/errors.ts";
 import { isOlder } from "@/src/base/versions.ts";

@@ -1,6 +1,6 @@
 /**
  * Lays out `fleet doctor` for a terminal: the apps in trouble, the worst first, then the other
- * problems. Checks that are fine are only counted. No line is wider than the screen.
+ * problems. No line is wider than the screen.
  */
 import {
   causeText,

@@ -1,4 +1,4 @@
-/** What Docker Compose expects of a project's data, and the plan of `fleet eject`. No effects. */
+/** What Docker Compose expects of a project's data, and the plan of `fleet eject`. */
 import { FleetError } from "@/src/base/errors.ts";
 import { nameOf } from "@/src/core/stack/naming.ts";
 import { mountsOf, pathOf, unnamedVolumes } from "@/src/core/stack/convert/unnamed_volumes.ts";

@@ -1,4 +1,4 @@
-/** Decides what a takeover keeps, and whether it is safe. No effects. */
+/** Decides what a takeover keeps, and whether it is safe. */
 import { FleetError } from "@/src/base/errors.ts";
 import { volumeName } from "@/src/core/stack/convert/unnamed_volumes.ts";
 import type { DesiredStack } from "@/src/core/stack/convert/desired.ts";

@@ -1,7 +1,4 @@
-/**
- * `fleet up`: deploys the project in the current folder as `docker compose up` would. It reads the
- * files, turns the flags into a selection of services, and leaves the rest to `deployFiles`.
- */
+/** `fleet up`: deploys the project in the current folder as `docker compose up` would. */
 import { parseDuration } from "@/src/base/duration.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import { choice } from "../spec/values.ts";

@@ -1,8 +1,4 @@
-/**
- * Writes a checkout at the project's own path. The folder may be missing, as on a new machine, or be
- * behind the cluster, as after deployments during its machine's absence. All names are paths in the
- * checkout.
- */
+/** Writes a checkout at the project's own path. All names are paths in the checkout. */
 import { FleetError } from "@/src/base/errors.ts";
 import { printableLine } from "@/src/base/printable.ts";
 import { parseDotEnv, quoted } from "@/src/core/stack/variables/env_file.ts";

@@ -1,6 +1,6 @@
 /**
- * Sends a deployment to the manager. The manager can answer without deploying, so that the person
- * can be asked or told first. The sender then does that, and sends the request again.
+ * Sends a deployment to the manager. If the manager answers without deploying, so that the person
+ * can be asked or told first, the sender does that and sends the request again.
  */
 import { confirm, mayAsk } from "../confirm.ts";
 import { offerSafe, unsafeNote } from "./follow_update.ts";

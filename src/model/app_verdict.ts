@@ -1,7 +1,6 @@
 /**
- * The one decision on what has happened to an app. It is part of the list of
- * problems, so `fleet status`, `fleet doctor`, the dashboard and notifications all show the same.
- * An app is a stack, or a service outside all stacks. `app_words.ts` has the words.
+ * The one decision on what has happened to an app. It is part of the list of problems, so
+ * `fleet status`, `fleet doctor`, the dashboard and notifications all show the same.
  */
 
 export type AppState =

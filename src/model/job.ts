@@ -1,8 +1,4 @@
-/**
- * What all jobs have in common. A job is long work with a stored record, such as a deployment, a
- * move or a backup; Swarm's service modes `*-job` are unrelated. Each feature stores its own jobs,
- * and lists them in this form.
- */
+/** What all jobs have in common. Each feature stores its own jobs, and lists them in this form. */
 import { FleetError } from "../base/errors.ts";
 import { shellWord } from "../base/shell_words.ts";
 

@@ -1,7 +1,7 @@
 /**
- * A level says how much of a feature a version of fleet understands. All features share one scale:
- * 0 is release 3cc8c55, 1 is ee5c4e6, 2 is a61151d (0.2.0), 3 is b97e407 (0.3.0), 4 is 89a5b0b
- * (0.4.0), 5 is bd9fb79 (0.5.0), and 6 is 6e96b7d (0.6.0). See `src/FORMATS.md`.
+ * The levels of features. All share one scale: 0 is release 3cc8c55, 1 is ee5c4e6, 2 is a61151d
+ * (0.2.0), 3 is b97e407 (0.3.0), 4 is 89a5b0b (0.4.0), 5 is bd9fb79 (0.5.0), and 6 is 6e96b7d
+ * (0.6.0). See `src/FORMATS.md`.
  */
 import { assert } from "../base/assert.ts";
 import { FleetError } from "../base/errors.ts";

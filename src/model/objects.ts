@@ -1,6 +1,6 @@
 /**
- * The tables of the replicated store, and the type of object in each. The tables of the kernel, the
- * part of fleet that Swarm has too, are listed here. Each feature beyond Swarm adds its own.
+ * The kernel's tables of the replicated store, and the type of object in each. Each feature adds
+ * its own.
  */
 import { Audit } from "./cluster/audit.ts";
 import { Cluster } from "./cluster/cluster.ts";

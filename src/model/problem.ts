@@ -1,7 +1,4 @@
-/**
- * A problem is something that a person must act on, together with its way out. `fleet doctor`, the
- * dashboard and notifications all show the same list of them.
- */
+/** The form of a problem, with its way out. */
 import type { Role } from "./access/roles.ts";
 import type { AppVerdict, NextStep } from "./app_verdict.ts";
 import type { Way } from "./tasks/wait.ts";

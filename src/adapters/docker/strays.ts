@@ -1,7 +1,6 @@
 /**
- * Containers that carry a task's labels without being its container. Updaters such as Watchtower,
- * and Portainer's "recreate" and "duplicate", make them. They have the task's mounts, so they are
- * second writers.
+ * Finds strays. Updaters such as Watchtower make them, and so do Portainer's "recreate" and
+ * "duplicate". They have the task's mounts, so they are second writers.
  */
 import { pause } from "../../base/abortable.ts";
 import { messageOf } from "../../base/errors.ts";

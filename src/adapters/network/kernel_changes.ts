@@ -1,7 +1,6 @@
 /**
- * Notices changes to the kernel's network state without starting a program. This module subscribes
- * to the kernel's notifications (netlink(7)). It reads the notifications only when a caller asks
- * for changes, so they never wake the process.
+ * Notices changes to the kernel's network state without starting a program (netlink(7)). It reads
+ * the notifications only when a caller asks for changes, so they never wake the process.
  */
 import { textOrEmpty } from "../host/maybe_file.ts";
 

@@ -1,7 +1,6 @@
 /**
  * A symmetrical multiplexer for streams and pings over one byte channel. Both sides can open
- * streams: the side that connected uses odd ids, the other side even ones. `socket_channel.ts`
- * handles TLS, and `routes.ts` serves the streams.
+ * streams: the side that connected uses odd ids, the other side even ones.
  */
 import { type Clock, untilBeat } from "../../base/clock.ts";
 import { type ErrorKind, FleetError, type Suspect } from "../../base/errors.ts";

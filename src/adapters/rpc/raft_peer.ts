@@ -1,4 +1,4 @@
-/** This node's outgoing connection to one member. Reconnects whenever the connection ends. */
+/** This node's outgoing connection to one member. */
 import { type Clock, sleep } from "../../base/clock.ts";
 import { FleetError, messageOf } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";

@@ -1,7 +1,4 @@
-/**
- * Transfers snapshots between managers. The sender sends a header, then chunks as fast as the
- * receiver reads them. The receiver confirms the complete snapshot.
- */
+/** Transfers snapshots between managers. */
 import type { Clock } from "../../base/clock.ts";
 import { concatBytes } from "../../base/concat_bytes.ts";
 import { FleetError } from "../../base/errors.ts";

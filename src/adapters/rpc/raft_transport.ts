@@ -1,7 +1,7 @@
 /**
  * Carries raft messages between managers. Every manager connects to every other manager, and sends
  * on the connections that it opened. If manager A cannot connect to manager B, A replies over the
- * connection that B opened. Lost messages are reported to raft, which decides what to resend.
+ * connection that B opened.
  */
 import type { Clock } from "../../base/clock.ts";
 import { FleetError, messageOf } from "../../base/errors.ts";

@@ -1,6 +1,4 @@
-/**
- * Support for the tests of this folder: certificates made by openssl, and servers on loopback.
- */
+/** Support for the tests of this folder: certificates made by openssl, and servers on loopback. */
 import { type Logger, silentLogger } from "../../base/log.ts";
 import type {
   CredentialsSource,

@@ -1,7 +1,6 @@
 /**
  * The leader's side of a node's announcement that its agent ends, as at a shutdown. The leader
- * stores the announcement, and tells the node whether to wait for last copies: standby copies of
- * data whose tasks have stopped.
+ * stores the announcement, and tells the node whether to wait for last copies.
  */
 import {
   MAX_FAILED_COPIES,

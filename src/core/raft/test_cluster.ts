@@ -1,7 +1,6 @@
 /**
  * A few members connected by an in-memory message queue, for unit tests and scenarios. Nothing
- * happens until a test asks for it. Only the election timeouts are random, and they come from a
- * seed.
+ * happens until a test asks for it.
  */
 import { assert, must } from "../../base/assert.ts";
 import { SeededRandom } from "../../base/random.ts";

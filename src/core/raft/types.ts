@@ -1,7 +1,4 @@
-/**
- * The basic types of the raft core. `node.ts` has the core itself, and `ready.ts` says what the
- * core's owner (the manager role or the simulator) has to do.
- */
+/** The basic types of the raft core. */
 /** The node id of a manager. Ids are ordered as strings. */
 export type RaftId = string;
 

@@ -1,8 +1,4 @@
-/**
- * Keeps a project's home while the project runs on another node. Only a person changes the home. A
- * drain or the loss of a node sets `Away`, which names the home until the project is back.
- * `homecoming.ts` decides when it returns.
- */
+/** Keeps a project's home while the project is away. Only a person changes the home. */
 import type { Volume } from "../../model/data/volume.ts";
 import { timeMs, timeText } from "../../model/meta.ts";
 import { isAwaited, type Node, nodeName } from "../../model/nodes/node.ts";

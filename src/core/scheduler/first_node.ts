@@ -1,8 +1,4 @@
-/**
- * Chooses the node on which a bundle's data begins, and the node for each task of a project. Data
- * ties its services to a node, so the node must suit all of them. The choice does not depend on the
- * order in which a stack's tasks are placed, so the plan of a deployment can name it.
- */
+/** Chooses the node on which a bundle's data begins, and the node for each task of a project. */
 import { AVOID_LABEL, getsAgentSocket } from "../../model/containers/bind_settings.ts";
 import { replicasOf, type Service } from "../../model/services/service.ts";
 import { ownerNames } from "../../model/services/sharing.ts";

@@ -1,10 +1,8 @@
 /**
- * Answers "could these tasks, or this app, run on that node?" with the scheduler's own filters:
- * networks, devices, platform, ports, resources, constraints and engine features. Plans of moves,
- * drains, standbys, failovers and restores ask here before they touch any data.
- *
- * The answer assumes that the tasks' data is on the node, and that the node is ready and active.
- * Callers check these two things themselves, because they have their own words for them.
+ * Answers "could these tasks, or this app, run on that node?" with the scheduler's own filters, for
+ * plans that must know before they touch any data. It assumes that the data is on the node, and
+ * that the node is ready and active. Callers check those, because they have their own words for
+ * them.
  */
 import { timeMs } from "../../model/meta.ts";
 import { type Node, nodeName } from "../../model/nodes/node.ts";

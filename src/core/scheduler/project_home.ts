@@ -1,7 +1,4 @@
-/**
- * Decides on which node a Compose project runs. `away.ts` decides whether that node is its home.
- * DESIGN.md has the rules.
- */
+/** Decides on which node a Compose project runs. */
 import { matches, parseConstraints } from "../../model/services/constraint.ts";
 import { isAwaited, type Node } from "../../model/nodes/node.ts";
 import type { ProjectHome } from "../../model/stacks/project_home.ts";

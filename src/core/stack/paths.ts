@@ -1,6 +1,4 @@
-/**
- * Resolves the paths in a compose file to absolute ones. It only works on text and opens no file.
- */
+/** Resolves the paths in a compose file to absolute ones. */
 import { cleanPath } from "../../model/data/task_data.ts";
 
 /** Base folders for relative paths and for `~`. Both are absolute, without a trailing slash. */

@@ -1,7 +1,6 @@
 /**
- * Docker Compose and Docker Swarm read some parts of a compose file differently. For example, a
- * service without `restart` stays down in Compose and restarts in Swarm. Each stack follows one of
- * the two, which the code calls its "rules".
+ * Whose rules a stack follows where Docker Compose and Swarm read a compose file differently. For
+ * example, a service without `restart` stays down in Compose and restarts in Swarm.
  */
 import { followsCompose } from "../../model/stacks/compose_labels.ts";
 import type { ServiceSpec } from "../../model/services/service_spec.ts";

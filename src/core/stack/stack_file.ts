@@ -1,7 +1,4 @@
-/**
- * The types of a compose file after it has been read. `read/` produces them, `convert/` turns them
- * into the specs of the cluster, and `write/` prints them as YAML again.
- */
+/** The types of a compose file after it has been read. */
 import type { Condition } from "../../model/services/dependencies.ts";
 import type {
   ContainerSettings,

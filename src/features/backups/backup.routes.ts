@@ -1,8 +1,6 @@
 /**
  * The routes that set and show the backup repository, and that start, check, cancel and schedule
- * the backups of single volumes. Those of whole stacks are in `stack_routes.ts`.
- * A person can reach a folder through a link, so `dataNameOf` finds the name that its tasks use.
- * If the managers do not know a volume yet, `ensureReported` asks the nodes for it.
+ * the backups of single volumes.
  */
 import { backupTrouble, goodBackup } from "@/src/core/data/jobs/backup_state.ts";
 import { hasOwnHistories } from "./records/core/backup_nodes.ts";

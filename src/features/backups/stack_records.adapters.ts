@@ -1,7 +1,6 @@
 /**
- * Stores the record of a stack's backup as a snapshot, and reads it back. The record says what the
- * stack ran, and its tags name the snapshots of the data. The managers encrypt it, and send and
- * fetch it in pieces, because a call to a node has a limited size.
+ * Stores the record of a stack's backup as a snapshot, and reads it back. The managers encrypt it,
+ * and send and fetch it in pieces, because a call to a node has a limited size.
  */
 import { FleetError } from "@/src/base/errors.ts";
 import type { RepositoryAccess } from "./repository/model/backup_repository.ts";

@@ -1,8 +1,4 @@
-/**
- * Declares the feature `stacks` to the kernel: its tables, control methods, routes, node calls and
- * loops of the leader, and the hooks that the kernel calls. A stack is the services of one compose
- * file. `DESIGN.md` follows a deployment through these parts.
- */
+/** Declares the feature `stacks` to the kernel. */
 import { portUsers } from "@/src/adapters/host/port_users.ts";
 import { serveCalls } from "@/src/roles/exchange/node_calls.ts";
 import type { Feature } from "@/src/features/feature.ts";

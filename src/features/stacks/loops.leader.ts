@@ -1,8 +1,4 @@
-/**
- * The leader's control loops for stacks. A loop works on "keys", such as the ids of deployments:
- * `allKeys` lists all of them, and `keysOf` those that one change in the store concerns. The leader
- * then calls `reconcile` for each key, and stores the changes that it returns.
- */
+/** The leader's control loops for stacks. */
 import { Transaction } from "@/src/core/store/transaction.ts";
 import type { Applied, View } from "@/src/model/view.ts";
 import type { Reconciler } from "@/src/roles/manager/control_loop.ts";

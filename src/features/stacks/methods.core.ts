@@ -1,8 +1,4 @@
-/**
- * The control methods of stacks: the changes that the leader makes, each in one transaction. The
- * long ones are in `deploy/core`. "Writes" are a deployment's changes to services, networks,
- * secrets and configs. A "one-off" is the container of `fleet compose run`.
- */
+/** The control methods of stacks: the changes that the leader makes, each in one transaction. */
 import { FleetError } from "@/src/base/errors.ts";
 import { type DataOnNode, giveUpData, type Handlers } from "@/src/core/control/feature.ts";
 import { checkManagersKnow } from "@/src/core/control/manager_versions.ts";

@@ -1,6 +1,5 @@
 /**
- * The HTTP routes under `/fleet/stacks`. For all routes that change a stack, the API has checked
- * the person's rights to it before. `backend` has only the person's rights, `own` has the
+ * The HTTP routes under `/fleet/stacks`. `backend` has only the person's rights, `own` has the
  * manager's, and `unaudited` is like `own` without the audit log. The code for compose files and
  * YAML loads with the first request that needs it, to save memory.
  */

@@ -1,7 +1,5 @@
 /**
- * Registers the feature "updates" with the kernel. It has two parts: the daily check that finds
- * newer images in registries, and safe updates, which deploy a stack so that a bad version undoes
- * itself.
+ * Declares the feature `updates` to the kernel: the daily check for newer images, and safe updates.
  */
 import type { NodeCalls } from "@/src/roles/exchange/node_calls.ts";
 import type { Feature } from "@/src/features/feature.ts";

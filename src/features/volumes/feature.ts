@@ -1,6 +1,6 @@
 /**
  * Declares the feature `volumes` to the kernel: its tables, control methods, routes, problems,
- * calls to nodes and work on the leader. `DESIGN.md` says which folder has which subject.
+ * calls to nodes and work on the leader.
  */
 import type { Feature } from "@/src/features/feature.ts";
 import { Volume } from "@/src/model/data/volume.ts";

@@ -1,7 +1,7 @@
 /**
  * A node's entry point for the leader's requests to replace data. It hands each step to the code
- * for the request's source: a checkpoint, data received from another node, set-aside data (old data
- * that this node has kept) or a backup.
+ * for the request's source: a checkpoint, data received from another node, set-aside data or a
+ * backup.
  */
 import { checkAsideMounts } from "./set_aside/adapters/entries.ts";
 import type { PartResult, ReplaceRequest, ReplaceStep } from "./replace/model/replacement.ts";

@@ -1,8 +1,7 @@
 /**
  * Finds the DNS names that services use on a network. Stacks that share a network also share its
  * names, so a new alias or host name can divert another stack's traffic. A "short name" is a
- * service's key in its compose file, such as `db` for `shop_db`. "Foreign" services are those of
- * other stacks.
+ * service's key in its compose file, such as `db` for `shop_db`.
  */
 import { CONTAINER_NAME_LABEL } from "../stacks/compose_labels.ts";
 import type { Network } from "../networks/network.ts";

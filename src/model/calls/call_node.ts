@@ -1,7 +1,6 @@
 /**
- * Sends a node call from a manager to a node, and decodes the answer. A node call is a typed
- * request about the node itself; `node_call.ts` declares its arguments, answer and time limits. A
- * long call sends lines of progress before its result.
+ * Sends a node call from a manager to a node, and decodes the answer. A long call sends lines of
+ * progress before its result.
  */
 import type { Clock } from "../../base/clock.ts";
 import { FleetError } from "../../base/errors.ts";

@@ -1,7 +1,6 @@
 /**
- * An exchange is an HTTP request that a manager relays to a node, such as for `docker logs` or
- * `docker exec` on a task that runs there. This file has its messages, and the requests that a node
- * allows.
+ * The messages of an exchange, such as for `docker logs` or `docker exec` on another node's task,
+ * and the requests that a node allows.
  */
 import { FleetError } from "../../base/errors.ts";
 

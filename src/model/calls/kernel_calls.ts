@@ -1,8 +1,6 @@
 /**
  * The requests that a manager can send to a node about its machine, such as its health, metrics and
- * saved logs. Each row declares one call; `node_call.ts` explains the fields. `level` is the first
- * level of fleet whose nodes answer it; a level is a number that says how much a release
- * understands. Features beyond Swarm, such as volumes, have their own tables.
+ * saved logs. Each row declares one call; `node_call.ts` explains the fields.
  */
 import { DayFigures } from "../metrics/day_figures.ts";
 import type { UsedDisk } from "../nodes/disk_use.ts";

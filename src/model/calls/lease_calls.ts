@@ -1,8 +1,4 @@
-/**
- * The leader's requests to nodes about leases. A lease is a node's right to write to data that can
- * fail over to a copy, and that node is its holder. Witnesses are other nodes: the holder renews
- * its lease if enough of them have no leader either. `node_call.ts` explains the fields of a row.
- */
+/** The leader's requests to nodes about leases. */
 import { int, obj, str } from "../json.ts";
 import { LeaseState, LeaseTerms } from "../data/lease.ts";
 import { callTable, noAnswer, noArgs } from "./node_call.ts";

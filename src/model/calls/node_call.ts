@@ -1,8 +1,7 @@
 /**
- * A node call is a typed request from a manager to a node about the node itself. Both sides share
- * one declaration of it, a row in a {@link callTable}. The call travels as the path
- * `name?argument=value`. The answer is plain JSON, a stream of bytes, or lines of progress that end
- * with the result.
+ * Declares node calls: both sides share one row of a {@link callTable}. The call travels as the
+ * path `name?argument=value`, and the answer is plain JSON, a stream of bytes, or lines of progress
+ * that end with the result.
  */
 import * as v from "valibot";
 import { FleetError } from "../../base/errors.ts";

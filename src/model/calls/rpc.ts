@@ -1,6 +1,6 @@
 /**
- * The interface for calls between nodes on TCP 2377. The interface is declared in `src/model`, so
- * that `src/roles` can use it. `src/roles` must not import the adapters that implement it.
+ * The interface for calls between nodes on TCP 2377. It is in `src/model`, because `src/roles` must
+ * not import the adapters that implement it.
  */
 import type { ErrorKind } from "../../base/errors.ts";
 

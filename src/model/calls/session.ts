@@ -1,8 +1,4 @@
-/**
- * The messages of a session, the stream that each node's agent keeps open to the leader. Heartbeats
- * and task statuses go up. Assignments come down: the tasks, secrets, networks and other things
- * that the node must know. The dispatcher is the leader's side of all sessions.
- */
+/** The messages of a session. */
 import type { NodeStop, StopAnswer } from "../data/planned_stop.ts";
 import type { Domain } from "../domains/domain.ts";
 import type { ExchangeMessage } from "./exchange.ts";

@@ -1,8 +1,6 @@
 /**
  * The schema of the one object that describes the cluster itself: Docker's swarm settings, fleet's
- * own policy, the root certificate, join tokens and keys. Fields marked "internal" are left out of
- * Docker's API. A level is a number that says how much a release understands. A field that "needs
- * level N" is only written once all managers have that level.
+ * own policy, the root certificate, join tokens and keys.
  */
 import { FormerAddress } from "../networks/network.ts";
 import {

@@ -1,8 +1,4 @@
-/**
- * The floor is the oldest version of fleet that this version works with: 0.6.0. An older node keeps
- * its apps running until it is upgraded, but new work that needs the node is refused. Versions are
- * compared by level, a number that says how much a release understands. See `DESIGN.md`.
- */
+/** The floor, which is 0.6.0, and the refusal of new work that needs an older node. */
 import { FleetError } from "../../base/errors.ts";
 import { managerBelow, mayManage, nodeLevel } from "../levels.ts";
 import { type Node, nodeName } from "../nodes/node.ts";

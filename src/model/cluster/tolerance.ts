@@ -1,6 +1,6 @@
 /**
- * Says how many managers the cluster can lose and still have a quorum, which is a majority of the
- * voters. A manager that has just joined is no voter until it has caught up.
+ * Says how many managers the cluster can lose and still have a quorum. A manager that has just
+ * joined is no voter until it has caught up.
  */
 import { type Check, fine } from "../problem.ts";
 import type { NextStep } from "../app_verdict.ts";

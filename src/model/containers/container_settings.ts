@@ -1,6 +1,6 @@
 /**
- * Settings of a container for which Docker's service spec has no field. Each is a container label
- * `io.fleet.setting.KEY`, with the key of a compose file and its long form as JSON.
+ * The settings of a container. Each is a container label `io.fleet.setting.KEY`, with the key of a
+ * compose file and its long form as JSON.
  */
 import * as v from "valibot";
 import { maybeJson } from "../../base/parse_json.ts";

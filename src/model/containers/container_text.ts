@@ -1,7 +1,7 @@
 /**
- * Hides secrets in a container's output before fleet quotes it in a message. Viewers, logs and chat
- * notifications get such messages. Two things are hidden: the known secret values in the forms in
- * which programs print them, and anything that looks like a password in a connection string.
+ * Hides secrets in a container's output before fleet quotes it to viewers, logs and chats: known
+ * secret values in the forms in which programs print them, and anything that looks like a password
+ * in a connection string.
  */
 import { HIDDEN, isSecretVariable } from "../access/hidden_values.ts";
 

@@ -1,7 +1,6 @@
 /**
- * Under Compose's rules a container outlives the end of its task, and the next task of the same
- * replica runs in it. The ended task is marked `Kept`. When it runs again, it begins a new "life",
- * in which its state starts over. `src/core/orchestrator/DESIGN.md` has the steps.
+ * Kept containers, and the lives of their tasks. An ended task is marked `Kept`, and its state
+ * starts over when it runs again.
  */
 import { followsCompose } from "../stacks/compose_labels.ts";
 import { managerBelow, nodeLevel } from "../levels.ts";

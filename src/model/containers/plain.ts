@@ -1,8 +1,6 @@
 /**
- * A container has one of two forms. A plain one is what Docker Compose would make: its names lead
- * to its own address, and the engine publishes its ports. A balanced one is behind a virtual
- * address and the routing mesh. `src/core/orchestrator/DESIGN.md` says when a task changes its
- * form.
+ * The two forms of a container. A plain one's names lead to its own address, and the engine
+ * publishes its ports. `src/core/orchestrator/DESIGN.md` says when a task changes its form.
  */
 import { managerBelow } from "../levels.ts";
 import { BALANCED_LABEL, followsCompose } from "../stacks/compose_labels.ts";

@@ -1,7 +1,6 @@
 /**
- * The record of a suspected loss of data. A backup is compared with earlier ones, and gets this
- * record for each volume or folder that has been emptied, has shrunk or was replaced. A standby
- * copy is compared with the copy before it.
+ * The record of a suspected loss of data, which a comparison with earlier backups or standby copies
+ * has found.
  */
 import { bool, type Infer, list, obj, oneOf, opt, str } from "../json.ts";
 

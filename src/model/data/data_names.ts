@@ -1,7 +1,6 @@
 /**
- * The rules for the names of data. A name is that of a volume, such as `shop_db`, or the absolute
- * path of a folder, such as `/srv/shop`. Paths of the machine itself, such as `/etc/hosts`, name no
- * data, so fleet never copies or moves them.
+ * The rules for the names of data. Paths of the machine itself, such as `/etc/hosts`, name no data,
+ * so fleet never copies or moves them.
  */
 import { isAnonymous, isVolumeName } from "./volume.ts";
 

@@ -1,8 +1,7 @@
 /**
  * The leader's records of a node's volumes and folders, in the form in which the node gets them.
  * The node checks its data against them before a task starts, and hands them back after the cluster
- * was restored from a backup. A slot is one replica of a service, such as `shop_db.1`. Its tasks
- * follow each other and use the same data.
+ * was restored from a backup.
  */
 import { bool, type Infer, list, obj, opt, str } from "../json.ts";
 import { DataTraits, VolumeUser } from "./volume.ts";

@@ -1,8 +1,6 @@
 /**
- * The records and messages of leases. A lease is a node's right to write to data that can fail over
- * to a copy on another node. The node renews it through the leader, or through witnesses: other
- * nodes that confirm that they have no leader either. A node that is cut off stops its tasks when
- * the lease ends, so the data never has two writers.
+ * The records and messages of leases. A node that is cut off stops its tasks when its lease ends,
+ * so the data never has two writers.
  */
 import { bool, type Infer, int, list, obj, oneOf, opt, str } from "../json.ts";
 

@@ -1,7 +1,6 @@
 /**
- * Containers that fleet does not manage, but that mount a volume or folder, such as those of
- * `docker run` or Docker Compose. Nodes report them, so that fleet can see who else writes to the
- * data.
+ * The strangers that mount a volume or folder. Nodes report them, so that fleet can see who else
+ * writes to the data.
  */
 import { bool, type Infer, list, obj, opt, str } from "../json.ts";
 

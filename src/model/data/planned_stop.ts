@@ -1,8 +1,4 @@
-/**
- * The records of planned stops. After a crash, a standby copy replaces lost data although it lacks
- * the newest writes. After a planned stop, only a "last copy" may do that by itself: a copy that
- * was made after the data's tasks had stopped. All of this needs level 6.
- */
+/** The records of planned stops, which all need level 6. */
 import { type Infer, int, list, obj, oneOf, opt, str } from "../json.ts";
 
 /** The level of the kernel and of the feature `volumes` that knows planned stops. */

@@ -1,10 +1,6 @@
 /**
  * Decides whether two containers that write to the same volume or folder endanger it. Most sharing
- * is on purpose. A "second writer" is one of the two harmful cases: a second database server on the
- * same files, or a second copy of the same service.
- *
- * Example: the service `shop_db` runs PostgreSQL on a volume. A forgotten PostgreSQL container of
- * Docker Compose on that volume is a second writer. A shell on that volume is not.
+ * is on purpose, so only a second writer does.
  */
 import { printableLine } from "../../base/printable.ts";
 import { programOf, type Writer } from "./writer.ts";

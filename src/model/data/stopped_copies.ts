@@ -1,7 +1,6 @@
 /**
- * If somebody runs `docker compose up` for an app that fleet already runs, Compose starts a copy of
- * a service on the same data. The node stops such a copy and reports it in its description. This
- * file reads those reports, and puts them into words.
+ * Reads and words a node's reports of stopped "copies": the containers that `docker compose up` has
+ * started on the data of an app that fleet runs.
  */
 import { printableLine } from "../../base/printable.ts";
 import { managerBelow } from "../levels.ts";

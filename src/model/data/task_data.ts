@@ -1,12 +1,6 @@
 /**
  * Finds the data that a task keeps on its node: local volumes, and folders from bind mounts.
- * Placement, backups and moves all begin with this list. Data is known by its name, which is the
- * volume's name or the folder's absolute path. Results are cached for each list of mounts
- * (`perObject`).
- *
- * Example: a task mounts the volume `shop_db`, the folders `/srv/shop` and `/srv/shop/logs`, and
- * `/var/run/docker.sock`. Its data is `shop_db` and `/srv/shop`. The logs are a part of that
- * folder, and a socket is no data.
+ * Placement, backups and moves all begin with this list.
  */
 import type { Mount } from "../containers/container_spec.ts";
 import type { TaskSpec } from "../services/service_spec.ts";

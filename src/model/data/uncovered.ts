@@ -1,6 +1,6 @@
 /**
- * The record of data that a backup, or the checkpoint before an update, leaves out. It is stored
- * with the result, so that people learn what a restore cannot bring back.
+ * The record of uncovered data. It is stored with the result, so that people learn what a restore
+ * cannot bring back.
  */
 import { type Infer, obj, oneOf, opt, str } from "../json.ts";
 

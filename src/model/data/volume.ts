@@ -1,12 +1,6 @@
 /**
  * The cluster's record of a volume or bind-mounted folder: which nodes have its data, which slots
  * use it, and its moves and standby copies.
- * - A "place" is the record of the data on one node.
- * - A "slot" is one replica of a service, such as `shop_db.1`. Its tasks follow each other and use
- *   the same data.
- * - The "birth" of data is the creation time of its folder. It changes if the folder is made anew.
- * - The "generation" of data is the time at which its slots got it, as by a move or a restore.
- * - A field that "needs level N" is only written once all managers run a release of that level.
  */
 import * as v from "valibot";
 import { fnv32 } from "../../base/fnv.ts";

@@ -1,9 +1,6 @@
 /**
  * What the cluster stores about backups of volumes and folders: the restic repository, the
- * schedule, the job in progress, and the results of past jobs. A slot is one replica of a service,
- * such as `shop_db.1`. Data that a restore replaces is "set aside": its node keeps it under a time
- * stamp. A field that "needs level N" is only written once all managers run a release of that
- * level.
+ * schedule, the job in progress, and the results of past jobs.
  */
 import { bool, type Infer, int, labels, list, obj, oneOf, opt, str } from "../json.ts";
 import { DataLoss } from "./data_loss.ts";

@@ -1,9 +1,6 @@
 /**
  * Describes a container that writes to a volume or folder. fleet compares two such descriptions to
  * tell harmless sharing from two database servers on the same files.
- *
- * Example: a service that runs `postgres:17` on the volume `shop_db` is the writer `{ image:
- * "postgres:17", target: "/var/lib/postgresql/data", command: "", otherData: [] }`.
  */
 import type { TaskSpec } from "../services/service_spec.ts";
 import { commonMounts } from "./task_data.ts";

@@ -1,7 +1,7 @@
 /**
  * Translates a service's labels for Traefik into domains, so that fleet's proxy can serve a compose
- * file that was written for Traefik. This file finds the routers in the labels, and joins their
- * domains. A remark is a sentence that tells the user what was not translated.
+ * file that was written for Traefik. A remark is a sentence that tells the user what was not
+ * translated.
  */
 import { messageOf } from "../../base/errors.ts";
 import {

@@ -1,8 +1,4 @@
-/**
- * Translates one Traefik router into domains. A router has a rule that matches hosts and paths, a
- * list of middlewares, and a service that gives the container's port. `remarks` collects sentences
- * that tell the user what was not translated.
- */
+/** Translates one Traefik router into domains. */
 import type { Domain } from "./domain.ts";
 import type { Middlewares } from "./traefik_middlewares.ts";
 import { Rule } from "./traefik_rule.ts";

@@ -1,7 +1,6 @@
 /**
- * Parses the rule of a Traefik router into the hosts and paths that it matches. The parser descends
- * recursively: `||` joins alternatives, `&&` joins terms, and a term is a matcher or a rule in
- * brackets. The errors complete the sentence "Traefik's router NAME is not served: …".
+ * Parses the rule of a Traefik router into the hosts and paths that it matches. The errors complete
+ * the sentence "Traefik's router NAME is not served: …".
  */
 import { type Domain, hostName, isPath, withoutLastSlashes } from "./domain.ts";
 

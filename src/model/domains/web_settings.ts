@@ -1,6 +1,5 @@
 /**
  * The part of the cluster's stored state that is about the proxy, certificates and the dashboard.
- * Fields marked "internal" are fleet's own records, which people do not set.
  */
 import { bool, type Infer, int, list, map, obj, opt, str } from "../json.ts";
 

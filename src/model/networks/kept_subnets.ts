@@ -1,8 +1,7 @@
 /**
- * When fleet takes over a project from Docker Compose, a network can keep its subnet and gateway,
- * because apps often trust those addresses. Two labels of the network record this "kept subnet". It
- * "yields", which means that fleet replaces it, if another node uses those addresses itself.
- * `src/core/allocator/DESIGN.md` has the rules.
+ * The two labels that record a kept subnet, which matters because apps often trust those addresses.
+ * The subnet "yields", which means that fleet replaces it, if another node uses those addresses
+ * itself.
  */
 import { cidrText, parseCidr } from "../../base/cidr.ts";
 import { MACHINE_LABEL } from "../containers/bind_settings.ts";

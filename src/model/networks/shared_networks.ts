@@ -1,7 +1,6 @@
 /**
- * A "shared network" is an overlay network that has replaced a local network of an engine, such as
- * one from `docker network create proxy`. `fleet network share` makes it, with the same name and
- * subnet. Its "first node" is the node whose subnet it has.
+ * Shared networks, which `fleet network share` makes with the name and subnet of a local network.
+ * The "first node" is the node whose subnet a shared network has.
  */
 import { shellWord } from "../../base/shell_words.ts";
 import type { Node } from "../nodes/node.ts";

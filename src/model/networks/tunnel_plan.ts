@@ -1,6 +1,6 @@
 /**
  * Computes the plan of the WireGuard tunnel from the store: its settings, its MTU, and each node's
- * key and addresses. The managers send the same plan to all nodes.
+ * key and addresses.
  */
 import { inCidr } from "../../base/cidr.ts";
 import { compareText } from "../../base/compare_text.ts";

@@ -1,7 +1,6 @@
 /**
  * A node as the managers store it: the spec that users set, the description that the node sends,
- * and the state that the leader adds. Fields marked "Internal" are not part of Docker's API. "Level
- * N" means that a field is stored only once all managers know it; see `levels.ts`.
+ * and the state that the leader adds.
  */
 import { bool, type Infer, int, labels, list, map, obj, oneOf, opt, str } from "../json.ts";
 import { NodeLease } from "../data/lease.ts";

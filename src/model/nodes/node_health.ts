@@ -1,7 +1,4 @@
-/**
- * The report that a node gives on its own health: its engine, disks, networks and certificate.
- * The feature `checkups` turns these reports into problems.
- */
+/** The report that a node gives on its own health: its engine, disks, networks and certificate. */
 import type { Suspect } from "../../base/errors.ts";
 import type { TunnelState } from "../networks/tunnel.ts";
 

@@ -1,9 +1,4 @@
-/**
- * Describes a published port for the check of a node's firewall, and the check's result. The check
- * finds out whether the firewall rules that the machine's owner has set still protect the port.
- * Which rules apply depends on the path that the port's packets take through the Linux kernel. See
- * `src/core/network/firewall/DESIGN.md`.
- */
+/** Describes a published port for the check of a node's firewall, and the check's result. */
 import { bool, type Infer, list, obj, oneOf, opt, str, uint } from "../json.ts";
 import { isLoopback } from "./port_addresses.ts";
 import { WEB_PORTS } from "../domains/web_ports.ts";

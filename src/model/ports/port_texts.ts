@@ -1,6 +1,4 @@
-/**
- * Writes published ports for lists and tables, such as `127.0.0.1:8080->80/tcp`.
- */
+/** Writes published ports for lists and tables, such as `127.0.0.1:8080->80/tcp`. */
 import type { PortConfig, ServiceSpec } from "../services/service_spec.ts";
 import { eachPort, inRanges, mappingText } from "./port_ranges.ts";
 import { hasPortAddresses, hostText, portAddresses } from "./port_addresses.ts";

@@ -1,6 +1,4 @@
-/**
- * Decides whether one port number can be published twice, at different addresses of a host.
- */
+/** Decides whether one port number can be published twice, at different addresses of a host. */
 import { perObject } from "../../base/per_object.ts";
 import type { PortConfig, ServiceSpec } from "../services/service_spec.ts";
 import { sourceOf } from "./port_source.ts";

@@ -1,8 +1,6 @@
 /**
- * In the routing mesh, every node accepts connections to every published port. So a node with a
- * public address opens to the internet the ports of tasks on other nodes, even of those in a home
- * network. This file lists these ports for each public node, as its "offer". The node label
- * `fleet.mesh` closes the ports or confirms them.
+ * Lists each public node's "offer": the ports that the mesh opens to the internet there, even for
+ * tasks in a home network. The node label `fleet.mesh` closes the ports or confirms them.
  */
 import { inRange } from "../../base/address_range.ts";
 import { isIPv4 } from "../../base/addresses.ts";

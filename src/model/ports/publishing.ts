@@ -1,7 +1,7 @@
 /**
- * Decides how the ports of a plain task are published. A plain task has a container as Docker
- * Compose would make it, so its node's engine publishes the ports where it can, and the task sees
- * the clients' addresses. fleet's routing mesh serves the other ports, and the other nodes.
+ * Decides how the ports of a plain task are published. Its node's engine publishes them where it
+ * can, so that the task sees the clients' addresses. The mesh serves the other ports, and the other
+ * nodes.
  */
 import { compareText } from "../../base/compare_text.ts";
 import { PLAIN_LEVEL } from "../containers/plain.ts";

@@ -1,13 +1,7 @@
 /**
- * Decides whether a container sees a file of its Compose project itself, or a stored copy of it.
- *
- * A spec always refers to *copies* of its project's files, which are secrets or configs. An
- * *original* is the project's own file, with the id of the copy that it stands for. A container
- * mounts the original ("in place") if its service has one replica, it runs on the project's node,
- * and its spec has exactly that copy. Otherwise it gets the copy. An edit reaches an original at
- * once, and a copy only through a deployment or a restart.
- *
- * `src/features/stacks/project_files` grants the originals, and has the reasons in its DESIGN.md.
+ * Decides whether a container mounts an original or its copy. It gets the original if its service
+ * has one replica, it runs on the project's node, and its spec has exactly the copy that the
+ * original stands for.
  */
 import type { ContainerSpec } from "../containers/container_spec.ts";
 import { mountsInPlace } from "../containers/plain.ts";

@@ -1,8 +1,4 @@
-/**
- * The cluster stores the files that a Compose project mounts as secrets or configs, their "copies".
- * On the node with the project's folder, a container can mount the project's own files instead, the
- * "originals". This is the stored list of them. `originals.ts` has the rule that reads it.
- */
+/** The stored list of a service's originals. `originals.ts` has the rule that reads it. */
 import { bool, type Infer, list, obj, opt, str } from "../json.ts";
 
 const Original = obj({

@@ -1,7 +1,6 @@
 /**
- * The format in which a file or folder of a project is packed to travel to the nodes. The bytes are
- * stored as secrets, because projects contain private keys. Large content needs several secrets,
- * its "parts". A service refers to each part with a target that begins with {@link PACKED_PREFIX}.
+ * The format in which a project's file or folder is packed. The bytes are stored as secrets,
+ * because projects contain private keys. Large content needs several secrets, its parts.
  */
 import { concatBytes } from "../../base/concat_bytes.ts";
 import { digestOf } from "../../base/digest.ts";

@@ -1,7 +1,6 @@
 /**
- * An "edit" is the content that a container sees in one of its project's own files or folders, if
- * that differs from the deployed copy. The cluster stores the edits of apps with a standby.
- * `stored_edits.ts` has the rule that reads them.
+ * The edits of originals that the cluster stores for apps with a standby. `stored_edits.ts` has the
+ * rule that reads them.
  */
 import { type Infer, list, obj, opt, str } from "../json.ts";
 

@@ -1,7 +1,6 @@
 /**
  * Compose's `depends_on`: the labels that store it on a service, and the order of services that
- * follows from it. A service also waits for each "owner", a service whose namespaces or volumes it
- * shares (`sharing.ts`).
+ * follows from it. A member also waits for its owners.
  */
 import type { ServiceSpec } from "./service_spec.ts";
 import { ownerNames } from "./sharing.ts";

@@ -1,6 +1,6 @@
 /**
- * One-off containers, which `fleet compose run` creates. Each is the only task of a job that
- * removes itself, and stands in for a service of the compose file.
+ * One-offs. Each is the only task of a job that removes itself, and stands in for a service of the
+ * compose file.
  */
 import type { ContainerSpec } from "../containers/container_spec.ts";
 import { bool, int, obj, opt, str } from "../json.ts";

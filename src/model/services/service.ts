@@ -1,7 +1,6 @@
 /**
  * A service as the managers store it: the user's spec (`service_spec.ts`), and the state of its
- * updates, schedule and scaling. Fields marked "Internal" are not part of Docker's API. "Needs
- * level N" means that a field is stored only once all managers know it; see `levels.ts`.
+ * updates, schedule and scaling.
  */
 import { Domain, SeenPorts } from "../domains/domain.ts";
 import { bool, type Infer, int, list, obj, oneOf, opt, str } from "../json.ts";

@@ -1,7 +1,6 @@
 /**
- * Compose's `network_mode`, `pid`, `ipc` and `volumes_from`. A service that joins the namespaces or
- * volumes of another is a *member*, and the other is its *owner*. A *share* is one such setting.
- * Docker's service spec has no fields for them, so they are labels.
+ * Compose's `network_mode`, `pid`, `ipc` and `volumes_from`. Docker's service spec has no fields
+ * for them, so they are labels.
  */
 import type { ContainerSpec } from "../containers/container_spec.ts";
 import type { ServiceSpec, TaskSpec } from "./service_spec.ts";

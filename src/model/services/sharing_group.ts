@@ -1,7 +1,6 @@
 /**
- * Finds the services and tasks that share namespaces or volumes, and so must run on one node. A
- * "member" joins the container of an "owner", as with Compose's `network_mode: service:vpn`
- * (`sharing.ts`). The services that are linked in this way are "mates", and form a "group".
+ * Finds the services and tasks that share namespaces or volumes, and so must run on one node. The
+ * services that are linked in this way are "mates", and form a "group".
  */
 import { modeOf, type Service } from "./service.ts";
 import type { ServiceSpec } from "./service_spec.ts";

@@ -1,6 +1,5 @@
 /**
  * Checks the container in a service's spec: its image, mounts, health check, secrets and configs.
- * Each error names the field that is wrong.
  */
 import { checkBindSettings } from "../containers/bind_settings.ts";
 import { NS_PER_MS } from "../../base/duration.ts";

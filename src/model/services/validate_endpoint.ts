@@ -1,7 +1,4 @@
-/**
- * Checks the endpoint mode and the published ports in a service's spec. Each error names the field
- * that is wrong.
- */
+/** Checks the endpoint mode and the published ports in a service's spec. */
 import type { PortConfig, ServiceSpec } from "./service_spec.ts";
 import { areApart, portUses } from "../ports/port_uses.ts";
 import { badField } from "../field_error.ts";

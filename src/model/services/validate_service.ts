@@ -1,6 +1,4 @@
-/**
- * Checks a service's spec before it is stored. Each error names the field that is wrong.
- */
+/** Checks a service's spec before it is stored. */
 import { FleetError } from "../../base/errors.ts";
 import { checkTemplates } from "../tasks/task_template.ts";
 import { checkSharing } from "./sharing.ts";

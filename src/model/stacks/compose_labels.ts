@@ -1,7 +1,6 @@
 /**
  * The labels and names of stacks that follow Docker Compose's rules or were taken over from
- * Compose. Where Compose and Swarm read a file differently, a service's "rules" say whose meaning
- * counts.
+ * Compose.
  */
 
 type Labels = Readonly<Record<string, string>>;

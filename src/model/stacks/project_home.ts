@@ -1,8 +1,4 @@
-/**
- * Under Compose's rules, a stack is a project, and its services run together on one node. Its home
- * is the node on which it began, or to which a person has moved it. After a drain or the loss of a
- * node, it runs on another node for a while: it is away.
- */
+/** The record of a project's home, and of its being away. */
 import { MACHINE_LABEL } from "../containers/bind_settings.ts";
 import { followsCompose } from "./compose_labels.ts";
 import { bool, type Infer, int, obj, oneOf, opt, str } from "../json.ts";

@@ -1,7 +1,4 @@
-/**
- * An app's standby keeps the whole app ready on another node: a recent copy of all its data, from
- * one moment, and its images. If the app's node is lost, the app starts there.
- */
+/** The stored standby of an app. */
 import { FleetError } from "../../base/errors.ts";
 import { bool, type Infer, int, list, obj, oneOf, opt, str, variant } from "../json.ts";
 import type { Node } from "../nodes/node.ts";

@@ -1,7 +1,5 @@
 /**
  * How far an app's standby is: whether the app could start on another node if its own were lost.
- * `core/data/standby/standby_state.ts` works this out, and `standby_words.ts` puts it into words.
- * Nodes and services appear by their names.
  */
 import type { CopyStretch } from "../data/copy_stretch.ts";
 import type { Wait } from "../tasks/wait.ts";

@@ -1,7 +1,4 @@
-/**
- * The leader moves an app by itself for a drain, and for the return to its home. A "stuck move" is
- * the record that such a move was refused or has failed.
- */
+/** The record of an own move that is stuck. */
 import { MoveCause } from "../data/volume.ts";
 import { type Infer, int, obj, str } from "../json.ts";
 import type { StoredFeature } from "../objects.ts";

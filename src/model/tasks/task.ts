@@ -1,8 +1,6 @@
 /**
  * The schema of a task, which is one attempt to run one replica of a service on one node, and basic
- * questions about a task. The tasks of one replica follow each other in its "slot". Fields marked
- * "internal" never leave through the API. A field that "needs level N" is only written once all
- * managers have that level (see `levels.ts`).
+ * questions about a task.
  */
 import { bool, type Infer, int, labels, list, obj, oneOf, opt, str } from "../json.ts";
 import { Driver, metaFields, timeMs, Version } from "../meta.ts";

@@ -1,6 +1,5 @@
 /**
- * Rules for services whose tasks may end without being replaced, because of their restart policy. A
- * slot is one replica of a service, whose tasks follow each other.
+ * Rules for services whose tasks may end without being replaced, because of their restart policy.
  */
 import { restartPolicyOf } from "../services/defaults.ts";
 import { ownLabel } from "../labels/own_labels.ts";

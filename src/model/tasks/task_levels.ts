@@ -1,6 +1,6 @@
 /**
  * Which version of fleet a node needs to start a task. An older node would ignore settings that it
- * does not know. Versions are expressed as the level of each feature; see `levels.ts`.
+ * does not know.
  */
 import { memberNames, sharesOf } from "../services/sharing.ts";
 import { FOLDERS_LABEL, hasBindSettings } from "../containers/bind_settings.ts";

@@ -1,7 +1,6 @@
 /**
- * What the agent does before it ends on purpose. It announces the stop, so that the leader starts
- * no task from a standby copy that lacks the newest writes. If the machine goes down, the agent
- * also stops the tasks with copied data, and waits until the leader has made their last copy.
+ * What the agent does before it ends on purpose. It announces a planned stop, and if the machine
+ * goes down, it stops the tasks with copied data and waits for their last copy.
  */
 import { sleep } from "../../base/clock.ts";
 import { messageOf } from "../../base/errors.ts";

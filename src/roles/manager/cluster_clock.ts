@@ -1,9 +1,9 @@
 /**
  * The time that managers store, and compare stored times with. It advances like a monotonic clock,
- * and all managers have the same, because the leader tells it to them. So neither a step of a wall
- * clock nor an election makes a stored time older or younger.
+ * and the leader tells it to all managers, so neither a step of a wall clock nor an election makes
+ * a stored time older or younger.
  *
- * People still read these times, so the leader follows a step of its own wall clock. One entry of
+ * People still read these times, so the leader follows a step of its own wall clock: one entry of
  * the log steps the cluster's time, and moves the stored times from which fleet counts.
  */
 import { type Clock, Sleeper, untilBeat } from "../../base/clock.ts";

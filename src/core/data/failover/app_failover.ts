@@ -1,10 +1,6 @@
 /**
  * Decides whether standby copies can replace all lost data of an app, as `fleet stack failover`
- * asks. A set is the data on one node that is copied at one moment. An app with a standby has one
- * set on each of its nodes, and an app with `volume update --copies` can have several.
- *
- * Example: `shop` has the volumes `db` and `uploads` on a node that is down. The failover is
- * possible if a ready node has a copy of both, and may run their tasks.
+ * asks.
  */
 import { replicasOf, type Service } from "../../../model/services/service.ts";
 import { slotName } from "../../../model/tasks/task.ts";

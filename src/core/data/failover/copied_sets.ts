@@ -1,9 +1,4 @@
-/**
- * Groups data into the sets of which other nodes keep standby copies. A set is the volumes and
- * folders on one node that the same tasks use. A person gives one volume a plan for copies, and the
- * plan then covers its whole set. An app's standby makes all the app's data one set, with a plan. A volume's `Places` are its data on each node, and a slot is one
- * replica of a service, such as `db.1`.
- */
+/** Groups data into the sets of which other nodes keep standby copies. */
 import type { View } from "../../../model/view.ts";
 import type { CopyPlan, Volume, VolumeCopy } from "../../../model/data/volume.ts";
 import { dataMounts, isFolder, isInside } from "../../../model/data/task_data.ts";

@@ -1,9 +1,6 @@
 /**
  * The rule that no standby copy replaces data by itself if it is a copy of emptied data. The node
  * with the copy has then set the last good one aside, and only a person knows which one is wanted.
- *
- * Example: a script empties `uploads` at 14:00, and the copy of 14:01 is empty too. If the machine
- * dies now, the app would start without its uploads and go on writing, as if nothing were wrong.
  */
 import { shellWord } from "../../../base/shell_words.ts";
 import { type CopyLoss, LOSS_TEXTS } from "../../../model/data/data_loss.ts";

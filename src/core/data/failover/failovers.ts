@@ -1,10 +1,6 @@
 /**
- * Decides when a standby copy replaces lost data without a person, and which copy. It works on
- * sets: the volumes and folders (`names`) on one node (`from`) that fail over together.
- *
- * Example: the node of a database goes down. The node could be only cut off, so the leader waits
- * until its lease, the right to write to such data, has run out. The proof of that is called a
- * lapse. The database then starts on the node with the best copy.
+ * Decides when a standby copy replaces lost data without a person, and which copy. A node that is
+ * down could be only cut off, so the leader waits until its lease has run out.
  */
 import type { Lapse } from "../../../model/data/lease.ts";
 import type { Volume } from "../../../model/data/volume.ts";

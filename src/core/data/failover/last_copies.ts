@@ -1,14 +1,6 @@
 /**
- * The rule that no standby copy replaces data by itself if it is older than a planned stop, such as
- * a drain or a shutdown. A "last copy" is one that was made after the data's tasks had stopped. A
- * set is the volumes and folders on one node that are copied and fail over together.
- *
- * Example: a database is copied at 14:00, and its machine is shut down at 14:03. A failover would
- * throw away three minutes of writes that are safe on the disk. So it needs a person, unless a last
- * copy was made during the shutdown.
- *
- * A stop's record has `SettledAt` once the writes have ended, and lists in `CopiedTo` the nodes
- * that have got a last copy since.
+ * The rule that no standby copy replaces data by itself if it is older than a planned stop. A
+ * failover would throw away writes that are safe on the disk, so it needs a person or a last copy.
  */
 import type { PlannedStop, StopCause } from "../../../model/data/planned_stop.ts";
 import type { View } from "../../../model/view.ts";

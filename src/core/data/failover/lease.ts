@@ -1,7 +1,6 @@
 /**
- * The arithmetic of leases, which keep a cut-off node and its standby copy from both running. A
- * lease is a node's right to write to data, and ends unless it is renewed. Its group is the node
- * and its witnesses, which are other nodes. Half of the group can renew the lease without a leader,
+ * The arithmetic of leases, which keep a cut-off node and its standby copy from both running. Half
+ * of a lease's group, which is the node and its witnesses, can renew the lease without a leader,
  * and a failover needs more than half. So both cannot happen unless a witness supports both.
  */
 import type { LeasedData } from "../../../model/data/lease.ts";

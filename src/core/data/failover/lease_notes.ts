@@ -1,12 +1,4 @@
-/**
- * The messages that tell a person why a failover is not automatic, or is risky. An automatic
- * failover needs a lease: the node with the data stops its tasks unless the leader or its
- * witnesses, which are other nodes, keep renewing it. A set is the data on one node (`from`) that
- * fails over together.
- *
- * Example: "a failover needs fleet stack failover shop, because web1 has no lease that would stop
- * its tasks".
- */
+/** The messages that tell a person why a failover is not automatic, or is risky. */
 import { type Node, nodeName } from "../../../model/nodes/node.ts";
 import type { View } from "../../../model/view.ts";
 import type { CopiedSet } from "./copied_sets.ts";

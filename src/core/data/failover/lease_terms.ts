@@ -1,8 +1,4 @@
-/**
- * Decides which leases the leader gives. A lease is a node's time-limited right to write to data
- * that fails over automatically. Its terms name that data, and the other nodes (witnesses) that can
- * renew the lease while there is no leader. A set is the data on one node that fails over together.
- */
+/** Decides which leases the leader gives. */
 import type { LeasedData, NodeLease } from "../../../model/data/lease.ts";
 import type { Node } from "../../../model/nodes/node.ts";
 import type { View } from "../../../model/view.ts";

@@ -1,13 +1,6 @@
 /**
- * Decides whether data with standby copies has stopped on purpose, as at a drain or a shutdown of
- * its node. The result is stored as `Stop` in the data's place, the record of a volume on one node.
- * It must be stored, because a node that is down no longer shows whether its tasks had stopped
- * before.
- *
- * Example: the node of a database is drained. The place gets `{ Cause: "drain" }` at once, and
- * `SettledAt` when the database has stopped. A copy that begins after that time has every write, so
- * it may replace the data without a person (`last_copies.ts`). The stop ends when the database
- * starts again on the node.
+ * Decides whether data with standby copies is in a planned stop. The result is stored in the data's
+ * place, because a node that is down no longer shows whether its tasks had stopped before.
  */
 import {
   PLANNED_STOP_LEVEL,

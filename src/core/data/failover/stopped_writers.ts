@@ -1,7 +1,6 @@
 /**
  * Tells whether a node has certainly stopped writing, so that a standby copy may replace its data.
- * Either the node says so itself, or its lease, the time-limited right to write, has run out. A set
- * is the data on one node that fails over together.
+ * Either the node says so itself, or its lease has run out.
  */
 import type { Lapse } from "../../../model/data/lease.ts";
 import type { Node } from "../../../model/nodes/node.ts";

@@ -1,7 +1,4 @@
-/**
- * Chooses the witnesses of a node: other nodes that can renew its lease while there is no leader. A
- * lease is a node's time-limited right to write to data that fails over automatically.
- */
+/** Chooses the witnesses of a node. */
 import type { NodeLease } from "../../../model/data/lease.ts";
 import { timeMs } from "../../../model/meta.ts";
 import type { Node } from "../../../model/nodes/node.ts";

@@ -1,7 +1,6 @@
 /**
  * Reads the state of a volume's backups from its record: the newest good backup, a failed or
- * overdue one, and the tasks that a running job keeps stopped. A slot is one replica, such as
- * `db.1`, and a place is the volume's data on one node.
+ * overdue one, and the tasks that a running job keeps stopped.
  */
 import { cronRule } from "../../../model/services/cron_rule.ts";
 import { minuteText, timeMs, timeText } from "../../../model/meta.ts";

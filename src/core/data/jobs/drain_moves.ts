@@ -1,7 +1,6 @@
 /**
  * Decides which apps leave a drained node by a move of their data: those with a standby. Their
- * tasks keep running there until the move stops them. The leader starts the moves, in
- * `features/volumes/moves/core/own_moves.ts`.
+ * tasks keep running there until the move stops them.
  */
 import { dataNames } from "../../../model/data/task_data.ts";
 import type { Service } from "../../../model/services/service.ts";

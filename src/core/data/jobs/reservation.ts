@@ -1,8 +1,6 @@
 /**
- * A reservation marks a volume or folder as busy with one job, such as a move, a backup or a
- * restore. It keeps other jobs away, and can stop the tasks on the nodes in `Stops`. The record of
- * a volume stores it as `Reserved` (a job of a whole stack), as `Job` or as `Move`. This file gives
- * all three one form.
+ * Gives one form to the three ways in which a volume's record stores a reservation: as `Reserved`
+ * (a job of a whole stack), as `Job` or as `Move`.
  */
 import { busyWith, type JobName } from "../../../model/job.ts";
 import type { Volume, VolumeMove } from "../../../model/data/volume.ts";

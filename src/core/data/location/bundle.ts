@@ -1,10 +1,6 @@
 /**
- * Finds the services that must run on one node, because they share data or namespaces. The
- * scheduler needs this bundle when it places new data, so that it chooses a node that suits all of
- * them. The file also tells how long new data waits for the rest of its stack to be created.
- *
- * Example: `app` and `cron` mount one new volume, and `cron` has a constraint. The volume must then
- * be created on a node that meets this constraint, even if `app` is placed first.
+ * Finds a service's bundle, so that the scheduler places new data on a node that suits all its
+ * services. Also tells how long new data waits for the rest of its stack to be created.
  */
 import { STACK_SIZE_LABEL } from "../../../model/stacks/compose_labels.ts";
 import { timeMs } from "../../../model/meta.ts";

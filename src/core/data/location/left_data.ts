@@ -1,6 +1,6 @@
 /**
- * Tells since when data is outdated. A volume's data on one node (a place) is left behind when the
- * slots (replicas) that used it go on with data on another node, for example after a failover.
+ * Tells since when a place is left behind: its slots have gone on with data on another node, for
+ * example after a failover.
  */
 import type { Volume, VolumePlace } from "../../../model/data/volume.ts";
 import { isLeft } from "./places.ts";

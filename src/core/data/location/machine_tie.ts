@@ -1,9 +1,6 @@
 /**
- * Ties a task to one machine if its service uses something of that machine. A label on the service
- * names the machine on which it began.
- *
- * Example: a proxy reaches a program on its host through `host-gateway`. On another node the proxy
- * would start, but find no such program. So it waits for its machine instead.
+ * Ties a task to one machine if its service uses something of that machine, such as a program
+ * behind `host-gateway`. A label on the service names the machine on which it began.
  */
 import { MACHINE_LABEL } from "../../../model/containers/bind_settings.ts";
 import { matches, parseConstraints } from "../../../model/services/constraint.ts";

@@ -1,7 +1,4 @@
-/**
- * Lists the tasks that use a node's data now, or will use it when they start. A slot is one replica
- * of a service, such as `db.1`.
- */
+/** Lists the tasks that use a node's data now, or will use it when they start. */
 import { slotName, type Task } from "../../../model/tasks/task.ts";
 import { dataNames } from "../../../model/data/task_data.ts";
 import { isTerminal } from "../../../model/tasks/task_state.ts";

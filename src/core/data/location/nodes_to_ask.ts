@@ -1,9 +1,7 @@
 /**
- * Before a task with data gets a node, the leader asks the nodes which data they have now, because
- * their regular reports can be outdated. This file decides which nodes it asks.
- *
- * Example: `db.1` has used its volume on `web1`, so only `web1` is asked. Before its very first
- * start all nodes are asked, because any of them may have the volume from `docker compose up`.
+ * Decides which nodes the leader asks for their data before a task gets a node, because their
+ * regular reports can be outdated. Before a slot's first start it asks all nodes, because any of
+ * them may have the volume from `docker compose up`.
  */
 import { isAwaited, type Node } from "../../../model/nodes/node.ts";
 import { slotName, type Task } from "../../../model/tasks/task.ts";

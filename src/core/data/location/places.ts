@@ -1,8 +1,4 @@
-/**
- * The basic questions to the record of a volume or folder. A place is its data on one node, and
- * lists the slots that have used it. A slot is one replica of a service, such as `db.1`. Its next
- * task must start at the place that it used last.
- */
+/** The basic questions to the record of a volume or folder, and to its places. */
 import { timeMs, timeText } from "../../../model/meta.ts";
 import type { Volume, VolumePlace } from "../../../model/data/volume.ts";
 

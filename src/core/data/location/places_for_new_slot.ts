@@ -1,7 +1,4 @@
-/**
- * Chooses existing data for a replica that has none of its own yet. A place is a volume's data on
- * one node. A slot is one replica, such as `db.1`, and its data is in the place that it used last.
- */
+/** Chooses existing data for a replica that has none of its own yet. */
 import type { Task } from "../../../model/tasks/task.ts";
 import { isFolder } from "../../../model/data/task_data.ts";
 import type { View } from "../../../model/view.ts";

@@ -1,6 +1,6 @@
 /**
  * Finds the nodes with the data of a Compose project. Moves, standby copies and restores prefer the
- * node that has the rest of the project's data. A slot is one replica of a service, such as `db.1`.
+ * node that has the rest of the project's data.
  */
 import { projectOf } from "../../../model/stacks/project_home.ts";
 import { servicesOfProject } from "../../../model/relations.ts";

@@ -1,8 +1,6 @@
 /**
  * Ties a task to the node with its project's folders, such as `./config`, until the task has data
- * of its own. A label on the service names the node on which each folder was at first. A `Volume`
- * is the cluster's record of a volume or folder, with one "place" for each node that has it. A
- * "slot" is one replica of a service.
+ * of its own. A label on the service names the node on which each folder was at first.
  */
 import { FOLDERS_LABEL, labelEntries } from "../../../model/containers/bind_settings.ts";
 import { matches, parseConstraints } from "../../../model/services/constraint.ts";

@@ -1,10 +1,7 @@
 /**
- * Tells whether a service's owner has ruled a node out for it: by a constraint, by a project folder
- * on another node, or by using something of another machine.
- *
- * The rules on data ask this to tell whose data a node has, and whether a task may start without it.
- * A missing device or a full node must not count there, because the task has to wait for its data.
- * To learn whether a task could run on a node, ask `scheduler/fit.ts`.
+ * Tells whether a service's owner has ruled a node out for it, which decides whose data a node has
+ * and whether a task may start without it. Unlike in `scheduler/fit.ts`, a missing device or a full
+ * node does not count, because the task has to wait for its data.
  */
 import { matches, parseConstraints } from "../../../model/services/constraint.ts";
 import { type Node, nodeName } from "../../../model/nodes/node.ts";

@@ -1,7 +1,6 @@
 /**
  * Decides whether a task may write to the same data as its siblings, the other replicas of its
- * service. A place is a volume's data on one node, and its `Users` are the replicas (slots) that
- * have used it.
+ * service.
  */
 import { workingScaling } from "../../../model/services/scaling.ts";
 import { slotName, type Task } from "../../../model/tasks/task.ts";

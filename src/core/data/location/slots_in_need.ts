@@ -1,4 +1,4 @@
-/** Tells which slots (replicas, such as `db.1`) still depend on a volume's data on one node. */
+/** Tells which slots still depend on a volume's data on one node. */
 import type { Volume } from "../../../model/data/volume.ts";
 import { slotsWithDataOn } from "./places.ts";
 import { dataOf, nextTaskOf } from "./task_data.ts";

@@ -1,8 +1,4 @@
-/**
- * Lists the volumes and folders of a task, and decides how firmly they tie it to a node. Under the
- * policy `stay`, a task waits for the node with its data. Under `anywhere`, it may start elsewhere
- * without the data. A slot is one replica of a service, such as `db.1`.
- */
+/** Lists the volumes and folders of a task, and decides how firmly they tie it to a node. */
 import { ownLabel } from "../../../model/labels/own_labels.ts";
 import { servicesMounting } from "../../../model/relations.ts";
 import type { Task } from "../../../model/tasks/task.ts";

@@ -1,10 +1,6 @@
 /**
- * Records in a volume's record that a task uses the data on its node. A place is the data on one
- * node, and its `Users` are the slots (replicas, such as `db.1`) that have used it. A `Shared`
- * place is on network storage, and so ties no slot to its node.
- *
- * Example: `db.1` starts on `web1` and becomes a user of the place there. Its later tasks must
- * start on `web1` too, because a slot belongs to the place with its newest use.
+ * Records in a volume's record that a task uses the data on its node. A `Shared` place is on
+ * network storage, and so ties no slot to its node.
  */
 import { followsCompose } from "../../../model/stacks/compose_labels.ts";
 import { managerBelow } from "../../../model/levels.ts";

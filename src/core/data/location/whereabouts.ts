@@ -1,11 +1,4 @@
-/**
- * Finds the nodes on which a task has its data, for the scheduler. A place is a volume's data on
- * one node. A slot is one replica, such as `db.1`, and its data is in the place that it used last.
- *
- * Example: `db.1` has used the volume `data` on `web1`, so that place is its `own`. A new service
- * that mounts `data` too has `found` it there. A folder on a network share is `spread` over all
- * nodes that mount it.
- */
+/** Finds the nodes on which a task has its data, for the scheduler. */
 import { servicesMounting } from "../../../model/relations.ts";
 import { slotName, type Task } from "../../../model/tasks/task.ts";
 import { commonMounts, dataNames, isFolder, overlaps } from "../../../model/data/task_data.ts";

@@ -1,10 +1,6 @@
 /**
  * Works out when the next standby copy starts, and how old the present one can get. The leader,
  * `fleet status` and the list of problems all ask here, so the promise follows the schedule.
- *
- * Example: a copy each minute takes 4 s, so the next one starts 56 s after the time of the last
- * one's data. If a copy freezes the app for 6 s, the next one starts only after 200 s, because the
- * app must not be frozen for more than 3 % of the time.
  */
 import type { CopyStretch } from "../../../model/data/copy_stretch.ts";
 import type { CopyCost, CopyPlan, Volume } from "../../../model/data/volume.ts";

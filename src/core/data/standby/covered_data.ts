@@ -1,7 +1,7 @@
 /**
  * Finds the data that an app's standby covers: every volume and folder that one of the app's slots
- * (replicas, such as `shop_db.1`) has used last. Nothing about this is stored on the volumes, so new
- * data is covered from its first use, and the end of a standby leaves nothing to clean up.
+ * has used last. Nothing about this is stored on the volumes, so new data is covered from its first
+ * use, and the end of a standby leaves nothing to clean up.
  */
 import {
   type CopyPlan,

@@ -1,10 +1,7 @@
 /**
- * Tells whether an app would start on its standby's node by itself if its own node were lost, or
- * only at a person's command. An automatic failover needs a leader that survives the loss. If the
- * app has data, it also needs witnesses: other nodes that confirm the loss.
- *
- * Example: with two machines, an app with data never fails over by itself, because the survivor
- * cannot tell a dead machine from a broken cable.
+ * Tells whether an app would fail over by itself, or only at a person's command. That needs a
+ * leader that survives the loss, and with data also witnesses: the survivor of two machines cannot
+ * tell a dead machine from a broken cable.
  */
 import { type Node, nodeName } from "../../../model/nodes/node.ts";
 import type { StandbyFailover } from "../../../model/stacks/standby_state.ts";

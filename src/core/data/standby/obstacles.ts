@@ -1,10 +1,4 @@
-/**
- * Finds what keeps a node from being an app's standby, the node on which the app starts from a copy
- * of its data if its own node is lost.
- *
- * Example: an app mounts `/mnt/media` for reading. No copy brings that folder, so each node without
- * it has the obstacle `files`.
- */
+/** Finds what keeps a node from being an app's standby. */
 import { devicesOf } from "../../../model/access/host_access.ts";
 import { SAME_EVERYWHERE } from "../../../model/containers/bind_settings.ts";
 import { isListedAsShared } from "../../../model/data/shared_data.ts";

@@ -1,9 +1,4 @@
-/**
- * The apps of one node are lost together, so their standbys must not count on the same room.
- *
- * Example: `shop` and `wiki` run on `h1`, and each reserves 3 GiB. `h2` has 4 GiB free, so it can
- * be the standby of only one of them.
- */
+/** The apps of one node are lost together, so their standbys must not count on the same room. */
 import { dataNames } from "../../../model/data/task_data.ts";
 import type { Node } from "../../../model/nodes/node.ts";
 import { standbyNodeOf, standbyOf } from "../../../model/stacks/standby.ts";

@@ -1,7 +1,4 @@
-/**
- * Chooses the node on which an app is kept ready. A "set" is the volumes and folders on one node
- * that are copied at one moment.
- */
+/** Chooses the node on which an app is kept ready. */
 import { type Node, nodeName } from "../../../model/nodes/node.ts";
 import { isPassedOver, standbyNodeOf } from "../../../model/stacks/standby.ts";
 import type { View } from "../../../model/view.ts";

@@ -1,11 +1,6 @@
 /**
  * Works out whether an app could start on another node if its own were lost. `fleet stack standby`,
- * `fleet status` and the list of problems all ask here. A "set" is the volumes and folders on one
- * node that are copied at one moment.
- *
- * Example: a person turns on the standby of `shop`. It is `preparing` until another node has a copy
- * of the data and the images, and then `ready`. It is `prevented` if no node can run `shop`, or if
- * the preparation fails.
+ * `fleet status` and the list of problems all ask here.
  */
 import { dataNames } from "../../../model/data/task_data.ts";
 import type { Volume } from "../../../model/data/volume.ts";

@@ -1,8 +1,7 @@
 /**
- * After the loss of all machines, `Volume.Awaited` lists the data that is not back yet. Its tasks
- * wait, whatever their mode and policy. An entry ends with a restore or a reset, or when a node
- * reports the very same data. So the list also says what a repeated recovery must still restore. A
- * slot is one replica of a service, such as `db.1`.
+ * The rules for awaited data, whose tasks wait whatever their mode and policy. An entry ends with a
+ * restore or a reset, or when a node reports the very same data. So the list also says what a
+ * repeated recovery must still restore.
  */
 import { shellWord } from "../../../base/shell_words.ts";
 import { nodeName } from "../../../model/nodes/node.ts";

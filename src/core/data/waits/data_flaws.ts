@@ -1,6 +1,6 @@
 /**
  * The warnings about a task that runs with imperfect data: it started without its newest data or
- * from a standby copy, or its data has gone since. A place is a volume's data on one node.
+ * from a standby copy, or its data has gone since.
  */
 import { shellWord } from "../../../base/shell_words.ts";
 import { dataNames, dataTitle } from "../../../model/data/task_data.ts";

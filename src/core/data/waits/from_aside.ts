@@ -1,8 +1,4 @@
-/**
- * Finds set-aside data that can replace a task's lost data. A move or a restore sets data aside
- * when it replaces that data, and keeps it on the node's disk. A slot is the task's replica, such
- * as `db.1`.
- */
+/** Finds set-aside data that can replace a task's lost data. */
 import { slotName } from "../../../model/tasks/task.ts";
 import type { AsideData, Volume } from "../../../model/data/volume.ts";
 import { kinship } from "../../../model/data/volume_backup.ts";

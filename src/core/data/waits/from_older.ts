@@ -1,9 +1,6 @@
 /**
- * Finds older data that can replace a task's lost data. A place is a volume's data on one node, and
- * a slot is the task's replica, such as `db.1`.
- *
- * Example: `db.1` ran on `web1`, and failed over to `web2`. Now `web2` is lost and `web1` is back.
- * The data that `db.1` left on `web1` is old, but better than an empty start.
+ * Finds older data that can replace a task's lost data, such as the data that its slot left behind
+ * at a failover.
  */
 import { slotName, type Task } from "../../../model/tasks/task.ts";
 import type { Volume, VolumePlace } from "../../../model/data/volume.ts";

@@ -1,6 +1,6 @@
 /**
- * A node checks a task's data before each start, and holds the task back if the data is wrong. This
- * file recognizes the cases in which waiting on that node cannot help.
+ * Recognizes the cases in which a node holds a task back for its data, and waiting on that node
+ * cannot help.
  */
 import { holdOf, slotName, type Task } from "../../../model/tasks/task.ts";
 import type { View } from "../../../model/view.ts";

@@ -1,7 +1,4 @@
-/**
- * Describes a task's loss of data on one node, and the kinds of ways to go on after it.
- * `ways_out.ts` finds the ways. A slot is the task's replica, such as `db.1`.
- */
+/** Describes a task's loss of data on one node, and the kinds of ways to go on after it. */
 import type { Node } from "../../../model/nodes/node.ts";
 import { slotName, type Task } from "../../../model/tasks/task.ts";
 import type { View } from "../../../model/view.ts";

@@ -1,9 +1,6 @@
 /**
  * Completes the message of a task whose data is lost: why no standby copy has taken over by itself,
- * and the ways in which a person can go on. `ways_out.ts` finds the ways.
- *
- * Example: "restore the backup of 03:00 UTC: fleet volume restore db", and as the last resort
- * "start empty: fleet volume reset db".
+ * and the ways in which a person can go on.
  */
 import { shellWord } from "../../../base/shell_words.ts";
 import type { Task } from "../../../model/tasks/task.ts";

@@ -1,9 +1,6 @@
 /**
  * The messages of a task that waits for its data: why it waits, and what a person can do. Every
- * command in them works in the present state. A place is a volume's data on one node.
- *
- * Example: "waits for volume db on web1, which is down since 14:02 UTC". `loss_advice.ts` adds the
- * ways to go on without such data.
+ * command in them works in the present state.
  */
 import { FAULT_KINDS } from "../../../base/fault_kinds.ts";
 import { shellWord } from "../../../base/shell_words.ts";

@@ -1,7 +1,4 @@
-/**
- * Puts a way out into words, with its command. A way out is one choice that a person has when a
- * task's data is lost, such as a restore.
- */
+/** Puts a way out into words, with its command. */
 import { shellWord } from "../../../base/shell_words.ts";
 import type { View } from "../../../model/view.ts";
 import type { Way } from "../../../model/tasks/wait.ts";

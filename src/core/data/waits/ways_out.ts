@@ -1,7 +1,6 @@
 /**
  * Lists the ways to go on when a task's data is lost: a standby copy, data that a move or a restore
- * has set aside, a backup, older data on another node, or an empty start. `way_texts.ts` puts them
- * into words.
+ * has set aside, a backup, older data on another node, or an empty start.
  */
 import { slotName, type Task } from "../../../model/tasks/task.ts";
 import { clusterOf, type View } from "../../../model/view.ts";

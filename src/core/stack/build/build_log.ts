@@ -1,7 +1,4 @@
-/**
- * Collects the output of the image builds of a deployment, so that it can be kept and shown. The
- * text is limited in size, and secret values are replaced by "…".
- */
+/** Collects the output of the image builds of a deployment, so that it can be kept and shown. */
 import { withoutMiddle } from "../../../base/without_middle.ts";
 
 export const MAX_OUTPUT_CHARS = 500_000;

@@ -1,7 +1,6 @@
 /**
- * Orders the image builds of a stack. A build can use the image of another service, by naming
- * `service:NAME` in its `additional_contexts`. That service is called a "context" here, and must be
- * built first.
+ * Orders the image builds of a stack. A service that another build names as `service:NAME` in its
+ * `additional_contexts` is a "context", and is built first.
  */
 import { filterValues } from "../../../base/records.ts";
 import type { Fail } from "../check/check_networks.ts";

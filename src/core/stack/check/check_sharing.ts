@@ -1,6 +1,6 @@
 /**
- * Checks the keys with which a service shares the namespaces or volumes of another one, its
- * "owner". It runs while a compose file is loaded, so that a mistake is reported with its line.
+ * Checks the keys with which a service shares the namespaces or volumes of another one. It runs
+ * while a compose file is loaded, so that a mistake is reported with its line.
  */
 import { ownValue } from "../../../base/own_value.ts";
 import { nearest } from "../yaml/keys.ts";

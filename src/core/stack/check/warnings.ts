@@ -1,6 +1,4 @@
-/**
- * Collects the warnings that a person sees with the plan of a deployment. None of them stops it.
- */
+/** Collects the warnings that a person sees with the plan of a deployment. */
 import type { Policy } from "../../../model/cluster/cluster.ts";
 import { startFirstWarnings } from "../../../model/data/data_warnings.ts";
 import { labelWarnings } from "../../../model/labels/label_warnings.ts";

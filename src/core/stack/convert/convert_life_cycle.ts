@@ -1,7 +1,6 @@
 /**
- * Converts the keys that say what happens when a service's container ends or is unhealthy:
- * `restart` and `deploy.restart_policy`. Without them, Swarm restarts a container and Compose does
- * not. `rulesOf` says which of the two a file follows.
+ * Converts `restart` and `deploy.restart_policy`. Without them, Swarm restarts a container and
+ * Compose does not.
  */
 import { workingSchedule } from "../../../model/services/schedule.ts";
 import type { TaskSpec } from "../../../model/services/service_spec.ts";

@@ -1,7 +1,6 @@
 /**
  * Converts a service's `networks`, `links` and the host addresses of its `ports`. Docker's spec has
- * no fields for most of these, so they become driver options and container labels. Links also add
- * to a service's `depends_on`.
+ * no fields for most of these, so they become driver options and container labels.
  */
 import { ENDPOINT_OPTIONS } from "../../../model/networks/endpoint_options.ts";
 import { isLink, LINKS_LABEL } from "../../../model/services/links.ts";

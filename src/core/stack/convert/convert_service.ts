@@ -1,7 +1,4 @@
-/**
- * Converts one service of a compose file to a service spec of Docker's API. Each function makes one
- * part of the spec. Mounts, files, networks and settings have their own files beside this one.
- */
+/** Converts one service of a compose file to a service spec of Docker's API. */
 import { CONTAINER_NAME_LABEL, stackService } from "../../../model/stacks/compose_labels.ts";
 import { createCapabilities } from "../../../model/containers/capabilities.ts";
 import { DOMAIN_LABEL } from "../../../model/domains/service_domains.ts";

@@ -1,8 +1,4 @@
-/**
- * Converts between the keys of a service and its "settings": options of a container, such as
- * `shm_size`, that Docker's service spec has no field for. Each setting is stored as a container
- * label (`model/containers/container_settings.ts`).
- */
+/** Converts between the keys of a service and the labels of its settings. */
 import { FleetError } from "../../../base/errors.ts";
 import { clusterImage } from "../../../model/images/cluster_image.ts";
 import {

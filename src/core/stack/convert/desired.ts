@@ -1,6 +1,6 @@
 /**
  * Converts a whole compose file to the networks, secrets, configs and service specs that the stack
- * needs in the cluster. A deployment then compares this desired state with what exists.
+ * needs in the cluster.
  */
 import { BALANCED_LABEL, RULES_LABEL, stackService } from "../../../model/stacks/compose_labels.ts";
 import { withBridgeLinks } from "./bridge_links.ts";

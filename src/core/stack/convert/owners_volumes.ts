@@ -1,7 +1,6 @@
 /**
- * Completes `volumes_from` for anonymous volumes. The service that has the key is the "member", and
- * the service that it names is the "owner". Under Compose's rules fleet gives the owner's anonymous
- * volumes names (`unnamed_volumes.ts`), and the member must mount the same ones.
+ * Completes `volumes_from` for anonymous volumes. Under Compose's rules fleet gives the owner's
+ * anonymous volumes names, and the member must mount the same ones.
  */
 import type { ServiceSpec } from "../../../model/services/service_spec.ts";
 import { sharesOf } from "../../../model/services/sharing.ts";

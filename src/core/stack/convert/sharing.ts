@@ -1,8 +1,6 @@
 /**
  * Converts `network_mode`, `pid`, `ipc` and `volumes_from` from a compose file to specs, and back.
- * With these keys a service (the "member") uses a namespace or the volumes of another one (the
- * "owner"). One such use is a "share". Docker's spec has no fields for shares, so they are stored
- * as labels.
+ * Docker's spec has no fields for shares, so they are stored as labels.
  */
 import { fileTarget } from "../../../model/project_files/originals.ts";
 import { partOf } from "../../../model/project_files/packed_files.ts";

@@ -1,7 +1,6 @@
 /**
- * Keeps the data in anonymous volumes across updates. Docker Compose hands a container's anonymous
- * volumes to its successor, while in Swarm each task gets new ones. So in a stack that follows
- * Compose, fleet gives these volumes names, and marks them with a label as "unnamed" in the file.
+ * Keeps the data in anonymous volumes across updates, as Docker Compose does and Swarm does not.
+ * Under Compose's rules these volumes get names, and a label marks them as "unnamed" in the file.
  */
 import { UNNAMED_LABEL } from "../../../model/stacks/compose_labels.ts";
 import { settingsOf, tmpfsParts } from "../../../model/containers/container_settings.ts";

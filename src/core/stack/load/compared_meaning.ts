@@ -1,6 +1,6 @@
 /**
- * A client sends a project as the person's own files, and the manager parses them again. Both sides
- * compute this text from their result. If the texts are equal, both have read the same stack.
+ * The text by which a client and the manager check that they have read the same stack from the
+ * person's files.
  */
 import { mapValues } from "../../../base/records.ts";
 import { desiredStack } from "../convert/desired.ts";

@@ -1,7 +1,4 @@
-/**
- * Reads the compose files of one project into a `StackFile`, and merges them in order. Each entry
- * of `include` is another project, which gets a reader of its own. `load.ts` checks the result.
- */
+/** Reads the compose files of one project into a `StackFile`, and merges them in order. */
 
 import { filterValues, mapValues } from "../../../base/records.ts";
 import { readFileEntry, readNetwork, readVolume } from "../read/read_top_level.ts";

@@ -1,6 +1,6 @@
 /**
  * Reads the top-level key `include`, and adds the declarations of an included project to the
- * including one. `compose_reader.ts` reads the included files themselves.
+ * including one.
  */
 import type { Cursor } from "../yaml/cursor.ts";
 import { readFields } from "../yaml/keys.ts";

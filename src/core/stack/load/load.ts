@@ -1,7 +1,7 @@
 /**
  * Loads a stack from the texts of its compose files: reads and merges them, selects the services of
- * the chosen profiles, and checks the result. Every deployment begins here. The caller supplies the
- * variables and the contents of other files, so nothing here touches a disk.
+ * the chosen profiles, and checks the result. The caller supplies the variables and the contents of
+ * other files, so nothing here touches a disk.
  */
 import { FleetError } from "../../../base/errors.ts";
 import { filterValues } from "../../../base/records.ts";

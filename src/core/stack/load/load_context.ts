@@ -1,6 +1,6 @@
 /**
  * What the steps of loading a stack share: the caller's options, and the state that grows while
- * files are read. It also has the two steps that all others use: reading a file and parsing it.
+ * files are read.
  */
 
 import { FleetError, messageOf } from "../../../base/errors.ts";

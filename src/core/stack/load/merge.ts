@@ -1,7 +1,6 @@
 /**
  * Merges several compose files, or a service with the one that it extends, as `docker stack deploy`
- * does. `base` is always the earlier value and `over` the later one. `merge_compose.ts` adds what
- * Docker Compose does differently.
+ * does. `base` is always the earlier value and `over` the later one.
  */
 import type {
   Build,

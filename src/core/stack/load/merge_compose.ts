@@ -1,7 +1,6 @@
 /**
- * Merges compose files as Docker Compose does. It starts from the result of `merge.ts`, which
- * follows `docker stack deploy`, and corrects the keys that Compose treats differently. `base` is
- * the earlier value and `over` the later one.
+ * Merges compose files as Docker Compose does. It starts from the result of `merge.ts`, and
+ * corrects the keys that Compose treats differently.
  */
 import { mergeFiles, mergeMaps, mergeServices } from "./merge.ts";
 import { filterValues } from "../../../base/records.ts";

@@ -1,8 +1,6 @@
 /**
- * Loads a "pasted" compose file: one that reaches a manager as text, for example from the
- * dashboard, and so has no folder on a disk. Its relative paths are resolved under a placeholder
- * folder, and `asWritten` turns them back. This file also writes the text that is stored for a
- * stack, and the text by which two readings of a stack are compared.
+ * Loads a "pasted" compose file: one that reaches a manager as text, and so has no folder. Its
+ * relative paths are resolved under a placeholder folder, and `asWritten` turns them back.
  */
 import { FleetError } from "../../../base/errors.ts";
 import { configText } from "../write/config_text.ts";

@@ -1,7 +1,6 @@
 /**
- * A compose file that was sent as text has no folder, but can come with files and variables. This
- * file presents them as a checkout on a disk would, so that bind mounts such as `./conf` work. The
- * loader has resolved relative paths under a placeholder folder, and `asWritten` turns them back.
+ * Presents the files and variables that come with a pasted compose file as a checkout on a disk
+ * would, so that bind mounts such as `./conf` work.
  */
 import { FleetError } from "../../../base/errors.ts";
 import { pack, type PackedEntry } from "../../../model/project_files/packed_files.ts";

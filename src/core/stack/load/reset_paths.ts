@@ -1,7 +1,4 @@
-/**
- * Applies the tags `!reset` and `!override` of a compose file. A key with such a tag inherits
- * nothing, so its path is removed from the earlier files before they are merged.
- */
+/** Applies the tags `!reset` and `!override` of a compose file. */
 import type { Cursor } from "../yaml/cursor.ts";
 import type { Path } from "../yaml/yaml_source.ts";
 

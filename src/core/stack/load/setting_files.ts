@@ -1,6 +1,6 @@
 /**
  * Reads the label files and seccomp profiles that a service names, while its compose file is
- * loaded. Their contents become part of the service.
+ * loaded.
  */
 import type { Cursor } from "../yaml/cursor.ts";
 import { parseDotEnv } from "../variables/env_file.ts";

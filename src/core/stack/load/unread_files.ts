@@ -1,7 +1,6 @@
 /**
- * A service can name a file, such as an `env_file`, that cannot be read. As with Docker Compose,
- * that is an error only if the command starts this service. This file says which services a command
- * starts.
+ * Says which services a command starts. As with Docker Compose, a file that cannot be read, such as
+ * an `env_file`, is an error only for those.
  */
 import { predecessorsOf } from "../convert/sharing.ts";
 import type { StackFile } from "../stack_file.ts";

@@ -2,10 +2,6 @@
  * Merges compose files as plain YAML, with their `include` and `extends`, but without reading the
  * values into typed fields. `config` prints this where the typed form is impossible:
  * `${PORT:-8080}:80` is not a port until its variable is replaced.
- *
- * `places` has the folders against which relative paths and `~` are resolved. `at` is a value with
- * its position in a file. A source's `cleared` are its keys with `!reset` or `!override`, which
- * inherit nothing.
  */
 import { FleetError, kindOf } from "../../../base/errors.ts";
 import { mapValues } from "../../../base/records.ts";

@@ -1,8 +1,7 @@
 /**
- * Names the API's fields by the keys of a compose file, for the lines of a plan and for warnings.
- *
- * `Env` and the labels keep the API's names. The lines of a plan are stored for a Git repository,
- * and every manager, also an older one, hides their values from viewers by these names.
+ * Names the API's fields by the keys of a compose file, for plans and warnings. `Env` and the
+ * labels keep the API's names, because older managers hide their values from viewers by these names
+ * in the stored plans of a Git repository.
  */
 import { formatDuration } from "../../../base/duration.ts";
 import { shellWord } from "../../../base/shell_words.ts";

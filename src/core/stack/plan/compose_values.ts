@@ -1,6 +1,6 @@
 /**
  * Writes the values of a spec in the short syntax of a compose file, for people to read. An option
- * that the short syntax lacks follows in parentheses. Rare options are left out.
+ * that the short syntax lacks follows in parentheses.
  */
 import type { ContainerSpec, Mount } from "../../../model/containers/container_spec.ts";
 import { withoutDigest, withShortDigest } from "../../../model/images/image_digest.ts";

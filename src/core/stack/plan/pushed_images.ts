@@ -1,8 +1,6 @@
 /**
- * Makes a deployment notice a new push to the cluster's registry. A service that names such an
- * image by its plain name, such as `shop/web`, has no digest in its spec, so the spec would not
- * change. The digest of the last push therefore goes into a container label, which replaces the
- * tasks when it changes.
+ * Makes a deployment notice a new push to the cluster's registry. A plain name such as `shop/web`
+ * puts no digest in the spec, so a container label has the digest of the last push.
  */
 import { clusterImage, clusterReference } from "../../../model/images/cluster_image.ts";
 import { PUSHED_LABEL, PUSHED_MOUNTS_LABEL } from "../../../model/images/pinned_image.ts";

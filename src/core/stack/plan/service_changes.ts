@@ -1,8 +1,4 @@
-/**
- * Lists what a deployment changes in one running service. `differences.ts` compares the fields of
- * two specs; this file makes the specs comparable, and adds the changes that no field shows, such
- * as new content of a secret.
- */
+/** Lists what a deployment changes in one running service. */
 
 import type { ContainerSpec } from "../../../model/containers/container_spec.ts";
 import { outgrowsPlain } from "../../../model/containers/plain.ts";

@@ -1,8 +1,6 @@
 /**
- * The cluster stores a project's files as secrets and configs, called "copies". On the node that
- * has the project, a service can mount the files themselves, the "originals". This file lists the
- * originals of a service. Deployments and restores both need the list, so it is outside the
- * features. `src/features/stacks/project_files/DESIGN.md` explains the subject.
+ * Lists the originals of a service. Deployments and restores both need the list, so it is outside
+ * the features.
  */
 import { fileTarget, NO_COPY } from "../../../model/project_files/originals.ts";
 import type { Original } from "../../../model/project_files/originals_schema.ts";

@@ -1,7 +1,6 @@
 /**
- * The paths that a compose file mounts from the machine that has the project. The reader of compose
- * files and the command line need these parts. `src/features/stacks/project_files` decides where
- * each path goes in the cluster.
+ * The paths that a compose file mounts from the machine that has the project, for the reader of
+ * compose files and the command line.
  */
 import type { Mount } from "../../../model/containers/container_spec.ts";
 import type { Node } from "../../../model/nodes/node.ts";

@@ -1,7 +1,4 @@
-/**
- * Reads a service's `build` section, and makes the paths in it absolute. The table `readers` maps
- * each key to the function that reads its value.
- */
+/** Reads a service's `build` section, and makes the paths in it absolute. */
 import type { Cursor } from "../yaml/cursor.ts";
 import {
   bytes,

@@ -1,6 +1,6 @@
 /**
  * Reads a service's `deploy` section: its mode, replicas, placement, resources and the policies for
- * restarts and updates. Each table maps a key to the function that reads its value.
+ * restarts and updates.
  */
 import type { Cursor } from "../yaml/cursor.ts";
 import { bytes, count, duration, type Readers, readFields, strings, text } from "../yaml/keys.ts";

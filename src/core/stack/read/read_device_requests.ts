@@ -1,6 +1,6 @@
 /**
  * Reads the two keys with which a service asks for devices such as GPUs: `gpus` and
- * `deploy.resources.reservations.devices`. Both become the engine's device requests.
+ * `deploy.resources.reservations.devices`.
  */
 import type { DeviceRequest } from "../../../model/containers/container_settings.ts";
 import { isCdiName } from "../../../model/nodes/equipment.ts";

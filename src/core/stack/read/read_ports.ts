@@ -1,7 +1,4 @@
-/**
- * Reads a service's `ports`. An entry is either a mapping (the long syntax) or a text such as
- * `127.0.0.1:8080:80/udp` (the short syntax). Both become one `Port` for each port of a range.
- */
+/** Reads a service's `ports`. */
 import type { Cursor } from "../yaml/cursor.ts";
 import { defined } from "../../../base/records.ts";
 import { readFields } from "../yaml/keys.ts";

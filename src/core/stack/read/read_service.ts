@@ -1,9 +1,6 @@
 /**
  * Reads one service of a compose file into its long form, in which each value has a single
- * spelling. `serviceReaders` lists every key that a service can have, with the function that reads
- * it. A reader gets the value with its position in the file (`at`), so that its errors name the
- * line. `places` has the folders against which relative paths and `~` are resolved, and `rules`
- * says whether keys mean what they do in Compose or in Swarm.
+ * spelling.
  */
 import { deviceText, parseDevice } from "../../../model/access/host_access.ts";
 import { isCdiName } from "../../../model/nodes/equipment.ts";

@@ -1,9 +1,4 @@
-/**
- * Reads the "settings" of a service: keys such as `shm_size` or `pull_policy` that set up its
- * container in Docker Compose, and that `docker stack` lacks. Each key has a reader, which gets the
- * value with its position in the file (`at`) and returns the long form. `places` has the folders
- * against which relative paths and `~` are resolved.
- */
+/** Reads the settings of a service: the keys that Docker Compose has and `docker stack` lacks. */
 import { usualArchitecture } from "../../../model/nodes/architecture.ts";
 import type {
   ContainerSettings,

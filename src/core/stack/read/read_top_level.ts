@@ -1,8 +1,4 @@
-/**
- * Reads the entries of the top-level sections `networks`, `volumes`, `secrets` and `configs`. An
- * entry either describes an object for the stack to create, or is `external` and names one that
- * exists.
- */
+/** Reads the entries of the top-level sections `networks`, `volumes`, `secrets` and `configs`. */
 import type { Cursor } from "../yaml/cursor.ts";
 import { flag, type Keys, type Readers, readFields, text } from "../yaml/keys.ts";
 import { absolutePath, type BaseFolders } from "../paths.ts";

@@ -1,7 +1,4 @@
-/**
- * Reads a service's `volumes`. An entry is either a mapping (the long syntax) or a text such as
- * `./data:/data:ro` (the short syntax). Both become a `VolumeUse`.
- */
+/** Reads a service's `volumes`. */
 import type { Cursor } from "../yaml/cursor.ts";
 import { readTexts } from "./read_texts.ts";
 import { bytes, flag, type Readers, readFields, text } from "../yaml/keys.ts";

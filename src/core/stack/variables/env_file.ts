@@ -1,8 +1,4 @@
-/**
- * Parses files of variables, in their two formats. `parseEnvFile` takes values literally, as
- * `docker stack deploy` does. `parseDotEnv` knows quotes, comments and variables, as Docker Compose
- * does.
- */
+/** Parses files of variables, in their two formats. */
 import { FleetError } from "../../../base/errors.ts";
 import { ownValue } from "../../../base/own_value.ts";
 import { Expansion } from "../yaml/expansion.ts";

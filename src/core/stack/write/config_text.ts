@@ -1,7 +1,6 @@
 /**
  * Prints a loaded stack as the YAML of a compose file, as `config` shows it. Reading that text
- * gives the same stack again. Each `…Document` function returns the value that is printed for one
- * part.
+ * gives the same stack again.
  */
 import { Document, visit } from "yaml";
 import { formatDuration } from "../../../base/duration.ts";

@@ -1,7 +1,4 @@
-/**
- * Builds a compose file from a running stack. This file declares the networks, volumes, secrets and
- * configs that the services use, and `export_service.ts` writes the services themselves.
- */
+/** Builds a compose file from a running stack. */
 import type { Mount } from "../../../model/containers/container_spec.ts";
 import type { ServiceSpec, TaskSpec } from "../../../model/services/service_spec.ts";
 import { dropEmpty } from "../convert/convert_service.ts";

@@ -1,8 +1,7 @@
 /**
  * Finds, adds and removes the top-level entry `x-fleet-rules: compose`, which makes a file mean
  * what it means to Docker Compose rather than to Swarm. The text is edited in place, so that
- * comments and layout stay. The top level can be a block, or a "flow" mapping in braces, as in
- * JSON.
+ * comments and layout stay.
  */
 import { isAlias, isMap, isNode, isScalar, type Pair } from "yaml";
 import { RULES_KEY } from "../rules.ts";

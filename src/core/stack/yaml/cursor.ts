@@ -1,6 +1,6 @@
 /**
- * A `Cursor` points at one value of a parsed compose file. The readers in `read/` use it to get the
- * value as the type that they expect, and to report a mistake with its file, line and column.
+ * A `Cursor` points at one value of a parsed compose file. It gives the value as the type that a
+ * reader expects, and reports a mistake with its file, line and column.
  */
 import { parseDuration } from "../../../base/duration.ts";
 import { FleetError, messageOf } from "../../../base/errors.ts";

@@ -1,7 +1,4 @@
-/**
- * Reads the keys of a YAML mapping with a table that gives each known key a reader. Any other key
- * causes a warning or an error, with a suggestion if it looks like a typing mistake.
- */
+/** Reads the keys of a YAML mapping with a table that gives each known key a reader. */
 import { ownValue } from "../../../base/own_value.ts";
 import type { Cursor } from "./cursor.ts";
 

@@ -1,6 +1,6 @@
 /**
- * The routes of `fleet volume check` and `fleet volume repair`. They only store a request, which
- * the leader carries out. Clients poll the status until its `Answer` has their request's id.
+ * The routes of `fleet volume check` and `fleet volume repair`. They only store a request for the
+ * leader, and clients poll the status until its `Answer` has their request's id.
  */
 import type { Backend } from "@/src/api/backend.ts";
 import { read } from "@/src/api/routes/read.ts";

@@ -1,8 +1,7 @@
 /**
- * The leader's queue of backups, restores and checks of snapshots. A job is a record in the store
- * that reserves its volumes, so a new leader takes it up again. This file starts the jobs that are
- * due, and limits how many run at once. It also decides whether a backup may end with the removal
- * of old snapshots, which is called "tidying".
+ * The leader's queue of backups, restores and checks of snapshots: starts the jobs that are due,
+ * and limits how many run at once. It also decides whether a backup may end with "tidying", the
+ * removal of old snapshots.
  */
 import { sleep, untilBeat } from "@/src/base/clock.ts";
 import { messageOf } from "@/src/base/errors.ts";

@@ -1,7 +1,7 @@
 /**
  * Runs one backup, restore or check that the leader has taken from its queue, and stores its
- * failure. A job is about one volume, or about a whole stack. If `signal` ends the job, no failure
- * is stored, because the job was cancelled or the next leader takes it up.
+ * failure. If `signal` ends the job, no failure is stored, because the job was cancelled or the
+ * next leader takes it up.
  */
 import { factsOf, FleetError, messageOf } from "@/src/base/errors.ts";
 import type { VolumeJob } from "@/src/model/data/volume_backup.ts";

@@ -1,7 +1,7 @@
 /**
- * Saves, lists and fetches the restic snapshots that a recovery needs besides the volumes: the
- * cluster's "state" (its encrypted store) and the images that only the cluster's registry has.
- * Older versions of fleet do not list these snapshots.
+ * Saves, lists and fetches the snapshots that a recovery needs besides the volumes: the cluster's
+ * state, and the images that only its registry has. Older versions of fleet do not list these
+ * snapshots.
  */
 import { FleetError } from "@/src/base/errors.ts";
 import { timeMs } from "@/src/model/meta.ts";

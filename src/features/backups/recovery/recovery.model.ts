@@ -1,8 +1,4 @@
-/**
- * The types for a recovery, which brings a cluster back from its backup repository after the loss
- * of all machines. The cluster's "state" is its store: services, secrets, nodes and records of
- * data.
- */
+/** The types for a recovery. */
 import type { BackupFacts } from "@/src/model/cluster/backup.ts";
 import type { PlannedRestore } from "../records/model/snapshot.ts";
 

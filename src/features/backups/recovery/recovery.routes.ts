@@ -1,7 +1,6 @@
 /**
- * The routes that bring a cluster back from its backup repository after the loss of all machines.
- * The command line uses them to describe the saved "state" (the cluster's encrypted store), to
- * start the cluster from it, to ask which data is still missing, and to write the projects' files.
+ * The routes of a recovery: they describe the saved state, start the cluster from it, tell which
+ * data is still missing, and write the projects' files.
  */
 import type { Backend } from "@/src/api/backend.ts";
 import { nodeLink } from "@/src/api/node_answer.ts";

@@ -1,6 +1,6 @@
 /**
- * Connects the backups of the cluster's state (its whole store) to this node. The leader encrypts
- * ("seals") the state, and offers it under a random ticket to the node that stores it.
+ * Connects the backups of the cluster's state to this node. The leader encrypts ("seals") the
+ * state, and offers it under a random ticket to the node that stores it.
  */
 import { concatBytes } from "@/src/base/concat_bytes.ts";
 import { FleetError } from "@/src/base/errors.ts";

@@ -1,7 +1,4 @@
-/**
- * The plan for writing a project's missing files, such as its compose file, back to its folder. A
- * manager makes it during a stack's restore or a recovery.
- */
+/** The plan for writing a project's missing files, such as its compose file, back to its folder. */
 import type { Original } from "@/src/model/project_files/originals_schema.ts";
 import type { ProjectOrder } from "../records/model/project_folder.ts";
 

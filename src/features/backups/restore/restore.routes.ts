@@ -1,7 +1,5 @@
 /**
  * The routes behind `fleet volume restore`: one plans the restores, and one starts each of them.
- * The data comes from a snapshot, or from "set-aside data": old files that a node has kept when it
- * replaced them, and that people name as `NAME@TIME`.
  */
 import { FleetError } from "@/src/base/errors.ts";
 import type { RestorePlan } from "./core/restore_plan.ts";

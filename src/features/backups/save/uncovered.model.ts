@@ -1,8 +1,4 @@
-/**
- * The texts about "uncovered" data: an app's volumes and folders that its backup, or the checkpoint
- * before a safe update, does not save. The command line, the dashboard and `fleet doctor` show
- * them.
- */
+/** The texts about uncovered data, for the command line, the dashboard and `fleet doctor`. */
 import { shellWord } from "@/src/base/shell_words.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";
 import type { Uncovered } from "@/src/model/data/uncovered.ts";

@@ -1,7 +1,4 @@
-/**
- * The texts about keep rules, for the command line and the dashboard. A keep rule says how many
- * backups of a kind stay, such as 7 daily ones.
- */
+/** The texts about keep rules, for the command line and the dashboard. */
 import type { BackupPlan, KeepRules } from "@/src/model/data/volume_backup.ts";
 import { NEVER } from "../records/model/stack_backup.ts";
 

@@ -1,4 +1,4 @@
-/** Sends test traffic between the nodes. `path_causes.ts` judges the results. */
+/** Sends test traffic between the nodes. */
 import { formatHostPort } from "@/src/base/addresses.ts";
 import { messageOf } from "@/src/base/errors.ts";
 import { MACHINE_CALLS } from "@/src/model/calls/kernel_calls.ts";

@@ -1,4 +1,4 @@
-/** The entries of the apps' history. `core/sentence.ts` turns them into words. */
+/** The entries of the apps' history. */
 import { type Infer, int, list, obj, oneOf, opt, str } from "@/src/model/json.ts";
 import { metaFields } from "@/src/model/meta.ts";
 import type { StoredFeature, TableName } from "@/src/model/objects.ts";

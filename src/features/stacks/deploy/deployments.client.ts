@@ -1,8 +1,4 @@
-/**
- * Submits a deployment to the cluster and follows it, for the command line and for Git. The leader
- * ends a deployment with a "verdict", such as `converged` or `failed`. A client can stop following
- * earlier, once the services have met its "goal", for example that all have started.
- */
+/** Submits a deployment to the cluster and follows it, for the command line and for Git. */
 import { FleetError, messageOf } from "@/src/base/errors.ts";
 import { type ApiClient, ApiError } from "@/src/client/client.ts";
 import { segment } from "@/src/client/query.ts";

@@ -1,8 +1,7 @@
 /**
- * The cluster keeps the person's own compose files only if they describe the same stack away from
- * their folder. Otherwise it keeps one merged text. The manager parses the files anyway, so a
- * request leaves this check to the manager: its field `Meaning` has a digest of what the client has
- * read. These functions make the check on the client, if the manager finds another digest.
+ * Checks on the client whether the person's own compose files describe the same stack away from
+ * their folder. The manager parses them anyway, so this runs only if its digest differs from the
+ * request's `Meaning`.
  */
 import type { DeployAnswer, DeployRequest } from "../request/request.model.ts";
 import type { FileEnvironment } from "../read/client/file_context.ts";

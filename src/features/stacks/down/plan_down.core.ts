@@ -1,6 +1,4 @@
-/**
- * Chooses what `fleet down` removes, and in which order the services stop. It changes nothing.
- */
+/** Chooses what `fleet down` removes, and in which order the services stop. */
 import { FleetError } from "@/src/base/errors.ts";
 import { stackService } from "@/src/model/stacks/compose_labels.ts";
 import { stackOf, withOneOffs } from "../records/core/stack_services.ts";

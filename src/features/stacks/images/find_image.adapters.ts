@@ -1,7 +1,4 @@
-/**
- * Answers a manager's question whether this node has an image or can pull it. A deployment asks
- * before it refuses an image that the manager's own engine cannot get.
- */
+/** Answers a manager's question whether this node has an image or can pull it. */
 import {
   type EngineApi,
   EngineError,

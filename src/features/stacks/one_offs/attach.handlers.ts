@@ -1,7 +1,6 @@
 /**
- * Serves the client of a one-off container, the container of `fleet compose run`, from its creation
- * to its removal. A session passes input and output between client and container, and reports the
- * container's state. It also renews a lease, without which the leader removes the container.
+ * Serves the client of a one-off container from its creation to its removal. It renews a lease,
+ * without which the leader removes the container.
  */
 import type { Backend } from "@/src/api/backend.ts";
 import { answerOfNode } from "@/src/api/node_answer.ts";

@@ -1,8 +1,6 @@
 /**
- * The life of a one-off container, the container of `fleet compose run`, which is stored as a
- * service with one task. While a client follows it, the client's manager renews a lease. The leader
- * removes the container when the lease runs out, or some time after the end of a container without
- * a client.
+ * The life of a one-off, which is stored as a service with one task. The leader removes it when its
+ * client's lease runs out, or some time after its end if it has no client.
  */
 import { FleetError } from "@/src/base/errors.ts";
 import type { Transaction } from "@/src/core/store/transaction.ts";

@@ -1,7 +1,6 @@
 /**
- * What a client and a manager send each other about a one-off container, the container of
- * `fleet compose run`. Both directions use Docker's multiplexed frames. A frame carries input,
- * output, or a `ClientMessage` or `ManagerMessage` as JSON.
+ * What a client and a manager send each other about a one-off container. Both directions use
+ * Docker's multiplexed frames.
  */
 import { bool, type Infer, obj, opt } from "@/src/model/json.ts";
 import { Size } from "../request/run_request.model.ts";

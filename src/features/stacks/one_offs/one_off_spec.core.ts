@@ -1,7 +1,7 @@
 /**
- * Turns the plan for a service into the plan for a one-off container, the container of
- * `fleet compose run`. It is a job that runs once with the service's settings, but without those
- * that would make it act as one of the service's servers.
+ * Turns the plan for a service into the plan for a one-off container. It is a job that runs once
+ * with the service's settings, but without those that would make it act as one of the service's
+ * servers.
  */
 import { filterValues } from "@/src/base/records.ts";
 import type { ServicePlan } from "@/src/core/stack/plan/plan.ts";

@@ -1,7 +1,6 @@
 /**
- * Carries out an operation, which is an ordered stop, start or restart of services, in the process
- * that has the request. The leader normally does this, but cannot while a manager is too old to
- * store operations.
+ * Carries out an operation in the process that has the request. The leader normally does this, but
+ * cannot while a manager is too old to store operations.
  */
 import type { Backend } from "@/src/api/backend.ts";
 import { lookUp } from "@/src/api/routes/lookup.ts";

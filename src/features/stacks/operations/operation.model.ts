@@ -1,8 +1,4 @@
-/**
- * The request and the stored record of an operation: a stop, start, restart or removal (`down`) of
- * several services, which the leader carries out in the order of their dependencies. Each of the
- * services is a "target", and has its "turn" when the leader changes it.
- */
+/** The request and the stored record of an operation. */
 import { ConfigReference, SecretReference } from "@/src/model/containers/container_spec.ts";
 import { bool, type Infer, int, list, obj, oneOf, opt, str, uint } from "@/src/model/json.ts";
 import { metaFields } from "@/src/model/meta.ts";

@@ -1,7 +1,6 @@
 /**
- * The routes that begin and follow an operation, which is an ordered stop, start or restart of
- * services, and the route with which a client waits until services are ready. Both GET routes are
- * long polls: with `after`, they wait for an answer that differs from the client's last one.
+ * The routes that begin and follow an operation, and the route that waits until services are ready.
+ * Both GET routes are long polls.
  */
 import { next } from "@/src/api/routes/next.ts";
 import { plainNumber, plainText } from "@/src/api/routes/query.ts";

@@ -1,6 +1,4 @@
-/**
- * Computes the service update with which an operation stops, starts or restarts one service.
- */
+/** Computes the service update with which an operation stops, starts or restarts one service. */
 import { keepsContainers } from "@/src/model/containers/kept_containers.ts";
 import { restartedSpec, restartOrder } from "@/src/model/services/restart.ts";
 import type { UpdateOrder } from "@/src/model/services/service.ts";

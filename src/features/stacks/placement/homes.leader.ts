@@ -1,8 +1,6 @@
 /**
- * The leader's loop that keeps the record `Home` of each project up to date. A project is a stack
- * under Compose's rules, whose services run together on one node. The record names that node, and
- * the project's home if it is away. If the record has the mark `Gathers`, the loop also brings the
- * project's tasks to the node. `own_moves.ts` starts the returns.
+ * The leader's loop that keeps the record `Home` of each project up to date. If the record has the
+ * mark `Gathers`, the loop also brings the project's tasks to its node.
  */
 import { isAvailable } from "@/src/core/scheduler/filters.ts";
 import { gather } from "@/src/core/scheduler/gathering.ts";

@@ -1,7 +1,7 @@
 /**
  * The arguments of `stack.deploy`, the call with which a manager hands a planned deployment to the
- * leader. A safe update stores them while it saves the stack's data as a "checkpoint", so later
- * releases must be able to read them.
+ * leader. A safe update stores them while it makes its checkpoint, so later releases must be able
+ * to read them.
  */
 import { bool, type Infer, int, labels, list, map, obj, opt, str } from "@/src/model/json.ts";
 import { Goal, sourceFields, Stack, VersionCause } from "../records/model/stack.ts";

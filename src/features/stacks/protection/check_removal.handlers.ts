@@ -1,7 +1,5 @@
 /**
- * A person can add a login or a list of allowed addresses to a service by hand, without its compose
- * file. fleet remembers this protection after `fleet down`, and puts it back at the next `fleet up`.
- * A manager of 0.5.0 cannot, so `fleet down` is refused there if it would lose protection.
+ * Refuses a `fleet down` that would lose protection, because a manager of 0.5.0 keeps no carryover.
  */
 import { FleetError } from "@/src/base/errors.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";

@@ -1,8 +1,6 @@
 /**
- * A service is "protected" if its domain has a login or a list of allowed addresses. Protection that
- * came from the compose file must go when the person removes it from the file. Protection that was
- * added by hand must stay. To tell the two apart, a deployment needs the services as the stack's
- * earlier compose files had them. This file reads them from the stack's stored versions.
+ * Reads the services as a stack's earlier compose files had them, to tell declared protection from
+ * protection that was added by hand.
  */
 import type { RouteParts } from "@/src/api/routes/parts.ts";
 import type { ComposeReader } from "@/src/api/compose_reader.ts";

@@ -1,7 +1,7 @@
 /**
- * A checkout is a copy of a project's files that `fleet stack checkout` has written. It has none of
- * the app's data, so a file in it marks it as a checkout. With that mark, `./data` keeps meaning the
- * data that the app has, and not a new folder in the checkout.
+ * The mark of a checkout: a copy of a project's files, without its data, that
+ * `fleet stack checkout` has written. With the mark, `./data` keeps meaning the app's data, and not
+ * a new folder.
  */
 import { type Infer, map, obj, opt, str, uint } from "@/src/model/json.ts";
 import type { PathAccess } from "../records/model/stack.ts";

@@ -1,7 +1,6 @@
 /**
- * Prepares a restart from a project's folder: it stores the edited files in the cluster as new
- * secrets and configs, their "copies". It changes no service's spec. The answer lists the new
- * copies of each service, and the client then names them in its restart.
+ * Prepares a restart from a project's folder: stores the edited files as new copies, which the
+ * client then names in its restart. It changes no service's spec.
  */
 import type { RouteParts } from "@/src/api/routes/parts.ts";
 import { FleetError } from "@/src/base/errors.ts";

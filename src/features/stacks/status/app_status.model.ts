@@ -1,6 +1,6 @@
 /**
- * The answer to `GET /fleet/status`, which `fleet status --json` prints. An app is a stack, or a
- * service outside all stacks. Machines are given by their names. `words.ts` makes the sentences.
+ * The answer to `GET /fleet/status`, which `fleet status --json` prints. Machines are given by
+ * their names.
  */
 import type { AppState, NextStep, ProblemName } from "@/src/model/app_verdict.ts";
 import type { CopyStretch } from "@/src/model/data/copy_stretch.ts";

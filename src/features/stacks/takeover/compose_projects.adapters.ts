@@ -1,7 +1,4 @@
-/**
- * Finds the projects of Docker Compose on this node, from the labels of their containers. A manager
- * asks for them to list what `fleet up` can take over.
- */
+/** Finds the projects of Docker Compose on this node, from the labels of their containers. */
 import { type EngineApi, engineGet, filtersQuery } from "@/src/adapters/docker/engine.ts";
 import type { ListedContainer } from "@/src/adapters/docker/inspection.ts";
 import { composeServiceOf, PROJECT_LABEL } from "@/src/model/stacks/compose_labels.ts";

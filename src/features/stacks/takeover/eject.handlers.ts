@@ -1,7 +1,6 @@
 /**
- * The cluster's side of `fleet eject`, which hands a stack back to Docker Compose on this node.
- * The command line gets a plan from `checkedEject`, moves the data here and takes the stack down.
- * It then calls `finishEject`. `DataForCompose` is a volume or folder that Compose needs here.
+ * The cluster's side of `fleet eject`. The command line gets a plan from `checkedEject`, moves the
+ * data here and takes the stack down. It then calls `finishEject`.
  */
 import { nodeLink } from "@/src/api/node_answer.ts";
 import type { RouteParts } from "@/src/api/routes/parts.ts";

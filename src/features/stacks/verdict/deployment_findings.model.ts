@@ -1,7 +1,6 @@
 /**
- * Reads and updates the findings in a deployment's record. A finding says whether one service
- * works, and how fleet knows. All messages and pages about a deployment's result are made from
- * them.
+ * Reads and updates the findings in a deployment's record. All messages and pages about a
+ * deployment's result are made from them.
  */
 import { managerBelowFloor } from "@/src/model/cluster/floor.ts";
 import type { Change, View } from "@/src/model/view.ts";

@@ -1,7 +1,5 @@
 /**
  * Decides what one observation of a service proves: it works, has failed, or could not be checked.
- * A deployment observes only the tasks. A safe update also has a "trial", in which it compares the
- * new version's ports and answers with those of the old version.
  */
 import type { Task } from "@/src/model/tasks/task.ts";
 import { hasHealthCheck, poorHealth } from "@/src/model/tasks/task_health.ts";

@@ -1,8 +1,4 @@
-/**
- * A `Run` is the leader's context for one step of a safe update or a rollback. This file has what
- * all steps share: reporting progress to the store, and calling the nodes that have the checkpoint
- * (the copy of the app's data from before the update).
- */
+/** A `Run` is the leader's context for one step of a safe update or a rollback. */
 import { FleetError } from "@/src/base/errors.ts";
 import { isBelowFloor, upgradeRefusal } from "@/src/model/cluster/floor.ts";
 import type { AnswerOf, ArgsOf, NodeCall } from "@/src/model/calls/node_call.ts";

@@ -1,7 +1,6 @@
 /**
- * Adds to the report of newer images the line of the compose file that a person must edit. The
- * agent parses no files itself, so the reader, a child process with limits, finds the lines. They
- * are cached for each version of a stack.
+ * Adds to the report of newer images the line of the compose file that a person must edit. They are
+ * cached for each version of a stack.
  */
 import type { ComposeReader } from "@/src/api/compose_reader.ts";
 import { kindOf } from "@/src/base/errors.ts";

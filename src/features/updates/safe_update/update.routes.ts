@@ -1,8 +1,6 @@
 /**
- * The routes of safe updates: list their status, update a stack to its newer images, change its
- * settings, and roll back to the checkpoint (the copy of the data from before the last update). A
- * route plans and checks rights; the leader then carries out the job. `parts.own` reads and calls
- * with fleet's own rights, so each route checks the person's rights itself first.
+ * The routes of safe updates. `parts.own` reads and calls with fleet's own rights, so each route
+ * first checks the person's rights.
  */
 import { stackIn } from "@/src/api/routes/lookup.ts";
 import type { Context } from "hono";

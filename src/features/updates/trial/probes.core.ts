@@ -1,6 +1,5 @@
 /**
- * Chooses the probes of a safe update. A probe is a test connection to a port of a service, with an
- * HTTP request if the port may speak HTTP. The new version must answer each probe that the old one
+ * Chooses the probes of a safe update. The new version must answer each probe that the old one
  * answered.
  */
 import type { Service } from "@/src/model/services/service.ts";

@@ -1,7 +1,6 @@
 /**
- * Asks the nodes whether they have room for a checkpoint, for the dry run of an update. A
- * checkpoint is the copy of a stack's data that a safe update keeps on the same node, so that it
- * can be undone. The update itself checks again before it stops the app.
+ * Asks the nodes whether they have room for a checkpoint, for the dry run of an update. The update
+ * itself checks again before it stops the app.
  */
 import { kindOf, messageOf } from "@/src/base/errors.ts";
 import { isBelowFloor } from "@/src/model/cluster/floor.ts";

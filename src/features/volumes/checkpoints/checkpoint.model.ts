@@ -1,7 +1,4 @@
-/**
- * What the leader asks of a node about checkpoints. A checkpoint is the copy of a stack's data that
- * a safe update keeps on the same node, so that it can be undone.
- */
+/** What the leader asks of a node about checkpoints. */
 import { type Infer, list, obj, str } from "@/src/model/json.ts";
 import type { Node } from "@/src/model/nodes/node.ts";
 

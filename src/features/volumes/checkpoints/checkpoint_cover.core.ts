@@ -1,8 +1,4 @@
-/**
- * Decides which of a stack's data a checkpoint saves, and why it lacks the rest (`uncovered`). A
- * checkpoint is the copy that a safe update takes first, for its rollback. A part is one volume or
- * folder on one node.
- */
+/** Decides which of a stack's data a checkpoint saves, and why it lacks the rest (`uncovered`). */
 import { slotsWithDataOn } from "@/src/core/data/location/places.ts";
 import { canLeaveReadersRunning } from "@/src/core/data/location/readers.ts";
 import { liesIn } from "@/src/core/data/location/real_paths.ts";

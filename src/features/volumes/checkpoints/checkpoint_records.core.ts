@@ -1,7 +1,7 @@
 /**
  * Reserves a stack's volumes during a safe update, so that no other job touches them, and records
- * when the update puts their checkpoint (a copy from before the update) back. The feature `updates`
- * calls these hooks, and does the work.
+ * when the update puts their checkpoint back. The feature `updates` calls these hooks, and does the
+ * work.
  */
 import type { ControlContext } from "@/src/core/control/context.ts";
 import { timeText } from "@/src/model/meta.ts";

@@ -1,9 +1,6 @@
 /**
  * Compares two states of the same data, to tell whether it was emptied, shrank or was replaced.
- *
- * Besides sizes, a `Content` has three kinds of facts. A "birth" is the time at which the data's
- * folder, or an entry in it, was created. The "generation" changes with every move and restore. The
- * "origin" changes only when other data takes the place of the data.
+ * `lineage.ts` explains the origin.
  */
 import type { DataLoss } from "@/src/model/data/data_loss.ts";
 import type { Content } from "./content.model.ts";

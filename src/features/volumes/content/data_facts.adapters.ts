@@ -1,6 +1,6 @@
 /**
- * Measures a volume or folder for a backup or a standby copy: its size, and its "births", which are
- * creation times. A later comparison of these facts shows whether data was emptied or replaced.
+ * Measures the size and the births of a volume or folder, for a backup or a standby copy. A later
+ * comparison shows whether data was emptied or replaced.
  */
 import { takeLines } from "@/src/adapters/host/child_output.ts";
 import { isRewrittenFile, isRewrittenFolder, LOG_PATTERNS } from "./database_logs.adapters.ts";

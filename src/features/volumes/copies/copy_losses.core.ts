@@ -1,10 +1,6 @@
 /**
  * Tells a loss of data from everyday use, by the facts of a series of standby copies. Copies follow
  * each other within minutes, so they see each file that only passes through an inbox.
- *
- * Example: a scan arrives in the folder `consume` at 14:00, and the app files it at 14:02. The
- * folder is then as it was before 14:00, so nothing is lost. If it is emptied after it has held
- * files for a week, that is a loss.
  */
 import { timeMs } from "@/src/model/meta.ts";
 import { hasShrunk, isDataBack, isTrifle, lossBetween } from "../content/compare_content.core.ts";

@@ -1,7 +1,4 @@
-/**
- * Connects a node's two guards to the real engine and disk. The data guard checks a task's data
- * before each start. The copy guard stops containers that Docker Compose starts on a task's data.
- */
+/** Connects a node's two guards to the real engine and disk. */
 import { dirname } from "node:path";
 import type { EngineApi } from "@/src/adapters/docker/engine.ts";
 import { realClock } from "@/src/adapters/host/real_clock.ts";

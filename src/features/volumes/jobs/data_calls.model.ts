@@ -1,9 +1,4 @@
-/**
- * The calls that the leader and routes make to a node about its volumes and folders. Each has its
- * schemas, its time limit, and the level of `volumes` that the node needs. The node's answers are
- * in `wiring/volumes.ts`. A `name` is a volume's name or a folder's path. To "set data aside" is to
- * take it from its path and keep it on the disk, so that a person can bring it back.
- */
+/** The calls that the leader and routes make to a node about its volumes and folders. */
 import { CopyLosses } from "@/src/model/data/data_loss.ts";
 import { DataRecord } from "@/src/model/data/data_records.ts";
 import { bool, type Infer, int, labels, list, obj, oneOf, opt, str } from "@/src/model/json.ts";

@@ -1,6 +1,6 @@
 /**
- * Asks a node for a "stranger": a running container that writes to some data and belongs to no
- * service. The cluster cannot stop it, so no move or failover can put other data in that place.
+ * Asks a node for a running stranger that writes to some data. The cluster cannot stop it, so no
+ * move or failover can replace that data.
  */
 import { callNode, type NodeLink } from "@/src/model/calls/call_node.ts";
 import { knowsCall } from "@/src/model/calls/node_call.ts";

@@ -1,7 +1,6 @@
 /**
  * What the leader's loops for volumes share: the store, the calls to nodes, and the transfer of
- * data. A "pass" is one transfer from node to node. Moves and standby copies take several, and each
- * sends what has changed since the one before.
+ * data.
  */
 import { messageOf } from "@/src/base/errors.ts";
 import { callNode, type NodeLink } from "@/src/model/calls/call_node.ts";

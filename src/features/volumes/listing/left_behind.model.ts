@@ -1,7 +1,6 @@
 /**
  * The warnings that people get before they drain or remove a node with data: which data stays
- * there, and what its services then do. They are made from the rows of the list of volumes. The
- * dashboard loads this file, so it imports no schema. A "slot" is one replica, such as `shop_db.1`.
+ * there, and what its services then do. The dashboard loads this file, so it imports no schema.
  */
 import { shellWord } from "@/src/base/shell_words.ts";
 import type { DrainMove, ListedVolume } from "../inventory/volume_list.model.ts";

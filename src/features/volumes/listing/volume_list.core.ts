@@ -1,7 +1,6 @@
 /**
- * Builds the rows of `fleet volume ls` and of the dashboard from the store.
- * A volume's record has one "place" for each node with data, and each place becomes a row.
- * A "slot" is one replica, such as `shop_db.1`.
+ * Builds the rows of `fleet volume ls` and of the dashboard from the store. A volume's record has
+ * one "place" for each node with data, and each place becomes a row.
  */
 import { slotName } from "@/src/model/tasks/task.ts";
 import type { View } from "@/src/model/view.ts";

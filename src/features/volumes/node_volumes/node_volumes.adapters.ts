@@ -1,9 +1,4 @@
-/**
- * A node's work on its own volumes and folders: it lists, reads, sends and removes their data.
- *
- * A `name` is a volume's name or a folder's path. A "stranger" is a container that belongs to no
- * service. `ownFolder` is the folder on the node in which fleet keeps its notes about data.
- */
+/** A node's work on its own volumes and folders: it lists, reads, sends and removes their data. */
 import { FleetError } from "@/src/base/errors.ts";
 import type { Logger } from "@/src/base/log.ts";
 import { dataTitle, isFolder, overlaps } from "@/src/model/data/task_data.ts";

@@ -1,7 +1,6 @@
 /**
  * Decides how much old data a replacement keeps, from the room on one disk. For each folder it
- * keeps the `whole` old data, only the files that differ (`changes`), or `nothing`. To "stage" new
- * data is to fetch it onto the disk beside the old.
+ * keeps the `whole` old data, only the files that differ (`changes`), or `nothing`.
  */
 import type { Kept } from "./model/replacement.ts";
 

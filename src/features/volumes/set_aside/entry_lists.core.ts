@@ -1,7 +1,6 @@
 /**
- * When tasks have lost their data, the advice names set-aside data that could replace it. Set-aside
- * data is old data that a node keeps after a restore, a move or an update. This file chooses the
- * volumes to ask about, and reads the nodes' answers.
+ * Chooses the volumes whose set-aside data could replace lost data, and reads the nodes' answers
+ * about it.
  */
 import { companions } from "@/src/core/data/failover/companions.ts";
 import { slotsWithDataOn } from "@/src/core/data/location/places.ts";

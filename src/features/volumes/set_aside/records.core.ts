@@ -1,6 +1,6 @@
 /**
  * Stores in a volume's record which nodes have set-aside data of it, so that advice can name that
- * data. Set-aside data is old data that a node keeps after a restore, a move or an update.
+ * data.
  */
 import { saveVolume } from "@/src/core/control/volume_places.ts";
 import type { ControlContext } from "@/src/core/control/context.ts";

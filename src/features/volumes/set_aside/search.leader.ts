@@ -1,7 +1,6 @@
 /**
- * The leader's search for set-aside data that could replace lost data. Set-aside data is old data
- * that a node keeps after a restore, a move or an update. The search runs regularly, and when a
- * task loses its data or a node comes back.
+ * The leader's search for set-aside data that could replace lost data. The search runs regularly,
+ * and when a task loses its data or a node comes back.
  */
 import { untilBeat } from "@/src/base/clock.ts";
 import { runPool } from "@/src/base/worker_pool.ts";

@@ -1,8 +1,6 @@
 /**
- * Carries the question "do you have a leader?" between two nodes. The "holder" of a lease may write
- * to some data only while it is not cut off from the cluster. If it has no leader, it asks other
- * nodes, its "witnesses", whether they have lost the leader too. The question uses the port of the
- * {@link TransferListener}, whose certificate changes with every start, so a shared secret
+ * Carries the question "do you have a leader?" from a lease's holder to a witness. It uses the port
+ * of the {@link TransferListener}, whose certificate changes with every start, so a shared secret
  * authenticates both sides instead.
  */
 import { createHmac, timingSafeEqual } from "node:crypto";

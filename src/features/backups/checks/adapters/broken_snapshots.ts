@@ -1,7 +1,7 @@
 /**
  * Finds the "broken" snapshots of a damaged repository: those whose damage restic notices without
- * reading the files' data. A broken snapshot needs a tree (the listing of a folder) that cannot be
- * read, or a blob (a piece of data) that the repository's index lacks.
+ * reading the files' data. A broken snapshot needs a tree that cannot be read, or a blob that the
+ * repository's index lacks.
  */
 import { kindOf } from "@/src/base/errors.ts";
 import type { RepositoryReader } from "../../repository/adapters/repository_reader.ts";

@@ -1,11 +1,7 @@
 /**
- * Finds out what is really damaged, after a check of the backup repository has seen something
- * wrong. A check takes no lock, so the removal of old backups at the same time looks like damage.
- * Damage therefore counts only if later runs of restic confirm it. A check has no "verdict" if it
- * can neither call the repository sound nor name its damage.
- *
- * `reader.bad` collects the repository's files that restic has called missing or unreadable. A
- * "pack" is a file with data, and a short id is the first eight characters of an id.
+ * Finds out what is really damaged, after a check has seen something wrong. A check takes no lock,
+ * so the removal of old backups can look like damage, which therefore counts only if later runs of
+ * restic confirm it.
  */
 import { FleetError, kindOf } from "@/src/base/errors.ts";
 import { shortResticId } from "../../repository/model/restic_ids.ts";

@@ -1,10 +1,6 @@
 /**
- * Turns the damage that a check has confirmed into the record that the managers store. The record
- * names the damaged backups of each owner, such as a stack or a volume, and says whether the
- * repository still needs a repair. Its lists end at the limits of `MAX_DAMAGED`.
- *
- * A repair brings no data back. It only makes sure that new backups do not rely on lost data, so a
- * repaired repository can still have damaged backups. `request.known` is the last check's result.
+ * Turns the damage that a check has confirmed into the record that the managers store. A repair
+ * brings no data back, so a repaired repository can still have damaged backups.
  */
 import type { Inspection } from "../check_calls.model.ts";
 import {

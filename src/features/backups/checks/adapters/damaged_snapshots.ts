@@ -1,8 +1,6 @@
 /**
  * Finds the snapshots that need a bad file of the backup repository, after a check has found such
- * files and noted them in `reader.bad`. In restic's terms, a blob is a piece of a file's data, a
- * pack is a file with many blobs, and the index says which pack has each blob. Snapshots are given
- * by the first eight characters of their ids.
+ * files and noted them in `reader.bad`.
  */
 import { shortResticId } from "../../repository/model/restic_ids.ts";
 import { indexedPacks } from "./indexes.ts";

@@ -1,7 +1,6 @@
 /**
- * Deletes the snapshots that are still damaged after a repair of the backup repository. This is the
- * last step of `fleet volume repair`. A backup of people's data is deleted only if a person has
- * given it up with `--forget`. A short id is the first eight characters of a snapshot's id.
+ * The last step of `fleet volume repair`: deletes the snapshots that are still damaged. A backup of
+ * people's data is deleted only if a person has given it up with `--forget`.
  */
 import { forgetSnapshots } from "../../repository/adapters/full_repository.ts";
 import { isOfCluster } from "../../repository/adapters/read_tags.ts";

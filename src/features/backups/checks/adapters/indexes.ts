@@ -1,8 +1,6 @@
 /**
- * Reads the index of a restic repository, which says which pieces of data (blobs) each file of data
- * (pack) holds. Checks need it to find out what a bad pack has lost. Each backup adds a file to the
- * index, so a run of restic for each file would be slow: this code decrypts the copies in restic's
- * cache instead.
+ * Reads the index of a restic repository, to find out what a bad pack has lost. A run of restic for
+ * each of its files would be slow, so this decrypts the copies in restic's cache.
  */
 import { Buffer } from "node:buffer";
 import { zstdDecompressSync } from "node:zlib";

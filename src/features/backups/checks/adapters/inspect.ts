@@ -1,10 +1,6 @@
 /**
- * Runs one check of the backup repository on a node, at the leader's request. It lists the backups,
- * lets restic check their files, and reads a share of their data if that is due. If anything looks
- * wrong, it finds out which backups are damaged. A check takes no lock, and changes nothing.
- *
- * A "share" is the fraction of the data that is read back on one day, and a "round" reads all
- * shares. A "pack" is one of restic's files of data. `known` is the result of the last check.
+ * Runs one check of the backup repository on a node, at the leader's request. A check takes no
+ * lock, and changes nothing.
  */
 import { FleetError, kindOf } from "@/src/base/errors.ts";
 import { isOlder } from "@/src/base/versions.ts";

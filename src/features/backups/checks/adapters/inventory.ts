@@ -1,7 +1,7 @@
 /**
  * Notices backups that have vanished from the repository. restic cannot, because a snapshot whose
  * file is gone leaves no trace. So each check stores an inventory of the backups' ids, and the next
- * check compares it with the repository. A backup's "owner" is the stack or volume that it saves.
+ * check compares it with the repository.
  */
 import { timeMs } from "@/src/model/meta.ts";
 import type { Inspection } from "../check_calls.model.ts";

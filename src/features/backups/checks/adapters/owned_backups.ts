@@ -1,8 +1,6 @@
 /**
  * Turns restic's snapshots into the backups that people know, so that checks and repairs can name
- * them. A backup's owner is a stack, a volume, the cluster itself, or "other" if this cluster has
- * not made it. A stack's backup has several snapshots: a part with each node's data, and a record
- * that names the parts.
+ * them.
  */
 import { timeMs } from "@/src/model/meta.ts";
 import {

@@ -1,8 +1,4 @@
-/**
- * The part of a repository check that reads data back, and compares it with its checksums. restic
- * stores data in files called packs. A round reads all packs over several days, one share of them
- * in each check. `reader.bad` collects the damaged files, and `known` is the last check's result.
- */
+/** The part of a repository check that reads data back, and compares it with its checksums. */
 import { shortResticId } from "../../repository/model/restic_ids.ts";
 import { isInShare, nextShare } from "../core/read_rounds.ts";
 import type { Inspection } from "../check_calls.model.ts";

@@ -1,8 +1,7 @@
 /**
- * Repairs a damaged backup repository for `fleet volume repair`, so that new backups are whole
- * again. restic stores data in files called packs, and never stores data that its index lists
- * already. So the repair takes the lost data out of the index, and the next backup stores it again.
- * The repair locks the repository, and deletes no backup.
+ * Repairs a damaged backup repository, and deletes no backup. restic never stores data that its
+ * index lists already, so the repair takes the lost data out of the index, and the next backup
+ * stores it again.
  */
 import { FleetError } from "@/src/base/errors.ts";
 import { isOlder } from "@/src/base/versions.ts";

@@ -1,8 +1,4 @@
-/**
- * Runs `restic check`, and finds the repository's bad files in its error output. In restic's terms,
- * a blob is a piece of a file's data, a tree is the listing of a folder, a pack is a file with many
- * blobs or trees, and the index says which pack has each of them.
- */
+/** Runs `restic check`, and finds the repository's bad files in its error output. */
 import { withoutFileNames } from "../../repository/adapters/restic_words.ts";
 import { shortResticId } from "../../repository/model/restic_ids.ts";
 import type { RepositoryReader } from "../../repository/adapters/repository_reader.ts";

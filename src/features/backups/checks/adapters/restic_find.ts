@@ -1,8 +1,4 @@
-/**
- * Uses `restic find` to name the snapshots that need certain data. In restic's terms, a blob is a
- * piece of a file's data, a tree is the listing of a folder, and a pack is a file with many blobs
- * or trees. Snapshots are given by the first eight characters of their ids.
- */
+/** Uses `restic find` to name the snapshots that need certain data. */
 import { FleetError } from "@/src/base/errors.ts";
 import type { RepositoryReader } from "../../repository/adapters/repository_reader.ts";
 

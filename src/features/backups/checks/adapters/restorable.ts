@@ -1,8 +1,6 @@
 /**
  * Lets the restore of a damaged backup fail early, with a message that names the newest whole
- * backup. `checkRestorable` runs before a restore, and finds missing files. `readSnapshot` runs
- * restic for the restore itself, and stops it at the first changed data. A backup is "whole" if
- * none of its snapshots is damaged.
+ * backup.
  */
 import { FleetError } from "@/src/base/errors.ts";
 import { kinship } from "@/src/model/data/volume_backup.ts";

@@ -1,8 +1,7 @@
 /**
- * Lets one run of restic go past all bad packs, which are the repository's files of data. Before
- * 0.17, restic tries for a minute to read each bad pack, so `RepositoryReader` ends a run at the
- * first one. A stand-in is a file in restic's cache that takes a bad pack's place. restic reads it
- * instead of the storage, fails at once, and goes on.
+ * Lets one run of restic go past all bad packs. Before 0.17, restic tries each for a minute, so
+ * `RepositoryReader` ends a run at the first one. A stand-in takes a bad pack's place in restic's
+ * cache, so that restic fails at once and goes on.
  */
 import { basename, dirname } from "node:path";
 import { discardTree, exists, namesIn } from "@/src/features/volumes/disks/adapters/folders.ts";

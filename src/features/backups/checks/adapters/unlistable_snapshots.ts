@@ -1,7 +1,4 @@
-/**
- * Finds the snapshots whose own file in the backup repository may be bad. A check reads those files
- * afterwards.
- */
+/** Finds the snapshots whose own file in the backup repository may be bad. */
 import type { RepositoryReader } from "../../repository/adapters/repository_reader.ts";
 import { MAX_IDS } from "./restic_find.ts";
 

@@ -1,8 +1,4 @@
-/**
- * The control methods for checks and repairs of the backup repository. They store a person's
- * request, the daily limit for reading, and the results. All of that is in the only object of the
- * table `check`.
- */
+/** The control methods for checks and repairs of the backup repository. */
 import { FleetError } from "@/src/base/errors.ts";
 import type { ControlContext } from "@/src/core/control/context.ts";
 import { findCluster } from "@/src/core/control/lookup.ts";

@@ -1,7 +1,6 @@
 /**
- * Decides which data of the backup repository a check reads back, and when. Reading everything
- * takes too long for one day, so restic's files of data (packs) are divided into shares. A round
- * reads one share a day until it has read them all, and then the next round begins.
+ * Decides which share of the backup repository a check reads back, and when. Reading everything
+ * takes too long for one day.
  */
 import { timeMs } from "@/src/model/meta.ts";
 import type { ReadRound } from "../../records/model/repository_check.ts";

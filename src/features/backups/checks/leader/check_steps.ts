@@ -1,8 +1,6 @@
 /**
  * The steps that the leader takes for a regular check of the backup repository, for
- * `fleet volume check --all`, and for `fleet volume repair`. Each inspection is one run of the
- * check on a node. It reads back no data, all data, or a "share": the fraction that is due that
- * day. `dailyBytes` is a person's limit for that reading, and is undefined if nobody has set one.
+ * `fleet volume check --all`, and for `fleet volume repair`.
  */
 import type { ArgsOf } from "@/src/model/calls/node_call.ts";
 import { callWithRetries } from "@/src/features/volumes/jobs/job_link.calls.ts";

@@ -1,7 +1,6 @@
 /**
- * Keeps the backups that fleet removes on purpose from counting as lost. Each check of the
- * repository stores an inventory of the backups' ids, and the next check reports those that have
- * vanished. So every removal of backups must take their ids out of the inventory.
+ * Takes the backups that fleet removes on purpose out of the last check's inventory, so that the
+ * next check does not report them as lost.
  */
 import type { JobRun } from "../../jobs/job_run.leader.ts";
 import { currentCheck } from "../../records/model/repository_check.ts";

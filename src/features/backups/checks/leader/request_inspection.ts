@@ -1,7 +1,6 @@
 /**
  * The leader's side of one inspection of the backup repository: it asks nodes until one has a
- * result, and stores that result. A check or a repair consists of one or more inspections. The
- * "inventory" of a result lists the backups' ids, so that the next check notices vanished ones.
+ * result, and stores that result.
  */
 import { FleetError, messageOf } from "@/src/base/errors.ts";
 import type { ArgsOf } from "@/src/model/calls/node_call.ts";

@@ -1,6 +1,6 @@
 /**
- * The leader's loop for the backup repository's checks. It starts a check when one is due, and a
- * check or a repair when a person requests it. Only one runs at a time, and its end is stored.
+ * The leader's loop for the backup repository's checks. Only one runs at a time, and its end is
+ * stored.
  */
 import { sleep } from "@/src/base/clock.ts";
 import { FleetError, messageOf } from "@/src/base/errors.ts";

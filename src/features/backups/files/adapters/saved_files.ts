@@ -1,7 +1,6 @@
 /**
- * Reads single files and folders of restic's snapshots. `name` is a volume's name or a folder's
- * path, and `inner` a path in it. restic reads only the folders on the way, so the time does not
- * grow with the rest of the snapshot.
+ * Reads single files and folders of restic's snapshots. restic reads only the folders on the way,
+ * so the time does not grow with the rest of the snapshot.
  */
 import { basename, dirname } from "node:path";
 import { FleetError } from "@/src/base/errors.ts";

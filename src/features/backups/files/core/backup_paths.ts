@@ -1,7 +1,5 @@
 /**
- * Translates between the paths that people know and the contents of a stack's backup. A "part" is
- * one volume or folder on one node. People write:
- *
+ * Translates between the paths that people know and the contents of a stack's backup. People write:
  * - `./data/a.txt`, as in the project, or the absolute path on the node;
  * - `uploads/a.txt` or `shop_uploads/a.txt`, with a volume's name;
  * - `/var/www/a.txt`, as in a container.

@@ -1,6 +1,6 @@
 /**
- * The calls from a manager to a node about single files and folders of a stack's backup. `name` is
- * a volume's name or a folder's path, and `inner` a path in it: empty, or such as `/a/b.txt`.
+ * The calls from a manager to a node about single files and folders of a stack's backup. `inner` is
+ * a path in the named data: empty, or such as `/a/b.txt`.
  */
 import { callTable, textThat, UNLIMITED } from "@/src/model/calls/node_call.ts";
 import { cleanPath } from "@/src/model/data/task_data.ts";

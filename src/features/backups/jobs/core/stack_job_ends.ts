@@ -1,10 +1,7 @@
 /**
- * Ends the backup or restore of a whole stack, and records its result. The job's "parts" are the
- * volumes and folders on each node.
- *
- * When a restore stops the stack's services, it sets `Past` to the tasks that had ended already.
- * Before it changes any data, it sets `Replacing`. If it fails before that, the old services
- * resume. If it fails later, they are removed, because they must not run on half-restored data.
+ * Ends the backup or restore of a whole stack, and records its result. If a restore fails before it
+ * has set `Replacing`, the old services resume. If it fails later they are removed, because they
+ * must not run on half-restored data.
  */
 import type { ControlContext } from "@/src/core/control/context.ts";
 import type { ControlArgs } from "@/src/core/control/methods.ts";

@@ -1,8 +1,6 @@
 /**
  * Records the progress of a whole stack's backup or restore, and stops or removes the services when
- * a restore gets that far. Two fields of the job say how far that is. `Past` is set once the
- * services are stopped, and has what their tasks need to resume. `Replacing` is set once the data
- * may have changed, so the old services must not start again.
+ * a restore gets that far.
  */
 import { FleetError } from "@/src/base/errors.ts";
 import type { ControlContext } from "@/src/core/control/context.ts";

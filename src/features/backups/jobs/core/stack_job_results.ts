@@ -1,6 +1,6 @@
 /**
  * Writes the result of a whole stack's backup or restore into the records of the stack and of its
- * volumes. A "part" of such a job is one volume or folder on one node.
+ * volumes.
  */
 import type { ControlContext } from "@/src/core/control/context.ts";
 import { placeOn } from "@/src/core/data/location/places.ts";

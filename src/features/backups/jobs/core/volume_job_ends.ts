@@ -1,9 +1,6 @@
 /**
  * Records the progress and the end of the jobs that back up, restore and check single volumes. A
  * job can cover several volumes of one task, and each of their records has a copy of it.
- *
- * Example: one job backs up `shop_db` and `shop_files`. At its end, each of the two records loses
- * the job and gets the result. If `shop_files` was missing, only `shop_db` counts as saved.
  */
 import { printableSentence } from "@/src/base/printable.ts";
 import { timeText } from "@/src/model/meta.ts";

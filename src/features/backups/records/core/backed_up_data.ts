@@ -1,9 +1,6 @@
 /**
  * Tells whether a node's data may be other data than the volume's backups have. A schedule must not
  * save such data, because its snapshots would in time replace the good ones.
- *
- * Two fields of the node's record (its "place") matter. `Saved` says that the newest backup is an
- * older state of this data. `AnewAt` is set once tasks have gone on with other files instead.
  */
 import type { View } from "@/src/model/view.ts";
 import type { Volume } from "@/src/model/data/volume.ts";

@@ -1,7 +1,4 @@
-/**
- * Writes the result of a backup into a volume's record. The record has one "place" for each node
- * with data. A "slot" is one replica of a service, such as `shop_db.1`.
- */
+/** Writes the result of a backup into a volume's record. */
 import type { View } from "@/src/model/view.ts";
 import type { Volume } from "@/src/model/data/volume.ts";
 import type { JobResult } from "@/src/model/data/volume_backup.ts";

@@ -1,7 +1,6 @@
 /**
  * Writes and reads the `Reason` of a job's result, which says in typed form why a backup or a check
- * has failed. The advice that people get depends on it. For example, `unread` means that a snapshot
- * cannot be read, and `other-data` that the volume may no longer have the data that was backed up.
+ * has failed. The advice that people get depends on it.
  */
 import { managerBelow } from "@/src/model/levels.ts";
 import type { View } from "@/src/model/view.ts";

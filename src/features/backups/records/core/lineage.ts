@@ -1,7 +1,7 @@
 /**
- * Computes the lineage that a backup stores with each volume or folder. Its "generation" changes
- * with every move and restore, and its "origin" only when other data takes the place of the data.
- * With both, a comparison of two backups can tell a harmless move from a loss.
+ * Computes the lineage that a backup stores with each part: its generation, and an "origin" that
+ * changes only when other data takes its place. With both, a comparison can tell a harmless move
+ * from a loss.
  */
 import { placeOn, slotsWithDataOn } from "@/src/core/data/location/places.ts";
 import { generationOf } from "@/src/model/data/data_records.ts";

@@ -1,7 +1,6 @@
 /**
  * Writes a stack's record in the table `backup`, which has the stack's schedule, its running backup
- * or restore (the "job"), and its last results. A "part" of a job is one volume or folder on one
- * node.
+ * or restore, and its last results.
  */
 import { controlFeatures } from "@/src/core/control/feature.ts";
 import type { Transaction } from "@/src/core/store/transaction.ts";

@@ -1,8 +1,6 @@
 /**
  * The sentences about damaged backups, for the list of problems, the command line and refused
- * restores. A backup is whole if no check has found damage in it. Its "owner" is what it saves,
- * such as a stack or a volume. After a repair, new backups are whole, but old ones can stay
- * damaged.
+ * restores.
  */
 import { minuteText } from "@/src/model/meta.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";

@@ -1,7 +1,4 @@
-/**
- * What a snapshot records about its data, and the texts for a loss. A loss means that the data was
- * emptied, shrank or was replaced between two snapshots; `find_losses.ts` detects it.
- */
+/** What a snapshot records about its data, and the texts for a loss. */
 import { type DataLoss, LOSS_TEXTS } from "@/src/model/data/data_loss.ts";
 import { minuteText } from "@/src/model/meta.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";

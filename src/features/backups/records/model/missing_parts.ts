@@ -1,7 +1,4 @@
-/**
- * The texts about partial backups. A partial backup has saved some of an app's volumes and folders
- * (its parts), and names the missing ones, which it could not save.
- */
+/** The texts about partial backups. */
 import { dataTitle } from "@/src/model/data/task_data.ts";
 import type { MissingPart } from "@/src/model/data/volume_backup.ts";
 

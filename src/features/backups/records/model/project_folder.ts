@@ -1,7 +1,6 @@
 /**
- * A restore also brings back the missing files of a project's folder, such as its compose file and
- * `.env`. These are the manager's request for that and the node's answer. The file also describes
- * the things that an app needs and a backup lacks.
+ * The request and the answer with which a restore brings back the missing files of a project's
+ * folder, and the things that an app needs and a backup lacks.
  */
 import { bool, type Infer, list, obj, oneOf, opt, str, uint } from "@/src/model/json.ts";
 import { PathAccess, type Version } from "@/src/features/stacks/records/model/stack.ts";

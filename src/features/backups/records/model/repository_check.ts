@@ -1,7 +1,5 @@
 /**
- * The stored results of the backup repository's checks, and what they say about a single backup. A
- * check makes sure that the repository has all files of each backup, and reads a part of the data
- * back. A short id is the first eight characters of restic's id of a snapshot.
+ * The stored results of the backup repository's checks, and what they say about a single backup.
  */
 import { bool, type Infer, int, list, obj, oneOf, opt, str } from "@/src/model/json.ts";
 import { metaFields, timeMs } from "@/src/model/meta.ts";

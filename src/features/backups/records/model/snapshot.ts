@@ -1,8 +1,4 @@
-/**
- * The snapshots of volumes and folders as the API lists them, and the plan of their restore. A
- * "slot" is a replica of a service, such as `shop_db.1`. Data is "set aside" if a node has kept it
- * under another name when other data replaced it.
- */
+/** The snapshots of volumes and folders as the API lists them, and the plan of their restore. */
 import type { DataLoss } from "@/src/model/data/data_loss.ts";
 import { type Infer, list, obj, opt, str } from "@/src/model/json.ts";
 import type { BackupCheck } from "@/src/model/data/volume_backup.ts";

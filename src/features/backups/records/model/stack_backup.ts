@@ -1,11 +1,6 @@
 /**
  * The types for backups and restores of whole stacks: the jobs and results in the store, the
- * answers of the API, and the "record". A record is the encrypted snapshot that describes a backup:
- * the services, secrets and version that ran, and the snapshots that have the data.
- *
- * A "name" is a volume's name or a folder's path, and a "slot" is a replica such as `shop_db.1`. A
- * backup is "partial" if it could not save some data, and otherwise "whole". A field that "needs
- * level N" is written only when all managers understand that level.
+ * answers of the API, and the record.
  */
 import { FleetError } from "@/src/base/errors.ts";
 import { maybeJson } from "@/src/base/parse_json.ts";

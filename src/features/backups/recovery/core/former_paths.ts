@@ -1,7 +1,6 @@
 /**
  * Finds what the lost machines had and no restore brings back: disks, symbolic links, and other
- * paths that services mount. A recovery warns of them. A "place" is the record of a volume's data
- * on one node, and `Awaited` lists the lost data that is not back yet.
+ * paths that services mount. A recovery warns of them.
  */
 import { isFilledBy } from "@/src/core/data/waits/awaited_after_loss.ts";
 import { cleanPath, isDataName, isFolder, overlaps } from "@/src/model/data/task_data.ts";

@@ -1,7 +1,5 @@
 /**
- * All machines are lost, and the cluster's state comes back from a backup. That state still says
- * which nodes had a volume's data, and which replicas (such as `shop_db.1`) used it there. This file
- * decides for which of this data the replicas must wait until it is restored.
+ * Decides which data is awaited when the cluster's state comes back after the loss of all machines.
  */
 import { isLeft, slotsWithDataOn } from "@/src/core/data/location/places.ts";
 import { nameOfPlace } from "@/src/core/data/waits/phrases.ts";

@@ -1,7 +1,6 @@
 /**
  * After the loss of all machines, tells a person what no restore can bring back now: data and
- * services that need another node, and data and images without a backup. A "slot" is a replica such
- * as `shop_db.1`.
+ * services that need another node, and data and images without a backup.
  */
 import { shellWord } from "@/src/base/shell_words.ts";
 import { controlFeatures } from "@/src/core/control/feature.ts";

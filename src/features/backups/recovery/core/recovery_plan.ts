@@ -1,8 +1,6 @@
 /**
- * After the loss of all machines, each volume's record lists its lost data as "awaited". This file
- * decides which of that data can be restored next. The command line asks again after each round of
- * restores. A "slot" is a replica such as `shop_db.1`, and a restore's "part" is one volume or
- * folder.
+ * Decides which awaited data can be restored next. The command line asks again after each round of
+ * restores.
  */
 import { isFilledBy } from "@/src/core/data/waits/awaited_after_loss.ts";
 import type { View } from "@/src/model/view.ts";

@@ -1,7 +1,4 @@
-/**
- * The leader keeps a copy of the cluster's store in the backup repository, for a recovery after the
- * loss of all machines. This file decides how soon a change of the store must reach that copy.
- */
+/** Decides how soon a change of the store must reach the saved state in the backup repository. */
 import { sameValue } from "@/src/core/dispatcher/assignments.ts";
 import { slotsWithDataOn } from "@/src/core/data/location/places.ts";
 import { restartPolicyOf } from "@/src/model/services/defaults.ts";

@@ -1,8 +1,6 @@
 /**
- * The first write of a cluster that comes back on a new machine after the loss of all others. The
- * saved store still describes the old machines, so this write removes them. It marks their data as
- * "awaited", which keeps tasks from starting on empty volumes until the data is restored. A "place"
- * is the record of a volume's data on one node.
+ * The first write of a recovered cluster. It removes the old machines, and marks their data as
+ * awaited, so that no task starts on an empty volume.
  */
 import { controlFeatures } from "@/src/core/control/feature.ts";
 import { findCluster } from "@/src/core/control/lookup.ts";

@@ -1,7 +1,7 @@
 /**
- * The first steps of a recovery after the loss of all machines. The new machine finds the cluster's
- * newest "state" (its encrypted store) in the backup repository, and fetches what the cluster needs
- * at its start. There is no cluster yet, so this node runs restic itself.
+ * The first steps of a recovery: find the cluster's newest state in the backup repository, and
+ * fetch what the cluster needs at its start. There is no cluster yet, so this node runs restic
+ * itself.
  */
 import type { Backend } from "@/src/api/backend.ts";
 import { nodeLink, SELF } from "@/src/api/node_answer.ts";

@@ -1,6 +1,6 @@
 /**
  * Recognises the jobs and the changes of the store that affect when the leader saves the cluster's
- * state, or cleans up the backup repository. `Applied` is one change of one stored object.
+ * state, or cleans up the backup repository.
  */
 import type { Applied, View } from "@/src/model/view.ts";
 import { reservationOf } from "@/src/core/data/jobs/reservation.ts";

@@ -1,6 +1,6 @@
 /**
- * One save of the cluster's state (its whole store, encrypted) in the backup repository. It also
- * saves the images that only the cluster has, because a recovery cannot pull them from anywhere.
+ * One save of the cluster's state in the backup repository. It also saves the images that only the
+ * cluster has, because a recovery cannot pull them from anywhere.
  */
 import { FleetError, messageOf } from "@/src/base/errors.ts";
 import { controlFeatures } from "@/src/core/control/feature.ts";

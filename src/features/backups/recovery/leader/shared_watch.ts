@@ -1,11 +1,7 @@
 /**
- * The leader notices a stalled job by watching its calls to nodes. A job can also wait for work
- * that belongs to no job, such as saving the cluster's state. `SharedWatch` reports the calls of
- * such work, which run one at a time, to all jobs that wait for it. A "watch" is a function that is
- * called as a call begins. It returns the callbacks for that call's progress and end.
- *
- * Example: two backups wait while the cluster's state is saved on node B. If B stops answering, the
- * watches of both backups see a stalled call to B.
+ * Reports the calls of work that belongs to no job, such as saving the cluster's state, to all jobs
+ * that wait for it, so that the leader notices their stall. A "watch" is called as a call begins,
+ * and returns the callbacks for its progress and end.
  */
 import type { CallWatch } from "@/src/model/calls/call_node.ts";
 

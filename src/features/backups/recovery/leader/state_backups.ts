@@ -1,8 +1,7 @@
 /**
- * The leader's loop that decides when the cluster's state (its whole store) is saved in the backup
- * repository, for a recovery after the loss of all machines. An important change is saved within
- * minutes, and any other within an hour. A failed save is listed as the problem `state-unsaved`
- * until a save succeeds. After a save, the loop removes old states and the keys of old passwords.
+ * The leader's loop that saves the cluster's state in the backup repository: within minutes of an
+ * important change, and within an hour of any other. After a save, it removes old states and the
+ * keys of old passwords.
  */
 import { messageOf } from "@/src/base/errors.ts";
 import { Semaphore } from "@/src/base/semaphore.ts";

@@ -1,10 +1,4 @@
-/**
- * Turns restic's snapshots into the lists of backups that people see.
- *
- * A volume's backup is one snapshot, with the tag `WHOLE`, or `SET` if it has several volumes or
- * folders. A stack's backup, called a "moment", has a snapshot of data for each node (`PART`), and
- * a last one that names them (`RECORD`). A `VOID` snapshot marks another one as failed.
- */
+/** Turns restic's snapshots into the lists of backups that people see. */
 import { timeMs } from "@/src/model/meta.ts";
 import { linkedBySlots, type Snapshot } from "../../records/model/snapshot.ts";
 import type { StackBackup } from "../../records/model/stack_backup.ts";

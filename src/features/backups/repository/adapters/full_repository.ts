@@ -1,7 +1,6 @@
 /**
- * Deletes snapshots and unused data, also from a full repository. restic must write a lock and a
- * new index before it deletes anything. If it has no room for them, this file frees the "reserve",
- * a file that only holds room, and works in small steps.
+ * Deletes snapshots and unused data, also from a full repository. If restic has no room for its
+ * lock and a new index, this frees the reserve (`reserve.ts`), and works in small steps.
  */
 import { cp } from "node:fs/promises";
 import { factsOf } from "@/src/base/errors.ts";

@@ -1,7 +1,6 @@
 /**
- * Applies the keep rules to a stack's backups, which are called moments here. A backup is partial
- * if it could not save some volume or folder, and otherwise whole. Partial backups must never push
- * out the last backup that has that data.
+ * Applies the keep rules to a stack's backups. Partial backups must never push out the last backup
+ * that has that data.
  */
 import type { KeepRules } from "@/src/model/data/volume_backup.ts";
 import { keptBackups } from "./keep_rules.ts";

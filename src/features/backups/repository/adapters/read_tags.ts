@@ -1,4 +1,4 @@
-/** Reads what the tags of a snapshot in restic say. `tag_names.ts` has the tags, with examples. */
+/** Reads what the tags of a snapshot in restic say. */
 import { maybeJson } from "@/src/base/parse_json.ts";
 import { decode } from "@/src/model/json.ts";
 import type { RepositoryAccess } from "../model/backup_repository.ts";

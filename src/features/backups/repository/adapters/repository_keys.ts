@@ -1,7 +1,6 @@
 /**
- * Adds and removes the keys of a restic repository. Each key opens it with another password. fleet
- * uses two: the person's password, and one for nodes that is derived from it, so that workers never
- * get the person's.
+ * Adds and removes the keys of a restic repository. Besides the person's password there is one for
+ * nodes that is derived from it, so that workers never get the person's.
  */
 import { scrypt } from "node:crypto";
 import { kindOf } from "@/src/base/errors.ts";

@@ -1,8 +1,7 @@
 /**
  * Runs restic's reading commands on a backup repository that may be damaged. It takes no lock, and
  * collects the bad files that restic names in its errors. It ends a run that retries a bad file,
- * because restic before 0.17 spends most of a minute on each one. A "pack" is one of restic's files
- * of data.
+ * because restic before 0.17 spends most of a minute on each one.
  */
 import { createHash } from "node:crypto";
 import { FleetError, kindOf } from "@/src/base/errors.ts";

@@ -1,6 +1,4 @@
-/**
- * Turns a failed run of restic into an error that tells a person what is wrong and what helps.
- */
+/** Turns a failed run of restic into an error that tells a person what is wrong and what helps. */
 import { FleetError } from "@/src/base/errors.ts";
 import { NEWER_RESTIC, type RepositoryAccess } from "../model/backup_repository.ts";
 import type { ResticErrors } from "./restic_errors.ts";

@@ -1,7 +1,6 @@
 /**
  * Reads and writes those parts of restic's repository format that fleet needs to patch a snapshot
- * and to check an index; see "Design" in restic's references. A "blob" is a chunk of a file or a
- * "tree", which lists one folder as JSON. A "pack" is a file of encrypted blobs, with a header.
+ * and to check an index; see "Design" in restic's references.
  */
 import { Buffer } from "node:buffer";
 import { createCipheriv, hash, randomBytes } from "node:crypto";

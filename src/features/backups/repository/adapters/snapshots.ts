@@ -1,6 +1,6 @@
 /**
  * Deletes snapshots from a repository: the old ones after each backup, and that of a backup which
- * has failed. `old_snapshots.ts` decides what is old. A "name" is that of a volume or folder.
+ * has failed.
  */
 import type { KeepRules } from "@/src/model/data/volume_backup.ts";
 import type { RepositoryAccess } from "../model/backup_repository.ts";

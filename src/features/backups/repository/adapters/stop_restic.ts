@@ -1,6 +1,4 @@
-/**
- * Ends restic processes: a run that is cancelled, and the runs that an earlier agent has left.
- */
+/** Ends restic processes: a run that is cancelled, and the runs that an earlier agent has left. */
 
 /** Grace period in which restic can remove its lock after being told to exit. */
 const END_MS = 10_000;

@@ -1,6 +1,6 @@
 /**
- * fleet describes its snapshots in restic with the tags in this file. A "name" is that of a volume
- * or a folder. The backup of a volume is one snapshot:
+ * The tags with which fleet describes its snapshots in restic. The backup of a volume is one
+ * snapshot:
  *
  *     fleet-volume  fleet-cluster-k3x  fleet-node-h1  fleet-slot-shop_db=shop_db.1
  *

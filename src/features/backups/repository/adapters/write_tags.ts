@@ -1,4 +1,4 @@
-/** Makes the tags for a new snapshot in restic. `tag_names.ts` has the tags, with examples. */
+/** Makes the tags for a new snapshot in restic. */
 import type { RepositoryAccess } from "../model/backup_repository.ts";
 import type { Parent } from "@/src/features/volumes/disks/adapters/parents.ts";
 import type { Part } from "./read_tags.ts";

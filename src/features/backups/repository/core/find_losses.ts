@@ -1,7 +1,6 @@
 /**
- * Finds losses in a series of backups or standby copies of the same data. A loss is a step from one
- * backup to the next in which the data was emptied, shrank by more than half, or was replaced by
- * other files. Keep rules never remove the last good backup before a loss, and lists point to it.
+ * Finds losses in a series of backups or standby copies of the same data. Keep rules never remove
+ * the last good backup before a loss, and lists point to it.
  */
 import type { DataLoss } from "@/src/model/data/data_loss.ts";
 import { timeMs } from "@/src/model/meta.ts";

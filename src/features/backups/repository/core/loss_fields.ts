@@ -1,7 +1,4 @@
-/**
- * Describes losses of data for the lists of backups. A loss has the last backup that still had the
- * data (`good`), and the later backups that lack it (`lacking`).
- */
+/** Describes losses of data for the lists of backups. */
 import type { DataLoss } from "@/src/model/data/data_loss.ts";
 import type { Loss } from "./find_losses.ts";
 

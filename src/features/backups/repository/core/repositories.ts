@@ -1,14 +1,10 @@
 /**
- * The control methods that store which backup repository the cluster uses. A repository has two
- * keys: the person's password, which stays on the managers, and a key for nodes. The cluster also
- * remembers former repositories and passwords, because they open earlier backups.
+ * The control methods that store which backup repository the cluster uses. Former repositories and
+ * passwords are remembered, because they open earlier backups. A request's `createdAt` differs from
+ * the stored time if a person has set the repository again meanwhile.
  *
- * A request's `createdAt` names the repository that its sender has worked on, by its `CreatedAt`.
- * It differs from the stored time if a person has set the repository again meanwhile.
- *
- * In a stored repository, `Password` and `KeyID` belong to the key for nodes, and `StatePassword`
- * is the person's password. Without such a key, `Password` is the person's. `sealingPassword`
- * returns the person's in both cases.
+ * `Password` and `KeyID` belong to the key for nodes, and `StatePassword` is the person's password.
+ * Without a key for nodes, `Password` is the person's.
  */
 import { FleetError } from "@/src/base/errors.ts";
 import type { ControlContext } from "@/src/core/control/context.ts";

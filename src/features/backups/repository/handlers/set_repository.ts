@@ -1,7 +1,7 @@
 /**
- * The work of `fleet volume repository URL`: a node opens or creates the backup repository, and the
- * managers store its address. That node, the opener, also adds a second key to the repository. All
- * other nodes get only that key, so the person's password stays on the managers.
+ * The work of `fleet volume repository URL`: one node, the "opener", opens or creates the
+ * repository, and adds a second key. All other nodes get only that key, so the person's password
+ * stays on the managers.
  */
 import type { Backend } from "@/src/api/backend.ts";
 import { nodeLink } from "@/src/api/node_answer.ts";

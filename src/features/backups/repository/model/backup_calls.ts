@@ -1,10 +1,6 @@
 /**
  * The calls from a manager to a node about backups, restores and the backup repository, with their
- * arguments and answers. `level` is the level of the feature `volumes` that the node needs.
- * `wiring/own_backups.ts` and `recovery/wiring/state_backups.ts` answer them.
- *
- * A `name` is a volume's name or a folder's path. The "record" of a stack's backup is its last
- * snapshot, which has the stack's services and names the snapshots with its data.
+ * arguments and answers.
  */
 import { bool, int, labels, list, map, obj, oneOf, opt, str, uint } from "@/src/model/json.ts";
 import {

@@ -1,6 +1,6 @@
 /**
- * Creates one file or folder of a restored project (an "item"), with its former owner and mode. It
- * replaces nothing, and writes through no link.
+ * Creates one item of a restored project, with its former owner and mode. It replaces nothing, and
+ * writes through no link.
  */
 import { addEntry } from "@/src/adapters/host/deliver_files.ts";
 import { giveTurn } from "@/src/base/abortable.ts";

@@ -1,8 +1,4 @@
-/**
- * Finds out which of a project's files a restore must write on this node. The manager's "order"
- * lists all files and folders of the project as "items". An item's `role` says what it is, such as
- * a compose file or the file of a secret.
- */
+/** Finds out which of a project's files a restore must write on this node. */
 import { DEFAULT_FILES } from "@/src/core/stack/load/file_names.ts";
 import { MIB } from "@/src/model/project_files/packed_files.ts";
 import { isDataName, isInside } from "@/src/model/data/task_data.ts";

@@ -1,6 +1,6 @@
 /**
  * Reads the list of a restic snapshot's files once, and keeps it in memory, because the plan of a
- * restore goes through it several times. A "part" is one volume or folder in the snapshot.
+ * restore goes through it several times.
  */
 import { deflateSync, inflateSync } from "node:zlib";
 import { FleetError } from "@/src/base/errors.ts";

@@ -1,6 +1,5 @@
 /**
- * Offers restic's snapshots as the new data of a restore. A path in this source has the form
- * `/SNAPSHOT/PATH`, and a "name" is a volume's name or a folder's path.
+ * Offers restic's snapshots as the new data of a restore, under paths of the form `/SNAPSHOT/PATH`.
  * restic reads without a lock, so the locks of a lost node cannot prevent a restore.
  */
 import { isSetIdForbidden, SET_ID_FORBIDDEN } from "@/src/adapters/host/set_id_bits.ts";

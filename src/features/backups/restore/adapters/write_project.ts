@@ -1,7 +1,7 @@
 /**
- * Writes the missing files of a project's folder on this node, during a restore or a recovery. The
- * manager sends an "order", which lists files and whole folders as "items". An item that must not
- * go to its old path goes to a "spare" folder of fleet, from which a person can copy it.
+ * Writes the missing files of a project's folder on this node, during a restore or a recovery. An
+ * item that must not go to its old path goes to a "spare" folder of fleet, from which a person can
+ * copy it.
  */
 import { dirname } from "node:path";
 import { FleetError } from "@/src/base/errors.ts";

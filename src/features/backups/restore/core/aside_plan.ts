@@ -1,8 +1,4 @@
-/**
- * Plans the restore of "set-aside data": the old files that a node has kept when it replaced them.
- * For example, a restore of `shop_db` keeps the replaced files as `shop_db@TIME`. Restoring those
- * undoes it, and also brings back the uploads that were set aside with the database.
- */
+/** Plans the restore of set-aside data, together with the data that was set aside with it. */
 import type { View } from "@/src/model/view.ts";
 import { savedTogether } from "@/src/core/data/failover/companions.ts";
 import { liesIn } from "@/src/core/data/location/real_paths.ts";

@@ -1,12 +1,6 @@
 /**
- * Finds out which data a person means who restores a volume or folder by name.
- *
- * The name can stand for several "datasets": each replica, and each node of a global service, can
- * have its own data under it. A dataset is "lost" if the store has no record of it (`place`), if
- * its node is not ready, or if that node has lost data of its tasks.
- *
- * For example, `db.1` has `shop_db` on node1 and `db.2` has it on node2, which is down. Then
- * `fleet volume restore shop_db` means the dataset of `db.2`.
+ * Finds out which dataset a person means who restores a volume or folder by name. A dataset is
+ * "lost" if it has no place, if its node is not ready, or if that node has lost data of its tasks.
  */
 import type { View } from "@/src/model/view.ts";
 import { isSetAside, type Snapshot } from "../../records/model/snapshot.ts";

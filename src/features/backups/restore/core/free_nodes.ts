@@ -1,8 +1,4 @@
-/**
- * Lists the nodes that can take restored data which has no node yet, best first. A "group" is the
- * volumes and folders that must be restored on one node, and its "slots" are the replicas that use
- * them, such as `db.2`.
- */
+/** Lists the nodes that can take restored data which has no node yet, best first. */
 import type { FleetError } from "@/src/base/errors.ts";
 import { isBelowFloor } from "@/src/model/cluster/floor.ts";
 import type { Node } from "@/src/model/nodes/node.ts";

@@ -1,11 +1,4 @@
-/**
- * The refusals and warnings of `fleet volume restore` about partial backups. A backup is partial if
- * it could not save some volumes or folders; its snapshots name those in `Missing`.
- *
- * A "group" is the data that one job restores, with its snapshots. `ranked` is always the list of
- * all snapshots, with the preferred ones first. It has one entry for each volume of a snapshot,
- * and the entry's `With` names the snapshot's other volumes.
- */
+/** The refusals and warnings of `fleet volume restore` about partial backups. */
 import { shellWord } from "@/src/base/shell_words.ts";
 import { timeMs } from "@/src/model/meta.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";

@@ -1,7 +1,6 @@
 /**
- * Turns a stack's stored deployment (`version`), with its secrets and configs, back into the files
- * of its project, so that a restore can write the missing ones. An "item" is one such file or
- * folder. Its `role` is `named` for a plain file that the compose file names, like a config.
+ * Turns a stack's version, with its secrets and configs, back into the files of its project, so
+ * that a restore can write the missing ones.
  */
 import { nameOf } from "@/src/core/stack/naming.ts";
 import type { PathAccess } from "@/src/features/stacks/records/model/stack.ts";

@@ -1,8 +1,4 @@
-/**
- * Makes the sources of a restored project's bind mounts, such as `./nginx.conf`, from a backup. A
- * deployment lists each source in `Folder.Paths`, and keeps a copy of its content in secrets. An
- * "item" is one file or folder that the restore can write.
- */
+/** Makes the sources of a restored project's bind mounts, such as `./nginx.conf`, from a backup. */
 import { stackService } from "@/src/model/stacks/compose_labels.ts";
 import { packedMounts } from "@/src/model/project_files/packed_files.ts";
 import { cleanPath } from "@/src/model/data/task_data.ts";

@@ -1,10 +1,6 @@
 /**
- * Makes the `.env` of a restored project, and the command that deploys the project again as the
- * same stack. If possible, `.env` gets all that the deployment needs: the variables, the project's
- * name and its compose files. What `.env` cannot take goes into the command.
- *
- * The stored deployment (`version`) always has the variables that it has used. If it also has the
- * whole `.env`, that file comes back as it was. Otherwise a new one is written.
+ * Makes the `.env` of a restored project, and the command that deploys it again as the same stack.
+ * A stored `.env` comes back as it was, and what `.env` cannot take goes into the command.
  */
 import { shellWord } from "@/src/base/shell_words.ts";
 import { parseDotEnv, quoted } from "@/src/core/stack/variables/env_file.ts";

@@ -1,7 +1,6 @@
 /**
- * Makes the text files of a restored project from its stored deployment (`version`): the compose
- * files, `.env`, and the other files that the compose file names. `Folder` describes the folder
- * from which the deployment has read them.
+ * Makes the text files of a restored project from its version: the compose files, `.env`, and the
+ * other files that the compose file names.
  */
 import { withRelativeSources } from "@/src/core/stack/project_files/relative_sources.ts";
 import { rulesOf } from "@/src/core/stack/rules.ts";

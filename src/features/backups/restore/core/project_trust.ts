@@ -1,8 +1,7 @@
 /**
  * Decides whether a restore may write a project's files back to their old paths. A client has named
- * those paths and contents, and the node writes them as root. So they must come from people who may
- * write to the hosts anyway. A "version" is one stored deployment of the stack. From fleet 0.5.0
- * on, it records that trust in `Folder.Origin`.
+ * those paths and contents, and the node writes them as root, so they must come from people who may
+ * write to the hosts anyway. From 0.5.0 on, `Folder.Origin` records that trust.
  */
 import { managerBelow } from "@/src/model/levels.ts";
 import type { View } from "@/src/model/view.ts";

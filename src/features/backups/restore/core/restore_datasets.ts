@@ -1,10 +1,4 @@
-/**
- * Lists the "datasets" that a restore of one volume or folder can replace. A dataset is the data
- * that some replicas (`slots`, such as `db.2`) have under that name on one node.
- *
- * Most datasets come from the store's records (`place`). Others are known only from a snapshot, as
- * in a new cluster.
- */
+/** Lists the datasets that a restore of one volume or folder can replace. */
 import { nodeName } from "@/src/model/nodes/node.ts";
 import { servicesMounting } from "@/src/model/relations.ts";
 import type { View } from "@/src/model/view.ts";

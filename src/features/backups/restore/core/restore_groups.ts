@@ -1,9 +1,6 @@
 /**
  * Decides which data is restored together. A database can be spread over several volumes, so they
  * must come back in one job, on one node.
- *
- * A "source" is a snapshot with the data that it replaces (`dataset`): one volume or folder, as
- * some replicas (`slots`, such as `db.2`) use it on one node.
  */
 import { shareSlot } from "@/src/features/volumes/inventory/core/data_owners.ts";
 import type { Source } from "./restore_sources.ts";

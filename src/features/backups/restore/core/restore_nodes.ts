@@ -1,9 +1,6 @@
 /**
  * Decides on which node restored data goes. Data returns to its present node if that is ready, and
  * otherwise goes to a node that can run its tasks.
- *
- * A "group" is the volumes and folders that must be on one node, each as a `dataset` with its
- * `snapshot`. Its "slots" are the replicas that use them, such as `db.2`.
  */
 import { FleetError } from "@/src/base/errors.ts";
 import { shellWord } from "@/src/base/shell_words.ts";

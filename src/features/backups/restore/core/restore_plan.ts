@@ -1,9 +1,6 @@
 /**
  * Turns a request of `fleet volume restore` into jobs: which data, from which snapshot, on which
- * node. A recovery plans its restores here too. Planning changes nothing.
- *
- * A "source" is the data of one volume or folder on one node, with the snapshot that replaces it. A
- * "group" is the sources of one job.
+ * node. A recovery plans its restores here too.
  */
 import { FleetError } from "@/src/base/errors.ts";
 import { isBelowFloor, upgradeRefusal } from "@/src/model/cluster/floor.ts";

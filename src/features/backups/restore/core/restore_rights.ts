@@ -1,8 +1,4 @@
-/**
- * Checks whether a person who is no administrator may restore a volume or folder of a stack. A
- * "place" is the record of that data on one node. It names the replicas that have used the data,
- * and the project for which Docker Compose has made it.
- */
+/** Checks whether a person who is no administrator may restore a volume or folder of a stack. */
 import { refusal } from "@/src/core/access/changes.ts";
 import { deployersReachHosts } from "@/src/core/access/host_access.ts";
 import { STACKS_FOLDER } from "@/src/model/containers/bind_settings.ts";

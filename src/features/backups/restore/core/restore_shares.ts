@@ -1,7 +1,4 @@
-/**
- * Builds the requests that a restore sends to the nodes. A "part" is one volume or folder on one
- * node, and a "share" is the request for all parts of one node.
- */
+/** Builds the requests that a restore sends to the nodes. */
 import type { View } from "@/src/model/view.ts";
 import { type NodeShare, nodeShares } from "@/src/features/volumes/replace/model/replacement.ts";
 import type { StackJob } from "../../records/model/stack_backup.ts";

@@ -1,10 +1,4 @@
-/**
- * Decides which data a restore of one volume or folder replaces, and from which snapshot.
- *
- * One name can stand for several "datasets": each replica, such as `db.2`, and each node of a
- * global service can have its own data under that name. The result pairs each dataset to restore
- * with a snapshot, or has an error for it.
- */
+/** Decides which datasets a restore of one volume or folder replaces, and from which snapshot. */
 import { FleetError } from "@/src/base/errors.ts";
 import { shellWord } from "@/src/base/shell_words.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";

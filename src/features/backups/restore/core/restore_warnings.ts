@@ -1,9 +1,4 @@
-/**
- * The warnings that `fleet volume restore` prints before it asks for consent. A "group" is the work
- * of one job: several datasets (the data of a volume or folder on one node), each with the snapshot
- * that replaces it. A dataset's `slots` are the replicas that use it, such as `db.2`. A snapshot
- * with an empty id stands for old data that a node has set aside when it replaced it.
- */
+/** The warnings that `fleet volume restore` prints before it asks for consent. */
 import { shellWord } from "@/src/base/shell_words.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";

@@ -1,9 +1,6 @@
 /**
  * Tells whose data a snapshot has, so that no replica gets another's snapshot by accident.
- *
- * A "dataset" is the data that some replicas (`slots`, such as `db.2`) have under one name, on the
- * node named `host`. A snapshot names its slots too. Those of older versions of fleet name only
- * their node.
+ * Snapshots of older versions of fleet name only their node, and not their slots.
  */
 import { kinship } from "@/src/model/data/volume_backup.ts";
 import type { Snapshot } from "../../records/model/snapshot.ts";

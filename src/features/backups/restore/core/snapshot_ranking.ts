@@ -1,7 +1,7 @@
 /**
  * Orders snapshots by preference, for a restore that names none. It also keeps the restore of
  * everything from mixing several backups of one stack: a database of Tuesday must not come back
- * with uploads of Monday. A snapshot's `Moment` is the id of the stack's backup that it is part of.
+ * with uploads of Monday.
  */
 import { timeMs } from "@/src/model/meta.ts";
 import { kinship } from "@/src/model/data/volume_backup.ts";

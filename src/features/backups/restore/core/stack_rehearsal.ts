@@ -1,7 +1,6 @@
 /**
- * Rehearses `fleet stack restore`: it makes the restore's writes, with the person's rights, in a
- * transaction that is thrown away. So every refusal comes before anything is stopped or replaced.
- * The "record" describes the backup: its services, and its "parts" (each volume on each node).
+ * Rehearses `fleet stack restore` with the person's rights, so that every refusal comes before
+ * anything is stopped or replaced.
  */
 import { authorised } from "@/src/core/access/changes.ts";
 import { FleetError } from "@/src/base/errors.ts";

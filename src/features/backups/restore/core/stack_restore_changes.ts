@@ -1,8 +1,4 @@
-/**
- * Says what `fleet stack restore` will do to a stack's services, secrets and configs. The sentences
- * are a part of the plan that the person reads before consenting. `saved` is always what the stack
- * ran at the backup, and its `Past` lists the tasks that had ended by then.
- */
+/** Says what `fleet stack restore` will do to a stack's services, secrets and configs. */
 import { PACKED_LABEL } from "@/src/model/project_files/packed_files.ts";
 import { hadEnded } from "@/src/model/tasks/past_task.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";

@@ -1,10 +1,6 @@
 /**
  * Plans `fleet stack restore`: it decides on which nodes the backup's data goes, and collects the
  * lines and warnings that the person reads before consenting.
- *
- * The "record" describes the backup. It has the services, and one "part" for each volume or folder
- * on each node. A "group" is the parts that must be restored on one node. A "place" is the store's
- * entry for the data that a node has now, and a slot is a replica such as `db.2`.
  */
 import { placeOfSlot } from "@/src/core/data/location/places.ts";
 import { nameOfNode, nameOfPlace } from "@/src/core/data/waits/phrases.ts";

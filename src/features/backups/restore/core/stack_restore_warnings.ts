@@ -1,11 +1,6 @@
 /**
  * The warnings about data in the plan of `fleet stack restore`: data that the restore leaves as it
  * is, and data of others that it changes too.
- *
- * `now` is the cluster as it is, and `after` is the cluster with the backup's services. A "part" is
- * one volume or folder on one node, and the "record" lists the parts that the backup has. A
- * "dataset" is such data as it exists now: its `slots` are the replicas that use it, and its
- * `place` is the store's entry for it, in which `GoneAt` marks data that the node has lost.
  */
 import { shellWord } from "@/src/base/shell_words.ts";
 import { whyRuledOut } from "@/src/core/data/location/ruled_out.ts";

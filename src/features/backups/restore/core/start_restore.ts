@@ -1,7 +1,6 @@
 /**
- * Starts the restore of one or more volumes and folders (its "parts") on one node, by storing the
- * job in their records; the leader then carries it out. A part's `Slots` are the replicas, such as
- * `shop_db.1`, that will use the restored data.
+ * Starts the restore of one or more parts on one node, by storing the job in their records; the
+ * leader then carries it out.
  */
 import { FleetError } from "@/src/base/errors.ts";
 import type { View } from "@/src/model/view.ts";

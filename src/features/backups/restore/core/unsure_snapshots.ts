@@ -1,7 +1,4 @@
-/**
- * Decides whether a restore may use the newest snapshots without asking. A "group" is the volumes
- * and folders of one restore job, each with its snapshot.
- */
+/** Decides whether a restore may use the newest snapshots without asking. */
 import { kinship } from "@/src/model/data/volume_backup.ts";
 import type { Snapshot } from "../../records/model/snapshot.ts";
 import { choiceText, unusual } from "../../records/model/losses.ts";

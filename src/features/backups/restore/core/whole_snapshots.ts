@@ -1,9 +1,6 @@
 /**
  * Extends a restore to the other volumes in its snapshots, so that all data of a task is of one
  * moment afterwards.
- *
- * A "source" is a snapshot with the "dataset" that it replaces: one volume or folder, as some
- * replicas (`slots`, such as `db.2`) use it on one node. `place` is the store's record of it.
  */
 import type { View } from "@/src/model/view.ts";
 import { isReplica } from "@/src/model/data/volume_backup.ts";

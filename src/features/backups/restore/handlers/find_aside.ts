@@ -1,7 +1,4 @@
-/**
- * Finds the node that has some "set-aside data", and plans its restore. Such data is the old files
- * that a node has kept when it replaced them. People name it as `NAME@TIME`.
- */
+/** Finds the node that has the set-aside data `NAME@TIME`, and plans its restore. */
 import { nodeLink } from "@/src/api/node_answer.ts";
 import { FleetError, kindOf } from "@/src/base/errors.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";

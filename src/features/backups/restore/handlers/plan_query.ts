@@ -1,6 +1,6 @@
 /**
- * Turns the names that a person has given to `fleet volume restore` into a plan. A name stands for
- * the snapshots of a volume or folder, or as `NAME@TIME` for old files that a node has set aside.
+ * Turns the names that a person has given to `fleet volume restore` into a plan. `NAME@TIME` stands
+ * for set-aside data.
  */
 import { FleetError } from "@/src/base/errors.ts";
 import { planRestores, type RestorePlan } from "../core/restore_plan.ts";

@@ -1,8 +1,6 @@
 /**
  * Handles a request to restore a whole stack. It chooses the backup, reads that backup's record
- * from the repository, and rehearses the restore without storing anything. The result is either
- * shown, for a dry run, or started as a job. The "record" is the encrypted description of the
- * stack that was saved with its data.
+ * from the repository, and rehearses the restore without storing anything.
  */
 import type { Backend } from "@/src/api/backend.ts";
 import { FleetError } from "@/src/base/errors.ts";

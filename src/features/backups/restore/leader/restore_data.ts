@@ -1,9 +1,7 @@
 /**
- * The leader's steps of a restore, for volumes and for stacks. The nodes fetch the data while tasks
- * run, the tasks stop, the nodes fetch the rest, and then they swap the old files for the new ones.
- *
- * Before the swap, the job stores `Replacing`. Until then it can fail or be cancelled. Afterwards
- * it ends only when all data is in place, or when all nodes confirm that they have changed nothing.
+ * The leader's steps of a restore, for volumes and for stacks. It can fail or be cancelled until
+ * the job stores `Replacing`. Afterwards it ends only when all data is in place, or when all nodes
+ * confirm that they have changed nothing.
  */
 import { sleep } from "@/src/base/clock.ts";
 import { FleetError, messageOf } from "@/src/base/errors.ts";

@@ -1,8 +1,7 @@
 /**
- * Runs the job of `fleet stack restore` on the leader. `restore_data.ts` replaces the data, while
- * the stack's services are stopped. Then they are removed, and those of the backup are created. So
- * no task meets data of another version, and no update can roll back to one. The backup's "record"
- * is a snapshot with the services, secrets and version that ran.
+ * Runs the job of `fleet stack restore` on the leader. The stack's services are stopped for the
+ * replacement, and then removed before those of the backup are created. So no task meets data of
+ * another version, and no update can roll back to one.
  */
 import { isBelowFloor } from "@/src/model/cluster/floor.ts";
 import { clusterImage } from "@/src/model/images/cluster_image.ts";

@@ -1,7 +1,7 @@
 /**
  * The last step of `fleet stack restore`, after the data is in place. It brings back the `state`
  * that the backup has saved: the project's files, the networks, secrets and configs, and then the
- * services. The stack's history gets a new version.
+ * services.
  */
 import { managerBelowFloor } from "@/src/model/cluster/floor.ts";
 import { guessedPast } from "@/src/core/orchestrator/guessed_past.ts";

@@ -1,7 +1,6 @@
 /**
- * Runs the job of `fleet volume restore` on the leader. The job restores the volumes and folders of
- * one task on one node, from a snapshot or from old data that the node has set aside. The steps are
- * in `restore_data.ts`; this file connects them to the job's record, which each volume has.
+ * Runs the job of `fleet volume restore` on the leader. It connects the steps in `restore_data.ts`
+ * to the job's record, which each volume has.
  */
 import type { VolumeJob } from "@/src/model/data/volume_backup.ts";
 import type { JobRun } from "../../jobs/job_run.leader.ts";

@@ -1,7 +1,6 @@
 /**
  * The steps on this node that all snapshots of one backup have in common: reading data that tasks
- * use, and running restic. A backup takes preliminary snapshots while the tasks run, and then a
- * final snapshot while their containers are frozen or stopped.
+ * use, and running restic.
  */
 import { advanced } from "@/src/adapters/host/progress.ts";
 import type { Faults } from "@/src/base/faults.ts";

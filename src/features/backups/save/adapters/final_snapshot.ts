@@ -1,11 +1,7 @@
 /**
- * Takes the final snapshot of a backup on this node, while nothing writes to the data. There are
- * three ways:
- *
- * - The tasks have stopped. restic reads all files.
- * - The containers run, and fleet knows which paths have changed since a preliminary snapshot (a
- *   "pass"). fleet freezes the containers, and copies only those paths (a "patch").
- * - The containers run, and the changes are unknown. restic reads all files during the freeze.
+ * Takes the final snapshot of a backup on this node, while nothing writes to the data. It is a
+ * patch of the live snapshot if the containers run and their changes are known. Otherwise restic
+ * reads all files, during the freeze or the stop.
  */
 import { boundAdvanced, measured } from "@/src/adapters/host/progress.ts";
 import { FleetError, kindOf, messageOf } from "@/src/base/errors.ts";

@@ -1,7 +1,6 @@
 /**
- * The state that the preliminary snapshots of a backup ("live passes", taken while tasks run) leave
- * for its final snapshot. Above all, that is a watch that records the changed paths. With it, the
- * final snapshot can be a "patch", which reads only those paths.
+ * The state that the live passes of a backup leave for its final snapshot. Above all, that is a
+ * watch of the changed paths, with which the final snapshot can be a patch.
  */
 import { dirname, resolve } from "node:path";
 import { maybeJson } from "@/src/base/parse_json.ts";

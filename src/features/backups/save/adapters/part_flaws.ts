@@ -1,6 +1,6 @@
 /**
- * Finds the volumes and folders ("parts") of this node that a backup cannot save. The leader asks
- * before each attempt, so that one broken disk does not cost an app its whole backup.
+ * Finds the parts of this node that a backup cannot save. The leader asks before each attempt, so
+ * that one broken disk does not cost an app its whole backup.
  */
 import { abortable } from "@/src/base/abortable.ts";
 import { kindOf, messageOf } from "@/src/base/errors.ts";

@@ -1,14 +1,10 @@
 /**
- * Makes a backup's final snapshot by patching the live snapshot, which was taken while the tasks
- * ran, with the changes that a watch has recorded since. restic itself can make a snapshot only by
- * a walk over all files, which takes too long while the app's containers are frozen. A "tree" is
- * restic's listing of a folder, and a "blob" is a chunk of a file.
+ * Makes a backup's final snapshot by patching the live snapshot, because restic's own walk over all
+ * files takes too long for a freeze. The result has the same trees as such a walk.
  *
  * 1. In the freeze, restic saves the changed paths into a scratch repository on this node.
  * 2. After the thaw, their entries replace those of the live snapshot's trees.
  * 3. `restic copy` checks these trees, and writes the snapshot to the real repository.
- *
- * The result has the same trees as a snapshot of all files during the freeze.
  */
 import { disk } from "@/src/adapters/health/machine.ts";
 import { isOlder } from "@/src/base/versions.ts";

@@ -1,8 +1,4 @@
-/**
- * Reads and changes the trees of the "live snapshot", which a backup has taken while the tasks ran.
- * In restic's words, a "tree" lists a folder, a "node" is one entry of it, and a "blob" is a chunk
- * of a file.
- */
+/** Reads and changes the trees of a live snapshot. restic calls an entry of a tree a "node". */
 import { basename } from "node:path";
 import { type BytePath, foldersAbove } from "@/src/features/volumes/disks/adapters/byte_paths.ts";
 import { fieldsOf, type Tree, withSubtree } from "../../repository/adapters/restic_format.ts";

@@ -1,7 +1,7 @@
 /**
- * A gate is a named pipe that makes restic wait until the containers are frozen. restic gets it as
- * its `--exclude-file`, which it reads after it has opened the repository, and before it reads any
- * data. So the slow opening of the repository is no part of the freeze.
+ * A "gate" is a named pipe that makes restic wait until the containers are frozen. restic reads it
+ * as its `--exclude-file` after it has opened the repository, so that slow step is no part of the
+ * freeze.
  */
 import { FleetError } from "@/src/base/errors.ts";
 

@@ -1,7 +1,6 @@
 /**
- * Makes the restic snapshots of this node's data, in two steps that the leader requests one after
- * the other. `readAhead` takes preliminary snapshots while tasks use the data. `save` then takes
- * the final snapshot, and has only the latest changes left to read while the app is paused.
+ * Makes the snapshots of this node's data in two steps: `readAhead` takes live snapshots, and
+ * `save` takes the final one, with only the latest changes left to read.
  */
 import type { Faults } from "@/src/base/faults.ts";
 import type { NodeVolumes } from "@/src/features/volumes/node_volumes/node_volumes.adapters.ts";

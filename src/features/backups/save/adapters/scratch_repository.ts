@@ -1,7 +1,7 @@
 /**
- * A temporary restic repository on this node, in which `patch_snapshot.ts` assembles a snapshot.
- * It has the master key of the real repository, so it can use the packs (files of encrypted blobs)
- * from restic's cache, which hold the trees (folder listings). Its password is only in memory.
+ * A temporary restic repository on this node, in which `patch_snapshot.ts` assembles a snapshot. It
+ * has the master key of the real repository, so it can use the packs from restic's cache, which
+ * hold the trees. Its password is only in memory.
  */
 import { Buffer } from "node:buffer";
 import { randomBytes, scryptSync } from "node:crypto";

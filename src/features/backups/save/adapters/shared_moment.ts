@@ -1,7 +1,6 @@
 /**
- * A node's side of reading data at the same instant as other nodes (a "moment"). The node reports
- * to the leader when it is `ready` to freeze its containers, and when they are `frozen`. After each
- * report, it waits until the leader reports that all nodes have come as far.
+ * A node's side of reading data at the same moment as other nodes. It reports `ready` and then
+ * `frozen`, and after each report waits until all nodes have come as far.
  */
 
 /** How long a node waits for the others at one step. A freeze has its own, shorter limit. */

@@ -1,7 +1,6 @@
 /**
- * The problems that `fleet doctor` and the dashboard show for backups that have succeeded. There
- * are three: data is gone since an earlier backup, the backup has paused its app for long, or some
- * of the app's data is in no backup ("uncovered").
+ * The problems of backups that have succeeded: data is gone since an earlier backup, the app was
+ * paused for long, or some data is uncovered.
  */
 import { shellWord } from "@/src/base/shell_words.ts";
 import { goodBackup } from "@/src/core/data/jobs/backup_state.ts";

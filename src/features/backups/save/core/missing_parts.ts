@@ -1,8 +1,4 @@
-/**
- * Decides which parts a backup goes on without. A part is one volume or folder on one node. It is
- * unsound if it cannot be saved, for example because its node is down. The backup then saves the
- * sound parts, lists the others as missing, and is called partial.
- */
+/** Decides which unsound parts a backup goes on without. */
 import { factsOf, FleetError } from "@/src/base/errors.ts";
 import { printableSentence } from "@/src/base/printable.ts";
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";

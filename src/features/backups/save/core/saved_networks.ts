@@ -1,7 +1,6 @@
 /**
- * The networks of a stack in its backup. Besides its own, these are the owner's networks that it
- * uses: a shared network, or the "stand-in" for a local network of one engine. With them, a recovery
- * on a new machine needs no `docker network create`.
+ * The networks of a stack in its backup: its own, and the shared networks and stand-ins that it
+ * uses. With them, a recovery on a new machine needs no `docker network create`.
  */
 import type { Transaction } from "@/src/core/store/transaction.ts";
 import type { NetworkSpec } from "@/src/model/networks/network.ts";

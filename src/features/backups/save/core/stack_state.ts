@@ -1,7 +1,6 @@
 /**
- * Captures a stack's "state" for a backup. The state is everything but the data: services,
- * networks, "files" (secrets and configs), and the "version", which is the stored deployment.
- * `state_writes.ts` brings it back.
+ * Captures a stack's "state" for a backup: everything but the data. `state_writes.ts` brings it
+ * back.
  */
 import { pastOf } from "@/src/core/orchestrator/past.ts";
 import { SUPERSEDED_LABEL } from "@/src/model/files/file_versions.ts";

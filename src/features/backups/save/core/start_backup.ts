@@ -1,10 +1,6 @@
 /**
  * Starts the backup of a volume, by storing the job in its record; the leader then carries it out.
- * The job also covers all volumes and folders that must be saved at the same moment. Each of them
- * is a "part" of the backup.
- *
- * Example: a task mounts `shop_db` and `shop_files`. A backup of `shop_db` stores the same job in
- * both records, so that the database and its files match after a restore.
+ * The job also covers all volumes and folders that must be saved at the same moment.
  */
 import { factsOf, messageOf } from "@/src/base/errors.ts";
 import { timeMs } from "@/src/model/meta.ts";

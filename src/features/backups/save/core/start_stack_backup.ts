@@ -1,8 +1,7 @@
 /**
- * Starts the backups of whole stacks. Starting only checks the request, stores the job
- * in the stack's record, and reserves its volumes; the leader then carries the job out. A "part" of
- * a job is one volume or folder on one node. A part is "sound" if nothing in the store speaks
- * against its backup, and a "partial" backup leaves the other parts out.
+ * Starts the backups of whole stacks. Starting only checks the request, stores the job in the
+ * stack's record, and reserves its volumes; the leader then carries the job out. A "part" of a job
+ * is one volume or folder on one node.
  */
 import { FleetError, messageOf } from "@/src/base/errors.ts";
 import type { Asker, ControlContext } from "@/src/core/control/context.ts";

@@ -1,7 +1,4 @@
-/**
- * Finds the data that a finished backup lacks, for the job's result. Data is "uncovered" if the
- * backup has not tried to save it, and "lost" if an earlier backup had it but it is gone now.
- */
+/** Finds the data that a finished backup lacks, for the job's result. */
 import { callNode } from "@/src/model/calls/call_node.ts";
 import type { Uncovered } from "@/src/model/data/uncovered.ts";
 import type { BackupGaps } from "@/src/model/data/volume_backup.ts";

@@ -1,6 +1,6 @@
 /**
  * Has all nodes of a backup take their final snapshots at one moment, while nothing writes to the
- * data. A part is one volume or folder on one node.
+ * data.
  */
 import { callNode } from "@/src/model/calls/call_node.ts";
 import { timeText } from "@/src/model/meta.ts";

@@ -1,7 +1,6 @@
 /**
- * Starts a scheduled backup early, once a part that the last backup lacks can be saved again.
- * A part is one volume or folder on one node, and a backup that lacks a part is called partial.
- * A plain retry would pause the app and add another partial backup every hour.
+ * Starts a scheduled backup early, once a part that the last backup lacks can be saved again. A
+ * plain retry would pause the app and add another partial backup every hour.
  */
 import { timeMs } from "@/src/model/meta.ts";
 import type { View } from "@/src/model/view.ts";

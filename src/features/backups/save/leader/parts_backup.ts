@@ -1,6 +1,6 @@
 /**
  * Describes a running backup in one way for volumes and stacks, and divides it among the nodes.
- * A part is one volume or folder on one node. Each node saves all of its parts in one snapshot.
+ * Each node saves all of its parts in one snapshot.
  */
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
 import type { Uncovered } from "@/src/model/data/uncovered.ts";

@@ -1,8 +1,6 @@
 /**
  * The leader's steps for every backup, of a volume or of a whole stack: take the snapshots, run the
  * containers' closing commands, remove old snapshots, and describe the result.
- * A part is one volume or folder on one node. A part that cannot be saved is called unsound, and
- * the backup goes on without it.
  */
 import { clusterOf } from "@/src/model/view.ts";
 import { knowsDisks, onRepositoryDisk } from "../../repository/same_disk.calls.ts";

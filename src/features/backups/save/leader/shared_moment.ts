@@ -1,12 +1,7 @@
 /**
- * Lets several nodes read their data as of one instant, as a stack's backup needs. This is the
- * leader's side. Each node reports two steps, and waits until all nodes have reached the step:
- *
- * 1. `ready`: the node has finished its slow preparations. It freezes its containers next.
- * 2. `frozen`: the node reads its data now, and thaws its containers only after this step.
- *
- * So all containers are frozen when the last node reports `frozen`, and each node reads the data of
- * that instant. The caller decides what the nodes do with the data.
+ * The leader's side of reading several nodes' data at one moment. Each node waits for all others at
+ * two steps: `ready` before it freezes its containers, and `frozen` before it thaws them. So all
+ * containers are frozen when the last node reports `frozen`.
  */
 import { FleetError } from "@/src/base/errors.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";

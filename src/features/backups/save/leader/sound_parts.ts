@@ -1,7 +1,4 @@
-/**
- * Lets a backup go on without its "unsound" parts, which cannot be saved, and decides whose tasks
- * it may still stop. A part is one volume or folder on one node.
- */
+/** Lets a backup go on without its unsound parts, and decides whose tasks it may still stop. */
 import type { MissingPart } from "@/src/model/data/volume_backup.ts";
 import { hasToStop } from "../core/service_labels.ts";
 import { allowsPartialBackups, sharesTask, sortParts } from "../core/missing_parts.ts";

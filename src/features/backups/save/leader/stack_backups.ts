@@ -1,7 +1,6 @@
 /**
  * Runs the backup job of a whole stack: one snapshot on each node, all of one moment, and then a
- * record that joins them. A part is one volume or folder on one node. This file reads and writes
- * the job's state; `save_data.ts` makes the backup.
+ * record that joins them.
  */
 import { FleetError } from "@/src/base/errors.ts";
 import { timeMs } from "@/src/model/meta.ts";

@@ -1,6 +1,6 @@
 /**
  * Takes a backup's final snapshots if some tasks must stop for them, and lets those tasks start
- * again. A part is one volume or folder on one node; `backup.stopped` has the parts of such tasks.
+ * again.
  */
 import { sleep } from "@/src/base/clock.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";

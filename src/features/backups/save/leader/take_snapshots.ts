@@ -1,7 +1,6 @@
 /**
- * One attempt to get a backup's snapshots, one from each node. First the nodes take preliminary
- * snapshots while the tasks run. Then they take the final snapshots at one moment, while the
- * containers are frozen or the tasks are stopped.
+ * One attempt to get a backup's snapshots, one from each node: first the live snapshots, and then
+ * the final ones at one moment.
  */
 import type { ArgsOf } from "@/src/model/calls/node_call.ts";
 import { BACKUP_CALLS } from "../../repository/model/backup_calls.ts";

@@ -1,7 +1,4 @@
-/**
- * Finds the parts of a backup that cannot be saved, so that the backup can go on without them.
- * A part is one volume or folder on one node. It is unsound if, for example, its disk is gone.
- */
+/** Finds the parts of a backup that cannot be saved, so that the backup can go on without them. */
 import { factsOf, messageOf } from "@/src/base/errors.ts";
 import { decodeFromNode } from "@/src/model/calls/from_agent.ts";
 import { list } from "@/src/model/json.ts";

@@ -1,7 +1,6 @@
 /**
- * Runs the backup job of a volume or folder. The job saves the data of one task on one node, as one
- * snapshot, so it can have several parts (volumes or folders). This file reads and writes the job's
- * record; `save_data.ts` makes the backup.
+ * Runs the backup job of a volume or folder, which saves the data of one task on one node. This
+ * file reads and writes the job's record; `save_data.ts` makes the backup.
  */
 import type { VolumeJob } from "@/src/model/data/volume_backup.ts";
 import { hasToStop } from "../core/service_labels.ts";

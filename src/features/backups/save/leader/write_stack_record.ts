@@ -1,7 +1,6 @@
 /**
- * Writes the record of a stack's backup into the repository, as the last step of that backup. The
- * record names the snapshot of each part (a volume or folder on one node), and has the stack's
- * services, secrets and configs. Snapshots without a record are never listed as a backup.
+ * Writes the record of a stack's backup into the repository, as its last step. Snapshots without a
+ * record are never listed as a backup.
  */
 import { FleetError } from "@/src/base/errors.ts";
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";

@@ -1,7 +1,4 @@
-/**
- * Checks and stores plans of backups. A "plan" is the schedule of a volume's or a stack's backups,
- * with the rules for how many old backups stay.
- */
+/** Checks and stores plans of backups. */
 import { FleetError } from "@/src/base/errors.ts";
 import { cronRule } from "@/src/model/services/cron_rule.ts";
 import { timeText } from "@/src/model/meta.ts";

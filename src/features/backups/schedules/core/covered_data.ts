@@ -1,7 +1,4 @@
-/**
- * Decides which data a backup saves, and why it lacks the rest. A part is one volume or folder on
- * one node; data that is in no part is "uncovered".
- */
+/** Decides which data a backup saves, and why it lacks the rest. */
 import { placeOn } from "@/src/core/data/location/places.ts";
 import { servicesMounting } from "@/src/model/relations.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";

@@ -1,7 +1,6 @@
 /**
  * Decides when the scheduled backups of single volumes are due. A volume can have separate data on
- * several nodes; a "round" then backs up these nodes one after the other. The schedules of whole
- * stacks are in `stack_schedules.ts`.
+ * several nodes; a "round" then backs up these nodes one after the other.
  */
 import { timeMs } from "@/src/model/meta.ts";
 import { clusterOf, type View } from "@/src/model/view.ts";

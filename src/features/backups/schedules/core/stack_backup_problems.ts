@@ -1,6 +1,6 @@
 /**
  * Reports the stacks whose backup has failed, lacks some data or is overdue, and the restores that
- * are stuck. `fleet doctor` and the dashboard show these problems, and the metrics count them.
+ * are stuck.
  */
 import { lateness, oldRepositoryWarning } from "@/src/core/data/jobs/backup_state.ts";
 import { nodesOf } from "@/src/core/problems/absent_nodes.ts";

@@ -1,6 +1,6 @@
 /**
- * Decides when the scheduled backups of whole stacks are due. A "plan" has the schedule and the
- * keep rules; a stack has its own plan, or follows the common plan for all stacks.
+ * Decides when the scheduled backups of whole stacks are due. A stack has its own plan, or follows
+ * the common plan for all stacks.
  */
 import { nextBackupMs } from "@/src/core/data/jobs/backup_state.ts";
 import { timeMs } from "@/src/model/meta.ts";

@@ -1,8 +1,4 @@
-/**
- * Gets an image into the cluster for each service of a project that has `build:`. It reuses an
- * existing image if the flags allow that, and otherwise runs `docker build`. It runs before a
- * deployment, on the machine that has the project's files.
- */
+/** Gets an image into the cluster for each service of a project that has `build:`. */
 import type { ApiService } from "@/src/client/api_types.ts";
 import { filtersText } from "@/src/client/query.ts";
 import { BuildLog } from "@/src/core/stack/build/build_log.ts";

@@ -1,7 +1,4 @@
-/**
- * Builds the images of a project's services, and stores them in the cluster's registry. A service's
- * key is its name in the compose file, and the builder is the Docker Engine that builds.
- */
+/** Builds the images of a project's services, and stores them in the cluster's registry. */
 import { mapValues } from "@/src/base/records.ts";
 import { buildOrder, contextService, withContexts } from "@/src/core/stack/build/build_order.ts";
 import type { Build } from "@/src/core/stack/stack_file.ts";

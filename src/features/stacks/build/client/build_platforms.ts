@@ -1,6 +1,4 @@
-/**
- * Decides for which platforms, such as `linux/arm64`, a service's image is built.
- */
+/** Decides for which platforms, such as `linux/arm64`, a service's image is built. */
 import { FleetError } from "@/src/base/errors.ts";
 import { usualArchitecture } from "@/src/model/nodes/architecture.ts";
 import { usesContainerd } from "@/src/model/images/image_store.ts";

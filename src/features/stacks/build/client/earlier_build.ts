@@ -1,8 +1,7 @@
 /**
- * Lets a build reuse the image that the cluster has under the same name. This matters for an engine
- * that did not build that image, or that has lost its build cache. Such an engine would otherwise
- * run each step again and produce a new image from unchanged sources. The service's tasks would
- * then be replaced.
+ * Lets a build reuse the image that the cluster has under the same name. An engine without that
+ * build cache would otherwise make a new image from unchanged sources, which would replace the
+ * service's tasks.
  */
 import { isOlder } from "@/src/base/versions.ts";
 import type { ApiClient } from "@/src/client/client.ts";

@@ -1,7 +1,6 @@
 /**
- * Finds a project's own build in the cluster's registry. Two projects can have the same `image:`,
- * and then store their builds under one tag. A project must not run the other one's build by
- * accident.
+ * Finds a project's own build in the cluster's registry. Two projects with the same `image:` store
+ * their builds under one tag, and must not run each other's.
  */
 import type { ApiClient } from "@/src/client/client.ts";
 import type { ListedImage } from "@/src/features/images/model/image.ts";

@@ -1,7 +1,4 @@
-/**
- * Finds the services whose images need no build, because the cluster or the builder has them. A
- * service's key is its name in the compose file, and the builder is the Docker Engine that builds.
- */
+/** Finds the services whose images need no build, because the cluster or the builder has them. */
 import { canReuseBuilds } from "./earlier_build.ts";
 import { chooseSource } from "./existing_image.ts";
 import { ownBuild } from "./own_build.ts";

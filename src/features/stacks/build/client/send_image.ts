@@ -1,7 +1,4 @@
-/**
- * Sends an image from an engine to the cluster's registry. The agent reads the engine's files if it
- * can, and otherwise the engine pushes the image.
- */
+/** Sends an image from an engine to the cluster's registry. */
 import { FleetError, kindOf, messageOf } from "@/src/base/errors.ts";
 import { resultOf } from "@/src/base/http/result_lines.ts";
 import { type LineLimit, readLines } from "@/src/base/lines.ts";

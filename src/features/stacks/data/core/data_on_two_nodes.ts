@@ -1,7 +1,6 @@
 /**
- * Refuses a deployment after which a service would need data that is on two nodes. For example, a
- * new `backup` service mounts the volume `db` on node1 and the volume `uploads` on node2. A task
- * runs on one node, so the service could not start. The refusal names the move that mends this.
+ * Refuses a deployment after which a service would need data that is on two nodes, and names the
+ * move that mends this.
  */
 import { matesTasks } from "@/src/core/data/location/node_tasks.ts";
 import { moveTargets } from "@/src/core/data/jobs/move_targets.ts";

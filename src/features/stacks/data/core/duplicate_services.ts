@@ -1,10 +1,7 @@
 /**
- * Refuses a deployment that would start a service a second time, under another name, on the same
- * data. This happens when a service or its project is renamed while the old service still runs. Two
- * copies of a database that write to the same files destroy them.
- *
- * For example, a person renames `db` to `postgres` in the compose file. `db` keeps running as an
- * orphan, and `postgres` would open the same volume. The refusal advises `--remove-orphans`.
+ * Refuses a deployment that would start a service a second time on the same data, as after a rename
+ * while the old service still runs. Two copies of a database that write to the same files destroy
+ * them.
  */
 import { shellWord } from "@/src/base/shell_words.ts";
 import { slotsWithDataOn } from "@/src/core/data/location/places.ts";

@@ -1,7 +1,6 @@
 /**
  * Finds the volumes and folders that a deployment's services have used, and that their nodes no
- * longer have. Such a deployment is refused until the person agrees to start without that data. A
- * "place" is the cluster's record that a node has a volume or folder.
+ * longer have. Such a deployment is refused until the person agrees to start without that data.
  */
 import { nameOfPlace } from "@/src/core/data/waits/phrases.ts";
 import { waitsForData } from "@/src/core/data/waits/reasons.ts";

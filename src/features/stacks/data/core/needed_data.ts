@@ -1,8 +1,6 @@
 /**
  * Lists the volumes and folders that the services of a deployment would start on, each with its
- * possible nodes. The checks for lost data and for second writers read this list. A "slot" is one
- * replica of a service, such as `shop_db.1`, whose data stays while its tasks follow each other. A
- * "place" is the cluster's record that one node has a volume or folder.
+ * possible nodes. The checks for lost data and for second writers read this list.
  */
 import { placeOfSlot } from "@/src/core/data/location/places.ts";
 import { whyRuledOut } from "@/src/core/data/location/ruled_out.ts";

@@ -1,7 +1,6 @@
 /**
- * Says which stack a volume or folder belongs to, and which of a stack's data stays after `fleet
- * down`. The cluster records each node that has some data as a "place", with the slots (replicas)
- * that have used the data there as its "users".
+ * Says which stack a volume or folder belongs to, and which of a stack's data stays after
+ * `fleet down`.
  */
 import { defined } from "@/src/base/records.ts";
 import { slotsWithDataOn } from "@/src/core/data/location/places.ts";

@@ -1,7 +1,4 @@
-/**
- * Notices that a new stack is a project that was deployed under another name. As under Compose, it
- * gets new volumes, because their names begin with the stack's name.
- */
+/** Notices that a new stack is a project that was deployed under another name. */
 import { mountsOf } from "@/src/core/stack/convert/unnamed_volumes.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { View } from "@/src/model/view.ts";

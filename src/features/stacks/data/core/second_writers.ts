@@ -1,7 +1,6 @@
 /**
  * Refuses a deployment whose new tasks would write to the same data as a container outside fleet,
- * for example one of Docker Compose. A "second writer" is a container that can damage another's
- * data: a second database, or a second copy of the same service.
+ * for example one of Docker Compose.
  */
 import { shellWord } from "@/src/base/shell_words.ts";
 import { placeOn } from "@/src/core/data/location/places.ts";

@@ -1,6 +1,5 @@
 /**
- * Makes the planned writes of a deployment or of `fleet compose run` in the leader's transaction. A
- * "write" is one call that creates, updates or removes a service, network, secret or config.
+ * Makes the planned writes of a deployment or of `fleet compose run` in the leader's transaction.
  */
 import { FleetError } from "@/src/base/errors.ts";
 import { performNoted } from "@/src/core/control/audit.ts";

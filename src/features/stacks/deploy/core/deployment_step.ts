@@ -1,7 +1,6 @@
 /**
  * Takes a stored deployment one step further: it judges the services' tasks, or after `fleet down`
- * waits for their end. The leader calls this after each relevant change. All state is in the store,
- * so any leader can continue.
+ * waits for their end. All state is in the store, so any leader can continue.
  */
 import { FleetError } from "@/src/base/errors.ts";
 import { removeNetwork } from "@/src/core/control/networks.ts";

@@ -1,7 +1,4 @@
-/**
- * Makes the entries with which a new deployment tracks its services. A safe update is a deployment
- * that saves the stack's data first. If it fails, its "way back" deploys the old version again.
- */
+/** Makes the entries with which a new deployment tracks its services. */
 import type { Transaction } from "@/src/core/store/transaction.ts";
 import type { Service } from "@/src/model/services/service.ts";
 import { firstRunMs, usualRunMs } from "@/src/model/tasks/clean_exits.ts";

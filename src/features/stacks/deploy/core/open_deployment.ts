@@ -1,6 +1,6 @@
 /**
- * Creates the record in which the leader tracks a deployment until it has succeeded or failed. A
- * stack has at most one open deployment, so a new one ends the last.
+ * Creates the record in which the leader tracks a deployment. A stack has at most one open
+ * deployment, so a new one ends the last.
  */
 import type { Transaction } from "@/src/core/store/transaction.ts";
 import { timeText } from "@/src/model/meta.ts";

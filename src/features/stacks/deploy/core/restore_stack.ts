@@ -1,8 +1,6 @@
 /**
- * The steps of a stack's restore that stop, remove and create its services. The restore job calls
- * them through `stackRestorer`, and each step shares an entry of the Raft log with the job's own
- * record. A "hold" is the job's mark on a service: it keeps the tasks stopped, and refuses other
- * changes. A "one-off" is the service behind a container of `fleet compose run`.
+ * The steps of a stack's restore that stop, remove and create its services. Each step shares an
+ * entry of the Raft log with the job's own record.
  */
 import { rememberAddresses } from "@/src/core/control/former_addresses.ts";
 import type { ControlContext } from "@/src/core/control/context.ts";

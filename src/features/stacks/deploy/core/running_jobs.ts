@@ -1,7 +1,6 @@
 /**
- * Shows each deployment that has not yet succeeded or failed in the cluster's list of running jobs,
- * and says what cancelling it does. The step `judge` waits for new tasks, and the step `stop` waits
- * for the end of the tasks after `fleet down`.
+ * Shows each open deployment in the cluster's list of running jobs, and says what cancelling it
+ * does.
  */
 import type { RunningJob } from "@/src/core/control/jobs.ts";
 import type { Transaction } from "@/src/core/store/transaction.ts";

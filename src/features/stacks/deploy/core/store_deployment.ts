@@ -1,8 +1,6 @@
 /**
- * The leader's side of a deployment. In one transaction, it makes the planned writes, adds a
- * version to the stack's history, and opens the record that tracks the services until they succeed
- * or fail. A failed safe update also comes here on its "way back": it has restored the data that it
- * saved before (the "checkpoint"), and deploys the old version again.
+ * The leader's side of a deployment, and of a safe update's way back. One transaction makes the
+ * planned writes, adds a version to the stack's history, and opens the deployment's record.
  */
 import type { Asker, ControlContext } from "@/src/core/control/context.ts";
 import { giveUpData } from "@/src/core/control/feature.ts";

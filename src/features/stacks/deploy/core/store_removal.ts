@@ -1,6 +1,6 @@
 /**
- * The leader's side of `fleet down`. It removes services, and opens a deployment without a version,
- * which waits for the end of their tasks and then removes the networks. No data is removed here.
+ * The leader's side of `fleet down`. It removes no data, and opens a deployment without a version,
+ * which waits for the end of the tasks and then removes the networks.
  */
 import type { Asker, ControlContext } from "@/src/core/control/context.ts";
 import type { Service } from "@/src/model/services/service.ts";

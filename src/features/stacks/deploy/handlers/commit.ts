@@ -1,7 +1,7 @@
 /**
- * Hands a planned deployment to the leader. Normally, all its writes and its version are one entry
- * of the Raft log. Writes that do not fit "go ahead": they are sent first, in entries of their own.
- * Secrets and configs are chosen first for that, because the stack's services do not use them yet.
+ * Hands a planned deployment to the leader, normally as one entry of the Raft log. Writes that do
+ * not fit "go ahead" in entries of their own: first secrets and configs, because no service uses
+ * them yet.
  */
 import type { Backend } from "@/src/api/backend.ts";
 import type { RouteParts } from "@/src/api/routes/parts.ts";

@@ -1,7 +1,6 @@
 /**
  * The one way to deploy a stack, for the command line, the dashboard and Git. The manager that has
- * the request plans it, and hands the plan to the leader. If the cluster changes in between, the
- * manager plans again.
+ * the request plans it, and plans again if the cluster changes before the leader has stored it.
  */
 import { nodeLink } from "@/src/api/node_answer.ts";
 import { watchAccess } from "@/src/api/proxy_feature.ts";

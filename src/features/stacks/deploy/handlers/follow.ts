@@ -1,7 +1,6 @@
 /**
  * Long polls for clients that follow a stack. The client sends what it has last seen as `after`,
- * and gets its answer as soon as that has changed. Without a change, it gets the present value
- * after a time limit.
+ * and gets an answer when that changes, or after a time limit.
  */
 import type { Backend } from "@/src/api/backend.ts";
 import { next } from "@/src/api/routes/next.ts";

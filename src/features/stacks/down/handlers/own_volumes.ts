@@ -1,7 +1,4 @@
-/**
- * Finds the volumes of a stack that `fleet down --volumes` tries to delete. A "one-off container"
- * is one of `fleet compose run`.
- */
+/** Finds the volumes of a stack that `fleet down --volumes` tries to delete. */
 import type { RouteParts } from "@/src/api/routes/parts.ts";
 import { isFolderEntry } from "../../records/core/data_entries.ts";
 import { servicesOf } from "../../records/core/stack_services.ts";

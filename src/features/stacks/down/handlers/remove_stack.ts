@@ -1,6 +1,6 @@
 /**
  * The manager's side of `fleet stack rm`. Unlike `fleet down`, it also removes the stack's secrets,
- * configs and history. The data stays.
+ * configs and history, but the data stays.
  */
 import type { RouteParts } from "@/src/api/routes/parts.ts";
 import { FleetError, kindOf, messageOf } from "@/src/base/errors.ts";

@@ -1,7 +1,7 @@
 /**
  * The last step of `fleet down --volumes`: deletes a stack's volumes on all nodes, once its
  * services have stopped. A volume stays wherever it may hold somebody else's data; `reasonToKeep`
- * has the rules. A "place" is fleet's record that a node has a volume's data.
+ * has the rules.
  */
 import { nodesData } from "@/src/api/data_feature.ts";
 import type { RouteParts } from "@/src/api/routes/parts.ts";

@@ -1,7 +1,6 @@
 /**
  * The manager's side of `fleet down`: removes a stack's services and networks, and keeps its
- * history. Data stays, unless the request asks to remove the volumes. The leader tracks a `down` in
- * a deployment record, whose step is `stop` until the tasks have ended.
+ * history. Data stays, unless the request asks to remove the volumes.
  */
 import type { Backend } from "@/src/api/backend.ts";
 import { nodesData } from "@/src/api/data_feature.ts";

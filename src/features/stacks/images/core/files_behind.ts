@@ -1,7 +1,6 @@
 /**
- * Refuses an older image that looks accidental. For example, Ann changes `postgres:16` to
- * `postgres:17` in the dashboard; such a change in the cluster is an "edit". Bob's compose file
- * still says 16, so his next `fleet up` would start the old program on the newer data.
+ * Refuses an older image that looks accidental: the person's files lack an edit that has brought a
+ * newer one. The old program would start on the newer data.
  */
 import type { View } from "@/src/model/view.ts";
 import { FleetError } from "@/src/base/errors.ts";

@@ -1,7 +1,4 @@
-/**
- * Reads which images a stack's services have run, and which of them a deployment changes. A version
- * of the stack is `Undone` if the data was restored to a state from before that version.
- */
+/** Reads which images a stack's services have run, and which of them a deployment changes. */
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { writtenSources } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";

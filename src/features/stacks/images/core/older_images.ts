@@ -1,7 +1,6 @@
 /**
  * Finds the services of a deployment that would go back to an older image, and words the warning.
- * An older image can damage data that a newer one has migrated. A version is one entry of the
- * stack's history.
+ * An older image can damage data that a newer one has migrated.
  */
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { View } from "@/src/model/view.ts";

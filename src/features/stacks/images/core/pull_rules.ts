@@ -1,7 +1,6 @@
 /**
  * Decides whether a deployment may pull an image, and whether it must do so before it changes
- * anything. Only Compose's commands, such as `fleet up`, send a `Selection`. A service has
- * `asItRuns`, its new spec with its present image, if the file still names that image.
+ * anything. Only Compose's commands, such as `fleet up`, send a `Selection`.
  */
 import type { ServicePlan } from "@/src/core/stack/plan/plan.ts";
 import { rulesOfServices } from "@/src/core/stack/rules.ts";

@@ -1,9 +1,6 @@
 /**
  * Asks this node's engine and the registries about the images of one deployment, and pulls them. A
- * plan can be made several times, so the answers are kept until the request ends. The "cluster's
- * copy" of an image is the one in fleet's own registry, from which all nodes can pull. An engine
- * has either the classic image store or containerd's, and they differ in what they know of an
- * image.
+ * plan can be made several times, so the answers are kept until the request ends.
  */
 import type { RouteParts } from "@/src/api/routes/parts.ts";
 import { distribution } from "@/src/api/routes/services/image_digest.ts";

@@ -1,7 +1,6 @@
 /**
  * Finds a digest by which all nodes can pull an image of this node's engine. If no registry serves
- * the image, it is copied into the cluster's own registry. An engine has either the classic image
- * store or containerd's, and only containerd's gives every image a digest.
+ * the image, it is copied into the cluster's own registry.
  */
 import { messageOf } from "@/src/base/errors.ts";
 import type { ObservedStack } from "@/src/core/stack/plan/plan.ts";

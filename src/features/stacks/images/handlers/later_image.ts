@@ -1,7 +1,6 @@
 /**
  * Decides whether the image that this node's engine has under a tag is later than the image that a
  * service has run. Creation dates alone do not tell, because a build can have an old or fixed date.
- * A pin is an image's name in the form `TAG@DIGEST`.
  */
 import type { ServicePlan } from "@/src/core/stack/plan/plan.ts";
 import { engineCopy, heldName } from "@/src/features/images/model/engine_copy.ts";

@@ -1,7 +1,6 @@
 /**
- * Chooses a service's image from this node's engine. Docker Compose runs the image that the engine
- * has under a tag, whatever the registry has. fleet does the same, but pins that image by a digest,
- * so that all nodes run it. It keeps the service's last image if the engine's is older.
+ * Chooses a service's image from this node's engine, as Docker Compose does, and pins it by a
+ * digest so that all nodes run it. A service keeps its last image if the engine's is older.
  */
 import { IMAGE_LABEL } from "@/src/core/stack/naming.ts";
 import { type ServicePlan, withSpec } from "@/src/core/stack/plan/plan.ts";

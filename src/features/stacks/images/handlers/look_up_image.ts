@@ -1,7 +1,5 @@
 /**
- * Finds the digest and the platforms of a service's image, so that all nodes run the same image. A
- * service has `asItRuns` if it exists and its file still names the same image. `clusterImage`
- * recognizes a name in fleet's own registry.
+ * Finds the digest and the platforms of a service's image, so that all nodes run the same image.
  */
 import { messageOf } from "@/src/base/errors.ts";
 import type { ServicePlan } from "@/src/core/stack/plan/plan.ts";

@@ -1,7 +1,6 @@
 /**
  * Decides which image each service of a deployment runs. In order, that is the image of a new build
- * or a rollback, the image in this node's engine, or the registry's. One `Images` object serves one
- * request, and gathers warnings and what the images declare, such as volumes.
+ * or a rollback, the image in this node's engine, or the registry's.
  */
 import type { RouteParts } from "@/src/api/routes/parts.ts";
 import {

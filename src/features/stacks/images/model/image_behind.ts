@@ -1,6 +1,6 @@
 /**
  * Sentences about a project whose files lack an edit that was made in the cluster, for example in
- * the dashboard. Such files are "behind", and may name an older image than the one that runs.
+ * the dashboard.
  */
 import type { Origin } from "../../versions/model/origin.ts";
 

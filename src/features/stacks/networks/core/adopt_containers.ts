@@ -1,7 +1,6 @@
 /**
- * Gives the containers outside fleet their places on a shared network. Each gets a task, as after
- * `docker network connect`. The task has the container's settings, so its node can connect it
- * again, also after a power cut.
+ * Gives each container outside fleet a task on a shared network, as after `docker network connect`.
+ * The task has the container's settings, so its node can connect it again after a power cut.
  */
 import { FleetError } from "@/src/base/errors.ts";
 import { AddressPool } from "@/src/core/allocator/address_pool.ts";

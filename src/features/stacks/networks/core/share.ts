@@ -1,7 +1,7 @@
 /**
  * `fleet network share`: replaces the local networks of a name by one network of the cluster. One
  * transaction stores the whole goal: the network, the services' new specs, and a task for each
- * container outside fleet. `leader/finish_sharing.ts` then has the local networks removed.
+ * container outside fleet.
  */
 import { inCidr, intToIPv4, parseCidr } from "@/src/base/cidr.ts";
 import { FleetError } from "@/src/base/errors.ts";

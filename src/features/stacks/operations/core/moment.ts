@@ -1,6 +1,4 @@
-/**
- * What the checks of a stop or a start may read.
- */
+/** What the checks of a stop or a start may read. */
 import type { View } from "@/src/model/view.ts";
 
 /** The cluster's state and the clock at the time of one judgement. */

@@ -1,8 +1,6 @@
 /**
- * Stores operations, which are ordered stops, starts, restarts or removals (`down`) of services,
- * and applies the steps that `step.ts` computes. Each service of an operation is a "target", and
- * has its "turn" when the leader changes it. The leader calls this for each request and from a
- * control loop. All state is in the store, so a new leader continues an operation.
+ * Stores operations, and applies the steps that `step.ts` computes. All state is in the store, so a
+ * new leader continues an operation.
  */
 import { FleetError } from "@/src/base/errors.ts";
 import { auditAction, performAudited, performNoted } from "@/src/core/control/audit.ts";

@@ -1,9 +1,4 @@
-/**
- * Decides whether a service has started, still needs time, or has failed to start. The service is a
- * "target" of an operation, which is an ordered start or restart of several services. An operation
- * of the kind `wait` changes nothing, and only follows services that start again after work on
- * their data.
- */
+/** Decides whether a service has started, still needs time, or has failed to start. */
 import { shellWord } from "@/src/base/shell_words.ts";
 import { presentTasks, readinessOf, replicaReadiness } from "@/src/core/orchestrator/readiness.ts";
 import { timeMs } from "@/src/model/meta.ts";

@@ -1,8 +1,6 @@
 /**
- * Computes the next step of an operation, which is an ordered stop, start, restart or removal
- * (`down`) of services, its "targets". A `wait` is an operation that only follows their start. A
- * step judges the targets in progress, and then gives the next ones their "turn": it decides how
- * they change. This file writes nothing; `records.ts` applies the step.
+ * Computes the next step of an operation: it judges the targets in progress, and gives the next
+ * ones their turn. It writes nothing.
  */
 import { replicaReadiness } from "@/src/core/orchestrator/readiness.ts";
 import { settingsOf } from "@/src/model/containers/container_settings.ts";

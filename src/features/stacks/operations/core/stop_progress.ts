@@ -1,7 +1,4 @@
-/**
- * Decides whether a service has stopped, still needs time, or has failed to stop. The service is a
- * "target" of an operation, which is an ordered stop or restart of several services.
- */
+/** Decides whether a service has stopped, still needs time, or has failed to stop. */
 import { NS_PER_MS } from "@/src/base/duration.ts";
 import { presentTasks } from "@/src/core/orchestrator/readiness.ts";
 import { isLive } from "@/src/core/orchestrator/slots.ts";

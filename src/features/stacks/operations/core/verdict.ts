@@ -1,7 +1,6 @@
 /**
  * Decides whether a service has reached the state that a command waits for: it has started, meets
- * the `depends_on` of other services, or has got rid of surplus containers. Each answer is a
- * `Verdict`, worded like Docker Compose's messages. The callers apply the time limits.
+ * the `depends_on` of other services, or has got rid of surplus containers.
  */
 import { presentTasks, readinessOf, replicaReadiness } from "@/src/core/orchestrator/readiness.ts";
 import { projectLabels, SERVICE_LABEL } from "@/src/model/stacks/compose_labels.ts";

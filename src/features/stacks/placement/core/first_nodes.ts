@@ -1,7 +1,7 @@
 /**
  * Predicts on which nodes the services of a deployment will begin, by the scheduler's own rules. A
  * plan uses this to choose the node of a new project, to say where new data will be, and to warn of
- * taken ports. Nothing is stored.
+ * taken ports.
  */
 import { dataOf, nextTaskOf } from "@/src/core/data/location/task_data.ts";
 import { whereaboutsOf } from "@/src/core/data/location/whereabouts.ts";

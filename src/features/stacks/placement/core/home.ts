@@ -1,7 +1,4 @@
-/**
- * Stores the node on which a project runs, after a move or a deployment. A project is a stack that
- * is deployed with the meaning that Docker Compose gives its file, rather than Swarm's.
- */
+/** Stores the node on which a project runs, after a move or a deployment. */
 import { managerBelow } from "@/src/model/levels.ts";
 import type { View } from "@/src/model/view.ts";
 import { type ArrivalCause, arrivedOn, causeOfArrival } from "@/src/core/scheduler/away.ts";

@@ -1,10 +1,6 @@
 /**
- * Some services use the machine that they run on, for example its network, a device or Docker's
- * socket. Under Docker Compose, that is always the machine with the project. This file ties such
- * services to the project's node with a label, and warns where it cannot.
- *
- * For example, Home Assistant mounts `/dev/ttyUSB0`, and its project's folder is on node1. Its
- * service gets a label that names node1, because the USB stick is in no other machine.
+ * Ties the services that use their machine, such as its network, a device or Docker's socket, to
+ * the project's node, as under Docker Compose. Warns where it cannot.
  */
 import { isOnHostNetwork } from "@/src/model/domains/service_domains.ts";
 import { mountsOf } from "@/src/core/stack/convert/unnamed_volumes.ts";

@@ -1,8 +1,6 @@
 /**
  * Tries the scheduler's placement of a service's tasks, and stores nothing. A deployment learns
- * this way whether a task would get no node, and why. The exported functions differ in the state
- * that they assume for nodes that are down or drained. A `Wait` is the scheduler's reason why a
- * task has no node. A "slot" is the number of one replica.
+ * this way whether a task would get no node, and why.
  */
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
 import { isOutdated } from "@/src/core/orchestrator/dirty.ts";

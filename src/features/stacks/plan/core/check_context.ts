@@ -1,7 +1,6 @@
 /**
  * The inputs of the check that finds the refusals and warnings of a deployment. All its steps read
- * one state of the cluster, and ask no node. The "draft" is the plan as it follows from the compose
- * file and that state alone.
+ * one state of the cluster, and ask no node.
  */
 import type { ServicePlan } from "@/src/core/stack/plan/plan.ts";
 import type { UsersByNode } from "@/src/model/data/plain_user.ts";

@@ -1,7 +1,6 @@
 /**
- * The second half of planning a deployment. The first half, the "draft", has compared the compose
- * file with the cluster. This file completes the draft, rehearses its writes in a transaction that
- * is thrown away, and lists all that speaks against them. It stores nothing and asks no node.
+ * The second half of planning a deployment: completes the draft, rehearses its writes, and lists
+ * all that speaks against them. It stores nothing and asks no node.
  */
 import { FleetError } from "@/src/base/errors.ts";
 import type { DataOnNode } from "@/src/core/control/feature.ts";

@@ -1,7 +1,6 @@
 /**
  * Adds to the first draft of a deployment's plan what the compose file does not say: each service's
  * proxy variables (such as `HTTP_PROXY`) and data, the restarts, and the subnets of new networks.
- * In a "takeover", the services replace the running containers of Docker Compose.
  */
 import { specOf } from "@/src/model/networks/create_request.ts";
 import type { NetworkRequest } from "@/src/core/stack/convert/desired.ts";

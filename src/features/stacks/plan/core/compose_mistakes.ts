@@ -1,6 +1,6 @@
 /**
  * Finds the mistakes in a compose file at which `docker compose up` fails, so that fleet's `up`
- * fails at them too. Each function returns one sentence for each mistake.
+ * fails at them too.
  */
 import { type ObservedStack, type ServicePlan, withSpec } from "@/src/core/stack/plan/plan.ts";
 import type { StackFile } from "@/src/core/stack/stack_file.ts";

@@ -1,7 +1,4 @@
-/**
- * The last step of a plan: builds the call `stack.deploy` for the leader. It has the writes, the
- * version for the stack's history, and the services that the deployment waits for.
- */
+/** The last step of a plan: builds the call `stack.deploy` for the leader. */
 import type { NewVersion } from "../../versions/core/keep_version.ts";
 import { mayMountHosts } from "@/src/core/access/service_change.ts";
 import { FleetError } from "@/src/base/errors.ts";

@@ -1,6 +1,6 @@
 /**
  * Lists the reasons against a deployment that a comparison of its compose file with the cluster
- * shows. A "takeover" is a deployment that replaces the running containers of Docker Compose.
+ * shows.
  */
 import { FleetError } from "@/src/base/errors.ts";
 import { applicantsOf } from "@/src/core/stack/plan/policy_applicants.ts";

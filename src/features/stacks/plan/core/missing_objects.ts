@@ -1,6 +1,6 @@
 /**
  * Finds the secrets, configs, networks and images that a stack uses, but that neither its file
- * creates nor the cluster has. Each gets a sentence that refuses the deployment.
+ * creates nor the cluster has.
  */
 import type { DesiredStack } from "@/src/core/stack/convert/desired.ts";
 import { standInName } from "@/src/model/networks/node_networks.ts";

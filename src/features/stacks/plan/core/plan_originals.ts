@@ -1,8 +1,4 @@
-/**
- * Decides whether a deployment's request may give its services originals. An "original" is a
- * project's own file, which a container on the project's node mounts in place of the copy that the
- * cluster stores.
- */
+/** Decides whether a deployment's request may give its services originals. */
 import { mayMountHosts } from "@/src/core/access/service_change.ts";
 import type { ServicePlan } from "@/src/core/stack/plan/plan.ts";
 import type { CheckContext } from "./check_context.ts";

@@ -1,7 +1,4 @@
-/**
- * Lists what a person should know about a deployment, although it does not stop the deployment. Its
- * plan is "rehearsed": the writes were tried in a transaction that is thrown away.
- */
+/** Lists what a person should know about a deployment, although it does not stop the deployment. */
 import { stackWarnings } from "@/src/core/stack/check/warnings.ts";
 import { rulesOf, rulesOfServices } from "@/src/core/stack/rules.ts";
 import { openPortWarnings } from "@/src/model/domains/open_ports.ts";

@@ -1,7 +1,7 @@
 /**
  * Compares the secrets and configs of a compose file with the cluster's, and decides for each
  * whether the deployment creates it, gives it new data (`rotate`), changes its labels, or leaves
- * it. A "file" here is one secret or config. Each belongs to the stack that its labels name.
+ * it. A "file" here is one secret or config.
  */
 import type { FileRequest } from "@/src/core/stack/convert/convert_files.ts";
 import { asWritten } from "@/src/core/stack/load/pasted.ts";

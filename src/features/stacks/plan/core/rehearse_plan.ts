@@ -1,7 +1,6 @@
 /**
- * Turns a plan into writes, and rehearses them in a transaction that is thrown away. The cluster as
- * it would be afterwards then shows which data the services need, and whether their tasks get
- * nodes.
+ * Turns a plan into writes, and rehearses them. The cluster as it would be afterwards then shows
+ * which data the services need, and whether their tasks get nodes.
  */
 import { withAuth } from "@/src/model/images/pull_auth.ts";
 import { checkNoneHidden } from "@/src/model/access/restored_values.ts";

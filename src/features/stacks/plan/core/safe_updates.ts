@@ -1,7 +1,4 @@
-/**
- * The hook through which the feature `updates` makes a deployment safe. A safe update first saves
- * the stack's specs and data as a "checkpoint", so that it can go back if the new version fails.
- */
+/** The hook through which the feature `updates` makes a deployment safe. */
 import type { ControlContext } from "@/src/core/control/context.ts";
 import { controlFeatures } from "@/src/core/control/feature.ts";
 import type { View } from "@/src/model/view.ts";

@@ -1,7 +1,6 @@
 /**
- * A stack derives the names of its containers, networks and volumes from its own name and the keys
- * in its file. Two stacks can derive the same name, and so share data by accident. This file finds
- * such names.
+ * Finds the names of containers, networks and volumes that two stacks derive alike from their own
+ * names and keys, so that they would share data by accident.
  */
 import type { DesiredStack } from "@/src/core/stack/convert/desired.ts";
 import { STACK_LABEL } from "@/src/core/stack/naming.ts";

@@ -1,7 +1,6 @@
 /**
- * Ties new services to this node during a "takeover", in which they replace the running containers
- * of Docker Compose. The first task of a service must start here, where its data is. Another node
- * can have a volume or folder of the same name.
+ * Ties new services to this node during a takeover. Their data is here, and another node can have a
+ * volume or folder of the same name.
  */
 import { hasOneReplica } from "@/src/core/stack/convert/unnamed_volumes.ts";
 import type { StackPlan } from "@/src/core/stack/plan/plan.ts";

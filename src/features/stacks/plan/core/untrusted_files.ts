@@ -1,7 +1,7 @@
 /**
- * Keeps a "deployer", an account whose rights cover only some stacks, from reaching a host through
- * a secret or config. A deployer may replace any of these that no service with host access reads.
- * An edit or a rollback must not give the replaced one to such a service later.
+ * Keeps a deployer from reaching a host through a secret or config. A deployer may replace any of
+ * these that no service with host access reads. An edit or a rollback must not give the replaced
+ * one to such a service later.
  */
 import { deployersReachHosts, hostAccessOf } from "@/src/core/access/host_access.ts";
 import { controlFeatures } from "@/src/core/control/feature.ts";

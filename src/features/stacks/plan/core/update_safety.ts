@@ -1,8 +1,4 @@
-/**
- * Decides how a deployment protects the stack's data from a new image. A safe update makes a
- * checkpoint of the data before it deploys, so that it can go back to the old image and the old
- * data.
- */
+/** Decides how a deployment protects the stack's data from a new image. */
 import { checkOwnData } from "@/src/core/access/feature.ts";
 import type { UpdatePlan } from "@/src/features/updates/job/model/update.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";

@@ -1,7 +1,7 @@
 /**
- * A client sends the person's own files, because the cluster keeps these. Away from their folder
- * they can mean something else, for example if a variable was left out to keep it secret. So the
- * request has a digest of what the client has read, and the manager compares its own parse with it.
+ * Compares the manager's parse of the person's files with the digest of what the client has read.
+ * Away from their folder the files can mean something else, as when a variable was left out to keep
+ * it secret.
  */
 import { digestOf } from "@/src/base/digest.ts";
 import { comparedMeaning } from "@/src/core/stack/load/compared_meaning.ts";

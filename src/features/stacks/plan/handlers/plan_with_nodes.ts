@@ -1,8 +1,7 @@
 /**
  * Plans a deployment, and asks the nodes about what the store cannot tell: their subnets, devices,
- * ports and data. The "draft" compares the compose file with the cluster, and the "check" finds its
- * refusals and warnings. A question is only asked if the check shows that the answer matters, and
- * the plan is then checked again. A quick plan, for an editor, skips the slow questions.
+ * ports and data. A question is only asked if the plan's check shows that the answer matters. A
+ * quick plan, for an editor, skips the slow questions.
  */
 import { nodesData } from "@/src/api/data_feature.ts";
 import { nodeLink } from "@/src/api/node_answer.ts";

@@ -1,7 +1,6 @@
 /**
- * The state of one request while it is planned. A request is planned again if the cluster changes
- * before the leader has stored the deployment. The later attempts reuse the parsed file and the
- * answers of registries and nodes, which this state keeps.
+ * The state of one request while it is planned. If the request is planned again, it reuses the
+ * parsed file and the answers of registries and nodes.
  */
 import type { RouteParts } from "@/src/api/routes/parts.ts";
 import type { View } from "@/src/model/view.ts";

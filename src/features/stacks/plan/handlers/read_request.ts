@@ -1,7 +1,6 @@
 /**
  * The first step of a plan: parses the compose file of a request, and gathers what stays the same
- * if the plan must be made again. A request with `Folder` comes from a client that has read the
- * project's files. A request without it is an edit or a rollback, and builds on a stored version.
+ * if the plan must be made again.
  */
 import type { RouteParts } from "@/src/api/routes/parts.ts";
 import { FleetError } from "@/src/base/errors.ts";

@@ -1,7 +1,5 @@
 /**
- * Finds the "detached" mounts of this node's containers, at which a container does not have the
- * file that is at the source path now. A container keeps the inode that it has mounted, also when
- * Git or an editor makes a new file or folder there. The node reads the container's side through
+ * Finds the detached mounts of this node's containers. It reads the container's side through
  * `/proc`.
  */
 import { type EngineApi, engineFind } from "@/src/adapters/docker/engine.ts";

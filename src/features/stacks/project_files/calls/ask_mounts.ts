@@ -1,6 +1,5 @@
 /**
- * Asks nodes for "detached" mounts: paths at which a running container does not have the file that
- * is on the node now. The leader asks regularly, and a deployment asks before it plans.
+ * Asks nodes for detached mounts. The leader asks regularly, and a deployment asks before it plans.
  */
 import { runPool } from "@/src/base/worker_pool.ts";
 import { callNode, type NodeLink } from "@/src/model/calls/call_node.ts";

@@ -1,7 +1,6 @@
 /**
- * Finds the edits that a backup of a stack lacks. A container that mounts its project's own files
- * ("originals") sees their edits at once, but the backup has only the copies that were last
- * deployed.
+ * Finds the edits that a backup of a stack lacks. A container sees the edits of its originals at
+ * once, but the backup has only the copies that were last deployed.
  */
 import { callNode } from "@/src/model/calls/call_node.ts";
 import { matchingOriginals } from "@/src/model/project_files/originals.ts";

@@ -1,7 +1,5 @@
 /**
  * Makes a deployment replace a container that lacks its originals, although its spec is unchanged.
- * An "original" is a project's own file, which a container on the project's node mounts in place of
- * the copy that the cluster stores.
  */
 import type { ServicePlan } from "@/src/core/stack/plan/plan.ts";
 import { mountsInPlace } from "@/src/model/containers/plain.ts";

@@ -1,9 +1,6 @@
 /**
- * Chooses the node on which a mounted folder of a project begins. The choice becomes a label of the
- * service. Moves and failovers can take the folder elsewhere later.
- *
- * Two nodes matter, and are usually the same: `here` has the folder with the compose file, and
- * `runsOn` runs the project's services.
+ * Chooses the node on which a mounted folder of a project begins. Two nodes matter, and are usually
+ * the same: `here` has the folder with the compose file, and `runsOn` runs the project's services.
  */
 import { type Bind, canRun } from "@/src/core/stack/project_files/project_paths.ts";
 import { overlaps } from "@/src/model/data/task_data.ts";

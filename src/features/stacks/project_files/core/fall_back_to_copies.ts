@@ -1,8 +1,7 @@
 /**
- * Gives the old version a second try after a failed safe update has returned to it (the "way
- * back"). At first, the old version mounts the project's own files, also those that were edited
- * before the update. If it fails with them, an edit may be the cause. Its services then get the
- * stored copies from before the edits, and the same deployment is judged again.
+ * Gives the old version a second try after a safe update's way back. If it fails with originals
+ * that were edited before the update, it gets the stored copies from before the edits, and the same
+ * deployment is judged again.
  */
 import { nextSpecVersion } from "@/src/core/control/new_spec.ts";
 import type { Transaction } from "@/src/core/store/transaction.ts";

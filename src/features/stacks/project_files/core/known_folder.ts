@@ -1,8 +1,6 @@
 /**
- * A compose file mounts a relative path, such as `./data`. If the stack has mounted that path
- * before, the data is in some folder on a node, and a deployment must not overlook it. This file
- * finds that folder. A `Bind` is one such mount of one service, and `Surroundings` is what the
- * cluster knows about the stack.
+ * Finds the folder that a relative path such as `./data` has meant before, so that a deployment
+ * does not overlook its data.
  */
 import type { Bind } from "@/src/core/stack/project_files/project_paths.ts";
 import { cleanPath, isFolder } from "@/src/model/data/task_data.ts";

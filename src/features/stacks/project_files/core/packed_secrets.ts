@@ -1,9 +1,7 @@
 /**
- * Finds or plans the secrets that hold a project's mounted files and folders, each "packed" into an
- * archive. Large content is split over several secrets, its "parts", which are named
- * `STACK_file.NUMBER.NAME.PART`. New content gets a new number, so the compose file of an older
- * version still names the files of its time. A digest in the name would let viewers test guesses at
- * a password.
+ * Finds or plans the packed secrets, named `STACK_file.NUMBER.NAME.PART`. New content gets a new
+ * number, so an older version still names the files of its time. A digest in the name would let
+ * viewers test guesses at a password.
  */
 import type { FileRequest } from "@/src/core/stack/convert/convert_files.ts";
 import { fileIds, SUPERSEDED_LABEL } from "@/src/model/files/file_versions.ts";

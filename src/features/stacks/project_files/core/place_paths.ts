@@ -1,8 +1,6 @@
 /**
  * The step of a deployment that decides where a project's bind mounts, such as `./data`, are in the
- * cluster. A path becomes a folder on one node, or a read-only copy for each task, which the
- * cluster stores in secrets. The result is the rewritten compose file, with the stack's records of
- * the paths.
+ * cluster. The result is the rewritten compose file, with the stack's records of the paths.
  */
 import { FleetError } from "@/src/base/errors.ts";
 import type { PastedProject } from "@/src/core/stack/load/pasted_project.ts";

@@ -1,7 +1,6 @@
 /**
- * Writes the plan for a project's bind mounts into its compose file. Mounts get their paths on the
- * nodes, and files that the cluster brings to the nodes ("travelling" files) become secrets. The
- * result needs no project folder, so the cluster can keep it and roll back to it.
+ * Writes the plan for a project's bind mounts into its compose file. The result needs no project
+ * folder, so the cluster can keep it and roll back to it.
  */
 import type { ServiceEntry, StackFile, VolumeUse } from "@/src/core/stack/stack_file.ts";
 import { FOLDERS_LABEL } from "@/src/model/containers/bind_settings.ts";

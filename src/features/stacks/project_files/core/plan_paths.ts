@@ -1,7 +1,6 @@
 /**
- * Decides what each bind mount of a project becomes in the cluster. A path of the host's system
- * stays as it is. Small files that nothing writes to become a read-only copy for each task. Every
- * other path becomes a folder on one node.
+ * Decides what each bind mount of a project becomes in the cluster: a path of the host's system, a
+ * read-only copy for each task, or a folder on one node.
  */
 import {
   type Bind,

@@ -1,6 +1,4 @@
-/**
- * The decision about one bind mount of one service, as `plan_paths.ts` makes it.
- */
+/** The decision about one bind mount of one service, as `plan_paths.ts` makes it. */
 import type { Bind } from "@/src/core/stack/project_files/project_paths.ts";
 
 export interface PlannedBind extends Bind {

@@ -1,8 +1,4 @@
-/**
- * Decides which originals a deployment grants to its services, or withdraws from them. An
- * "original" is a project's own file, which a container on the project's node mounts in place of
- * the copy that the cluster stores.
- */
+/** Decides which originals a deployment grants to its services, or withdraws from them. */
 import type { ServicePlan } from "@/src/core/stack/plan/plan.ts";
 import { originalFiles } from "@/src/core/stack/project_files/original_files.ts";
 import type { StackFile } from "@/src/core/stack/stack_file.ts";

@@ -1,8 +1,4 @@
-/**
- * Tells what a rollback means for services that mount originals. An "original" is a project's own
- * file, which a container on the project's node mounts in place of the copy that the cluster
- * stores.
- */
+/** Tells what a rollback means for services that mount originals. */
 import type { ServicePlan } from "@/src/core/stack/plan/plan.ts";
 import type { View } from "@/src/model/view.ts";
 import { servicesOf } from "../../records/core/stack_services.ts";

@@ -1,7 +1,4 @@
-/**
- * Words the problems for containers that do not see their project's files as they are on disk. The
- * leader has stored these findings in each stack's `StaleFiles`.
- */
+/** Words the problems for containers that do not see their project's files as they are on disk. */
 import { shellWord } from "@/src/base/shell_words.ts";
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
 import type { Problem } from "@/src/model/problem.ts";

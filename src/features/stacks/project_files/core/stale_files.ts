@@ -1,8 +1,4 @@
-/**
- * Finds the files of a project that a running container does not see as they are on disk. Its mount
- * is "detached" if the path has become another file or folder since the container started. The
- * nodes report such mounts.
- */
+/** Finds the files of a project that a running container does not see as they are on disk. */
 import { isRollingOut, type Service } from "@/src/model/services/service.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import type { View } from "@/src/model/view.ts";

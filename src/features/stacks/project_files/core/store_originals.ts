@@ -1,8 +1,6 @@
 /**
- * Stores the originals of a deployment with its services. An "original" is a project's own file,
- * which a container on the project's node mounts in place of the copy that the cluster stores. Each
- * entry of `Service.Originals` is valid for one copy (`CopyID`) at one path in the container
- * (`Target`).
+ * Stores the originals of a deployment with its services. Each entry of `Service.Originals` is
+ * valid for one copy (`CopyID`) at one path in the container (`Target`).
  */
 import type { Transaction } from "@/src/core/store/transaction.ts";
 import { copyIds, NO_COPY } from "@/src/model/project_files/originals.ts";

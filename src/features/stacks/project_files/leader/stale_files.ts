@@ -1,7 +1,6 @@
 /**
- * The leader's loop that finds "stale" files: a container has a stored copy (a secret or config)
- * that differs from the project's file, or has mounted a file that was replaced since. The nodes
- * compare the files. The leader stores the findings with each stack, where they become problems.
+ * The leader's loop that finds "stale" files: a container has a copy that differs from the
+ * project's file, or a detached mount. It stores the nodes' findings with each stack.
  */
 import { Rest, untilBeat } from "@/src/base/clock.ts";
 import { messageOf } from "@/src/base/errors.ts";

@@ -1,8 +1,4 @@
-/**
- * The records of files that a running container does not see as they are on their node. Nodes
- * report such mounts, and the leader stores its findings with the stack, where they become
- * problems.
- */
+/** The records of files that a running container does not see as they are on their node. */
 import { followsCompose } from "@/src/model/stacks/compose_labels.ts";
 import { type Infer, obj, str } from "@/src/model/json.ts";
 import { originalsOn } from "@/src/model/project_files/originals.ts";

@@ -1,9 +1,7 @@
 /**
- * Decides which of a project's own files ("originals") a service still mounts after a way back,
- * which is a rollback or the undo of a safe update. A spec refers to stored copies of these files.
- * An entry of `Originals` lets a container mount the file instead of the one copy with its
- * `CopyID`, so an older spec needs the entries for its older copies. An entry with `NO_COPY` is
- * never mounted.
+ * Decides which originals a service still mounts after a way back. An entry of `Originals` is valid
+ * only for the copy with its `CopyID`, so an older spec needs the entries for its older copies. An
+ * entry with `NO_COPY` is never mounted.
  */
 import {
   copyIds,

@@ -1,7 +1,5 @@
 /**
- * Writes the table `carryover`. A row keeps the protection (logins, allowed addresses) and the
- * proxy variables of a stack's service once its spec no longer has them, so that the next
- * deployment can bring them back. The leader calls these hooks at each change or removal of a
+ * Writes the table `carryover`. The leader calls these hooks at each change or removal of a
  * service.
  */
 import type { Settled } from "@/src/core/control/feature.ts";

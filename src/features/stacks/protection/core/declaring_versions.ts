@@ -1,7 +1,6 @@
 /**
- * Finds the versions of a stack whose compose files have declared a service's protection, such as a
- * login or a list of allowed addresses. Only declared protection goes when a new file lacks it.
- * Protection that somebody has given by hand stays.
+ * Finds the versions of a stack that have declared a service's protection. Only declared protection
+ * goes when a new file lacks it.
  */
 import type { View } from "@/src/model/view.ts";
 import type { Version } from "../../records/model/stack.ts";

@@ -1,7 +1,6 @@
 /**
- * Keeps a deployment from bringing a service back without its login. For example, a person puts a
- * login before `wiki_web` with a command, and later runs `fleet down`. A newer fleet keeps the login
- * in the table `carryover`, but release 0.5.0 does not, so `fleet up` would open the wiki to all.
+ * Keeps a deployment from bringing a service back without the login that a person gave it by hand.
+ * Release 0.5.0 keeps no carryover at `fleet down`.
  */
 import { ownLabel } from "@/src/model/labels/own_labels.ts";
 import { DOMAIN_LABEL, LOGINS_LABEL } from "@/src/model/domains/service_domains.ts";

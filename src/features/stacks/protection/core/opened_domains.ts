@@ -1,8 +1,7 @@
 /**
- * A service's protection (logins, allowed addresses) carries over to the new service with the same
- * name or with one of its domains. If a file changes both at once, the protection has nothing to
- * follow, and the app would be open at its new domain. This file finds such deployments, which go
- * on only with the person's consent.
+ * Finds the deployments that would open a protected app, and so need the person's consent.
+ * Protection follows a service's name or one of its domains, so it is lost if a file changes both
+ * at once.
  */
 import { FleetError } from "@/src/base/errors.ts";
 import { domainName } from "@/src/model/domains/domain.ts";

@@ -1,6 +1,6 @@
 /**
  * Makes two fields of a stack's version. Later deployments read them to tell whether a service's
- * protection (logins, allowed addresses) was declared in the compose file, or given by hand.
+ * protection was declared in the compose file, or given by hand.
  */
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { View } from "@/src/model/view.ts";

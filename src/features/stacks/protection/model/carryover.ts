@@ -1,8 +1,4 @@
-/**
- * The table `carryover`. It remembers the protection (logins, allowed addresses) and the proxy
- * variables of a stack's service after the service was removed or has lost its domains. The compose
- * file may lack both, so the next deployment takes them from here.
- */
+/** The table `carryover`. */
 import { bool, type Infer, labels, list, obj, opt, str } from "@/src/model/json.ts";
 import { metaFields } from "@/src/model/meta.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";

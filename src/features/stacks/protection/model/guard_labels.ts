@@ -1,7 +1,4 @@
-/**
- * Recognises the labels that define a "guard": a rule with which Traefik or Caddy can refuse a
- * visitor, such as a login.
- */
+/** Recognises the labels that define a guard, such as a login. */
 
 export type Labels = Readonly<Record<string, string>>;
 

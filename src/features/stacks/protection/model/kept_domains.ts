@@ -1,8 +1,4 @@
-/**
- * Keeps the logins and allowed addresses of a service's domains, where a new spec names none. The
- * domains are in one label, as a list of entries such as `shop.example.com/admin:80,allow=private`.
- * The logins are in a second label, and count for all domains.
- */
+/** Keeps the logins and allowed addresses of a service's domains, where a new spec names none. */
 import { EVERYBODY } from "@/src/model/networks/address_lists.ts";
 import { type Domain, domainName, parseDomain } from "@/src/model/domains/domain.ts";
 import { ownLabel, withOwnLabel } from "@/src/model/labels/own_labels.ts";

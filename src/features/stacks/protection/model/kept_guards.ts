@@ -1,7 +1,6 @@
 /**
- * Keeps a service's guards where a new spec lacks them. A "guard" is a label with which Traefik or
- * Caddy can refuse a visitor. Guards that an earlier compose file has "declared" are not kept,
- * because a file may remove what a file has added.
+ * Keeps a service's guards where a new spec lacks them. Declared guards are not kept, because a
+ * file may remove what a file has added.
  */
 import { filterValues } from "@/src/base/records.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";

@@ -1,9 +1,7 @@
 /**
- * Keeps a service's protection over deployments: its logins, its allowed addresses, and its
- * "guards", the labels with which Traefik or Caddy refuse visitors. A new spec that says nothing
- * about protection keeps it. A compose file can remove protection in two ways: it leaves out what
- * an earlier file has declared, or it asks for open access with an empty list of logins or
- * `allow=everybody`.
+ * Keeps a service's protection over deployments. A compose file can remove it in two ways: it
+ * leaves out what an earlier file has declared, or it asks for open access with an empty list of
+ * logins or `allow=everybody`.
  */
 import { domainName, parseDomain } from "@/src/model/domains/domain.ts";
 import { ownLabel, withOwnLabel } from "@/src/model/labels/own_labels.ts";

@@ -1,7 +1,6 @@
 /**
  * Handles services with `provider`, which have no container. A program on this machine creates
- * them, and answers with variables for the services that depend on them. The cluster only gets
- * these variables, in a generated override file.
+ * them, and the cluster only gets the variables of its answer, in a generated override file.
  */
 import { FleetError } from "@/src/base/errors.ts";
 import { filterValues, mapValues } from "@/src/base/records.ts";

@@ -1,6 +1,4 @@
-/**
- * Reads the data of a stack's secrets and configs, for the request that deploys it.
- */
+/** Reads the data of a stack's secrets and configs, for the request that deploys it. */
 import { FleetError } from "@/src/base/errors.ts";
 import type { DesiredStack } from "@/src/core/stack/convert/desired.ts";
 import type { Lookup } from "@/src/core/stack/variables/interpolate.ts";

@@ -1,8 +1,7 @@
 /**
- * The cluster keeps a project in one of two forms. The own form is the first compose file as it is
- * written, with its variables and the other files apart. The merged form is one text with all
- * variables filled in. It is used if the own form does not give the same stack again, as with a
- * file outside the project's folder.
+ * The two forms in which the cluster keeps a project. The own form is the first compose file as it
+ * is written, with its variables and other files apart. The merged form, one text with all
+ * variables filled in, is used if the own form does not give the same stack again.
  */
 import { digestOf } from "@/src/base/digest.ts";
 import { comparedMeaning } from "@/src/core/stack/load/compared_meaning.ts";

@@ -1,11 +1,6 @@
 /**
- * Reads all that a deployment takes from a project's folder: the compose files, the data of secrets
- * and configs, and the mounted paths. The result has the request for the manager. The command line
- * and deployments from Git both use it.
- *
- * The request has the person's own files if they give the same stack away from their folder, and
- * else one merged text. Either this client checks that, or the request has a `Meaning`: a digest of
- * the parsed stack, with which the manager checks it.
+ * Reads all that a deployment takes from a project's folder, and makes the request for the manager.
+ * The command line and deployments from Git both use it.
  */
 import { FleetError } from "@/src/base/errors.ts";
 import { type DesiredStack, desiredStack } from "@/src/core/stack/convert/desired.ts";

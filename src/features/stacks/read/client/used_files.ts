@@ -1,9 +1,7 @@
 /**
- * Notes which variables and files a project uses while it is parsed. The cluster keeps these beside
- * the compose file, so that an edit or a rollback can read the project again.
- *
- * Deployers, who are accounts with rights to only some stacks, can read what the cluster keeps. So
- * it gets only the "shown" values, which the specs of the deployed services reveal anyway.
+ * Notes which variables and files a project uses while it is parsed, so that an edit or a rollback
+ * can read it again. Deployers can read what the cluster keeps, so it gets only the "shown" values,
+ * which the deployed specs reveal anyway.
  */
 import { emptyLoginFault } from "@/src/core/stack/check/empty_login.ts";
 import { parseDotEnv } from "@/src/core/stack/variables/env_file.ts";

@@ -1,10 +1,7 @@
 /**
- * A compose file leaves some sources open: an anonymous volume has no name, and `./data` depends on
- * the project's folder. So each stack has a list that says which volume or folder each such mount
- * means, and later deployments mount the same data. This file reads and merges its entries:
- *
- *     { Service: "shop_db", Target: "/var/lib/db", Source: "3f9c…" }
- *     { Service: "shop_web", Target: "/uploads", Path: "./uploads", Source: "/srv/shop/uploads" }
+ * Reads and merges a stack's list of data, which says which volume or folder each open mount means:
+ * an anonymous volume has no name, and `./data` depends on the project's folder. With the list,
+ * later deployments mount the same data.
  */
 import { mountsOf, pathOf, type VolumesByPath } from "@/src/core/stack/convert/unnamed_volumes.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";

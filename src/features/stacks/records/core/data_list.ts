@@ -1,8 +1,4 @@
-/**
- * Writes a stack's stored object, and keeps its list of data up to date: which volume or folder each
- * mount of its services means (see `data_entries.ts`). A "one-off" is the service behind a container
- * of `fleet compose run`.
- */
+/** Writes a stack's stored object, and keeps its list of data (`data_entries.ts`) up to date. */
 import { unnamedVolumes } from "@/src/core/stack/convert/unnamed_volumes.ts";
 import type { Transaction } from "@/src/core/store/transaction.ts";
 import { keptSubnets } from "./kept_subnets.ts";

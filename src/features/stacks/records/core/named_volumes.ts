@@ -1,7 +1,4 @@
-/**
- * Finds the named volumes that belong to a stack, which `fleet down --volumes` removes. A "one-off"
- * is the service behind a container of `fleet compose run`. Its volumes can be in no other service.
- */
+/** Finds the named volumes that belong to a stack, which `fleet down --volumes` removes. */
 import { STACK_LABEL } from "@/src/core/stack/naming.ts";
 import { mountsOf } from "@/src/core/stack/convert/unnamed_volumes.ts";
 import type { Mount } from "@/src/model/containers/container_spec.ts";

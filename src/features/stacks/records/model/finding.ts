@@ -1,7 +1,4 @@
-/**
- * A finding says whether one service works after a deployment or a safe update, and how fleet
- * knows. This file has its stored form and its words in messages.
- */
+/** The stored form of a finding, and its words in messages. */
 import { type Infer, obj, oneOf, str } from "@/src/model/json.ts";
 
 /** A line names at most this many services. */

@@ -1,11 +1,6 @@
 /**
  * The stored objects of a stack. `Stack` has what outlives deployments, `Version` the files of one
- * deployment, `Deployment` its progress, and `Edit` the changes made outside the files. A "level"
- * is the version of these formats that all managers need before a field is written.
- *
- * A "takeover" replaces the running containers of Docker Compose with services. A "safe update"
- * saves the stack's data as a "checkpoint" before it deploys, and goes back if the new version
- * fails.
+ * deployment, `Deployment` its progress, and `Edit` the changes made outside the files.
  */
 import { bool, type Infer, int, list, map, obj, oneOf, opt, str, uint } from "@/src/model/json.ts";
 import { metaFields } from "@/src/model/meta.ts";

@@ -1,7 +1,6 @@
 /**
- * Finds the project's files that were edited since the running services got their copies, so that
- * a restart can give the services the new content. A copy is a secret or a config. Mounted files
- * and folders are "packed" into one or more secrets, their "parts".
+ * Finds the project's files that were edited since the running services got their copies, so that a
+ * restart can give the services the new content.
  */
 import type { ServicePlan } from "@/src/core/stack/plan/plan.ts";
 import { referencesOf } from "@/src/core/stack/plan/references.ts";

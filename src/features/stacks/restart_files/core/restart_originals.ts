@@ -1,8 +1,6 @@
 /**
- * Lets a service keep its originals through a restart that brings edited files. An "original" is a
- * project's own file, which a container on the project's node mounts in place of the copy that the
- * cluster stores. Each entry of `Service.Originals` is valid for only one copy (`CopyID`), so a new
- * copy needs a new entry.
+ * Lets a service keep its originals through a restart that brings edited files. Each entry of
+ * `Service.Originals` is valid for only one copy (`CopyID`), so a new copy needs a new entry.
  */
 import { copyIds, isMountable, matchingOriginals } from "@/src/model/project_files/originals.ts";
 import type { Originals } from "@/src/model/project_files/originals_schema.ts";

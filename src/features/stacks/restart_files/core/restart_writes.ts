@@ -1,6 +1,6 @@
 /**
  * Plans the writes that store a project's edited files before a restart, and checks that the person
- * may make them. A "copy" is the secret or config that holds the content of such a file.
+ * may make them.
  */
 import type { Person } from "@/src/model/access/person.ts";
 import type { ServicePlan } from "@/src/core/stack/plan/plan.ts";

@@ -1,6 +1,6 @@
 /**
- * Carries a compose file's `x-standby` through a deployment. The plan puts it into the new version,
- * and the leader applies the version. So rollbacks, undone updates and restores bring it back too.
+ * Carries a compose file's `x-standby` through a deployment. It is part of the version, so
+ * rollbacks, undone updates and restores bring it back too.
  */
 import { checkCopyIntervalKnown } from "@/src/core/control/manager_versions.ts";
 import { formatDuration, NS_PER_MS } from "@/src/base/duration.ts";

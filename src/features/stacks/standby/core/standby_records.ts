@@ -1,6 +1,6 @@
 /**
- * The changes of a stack's stored standby, which keeps the app ready on another node. The copies of
- * its data follow from this record, and need no change of their own.
+ * The changes of a stack's stored standby. The copies of its data follow from this record, and need
+ * no change of their own.
  */
 import { FleetError } from "@/src/base/errors.ts";
 import type { ControlContext } from "@/src/core/control/context.ts";

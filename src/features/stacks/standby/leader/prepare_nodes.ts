@@ -1,8 +1,7 @@
 /**
  * The leader's loop that chooses a node for each app with a standby, and brings the app's images
  * there. It stores both in the stack, so a deployment with a new image makes the standby unready
- * until the node has that image too. The feature `volumes` copies the data. A node on which the app
- * could not start is replaced, if another node is free.
+ * until the node has that image too.
  */
 import { untilBeat } from "@/src/base/clock.ts";
 import { messageOf } from "@/src/base/errors.ts";

@@ -1,7 +1,4 @@
-/**
- * Groups the cluster's services, tasks and data by app. An app is a stack, or a service outside all
- * stacks. A slot is one replica, such as `shop_db.1`, and a place is a volume's data on one node.
- */
+/** Groups the cluster's services, tasks and data by app. */
 import { slotsWithDataOn } from "@/src/core/data/location/places.ts";
 import { dataOf, STACK_LABEL, taskOfSlot } from "@/src/core/data/location/task_data.ts";
 import { isGone, isLive } from "@/src/core/orchestrator/slots.ts";

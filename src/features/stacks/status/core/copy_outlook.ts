@@ -1,8 +1,4 @@
-/**
- * Tells what the standby copy of some data is worth if its node dies now. For example: "node2 has a
- * copy, which lacks up to 90 seconds of writes, and takes over after 2 minutes without a person".
- * A "set" is the volumes and folders on one node that fail over together.
- */
+/** Tells what the standby copy of some data is worth if its node dies now. */
 import { type CopiedSet, strangerOn } from "@/src/core/data/failover/copied_sets.ts";
 import { emptiedData } from "@/src/core/data/failover/emptied_copies.ts";
 import { type UsableCopy, usableCopy } from "@/src/core/data/failover/failovers.ts";

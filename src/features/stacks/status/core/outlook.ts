@@ -1,7 +1,6 @@
 /**
  * Works out what happens to an app if one node loses its power now. Each task on that node has its
- * own fate, and the worst fate is the app's. A set is the data on one node that fails over
- * together.
+ * own fate, and the worst fate is the app's.
  */
 import { shellWord } from "@/src/base/shell_words.ts";
 import type { CopiedSet } from "@/src/core/data/failover/copied_sets.ts";

@@ -1,10 +1,6 @@
 /**
- * `fleet eject` hands a stack back to Docker Compose on one node. This file finds the data that
- * Compose needs there, and the data that stays behind. For example, if `shop_db.1` last ran on
- * node2 and the stack leaves to node1, Compose needs node2's volume. The volume of a former second
- * replica on node3 stays behind.
- *
- * A "place" is the record that a node has a volume or folder. A "slot" is one replica.
+ * Finds the data that Docker Compose needs on its node after `fleet eject`, and the data that stays
+ * behind.
  */
 import { slotsWithDataOn } from "@/src/core/data/location/places.ts";
 import { nameOfPlace } from "@/src/core/data/waits/phrases.ts";

@@ -1,7 +1,6 @@
 /**
  * Refuses `fleet eject`, while the stack still runs, if a volume or folder cannot get to where
- * Docker Compose expects it. The data is at `Name` on the node `NodeID`, and Compose expects it at
- * `To` on the node `leaving.nodeId`.
+ * Docker Compose expects it.
  */
 import { placeOn } from "@/src/core/data/location/places.ts";
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";

@@ -1,7 +1,6 @@
 /**
- * Plans `fleet eject`, which hands a stack back to Docker Compose on one node. The plan lists the
- * volumes and folders that must come to that node. It is refused if Compose would start without
- * some data.
+ * Plans `fleet eject`: lists the volumes and folders that must come to Compose's node. The plan is
+ * refused if Compose would start without some data.
  */
 import { FleetError } from "@/src/base/errors.ts";
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";

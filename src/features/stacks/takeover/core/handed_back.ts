@@ -1,7 +1,6 @@
 /**
  * Updates the records of a stack's data at the end of `fleet eject`, when Docker Compose has it
- * again. A volume's record has a "place" for each node with its data, and the "users" of a place
- * are the slots (replicas) that have used the data there.
+ * again.
  */
 import { saveVolume, withoutPlace } from "@/src/core/control/volume_places.ts";
 import { placeOn } from "@/src/core/data/location/places.ts";

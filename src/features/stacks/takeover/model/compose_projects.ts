@@ -1,7 +1,4 @@
-/**
- * The list of projects that Docker Compose still has on the cluster's nodes. It shows people what
- * they can take over with `fleet up`.
- */
+/** The list of projects that Docker Compose still has on the cluster's nodes. */
 import { bool, type Infer, int, list, map, obj, str } from "@/src/model/json.ts";
 
 /** The most projects of one node. */

@@ -1,8 +1,6 @@
 /**
  * Assesses one service of a deployment from its tasks: whether it has failed, when it meets the
- * deployment's goal, and when it counts as stable. The "goal" is what the client waits for:
- * `started`, `healthy` or `stable`. `judge.ts` combines the assessments into the deployment's
- * result, the "verdict".
+ * deployment's goal, and when it counts as stable.
  */
 import { stateOf } from "@/src/core/orchestrator/service_state.ts";
 import { timeMs } from "@/src/model/meta.ts";

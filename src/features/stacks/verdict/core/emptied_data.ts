@@ -1,7 +1,6 @@
 /**
- * Rewords the result of a deployment whose new version has destroyed its own data during a safe
- * update. Such an update first saves the data in a checkpoint, and brings it back after a failure.
- * So the usual advice to restore or reset that data would do harm.
+ * Rewords the result of a safe update whose new version has destroyed its own data. The checkpoint
+ * brings that data back, so the usual advice to restore or reset it would do harm.
  */
 import { timeMs } from "@/src/model/meta.ts";
 import { isEvicted, type Task, waitOf } from "@/src/model/tasks/task.ts";

@@ -1,8 +1,6 @@
 /**
- * Decides whether a deployment has converged or failed, whether or not a client waits for it.
- * The leader calls `judge` after changes and at deadlines. A deployment first reaches its "goal",
- * at which the client returns, and converges once all services are stable. A "watch" of some
- * minutes follows the verdict, in which a crash or a recovery still changes it.
+ * Decides whether a deployment has converged or failed, whether or not a client waits for it. A
+ * "watch" of some minutes follows the verdict, in which a crash or a recovery still changes it.
  */
 import { timeMs, timeText } from "@/src/model/meta.ts";
 import type { View } from "@/src/model/view.ts";

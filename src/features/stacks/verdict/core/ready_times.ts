@@ -1,7 +1,6 @@
 /**
- * Foresees when a service meets its deployment's goal, and when it counts as stable. The "goal" is
- * what the client waits for: `started`, `healthy` or `stable`. The "monitor time" is how long a new
- * task must run before it counts as working.
+ * Foresees when a service meets its deployment's goal, and when it counts as stable. The "monitor
+ * time" is how long a new task must run before it counts as working.
  */
 import { NS_PER_MS } from "@/src/base/duration.ts";
 import { isRollingOut } from "@/src/model/services/service.ts";

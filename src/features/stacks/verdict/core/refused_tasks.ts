@@ -1,7 +1,6 @@
 /**
  * Decides whether another try can help a service whose tasks were refused. A task is "refused" if
- * its node would not even start the program, and the task's `Fault` then says why. A "slot" is one
- * replica, with the tasks that have tried to run it.
+ * its node would not even start the program, and the task's `Fault` then says why.
  */
 import { timeMs } from "@/src/model/meta.ts";
 import { isRollingOut, type Service } from "@/src/model/services/service.ts";

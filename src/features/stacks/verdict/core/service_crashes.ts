@@ -1,7 +1,6 @@
 /**
  * Decides whether the crashes of a service's tasks fail its deployment. The rules change once all
- * services have met the "goal" that the client waits for, such as `healthy`. The deployment's
- * `ReachedAt` is that time.
+ * services have met the goal, at the deployment's `ReachedAt`.
  */
 import { timeMs } from "@/src/model/meta.ts";
 import { isJobMode, modeOf } from "@/src/model/services/service.ts";

@@ -1,6 +1,5 @@
 /**
- * Tells which services are no longer as a version of their stack has left them. The cause is a
- * rollback, or a "direct" change: one without a deployment, such as `service update`.
+ * Tells which services a rollback or a direct change has made differ from a version of their stack.
  */
 import { composeNameOf } from "@/src/core/stack/plan/compose_keys.ts";
 import type { Service } from "@/src/model/services/service.ts";

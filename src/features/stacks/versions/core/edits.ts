@@ -1,8 +1,6 @@
 /**
- * Records who has changed a stack's service other than by deploying the person's own files, so that
- * a later deployment can warn before it undoes that. Each service has at most one `Edit` record. A
- * change in it is either "direct", such as `service update`, or comes from an edit of the stored
- * compose file, such as in the dashboard; only the latter has a `Version`.
+ * Records the edits of a stack's services, so that a later deployment can warn before it undoes
+ * one. Each service has at most one `Edit`, in which a direct change has no `Version`.
  */
 import { specDifferences } from "@/src/core/stack/plan/differences.ts";
 import type { Transaction } from "@/src/core/store/transaction.ts";

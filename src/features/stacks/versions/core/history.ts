@@ -1,6 +1,6 @@
 /**
- * Reads the history of a stack: its "versions", each with the stored files of one deployment. The
- * history includes the versions that fleet 0.1.0 and 0.2.0 have stored as configs.
+ * Reads the history of a stack, including the versions that fleet 0.1.0 and 0.2.0 have stored as
+ * configs.
  */
 import { FleetError } from "@/src/base/errors.ts";
 import type { View } from "@/src/model/view.ts";

@@ -1,8 +1,4 @@
-/**
- * Adds a version to a stack's history, and removes what no rollback can need any more. A "version"
- * is the stored files of one deployment, and its "parts" are the images, configs and secrets that
- * ran.
- */
+/** Adds a version to a stack's history, and removes what no rollback can need any more. */
 import type { Transaction } from "@/src/core/store/transaction.ts";
 import { timeText } from "@/src/model/meta.ts";
 import type { View } from "@/src/model/view.ts";

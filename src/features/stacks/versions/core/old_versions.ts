@@ -1,7 +1,7 @@
 /**
  * Reads the versions of stacks that fleet 0.1.0 and 0.2.0 have stored as configs, and presents them
  * as today's records. Such a config holds the compose file, with the deployment's log as a comment
- * in the last line. Everything else is in its labels.
+ * in the last line.
  */
 import type { Config } from "@/src/model/files/config.ts";
 import { decode, list, obj, opt, str } from "@/src/model/json.ts";

@@ -1,8 +1,4 @@
-/**
- * Finds and removes the "packed" secrets that nothing needs any more. These hold the project's
- * files that services mount. A rollback needs those of its version, which lists them in its
- * `Parts`.
- */
+/** Finds and removes the packed secrets that no service and no rollback needs any more. */
 import type { Transaction } from "@/src/core/store/transaction.ts";
 import { fileIds } from "@/src/model/files/file_versions.ts";
 import type { Secret } from "@/src/model/files/secret.ts";

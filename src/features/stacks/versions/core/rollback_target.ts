@@ -1,7 +1,4 @@
-/**
- * Chooses the version of a stack to which a rollback returns. A version has the stored files of one
- * deployment, and its `Parts` are the images, configs and secrets that ran.
- */
+/** Chooses the version of a stack to which a rollback returns. */
 import type { Deployment } from "../../records/model/stack.ts";
 import { hasRun, type StackHistoryEntry } from "./history.ts";
 import { type Content, runsTheSame } from "./same_versions.ts";

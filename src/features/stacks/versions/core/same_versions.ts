@@ -1,7 +1,4 @@
-/**
- * Compares two versions of a stack. A version has the stored files of one deployment, and its
- * `Parts` are the images, configs and secrets that ran.
- */
+/** Compares two versions of a stack. */
 import type { ProjectEntry } from "@/src/model/stacks/stack_project.ts";
 import type { Version } from "../../records/model/stack.ts";
 

@@ -1,8 +1,4 @@
-/**
- * Warns before a deployment undoes a change that `edits.ts` has recorded. That is either a "direct"
- * change of a service, such as `service update`, or an edit of the compose file that the cluster
- * stores, such as in the dashboard.
- */
+/** Warns before a deployment undoes an edit that `edits.ts` has recorded. */
 import { composeNameOf } from "@/src/core/stack/plan/compose_keys.ts";
 import type { StackPlan } from "@/src/core/stack/plan/plan.ts";
 import type { View } from "@/src/model/view.ts";

@@ -1,7 +1,4 @@
-/**
- * Limits the size of a stack's version, which is the stored record of one deployment. Its warnings
- * and its build output are shortened.
- */
+/** Limits the size of a stack's version by shortening its warnings and its build output. */
 import { withoutMiddle } from "@/src/base/without_middle.ts";
 import { MAX_OUTPUT_CHARS } from "@/src/core/stack/build/build_log.ts";
 import type { NewVersion } from "./keep_version.ts";

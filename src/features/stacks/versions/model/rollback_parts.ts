@@ -1,6 +1,6 @@
 /**
- * Reads the "parts" of stacks' versions: the images, configs and secrets that ran in a deployment.
- * A rollback needs them besides the compose file, so clean-ups ask here what must stay.
+ * Reads the `Parts` of stacks' versions. A rollback needs them besides the compose file, so
+ * clean-ups ask here what must stay.
  */
 import type { View } from "@/src/model/view.ts";
 import type { Version } from "../../records/model/stack.ts";

@@ -1,7 +1,4 @@
-/**
- * Reads a stack's records for other features, such as backups and safe updates. A "version" is the
- * stored files of one deployment, and a "deployment" is the record of its progress and result.
- */
+/** Reads a stack's records for other features, such as backups and safe updates. */
 import { timeMs } from "@/src/model/meta.ts";
 import type { PastTask } from "@/src/model/tasks/past_task.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";

@@ -1,6 +1,6 @@
 /**
- * A rehearsal makes a deployment's writes in a transaction that is thrown away. It runs the real
- * control methods with the person's rights, so it finds all that would refuse the writes.
+ * Rehearses a deployment's writes. It runs the real control methods with the person's rights, so it
+ * finds all that would refuse them.
  */
 import { authorised } from "@/src/core/access/changes.ts";
 import { FleetError } from "@/src/base/errors.ts";

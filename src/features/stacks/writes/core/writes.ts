@@ -1,7 +1,6 @@
 /**
- * Turns a plan into "writes": the control calls that create, update and remove a stack's objects.
- * The manager first tries these calls in a transaction that is thrown away, and the leader then
- * makes them. To "rotate" a secret or config is to replace it with one that has new data.
+ * Turns a plan into writes. To "rotate" a secret or config is to replace it with one that has new
+ * data.
  */
 import type { FileRequest } from "@/src/core/stack/convert/convert_files.ts";
 import { STACK_LABEL } from "@/src/core/stack/naming.ts";

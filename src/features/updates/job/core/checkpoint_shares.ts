@@ -1,7 +1,4 @@
-/**
- * Tells each node which data it must restore when an undo or a rollback returns a stack to its
- * checkpoint, the state before a safe update. A "share" is the data that one node must restore.
- */
+/** Tells each node which data it must restore from the checkpoint in an undo or a rollback. */
 import { timeText } from "@/src/model/meta.ts";
 import { type NodeShare, nodeShares } from "@/src/features/volumes/replace/model/replacement.ts";
 import type { Checkpoint, Job } from "../model/update.ts";

@@ -1,8 +1,4 @@
-/**
- * Decides which data goes into the "checkpoint" of a safe update: the copy that comes back if the
- * new version fails. A "part" is one volume or folder on one node, and "uncovered" data is missing
- * from the checkpoint.
- */
+/** Decides which data goes into the checkpoint of a safe update. */
 import { COVER_LEVEL, type Uncovered } from "@/src/model/data/uncovered.ts";
 import { managerBelow } from "@/src/model/levels.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";

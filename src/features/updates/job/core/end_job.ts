@@ -1,7 +1,6 @@
 /**
  * Ends the job of a safe update or a rollback, whatever its outcome. The same transaction opens the
- * stack's entrances, which are its ports and domains, so no automatic undo can follow a visitor's
- * write. `job.Before` is the checkpoint: the specs and data from before the update.
+ * stack's entrances, so no automatic undo can follow a visitor's write.
  */
 import type { ControlContext } from "@/src/core/control/context.ts";
 import { timeMs, timeText } from "@/src/model/meta.ts";

@@ -1,9 +1,6 @@
 /**
- * Finds the "entrances" of an app that a safe update cannot close. Clients can write through them
+ * Finds the entrances of an app that a safe update cannot close. Clients can write through them
  * while the new version is on trial, and an undo sets those writes aside.
- *
- * For example, a mail server with `network_mode: host` still receives mail during the trial, and
- * the restored checkpoint lacks that mail.
  */
 import { STACK_LABEL } from "@/src/core/stack/naming.ts";
 import { isOnHostNetwork } from "@/src/model/domains/service_domains.ts";

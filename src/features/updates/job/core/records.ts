@@ -1,8 +1,6 @@
 /**
  * The small reads and writes that all parts of a safe update share: the stack's row in the table
- * "update", its services, and their holds. A hold is a job's mark on a service: it refuses changes,
- * and can close the ports and domains or stop the tasks. The checkpoint is the stack's specs and
- * data from before the update.
+ * "update", its services, and their holds.
  */
 import { controlFeatures } from "@/src/core/control/feature.ts";
 import { STACK_LABEL } from "@/src/core/stack/naming.ts";

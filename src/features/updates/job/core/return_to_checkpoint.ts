@@ -1,8 +1,6 @@
 /**
- * What a safe update saves besides specs and data, so that an undo or a rollback can return the
- * stack to its checkpoint, the state before the update. The "past" is what the services had done,
- * such as jobs that had completed. It is saved because stopping the stack removes the tasks that
- * show it.
+ * What a safe update saves besides specs and data for its way back. The past is saved because
+ * stopping the stack removes the tasks that show it.
  */
 import type { ControlContext } from "@/src/core/control/context.ts";
 import { guessedPast } from "@/src/core/orchestrator/guessed_past.ts";

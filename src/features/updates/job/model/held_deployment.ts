@@ -1,7 +1,6 @@
 /**
- * A safe update postpones its deployment until the checkpoint (the copy of the app's data) exists.
- * Meanwhile the job stores the deployment's arguments as JSON in its field `Wish`. This file reads
- * them.
+ * Reads the arguments of the deployment that a safe update postpones until its checkpoint exists.
+ * The job stores them as JSON in its field `Wish`.
  */
 import { maybeJson } from "@/src/base/parse_json.ts";
 import { decode } from "@/src/model/json.ts";

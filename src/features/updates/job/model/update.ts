@@ -1,9 +1,6 @@
 /**
  * The table "update": for each stack, the settings of its safe updates, the running job, the
- * checkpoint and the last result. A safe update closes the app's "entrances" (ports and domains),
- * copies its data to a checkpoint, and tries the new version. If that fails, the old version and
- * the checkpoint come back. A "way back" is that automatic undo, or a rollback that a person asks
- * for. "Needs level N" marks a field that is written only when all managers understand that level.
+ * checkpoint and the last result.
  */
 import { bool, type Infer, int, list, map, obj, oneOf, opt, str } from "@/src/model/json.ts";
 import { metaFields } from "@/src/model/meta.ts";

@@ -1,6 +1,6 @@
 /**
  * The calls that the leader sends to nodes during a safe update: pull an image, test a container's
- * port, list its ports, and read its log. `wiring/node_calls.ts` answers them.
+ * port, list its ports, and read its log.
  */
 import { type Infer, int, list, obj, str } from "@/src/model/json.ts";
 import { callTable, maybe, UNLIMITED } from "@/src/model/calls/node_call.ts";

@@ -1,7 +1,6 @@
 /**
  * The sentences in which the command line, the dashboard and notifications describe a safe update:
- * its current step, and its result. The checkpoint is the copy of the app's data from before the
- * update, and "uncovered" data is missing from that copy.
+ * its current step, and its result.
  */
 import { findingsText, withResult } from "@/src/features/stacks/records/model/finding.ts";
 import { uncoveredText } from "@/src/features/backups/save/uncovered.model.ts";

@@ -1,7 +1,6 @@
 /**
  * Stores the beginning and the result of a check for newer images in the tag's row of the table
- * "tag". The "users" of a tag are the services that run it, and a user's "filter" has the patterns
- * by which its labels choose among newer tags.
+ * "tag".
  */
 import type { Transaction } from "@/src/core/store/transaction.ts";
 import { timeText } from "@/src/model/meta.ts";

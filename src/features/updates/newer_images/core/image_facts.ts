@@ -1,6 +1,4 @@
-/**
- * Reads the program's version and the build date from an image's configuration.
- */
+/** Reads the program's version and the build date from an image's configuration. */
 import type { ImageConfig } from "@/src/model/images/remote_image.ts";
 import type { Content } from "../model/tag.ts";
 import { majorOf, programOf, TWO_NUMBER_MAJORS } from "./major_versions.ts";

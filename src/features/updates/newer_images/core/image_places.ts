@@ -1,7 +1,6 @@
 /**
  * Finds the place in a stack's compose files that a person must edit to take a newer image: the
- * file, the line of `image:`, and the variable in that line. `routes/image_places.ts` has the files
- * parsed.
+ * file, the line of `image:`, and the variable in that line.
  */
 import type { ImageLine } from "@/src/core/stack/write/image_lines.ts";
 import { IMAGE_LABEL } from "@/src/core/stack/naming.ts";

@@ -1,9 +1,7 @@
 /**
- * Chooses the tags that are newer versions of a running tag. For `postgres:16.2-alpine`, the tag
- * `16.4-alpine` is a minor update and `17.0-alpine` a major one. `16.4` and `17rc1-alpine` are none.
- *
- * A parsed tag such as `17.2-rc1-alpine3.20` has `numbers` (17, 2), a `stage` (the rank of `rc1`),
- * `parts` (the 20 of its variant), and a `form` (the remaining text).
+ * Chooses the tags that are newer versions of a running tag. A parsed tag such as
+ * `17.2-rc1-alpine3.20` has `numbers` (17, 2), a `stage` (the rank of `rc1`), `parts` (the 20 of
+ * its variant), and a `form` (the remaining text).
  */
 import {
   compareNumbers,

@@ -1,8 +1,7 @@
 /**
  * Builds the report of `fleet stack outdated`: for each service, the newer images and versions. It
  * compares what the services run with the stored results of the checks (the table "tag"), and asks
- * no registry. An update is either a tag that has "moved", so that it now names another image, or
- * the tag of a newer version. `Watched` is a service with its image and the checks that it wants.
+ * no registry.
  */
 import { STACK_LABEL } from "@/src/core/stack/naming.ts";
 import { registryOf } from "@/src/model/images/registry_login.ts";

@@ -1,7 +1,6 @@
 /**
  * Decides when the leader checks each image tag for newer images. A tag is checked daily, sooner
- * after a failure, and at once if it is new or a person asks. The "users" of a tag are the services
- * that run it, and a user's "filter" has the patterns by which its labels choose among newer tags.
+ * after a failure, and at once if it is new or a person asks.
  */
 import { managerBelowFloor } from "@/src/model/cluster/floor.ts";
 import { timeMs } from "@/src/model/meta.ts";

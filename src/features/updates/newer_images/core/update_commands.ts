@@ -1,6 +1,6 @@
 /**
  * Tells a person how to take each newer image in the report: by a command, or by an edit of the
- * stack's files. `image_places.ts` later adds the line of the file to each edit.
+ * stack's files.
  */
 import { IMAGE_LABEL } from "@/src/core/stack/naming.ts";
 import { REPO_LABEL } from "@/src/model/stacks/repo_names.ts";

@@ -1,7 +1,7 @@
 /**
  * Checks one image tag at its registry, one request at a time: which digest the tag has now, and
- * which tags of newer versions exist. This file tries the logins, and turns errors into the check's
- * failure. `isScarce` means that the registry allows only a few more pulls.
+ * which tags of newer versions exist. `isScarce` means that the registry allows only a few more
+ * pulls.
  */
 import { factsOf, kindOf, messageOf } from "@/src/base/errors.ts";
 import { printableSentence } from "@/src/base/printable.ts";

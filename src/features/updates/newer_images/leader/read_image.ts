@@ -1,6 +1,4 @@
-/**
- * Reads an image's platforms and configuration from a registry, without its layers.
- */
+/** Reads an image's platforms and configuration from a registry, without its layers. */
 import { kindOf } from "@/src/base/errors.ts";
 import { isDigest } from "@/src/model/images/cluster_image.ts";
 import {

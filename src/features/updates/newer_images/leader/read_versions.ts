@@ -1,7 +1,6 @@
 /**
- * Asks a registry for the tags of newer versions of an image. A service's "filter" has the patterns
- * by which its labels choose among tags. Learning a tag's build date costs a pull, so no date is
- * fetched while the registry has few pulls left.
+ * Asks a registry for the tags of newer versions of an image. Learning a tag's build date costs a
+ * pull, so no date is fetched while the registry has few pulls left.
  */
 import { FleetError, kindOf } from "@/src/base/errors.ts";
 import { isDigest } from "@/src/model/images/cluster_image.ts";

@@ -1,8 +1,6 @@
 /**
- * Creates the job of a safe update or of a rollback. The job records a checkpoint: the stack's
- * specs before the update, and the data that the nodes copy. A rollback returns to the last
- * checkpoint. Creating the job stops nothing: the leader picks it up from the store, and moves it
- * on.
+ * Creates the job of a safe update or of a rollback. That stops nothing: the leader picks the job
+ * up from the store.
  */
 import { FleetError } from "@/src/base/errors.ts";
 import type { Asker, ControlContext } from "@/src/core/control/context.ts";

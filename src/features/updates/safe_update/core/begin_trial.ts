@@ -1,8 +1,6 @@
 /**
- * Begins the "trial" of a safe update, in one transaction: it deploys the new version, which must
- * then prove to work. Meanwhile a "hold" on each service refuses changes (`fixed`), or also closes
- * its ports and domains (`closed`). `job.Before` is the checkpoint: the specs and data from before
- * the update.
+ * Begins the trial of a safe update in one transaction, which deploys the new version and holds
+ * each service.
  */
 import type { ControlContext } from "@/src/core/control/context.ts";
 import { perform } from "@/src/core/control/perform.ts";

@@ -1,7 +1,6 @@
 /**
  * The hooks by which safe updates take part in other changes of the cluster: a new spec of a
- * service, the removal of a stack's history, and the cleanup of secrets and configs. `feature.ts`
- * registers them. A checkpoint is a stack's specs and data from before its last update.
+ * service, the removal of a stack's history, and the cleanup of secrets and configs.
  */
 import { STACK_LABEL } from "@/src/core/stack/naming.ts";
 import type { Transaction } from "@/src/core/store/transaction.ts";

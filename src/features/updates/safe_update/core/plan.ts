@@ -1,7 +1,5 @@
 /**
- * Decides whether a deployment is a safe update, and writes the plan that the person reads first. A
- * safe update copies the app's data to a "checkpoint", which comes back if the new version fails
- * (the "way back"). "Uncovered" data is missing from the checkpoint.
+ * Decides whether a deployment is a safe update, and writes the plan that the person reads first.
  */
 import { editWarnings } from "../../undo/core/restore_originals.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";

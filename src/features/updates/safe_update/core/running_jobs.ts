@@ -1,7 +1,6 @@
 /**
  * Presents running safe updates and rollbacks in the cluster's list of jobs, and defines what
- * cancelling does in each step. The checkpoint is the copy of the app's data from before the
- * update. The step `judge` is the trial of the new version, and `undo` returns to the checkpoint.
+ * cancelling does in each step.
  */
 import type { RunningJob } from "@/src/core/control/jobs.ts";
 import { perform } from "@/src/core/control/perform.ts";

@@ -1,8 +1,6 @@
 /**
  * Ends the preparation of a safe update and stops its services, or drops all such jobs after a
- * restore of the cluster. A "hold" on a service refuses changes, and closes its entrances, which
- * are its ports and domains (`closed`), or also stops its tasks (`stopped`). `job.Before` is the
- * checkpoint: the specs and data from before the update.
+ * restore of the cluster.
  */
 import type { ControlContext } from "@/src/core/control/context.ts";
 import type { Transaction } from "@/src/core/store/transaction.ts";

@@ -1,8 +1,7 @@
 /**
  * The control methods of safe updates: begin an update or a rollback, change a stack's settings,
  * and report progress. The leader's worker reports what it has done on the nodes, and `advance`
- * turns each report into the job's next step. The checkpoint is the copy of the app's data from
- * before the update.
+ * turns each report into the job's next step.
  */
 import { FleetError } from "@/src/base/errors.ts";
 import type { ControlContext } from "@/src/core/control/context.ts";

@@ -1,7 +1,6 @@
 /**
  * The problems that safe updates add to `fleet doctor`, the dashboard and notifications: an undo
- * that is stuck, an update that has failed, and an update whose checkpoint (the copy of the app's
- * data) lacked some data.
+ * that is stuck, an update that has failed, and an update whose checkpoint lacked some data.
  */
 import type { Action, Problem } from "@/src/model/problem.ts";
 import { timeMs } from "@/src/model/meta.ts";

@@ -1,7 +1,7 @@
 /**
  * Derives what clients see of a stack's safe updates from its stored record: the running job, the
- * checkpoint (the copy of the app's data) and the last result. The record itself can hold secrets,
- * so it never leaves the managers.
+ * checkpoint and the last result. The record itself can hold secrets, so it never leaves the
+ * managers.
  */
 import type { View } from "@/src/model/view.ts";
 import { deploymentOf } from "@/src/features/stacks/versions/model/stack_lookups.ts";

@@ -1,8 +1,6 @@
 /**
  * The first step of a safe update or a rollback: all slow work that can be done while the app still
- * serves. The nodes pull the images, and copy the app's data to the "checkpoint", from which it can
- * come back. For a rollback they "stage" that copy instead: they put it beside the present data. A
- * failure in this step leaves the app untouched.
+ * serves. A failure in this step leaves the app untouched.
  */
 import { FleetError } from "@/src/base/errors.ts";
 import { followsCompose } from "@/src/model/stacks/compose_labels.ts";

@@ -1,7 +1,7 @@
 /**
  * The leader's work in each step of a safe update or a rollback: prepare, stop, judge and undo. A
  * step calls the nodes, and then reports its result to the store, where `core/update_methods.ts`
- * moves the job on. The checkpoint is the copy of the app's data from before the update.
+ * moves the job on.
  */
 import { sleep } from "@/src/base/clock.ts";
 import { kindOf, messageOf } from "@/src/base/errors.ts";

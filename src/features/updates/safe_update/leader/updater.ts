@@ -1,8 +1,6 @@
 /**
  * The leader's loop for safe updates and rollbacks. It keeps one worker for the current step of
- * each job in the store, so a new leader continues where the last one stopped. It also begins
- * scheduled updates, and cleans up the checkpoint (the copy of the app's data) of a job that has
- * ended.
+ * each job in the store, so a new leader continues where the last one stopped.
  */
 import { untilBeat } from "@/src/base/clock.ts";
 import { messageOf } from "@/src/base/errors.ts";

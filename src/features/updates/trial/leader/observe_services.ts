@@ -1,10 +1,6 @@
 /**
- * One poll in the trial of a safe update, the time in which the leader watches the new version. For
- * each service, it finds out whether the service runs, and whether its ports answer the probes
- * (test requests) that the old version answered. `verdict.ts` repeats the poll and decides.
- *
- * `progress` is a service's entry in the deployment. It is undefined if the deployment does not
- * wait for that service.
+ * One poll in the trial of a safe update: finds out whether each service runs, and whether its
+ * ports answer the probes that the old version answered.
  */
 import type { Service } from "@/src/model/services/service.ts";
 import { makesSameTasks } from "@/src/model/services/significant_spec.ts";

@@ -1,6 +1,6 @@
 /**
  * Before a safe update stops the old version, this records on which ports it listens and which
- * probes (test requests) it answers. The new version is later required to do the same.
+ * probes it answers. The new version is later required to do the same.
  */
 import { retrying } from "@/src/features/volumes/jobs/job_link.calls.ts";
 import { exposedProbes, MAX_PROBES, probesOf, servingTask } from "../probes.core.ts";

@@ -1,6 +1,6 @@
 /**
- * The leader's calls to the node of a task during a safe update: send a probe (a test request) to
- * the task's container, or list the ports on which it listens.
+ * The leader's calls to the node of a task during a safe update: send a probe to the task's
+ * container, or list the ports on which it listens.
  */
 import { knowsCall } from "@/src/model/calls/node_call.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";

@@ -1,6 +1,6 @@
 /**
- * Sends the new version of a service the probes (test requests) that its old version answered
- * before a safe update. The answers show whether the new version works.
+ * Sends the new version of a service the probes that its old version answered before a safe update.
+ * The answers show whether the new version works.
  */
 import type { Service } from "@/src/model/services/service.ts";
 import { type Answer, isWorse } from "@/src/features/stacks/verdict/observation.model.ts";

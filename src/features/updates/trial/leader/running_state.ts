@@ -1,7 +1,4 @@
-/**
- * A safe update deploys a new version of an app, and then watches it for a while. This file finds
- * out, at one poll of that watch, whether one service runs.
- */
+/** Finds out whether one service runs, at one poll in the trial of a safe update. */
 import { stateOf } from "@/src/core/orchestrator/service_state.ts";
 import type { Service } from "@/src/model/services/service.ts";
 import { hasLooped } from "@/src/model/tasks/clean_exits.ts";

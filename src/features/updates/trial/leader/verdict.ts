@@ -1,7 +1,6 @@
 /**
- * The trial of a safe update: the leader watches the new version for a while, and decides whether
- * it stays or is undone. The deployment must converge, and then all services must run without a
- * restart and answer as the old version did. The timers are in memory, so a new leader begins the
+ * The trial of a safe update: the deployment must converge, and then all services must run without
+ * a restart and answer as the old version did. The timers are in memory, so a new leader begins the
  * trial anew.
  */
 import { sleep } from "@/src/base/clock.ts";

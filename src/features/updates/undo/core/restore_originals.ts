@@ -1,11 +1,6 @@
 /**
- * Decides which files the old services mount after a safe update's undo or rollback (the "way
- * back"). A service can mount a file such as `./nginx.conf` from the project's folder (the
- * "original"), or the copy of that file that the cluster stored at the deployment.
- *
- * The way back reverts only the update, so an original that was edited before the update stays
- * mounted. If the old version then fails, the stacks feature gives it the stored copies
- * (`stacks/project_files/core/fall_back_to_copies.ts`).
+ * Decides which files the old services mount after a safe update's way back. It reverts only the
+ * update, so an original that was edited before the update stays mounted.
  */
 import type { Transaction } from "@/src/core/store/transaction.ts";
 import { onlyPaths } from "@/src/model/project_files/originals.ts";

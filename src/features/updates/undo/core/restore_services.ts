@@ -1,7 +1,6 @@
 /**
- * The last act of an undo or a rollback. The nodes have put the data from before the update (the
- * checkpoint) back, and now the services get their old specs again. The history records that as a
- * new deployment.
+ * The last act of an undo or a rollback: once the checkpoint's data is back, the services get their
+ * old specs again. The history records that as a new deployment.
  */
 import { FleetError } from "@/src/base/errors.ts";
 import type { ControlContext } from "@/src/core/control/context.ts";

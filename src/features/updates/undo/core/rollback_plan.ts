@@ -1,8 +1,4 @@
-/**
- * Plans a rollback: a person's request to bring back the checkpoint, which is a stack's specs and
- * data from before its last safe update. It checks that the checkpoint can still be used, and
- * describes what is lost. A "part" is one volume or folder on one node.
- */
+/** Plans a rollback: checks that the checkpoint can still be used, and describes what is lost. */
 import { humanDuration } from "@/src/base/duration.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import { shellWord } from "@/src/base/shell_words.ts";

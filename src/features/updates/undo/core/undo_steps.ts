@@ -1,8 +1,6 @@
 /**
- * Begins and ends the step `undo` of a job, each in one transaction. That step returns a stack to
- * its checkpoint, the specs and data from before a safe update, after a failed trial or for a
- * person's rollback. Between the two, the nodes restore the data
- * (`safe_update/leader/step_work.ts`).
+ * Begins and ends the step `undo` of a job, each in one transaction. Between the two, the nodes
+ * restore the data (`safe_update/leader/step_work.ts`).
  */
 import type { ControlContext } from "@/src/core/control/context.ts";
 import { managerBelowFloor } from "@/src/model/cluster/floor.ts";

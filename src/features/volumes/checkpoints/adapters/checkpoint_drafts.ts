@@ -1,10 +1,6 @@
 /**
- * Copies data into checkpoints. A checkpoint is the copy of a stack's data that a safe update keeps
- * on the same node, so that the update can be undone.
- *
- * The data is copied in several "passes", each of which brings the copy up to date. The copy is a
- * "draft" until its last pass, which runs after the app has stopped. Its "entry" is a folder with a
- * note that describes it. The note's `tree` is the path that the finished copy gets.
+ * Copies data into checkpoints, in several passes. The copy is a draft until its last pass, which
+ * runs after the app has stopped.
  */
 import { dirname } from "node:path";
 import { syncDirectory } from "@/src/adapters/host/replace_file.ts";

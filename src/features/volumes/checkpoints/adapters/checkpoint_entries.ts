@@ -1,8 +1,6 @@
 /**
- * The files of a checkpoint. A checkpoint is the copy of a stack's data that a safe update keeps on
- * the same node, so that it can be undone. Each volume or folder gets an "entry": a folder in
- * `aside`, below fleet's own folder on the node (`ownFolder`). The entry's note says where the copy
- * is and whether it is whole. The copy is made in several passes, and is whole after the last one.
+ * The files of a checkpoint. Each part has an entry in `aside`, whose note says where the copy is
+ * and whether it is whole.
  */
 import { dirname } from "node:path";
 import { FleetError } from "@/src/base/errors.ts";

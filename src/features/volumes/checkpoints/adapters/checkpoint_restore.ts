@@ -1,9 +1,4 @@
-/**
- * Puts checkpoints back in the place of the present data, which undoes an update. A checkpoint is
- * the copy of a stack's data from before the update, and its "entry" is a folder with a note that
- * describes it. The node's `Replacer` swaps the files, with the checkpoints as its source. A "name"
- * is a volume's name or a folder's path, and a "part" of a request is one such volume or folder.
- */
+/** Puts checkpoints back in the place of the present data, which undoes an update. */
 import type { NodeVolumes } from "../../node_volumes/node_volumes.adapters.ts";
 import { below } from "../../disks/adapters/byte_paths.ts";
 import { exists, removeTree } from "../../disks/adapters/folders.ts";

@@ -1,9 +1,4 @@
-/**
- * Chooses the disks for a stack's checkpoints, and refuses an update without room. A checkpoint is
- * the copy of a stack's data that a safe update keeps on the same node, so that it can be undone. A
- * "place" is a folder that can take a checkpoint: fleet's own folder on the node (`ownFolder`), or
- * a folder near the data. A "zone" is a mount or subvolume within which files can be renamed.
- */
+/** Chooses the disks for a stack's checkpoints, and refuses an update without room. */
 import { FleetError } from "@/src/base/errors.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";
 import { asideBytesOn } from "../../set_aside/adapters/entries.ts";

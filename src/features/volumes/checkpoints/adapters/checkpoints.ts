@@ -1,11 +1,6 @@
 /**
- * A node's answers to the leader's calls about checkpoints. A checkpoint is the copy of a stack's
- * data that a safe update keeps on the same node, so that the update can be undone. `copy` makes a
- * draft while the app runs, and `finish` completes it after the app has stopped. The checkpoint
- * then stays until `replace` puts it back, `drop` deletes it, or it expires.
- *
- * Each copy has an "entry", a folder with a note that describes it. The entries are below fleet's
- * own folder on the node (`ownFolder`). A request's time `at` identifies one update's checkpoints.
+ * A node's answers to the leader's calls about checkpoints. A request's time `at` identifies one
+ * update's checkpoints.
  */
 import { NewestWins } from "@/src/base/newest_wins.ts";
 import { shellWord } from "@/src/base/shell_words.ts";

@@ -1,7 +1,4 @@
-/**
- * Measures whether folders have room for new checkpoints. A checkpoint is the copy of a stack's
- * data that a safe update keeps on the same node, so that it can be undone.
- */
+/** Measures whether folders have room for new checkpoints. */
 import { FOREIGN_PART } from "../../replace/room_for_old_data.core.ts";
 import type { Entry } from "./checkpoint_entries.ts";
 import { sizeOf } from "../../disks/adapters/folders.ts";

@@ -1,8 +1,6 @@
 /**
- * Makes exact copies of folders on the same node, in several passes. A "live" pass runs while tasks
- * still write, so that little is left for the last pass, for which they pause. The folders that are
- * copied together are "parts". A "listing" records a part's files at one pass, so that the next
- * pass copies only the changes.
+ * Makes exact copies of folders on the same node, in several passes. A "listing" records a part's
+ * files at one pass, so that the next pass copies only the changes.
  */
 import { exists } from "../../disks/adapters/folders.ts";
 import { Listings } from "../../freeze/adapters/unchanged_files.ts";

@@ -1,7 +1,7 @@
 /**
- * Tells what this node really has of a standby copy. Nothing but a transfer may change a copy. Any
- * other write, removal or rename gives a file or its folder a new ctime, which no program can set
- * back. So a copy is untouched while none of its entries is newer than the stamp of its place.
+ * Tells what this node really has of a standby copy. Nothing but a transfer may change a copy, and
+ * any other change leaves a new ctime. So a copy is untouched while none of its entries is newer
+ * than the stamp of its place.
  */
 import { bytePath } from "../../disks/adapters/byte_paths.ts";
 import { exists } from "../../disks/adapters/folders.ts";

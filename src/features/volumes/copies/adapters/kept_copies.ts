@@ -1,8 +1,7 @@
 /**
- * Reads and removes this node's standby copies, which replace another node's data if that is lost.
- * Each volume or folder has a `place`, a directory in fleet's own folder `own`. It holds the
- * trees `current`, `previous` (the copy before, which shares unchanged files with `current`) and
- * `next` (a copy that is arriving). To set a copy aside is to keep it for a later restore.
+ * Reads and removes this node's standby copies. Each has a directory `place` in the own folder,
+ * with the trees `current`, `previous` (which shares unchanged files with `current`) and `next` (a
+ * copy that is arriving).
  */
 import type { CopyLoss, CopyLosses } from "@/src/model/data/data_loss.ts";
 import { newAside, timeOfAside } from "../../set_aside/adapters/entries.ts";

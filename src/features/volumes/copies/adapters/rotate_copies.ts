@@ -1,8 +1,6 @@
 /**
- * Makes standby copies that have arrived the current ones. Each volume or folder has a `place`, a
- * directory in fleet's own folder `own`. There the tree `next` becomes `current`, and `current`
- * becomes `previous`. If the source seems to have lost data, the old copy is set aside instead,
- * which keeps it for a later restore. It goes on sharing its unchanged files with the newer copies.
+ * Makes standby copies that have arrived the current ones: `next` becomes `current`, and `current`
+ * becomes `previous`. If the source seems to have lost data, the old copy is set aside instead.
  */
 import { dirname } from "node:path";
 import { syncDirectory } from "@/src/adapters/host/replace_file.ts";

@@ -1,7 +1,6 @@
 /**
  * Examines, creates, copies, measures and deletes the folders that hold people's data. Long work
- * runs in programs such as `rm` and `du`, so that it does not block the agent. "Work folders" are
- * the temporary folders that fleet makes beside or inside data; they do not count as data.
+ * runs in programs such as `rm` and `du`, so that it does not block the agent.
  */
 import { FleetError } from "@/src/base/errors.ts";
 import { isRamDisk, mountOf, readMounts, resolvePath, withMountTimeout } from "./mounts.ts";

@@ -1,7 +1,6 @@
 /**
- * Keeps hard links between the "parts" of a copy: the volumes and folders that are copied together,
- * such as downloads and films. rsync copies one part at a time, and so keeps only the links within
- * a part. A part is identified by its index in the list of parts.
+ * Keeps the hard links between the parts of a copy, such as downloads and films. rsync copies one
+ * part at a time, and so keeps only the links within a part.
  */
 import { dirname } from "node:path";
 import { advanced } from "@/src/adapters/host/progress.ts";

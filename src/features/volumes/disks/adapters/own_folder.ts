@@ -1,7 +1,6 @@
 /**
- * File names and notes in `fleet-volumes`, fleet's own folder beside the engine's volumes. The
- * parameter `own` is its path. Its subfolders `incoming`, `copies` and `aside` have one entry for
- * each volume or folder. A "note" is a small JSON file that survives a power cut.
+ * File names and notes in the own folder. Its subfolders `incoming`, `copies` and `aside` have one
+ * entry for each volume or folder. A note survives a power cut.
  */
 import { createHash } from "node:crypto";
 import { basename, dirname } from "node:path";

@@ -1,7 +1,6 @@
 /**
  * Lists the files below some paths by running `find`, which is fast and can handle names that are
- * not UTF-8. It skips fleet's "work folders", the temporary folders that fleet makes beside or
- * inside data.
+ * not UTF-8. It skips work folders.
  */
 import { Buffer } from "node:buffer";
 import { basename } from "node:path";

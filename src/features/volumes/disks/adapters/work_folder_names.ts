@@ -1,7 +1,4 @@
-/**
- * The names of "work folders": the folders that fleet makes beside or inside data while it replaces
- * the data. Copies, backups and measurements leave them out.
- */
+/** The names of work folders. Copies, backups and measurements leave them out. */
 
 /**
  * Patterns of base names, as find, rsync and restic read them. All but the first are the names that

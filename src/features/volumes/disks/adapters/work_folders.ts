@@ -1,8 +1,6 @@
 /**
- * Chooses where work folders go, and creates them. A work folder is a hidden folder with the new or
- * the old files of a replacement, and its "place" is the folder around it. It must lie in the
- * data's "zone" (its mount or subvolume), so that renames reach the data. It should lie where
- * neither containers nor people come across it.
+ * Chooses where work folders go, and creates them. A work folder must lie in the data's zone, and
+ * should lie where neither containers nor people come across it.
  */
 import { basename, dirname, join } from "node:path";
 import { exists } from "./folders.ts";

@@ -1,10 +1,6 @@
 /**
- * Tells what has changed in some data since a moment, without a walk over all files. A backup or a
- * transfer starts a watch, and reads the data while tasks use it. It then pauses the tasks, and
- * reads only the changes.
- *
- * Example: a volume has a million files, and three change during its backup. The watch names those
- * three, so the pause lasts only as long as it takes to read them.
+ * Tells what has changed in some data since a moment, without a walk over all files. So the pause
+ * of a backup or a transfer lasts only as long as it takes to read the changes.
  */
 import {
   type BytePath,

@@ -1,10 +1,6 @@
 /**
  * Reads a node's volumes and folders so that all files are of one moment. It freezes the
  * containers, or checks that none uses the data, and fails if one starts or stops during the read.
- * Backups, moves and standby copies all read this way.
- *
- * A `name` is a volume's name or a folder's path. A "writer" is a container that can write to the
- * data.
  */
 import { FleetError } from "@/src/base/errors.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";

@@ -1,8 +1,4 @@
-/**
- * Describes what a pass of a transfer must copy of each "part", which is one of its folders or
- * files. A path is "in doubt" if it may differ from its copy. A pass is "live" while programs still
- * write.
- */
+/** Describes what a pass of a transfer must copy of each part. */
 import { type BytePath, bytePath, isWithin } from "../../disks/adapters/byte_paths.ts";
 import type { Link, LinkedFiles } from "../../disks/adapters/hard_links.ts";
 import type { Entry } from "../../disks/adapters/walk.ts";

@@ -1,6 +1,4 @@
-/**
- * Tells whether some data has enough files to be worth a watch for changes.
- */
+/** Tells whether some data has enough files to be worth a watch for changes. */
 import { bytePath } from "../../disks/adapters/byte_paths.ts";
 import { walk } from "../../disks/adapters/walk.ts";
 

@@ -1,6 +1,5 @@
 /**
- * Lists the files of a folder, and finds those that may have changed since an earlier listing.
- * These files are "in doubt", and must be copied again.
+ * Lists the files of a folder, and finds those that are in doubt since an earlier listing.
  *
  * Size and mtime prove nothing: a program can set the mtime back, and a write to a mapped page that
  * is already dirty changes no timestamp. So a transfer lists each file's path, inode and ctime,

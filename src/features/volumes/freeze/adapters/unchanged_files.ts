@@ -1,11 +1,7 @@
 /**
- * Finds the files that have changed since an earlier pass of a transfer, so that the next pass
- * copies only those. A "part" is one folder or file of the transfer. A pass is "live" while
- * programs still write.
- *
- * Each pass compares a listing of the files with that of the pass before. With many files, that
- * takes too long for a pause. So a live pass over such data also starts a watch, which records the
- * changed paths, and the last pass asks that watch.
+ * Finds the files that have changed since an earlier pass of a transfer. Comparing the listings of
+ * many files takes too long for a pause, so a live pass over such data also starts a watch, which
+ * the last pass asks.
  */
 import { flushAll, notifies, provesByTime } from "../../disks/adapters/file_systems.ts";
 import { LinkedFiles } from "../../disks/adapters/hard_links.ts";

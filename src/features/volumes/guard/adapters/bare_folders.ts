@@ -1,9 +1,6 @@
 /**
  * Examines a folder whose disk or network share may not be mounted. `../core/late_mounts.ts`
  * decides from these facts whether a task must wait for the mount.
- *
- * Example: `/mnt/disk/db` has only empty folders, and `/etc/fstab` lists `/mnt/disk`. Both facts
- * suggest that the disk is still to come.
  */
 import { textOrEmpty } from "@/src/adapters/host/maybe_file.ts";
 import { cleanPath } from "@/src/model/data/task_data.ts";

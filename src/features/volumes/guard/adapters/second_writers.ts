@@ -1,7 +1,4 @@
-/**
- * Asks the engine for "second writers": running containers outside fleet that can damage a task's
- * data, such as a second database server on the same files.
- */
+/** Asks the engine for the second writers among the running strangers. */
 import type { EngineApi } from "@/src/adapters/docker/engine.ts";
 import type { Mount } from "@/src/model/containers/container_spec.ts";
 import { holdsOwnDatabase, keepsDatabase } from "@/src/model/data/database_writers.ts";

@@ -1,11 +1,6 @@
 /**
  * The part of the leader's messages to a node that lists the node's data, and the data that each of
- * its tasks must find. The node checks its disk against this list before it starts a task. A
- * "place" is the record that a node has a volume's data. A "slot" is one replica of a service, such
- * as `shop_db.1`.
- *
- * Example: the list says that the volume `shop_db` has had files on this node, and that a task
- * needs it. If the node finds the volume empty, it holds that task back.
+ * its tasks must find. The node checks its disk against this list before it starts a task.
  */
 import { placeOfSlot, placeOn } from "@/src/core/data/location/places.ts";
 import { nameOfPlace } from "@/src/core/data/waits/phrases.ts";

@@ -1,11 +1,7 @@
 /**
- * Decides whether a task's volume or folder is still the data that the task last used. The node
- * compares a fresh inspection with what it has last seen. A difference that means lost data is a
- * "flaw", and keeps the task from starting on an empty or wrong folder. A folder's "birth" is its
- * creation time, and its "traits" are its real path, its mounts, and whether it has a database.
- *
- * Example: a database's folder had files, and is empty after a reboot. That is the flaw `missing`.
- * An inbox that its app has emptied has no flaw.
+ * Decides whether a task's volume or folder is still the data that the task last used, or has a
+ * flaw. A database's folder that is empty after a reboot has one, and an inbox that its app has
+ * emptied has none.
  */
 import type { ToldPlace } from "@/src/model/data/data_records.ts";
 import { isInside } from "@/src/model/data/task_data.ts";

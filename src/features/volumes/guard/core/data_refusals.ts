@@ -1,6 +1,6 @@
 /**
  * The messages with which a node makes a task wait for its data, or refuses to copy or restore that
- * data. A "flaw" is a sign of lost data: it is missing, emptied or replaced.
+ * data.
  */
 import { waitsForUnheard } from "@/src/core/data/waits/unheard_nodes.ts";
 import { shellWord } from "@/src/base/shell_words.ts";

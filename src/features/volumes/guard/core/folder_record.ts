@@ -1,7 +1,6 @@
 /**
  * A node's record of the disks and network shares that hold a task's folder. With it, the node can
- * tell after a reboot that one of them is not mounted yet. A folder's "traits" are its real path
- * and the mount points around and inside it.
+ * tell after a reboot that one of them is not mounted yet.
  */
 import { isInside } from "@/src/model/data/task_data.ts";
 import type { DataTraits } from "@/src/model/data/volume.ts";

@@ -2,10 +2,6 @@
  * What a node remembers of a volume or folder, and how an inspection of the disk updates that
  * entry. The leader has a record of the same data (`ToldPlace`), which serves if the node has no
  * entry.
- *
- * Example: the entry says that `/mnt/disk/db` had files and was on the mount `/mnt/disk`. If the
- * folder is empty after a reboot, the entry shows that a disk is missing, and the database does not
- * start empty.
  */
 import { generationOf, type ToldPlace } from "@/src/model/data/data_records.ts";
 import { isInside } from "@/src/model/data/task_data.ts";

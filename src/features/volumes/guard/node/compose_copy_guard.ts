@@ -1,7 +1,6 @@
 /**
- * A person who types `docker compose up` out of habit starts a second container, a "copy", on the
- * data of a running task. This guard stops such copies at once, and reports them. If a copy has run
- * on a database's files, it also restarts the database.
+ * Stops and reports a "copy": the second container that `docker compose up` starts on the data of a
+ * running task. If the copy has run on a database's files, the guard also restarts the database.
  */
 import { sleep } from "@/src/base/clock.ts";
 import { messageOf } from "@/src/base/errors.ts";

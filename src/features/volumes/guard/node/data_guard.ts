@@ -1,8 +1,4 @@
-/**
- * Checks data on its node before a task starts on it, and before it is copied or replaced. Data
- * that is missing, emptied or replaced has a "flaw". The "ledger" is the node's file of what it has
- * last seen of the data. `start_waits.ts` has the reasons for which a task waits.
- */
+/** Checks data on its node before a task starts on it, and before it is copied or replaced. */
 import { FleetError, messageOf } from "@/src/base/errors.ts";
 import {
   type Controller,

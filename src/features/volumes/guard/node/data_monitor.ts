@@ -1,8 +1,6 @@
 /**
- * Inspects a node's volumes and folders, and compares them with the ledger, the node's file of what
- * it has last seen. It also follows the data of running tasks in the background, so that the ledger
- * is current at the next start. A difference that means lost data is a "flaw". `data_guard.ts` uses
- * the flaws to hold back tasks.
+ * Inspects a node's volumes and folders, and compares them with the ledger. It also follows the
+ * data of running tasks in the background, so that the ledger is current at the next start.
  */
 import { sleep, untilBeat } from "@/src/base/clock.ts";
 import type { Executor } from "@/src/core/task/controller.ts";

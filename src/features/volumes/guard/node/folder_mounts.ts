@@ -1,9 +1,6 @@
 /**
  * Remembers in the node's ledger file which disks and network shares hold the folders that tasks
  * mount. Before a start, it makes the task wait if one of them is no longer mounted.
- *
- * Example: `/mnt/nas/photos` was on the mount `/mnt/nas` when its task last ran. After a reboot,
- * the task waits for that mount, and does not start on the empty folder beneath it.
  */
 import type { Clock } from "@/src/base/clock.ts";
 import type { Task } from "@/src/model/tasks/task.ts";

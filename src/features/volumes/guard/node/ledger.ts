@@ -1,9 +1,6 @@
 /**
- * The ledger is a node's memory of its volumes and folders: the leader's records of them, and what
- * the node has seen since. It is a file beside the volumes, so it outlasts the agent, the managers
- * and their backups. The check before each start of a task compares the data with it, and calls a
- * difference that means lost data a "flaw". The "generation" of data is the time at which its tasks
- * got it, so a move or a restore begins a new one.
+ * The ledger: the leader's records of a node's data, and what the node has seen since. It is a file
+ * beside the volumes, so it outlasts the agent, the managers and their backups.
  */
 import type { Faults } from "@/src/base/faults.ts";
 import { isSameJson } from "@/src/base/same_json.ts";

@@ -1,7 +1,6 @@
 /**
  * Finds the reason why a task must not start on its data yet: the data is newer on another node, it
- * has a "flaw" (it is missing, emptied or replaced), a disk is not mounted, or another container
- * writes to it. The "ledger" is the node's file of what it has last seen of the data.
+ * has a flaw, a disk is not mounted, or another container writes to it.
  */
 import { shellWord } from "@/src/base/shell_words.ts";
 import { slotName, type Task } from "@/src/model/tasks/task.ts";

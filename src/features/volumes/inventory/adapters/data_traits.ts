@@ -1,7 +1,6 @@
 /**
- * Finds the traits of a volume or folder: the disks that hold it, and whether a database keeps its
- * files there. Before a task starts, the node compares them with the recorded ones, and so notices
- * a disk that is not mounted or a database that is gone.
+ * Finds the traits of a volume or folder, by which a node notices a disk that is not mounted or a
+ * database that is gone.
  */
 import { isInside } from "@/src/model/data/task_data.ts";
 import { type DataTraits, MAX_DATA_MOUNTS } from "@/src/model/data/volume.ts";

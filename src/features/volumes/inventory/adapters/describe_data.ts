@@ -1,7 +1,7 @@
 /**
  * Examines this node's volumes and folders for the leader's reports and for the check before a task
- * starts: whether each exists, is empty or lies on a network file system, and when it was created.
- * That time is called its "birth". Data that does not exist gets no entry.
+ * starts: whether each exists, is empty or lies on a network file system, and its birth. Data that
+ * does not exist gets no entry.
  */
 import { isDataName, isFolder } from "@/src/model/data/task_data.ts";
 import {

@@ -1,7 +1,6 @@
 /**
  * Finds the mounts by which containers reach some volumes or folders: a mount of the data itself,
- * or of a folder inside or around it. Data "is bound" if a person has chosen its path, as for a
- * bind mount or a volume with `o=bind`.
+ * or of a folder inside or around it.
  */
 import { cleanPath, isDataName, isFolder, overlaps } from "@/src/model/data/task_data.ts";
 import type { EngineVolumes, LocalVolume } from "./engine_volumes.ts";

@@ -1,6 +1,6 @@
 /**
- * Finds the "plain" containers that mount some data: those that fleet has not started, such as
- * Docker Compose's. Such a container can damage a task's data if both write to it.
+ * Finds the strangers that mount some data, such as Docker Compose's containers. They can damage a
+ * task's data if both write to it.
  */
 import { type EngineApi, engineFind } from "@/src/adapters/docker/engine.ts";
 import type { ListedContainer, ListedMount } from "@/src/adapters/docker/inspection.ts";

@@ -1,7 +1,4 @@
-/**
- * What backups and checkpoints have in common when they choose the data to save. A part is one
- * volume or folder on one node.
- */
+/** What backups and checkpoints have in common when they choose the data to save. */
 import { liesIn } from "@/src/core/data/location/real_paths.ts";
 import type { Uncovered } from "@/src/model/data/uncovered.ts";
 import type { View } from "@/src/model/view.ts";

@@ -1,9 +1,6 @@
 /**
- * Finds out whose data a volume or folder has on each node.
- *
- * One name can stand for different data: the replicas `db.1` and `db.2` (their "slots") each have
- * their own volume `db_data`, on different nodes. Each of these is a "dataset", and a restore gives
- * each dataset its own snapshot. A "place" is the store's record that a node has such data.
+ * Finds out whose data a volume or folder has on each node. One name can stand for several
+ * datasets, and a restore gives each its own snapshot.
  */
 import { slotName } from "@/src/model/tasks/task.ts";
 import { dataNames } from "@/src/model/data/task_data.ts";

@@ -1,7 +1,4 @@
-/**
- * Tells how services use a volume or folder that a node has reported. A "place" is the stored
- * record of the data on one node, and a "slot" is one replica of a service.
- */
+/** Tells how services use a volume or folder that a node has reported. */
 import { servicesMounting } from "@/src/model/relations.ts";
 import { innerMounts, isFolder } from "@/src/model/data/task_data.ts";
 import type { Volume } from "@/src/model/data/volume.ts";

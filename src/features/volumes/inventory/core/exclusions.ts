@@ -1,7 +1,6 @@
 /**
  * Handles the data that a person leaves out of a stack's backups or checkpoints with `--exclude`. A
- * part is one volume or folder on one node. A folder cannot be left out while a folder around it is
- * saved.
+ * folder cannot be left out while a folder around it is saved.
  */
 import { FleetError } from "@/src/base/errors.ts";
 import type { Uncovered } from "@/src/model/data/uncovered.ts";

@@ -1,11 +1,6 @@
 /**
- * Decides what becomes of a "place", the record of a volume's data on one node, when that node
- * lacks the data. The place stays, marked with `GoneAt`, as long as tasks must wait for it. A
- * "slot" is one replica of a service, such as `shop_db.1`. An "observation" is the node's report
- * about the data.
- *
- * Example: a person deletes the volume of a stopped database. Without the place, the database would
- * start empty. With the marked place, it waits until a person restores the data or gives it up.
+ * Decides what becomes of a place whose node lacks the data. It stays, marked with `GoneAt`, as
+ * long as tasks must wait for it, because without it they would start empty.
  */
 import { managerBelow } from "@/src/model/levels.ts";
 import { timeMs, timeText } from "@/src/model/meta.ts";

@@ -1,8 +1,4 @@
-/**
- * Compares what a node reports of one volume or folder with its "place", the stored record of that
- * data on that node. The node checks its data itself too, and reports a loss as a "flaw". A
- * folder's "birth" is its creation time.
- */
+/** Compares what a node reports of one volume or folder with its place. */
 import { generationOf } from "@/src/model/data/data_records.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import type { View } from "@/src/model/view.ts";

@@ -1,7 +1,6 @@
 /**
  * Decides what a node's report means for one volume or folder: its data is present, missing, or
- * replaced by other files. The result goes into the volume's "place", which is the record of its
- * data on that node.
+ * replaced by other files.
  */
 import { managerBelow } from "@/src/model/levels.ts";
 import { isFolder } from "@/src/model/data/task_data.ts";

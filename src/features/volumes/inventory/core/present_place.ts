@@ -1,7 +1,4 @@
-/**
- * Updates a "place", the record of a volume's data on one node, when that node has the data and
- * tasks may use it.
- */
+/** Updates a place when its node has the data and tasks may use it. */
 import { managerBelow } from "@/src/model/levels.ts";
 import { timeMs } from "@/src/model/meta.ts";
 import { isFolder } from "@/src/model/data/task_data.ts";

@@ -1,8 +1,6 @@
 /**
- * A cluster that was restored from a backup does not know where data has gone since then. So its
- * nodes are marked `Unheard` until each has handed back its own records. This file merges these
- * records into the store: for each slot (a replica, such as `shop_db.1`), the data that it got last
- * wins. A "place" is the data on one node, with the slots that use it. `told` is a place as the
+ * Merges the records that nodes hand back into a store that was restored from a backup: for each
+ * slot, the data that it got last wins. Until then a node is `Unheard`. `told` is a place as the
  * node's records have it.
  */
 import type { ControlContext } from "@/src/core/control/context.ts";

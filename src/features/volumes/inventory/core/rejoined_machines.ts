@@ -1,10 +1,6 @@
 /**
- * Recognises a machine that has left the cluster and joined it again with a new node id. The record
- * of its data (its "place") then passes from the former node to the new one. Data is recognised by
- * its birth, which is the creation time of its folder.
- *
- * Example: the machine `box1` is removed and joins again. It reports `shop_db` with the birth that
- * the record has for the removed node, so the database starts there again on its data.
+ * Recognises a machine that has joined the cluster again with a new node id, by the birth of its
+ * data. Its places then pass from the former node to the new one.
  */
 import { timeText } from "@/src/model/meta.ts";
 import { nodeName } from "@/src/model/nodes/node.ts";

@@ -1,8 +1,7 @@
 /**
  * After a node's report, records the slots of its running tasks as users of their data. The
  * scheduler has done so already, except for global services and for tasks that an older version
- * placed. A "slot" is one replica of a service, such as `shop_db.1`. Its next task starts at the
- * place that it used last. A "place" is the record of the data on one node.
+ * placed.
  */
 import { slotName, type Task } from "@/src/model/tasks/task.ts";
 import { isFolder } from "@/src/model/data/task_data.ts";

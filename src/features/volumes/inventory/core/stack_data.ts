@@ -1,7 +1,6 @@
 /**
  * Finds the volumes and folders that are a stack's data, and the nodes that have them. Backups,
- * restores, moves and safe updates of a stack all begin with this list. Each entry is one volume or
- * folder on one node, with the slots that use it. A slot is one replica, such as `shop_db.1`.
+ * restores, moves and safe updates of a stack all begin with this list.
  */
 import { FleetError } from "@/src/base/errors.ts";
 import { perObject } from "@/src/base/per_object.ts";

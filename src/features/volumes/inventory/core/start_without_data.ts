@@ -1,9 +1,6 @@
 /**
  * `fleet volume reset`: a person lets waiting tasks start without their old data. No file is
- * deleted; only the volume's record changes. That record has one "place" for each node with data.
- * `GoneAt` marks a place whose data is missing, and `Other` one where other files have replaced it.
- * The record's `Awaited` lists data that must still be restored after the loss of all machines. A
- * "slot" is one replica of a service, such as `shop_db.1`.
+ * deleted; only the volume's record changes.
  */
 import { checkFloor } from "@/src/model/cluster/floor.ts";
 import { dataWait } from "@/src/model/data/data_waits.ts";

@@ -1,6 +1,6 @@
 /**
  * Lists the data that services use and that a backup or a checkpoint does not save, each with the
- * reason. A part is one saved volume or folder on one node.
+ * reason.
  */
 import { liesIn } from "@/src/core/data/location/real_paths.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";

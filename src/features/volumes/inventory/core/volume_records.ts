@@ -1,8 +1,4 @@
-/**
- * Lookups and small changes in the table `volume` that several control methods share. A volume's
- * record has one "place" for each node with data, and each place lists the slots that use it. A
- * "slot" is one replica, such as `shop_db.1`.
- */
+/** Lookups and small changes in the table `volume` that several control methods share. */
 import { FleetError } from "@/src/base/errors.ts";
 import { printableSentence } from "@/src/base/printable.ts";
 import { timeText } from "@/src/model/meta.ts";

@@ -1,8 +1,4 @@
-/**
- * Stores a node's report of its volumes and folders in the table `volume`. Each volume's record has
- * one "place" for each node with data. A report updates the node's places, and the slots that use
- * them. A slot is one replica of a service, such as `shop_db.1`.
- */
+/** Stores a node's report of its volumes and folders in the table `volume`. */
 import type { Task } from "@/src/model/tasks/task.ts";
 import { dataNames, isDataName, isUnlisted } from "@/src/model/data/task_data.ts";
 import { isTerminal } from "@/src/model/tasks/task_state.ts";

@@ -1,7 +1,6 @@
 /**
  * Lets other routes, such as a deployment, ask nodes which data they have now, because their last
  * reports can be a minute old. A `Question` lists volumes and folders, each with the nodes to ask.
- * These routes can also remove a volume from a node.
  */
 import type { Backend } from "@/src/api/backend.ts";
 import type { NodesData, Question } from "@/src/api/data_feature.ts";

@@ -1,7 +1,6 @@
 /**
- * A loop of the leader that stores when a node's data was left behind. That is when all replicas
- * that used it got other data, as on another node. The time follows from the replicas' records, but
- * later moves and restores overwrite those. So the loop copies it into `LeftAt` at once.
+ * A loop of the leader that stores in `LeftAt` when a node's data was left behind. The time follows
+ * from the replicas' records, but later moves and restores overwrite those.
  */
 import { withLeftTimes } from "@/src/core/data/location/left_data.ts";
 import { managerBelow } from "@/src/model/levels.ts";

@@ -1,9 +1,7 @@
 /**
- * A check before a "job" on data: a move, a restore, or a backup that stops tasks.
- *
- * Such a job stops the tasks that mount its data by name. Another task can have the same data under
- * another name: through a link, a volume with `o=bind`, or a folder around or inside it. That task
- * would keep running and block the job, so the job fails here, before any task stops.
+ * Fails a job before it stops any task, if another task has its data under another name: through a
+ * link, a volume with `o=bind`, or a folder around or inside it. That task would keep running and
+ * block the job.
  */
 import { FleetError } from "@/src/base/errors.ts";
 import { shellWord } from "@/src/base/shell_words.ts";

@@ -1,8 +1,6 @@
 /**
  * Decides when the leader asks a node for its volumes and folders, so that the table `volume` stays
- * up to date. A node is asked when it comes back, when a task with data starts or waits to be
- * placed, while data is missing, and when the fingerprint in its heartbeat differs from the store.
- * The fingerprint is a hash of the names of the node's volumes.
+ * up to date. The "fingerprint" in a heartbeat is a hash of the names of the node's volumes.
  */
 import { untilBeat } from "@/src/base/clock.ts";
 import { placeOn } from "@/src/core/data/location/places.ts";

@@ -1,8 +1,4 @@
-/**
- * Reserves and releases the volumes of a whole stack's backup, restore or update. A reservation is
- * a mark in a volume's record. It keeps other jobs away, and can keep the volume's tasks stopped. A
- * "part" is one volume or folder on one node.
- */
+/** Reserves and releases the volumes of a whole stack's backup, restore or update. */
 import { saveVolume } from "@/src/core/control/volume_places.ts";
 import { inLevel3Form, reservationOf } from "@/src/core/data/jobs/reservation.ts";
 import type { Transaction } from "@/src/core/store/transaction.ts";

@@ -1,8 +1,4 @@
-/**
- * Writes a successful restore into a volume's record. The record has one "place" for each node with
- * data. A "slot" is one replica of a service, such as `shop_db.1`. Its next task starts at the place
- * that it used last.
- */
+/** Writes a successful restore into a volume's record. */
 import { replicasOf } from "@/src/model/services/service.ts";
 import type { View } from "@/src/model/view.ts";
 import type { Volume, VolumePlace, VolumeUser } from "@/src/model/data/volume.ts";

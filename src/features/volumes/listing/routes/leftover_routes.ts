@@ -1,8 +1,7 @@
 /**
- * The routes of `fleet volume prune`, and the rows of set-aside data in the list of volumes.
- * Set-aside data is old data that a node keeps after a restore, a move or an update. A prune never
- * deletes data that a running job needs. It deletes a checkpoint, a previous copy or the last copy
- * of lost data only if a person names its id; such data is called "spared".
+ * The routes of `fleet volume prune`, and the rows of set-aside data in the list of volumes. A
+ * prune never deletes data that a running job needs. It deletes a checkpoint, a previous copy or
+ * the last copy of lost data only if a person names its id; such data is called "spared".
  */
 import { nodeLink } from "@/src/api/node_answer.ts";
 import { messageOf } from "@/src/base/errors.ts";

@@ -1,6 +1,6 @@
 /**
- * Answers `GET /fleet/volumes`. The rows come from the store. The nodes then add the sizes, the
- * volumes that they have not reported yet, and the old data that they have set aside.
+ * Answers `GET /fleet/volumes`. The rows come from the store, and the nodes add the sizes, their
+ * set-aside data and the volumes that they have not reported yet.
  */
 import { nodeLink } from "@/src/api/node_answer.ts";
 import { messageOf } from "@/src/base/errors.ts";

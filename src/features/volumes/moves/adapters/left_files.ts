@@ -1,8 +1,7 @@
 /**
- * A move leaves a small text file in its project's folder, so that the person can still edit it.
- * This file reads such an edit on the project's node, and applies it on the service's node. A note
- * (a small file) in fleet's own folder has the digest of the last text that both nodes had, the
- * "base" of the next edit. `src/features/stacks/project_files/DESIGN.md` explains the subject.
+ * Reads the edit of a small text file that a move has left on the project's node, and applies it on
+ * the service's node. A note has the digest of the last text that both nodes had, the "base" of the
+ * next edit.
  */
 import * as fs from "node:fs";
 import { digestOf } from "@/src/adapters/host/deliver_files.ts";

@@ -1,8 +1,7 @@
 /**
- * Sets aside the old data on the source node after a move: the data leaves its path, and is kept
- * until it expires. The leader can ask for this late or twice. So the node keeps a note (a small
- * file) of each move in fleet's own folder, and sets aside only data that this very move has sent
- * and that is unchanged.
+ * Sets aside the old data on the source node after a move. The leader can ask for this late or
+ * twice, so the node keeps a note of each move, and sets aside only unchanged data that this very
+ * move has sent.
  */
 import { MOVED_KEPT_MS } from "@/src/model/data/volume.ts";
 import type { LocalVolume } from "../../inventory/adapters/engine_volumes.ts";

@@ -1,7 +1,6 @@
 /**
  * Gives a folder another path on its node, for `fleet eject`. Nothing is deleted: data that is in
- * the way is set aside, which means that the node keeps it under another name. A receipt on disk
- * records the rename, so that a repeated call does nothing.
+ * the way is set aside. A receipt on disk records the rename, so that a repeated call does nothing.
  */
 import { FleetError } from "@/src/base/errors.ts";
 import { dataTitle, isFolder } from "@/src/model/data/task_data.ts";

@@ -1,10 +1,4 @@
-/**
- * Tells clients which data a drain of a node takes along, and how each of these moves stands. The
- * leader moves the data of apps with a standby by itself.
- *
- * Example: before `web1` is drained, the list of volumes says that `shop_db` `moves` to `web2`. If
- * no node can run `shop`, the list says that it `stays`, and why.
- */
+/** Tells clients which data a drain of a node takes along, and how each of these moves stands. */
 import { dataLeavingWithDrain } from "@/src/core/data/jobs/drain_moves.ts";
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
 import { outsideWarnings } from "@/src/core/data/location/outside_containers.ts";

@@ -1,7 +1,4 @@
-/**
- * The checks that refuse the move of a volume or folder to another node. A "slot" is one replica of
- * a service, such as `shop_db.1`. A "place" is the record that a node has the data.
- */
+/** The checks that refuse the move of a volume or folder to another node. */
 import { FleetError } from "@/src/base/errors.ts";
 import { checkFloor } from "@/src/model/cluster/floor.ts";
 import { type Node, nodeName } from "@/src/model/nodes/node.ts";

@@ -1,10 +1,6 @@
 /**
- * Plans the two moves that the leader starts by itself: an app leaves a drained node, or returns to
- * its home, the node on which it normally runs. Each plan tries the move of the stack in a
- * transaction that nobody has stored yet.
- *
- * Example: `web1` is drained, and `shop` has its standby on `web2`. The plan is `ready` with a move
- * to `web2`, or `busy` while a backup of `shop` runs, or `refused` if no node can run `shop`.
+ * Plans the leader's own moves. Each plan tries the move of the stack in a transaction that nobody
+ * has stored yet.
  */
 import { compareText } from "@/src/base/compare_text.ts";
 import { FleetError, messageOf } from "@/src/base/errors.ts";

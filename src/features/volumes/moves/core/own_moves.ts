@@ -1,10 +1,6 @@
 /**
  * Decides when the leader moves an app by itself: off a drained node if the app has a standby, and
- * back to its home, the node on which it normally runs. `own_move_plans.ts` plans the move, and
- * `stuck_moves.ts` records why it does not happen.
- *
- * Example: a person drains `web1` to patch it, and `shop` moves to `web2` at once. When `web1` has
- * been active and ready for a while, `shop` moves back.
+ * back to its home.
  */
 import { dataLeavingWithDrain } from "@/src/core/data/jobs/drain_moves.ts";
 import { homeStateOf } from "@/src/core/scheduler/homecoming.ts";

@@ -1,10 +1,6 @@
 /**
  * Predicts what the move of a stack means for its services without data. Under Compose's rules they
  * run on the project's node, so they follow if that node becomes the target.
- *
- * Example: `shop` moves to `web2`. Its `db` follows its volume, and is no matter of this file. For
- * the others, the answer has lines such as "service shop_web: starts on web2" and "service
- * shop_zigbee: stays behind, because …".
  */
 import type { MoveContext } from "./move_context.ts";
 import { Transaction } from "@/src/core/store/transaction.ts";

@@ -1,10 +1,6 @@
 /**
  * Starts the moves that bring all of a stack's data to one node, and says what will happen. The
- * services that go to the target are "followers". Some follow their data. Under Compose's rules the
- * others follow too, because the target becomes the project's node.
- *
- * Example: `fleet stack move shop web2` starts one move with the volumes `shop_db` and
- * `shop_uploads`. Its answer has a line for the data, a line for each service, and advice.
+ * services that go to the target are "followers".
  */
 import { FleetError } from "@/src/base/errors.ts";
 import type { MoveContext } from "./move_context.ts";

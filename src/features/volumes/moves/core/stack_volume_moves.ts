@@ -1,11 +1,6 @@
 /**
  * Starts the moves of a stack's volumes and folders, and merges them into one move for each source
- * node. "Companions" are volumes and folders that must move together, because the same tasks use
- * them.
- *
- * Example: `shop_db` and `shop_uploads` are on `web1`, and different services use them. Each first
- * gets a move of its own, with all checks. Merged, they arrive on the target together or not at
- * all.
+ * node. Merged, they arrive on the target together or not at all.
  */
 import { FleetError, messageOf } from "@/src/base/errors.ts";
 import type { MoveContext } from "./move_context.ts";

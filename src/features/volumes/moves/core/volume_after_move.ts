@@ -1,8 +1,4 @@
-/**
- * Computes a volume's record after a move to another node has succeeded or failed. A "place" is the
- * record that a node has the data, and its `Users` are the slots (replicas, such as `shop_db.1`)
- * that have used it there.
- */
+/** Computes a volume's record after a move to another node has succeeded or failed. */
 import type { Volume, VolumePlace } from "@/src/model/data/volume.ts";
 import { isLeft, placeOfSlot, placeOn, timeOfUse } from "@/src/core/data/location/places.ts";
 import { backupsFollow, inNewFolder } from "../../inventory/core/volume_records.ts";

@@ -1,7 +1,6 @@
 /**
- * Starts a move, which brings a volume or folder to another node. Starting only checks the request
- * and stores the move in the volumes' records. The leader then copies the data, in
- * `../leader/run_moves.ts`.
+ * Starts a move of a volume or folder. Starting only checks the request and stores the move in the
+ * volumes' records.
  */
 import { FleetError } from "@/src/base/errors.ts";
 import { timeText } from "@/src/model/meta.ts";

@@ -1,7 +1,6 @@
 /**
  * The three steps of one move of data between nodes: prepare, copy while the tasks run, and switch
- * to the target once they have stopped. A "pass" is one transfer, which sends what has changed
- * since the pass before.
+ * to the target once they have stopped.
  */
 import { FleetError } from "@/src/base/errors.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";

@@ -1,6 +1,5 @@
 /**
- * After a move, the old data is still on the source node. The leader asks that node to set the data
- * aside: the data leaves its path, so that no task can start on it, and is kept until it expires.
+ * After a move, asks the source node to set the old data aside, so that no task can start on it.
  */
 import { untilBeat } from "@/src/base/clock.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";

@@ -1,7 +1,6 @@
 /**
  * Decides when the leader runs each move of data between nodes, and stores its result. A move has
- * two phases: in `copy` its tasks still run, and in `switch` they are stopped. `move_steps.ts` has
- * the work of each phase.
+ * two phases: in `copy` its tasks still run, and in `switch` they are stopped.
  */
 import { sleep } from "@/src/base/clock.ts";
 import { compareText } from "@/src/base/compare_text.ts";

@@ -1,7 +1,4 @@
-/**
- * What the two helper processes of a patch say to each other. `../DESIGN.md` shows the order. A
- * path is one as `files/trees.ts` describes it.
- */
+/** What the two helper processes of a patch say to each other. `../DESIGN.md` shows the order. */
 import {
   bool,
   type Infer,

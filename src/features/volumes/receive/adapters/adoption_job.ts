@@ -1,8 +1,4 @@
-/**
- * Describes the job that "adopts" received data: it makes that data the data of its volumes. The
- * data waits in a store, `incoming` after a move and `copies` for a failover. A `place` is the
- * store's directory for one volume or folder.
- */
+/** Describes the job that adopts received data. */
 import { basename } from "node:path";
 import { separateAside } from "../../set_aside/adapters/shared_files.ts";
 import { nothingReceived } from "./incoming_stores.ts";

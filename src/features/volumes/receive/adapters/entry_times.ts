@@ -1,7 +1,6 @@
 /**
- * A node keeps old data after a restore, a move or an update, and calls it "set aside". When data
- * is lost, the leader advises the newest set-aside data for a restore. This file lists that data on
- * one node, with what the leader needs to tell its age.
+ * Lists the set-aside data on one node with what the leader needs to tell its age, because the
+ * leader advises the newest after a loss.
  */
 import { checkAsideMounts } from "../../set_aside/adapters/entries.ts";
 import { listLeftovers } from "./leftovers.ts";

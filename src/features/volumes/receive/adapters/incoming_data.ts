@@ -1,8 +1,6 @@
 /**
  * Receives volume data from other nodes and from backups, for moves, restores and standby copies.
- * The data arrives in a separate tree `next`, inside a directory called its "landing", so nothing
- * here touches data that is in use. A transfer has several "passes", and each fetches what has
- * changed since the one before.
+ * The data arrives in a landing, so nothing here touches data that is in use.
  */
 import type { CopyLosses } from "@/src/model/data/data_loss.ts";
 import { dirname } from "node:path";

@@ -1,7 +1,6 @@
 /**
- * Prepares the "landing" of a volume or folder: the directory in whose tree `next` its data
- * arrives. In fleet's own folder (`own`), each volume or folder has a directory, its `place`. The
- * landing is the place itself, or a hidden work folder on the data's own disk.
+ * Prepares the landing of a volume or folder: its directory `place` in the own folder, or a work
+ * folder on the data's own disk.
  */
 import { basename } from "node:path";
 import { exists, firstFolder } from "../../disks/adapters/folders.ts";

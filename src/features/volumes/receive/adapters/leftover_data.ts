@@ -1,7 +1,4 @@
-/**
- * Lists and deletes the "leftovers" in fleet's own folder (`own`) on this node: data that was set
- * aside when other data replaced it, earlier standby copies, and the data of interrupted transfers.
- */
+/** Lists and deletes the leftovers in this node's own folder. */
 import { checkAsideMounts } from "../../set_aside/adapters/entries.ts";
 import type { Stores } from "./incoming_stores.ts";
 import { sizeOf } from "../../disks/adapters/folders.ts";

@@ -1,7 +1,4 @@
-/**
- * Offers "leftovers" as the new data of a restore. A leftover is data on this node that no task
- * uses, such as old data that was set aside, or the previous version of a standby copy.
- */
+/** Offers leftovers as the new data of a restore. */
 import { exists } from "../../disks/adapters/folders.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";

@@ -1,7 +1,4 @@
-/**
- * Lists and deletes "leftovers": the data on a node that no task uses. That is old data that was
- * set aside, the previous version of a standby copy, and the data of an unfinished transfer.
- */
+/** Lists and deletes a node's leftovers. */
 import { type Aside, listAside, removeAside } from "../../set_aside/adapters/entries.ts";
 import { exists, isEmpty, namesIn } from "../../disks/adapters/folders.ts";
 import { copyNote, currentCopy, landingOf, removeCopy } from "../../copies/adapters/kept_copies.ts";

@@ -1,8 +1,6 @@
 /**
- * Puts received data in place of a volume's data. To "adopt" data is to make it the volume's data,
- * after a move (store `incoming`) or a failover (store `copies`). Replaced data is "set aside": it
- * is kept under a time stamp for a later restore. In fleet's own folder (`own`), each store has a
- * directory, a `place`, for each volume or folder.
+ * Adopts received data: from the store `incoming` after a move, or from `copies` in a failover. The
+ * replaced data is set aside.
  */
 import { FleetError } from "@/src/base/errors.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";

@@ -1,7 +1,4 @@
-/**
- * The plan of a replacement: what to fetch for each area, and how much of its old data is kept.
- * An area is the part of a volume or folder that lies on one mount or subvolume.
- */
+/** The plan of a replacement: what to fetch for each area, and how much of its old data is kept. */
 import { FleetError } from "@/src/base/errors.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";
 import type { PartResult, Spared } from "../model/replacement.ts";

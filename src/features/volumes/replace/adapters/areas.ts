@@ -1,9 +1,4 @@
-/**
- * Divides the data of a replacement into areas. A rename works only within a "zone": one mount, one
- * Btrfs subvolume, and one setting of the attribute `+C`. An area is the part of a volume or folder
- * that lies in one zone, so renames can replace all its files. A "target" is the real path of a
- * volume or folder to replace, and the "source" has the new data.
- */
+/** Divides the data of a replacement into areas, in each of which renames can replace all files. */
 import { FleetError } from "@/src/base/errors.ts";
 import { LOST_AND_FOUND } from "../../disks/adapters/folders.ts";
 import { isMountPoint, zoneOf } from "../../disks/adapters/places.ts";

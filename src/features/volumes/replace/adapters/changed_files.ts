@@ -1,7 +1,6 @@
 /**
  * Works out what a replacement must fetch if unchanged files stay in place, and how much room that
- * takes. It is used when a disk cannot hold all new data beside the old. Each plan is for one
- * "area", the part of a volume or folder on one mount or subvolume.
+ * takes. It is used when a disk cannot hold all new data beside the old.
  */
 import { bytePath, isWithin } from "../../disks/adapters/byte_paths.ts";
 import type { NeededBytes } from "../room_for_old_data.core.ts";

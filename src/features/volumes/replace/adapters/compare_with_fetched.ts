@@ -1,8 +1,7 @@
 /**
  * Finds the files that a restore leaves in place, because they equal the fetched data. To keep the
  * app's pause short, the files are read while the app runs. After the stop, only files with another
- * "stamp" (inode and ctime) are read again. In each area (the data on one mount or subvolume),
- * `path` has the present files and `from` the fetched ones.
+ * stamp are read again.
  */
 import { bytePath } from "../../disks/adapters/byte_paths.ts";
 import type { Area } from "./areas.ts";

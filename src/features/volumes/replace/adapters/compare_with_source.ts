@@ -1,8 +1,6 @@
 /**
  * Finds the files that already equal the new data, for a disk without room for a copy of that data.
- * The source of the new data streams an archive into `tar --compare`, so nothing is written. A
- * file's "stamp" is its inode and ctime. An "area" is the part of a volume or folder on one mount
- * or subvolume: `path` has its present files, and `from` is its path in the source.
+ * The source of the new data streams an archive into `tar --compare`, so nothing is written.
  */
 import { pause } from "@/src/base/abortable.ts";
 import { FleetError } from "@/src/base/errors.ts";

@@ -1,8 +1,7 @@
 /**
  * Compares the present data with a tree on this node, such as its checkpoint. Unchanged files then
- * stay in place, and people are told of the new files. A file's "stamp" (inode and ctime) can prove
- * that it is unchanged; otherwise rsync reads it. An "area" is the data on one mount or subvolume:
- * its `path` has the present files, and its `from` is the tree.
+ * stay in place, and people are told of the new files. A file's stamp can prove that it is
+ * unchanged; otherwise rsync reads it.
  */
 import { hash } from "node:crypto";
 import { flushAll, MARGIN_MS, provesByTime } from "../../disks/adapters/file_systems.ts";

@@ -1,7 +1,7 @@
 /**
  * Makes room for the undo of an update on a full disk, without a loss. An undo can ask nobody for
  * consent, so the files that differ from the checkpoint are first copied to the engine's disk,
- * where they stay as set-aside data. An "area" is the part of the data on one mount or subvolume.
+ * where they stay as set-aside data.
  */
 import { dirname } from "node:path";
 import { exists, flush } from "../../disks/adapters/folders.ts";

@@ -2,8 +2,7 @@
  * Cuts the plan of a replacement down to the room on one disk. If the disk cannot hold the new data
  * beside the old, unchanged files stay in place, and only the others are fetched
  * (`kept: "changes"`). If even those do not fit, the differing old files are deleted first
- * (`kept: "nothing"`). Each plan is for one area, the part of a volume or folder on one mount or
- * subvolume.
+ * (`kept: "nothing"`).
  */
 import { FleetError } from "@/src/base/errors.ts";
 import { asideBytesOn } from "../../set_aside/adapters/entries.ts";

@@ -1,8 +1,4 @@
-/**
- * Finds the borders inside a folder that a rename cannot cross. A rename works only within a
- * "zone": one mount, one Btrfs subvolume, and one setting of Btrfs's attribute `+C` (no copy on
- * write).
- */
+/** Finds the borders of zones inside a folder. */
 import { exists } from "../../disks/adapters/folders.ts";
 import { mountOf, mountsInside, readMounts } from "../../disks/adapters/mounts.ts";
 import { foldersOf } from "./entries.ts";

@@ -1,9 +1,4 @@
-/**
- * The format of a journal, and how it is stored. A journal lists the "swaps" of one job, each of
- * which renames the old files out of a tree and the new files in. `run_journal.ts` carries it out.
- * `record` is the job's folder in `fleet-volumes/replacing`, and a "work folder" is a hidden
- * temporary folder for the new and the old files.
- */
+/** The format of a journal, and how it is stored. */
 import { dirname } from "node:path";
 import { syncDirectory } from "@/src/adapters/host/replace_file.ts";
 import { exists, flush } from "../../disks/adapters/folders.ts";

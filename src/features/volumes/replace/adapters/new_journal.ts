@@ -1,7 +1,6 @@
 /**
  * Builds the journal that swaps the old files of volumes and folders for new ones, and prepares the
- * entries in which the old files are set aside. An "area" is the part of the data that lies on one
- * mount or subvolume.
+ * entries in which the old files are set aside.
  */
 import { dirname } from "node:path";
 import type { AsideNote } from "../../set_aside/adapters/entries.ts";

@@ -1,8 +1,6 @@
 /**
- * Keeps the files that a swap replaces, as "set-aside data" that a person can restore or prune.
- * Its entry is a folder in `fleet-volumes/aside` with a note. Renames cannot leave a mount, so the
- * files lie in one tree for each area (mount or subvolume) of the data. The note lists these
- * trees as "pieces".
+ * Keeps the files that a swap replaces as set-aside data. Renames cannot leave a zone, so the files
+ * lie in one tree for each area, and the entry's note lists these trees as "pieces".
  */
 import { dirname } from "node:path";
 import {

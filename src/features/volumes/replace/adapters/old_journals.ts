@@ -1,11 +1,7 @@
 /**
- * Finishes the swaps of data that an agent of 0.3.0 or older has begun, and deletes the copies that
- * it has staged. A swap renames old data away and the "staged" new data into its place. Those
- * versions kept a journal file for each folder. They renamed the whole folder, unless it was a
- * mount point.
- *
- * Example: the power failed after an old agent had renamed `/srv/db` away. The journal is still
- * there after the upgrade, so this agent renames the staged folder to `/srv/db`.
+ * Finishes the swaps that an agent of 0.3.0 or older has begun, and deletes the copies that it has
+ * staged. Those versions kept a journal file for each folder, and renamed the whole folder unless
+ * it was a mount point.
  */
 import { basename, dirname } from "node:path";
 import { FleetError } from "@/src/base/errors.ts";

@@ -1,7 +1,7 @@
 /**
- * A note (a small JSON file) in `fleet-volumes/replaced` records the outcome of the last
- * replacement of each volume's or folder's data. With it, a repeated step returns its earlier
- * result, and no task starts on half-replaced data.
+ * A note in `fleet-volumes/replaced` records the outcome of the last replacement of each volume's
+ * or folder's data. With it, a repeated step returns its earlier result, and no task starts on
+ * half-replaced data.
  */
 import { FleetError } from "@/src/base/errors.ts";
 import { dataTitle, overlaps } from "@/src/model/data/task_data.ts";

@@ -1,6 +1,6 @@
 /**
  * Turns the plan of a replacement into the node's answer to the leader. The plan has an entry for
- * each area (mount or subvolume) of the data, and the answer has one for each volume or folder.
+ * each area of the data, and the answer has one for each volume or folder.
  */
 import type { Kept, PartResult } from "../model/replacement.ts";
 import type { AreaPlan, Plan } from "./area_plan.ts";

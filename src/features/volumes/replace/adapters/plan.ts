@@ -1,7 +1,6 @@
 /**
- * Plans a replacement disk by disk, and changes nothing. It decides which areas (the parts of the
- * data on one mount or subvolume) are replaced at all, and first plans to fetch each of them whole.
- * `fit_to_disk.ts` then cuts that plan down if the disk lacks room.
+ * Plans a replacement disk by disk, and changes nothing. It decides which areas are replaced at
+ * all, and plans to fetch each whole, which `fit_to_disk.ts` cuts down if room is short.
  */
 import { dirname } from "node:path";
 import { isEmpty } from "../../disks/adapters/folders.ts";

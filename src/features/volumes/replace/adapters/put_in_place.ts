@@ -1,9 +1,7 @@
 /**
- * The last step of a replacement, and the only one that changes people's data. The app is stopped,
- * and the new data is staged (fetched into work folders), except on disks that had no room for it.
- * This step deletes the differing old files on those disks, fetches the rest, and starts the swap,
- * which renames the old files out and the new ones in. An "undo" is the return to a checkpoint, the
- * data from before a failed update.
+ * The last step of a replacement, and the only one that changes people's data. On disks that had no
+ * room for staging, it deletes the differing old files and fetches the rest. Then it starts the
+ * swap.
  */
 import { FleetError } from "@/src/base/errors.ts";
 import type { EngineVolumes, LocalVolume } from "../../inventory/adapters/engine_volumes.ts";

@@ -1,8 +1,6 @@
 /**
  * The one way in which a node replaces the data of volumes and folders. The leader requests the
- * steps one by one: `plan` is a dry run, `stage` fetches new data while the app runs, `complete`
- * fetches the rest after the app has stopped, and `replace` swaps the files. This file keeps a
- * job's progress between the steps. `../DESIGN.md` has the rules.
+ * steps one by one, and this file keeps a job's progress between them.
  */
 import { overlaps } from "@/src/model/data/task_data.ts";
 import { repositoryFiles } from "./repository_files.ts";

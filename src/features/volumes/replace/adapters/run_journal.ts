@@ -1,7 +1,6 @@
 /**
- * Carries out a journal of swaps. Each swap renames the old files out of one tree, and the new
- * files in from its `staged` tree. Every step can be repeated, so after a kill or a power cut the
- * next agent runs the journal again. `record` is the folder that holds the journal.
+ * Carries out a journal of swaps. Every step can be repeated, so after a kill or a power cut the
+ * next agent runs the journal again.
  */
 import { basename, dirname } from "node:path";
 import { syncDirectory } from "@/src/adapters/host/replace_file.ts";

@@ -1,11 +1,6 @@
 /**
- * Chooses what to fetch of the new data for one area, which is the part of a volume or folder on
- * one mount or subvolume. It leaves out the area's holes (paths that stay as they are, such as
- * inner mounts) and the unchanged files. A folder of which nothing is left out is named once, as a
- * whole.
- *
- * Example: a restore finds that only `/db/wal` differs from the live data, and that `/logs` is new.
- * It fetches that file and the whole folder `/logs`. All other files stay in place.
+ * Chooses what to fetch of the new data for one area. It leaves out the unchanged files, and the
+ * area's "holes": paths that stay as they are, such as inner mounts.
  */
 import { FleetError } from "@/src/base/errors.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";

@@ -1,8 +1,4 @@
-/**
- * The interface through which a replacement reads its new data. `snapshot_source.ts` implements it
- * for backups, and `tree_source.ts` for trees on this node. A "name" is a volume's name or a
- * folder's path.
- */
+/** The interface through which a replacement reads its new data. */
 import type { Entry } from "./entries.ts";
 import type { Owner } from "../../disks/adapters/open_folder.ts";
 

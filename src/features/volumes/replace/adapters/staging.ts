@@ -1,7 +1,5 @@
 /**
- * Stages the new data of one replacement: it fetches the data into hidden work folders, from which
- * renames can put it in place. A "zone" is a mount or subvolume within which renames work, and an
- * "area" is the part of a volume or folder in one zone. After a restart, the agent stages anew.
+ * Stages the new data of one replacement in work folders. After a restart, the agent stages anew.
  */
 import { dirname } from "node:path";
 import { FleetError, messageOf } from "@/src/base/errors.ts";

@@ -1,10 +1,6 @@
 /**
  * The two halves of a swap: `moveOut` takes the old files out of a tree, and `moveIn` brings the
- * new ones in. Only files move. A folder that the old and the new data both have stays the same
- * folder, so mounts and shells inside it keep working. Both halves can be repeated after a crash.
- *
- * Example: a restore replaces `/srv/db`. `moveOut` renames `/srv/db/base/1` to `OLD/base/1`, and
- * `moveIn` then renames `STAGED/base/1` to `/srv/db/base/1`. The folder `base` never moves.
+ * new ones in. Only files move, and both halves can be repeated after a crash.
  */
 import { basename, dirname } from "node:path";
 import { exists } from "../../disks/adapters/folders.ts";

@@ -1,8 +1,6 @@
 /**
- * Keeps track of the temporary folders of a replacement of data, so that no crash leaves them
- * behind. Each replacement has a "record": a folder in `fleet-volumes/replacing`. The record lists
- * the hidden "work folders" with the new and the old files, and holds the journal while the files
- * are swapped.
+ * Keeps track of a replacement's work folders, so that no crash leaves them behind. Its record, a
+ * folder in `fleet-volumes/replacing`, lists them and holds the journal.
  */
 import { exists, namesIn, removeTree } from "../../disks/adapters/folders.ts";
 import { readNote, writeNote } from "../../disks/adapters/own_folder.ts";

@@ -1,9 +1,4 @@
-/**
- * Runs this node's swaps, and finishes those that a kill or a power cut has interrupted. A swap
- * renames the old files out of a volume or folder, and the new files in, in each of its "areas"
- * (mounts or subvolumes). Its "record" is a folder that lists its temporary work folders, and has
- * its journal once the swap is certain to finish.
- */
+/** Runs this node's swaps, and finishes those that a kill or a power cut has interrupted. */
 import { dirname } from "node:path";
 import { abortable } from "@/src/base/abortable.ts";
 import { FleetError } from "@/src/base/errors.ts";

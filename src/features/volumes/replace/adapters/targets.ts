@@ -1,7 +1,6 @@
 /**
- * Finds out where the new data of each "name" (a volume's name or a folder's path) must go. Names
- * can lie inside each other, also by symbolic links, and the links may have changed since the data
- * was saved. A name that lies inside no other becomes a "target", which is replaced as a whole.
+ * Finds out where the new data of each name must go. Names can lie inside each other, also by
+ * symbolic links that have changed since the data was saved.
  */
 import { FleetError } from "@/src/base/errors.ts";
 import { dataTitle, isFolder } from "@/src/model/data/task_data.ts";

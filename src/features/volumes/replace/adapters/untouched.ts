@@ -1,8 +1,7 @@
 /**
  * Lets a node prove that a job has changed none of its data, so that the leader may still fail or
- * cancel the job. Just before the job may replace data, the node writes a note for each volume or
- * folder. The data is untouched while that note exists, and the job has neither a journal (its list
- * of renames, written before the first) nor an outcome (the record of its result).
+ * cancel the job. The proof is a note from just before the replacement, without a journal or an
+ * outcome.
  */
 import { dirname } from "node:path";
 import { syncDirectory } from "@/src/adapters/host/replace_file.ts";

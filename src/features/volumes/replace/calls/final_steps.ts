@@ -1,8 +1,7 @@
 /**
  * The leader's last two steps of a replacement, which run while the app is stopped: `complete`
  * fetches the remaining data, and `replace` swaps it in. If `replace` is interrupted while all data
- * is untouched, the job returns to `complete`. A "share" is the request for one node's data, and
- * "staged" data has been fetched but is not in place yet.
+ * is untouched, the job returns to `complete`.
  */
 import { FleetError } from "@/src/base/errors.ts";
 import { isTemporary } from "@/src/base/retry.ts";

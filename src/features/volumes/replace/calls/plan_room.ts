@@ -1,7 +1,4 @@
-/**
- * The dry run of a replacement of data, for the plan that a person sees before the job starts. A
- * "share" is the request for one node's volumes and folders.
- */
+/** The dry run of a replacement of data, for the plan that a person sees before the job starts. */
 import { messageOf } from "@/src/base/errors.ts";
 import { isTemporary } from "@/src/base/retry.ts";
 import { isBelowFloor } from "@/src/model/cluster/floor.ts";

@@ -1,8 +1,6 @@
 /**
  * The one way in which managers have nodes replace data: for restores, updates, moves and
- * failovers. It sends one step of the job to all nodes at once. A "share" is the request for one
- * node's volumes and folders. The steps are `plan` (a dry run), `stage` (fetch while the app runs),
- * `complete` (fetch the rest after its stop), `replace`, and `drop` (delete the fetched data).
+ * failovers. It sends one step of the job to all nodes at once.
  */
 import { kindOf } from "@/src/base/errors.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";

@@ -1,7 +1,6 @@
 /**
  * The sentences that tell people what becomes of their old data: warnings in the plan of a restore
- * or an undo, and the note in its result. A "part" is one volume or folder. Old data is "set aside"
- * if the node keeps it.
+ * or an undo, and the note in its result.
  */
 import { FleetError } from "@/src/base/errors.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";

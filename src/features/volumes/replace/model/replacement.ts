@@ -1,7 +1,4 @@
-/**
- * What the leader asks of a node to replace data, and what the node answers. A "part" is one volume
- * or folder of the job. The old data is "set aside": the node keeps it until a person prunes it.
- */
+/** What the leader asks of a node to replace data, and what the node answers. */
 import {
   bool,
   type Infer,

@@ -1,8 +1,7 @@
 /**
- * Creates, lists and deletes a node's set-aside data. Set-aside data is old data that a node keeps
- * after a restore, a move or an update. Each entry is a folder `fleet-volumes/aside/NAME@TIME` with
- * a `note.json`. The files are in its subfolder `data`, or in trees on other disks that the note
- * names.
+ * Creates, lists and deletes a node's set-aside data. Each entry is a folder
+ * `fleet-volumes/aside/NAME@TIME` with a `note.json`. The files are in its subfolder `data`, or in
+ * trees on other disks that the note names.
  */
 import { basename, dirname } from "node:path";
 import { FleetError } from "@/src/base/errors.ts";

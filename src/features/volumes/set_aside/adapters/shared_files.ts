@@ -1,10 +1,7 @@
 /**
- * Separates set-aside copies from data that tasks will write to. A standby copy that is set aside
- * shares its unchanged files with the later copies by hard links, so it takes only the room of what
- * was lost. Once a later copy becomes a volume's data, a write there would change both.
- *
- * A set-aside copy gets its own copies of the shared files if that is quick and there is room.
- * Otherwise it gives them up, because the volume has them, and keeps only the files that were lost.
+ * Separates set-aside standby copies from data that tasks will write to: they share unchanged files
+ * by hard links, so a write would change both. A set-aside copy gets files of its own if that is
+ * quick and there is room. Otherwise it keeps only the files that were lost.
  */
 import { dirname } from "node:path";
 import { FleetError } from "@/src/base/errors.ts";

@@ -1,10 +1,7 @@
 /**
- * An anchor is the leader's promise to a node that no other node gets a task's data unless a person
- * says so. With it, the node can restart the task while no manager answers. An anchor lists the
- * birth (creation time) of each written folder, by which the node recognizes the same data.
- *
- * Example: a worker with a database boots while the managers are off. With an anchor, it starts the
- * database at once. A database with a standby copy has no anchor, because the copy may run already.
+ * Decides which anchors a node gets. An anchor lists the birth of each written folder, by which the
+ * node recognizes the same data. Data with a standby copy has none, because the copy may run
+ * already.
  */
 import { placeOn } from "@/src/core/data/location/places.ts";
 import { dataOf, staysWithData } from "@/src/core/data/location/task_data.ts";

@@ -1,7 +1,6 @@
 /**
  * The control methods that record standby copies in the store: a volume's plan for copies, and each
- * finished copy. A standby copy is a copy of a volume's data on another node. A volume's `Places`
- * list the nodes that have the data itself.
+ * finished copy.
  */
 import { FleetError } from "@/src/base/errors.ts";
 import { steppedTime } from "@/src/model/cluster/clock_steps.ts";

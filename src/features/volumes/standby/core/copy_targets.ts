@@ -1,7 +1,4 @@
-/**
- * Ranks the nodes that can hold a standby copy, from which tasks start if their own node fails. A
- * "set" is the volumes and folders on one node (`from`) that are copied together.
- */
+/** Ranks the nodes that can hold a standby copy. */
 import { type Node, nodeName } from "@/src/model/nodes/node.ts";
 import { isPassedOver } from "@/src/model/stacks/standby.ts";
 import type { View } from "@/src/model/view.ts";

@@ -1,8 +1,4 @@
-/**
- * Decides which standby copies the leader makes, and when. A standby copy is a copy of data on another
- * node, from which tasks can start if their own node fails. A "set" is the volumes and folders on
- * one node that must be copied at one moment, because the same tasks use them.
- */
+/** Decides which standby copies the leader makes, and when. */
 import { timeMs } from "@/src/model/meta.ts";
 import type { View } from "@/src/model/view.ts";
 import {

@@ -1,7 +1,4 @@
-/**
- * Tells people about a failover that has worked: once for each app, however much data it has. An app
- * is a stack, or a service outside all stacks.
- */
+/** Tells people about a failover that has worked: once for each app, however much data it has. */
 import { shellWord } from "@/src/base/shell_words.ts";
 import { STACK_LABEL } from "@/src/core/data/location/task_data.ts";
 import { dataFlaw } from "@/src/core/data/waits/data_flaws.ts";

@@ -1,6 +1,6 @@
 /**
- * Works out, for the list of volumes, what would happen to the slots (replicas) that use some data
- * if its node were lost: which would wait for the data, and which copy could replace it.
+ * Works out, for the list of volumes, what would happen to the slots that use some data if its node
+ * were lost: which would wait for the data, and which copy could replace it.
  */
 import { replicasOf } from "@/src/model/services/service.ts";
 import type { View } from "@/src/model/view.ts";

@@ -1,12 +1,6 @@
 /**
- * The control methods that record the beginning and the end of a failover, in which a standby copy
- * on another node replaces lost data. A volume's `Places` list the nodes that have its data, with
- * the slots (replicas) that use it there. A set is the data on one node (`from`) that fails over
- * together.
- *
- * Example: `web1` is lost, and `web2` has a copy of `db`. `beginFailover` gives `db` a place on
- * `web2`, marked `Adopting`. When `web2` has put the copy in place, `endFailover` removes the mark,
- * and the tasks start there.
+ * The control methods that record the beginning and the end of a failover. Between the two, the
+ * data's new place is marked `Adopting`.
  */
 import { FleetError } from "@/src/base/errors.ts";
 import type { Lapse } from "@/src/model/data/lease.ts";

@@ -1,8 +1,4 @@
-/**
- * The control methods that record leases in the store. A lease is a node's right to write to data
- * that fails over automatically. The leader renews it, or else the node's witnesses, which are
- * other nodes. A node whose lease runs out stops its tasks, so that a copy can safely replace them.
- */
+/** The control methods that record leases in the store. */
 import { timeText } from "@/src/model/meta.ts";
 import { placeOn } from "@/src/core/data/location/places.ts";
 import { withPlace } from "@/src/core/data/location/uses.ts";

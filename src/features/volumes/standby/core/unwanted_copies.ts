@@ -1,8 +1,4 @@
-/**
- * Decides which standby copies the leader drops. A standby copy is a copy of data on another node,
- * from which tasks can start if their own node fails. A "set" is the volumes and folders on one
- * node that are copied at one moment, because the same tasks use them.
- */
+/** Decides which standby copies the leader drops. */
 import type { View } from "@/src/model/view.ts";
 import type { Volume } from "@/src/model/data/volume.ts";
 import {

@@ -1,6 +1,5 @@
 /**
- * The second half of a failover. The leader has chosen standby copies to replace lost data, and
- * their node must now "adopt" them: put them in place as the data of their volumes.
+ * The second half of a failover: has a node adopt the standby copies that the leader has chosen.
  */
 import { placeOn } from "@/src/core/data/location/places.ts";
 import { serviceOfSlot } from "@/src/core/data/location/task_data.ts";

@@ -1,7 +1,6 @@
 /**
- * The leader's loop for failovers, in which a standby copy replaces data that is lost. Every few
- * seconds it updates the leases (a node's time-limited right to write to such data), starts the
- * failovers that are due, and tells nodes to "adopt" the chosen copies: to put them in place.
+ * The leader's loop for failovers. Every few seconds it updates the leases, starts the failovers
+ * that are due, and tells nodes to adopt the chosen copies.
  */
 import { untilBeat } from "@/src/base/clock.ts";
 import { kindOf, messageOf } from "@/src/base/errors.ts";

@@ -1,8 +1,6 @@
 /**
- * Proves that a node which is down has stopped writing, before a copy replaces its data. The node
- * stops its tasks when its lease is not renewed in time. Witnesses, which are other nodes, can
- * renew the lease without the leader, so the leader asks them too. The result is a lapse: the time
- * for which the lease was certainly not renewed. A "holder" is a node with a lease.
+ * Proves that a node which is down has stopped writing, before a copy replaces its data. Witnesses
+ * can renew its lease without the leader, so the leader asks them too.
  */
 import { copiedSets } from "@/src/core/data/failover/copied_sets.ts";
 import { unrenewedMs } from "@/src/core/data/failover/lease.ts";

@@ -1,8 +1,4 @@
-/**
- * The leader's work on leases. A lease is a node's time-limited right to write to data that fails
- * over automatically. Its terms name that data and the witnesses: other nodes that can renew the
- * lease while there is no leader. A "holder" is a node with a lease.
- */
+/** The leader's work on leases. */
 import { FleetError, messageOf } from "@/src/base/errors.ts";
 import { newId } from "@/src/base/ids.ts";
 import type { Random } from "@/src/base/random.ts";

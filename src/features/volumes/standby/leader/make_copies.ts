@@ -1,7 +1,6 @@
 /**
- * The leader's loop that keeps standby copies up to date. It starts each copy at its planned time,
- * records what the copy has cost, and drops the copies that are no longer needed. Each copy briefly
- * freezes the containers that use the data, so the loop backs off after a failure.
+ * The leader's loop that keeps standby copies up to date. Each copy briefly freezes the containers
+ * that use the data, so the loop backs off after a failure.
  */
 import { untilBeat } from "@/src/base/clock.ts";
 import { copiesOn, momentOf } from "@/src/core/data/failover/copied_sets.ts";

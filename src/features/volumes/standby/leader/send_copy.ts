@@ -1,6 +1,6 @@
 /**
- * Makes one standby copy of data on another node. That is one patch. With a node of 0.6.0 it takes
- * several passes of rsync, each of which sends what has changed since the one before.
+ * Makes one standby copy of data on another node: one patch, or with a node of 0.6.0 several passes
+ * of rsync.
  */
 import type { DueCopy } from "../core/due_copies.ts";
 import type { CopyLosses } from "@/src/model/data/data_loss.ts";

@@ -1,6 +1,6 @@
 /**
- * Finds out whether a copy that begins now is a "last copy": one of data whose tasks have stopped
- * on purpose. The store says that no task will start, but only the node knows that all have ended.
+ * Finds out whether a copy that begins now is a last copy. The store says that no task will start,
+ * but only the node knows that all have ended.
  */
 import { sleep } from "@/src/base/clock.ts";
 import { settledTimes } from "@/src/core/data/failover/last_copies.ts";

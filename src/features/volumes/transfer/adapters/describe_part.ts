@@ -1,6 +1,6 @@
 /**
- * Makes the message in which the source of a transfer announces one part (a volume or folder) to
- * the target: what may have changed, and what the target must know to store the data.
+ * Makes the message in which the source of a transfer announces one part to the target: what may
+ * have changed, and what the target must know to store the data.
  */
 import { birthsIn } from "../../content/data_facts.adapters.ts";
 import type { LocalVolume } from "../../inventory/adapters/engine_volumes.ts";

@@ -1,6 +1,4 @@
-/**
- * Copies and compares folders within this node, with rsync.
- */
+/** Copies and compares folders within this node, with rsync. */
 import { takeLines } from "@/src/adapters/host/child_output.ts";
 import type { BytePath } from "../../disks/adapters/byte_paths.ts";
 import {

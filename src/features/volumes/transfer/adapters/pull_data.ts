@@ -1,9 +1,4 @@
-/**
- * The target's side of one pass of a transfer between two nodes. For each part (a volume or
- * folder), the source describes what may have changed, and the target updates its tree `next`. A
- * "watched" part is one whose changes the source learns from the kernel's file events.
- * `transfer_messages.ts` shows the order of the messages.
- */
+/** The target's side of one pass of a transfer between two nodes. */
 import { exists } from "../../disks/adapters/folders.ts";
 import { bytePath } from "../../disks/adapters/byte_paths.ts";
 import { walk } from "../../disks/adapters/walk.ts";

@@ -1,7 +1,4 @@
-/**
- * Updates the tree `next`, in which one part (a volume or folder) of a transfer arrives, with rsync
- * from the source node. A path is "in doubt" if it may have changed since the pass before.
- */
+/** Updates the tree `next` of one part's landing, with rsync from the source node. */
 import { close } from "@/src/base/duplex.ts";
 import type { Channel } from "./framed_channel.ts";
 import { connectWithTicket } from "./transfer_listener.ts";

@@ -1,8 +1,5 @@
 /**
- * The sending side of a transfer of data from this node (the source) to another (the target). A
- * transfer has several passes, and each brings the target's copy of each part (a volume or folder)
- * up to date. The last pass runs while the containers are frozen or stopped. `transfer_messages.ts`
- * shows the order of the messages.
+ * The source's side of a transfer. Its last pass runs while the containers are frozen or stopped.
  */
 import { close, type Duplex } from "@/src/base/duplex.ts";
 import { factsOf, FleetError, messageOf } from "@/src/base/errors.ts";

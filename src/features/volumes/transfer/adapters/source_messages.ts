@@ -1,7 +1,6 @@
 /**
- * Receives and decodes the messages that the source of a transfer sends to the target. A path is
- * "in doubt" if it may have changed. The "verdict" is the source's last message, which says whether
- * the pass has succeeded.
+ * Receives and decodes the messages that the source of a transfer sends to the target. The last
+ * one, the verdict, says whether the pass has succeeded.
  */
 import type { GenericSchema } from "valibot";
 import { FleetError } from "@/src/base/errors.ts";

@@ -1,7 +1,6 @@
 /**
  * The TLS port on which a node serves its volume data to other nodes, and the client for that port.
- * The port also serves a node's work as a witness. Another node that has lost the leader asks its
- * witnesses whether they have lost it too, to decide whether it may keep writing to its data.
+ * The port also serves the node's work as a witness.
  */
 import { close, type Duplex, writeAll } from "@/src/base/duplex.ts";
 import { FleetError, messageOf } from "@/src/base/errors.ts";

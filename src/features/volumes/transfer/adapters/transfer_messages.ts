@@ -1,7 +1,5 @@
 /**
- * The messages between the source and the target of a transfer. A transfer has several passes, and
- * each pass brings the target's trees up to date. A part is one volume or folder. Paths "in doubt"
- * may have changed although their size and time are the same. One pass goes like this:
+ * The messages between the source and the target of a transfer. One pass goes like this:
  *
  *     target: Hello                source: freezes the containers, if the pass is the last one
  *     for each part:

@@ -1,8 +1,6 @@
 /**
- * Brings the copy of one "part", a volume or folder, up to date. Data is copied in several passes,
- * and this is the receiving side of one, on the same node or on another. The source has listed its
- * `doubts`, the paths that may have changed since the last pass, so that rsync need not read all
- * files again. If `doubts` is undefined, any file may have changed.
+ * Brings the copy of one part up to date, as the receiving side of a pass. `doubts` has the paths
+ * in doubt; if it is undefined, any file may have changed.
  */
 import type { Differences } from "../../freeze/adapters/differences.ts";
 import type { Selection } from "./rsync_process.ts";

@@ -1,6 +1,6 @@
 /**
- * The rounds of a patch. Each sends what has changed since the one before. "Live" rounds run beside
- * the app. The last round of a standby copy runs in a freeze, and works only with the local disk.
+ * The rounds of a patch. Each sends what has changed since the one before. The last round of a
+ * standby copy runs in a freeze, and works only with the local disk.
  */
 import { FleetError } from "@/src/base/errors.ts";
 import { textPath } from "../../../disks/adapters/byte_paths.ts";

@@ -1,6 +1,6 @@
 /**
- * Gets the tree `next` of a place ready for a patch, from whatever the place has. `../../DESIGN.md`
- * lists the cases. No step changes the tree `current`.
+ * Gets the tree `next` of a place ready for a patch, from whatever the place has. No step changes
+ * the tree `current`.
  */
 import { syncDirectory } from "@/src/adapters/host/replace_file.ts";
 import { exists, firstFolder, removeTree } from "../../../disks/adapters/folders.ts";
