@@ -53,7 +53,7 @@ export interface AgentNetworks {
   run(signal: AbortSignal): Promise<void>;
 }
 
-/** The cluster's proxy on this node; `web_proxy.ts` implements it. */
+/** The cluster's proxy on this node; `web_proxy.node.ts` implements it. */
 export interface AgentProxy {
   apply(assignments: Assignments): void;
   /**

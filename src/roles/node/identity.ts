@@ -60,7 +60,7 @@ export interface Identity extends OwnAddresses {
 
 /** The file with the node's identity. It exists only while the node is in a cluster. */
 export const IDENTITY = "node.json";
-/** This file exists while this node knows that the cluster has no accounts; see `accounts.ts`. */
+/** This file exists while this node knows that the cluster has no accounts; see `accounts.node.ts`. */
 export const NO_ACCOUNTS = "node.no-accounts";
 /**
  * A temporary copy of the new certificate, kept until both the key file and the certificate file

@@ -3,7 +3,7 @@ import type { Heard, Holder } from "./arp.ts";
 /** The kernel removes an address that the agent has not renewed for this long. */
 export const LIFETIME_S = 10;
 
-/** One floating address on one network card. `../adapters/lan_card.ts` implements it. */
+/** One floating address on one network card. `lan_card.adapters.ts` implements it. */
 export interface Lan {
   readonly mac: string;
   /** Whether the card had the address when it was opened, from an earlier agent. */

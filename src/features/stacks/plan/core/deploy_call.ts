@@ -106,7 +106,7 @@ function storedSource({ source, parsed }: PlanInput): Source {
   return needsProject ? { ...stored, Project } : stored;
 }
 
-/** The arguments of `stack.deploy`. `../model/deploy_arguments.ts` explains each field. */
+/** The arguments of `stack.deploy`. `plan/deploy_arguments.model.ts` explains each field. */
 export function deployArguments(
   input: PlanInput,
   draft: Draft,

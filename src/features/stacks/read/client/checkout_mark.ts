@@ -1,4 +1,4 @@
-/** Reads the file by which a project's folder is known as a checkout: see `model/checkout.ts`. */
+/** Reads the file by which a project's folder is known as a checkout: see `read/checkout.model.ts`. */
 import { FleetError, messageOf } from "@/src/base/errors.ts";
 import { maybeJson } from "@/src/base/parse_json.ts";
 import { decode } from "@/src/model/json.ts";

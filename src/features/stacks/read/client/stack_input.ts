@@ -79,7 +79,7 @@ export async function readStackInput(
 
 /**
  * Like `readStackInput`, but parses the project only once. The request then has a `Meaning`, which
- * the manager must check: see `deploy/client/meaning_check.ts`.
+ * the manager must check: see `deploy/meaning_check.client.ts`.
  * @throws FleetError invalid
  */
 export async function readUncheckedInput(
