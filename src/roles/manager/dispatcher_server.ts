@@ -38,7 +38,7 @@ import { NewerNodes, type NewerNodesOptions } from "./newer_nodes.ts";
 import { withDifferences } from "../../core/dispatcher/newer_state.ts";
 import type { Writer } from "./writer.ts";
 import { assignedTables, type Part } from "../../core/dispatcher/assignments.ts";
-import { type NodeStop } from "../../model/data/planned_stop.ts";
+import type { NodeStop } from "../../model/data/planned_stop.ts";
 import { SlowBoots } from "./slow_boots.ts";
 
 /** Maximum number of changes in one transaction; the same as in SwarmKit. */

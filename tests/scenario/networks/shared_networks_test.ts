@@ -1,4 +1,4 @@
-/** `fleet network share` in the store. `tests/lab/networks/own_proxy_test.ts` has real engines. */
+/** `fleet network share` in the store. `tests/lab/networks/shared_network_test.ts` has real engines. */
 import assert from "node:assert/strict";
 import { checkChange } from "@/src/core/access/changes.ts";
 import { hostAccessOf } from "@/src/core/access/host_access.ts";
