@@ -1,7 +1,8 @@
 /** Simulates data with a few seeds. `deno task sim-control --data` runs more. */
 import assert from "node:assert/strict";
+import { patchedText } from "../patches.ts";
 import { LEADER_METHODS, REASONS } from "./methods.ts";
-import { OLD_FAULTS, patchedText, patchesOf } from "./old_faults.ts";
+import { OLD_FAULTS, patchesOf } from "./old_faults.ts";
 import { drawDataOptions, STEPS } from "./options.ts";
 import { simulateData } from "./run.ts";
 import { FEATURES } from "@/src/wiring/features.ts";

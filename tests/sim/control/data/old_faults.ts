@@ -2,13 +2,8 @@
  * Faults that fleet once had. Each is put back by patches of temporary copies of source files,
  * and the simulator must find it.
  */
+import type { Patch } from "../patches.ts";
 import type { DataOptions } from "./world.ts";
-
-interface Patch {
-  /** The path in the repository. */
-  readonly file: string;
-  readonly replace: readonly [string, string];
-}
 
 export interface OldFault extends Patch {
   /** Removes a second guard against the same fault. */
@@ -125,14 +120,3 @@ export const OLD_FAULTS: Readonly<Record<string, OldFault>> = {
 };
 
 export const patchesOf = (fault: OldFault): Patch[] => fault.also ? [fault, fault.also] : [fault];
-
-export const sourceOf = ({ file }: Patch): URL => new URL(`../../../../${file}`, import.meta.url);
-
-/** The text of the patched file, with absolute imports. @throws if the patch no longer applies */
-export function patchedText(patch: Patch): string {
-  const source = sourceOf(patch);
-  const parts = Deno.readTextFileSync(source).split(patch.replace[0]);
-  if (parts.length !== 2) throw new Error(`${patch.file} must have "${patch.replace[0]}" once`);
-  return parts.join(patch.replace[1])
-    .replace(/from "(\.[^"]*)"/g, (_, path: string) => `from "${new URL(path, source)}"`);
-}

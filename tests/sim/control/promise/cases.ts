@@ -1,0 +1,91 @@
+/**
+ * The cases that once ended otherwise than `fleet status` had said. As a script, this file runs one
+ * case and prints its failure.
+ */
+import { must } from "@/src/base/assert.ts";
+import type { AppOptions, PromiseOptions } from "./options.ts";
+import { simulatePromises } from "./run.ts";
+
+const SHOP: AppOptions = { name: "shop", home: 0, data: "volume", gibibytes: 0, standby: {} };
+const THREE_MANAGERS: PromiseOptions = {
+  seed: 1,
+  machines: 3,
+  managers: 3,
+  hasNat: false,
+  hasWrongClocks: false,
+  apps: [SHOP],
+  length: 1,
+  jobs: [],
+};
+
+export const CASES: Readonly<Record<string, Partial<PromiseOptions>>> = {
+  "a dead data disk fails over": { apps: [{ ...SHOP, data: "both" }], events: ["data disk dies"] },
+  "a death during a safe update runs the old version from the standby": {
+    jobs: ["safe update in its trial"],
+    events: ["power cut"],
+  },
+  "a step of the clock during a safe update prevents no failover": {
+    jobs: ["safe update in its trial"],
+    events: ["power cut and a step of all clocks"],
+  },
+  "a boot without Docker's disk obeys --failover 0": {
+    apps: [{ ...SHOP, standby: { TakeOverMs: 0 } }],
+    events: ["boot without Docker's disk"],
+  },
+  "two standbys do not count on the same memory": {
+    apps: [
+      { name: "wiki", home: 1, data: "volume", gibibytes: 4, standby: undefined },
+      { name: "photos", home: 2, data: "volume", gibibytes: 0, standby: undefined },
+      { ...SHOP, gibibytes: 3 },
+      { ...SHOP, name: "mail", gibibytes: 1 },
+      { ...SHOP, name: "notes", gibibytes: 3 },
+    ],
+    events: ["power cut of the first machine"],
+  },
+  "a router that answers prevents no failover": {
+    managers: 1,
+    hasNat: true,
+    apps: [{ ...SHOP, home: 2 }],
+    events: ["power cut"],
+  },
+  "apps run on while the other machines shut down": { events: ["the others shut down"] },
+  "a machine that is left alone says what it has stopped": {
+    events: ["the others lose their power"],
+  },
+  "a manager also says so if workers are its witnesses": {
+    machines: 5,
+    events: ["the others lose their power"],
+  },
+  "apps run on if the others shut down during an election": {
+    machines: 4,
+    apps: [{ ...SHOP, home: 3 }],
+    events: ["the leader shuts down, and then the others"],
+  },
+  "a power cut of the house ends with a failover": { events: ["power cut of the house"] },
+  "a machine that has outlasted a power cut loses nothing at its shutdown": {
+    machines: 5,
+    apps: [{ ...SHOP, home: 4 }],
+    events: ["shutdown after a power cut of two managers"],
+  },
+  "a second start of the agents does not hide a power cut of the house": {
+    events: ["power cut of the house, and the agents start twice"],
+  },
+  "a manager's power cut loses nothing if its workers shut down and come back late": {
+    managers: 1,
+    apps: [{ ...SHOP, home: 2 }],
+    events: ["shutdown after a power cut of the only manager"],
+  },
+  "a shutdown of all machines loses nothing": { events: ["all shut down"] },
+  "the data that a move has set aside does not expire while the new machine is lost": {
+    apps: [{ ...SHOP, standby: undefined }],
+    events: ["death after a move"],
+  },
+};
+
+/** Undefined if the case passes. */
+export async function failureOfCase(name: string): Promise<string | undefined> {
+  const options = must(CASES[name], `the case "${name}"`);
+  return (await simulatePromises({ ...THREE_MANAGERS, ...options })).failure;
+}
+
+if (import.meta.main) console.log(await failureOfCase(Deno.args[0]!) ?? "passed");

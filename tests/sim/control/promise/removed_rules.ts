@@ -1,0 +1,44 @@
+/** Patches that each remove one rule from the product, by the name of the case that must fail. */
+import type { Patch } from "../patches.ts";
+
+interface RemovedRule extends Patch {
+  readonly failure: RegExp;
+}
+
+const FAILOVERS = "src/core/data/failover/failovers.ts";
+
+export const REMOVED_RULES: Readonly<Record<string, RemovedRule>> = {
+  "a dead data disk fails over": {
+    file: FAILOVERS,
+    replace: ["if (place.DiskFailed) return true;", ""],
+    failure: /^it is late: shop, if h1 dies: runs on h2/,
+  },
+  "a death during a safe update runs the old version from the standby": {
+    file: FAILOVERS,
+    replace: ["? isHeldByUpdate(view, set) :", "? true :"],
+    failure: /^it is late: shop, if h1 dies: runs on h2/,
+  },
+  "a boot without Docker's disk obeys --failover 0": {
+    file: FAILOVERS,
+    replace: [
+      "set.plan.TakeOverMs === 0",
+      'set.plan.TakeOverMs === 0 && node.Status.State === "down"',
+    ],
+    failure: /^shop_db.* loses \d+ ms of writes to shop_data, not 0 ms$/,
+  },
+  "two standbys do not count on the same memory": {
+    file: "src/core/data/standby/shared_room.ts",
+    replace: ["!reservesRoom", "true"],
+    failure: /^it is late: notes, if h1 dies: runs on h2/,
+  },
+  "a router that answers prevents no failover": {
+    file: "src/model/networks/data_path.ts",
+    replace: ["OwnAddrs.includes(seen) ? seen : Addr", "seen"],
+    failure: /^it is late: shop, if h3 dies: runs on h1/,
+  },
+  "a power cut of the house ends with a failover": {
+    file: "src/roles/manager/dispatcher_server.ts",
+    replace: ["await this.#slowBoots.hasLostPower(node, inner)", "false"],
+    failure: /^it is late: shop, if h1 dies: runs on h2/,
+  },
+};
