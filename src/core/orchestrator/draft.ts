@@ -12,7 +12,7 @@ import { type Outcome, outcomeOf, type Situation } from "./outcome.ts";
  * between, even for a service with 50,000 tasks. The last step of a pass may overshoot the limit.
  * The next pass starts immediately.
  */
-const MAX_TOUCHED = 2_000;
+export const MAX_TOUCHED = 2_000;
 
 /**
  * One service and its tasks as they will be once the changes of this pass are stored. Each step of

@@ -1,11 +1,12 @@
 import { unreachable } from "../../base/assert.ts";
 import { modeOf } from "../../model/services/service.ts";
+import { backdateTasks } from "./backdating.ts";
 import { balancePlainTasks } from "./balanced.ts";
 import { Draft } from "./draft.ts";
 import { reconcileGlobal } from "./global.ts";
 import { reconcileGlobalJob, reconcileReplicatedJob } from "./jobs.ts";
 import { createContainers, markKept } from "./kept.ts";
-import type { Outcome, Situation } from "./outcome.ts";
+import { type Outcome, outcomeOf, type Situation } from "./outcome.ts";
 import { reconcileReplicated } from "./replicated.ts";
 import type { StoredFeature } from "../../model/objects.ts";
 import type { Config } from "../../model/files/config.ts";
@@ -30,6 +31,13 @@ export interface OrchestratorFeature extends StoredFeature {
  * or their nodes. In the global modes, call it after a change to any node.
  */
 export function orchestrate(situation: Situation, serviceId: string): Outcome {
+  const outcome = reconcile(situation, serviceId);
+  const createsTask = outcome.changes.some(({ op, table }) => op === "create" && table === "task");
+  const backdated = createsTask ? backdateTasks(situation, serviceId) : [];
+  return backdated.length > 0 ? outcomeOf(backdated, situation.nowMs) : outcome;
+}
+
+function reconcile(situation: Situation, serviceId: string): Outcome {
   const service = situation.view.get("service", serviceId);
   if (!service) return removeAll(situation, serviceId);
   if (service.Hold === "stopped") return removeAll(situation, serviceId, hasDoneItsWork);

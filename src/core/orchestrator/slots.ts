@@ -65,7 +65,7 @@ export function slotsOf(tasks: Iterable<Task>, keyOf: (task: Task) => string): S
 }
 
 /** Compares timestamps as strings, which works because they all have the same format. */
-function newestFirst(a: Task, b: Task): number {
+export function newestFirst(a: Task, b: Task): number {
   if (a.CreatedAt !== b.CreatedAt) return a.CreatedAt < b.CreatedAt ? 1 : -1;
   return b.Version.Index - a.Version.Index || (a.ID < b.ID ? 1 : -1);
 }
