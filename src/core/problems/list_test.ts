@@ -27,7 +27,7 @@ Deno.test("the way out for a lost database gives up neither its node nor its dat
   });
   assert.deepEqual(ways, [
     "check that its machine is on, and run fleet doctor on h2: it has the data of db",
-    "start h2 and its agent again; there is no copy or backup",
+    "start h2 and its agent again; there is no usable copy or backup",
   ]);
 });
 

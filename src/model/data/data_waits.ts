@@ -17,11 +17,12 @@ const MAKE_FIT = "change its constraints or reservations, so that the node with 
 /**
  * Advice for the case that the data does not return. `Ways` are the commands that would let the
  * task start. The risky ones are left out, because people follow advice without knowing what it
- * costs.
+ * costs. A standby can still have a copy of data that a rollback or a restore has replaced, but no
+ * failover uses it.
  */
 function adviceIfLost({ Ways = [] }: Wait): string {
   const way = Ways.find(({ Risky }) => !Risky);
-  return way ? `if the data is lost for good, ${way.Text}` : "there is no copy or backup";
+  return way ? `if the data is lost for good, ${way.Text}` : "there is no usable copy or backup";
 }
 
 const REMEDIES: Partial<Record<Wait["Kind"], Remedy>> = {

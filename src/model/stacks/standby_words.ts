@@ -67,7 +67,7 @@ export function obstacleWords(app: string, obstacle: StandbyObstacle): ObstacleW
     case "never-copied":
       return words(
         `${obstacle.Node} was lost before all data had a copy`,
-        `start ${obstacle.Node} again`,
+        `bring ${obstacle.Node} back`,
       );
     case "taken-port":
       return words(obstacle.Problem, "stop that program, or publish another port");

@@ -163,3 +163,16 @@ Deno.test("the end of a standby drops its copies, and a volume's own plan counts
   assert.deepEqual(unwantedCopies(cluster.store).map(({ volume }) => volume), ["/srv/files"]);
   assert.equal(cluster.store.get("volume", "/srv/files")!.CopyProblem, undefined);
 });
+
+Deno.test("a node that was removed before the first copy keeps its name in the problem", async () => {
+  const cluster = await new Cluster().up(SHOP);
+  cluster.perform("stack.standby", { name: "s" });
+  cluster.updateNode("n1", (node) => (
+    { ...node, Description: { ...node.Description, Hostname: "attic" } }
+  ));
+  cluster.lose("n1");
+  cluster.perform("node.remove", { id: "n1", force: true });
+  const [problem] = standbyProblems(cluster.store, cluster.nowMs);
+  assert.match(problem!.Sentence, /: attic was lost before all data had a copy$/);
+  assert.match(problem!.WayOut!, /^bring attic back/);
+});

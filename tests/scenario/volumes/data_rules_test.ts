@@ -338,7 +338,7 @@ Deno.test("the advice for a lost node names its backup, and never an empty start
   const cluster = await withDatabase("stay");
   const advice = async () => (await cluster.run(), cluster.advice("db"));
   cluster.lose("n1");
-  assert.equal(await advice(), "start n1 and its agent again; there is no copy or backup");
+  assert.equal(await advice(), "start n1 and its agent again; there is no usable copy or backup");
   cluster.perform("repository.set", { url: "/nas", password: "a long password", env: {} });
   const LastBackup = { ID: "b", NodeID: "n1", At: timeText(cluster.nowMs) };
   cluster.write((tx) => tx.update("volume", { ...tx.get("volume", "data")!, LastBackup }));

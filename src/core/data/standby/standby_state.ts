@@ -21,7 +21,7 @@ import { type CopiedSet, copiedSets, setsOfApp, strangerOn } from "../failover/c
 import { leasedMs } from "../failover/stopped_writers.ts";
 import { placeOn, slotsWithDataOn } from "../location/places.ts";
 import { serviceOfSlot, STACK_LABEL } from "../location/task_data.ts";
-import { nameOfNode } from "../waits/phrases.ts";
+import { nameOfNode, nameOfPlace } from "../waits/phrases.ts";
 import { imageOfTask } from "./app_tasks.ts";
 import { paceOfSet } from "./copy_pace.ts";
 import { failoverMode, waitingMs } from "./failover_mode.ts";
@@ -67,17 +67,23 @@ function prevented(reasons: readonly StandbyObstacle[]): StandbyState {
 /** Why the app's data cannot fail over as one, to whichever node. */
 function dataObstacles(view: View, sets: readonly CopiedSet[]): StandbyObstacle[] {
   if (sets.length > 1) {
-    return [{ Kind: "data-apart", Nodes: sets.map(({ from }) => nameOfNode(view, from)).sort() }];
+    return [{ Kind: "data-apart", Nodes: sets.map((set) => nameOfSource(view, set)).sort() }];
   }
   const [set] = sets;
   return set ? set.names.flatMap((name) => volumeObstacles(view, set, name)) : [];
+}
+
+/** The name of the node with the set's data, also after that node was removed. */
+function nameOfSource(view: View, { names, from }: CopiedSet): string {
+  const place = placeOn(view.get("volume", names[0]!), from);
+  return place ? nameOfPlace(view, place) : nameOfNode(view, from);
 }
 
 /** A volume is in the way if it is missing, or if an app without a standby uses it too. */
 function volumeObstacles(view: View, set: CopiedSet, Name: string): StandbyObstacle[] {
   const volume = view.get("volume", Name)!;
   if (placeOn(volume, set.from)?.GoneAt) {
-    return [{ Kind: "data-missing", Node: nameOfNode(view, set.from), Name }];
+    return [{ Kind: "data-missing", Node: nameOfSource(view, set), Name }];
   }
   const staysBehind = (app: string) => !set.apps.includes(app) && !standbyOf(view, app);
   return appsUsing(view, volume, set.from).filter(staysBehind)
@@ -192,7 +198,7 @@ const hasLeaseForPlan = (view: View, set: CopiedSet): boolean =>
 function failureOf(view: View, choice: Choice, part: Part): StandbyObstacle | undefined {
   const { load, node } = choice;
   const source = view.get("node", load.from ?? "");
-  const sourceName = nameOfNode(view, load.from ?? "");
+  const sourceName = load.set ? nameOfSource(view, load.set) : "";
   if (part === "images") {
     const Problem = imageReport(choice)?.Problem;
     return Problem === undefined ? undefined : { Kind: "image", Node: nodeName(node), Problem };
