@@ -18,6 +18,10 @@ import { DOMAIN, Home } from "./home.ts";
 import { Observer, STEP_MS } from "./observer.ts";
 
 const EXIT_1 = "task: non-zero exit (1)";
+const ONE_MANAGER = {
+  selfId: "n1",
+  managers: [{ nodeId: "n1", addr: "", voter: true, reachable: true }],
+};
 
 /** Compares the outputs with their file, after the checks that hold for every event. */
 async function expect(name: string, observer: Observer, tidy = (text: string) => text) {
@@ -220,7 +224,7 @@ Deno.test("after a failed deployment, the command takes the whole app back", asy
   world.push(8);
   await world.deploy();
   await world.pass(120);
-  const { Apps } = listProblems(world.store, world.clock.now(), { selfId: "", managers: [] });
+  const { Apps } = listProblems(world.store, world.clock.now(), ONE_MANAGER);
   assert.equal(Apps![0]!.Next?.Command, "fleet stack rollback shop");
 });
 
@@ -233,7 +237,7 @@ Deno.test("a limited account gets no command for a service that it does not see"
     const { Apps } = ownProblems(
       home.store,
       ann,
-      (view) => listProblems(view, home.nowMs, { selfId: "", managers: [] }),
+      (view) => listProblems(view, home.nowMs, ONE_MANAGER),
     );
     return Apps!.map(({ State, Next }) => [State, Next?.Command]);
   };
