@@ -68,6 +68,8 @@ Deno.test("a cut-off node stops writing before its copy takes over", async (t) =
       const news = async () =>
         (await rowsOn(lab, other)).filter(({ writer }) => writer !== before.writer);
       await until("the copy is written", async () => (await news()).length > 0, 120_000);
+      // A program can write before the engine lists its container as running.
+      await until("a writer is listed", async () => await hostsOf(lab) !== "", 10_000);
       assert.equal(await hostsOf(lab), other);
       const [last, first] = [(await rowsOn(lab, home)).at(-1)!, (await news())[0]!];
       const since = ({ atS }: { atS: number }) => (atS - before.atS).toFixed(1);
