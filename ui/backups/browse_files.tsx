@@ -51,6 +51,8 @@ function Browser(
   /** The folders that the person has opened, outermost first. */
   const [trail, setTrail] = useState<readonly BackupFile[]>([]);
   const [filter, setFilter] = useState("");
+  /** Becomes the filter with Enter. Any news of the cluster draws the field again from it. */
+  const [typed, setTyped] = useState("");
   const [failure, setFailure] = useState("");
   const [puttingBack, setPuttingBack] = useState<string>();
   const path = trail.at(-1)?.Path ?? "";
@@ -64,6 +66,7 @@ function Browser(
   const show = (folders: readonly BackupFile[]) => {
     setTrail(folders);
     setFilter("");
+    setTyped("");
   };
   const save = (file: BackupFile) =>
     download(api, backup, file).then(() => setFailure(""), (error) => setFailure(error.message));
@@ -89,7 +92,8 @@ function Browser(
         <input
           type="search"
           {...VERBATIM}
-          value={filter}
+          value={typed}
+          onInput={(event) => setTyped(event.currentTarget.value)}
           onChange={(event) => setFilter(event.currentTarget.value)}
         />
       </label>
