@@ -87,8 +87,9 @@ for (const side of ["source", "target"]) {
           whole = await copyUntil(step) ? 0 : whole + 1;
           // A patch that has reported its success must outlast a cut too.
           if (whole > 0) cutPower(`${root}/${side}`, false);
-          // Another test's mount name space can keep the old disk mounted, so the new one is a copy.
-          await sh(`umount ${side}; cp disk copy; mv copy disk; mount -o loop disk ${side}`);
+          // The old disk takes no more writes. The stopped patch or another test's mount name space
+          // can keep it mounted, so the new one is a copy.
+          await sh(`umount --lazy ${side}; cp disk copy; mv copy disk; mount -o loop disk ${side}`);
           finishKeeping(`${nodes.target}/fleet-volumes`);
           const least = whole > 0 ? moments.length - 1 : confirmed;
           assert(await momentOf("current") >= least, `the copy after a cut at step ${step}`);
