@@ -86,7 +86,9 @@ export async function openAgentParts(
   });
   const ui = await startUi(options, node, api, logins);
   const clusterUi: ClusterUi = new ClusterUi({
-    ...{ backend: node, logger, clock: realClock },
+    backend: node,
+    logger,
+    clock: realClock,
     open: async () => (await import("./ui.ts")).openUi({ backend: node, api, logins }, true),
     view: () => node.running?.manager?.store,
     ownUrl: ui?.url,
