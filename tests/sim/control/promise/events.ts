@@ -213,7 +213,7 @@ async function bootWithoutDisk(person: Person): Promise<void> {
   machine.mountDockerDisk();
 }
 
-/** The old data is all that is left, so it expires only after the new machine is back. */
+/** The old data is the last copy, so it expires only after the new machine is back. */
 async function deathAfterMove(person: Person): Promise<void> {
   const { world } = person;
   const { name, home } = world.options.apps[0]!;

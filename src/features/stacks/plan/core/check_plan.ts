@@ -1,6 +1,6 @@
 /**
  * The second half of planning a deployment: completes the draft, rehearses its writes, and lists
- * all that speaks against them. It stores nothing and asks no node.
+ * the objections to them. It stores nothing and asks no node.
  */
 import { FleetError } from "@/src/base/errors.ts";
 import type { DataOnNode } from "@/src/core/control/feature.ts";

@@ -48,7 +48,7 @@ export function baseVersion(
   return findVersion(view, stack, request.From).version;
 }
 
-/** An edit or a rollback takes all that the request leaves out from the version `base`. */
+/** In an edit or a rollback, the version `base` supplies whatever the request leaves out. */
 export function sourceOf(request: DeployRequest, base: Version | undefined): Source {
   const sent = request.Folder;
   // A client may send `.env` as a file. Undefined allows that only if `base` has such a file.

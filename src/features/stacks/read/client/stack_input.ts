@@ -1,5 +1,5 @@
 /**
- * Reads all that a deployment takes from a project's folder, and makes the request for the manager.
+ * Reads a deployment's files from a project's folder, and makes the request for the manager.
  * The command line and deployments from Git both use it.
  */
 import { FleetError } from "@/src/base/errors.ts";

@@ -4,7 +4,7 @@ import type { View } from "@/src/model/view.ts";
 import { checkFloor } from "@/src/model/cluster/floor.ts";
 
 /**
- * Checks that all managers are new enough to store the tables of stacks. That is all that they need
+ * Checks that all managers are new enough to store the tables of stacks. They need no more
  * to finish or cancel a deployment, or to take a stack down.
  * @throws FleetError unavailable
  */

@@ -1,6 +1,6 @@
 /**
  * Rehearses a deployment's writes. It runs the real control methods with the person's rights, so it
- * finds all that would refuse them.
+ * finds every refusal.
  */
 import { authorised } from "@/src/core/access/changes.ts";
 import { FleetError } from "@/src/base/errors.ts";
