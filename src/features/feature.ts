@@ -15,6 +15,7 @@ import type { LoopFeature } from "../roles/manager/control_loops.ts";
 import type { StuckMoveFeature } from "../model/stacks/stuck_move.ts";
 import type { HomeFeature } from "../model/stacks/project_home.ts";
 import type { StandbyFeature } from "../model/stacks/standby.ts";
+import type { VersionFeature } from "../model/stacks/abandoned_version.ts";
 import type { SightFeature } from "../model/access/sight.ts";
 import type { TokenFeature } from "../api/access/identify.ts";
 
@@ -26,6 +27,7 @@ export interface Feature<Own extends object = object>
     HomeFeature,
     StuckMoveFeature,
     StandbyFeature,
+    VersionFeature,
     DispatcherFeature,
     WatchedFeature,
     LoopFeature,

@@ -5,6 +5,7 @@ import type { Feature } from "@/src/features/feature.ts";
 import { carryOverRemoved, updateCarryovers } from "./protection/core/carryovers.ts";
 import { Carryover } from "./protection/model/carryover.ts";
 import { withLastLogin } from "./protection/model/protection.ts";
+import { abandonedVersionAt } from "./versions/core/abandoned_version.ts";
 import { noteEdit } from "./versions/core/edits.ts";
 import { endJudging } from "./deploy/core/deployment_step.ts";
 import { methods } from "./methods.core.ts";
@@ -111,6 +112,7 @@ export const stacks: Feature<Pick<Host, "engine" | "tasks">> = {
   storeStuckMove,
   stacksThatMayMove,
   appStandby: (view, name) => view.get("stack", name)?.Standby,
+  abandonedVersionAt,
   // `docker stack rm` removes a config that stands for the stack's history, which then goes too.
   afterConfigRemoval: forgetHistory,
   keeps: isKeptForRollback,

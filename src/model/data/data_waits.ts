@@ -17,8 +17,7 @@ const MAKE_FIT = "change its constraints or reservations, so that the node with 
 /**
  * Advice for the case that the data does not return. `Ways` are the commands that would let the
  * task start. The risky ones are left out, because people follow advice without knowing what it
- * costs. A standby can still have a copy of data that a rollback or a restore has replaced, but no
- * failover uses it.
+ * costs.
  */
 function adviceIfLost({ Ways = [] }: Wait): string {
   const way = Ways.find(({ Risky }) => !Risky);

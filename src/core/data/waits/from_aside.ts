@@ -2,8 +2,10 @@
 import { slotName } from "../../../model/tasks/task.ts";
 import type { AsideData, Volume } from "../../../model/data/volume.ts";
 import { kinship } from "../../../model/data/volume_backup.ts";
+import { abandonedVersionAt } from "../../../model/stacks/abandoned_version.ts";
 import { companions } from "../failover/companions.ts";
 import { placeOn, slotsWithDataOn } from "../location/places.ts";
+import { STACK_LABEL } from "../location/task_data.ts";
 import { isReady, type Loss, type MaybeWay, mayRun, newestFirst, withFirst } from "./loss.ts";
 
 /** The newest set-aside data that has all of the lost data, from one moment. */
@@ -20,16 +22,24 @@ export function fromAside(loss: Loss): MaybeWay<"aside"> {
   );
   const ways = usable.map((data) => {
     const restored = [...needed, ...related].filter((volume) => asideWith(volume, data));
+    const at = restored.map((volume) => asideWith(volume, data)!.At).sort().at(-1)!;
     return {
       kind: "aside" as const,
       data,
       nodeId: data.NodeID,
       names: withFirst(first.ID, restored.map(({ ID }) => ID)),
-      at: restored.map((volume) => asideWith(volume, data)!.At).sort().at(-1)!,
+      at,
+      writer: abandonedWriter(loss, at),
       mayRun: mayRun(view, task, view.get("node", data.NodeID)!),
     };
   });
   return ways.sort(newestFirst)[0];
+}
+
+function abandonedWriter({ view, task }: Loss, at: string) {
+  const app = view.get("service", task.ServiceID ?? "")?.Spec.Labels?.[STACK_LABEL];
+  const version = app && abandonedVersionAt(view, app, at);
+  return app && version ? { app, version } : undefined;
 }
 
 /**

@@ -33,8 +33,15 @@ export type WayOut =
       /** The stack's name, if the backup was one of a whole stack. */
       readonly stack: string | undefined;
     }
-    // Set-aside data. `mayRun` says whether the task may run on the node that has it.
-    | { readonly kind: "aside"; readonly data: AsideData; readonly mayRun: boolean } & Source
+    // Set-aside data.
+    | {
+      readonly kind: "aside";
+      readonly data: AsideData;
+      /** Whether the task may run on the node that has the data. */
+      readonly mayRun: boolean;
+      /** The version that has written the data, if the app has gone back to an older one. */
+      readonly writer: { readonly app: string; readonly version: number } | undefined;
+    } & Source
     // Data that the slot used earlier. A move brings it to the node `toId`. Without `toId` it
     // cannot move, and a reset lets the task start on the older data's own node.
     | { readonly kind: "older"; readonly toId?: string } & Source

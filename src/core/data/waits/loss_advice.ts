@@ -46,7 +46,8 @@ function adviceFor(wayOut: WayOut, loss: TaskWithLoss): Way[] {
   const mountPoint = missingDisk(loss);
   if (mountPoint && writesTo(wayOut, loss.lost.nodeId)) {
     const Text = `mount a new disk at ${mountPoint} and ${way.Text}`;
-    return [{ ...way, Needs: `mount a disk at ${mountPoint}`, Text }];
+    const Needs = `mount a disk at ${mountPoint}${way.Needs ? `, and ${way.Needs}` : ""}`;
+    return [{ ...way, Needs, Text }];
   }
   const { Stack: backedUpStack, Needs: preparation } = way;
   if (backedUpStack === undefined || preparation) return [way];

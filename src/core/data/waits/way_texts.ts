@@ -65,7 +65,13 @@ function wordedAside(view: View, way: WayOfKind<"aside">, time: string): Way {
   const id = shellWord(`${firstName(way)}@${Aside}`);
   const command = `fleet volume restore --node ${shellWord(Node)} ${id}`;
   const Text = `restore ${data} of ${time} on ${Node}${nextStep}: ${command}`;
-  return { Kind: way.kind, Names: way.names, At: way.at, Node, Aside, Text };
+  const facts = { Kind: way.kind, Names: way.names, At: way.at, Node, Aside };
+  if (!way.writer) return { ...facts, Text };
+  // The tasks wait for their data, so the rollback can neither wait for them nor make a checkpoint.
+  const { app, version } = way.writer;
+  const rollback = `fleet stack rollback --detach --safe=false --to ${version} ${shellWord(app)}`;
+  const Needs = `deploy the version that has written this data with ${rollback}`;
+  return { ...facts, Needs, Text: `${Needs}, and ${Text}` };
 }
 
 /** Older data is moved to the node `toId`. Without that node, a reset starts the task beside it. */

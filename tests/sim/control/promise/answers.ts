@@ -6,6 +6,7 @@ import { decodeArgs } from "@/src/model/calls/node_call.ts";
 import { answer, type Host } from "../data/answers.ts";
 import { BACKUP_CALLS } from "@/src/features/backups/repository/model/backup_calls.ts";
 import { DATA_CALLS } from "@/src/features/volumes/jobs/data_calls.model.ts";
+import { equipmentText } from "@/src/features/stacks/placement/placement_calls.model.ts";
 import type { Machine } from "./machine.ts";
 import { REPLACE_CALLS } from "@/src/features/volumes/replace/model/replace_calls.ts";
 import { CHECKPOINT_CALLS } from "@/src/features/volumes/checkpoints/checkpoint_calls.model.ts";
@@ -16,13 +17,17 @@ const ANSWERS: Readonly<Record<string, (machine: Machine, query: URLSearchParams
   "backup-stacks": ({ world }) => world.repository.list(),
   "checkpoint": checkpoint,
   "checkpoint-room": () => null,
+  "data-aside": listAside,
   "data-mounts": () => null,
   "data-users": () => [],
   "detached-mounts": () => [],
+  "equipment": ({ executor }) => equipmentText(executor.description),
   "moved-expire": expireMovedData,
   "update-image": () => [],
   "update-log": () => "cannot start",
   "update-ports": () => ({ Listening: [], Exposed: [] }),
+  "volume-drop": dropCopy,
+  "volume-sizes": listAside,
 };
 
 /** The calls that fail on a dead disk. */
@@ -35,7 +40,7 @@ export function answerOf(machine: Machine, address: string, signal: AbortSignal)
   if (machine.hasDeadDisk && ON_DATA.test(call)) {
     return resultLines(() => Promise.reject(new Error("Input/output error")));
   }
-  if (call === "data-replace") stageCheckpoint(machine, query);
+  if (call === "data-replace") stageKeptData(machine, query);
   if (call === "data-leave") machine.setAside.add(query.get("name")!);
   const act = ANSWERS[call];
   return act
@@ -90,13 +95,29 @@ function checkpoint({ disk, checkpoints }: Machine, query: URLSearchParams): nul
   return null;
 }
 
-/** Makes a checkpoint the received data, which the shared answer then puts in place. */
-function stageCheckpoint({ disk, checkpoints }: Machine, query: URLSearchParams): void {
-  const { request: { at, parts } } = decodeArgs(REPLACE_CALLS["data-replace"], query);
+function dropCopy({ disk, asideCopies }: Machine, query: URLSearchParams): null {
+  const { name, last } = decodeArgs(DATA_CALLS["volume-drop"], query);
+  if (last && disk.copies.has(name)) {
+    asideCopies.set(`${name}@${disk.copyTimes.get(name)}`, disk.copies.get(name));
+  }
+  disk.copies.delete(name);
+  return null;
+}
+
+function listAside({ asideCopies }: Machine): unknown {
+  return { Aside: [...asideCopies.keys()].map((id) => ({ id, bytes: 1 })) };
+}
+
+/** Makes a checkpoint or a set-aside copy the received data, which the shared answer puts in place. */
+function stageKeptData(machine: Machine, query: URLSearchParams): void {
+  const { disk, checkpoints, asideCopies } = machine;
+  const { request: { at, source, parts } } = decodeArgs(REPLACE_CALLS["data-replace"], query);
+  const kept = source === "aside" ? asideCopies : checkpoints;
   for (const { name, version } of parts) {
     const key = `incoming ${name}`;
-    if (!checkpoints.has(`${version} ${name}`) || disk.adopted.get(key) === at) continue;
-    disk.received.set(key, checkpoints.get(`${version} ${name}`));
+    const id = source === "aside" ? `${name}@${version}` : `${version} ${name}`;
+    if (!kept.has(id) || disk.adopted.get(key) === at) continue;
+    disk.received.set(key, kept.get(id));
     disk.adopted.delete(key);
   }
 }

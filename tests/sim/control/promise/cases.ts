@@ -75,6 +75,13 @@ export const CASES: Readonly<Record<string, Partial<PromiseOptions>>> = {
     apps: [{ ...SHOP, home: 2 }],
     events: ["shutdown after a power cut of the only manager"],
   },
+  "after a rollback, the copy of the newer version's data is offered with that version": {
+    apps: [{ ...SHOP, data: "both" }],
+    events: ["death right after a rollback"],
+  },
+  "after a rollback, that copy is also offered if only the disk dies": {
+    events: ["dead disk right after a rollback"],
+  },
   "a shutdown of all machines loses nothing": { events: ["all shut down"] },
   "the data that a move has set aside does not expire while the new machine is lost": {
     apps: [{ ...SHOP, standby: undefined }],

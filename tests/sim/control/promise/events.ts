@@ -12,7 +12,7 @@ import {
   type Promised,
   promisesAbout,
 } from "./promises.ts";
-import { replaceMachine } from "./repair.ts";
+import { followAdvice, replaceMachine } from "./repair.ts";
 import type { World } from "./world.ts";
 
 export interface Event {
@@ -58,6 +58,8 @@ export const EVENTS: Readonly<Record<string, Event>> = {
   "shutdown after a power cut of the only manager": { weight: 0, happen: shutdownAfterManager },
   "power cut of the house": { weight: 3, happen: housePowerCut },
   "death after a move": { weight: 0, happen: deathAfterMove },
+  "death right after a rollback": { weight: 0, happen: deathAfterRollback },
+  "dead disk right after a rollback": { weight: 0, happen: deadDiskAfterRollback },
   "power cut of the house, and the agents start twice": {
     weight: 0,
     happen: (person) => housePowerCut(person, bootWithTwoStarts),
@@ -138,6 +140,37 @@ async function shortPowerCut(person: Person): Promise<void> {
   allowFailovers(world, await readPromises(person, machine));
   await world.passWhile(machine.losePower());
   await world.pass(world.random.float() * 80_000);
+}
+
+/** Leaves the standby with the data of the newer version. Returns the app's machine. */
+async function rollBackAfterCopies(person: Person): Promise<Machine> {
+  const { world } = person;
+  const app = world.options.apps[0]!;
+  const updateMs = world.time.now();
+  await person.deploy(app, { isSafe: true });
+  await world.pass(A_WHILE_MS);
+  world.writes.allowReturn(app.name, updateMs);
+  await person.stack(app.name, "update/undo");
+  await world.passUntil(A_WHILE_MS, () => !world.managers.truth.get("update", app.name)?.Job);
+  return world.machines[app.home]!;
+}
+
+async function deathAfterRollback(person: Person): Promise<void> {
+  const machine = await rollBackAfterCopies(person);
+  await person.world.passWhile(machine.losePower());
+  await person.world.pass(A_WHILE_MS);
+  await replaceMachine(person, machine, []);
+}
+
+async function deadDiskAfterRollback(person: Person): Promise<void> {
+  const { world } = person;
+  (await rollBackAfterCopies(person)).loseDataDisk();
+  for (let advices = 0; advices < 2; advices++) {
+    await world.pass(A_WHILE_MS);
+    await followAdvice(person, (await person.status()).Apps[0]!);
+  }
+  await world.pass(A_WHILE_MS);
+  world.expect(isRunning(world, world.options.apps[0]!), "the advice has not brought the app back");
 }
 
 async function deathForGood(person: Person): Promise<void> {

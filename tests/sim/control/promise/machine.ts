@@ -77,6 +77,8 @@ export class Machine {
   readonly checkpoints = new Map<string, History>();
   /** The names of the data that moves have left behind. */
   readonly setAside = new Set<string>();
+  /** The standby copies that were set aside, by `NAME@TIME`. */
+  readonly asideCopies = new Map<string, History>();
   readonly clock: Clock;
   /** The volumes on Docker's disk, while that is not mounted. */
   #unmounted: Dir[] = [];
@@ -116,6 +118,7 @@ export class Machine {
     const { world } = this;
     const id = `${this.name}n${++this.#joins}`;
     this.disk = new Disk(this.name, world.time);
+    this.asideCopies.clear();
     this.executor = new FakeExecutor();
     this.hasDeadDisk = false;
     this.node = new SimNode(id, {

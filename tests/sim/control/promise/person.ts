@@ -92,6 +92,20 @@ export class Person {
     await world.passWhile(managers.write((tx) => dropOtherManagers(tx, machine.id)));
   }
 
+  async #rollBack(app: string, From: number): Promise<void> {
+    const path = `/fleet/stacks/${app}/versions/${From}`;
+    const { File } = await this.terminal.ask<{ File: string }>(this.#desk, "GET", path);
+    await this.stack(app, "deploy", { File, From, Safe: false, Resolve: "never" });
+  }
+
+  /** The person accepts the loss that the advice has named. */
+  async #restoreAside(id: string, Node: string): Promise<void> {
+    const { world } = this;
+    world.writes.forget(world.options.apps.find(({ name }) => id.includes(name))!.name);
+    const path = `/fleet/volumes/${encodeURIComponent(id)}/restore`;
+    await this.terminal.ask(this.#desk, "POST", path, { Node });
+  }
+
   /** Types a command that fleet has named. @throws Refusal */
   async type(command: string): Promise<void> {
     const { world } = this;
@@ -105,6 +119,10 @@ export class Person {
         return void await this.stack(app, "move", { Node: words[1] });
       case "stack cancel":
         return void await this.stack(app, "jobs/cancel");
+      case "stack rollback":
+        return await this.#rollBack(words.at(-1)!, Number(words[words.indexOf("--to") + 1]));
+      case "volume restore":
+        return await this.#restoreAside(words.at(-1)!, words[words.indexOf("--node") + 1]!);
       case "volume reset":
         for (const name of words) {
           world.writes.forget(name);

@@ -83,6 +83,8 @@ export async function replaceMachine(
 async function giveUpData(person: Person, app: AppOptions, nodeId: string): Promise<void> {
   const names = [...person.world.managers.truth.all("volume")]
     .filter((volume) => slotsWithDataOn(volume, nodeId).some((slot) => slot.startsWith(app.name)))
+    // The advice offers set-aside data.
+    .filter(({ Aside }) => !Aside)
     .map(({ ID }) => ID);
   if (names.length > 0) await person.type(`fleet volume reset ${names.join(" ")}`);
 }
@@ -136,7 +138,10 @@ function whatIsWrong(world: World, status: AppStatus): string | undefined {
 }
 
 /** Types the first command that `fleet status` or `fleet doctor` names for the app. */
-async function followAdvice(person: Person, { Name, State, Home }: AppStatus): Promise<void> {
+export async function followAdvice(
+  person: Person,
+  { Name, State, Home }: AppStatus,
+): Promise<void> {
   const isDown = State === "down" || State === "partly-down";
   const advice = isDown
     ? (await person.problems()).filter(({ Subject }) => Subject.includes(Name))
@@ -151,4 +156,5 @@ async function followAdvice(person: Person, { Name, State, Home }: AppStatus): P
 }
 
 /** The commands that change something. */
-const COMMAND = /fleet (stack|volume) (failover|move|cancel|reset|use-copy|restore) [^;,]*/;
+const COMMAND =
+  /fleet (stack|volume) (failover|move|cancel|reset|use-copy|restore|rollback) [^;,]*/;

@@ -1,6 +1,8 @@
 /** Plans the restore of set-aside data, together with the data that was set aside with it. */
 import type { View } from "@/src/model/view.ts";
-import { savedTogether } from "@/src/core/data/failover/companions.ts";
+import { companions, savedTogether } from "@/src/core/data/failover/companions.ts";
+import { placeOn, slotsWithDataOn } from "@/src/core/data/location/places.ts";
+import { isReady } from "@/src/core/data/waits/loss.ts";
 import { liesIn } from "@/src/core/data/location/real_paths.ts";
 import { planRestores, type RestorePlan } from "./restore_plan.ts";
 import { SET_ASIDE_ID } from "../../records/model/snapshot.ts";
@@ -31,19 +33,29 @@ export function planAsideRestore(view: View, setAside: SetAside): RestorePlan {
 
 /**
  * Chooses among the volumes and folders that the node has set aside at one time: the named one,
- * those that its tasks use too, and those of which the store has no record.
+ * those that its tasks use too, those of its app that were lost with it, and those of which the
+ * store has no record.
  */
 function namesToBringBack(view: View, { name, nodeId, names }: SetAside): string[] {
-  // A "place" is the record of the data on one node.
   const places = view.get("volume", name)?.Places ?? [];
   const ofSameTasks = new Set(places.flatMap(({ NodeID }) => savedTogether(view, name, NodeID)));
+  const lostWithIt = places.flatMap(({ NodeID }) => lostCompanions(view, name, NodeID));
   const hasNoRecord = (other: string): boolean => !view.get("volume", other);
   const listed = names.filter((other) =>
-    other === name || ofSameTasks.has(other) || hasNoRecord(other)
+    other === name || ofSameTasks.has(other) || lostWithIt.includes(other) || hasNoRecord(other)
   );
   // A folder inside another one has no entry of its own in the node's list.
   const nested = [...ofSameTasks].filter((inner) =>
     listed.some((outer) => liesIn(view, inner, outer, nodeId))
   );
   return [...new Set([...listed, ...nested])];
+}
+
+/** The data that would fail over together with `name`, and that slots still miss on the node. */
+function lostCompanions(view: View, name: string, nodeId: string): string[] {
+  return companions(view, name, nodeId).filter((other) => {
+    const volume = view.get("volume", other);
+    const isLost = !isReady(view, nodeId) || placeOn(volume, nodeId)?.GoneAt !== undefined;
+    return volume && isLost && slotsWithDataOn(volume, nodeId).length > 0;
+  });
 }

@@ -16,6 +16,7 @@ import type { Loss } from "../../data/core/lost_data.ts";
 import type { NeededMount } from "../../data/core/needed_data.ts";
 import { outsideUser } from "../../data/core/own_data.ts";
 import { lostRefusal } from "../../data/model/lost_data.ts";
+import { abandonedVersionAt } from "../../versions/core/abandoned_version.ts";
 import { FirstNodes } from "../../placement/core/first_nodes.ts";
 import { withFirstDomain } from "./first_domain.ts";
 import { takenInAdvance } from "./taken_names.ts";
@@ -109,7 +110,7 @@ function checkWithout(context: CheckContext, givenUp: readonly Loss[]): CheckedP
   // Sentences about the containers, networks and volumes whose names another stack has already.
   const takenNames = takenInAdvance(view, draft.desired, completed.plan.services);
   const refusals = refusalsOf(context, rehearsed, takenNames);
-  const unconsented = lostDataRefusal(input, rehearsed.lost);
+  const unconsented = lostDataRefusal(context, rehearsed.lost);
   const deadPorts = portsWithoutAddress(context, completed.plan);
   const undoes = undoneWork(context, completed.plan);
   const remarks = { takenNames, undoes, deadPorts, givenUp };
@@ -134,9 +135,19 @@ function checkWithout(context: CheckContext, givenUp: readonly Loss[]): CheckedP
   };
 }
 
-function lostDataRefusal({ request }: PlanInput, lost: readonly Loss[]): FleetError | undefined {
-  if (lost.length === 0) return undefined;
-  return new FleetError("conflict", lostRefusal(lost, request.Repo !== undefined));
+function lostDataRefusal(context: CheckContext, lost: readonly Loss[]): FleetError | undefined {
+  if (lost.length === 0 || lost.some((loss) => preparesRestore(context, loss))) return undefined;
+  return new FleetError("conflict", lostRefusal(lost, context.input.request.Repo !== undefined));
+}
+
+/**
+ * Whether this is a rollback to the version that set-aside data needs. It comes before the restore
+ * of that data, and its tasks wait for it.
+ */
+function preparesRestore({ view, input: { stack, request } }: CheckContext, loss: Loss): boolean {
+  if (request.From === undefined) return false;
+  const aside = view.get("volume", loss.Name)?.Aside ?? [];
+  return aside.some(({ At }) => abandonedVersionAt(view, stack, At) === request.From);
 }
 
 /** `fleet up` fails for a port at an address that no node has, as Docker Compose does. */

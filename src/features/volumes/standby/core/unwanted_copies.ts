@@ -6,8 +6,10 @@ import {
   copiedSets,
   copiesOn,
   momentOf,
+  sourcesOf,
 } from "@/src/core/data/failover/copied_sets.ts";
 import { placeOn } from "@/src/core/data/location/places.ts";
+import { isReady } from "@/src/core/data/waits/loss.ts";
 import { canFailOverTo } from "./copy_targets.ts";
 import { isCopied } from "@/src/core/data/standby/covered_data.ts";
 
@@ -20,19 +22,19 @@ export interface UnwantedCopy {
 }
 
 /**
- * Returns the surplus copies. Skips a volume whose original data is on a node that is not ready,
- * because that data may have been lost.
+ * Returns the surplus copies. While a volume's data may be lost, it keeps all copies that a
+ * failover can use.
  */
 export function unwantedCopies(view: View): UnwantedCopy[] {
   const sets = copiedSets(view);
-  const isReady = (id: string) => view.get("node", id)?.Status.State === "ready";
   return [...view.all("volume")].flatMap((volume) => {
     const { ID: name, Copies = [], Places } = volume;
-    const isSafe = Places.every(({ NodeID, GoneAt }) => isReady(NodeID) && !GoneAt);
-    if (Copies.length === 0 || !isSafe) return [];
+    const isSafe = Places.every(({ NodeID, GoneAt }) => isReady(view, NodeID) && !GoneAt);
+    if (Copies.length === 0) return [];
+    if (!isSafe) return strandedCopies(view, volume);
     const setsOfVolume = sets.filter(({ names }) => names.includes(name));
     const needed = neededOn(view, volume, setsOfVolume);
-    return Copies.filter(({ NodeID }) => isReady(NodeID) && !needed.includes(NodeID))
+    return Copies.filter(({ NodeID }) => isReady(view, NodeID) && !needed.includes(NodeID))
       .map(({ NodeID, From }) => ({
         volume: name,
         nodeId: NodeID,
@@ -40,6 +42,17 @@ export function unwantedCopies(view: View): UnwantedCopy[] {
         isLast: From === NodeID || !placeOn(volume, From),
       }));
   });
+}
+
+/**
+ * The copies from before a restore, a rollback or a reset, if the present data is lost before its
+ * first copy. No failover uses them, but once they are set aside a person can restore them.
+ */
+function strandedCopies(view: View, volume: Volume): UnwantedCopy[] {
+  const hasData = (id: string) => isReady(view, id) && !placeOn(volume, id)?.GoneAt;
+  if (sourcesOf(volume).some(hasData)) return [];
+  return volume.Copies!.filter(({ NodeID, From }) => From === NodeID && isReady(view, NodeID))
+    .map(({ NodeID }) => ({ volume: volume.ID, nodeId: NodeID, isLast: true }));
 }
 
 /**
