@@ -101,7 +101,7 @@ function sharedDataRefusal({ view, input }: CheckContext, { Name }: Loss): Fleet
 
 /** Checks the deployment in which the services start without the data `givenUp`. */
 function checkWithout(context: CheckContext, givenUp: readonly Loss[]): CheckedPlan {
-  const { view, input, draft } = context;
+  const { view, draft } = context;
   const givenUpOnNodes = givenUp.map(({ Name, nodeId }) => ({ name: Name, nodeId }));
   const completed = completePlan(context, givenUp);
   const rehearsed = rehearsePlan(context, completed, givenUpOnNodes);
