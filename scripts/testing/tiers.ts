@@ -148,6 +148,7 @@ const RELEASE_TESTS: readonly string[] = [
   "home/standby_faults",
   // CI has these events in the simulator of promises.
   "home/others_off",
+  "home/standby_rollback",
 ];
 
 /** CI has the same inputs at an eighth of their size. */
