@@ -45,7 +45,7 @@ Deno.test("after a rollback, the advice brings back the standby's data with its 
         WAIT_MS,
         2_000,
       );
-      await h2.sh(command);
+      await h2.sh(`${command} --yes`);
     };
     await follow("fleet stack rollback");
     await follow("fleet volume restore");
