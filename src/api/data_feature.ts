@@ -1,5 +1,5 @@
 import type { StoredFeature } from "../model/objects.ts";
-import type { UsersByNode } from "../model/data/plain_user.ts";
+import type { UsersByNode } from "../model/data/stranger.ts";
 import type { NodeData } from "../model/data/volume.ts";
 import type { Backend } from "./backend.ts";
 

@@ -21,7 +21,7 @@ export const repos: Feature<OwnRepos> = {
   liveTables: ["repo"],
   webhooks: {
     "/hooks/:name": async (backend, { name = "" }, request) =>
-      await (await import("./hooks.routes.ts")).heardHook(backend, name, request),
+      await (await import("./hooks.handlers.ts")).heardHook(backend, name, request),
   },
   readerJobs: {
     readRepoStack: async (place) =>

@@ -10,7 +10,7 @@ import {
   drainMovesOf,
   drainMoveText,
 } from "@/src/features/volumes/listing/left_behind.model.ts";
-import { withDrainMoves } from "@/src/features/volumes/moves/core/drain_prospects.ts";
+import { withDrainMoves } from "@/src/features/volumes/moves/core/listed_drain_moves.ts";
 import { ownMoveProblems } from "@/src/features/volumes/moves/core/own_move_problems.ts";
 import { withRestoreResult } from "@/src/features/volumes/jobs/core/restore_results.ts";
 import { problems as volumeProblems } from "@/src/features/volumes/core/problems.ts";

@@ -7,7 +7,7 @@ import { sentenceOf } from "@/src/features/history/core/sentence.ts";
 import type { LostData } from "@/src/features/stacks/data/model/lost_data.ts";
 import { generationOf } from "@/src/model/data/data_records.ts";
 import { timeText } from "@/src/model/meta.ts";
-import type { PlainUser } from "@/src/model/data/plain_user.ts";
+import type { PlainUser } from "@/src/model/data/stranger.ts";
 import { clusterOf } from "@/src/model/view.ts";
 import { STACK, World } from "./world.ts";
 

@@ -18,7 +18,7 @@ import { advance } from "@/src/features/stacks/deploy/core/deployment_step.ts";
 import { historyOf } from "@/src/features/stacks/versions/core/history.ts";
 import type { DeployAnswer, DeployRequest } from "@/src/features/stacks/request/request.model.ts";
 import type { DetachedMount } from "@/src/features/stacks/project_files/model/stale_files.ts";
-import type { PlainUser } from "@/src/model/data/plain_user.ts";
+import type { PlainUser } from "@/src/model/data/stranger.ts";
 import { DATA_LEVEL, type NodeData } from "@/src/model/data/volume.ts";
 import { followsCompose } from "@/src/model/stacks/compose_labels.ts";
 import { levelsOf } from "@/src/model/levels.ts";

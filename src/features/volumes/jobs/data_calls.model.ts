@@ -10,7 +10,7 @@ import {
   textThat,
   UNLIMITED,
 } from "@/src/model/calls/node_call.ts";
-import { PlainUser } from "@/src/model/data/plain_user.ts";
+import { PlainUser } from "@/src/model/data/stranger.ts";
 import { isDataName } from "@/src/model/data/task_data.ts";
 import { NodeData } from "@/src/model/data/volume.ts";
 

@@ -19,7 +19,7 @@ import {
 import { AsideTimes, partialAsideIds } from "../receive/adapters/entry_times.ts";
 import { NodeVolumes } from "../node_volumes/node_volumes.adapters.ts";
 import { silentMounts } from "../disks/adapters/silent_mounts.ts";
-import { plainUsers } from "../inventory/adapters/plain_users.ts";
+import { plainUsers } from "../inventory/adapters/strangers.ts";
 import { ServedPaths } from "../inventory/adapters/served_paths.ts";
 import { checkRoom, isRenamed, renameFolder } from "../moves/adapters/renamed_folders.ts";
 import { TcpWitnessListener } from "../standby/witness_listener.adapters.ts";

@@ -9,7 +9,12 @@ import type { BytePath } from "@/src/features/volumes/disks/adapters/byte_paths.
 import { flush } from "@/src/features/volumes/disks/adapters/folders.ts";
 import { planChangedAside } from "@/src/features/volumes/replace/adapters/old_data.ts";
 import { OpenFolder } from "@/src/features/volumes/disks/adapters/open_folder.ts";
-import { diskOf, realPath, roomAt, zoneOf } from "@/src/features/volumes/disks/adapters/places.ts";
+import {
+  diskOf,
+  realPath,
+  roomAt,
+  zoneOf,
+} from "@/src/features/volumes/disks/adapters/path_facts.ts";
 import { addWork, noteWork } from "@/src/features/volumes/replace/adapters/swap_records.ts";
 import type { Swaps } from "@/src/features/volumes/replace/adapters/swaps.ts";
 import { newWorkPath, placesOutside } from "@/src/features/volumes/disks/adapters/work_folders.ts";

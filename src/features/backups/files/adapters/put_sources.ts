@@ -8,7 +8,11 @@ import { FleetError } from "@/src/base/errors.ts";
 import { dataTitle, isInside } from "@/src/model/data/task_data.ts";
 import type { NodeVolumes } from "@/src/features/volumes/node_volumes/node_volumes.adapters.ts";
 import { bytePath } from "@/src/features/volumes/disks/adapters/byte_paths.ts";
-import { firstLink, isDirectory, realPath } from "@/src/features/volumes/disks/adapters/places.ts";
+import {
+  firstLink,
+  isDirectory,
+  realPath,
+} from "@/src/features/volumes/disks/adapters/path_facts.ts";
 import { restorePaths } from "../../restore/adapters/snapshot_source.ts";
 import type { Restic } from "../../repository/adapters/restic.ts";
 import { accessByPath, addItem } from "../../restore/adapters/add_item.ts";

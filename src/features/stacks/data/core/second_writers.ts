@@ -12,7 +12,7 @@ import { nameInFile, type Writer, writerAt } from "@/src/model/data/writer.ts";
 import { isListedAsShared } from "@/src/model/data/shared_data.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
-import type { PlainUser, UsersByNode } from "@/src/model/data/plain_user.ts";
+import type { PlainUser, UsersByNode } from "@/src/model/data/stranger.ts";
 import type { NeededMount } from "./needed_data.ts";
 
 /**

@@ -13,7 +13,7 @@ import type { View } from "@/src/model/view.ts";
 import type { NodeData, Volume } from "@/src/model/data/volume.ts";
 import { otherApp, outsideUser, wasUsedBy } from "../../data/core/own_data.ts";
 import { dataOfDownStacks } from "../../data/file_data.handlers.ts";
-import type { UsersByNode } from "@/src/model/data/plain_user.ts";
+import type { UsersByNode } from "@/src/model/data/stranger.ts";
 import type { Removal } from "../down_request.model.ts";
 import { reservationOf } from "@/src/core/data/jobs/reservation.ts";
 import type { OwnVolume } from "./own_volumes.ts";

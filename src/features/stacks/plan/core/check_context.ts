@@ -3,7 +3,7 @@
  * one state of the cluster, and ask no node.
  */
 import type { ServicePlan } from "@/src/core/stack/plan/plan.ts";
-import type { UsersByNode } from "@/src/model/data/plain_user.ts";
+import type { UsersByNode } from "@/src/model/data/stranger.ts";
 import type { View } from "@/src/model/view.ts";
 import type { FreedSubnet } from "../../writes/write.model.ts";
 import type { Draft } from "./draft_plan.ts";

@@ -3,7 +3,7 @@ import type { LocalVolume } from "../../inventory/adapters/engine_volumes.ts";
 import { discardTree } from "../../disks/adapters/folders.ts";
 import { areasOf } from "../../replace/adapters/areas.ts";
 import { OpenFolder } from "../../disks/adapters/open_folder.ts";
-import { diskOf, nearestFolder } from "../../disks/adapters/places.ts";
+import { diskOf, nearestFolder } from "../../disks/adapters/path_facts.ts";
 import { makeWorkFolder, newWorkPath } from "../../disks/adapters/work_folders.ts";
 import { MeasuredCommand } from "@/src/adapters/host/progress.ts";
 

@@ -8,7 +8,7 @@ import { FleetError, messageOf } from "@/src/base/errors.ts";
 import { copyTree, discardTree, DISK_FULL, exists, flush } from "../../disks/adapters/folders.ts";
 import { Mirrors } from "./mirror.ts";
 import { stampsOf } from "../../replace/adapters/compare_with_tree.ts";
-import { diskOf, isDirectory, roomAt } from "../../disks/adapters/places.ts";
+import { diskOf, isDirectory, roomAt } from "../../disks/adapters/path_facts.ts";
 import { makeWorkFolder } from "../../disks/adapters/work_folders.ts";
 import { ballastsOf, draftOf, type Entry, markWhole, stampsFileOf } from "./checkpoint_entries.ts";
 

@@ -5,7 +5,7 @@ import { exists, removeTree } from "../../disks/adapters/folders.ts";
 import { refuseHostWrites } from "../../replace/adapters/host_writers.ts";
 import { HashSet } from "../../replace/adapters/hash_set.ts";
 import { earlierResult } from "../../replace/adapters/outcomes.ts";
-import { realPath } from "../../disks/adapters/places.ts";
+import { realPath } from "../../disks/adapters/path_facts.ts";
 import type { Origin } from "../../replace/adapters/source.ts";
 import { treeSource } from "../../replace/adapters/tree_source.ts";
 import {

@@ -5,7 +5,7 @@ import { asideBytesOn } from "../../set_aside/adapters/entries.ts";
 import type { Entry } from "./checkpoint_entries.ts";
 import type { LocalVolume } from "../../inventory/adapters/engine_volumes.ts";
 import { diskUsage } from "../../disks/adapters/folders.ts";
-import { diskOf, zoneOf } from "../../disks/adapters/places.ts";
+import { diskOf, zoneOf } from "../../disks/adapters/path_facts.ts";
 import { placesOutside } from "../../disks/adapters/work_folders.ts";
 import { canClone } from "./can_clone.ts";
 import { measureRooms, type Room } from "./measure_room.ts";

@@ -9,7 +9,7 @@ import { isWithin } from "../../disks/adapters/byte_paths.ts";
 import { refuseHostWrites } from "../../replace/adapters/host_writers.ts";
 import type { LocalVolume } from "../../inventory/adapters/engine_volumes.ts";
 import { checkReplaceable } from "../../replace/adapters/read_only_paths.ts";
-import { realPath } from "../../disks/adapters/places.ts";
+import { realPath } from "../../disks/adapters/path_facts.ts";
 import { newWorkPath } from "../../disks/adapters/work_folders.ts";
 import type { PartResult, ReplaceStep } from "../../replace/model/replacement.ts";
 import type { CheckpointRequest } from "../checkpoint.model.ts";

@@ -2,7 +2,7 @@
 import { FOREIGN_PART } from "../../replace/room_for_old_data.core.ts";
 import type { Entry } from "./checkpoint_entries.ts";
 import { sizeOf } from "../../disks/adapters/folders.ts";
-import { diskOf, roomAt } from "../../disks/adapters/places.ts";
+import { diskOf, roomAt } from "../../disks/adapters/path_facts.ts";
 
 /** The room that the new checkpoints of some data on one disk ask for. */
 interface Demand {

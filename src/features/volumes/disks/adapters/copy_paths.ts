@@ -4,7 +4,7 @@ import { dirname } from "node:path";
 import { FleetError } from "@/src/base/errors.ts";
 import { OpenFolder } from "./open_folder.ts";
 import { pacer } from "./pacer.ts";
-import { isDirectory } from "./places.ts";
+import { isDirectory } from "./path_facts.ts";
 import { textPath } from "./byte_paths.ts";
 import { MeasuredCommand } from "@/src/adapters/host/progress.ts";
 import { outputOf } from "@/src/adapters/host/child_output.ts";

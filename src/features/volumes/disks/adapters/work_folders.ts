@@ -7,7 +7,7 @@ import { exists } from "./folders.ts";
 import { isWorkName } from "./work_folder_names.ts";
 import { OpenFolder } from "./open_folder.ts";
 import { isWithin } from "./byte_paths.ts";
-import { nearestFolder, zoneOf } from "./places.ts";
+import { nearestFolder, zoneOf } from "./path_facts.ts";
 
 /** The entries that make a folder a project or the context of a build. */
 const PROJECT_FILES = [

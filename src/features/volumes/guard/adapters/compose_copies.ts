@@ -14,7 +14,7 @@ import { nameInFile } from "@/src/model/data/writer.ts";
 import type { CopyStop } from "@/src/model/data/stopped_copies.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import { databaseFolderKey } from "../core/task_writers.ts";
-import { type Inspected, plainUses } from "../../inventory/adapters/plain_users.ts";
+import { type Inspected, plainUses } from "../../inventory/adapters/strangers.ts";
 import { type WrittenMount, writtenMounts } from "./second_writers.ts";
 import { stopCopy } from "./stop_copy.ts";
 

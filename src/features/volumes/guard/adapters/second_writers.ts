@@ -7,7 +7,7 @@ import { nameInFile, type Writer, writerAt } from "@/src/model/data/writer.ts";
 import { isListedAsShared } from "@/src/model/data/shared_data.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import { dataMounts, writtenSources } from "@/src/model/data/task_data.ts";
-import { plainUsers } from "../../inventory/adapters/plain_users.ts";
+import { plainUsers } from "../../inventory/adapters/strangers.ts";
 
 /** A volume or folder to which a task writes. */
 export interface WrittenMount {

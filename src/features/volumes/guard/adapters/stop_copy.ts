@@ -10,7 +10,7 @@ import {
 } from "@/src/adapters/docker/engine.ts";
 import { timeMs } from "@/src/model/meta.ts";
 import type { StoppedCopy } from "@/src/model/nodes/node.ts";
-import type { Inspected } from "../../inventory/adapters/plain_users.ts";
+import type { Inspected } from "../../inventory/adapters/strangers.ts";
 
 /** Whether a stopped copy had run, and whether its container still exists. */
 type Fate = Pick<StoppedCopy, "HasRun" | "Stays">;

@@ -17,7 +17,7 @@ import { knowsCall } from "@/src/model/calls/node_call.ts";
 import { managerBelow } from "@/src/model/levels.ts";
 import type { Node } from "@/src/model/nodes/node.ts";
 import { isUnlisted, nameBatches } from "@/src/model/data/task_data.ts";
-import type { PlainUser } from "@/src/model/data/plain_user.ts";
+import type { PlainUser } from "@/src/model/data/stranger.ts";
 import type { NodeData } from "@/src/model/data/volume.ts";
 import { asideIn, goneNames, withCompanions } from "../../set_aside/entry_lists.core.ts";
 import { DATA_CALLS } from "../../jobs/data_calls.model.ts";

@@ -7,7 +7,7 @@ import { messageOf } from "@/src/base/errors.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
 import { listVolumes } from "../volume_list.core.ts";
 import type { View } from "@/src/model/view.ts";
-import { withDrainMoves } from "../../moves/core/drain_prospects.ts";
+import { withDrainMoves } from "../../moves/core/listed_drain_moves.ts";
 import { DATA_CALLS } from "../../jobs/data_calls.model.ts";
 import type { Backend } from "@/src/api/backend.ts";
 import { foldersForRequest } from "../../inventory/handlers/data_name.ts";

@@ -10,7 +10,7 @@ import { movedNote } from "./moved_away.ts";
 import type { NodeVolumes } from "../../node_volumes/node_volumes.adapters.ts";
 import { keyOf, readNote } from "../../disks/adapters/own_folder.ts";
 import { checkReplaceable } from "../../replace/adapters/read_only_paths.ts";
-import { diskOf } from "../../disks/adapters/places.ts";
+import { diskOf } from "../../disks/adapters/path_facts.ts";
 import { treeSource } from "../../replace/adapters/tree_source.ts";
 import { checkSpace } from "../../receive/adapters/space.ts";
 

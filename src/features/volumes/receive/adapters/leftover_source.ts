@@ -3,7 +3,7 @@ import { exists } from "../../disks/adapters/folders.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";
 import type { Origin, Source } from "../../replace/adapters/source.ts";
-import { realPath } from "../../disks/adapters/places.ts";
+import { realPath } from "../../disks/adapters/path_facts.ts";
 import { treeSource } from "../../replace/adapters/tree_source.ts";
 import { listLeftovers } from "./leftovers.ts";
 

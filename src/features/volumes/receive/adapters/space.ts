@@ -6,7 +6,7 @@ import { FleetError, messageOf } from "@/src/base/errors.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";
 import { asideBytesOn } from "../../set_aside/adapters/entries.ts";
 import { discardTree, DISK_FULL, sizeOf } from "../../disks/adapters/folders.ts";
-import { diskOf, roomAt } from "../../disks/adapters/places.ts";
+import { diskOf, roomAt } from "../../disks/adapters/path_facts.ts";
 import { roomText } from "../../disks/room_text.model.ts";
 
 /**

@@ -1,7 +1,7 @@
 /** Divides the data of a replacement into areas, in each of which renames can replace all files. */
 import { FleetError } from "@/src/base/errors.ts";
 import { LOST_AND_FOUND } from "../../disks/adapters/folders.ts";
-import { isMountPoint, zoneOf } from "../../disks/adapters/places.ts";
+import { isMountPoint, zoneOf } from "../../disks/adapters/path_facts.ts";
 import { below, isWithin } from "../../disks/adapters/byte_paths.ts";
 import type { Target, Targets } from "./targets.ts";
 import { checkReplaceable, lockOf, readOnlyBelow } from "./read_only_paths.ts";

@@ -9,7 +9,7 @@ import { flush } from "../../disks/adapters/folders.ts";
 import type { Area } from "./areas.ts";
 import { changedAtMs, type Entry, factsOf, listTree } from "./entries.ts";
 import { HashSet } from "./hash_set.ts";
-import { isDirectory } from "../../disks/adapters/places.ts";
+import { isDirectory } from "../../disks/adapters/path_facts.ts";
 import type { Source } from "./source.ts";
 import { MeasuredCommand } from "@/src/adapters/host/progress.ts";
 

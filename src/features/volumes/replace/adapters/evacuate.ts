@@ -11,7 +11,7 @@ import { type Entry, listTree } from "./entries.ts";
 import { HashSet } from "./hash_set.ts";
 import { addWork } from "./swap_records.ts";
 import { planAside } from "./old_data.ts";
-import { diskOf, roomAt } from "../../disks/adapters/places.ts";
+import { diskOf, roomAt } from "../../disks/adapters/path_facts.ts";
 import { makeWorkFolder, newWorkPath } from "../../disks/adapters/work_folders.ts";
 import { type AreaPlan, noRoomForOldFiles } from "./area_plan.ts";
 import { copyPaths } from "../../disks/adapters/copy_paths.ts";

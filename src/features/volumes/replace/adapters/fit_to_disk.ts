@@ -8,7 +8,7 @@ import { FleetError } from "@/src/base/errors.ts";
 import { asideBytesOn } from "../../set_aside/adapters/entries.ts";
 import { chooseKept } from "../room_for_old_data.core.ts";
 import { type AreaPlan, type PlanOptions, titlesOf } from "./area_plan.ts";
-import { roomAt } from "../../disks/adapters/places.ts";
+import { roomAt } from "../../disks/adapters/path_facts.ts";
 import { bytesToStage, changesOf } from "./changed_files.ts";
 import { roomText } from "../../disks/room_text.model.ts";
 

@@ -8,7 +8,7 @@ import type { EngineVolumes, LocalVolume } from "../../inventory/adapters/engine
 import { below, bytePath, textPath } from "../../disks/adapters/byte_paths.ts";
 import { FileCalls } from "../../disks/adapters/file_calls.ts";
 import { writableLinks } from "../../freeze/adapters/writable_files.ts";
-import { realPath } from "../../disks/adapters/places.ts";
+import { realPath } from "../../disks/adapters/path_facts.ts";
 import { isWorkName } from "../../disks/adapters/work_folder_names.ts";
 
 /** A file that is open for writing. */

@@ -3,7 +3,7 @@ import { exists } from "../../disks/adapters/folders.ts";
 import { mountOf, mountsInside, readMounts } from "../../disks/adapters/mounts.ts";
 import { foldersOf } from "./entries.ts";
 import { OpenFolder } from "../../disks/adapters/open_folder.ts";
-import { isDirectory } from "../../disks/adapters/places.ts";
+import { isDirectory } from "../../disks/adapters/path_facts.ts";
 import { below, textPath } from "../../disks/adapters/byte_paths.ts";
 import { pacer } from "../../disks/adapters/pacer.ts";
 

@@ -21,7 +21,7 @@ import {
 } from "../../disks/adapters/folders.ts";
 import { readNote, writeNote } from "../../disks/adapters/own_folder.ts";
 import type { Area } from "./areas.ts";
-import { diskOf, roomAt } from "../../disks/adapters/places.ts";
+import { diskOf, roomAt } from "../../disks/adapters/path_facts.ts";
 import {
   makeWorkFolder,
   newWorkPath,

@@ -16,7 +16,7 @@ import { readNote, writeNote } from "../../disks/adapters/own_folder.ts";
 import { foldersOf } from "./entries.ts";
 import { HashSet } from "./hash_set.ts";
 import type { Receipt } from "./journal.ts";
-import { isMountPoint } from "../../disks/adapters/places.ts";
+import { isMountPoint } from "../../disks/adapters/path_facts.ts";
 import { moveIn, moveOut } from "./swap_entries.ts";
 
 interface OldJournal {

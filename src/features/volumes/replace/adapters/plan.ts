@@ -9,7 +9,7 @@ import type { AreaPlan, Plan, PlanOptions, SparedArea } from "./area_plan.ts";
 import type { Area } from "./areas.ts";
 import { listTree } from "./entries.ts";
 import { fitToDisk } from "./fit_to_disk.ts";
-import { diskOf, isMountPoint, zoneOf } from "../../disks/adapters/places.ts";
+import { diskOf, isMountPoint, zoneOf } from "../../disks/adapters/path_facts.ts";
 import { isAbsent, select } from "./selection.ts";
 
 /** @throws FleetError invalid if the new data does not fit; not-found if the source lacks data */

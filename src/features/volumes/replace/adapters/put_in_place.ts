@@ -14,7 +14,7 @@ import { compareWithTree, type TreeComparison } from "./compare_with_tree.ts";
 import { evacuate, type Evacuated } from "./evacuate.ts";
 import type { Receipt } from "./journal.ts";
 import { outcomeReceipt } from "./outcomes.ts";
-import { makeParents, realPath } from "../../disks/adapters/places.ts";
+import { makeParents, realPath } from "../../disks/adapters/path_facts.ts";
 import type { Replacement } from "./replacement_job.ts";
 import type { Staging } from "./staging.ts";
 import { moveOut } from "./swap_entries.ts";

@@ -7,7 +7,7 @@ import { FleetError } from "@/src/base/errors.ts";
 import { exists } from "../../disks/adapters/folders.ts";
 import { mountsInside, readMounts } from "../../disks/adapters/mounts.ts";
 import { OpenFolder } from "../../disks/adapters/open_folder.ts";
-import { isDirectory, isMountPoint, nearestFolder } from "../../disks/adapters/places.ts";
+import { isDirectory, isMountPoint, nearestFolder } from "../../disks/adapters/path_facts.ts";
 import { bytePath, textPath } from "../../disks/adapters/byte_paths.ts";
 import { find, IS_WORK } from "../../disks/adapters/walk.ts";
 

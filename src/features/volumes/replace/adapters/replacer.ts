@@ -13,7 +13,7 @@ import { areStillUnchanged } from "./compare_with_source.ts";
 import { removeOldStaging } from "./old_journals.ts";
 import { type Outcome, outcomeOf } from "./outcomes.ts";
 import { resultsOf } from "./part_results.ts";
-import { realPath } from "../../disks/adapters/places.ts";
+import { realPath } from "../../disks/adapters/path_facts.ts";
 import { planAreas } from "./plan.ts";
 import { checkUnused, putInPlace } from "./put_in_place.ts";
 import type { JobIdentity, Replacement } from "./replacement_job.ts";

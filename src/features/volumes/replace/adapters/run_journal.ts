@@ -9,7 +9,7 @@ import { exists } from "../../disks/adapters/folders.ts";
 import { writeNote } from "../../disks/adapters/own_folder.ts";
 import { HashSet } from "./hash_set.ts";
 import { OpenFolder } from "../../disks/adapters/open_folder.ts";
-import { isDirectory, makeParents } from "../../disks/adapters/places.ts";
+import { isDirectory, makeParents } from "../../disks/adapters/path_facts.ts";
 import { makeWorkFolder } from "../../disks/adapters/work_folders.ts";
 import { bytePath } from "../../disks/adapters/byte_paths.ts";
 import { moveIn, moveOut } from "./swap_entries.ts";

@@ -8,7 +8,7 @@ import { LOST_AND_FOUND } from "../../disks/adapters/folders.ts";
 import type { Area } from "./areas.ts";
 import type { Entry, Folders } from "./entries.ts";
 import { HashSet } from "./hash_set.ts";
-import { isMountPoint } from "../../disks/adapters/places.ts";
+import { isMountPoint } from "../../disks/adapters/path_facts.ts";
 import { bytePath, isStrictlyWithin, isWithin, textPath } from "../../disks/adapters/byte_paths.ts";
 import type { Source } from "./source.ts";
 import { WantedPaths } from "./wanted_paths.ts";

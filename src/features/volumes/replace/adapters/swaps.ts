@@ -18,7 +18,7 @@ import { addWork, hasJournal, newRecord, recordsIn, removeRecord } from "./swap_
 import { tidyAsideAfterSwap } from "./old_data.ts";
 import { finishOldJournal, namesOfOldJournal } from "./old_journals.ts";
 import { outcomeReceipt } from "./outcomes.ts";
-import { realPath } from "../../disks/adapters/places.ts";
+import { realPath } from "../../disks/adapters/path_facts.ts";
 import { newWorkPath, placeFor } from "../../disks/adapters/work_folders.ts";
 import type { JobIdentity } from "./replacement_job.ts";
 import { type AreaToSwap, type JournalRequest, newJournal } from "./new_journal.ts";

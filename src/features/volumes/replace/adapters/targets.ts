@@ -5,7 +5,7 @@
 import { FleetError } from "@/src/base/errors.ts";
 import { dataTitle, isFolder } from "@/src/model/data/task_data.ts";
 import { exists } from "../../disks/adapters/folders.ts";
-import { firstLink } from "../../disks/adapters/places.ts";
+import { firstLink } from "../../disks/adapters/path_facts.ts";
 import { below, isStrictlyWithin, isWithin } from "../../disks/adapters/byte_paths.ts";
 import type { Origin, Source } from "./source.ts";
 

@@ -5,7 +5,7 @@
 import { dirname, resolve } from "node:path";
 import { FleetError } from "@/src/base/errors.ts";
 import { listTree } from "./entries.ts";
-import { firstLink } from "../../disks/adapters/places.ts";
+import { firstLink } from "../../disks/adapters/path_facts.ts";
 import type { Source } from "./source.ts";
 import { MeasuredCommand } from "@/src/adapters/host/progress.ts";
 import { copyPaths } from "../../disks/adapters/copy_paths.ts";

@@ -14,7 +14,7 @@ import {
   writeNote,
 } from "../../disks/adapters/own_folder.ts";
 import { silentMounts } from "../../disks/adapters/silent_mounts.ts";
-import { diskOf } from "../../disks/adapters/places.ts";
+import { diskOf } from "../../disks/adapters/path_facts.ts";
 import { treeOrItsWorkFolder } from "../../disks/adapters/work_folders.ts";
 
 /** Sizes are measured only for a message about missing room, which must not wait long. */

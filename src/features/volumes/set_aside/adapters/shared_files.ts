@@ -9,7 +9,7 @@ import { type BytePath, bytePath } from "../../disks/adapters/byte_paths.ts";
 import { FileCalls } from "../../disks/adapters/file_calls.ts";
 import { discardTree, flush, removeTree } from "../../disks/adapters/folders.ts";
 import { find, walk } from "../../disks/adapters/walk.ts";
-import { roomAt } from "../../disks/adapters/places.ts";
+import { roomAt } from "../../disks/adapters/path_facts.ts";
 import { type Aside, listAside, markPartial, removeAside } from "./entries.ts";
 import { copyPaths } from "../../disks/adapters/copy_paths.ts";
 

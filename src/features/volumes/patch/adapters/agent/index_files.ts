@@ -1,6 +1,6 @@
 /** Where a source keeps the indexes of its patches: in `outgoing`, in fleet's own folder. */
 import { exists, namesIn } from "../../../disks/adapters/folders.ts";
-import { roomAt } from "../../../disks/adapters/places.ts";
+import { roomAt } from "../../../disks/adapters/path_facts.ts";
 
 /** An index needs this much room, and twice its present size for its journal and its growth. */
 const LEAST_ROOM_BYTES = 64 * 1024 * 1024;

@@ -1,7 +1,7 @@
 /** Keeps a patch from taking the last room of the target's disks. */
 import { statfsSync } from "node:fs";
 import { FleetError } from "@/src/base/errors.ts";
-import { diskOf, roomAt } from "../../../disks/adapters/places.ts";
+import { diskOf, roomAt } from "../../../disks/adapters/path_facts.ts";
 import type { ReceivedPart } from "../jobs.ts";
 import { roomText } from "../../../disks/room_text.model.ts";
 

@@ -1,4 +1,4 @@
-import type { Blob } from "../../model/image.ts";
+import type { Blob } from "../model/image.ts";
 import { bodyOf } from "./bytes.ts";
 import { refusal } from "./errors.ts";
 import type { RegistryParts } from "./ports.ts";

@@ -1,5 +1,5 @@
-import type { EarlyUpload, FoundImage, PushedImage } from "../../model/image.ts";
-import type { LocalImage, PackedImage } from "../../model/local_image.ts";
+import type { EarlyUpload, FoundImage, PushedImage } from "../model/image.ts";
+import type { LocalImage, PackedImage } from "../model/local_image.ts";
 
 /** The image files stored on this node. */
 export interface ImageFiles {

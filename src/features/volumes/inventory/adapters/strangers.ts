@@ -9,7 +9,7 @@ import type { Mount } from "@/src/model/containers/container_spec.ts";
 import { composeServiceOf, PROJECT_LABEL } from "@/src/model/stacks/compose_labels.ts";
 import { isLasting } from "@/src/model/data/writer.ts";
 import { isDataName, isFolder, overlaps } from "@/src/model/data/task_data.ts";
-import type { PlainUser } from "@/src/model/data/plain_user.ts";
+import type { PlainUser } from "@/src/model/data/stranger.ts";
 import { isAnonymous } from "@/src/model/data/volume.ts";
 import { EngineVolumes, type LocalVolume } from "./engine_volumes.ts";
 import { readMounts, resolvePath } from "../../disks/adapters/mounts.ts";

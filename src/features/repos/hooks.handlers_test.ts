@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { heardHook } from "./hooks.routes.ts";
+import { heardHook } from "./hooks.handlers.ts";
 
 const SECRET = "5ec4e7";
 const encode = (text: string) => new TextEncoder().encode(text);

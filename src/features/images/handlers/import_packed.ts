@@ -1,8 +1,8 @@
 /** Imports an image from containerd's image store. Its files are copied byte for byte. */
 import { digestOf } from "@/src/base/digest.ts";
 import { messageOf } from "@/src/base/errors.ts";
-import { type ManifestParts, MAX_MANIFEST_BYTES, readManifest } from "../../core/manifest.ts";
-import { type ImportedLayers, type PackedImage, unreadableImage } from "../../model/local_image.ts";
+import { type ManifestParts, MAX_MANIFEST_BYTES, readManifest } from "../core/manifest.ts";
+import { type ImportedLayers, type PackedImage, unreadableImage } from "../model/local_image.ts";
 import { whole } from "./bytes.ts";
 import { storeManifest } from "./manifests.ts";
 import type { ImportTarget, RegistryParts } from "./ports.ts";

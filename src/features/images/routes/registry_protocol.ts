@@ -1,11 +1,11 @@
 import { Hono } from "hono";
-import { getBlob } from "./blobs.ts";
-import { failure, refusal } from "./errors.ts";
-import { importImage, noteBuild } from "./import.ts";
-import { getManifest, putManifest } from "./manifests.ts";
-import { type RegistryPath, registryPath } from "./paths.ts";
-import type { RegistryParts } from "./ports.ts";
-import { beginUpload, continueUpload } from "./uploads.ts";
+import { getBlob } from "../handlers/blobs.ts";
+import { failure, refusal } from "../handlers/errors.ts";
+import { importImage, noteBuild } from "../handlers/import.ts";
+import { getManifest, putManifest } from "../handlers/manifests.ts";
+import { type RegistryPath, registryPath } from "../handlers/paths.ts";
+import type { RegistryParts } from "../handlers/ports.ts";
+import { beginUpload, continueUpload } from "../handlers/uploads.ts";
 
 /**
  * Serves the registry protocol (version 2), which this node's engine uses to push images to the

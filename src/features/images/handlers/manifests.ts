@@ -1,5 +1,5 @@
-import { type ManifestParts, MAX_MANIFEST_BYTES, readManifest } from "../../core/manifest.ts";
-import type { PushedImage } from "../../model/image.ts";
+import { type ManifestParts, MAX_MANIFEST_BYTES, readManifest } from "../core/manifest.ts";
+import type { PushedImage } from "../model/image.ts";
 import { digestOf } from "@/src/base/digest.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import { inOnePiece } from "@/src/base/one_piece.ts";
@@ -7,7 +7,7 @@ import { bodyOf, whole } from "./bytes.ts";
 import { refusal } from "./errors.ts";
 import type { RegistryParts } from "./ports.ts";
 import { isDigest } from "@/src/model/images/cluster_image.ts";
-import { withoutBuildTag } from "../../model/build_tag.ts";
+import { withoutBuildTag } from "../model/build_tag.ts";
 
 interface ManifestPath {
   readonly name: string;

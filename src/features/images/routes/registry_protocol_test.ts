@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { FleetError } from "@/src/base/errors.ts";
-import type { PushedImage } from "../../model/image.ts";
-import type { LocalImage, LocalLayer, PackedImage } from "../../model/local_image.ts";
-import { whole } from "./bytes.ts";
-import type { ClusterImages, ImageFiles, LocalImages } from "./ports.ts";
-import { registryPath } from "./paths.ts";
-import { registryApp } from "./registry.ts";
+import type { PushedImage } from "../model/image.ts";
+import type { LocalImage, LocalLayer, PackedImage } from "../model/local_image.ts";
+import { whole } from "../handlers/bytes.ts";
+import type { ClusterImages, ImageFiles, LocalImages } from "../handlers/ports.ts";
+import { registryPath } from "../handlers/paths.ts";
+import { registryApp } from "./registry_protocol.ts";
 
 const encoder = new TextEncoder();
 const MANIFEST = "application/vnd.docker.distribution.manifest.v2+json";

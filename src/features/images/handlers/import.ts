@@ -4,8 +4,8 @@ import { importClassic } from "./import_classic.ts";
 import { importPacked } from "./import_packed.ts";
 import type { ImportTarget, RegistryParts } from "./ports.ts";
 import { IMAGE_REGISTRY } from "@/src/model/images/cluster_image.ts";
-import type { ImportedLayers } from "../../model/local_image.ts";
-import { withoutBuildTag } from "../../model/build_tag.ts";
+import type { ImportedLayers } from "../model/local_image.ts";
+import { withoutBuildTag } from "../model/build_tag.ts";
 
 /**
  * Answers `POST /v2/NAME/import/TAG`, fleet's addition to the registry protocol. It has the same

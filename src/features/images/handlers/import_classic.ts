@@ -1,14 +1,14 @@
 /** Imports an image from the classic image store, whose layers must be compressed first. */
 import { inOnePiece } from "@/src/base/one_piece.ts";
 import { runPool } from "@/src/base/worker_pool.ts";
-import { MAX_MANIFEST_BYTES, readManifest } from "../../core/manifest.ts";
-import type { Blob } from "../../model/image.ts";
-import type { ImportedLayers, LocalImage } from "../../model/local_image.ts";
+import { MAX_MANIFEST_BYTES, readManifest } from "../core/manifest.ts";
+import type { Blob } from "../model/image.ts";
+import type { ImportedLayers, LocalImage } from "../model/local_image.ts";
 import { whole } from "./bytes.ts";
 import { storeManifest } from "./manifests.ts";
 import type { ImageFiles, ImportTarget, RegistryParts } from "./ports.ts";
 import { storeFile } from "./uploads.ts";
-import { withoutBuildTag } from "../../model/build_tag.ts";
+import { withoutBuildTag } from "../model/build_tag.ts";
 
 /**
  * Maximum number of an image's layers to pack concurrently. Each layer needs its own process, which
