@@ -18,7 +18,7 @@ import { fileWrites, specsToCreate } from "@/src/features/backups/restore/core/s
 import type { StackState } from "@/src/features/backups/records/model/stack_backup.ts";
 import { subnetOf, withoutLength } from "@/src/model/networks/network.ts";
 import type { OverlaySupport } from "@/src/model/nodes/node.ts";
-import { clusterStatus } from "@/src/features/stacks/status/core/cluster_status.ts";
+import { statusOf } from "../../support/status.ts";
 import type { Stack } from "@/src/features/stacks/records/model/stack.ts";
 import { outsideText } from "@/src/model/networks/outside_words.ts";
 import { forced } from "@/src/model/services/service.ts";
@@ -179,7 +179,7 @@ Deno.test("the status names the containers outside fleet that lose an app with a
   cluster.share(local());
   cluster.write((tx) => noteRemoval(tx, cluster.proxy.ID, "n1"));
   await cluster.run();
-  const named = () => clusterStatus(cluster.store, cluster.nowMs).Apps[0]!.OutsideContainers;
+  const named = () => statusOf(cluster.store, cluster.nowMs).Apps[0]!.OutsideContainers;
   assert.equal(named(), undefined);
   const Standby = { EveryMs: 60_000, TakeOverMs: 60_000 };
   cluster.write((tx) =>

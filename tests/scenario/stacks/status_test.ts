@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { STACK_LABEL } from "@/src/core/data/location/task_data.ts";
 import { clusterStatus } from "@/src/features/stacks/status/core/cluster_status.ts";
+import { statusOf } from "../../support/status.ts";
 import { riskProblems } from "@/src/features/stacks/status/core/problems.ts";
 import {
   backupWords,
@@ -45,7 +46,7 @@ class Shop extends DataCluster {
   }
 
   get app() {
-    return clusterStatus(this.store, this.nowMs).Apps.find(({ Name }) => Name === "shop")!;
+    return statusOf(this.store, this.nowMs).Apps.find(({ Name }) => Name === "shop")!;
   }
 
   /** The words after "if n1 dies". */
@@ -55,7 +56,7 @@ class Shop extends DataCluster {
 
   get doctor(): string[] {
     const risks = riskProblems(this.store, this.nowMs);
-    const survivors = survivorsText(clusterStatus(this.store, this.nowMs));
+    const survivors = survivorsText(statusOf(this.store, this.nowMs));
     return risks.map(({ Kind, Sentence }) => `${Kind}: ${Sentence}`).concat(survivors ?? []);
   }
 

@@ -1,6 +1,6 @@
 /** A standby leaves a node on which its app could not start. The first choice is n2. */
 import assert from "node:assert/strict";
-import { clusterStatus } from "@/src/features/stacks/status/core/cluster_status.ts";
+import { statusOf } from "../../support/status.ts";
 import { unwantedCopies } from "@/src/features/volumes/standby/core/unwanted_copies.ts";
 import { Cluster, SHOP } from "./standby_cluster.ts";
 
@@ -15,7 +15,7 @@ const unwantedOn = ({ store }: Cluster): string =>
   [...new Set(unwantedCopies(store).map(({ nodeId }) => nodeId))].join();
 
 const fateOf = ({ store, nowMs }: Cluster): string =>
-  clusterStatus(store, nowMs).Apps[0]!.IfMachineDies[0]!.Kind;
+  statusOf(store, nowMs).Apps[0]!.IfMachineDies[0]!.Kind;
 
 /** Makes the copies of a minute later, and drops those that are not needed. */
 async function copyAgain(cluster: Cluster): Promise<void> {

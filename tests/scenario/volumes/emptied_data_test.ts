@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { resultLines } from "@/src/base/http/result_lines.ts";
 import { silentLogger } from "@/src/base/log.ts";
 import { SeededRandom } from "@/src/base/random.ts";
-import { clusterStatus } from "@/src/features/stacks/status/core/cluster_status.ts";
+import { statusOf } from "../../support/status.ts";
 import { outlookWords } from "@/src/features/stacks/status/words.model.ts";
 import { problems } from "@/src/features/volumes/core/problems.ts";
 import { VolumeWork } from "@/src/features/volumes/jobs/volume_work.leader.ts";
@@ -41,7 +41,7 @@ Deno.test("emptied data is a problem that names the last good copy, until its no
     `${EMPTIED}; n2 keeps that copy, and there is no automatic failover meanwhile`,
     `bring it back with ${RESTORE}, or accept the present data with fleet volume prune s_db@${GOOD_AT}`,
   ]);
-  const [app] = clusterStatus(cluster.store, cluster.nowMs).Apps;
+  const [app] = statusOf(cluster.store, cluster.nowMs).Apps;
   assert.match(
     outlookWords(app!, app!.IfMachineDies[0]!, cluster.nowMs).text,
     /^stays down until you type .* on n2 without the data that is gone/,

@@ -1,6 +1,6 @@
 /** An app's standby beside other apps' data, and after changes of the app's own data. */
 import assert from "node:assert/strict";
-import { clusterStatus } from "@/src/features/stacks/status/core/cluster_status.ts";
+import { statusOf } from "../../support/status.ts";
 import { failoverPlan } from "@/src/features/volumes/standby/core/failover_plans.ts";
 import { dueCopies } from "@/src/features/volumes/standby/core/due_copies.ts";
 import { splitByApp } from "@/src/features/volumes/standby/leader/adopt_copies.ts";
@@ -71,11 +71,11 @@ Deno.test("nothing promises a failover while a safe update also holds data witho
   const Reserved = { ID: "u", Kind: "update", Stack: "s", StartedAt: "", NodeID: "n1" } as const;
   cluster.write((tx) => tx.update("volume", { ...tx.get("volume", "s_db")!, Reserved }));
   assert.equal(
-    clusterStatus(cluster.store, cluster.nowMs).Apps[0]!.IfMachineDies[0]!.Kind,
+    statusOf(cluster.store, cluster.nowMs).Apps[0]!.IfMachineDies[0]!.Kind,
     "fails-over",
   );
   cluster.write((tx) => tx.create("volume", { ID: "other", Places: [{ NodeID: "n3" }], Reserved }));
-  const [app] = clusterStatus(cluster.store, cluster.nowMs).Apps;
+  const [app] = statusOf(cluster.store, cluster.nowMs).Apps;
   assert.deepEqual(app!.IfMachineDies, [
     { Machine: "n1", Kind: "stays-down", Obstacle: { Kind: "updating" } },
   ]);
@@ -90,7 +90,7 @@ Deno.test("a standby is not ready while a plain container uses the data's path o
   const copy = { ...cluster.store.get("volume", "s_db")!.Copies![0]!, Stranger: "mine" };
   cluster.perform("volume.copied", { name: "/srv/files", copy, others: { s_db: 1 } });
   assert.deepEqual(cluster.state(), { State: "prevented", Reasons: ["stranger"] });
-  const [app] = clusterStatus(cluster.store, cluster.nowMs).Apps;
+  const [app] = statusOf(cluster.store, cluster.nowMs).Apps;
   assert.equal(app!.IfMachineDies[0]!.Kind, "stays-down");
   cluster.nowMs += 60_000;
   await cluster.prepare();
@@ -143,7 +143,7 @@ Deno.test("a standby is not ready while a program on its node has the app's port
   cluster.portUsers = { "tcp/80": "nginx (pid 7)" };
   await cluster.withStandby();
   assert.deepEqual(cluster.state(), { State: "prevented", Reasons: ["taken-port"] });
-  const [app] = clusterStatus(cluster.store, cluster.nowMs).Apps;
+  const [app] = statusOf(cluster.store, cluster.nowMs).Apps;
   assert.equal(app!.IfMachineDies[0]!.Kind, "stays-down");
   cluster.portUsers = {};
   await cluster.prepare();
@@ -172,7 +172,7 @@ Deno.test("under Swarm's rules, the status names each node on which an app witho
   );
   await cluster.run();
   await cluster.withStandby();
-  const [app] = clusterStatus(cluster.store, cluster.nowMs).Apps;
+  const [app] = statusOf(cluster.store, cluster.nowMs).Apps;
   const [outlook] = app!.IfMachineDies;
   assert.deepEqual(outlook?.Kind === "moves" && outlook.To, ["n2", "n3"]);
   const state = standbyState(cluster.store, "s", cluster.nowMs);

@@ -30,11 +30,11 @@ const JUST_DOWN_MS = 24 * 3_600_000;
 
 type Contacts = Pick<Managers, "managers" | "silentNodes">;
 
-/** @param managers what this manager knows from its live connections; by default, nothing */
+/** @param managers what this manager knows from its live connections */
 export function clusterStatus(
   view: View,
   nowMs: number,
-  managers: Contacts = { managers: [] },
+  managers: Contacts,
 ): Omit<ClusterStatus, "HasLeader"> {
   const silentIds = silentNodeIds(managers);
   const IsSettling = isSettling(view, managers);
