@@ -1,7 +1,6 @@
 /**
- * Supports the protocol of fleet 0.1, because nodes and managers of neighbouring versions must work
- * together during an upgrade. Version 0.1 sends some responses as JSON messages: first the status
- * and content type, then the body in base64 pieces. Remove this file after 0.2.
+ * Speaks with managers and nodes of fleet 0.1 while a cluster is upgraded. That version sends
+ * some responses as JSON messages: the status and content type, then the body in base64.
  */
 import type { Duplex } from "../../base/duplex.ts";
 import { FleetError } from "../../base/errors.ts";
