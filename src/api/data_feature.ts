@@ -1,5 +1,5 @@
 import type { StoredFeature } from "../model/objects.ts";
-import type { UsersByNode } from "../model/data/stranger.ts";
+import type { StrangersByNode } from "../model/data/stranger.ts";
 import type { NodeData } from "../model/data/volume.ts";
 import type { Backend } from "./backend.ts";
 
@@ -11,7 +11,7 @@ export interface NodesData {
   /** Brings the records of the data up to date, and returns what each node has. */
   refresh(question: Question): Promise<ReadonlyMap<string, readonly NodeData[]>>;
   /** The containers outside fleet that mount the data. */
-  plainUsers(question: Question): Promise<UsersByNode>;
+  strangers(question: Question): Promise<StrangersByNode>;
   /** The ids, `NAME@TIME`, of the older states of the data that each node has set aside. */
   setAside(question: Question): Promise<ReadonlyMap<string, readonly string[]>>;
   /** Deletes a volume on a node. @throws FleetError */

@@ -69,13 +69,13 @@ export class PatchPair {
     this.#off.abort(new Error("the node is off"));
   }
 
-  placeOf(name: string, store = "copies"): string {
+  directoryOf(name: string, store = "copies"): string {
     return `${this.own}/${store}/${keyOf(this.own, name)}`;
   }
 
   /** Where the target has these parts in one of its trees. */
   trees(names: readonly string[], tree = "current"): string[] {
-    return names.map((name) => contentOf(`${this.placeOf(name)}/${tree}`, name));
+    return names.map((name) => contentOf(`${this.directoryOf(name)}/${tree}`, name));
   }
 
   /** Makes a standby copy. The result also has the bytes that were sent. */

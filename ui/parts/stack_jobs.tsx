@@ -15,7 +15,7 @@ const DETAILED: readonly ListedJob["Kind"][] = ["deployment", "update", "rollbac
 /** Links of 0.3.0 have the last two. */
 const PAGES = ["cancel", "cancel-job", "cancel-update"];
 
-function prospect({ Cancel, ...job }: ListedJob): string {
+function effectOfCancel({ Cancel, ...job }: ListedJob): string {
   if ("Refusal" in Cancel) return `continues: ${Cancel.Refusal}`;
   return needsAdministrator(job) && !isOperator()
     ? "continues: only an administrator can cancel it"
@@ -53,7 +53,9 @@ export function StackJobs({ name, asked }: { name: string; asked: string }) {
           onClose={() => backTo(`#/stack/${name}`)}
           onConfirm={cancel}
         >
-          {jobs.map((job) => <p class="plan" key={job.ID}>The {jobTitle(job)} {prospect(job)}.</p>)}
+          {jobs.map((job) => (
+            <p class="plan" key={job.ID}>The {jobTitle(job)} {effectOfCancel(job)}.</p>
+          ))}
         </Dialog>
       )}
     </>

@@ -4,8 +4,8 @@
  */
 import { bool, type Infer, list, obj, opt, str } from "../json.ts";
 
-/** A container outside fleet that mounts some data, as the node call `data-users` lists it. */
-export const PlainUser = obj({
+/** A stranger that mounts some data, as the node call `data-users` lists it. */
+export const Stranger = obj({
   /** The volume or folder that the caller has asked about. */
   data: str,
   container: str,
@@ -28,7 +28,7 @@ export const PlainUser = obj({
   /** It mounts a folder inside or around the data. */
   isPart: opt(bool),
 });
-export type PlainUser = Infer<typeof PlainUser>;
+export type Stranger = Infer<typeof Stranger>;
 
-/** The containers outside fleet on each node. */
-export type UsersByNode = ReadonlyMap<string, readonly PlainUser[]>;
+/** The strangers on each node. */
+export type StrangersByNode = ReadonlyMap<string, readonly Stranger[]>;

@@ -7,7 +7,7 @@ import { sentenceOf } from "@/src/features/history/core/sentence.ts";
 import type { LostData } from "@/src/features/stacks/data/model/lost_data.ts";
 import { generationOf } from "@/src/model/data/data_records.ts";
 import { timeText } from "@/src/model/meta.ts";
-import type { PlainUser } from "@/src/model/data/stranger.ts";
+import type { Stranger } from "@/src/model/data/stranger.ts";
 import { clusterOf } from "@/src/model/view.ts";
 import { STACK, World } from "./world.ts";
 
@@ -272,7 +272,7 @@ Deno.test("down --volumes removes named and anonymous volumes, and nothing else"
   assert.match(text, /Removing volume shop_rows on h1\nKept[^]*volume outside on h1/);
 });
 
-const user = (more: Partial<PlainUser>): PlainUser => ({
+const user = (more: Partial<Stranger>): Stranger => ({
   ...{ data: "shop_rows", container: "old-db-1", project: "old", image: "postgres:16" },
   ...{ target: "/rows", writes: true, isLasting: true, ...more },
 });
@@ -396,7 +396,7 @@ Deno.test("two apps of one image share a folder, but one app does not run twice"
 
 Deno.test("neighbours, readers and shared mounts are no second writers", async () => {
   const shared = "deploy: {labels: {fleet.volumes.shared: rows}}";
-  const cases: [Partial<PlainUser>, string, string?][] = [
+  const cases: [Partial<Stranger>, string, string?][] = [
     [{ image: "sonarr" }, "rows:/rows"],
     [{ image: "busybox", isLasting: false }, "rows:/rows"],
     [{ writes: false }, "rows:/rows"],

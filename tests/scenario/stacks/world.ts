@@ -18,7 +18,7 @@ import { advance } from "@/src/features/stacks/deploy/core/deployment_step.ts";
 import { historyOf } from "@/src/features/stacks/versions/core/history.ts";
 import type { DeployAnswer, DeployRequest } from "@/src/features/stacks/request/request.model.ts";
 import type { DetachedMount } from "@/src/features/stacks/project_files/model/stale_files.ts";
-import type { PlainUser } from "@/src/model/data/stranger.ts";
+import type { Stranger } from "@/src/model/data/stranger.ts";
 import { DATA_LEVEL, type NodeData } from "@/src/model/data/volume.ts";
 import { followsCompose } from "@/src/model/stacks/compose_labels.ts";
 import { levelsOf } from "@/src/model/levels.ts";
@@ -87,7 +87,7 @@ export class World implements AsyncDisposable {
   /** With `hasDisk`, the node's data and its containers outside fleet. */
   readonly disk = new Map<string, NodeData>();
   readonly aside: { id: string }[] = [];
-  readonly users: PlainUser[] = [];
+  readonly users: Stranger[] = [];
   /** The mounts that are not the files at their paths, as the node reports them. */
   readonly detached: DetachedMount[] = [];
   /** Has the containers of Docker Compose. */

@@ -10,7 +10,7 @@ import {
   textThat,
   UNLIMITED,
 } from "@/src/model/calls/node_call.ts";
-import { PlainUser } from "@/src/model/data/stranger.ts";
+import { Stranger } from "@/src/model/data/stranger.ts";
 import { isDataName } from "@/src/model/data/task_data.ts";
 import { NodeData } from "@/src/model/data/volume.ts";
 
@@ -114,7 +114,8 @@ export const DATA_CALLS = callTable("volumes", {
    * Fetches offered data from the node at `address`. A transfer repeats this call, and only the
    * last one has `at`, the time of the data, and `from`, the source's id. `continues` says that the
    * node's standby copy is an older state of this data, and `isSpare` that it may be deleted.
-   * From level 7 on, the last call of a standby copy answers with the data that the copy has `Lost`.
+   * From level 7 on, the last call of a standby copy answers with the data that the copy has
+   * `Lost`.
    */
   "data-fetch": {
     level: 2,
@@ -161,7 +162,7 @@ export const DATA_CALLS = callTable("volumes", {
     answer: list(DataRecord),
   },
   /** The containers outside fleet that mount the data. */
-  "data-users": { level: 3, timeoutMs, args: obj({ names }), answer: list(PlainUser) },
+  "data-users": { level: 3, timeoutMs, args: obj({ names }), answer: list(Stranger) },
   /**
    * The older states of this data that the node has set aside. `Partial` has the ids of those with
    * only the files that a restore has changed.

@@ -13,7 +13,7 @@ import { dataNote } from "@/src/core/data/waits/data_flaws.ts";
 import { nameOfNode, nameOfPlace } from "@/src/core/data/waits/phrases.ts";
 import { isFormerFolder } from "@/src/features/stacks/data/model/former_folders.ts";
 import { boundVolumes } from "../inventory/core/aliases.ts";
-import { prospects } from "../standby/core/data_outlook.ts";
+import { dataOutlook } from "../standby/core/data_outlook.ts";
 import { slotsInNeed } from "@/src/core/data/location/slots_in_need.ts";
 import type { Volume, VolumePlace } from "@/src/model/data/volume.ts";
 import { tasksWith } from "../inventory/core/volume_users.ts";
@@ -103,7 +103,7 @@ function placeFields(
     Slots,
     ...(isFolder(name) ? { UsedBy: slotsWithDataOn(volume, place.NodeID).sort() } : {}),
     // These fields say what each slot would do without the node.
-    ...prospects(view, name, Slots, set),
+    ...dataOutlook(view, name, Slots, set),
     Tasks: tasks.map(slotName).sort(),
     // A task without a slot number belongs to a global service, whose data cannot move.
     ...(tasks.some(({ Slot }) => Slot === undefined) ? { Fixed: true } : {}),

@@ -140,15 +140,15 @@ Deno.test("received data replaces a volume's data as a whole, and the old data i
 
 Deno.test("a new copy replaces the one before, and can become the volume's data", async () => {
   await withNode(async (node, root) => {
-    const place = `${root}/fleet-volumes/copies/data`;
-    await fill(`${place}/current`, "first");
-    await fill(`${place}/next`, "second");
+    const directory = `${root}/fleet-volumes/copies/data`;
+    await fill(`${directory}/current`, "first");
+    await fill(`${directory}/next`, "second");
     await keepCopies(`${root}/fleet-volumes`, [{
       name: "data",
-      place,
+      directory,
       facts: { at: new Date().toISOString() },
     }]);
-    assert.equal(await Deno.readTextFile(`${place}/current/file`), "second");
+    assert.equal(await Deno.readTextFile(`${directory}/current/file`), "second");
     await node.received.adopt("data", "copies", {}, never());
     assert.equal(await Deno.readTextFile(`${root}/volumes/data/_data/file`), "second");
     // Calling `adopt` again succeeds, but adopting data that never arrived fails.

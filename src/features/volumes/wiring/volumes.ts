@@ -19,7 +19,7 @@ import {
 import { AsideTimes, partialAsideIds } from "../receive/adapters/entry_times.ts";
 import { NodeVolumes } from "../node_volumes/node_volumes.adapters.ts";
 import { silentMounts } from "../disks/adapters/silent_mounts.ts";
-import { plainUsers } from "../inventory/adapters/strangers.ts";
+import { findStrangers } from "../inventory/adapters/strangers.ts";
 import { ServedPaths } from "../inventory/adapters/served_paths.ts";
 import { checkRoom, isRenamed, renameFolder } from "../moves/adapters/renamed_folders.ts";
 import { TcpWitnessListener } from "../standby/witness_listener.adapters.ts";
@@ -175,7 +175,7 @@ export class OwnVolumes {
         this.guard.answer(folders, () => volumes.describe(folders, signal), signal),
       "data-recall": ({ node }, { signal }) => this.guard.recall(node, signal),
       "data-users": ({ names }, { signal }) =>
-        plainUsers(this.#engine, { names, all: true }, signal),
+        findStrangers(this.#engine, { names, all: true }, signal),
       "volume-sizes": async ({ names }, { signal }) => {
         const [Volumes, Aside] = await Promise.all([
           volumes.sizes(signal, names),

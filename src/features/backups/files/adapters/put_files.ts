@@ -17,7 +17,10 @@ import {
 } from "@/src/features/volumes/disks/adapters/path_facts.ts";
 import { addWork, noteWork } from "@/src/features/volumes/replace/adapters/swap_records.ts";
 import type { Swaps } from "@/src/features/volumes/replace/adapters/swaps.ts";
-import { newWorkPath, placesOutside } from "@/src/features/volumes/disks/adapters/work_folders.ts";
+import {
+  newWorkPath,
+  workParentsOutside,
+} from "@/src/features/volumes/disks/adapters/work_folders.ts";
 import type { PutResult } from "../model/backup_files.ts";
 import { ChangeWriter } from "./apply_changes.ts";
 import { OpenForWriting } from "./databases.ts";
@@ -51,35 +54,35 @@ interface Workplace {
   readonly ownFolder: string;
   readonly record: string;
   /** The folder around the fetched and the set-aside files. */
-  readonly place: string;
+  readonly parent: string;
 }
 
 /** @throws FleetError conflict, invalid, not-found, unavailable */
 export async function putFiles(swaps: Swaps, job: PutJob, signal: AbortSignal): Promise<PutResult> {
   const ownFolder = await swaps.ownFolderAfterRecovery(signal);
-  const place = placeWithRoom(ownFolder, job);
+  const parent = workParentWithRoom(ownFolder, job);
   const record = swaps.open(ownFolder);
   try {
-    const fetchedRoot = await job.fetch(addWork(record, newWorkPath(place)));
+    const fetchedRoot = await job.fetch(addWork(record, newWorkPath(parent)));
     // A file must be on the disk before it gets its name.
-    await flush(place);
-    return await merge(job, { ownFolder, record, place }, fetchedRoot, signal);
+    await flush(parent);
+    return await merge(job, { ownFolder, record, parent }, fetchedRoot, signal);
   } finally {
     await swaps.close(record);
   }
 }
 
 /** A folder outside the app's reach. One on the data's own mount is best, because renames work. */
-function placeWithRoom(ownFolder: string, { root, folders, bytes }: PutJob): string {
-  const outside = placesOutside(ownFolder, root, [root, ...folders.map(realPath)]);
-  const near = outside.filter((place) => zoneOf(place) === zoneOf(root));
-  const places = [...near, ...outside];
-  if (places.length === 0) {
+function workParentWithRoom(ownFolder: string, { root, folders, bytes }: PutJob): string {
+  const outside = workParentsOutside(ownFolder, root, [root, ...folders.map(realPath)]);
+  const near = outside.filter((parent) => zoneOf(parent) === zoneOf(root));
+  const parents = [...near, ...outside];
+  if (parents.length === 0) {
     throw new FleetError("conflict", "the app can write to fleet's own folder: add --to FOLDER");
   }
-  const place = places.find((place) => roomAt(place).usable >= bytes);
-  if (place === undefined) throw noRoom(places[0]!, bytes);
-  return place;
+  const parent = parents.find((parent) => roomAt(parent).usable >= bytes);
+  if (parent === undefined) throw noRoom(parents[0]!, bytes);
+  return parent;
 }
 
 function noRoom(folder: string, needed: number): FleetError {
@@ -91,17 +94,17 @@ function noRoom(folder: string, needed: number): FleetError {
 }
 
 /** Between two mounts, the new files and the old ones are copied, and take room once more. */
-function checkRoomForCopies(root: string, place: string, bytes: ChangePlanner["bytes"]): void {
-  if (zoneOf(place) === zoneOf(root)) return;
-  const isOneDisk = diskOf(place) === diskOf(root);
+function checkRoomForCopies(root: string, parent: string, bytes: ChangePlanner["bytes"]): void {
+  if (zoneOf(parent) === zoneOf(root)) return;
+  const isOneDisk = diskOf(parent) === diskOf(root);
   const inData = bytes.fetched + (isOneDisk ? bytes.present : 0);
   if (roomAt(root).usable < inData) throw noRoom(root, inData);
-  if (roomAt(place).usable < bytes.present) throw noRoom(place, bytes.present);
+  if (roomAt(parent).usable < bytes.present) throw noRoom(parent, bytes.present);
 }
 
 async function merge(
   job: PutJob,
-  { ownFolder, record, place }: Workplace,
+  { ownFolder, record, parent }: Workplace,
   fetchedRoot: string,
   signal: AbortSignal,
 ): Promise<PutResult> {
@@ -114,7 +117,7 @@ async function merge(
     .map((path) => relative(root, path));
   const planner = new ChangePlanner({ stack, isInUse, hasTimes, openFiles, mounted, signal });
   const changes = await planner.plan(fetched, present, inner.split("/").slice(1));
-  checkRoomForCopies(root, place, planner.bytes);
+  checkRoomForCopies(root, parent, planner.bytes);
   if (job.isDryRun) return planner.counts;
   if (!isInUse && await job.isInUse()) {
     throw new FleetError("conflict", `${stack} has started during the restore: try again`);
@@ -124,7 +127,7 @@ async function merge(
   const draftName = basename(newWorkPath(dirname(root)));
   const writer = new ChangeWriter({
     openAside() {
-      asideTree ??= planChangedAside(ownFolder, name, place);
+      asideTree ??= planChangedAside(ownFolder, name, parent);
       return OpenFolder.at(asideTree);
     },
     draftName,

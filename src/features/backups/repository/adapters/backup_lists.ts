@@ -15,7 +15,7 @@ import {
   valuesOf,
 } from "./read_tags.ts";
 import type { Restic } from "./restic.ts";
-import { lossesOf, lossesOfStacks, separateFailed, wholeMoments } from "./snapshot_history.ts";
+import { lossesOf, lossesOfStacks, separateFailed, stackBackupsIn } from "./snapshot_history.ts";
 import { type Listed, listSnapshots } from "./snapshot_list.ts";
 import { PART, RECORD, SET, STACK, VERSION, VOID, WHOLE } from "./tag_names.ts";
 
@@ -84,10 +84,10 @@ export class BackupLists {
    */
   async stacks(signal: AbortSignal, only?: string): Promise<StackBackup[]> {
     const tags = only === undefined ? [PART, RECORD] : [STACK + only];
-    const moments = wholeMoments(await this.#find(tags, signal));
-    const losses = lossesByBackup(lossesOfStacks(moments));
-    return moments.map((moment) => {
-      const { id, stack: Stack, tags, parts } = moment;
+    const backups = stackBackupsIn(await this.#find(tags, signal));
+    const losses = lossesByBackup(lossesOfStacks(backups));
+    return backups.map((backup) => {
+      const { id, stack: Stack, tags, parts } = backup;
       const Version = Number(valuesOf(tags, VERSION)[0]);
       return {
         ID: shortResticId(id),
@@ -121,15 +121,14 @@ function restorablesIn(found: readonly Listed[]): Restorable[] {
       backupFields: missingField(snapshot.tags),
     }));
   // One task's data can come back without the other data that its stack had on the node. So each
-  // snapshot is split into groups of data that the same replicas (slots) use. `wholeMoments` gives
-  // the backups whose records find all their snapshots.
-  const ofStacks = wholeMoments(found).flatMap((moment) => {
+  // snapshot is split into groups of data that the same replicas (slots) use.
+  const ofStacks = stackBackupsIn(found).flatMap((backup) => {
     const backupFields = {
-      Stack: moment.stack,
-      Moment: shortResticId(moment.id),
-      ...missingField(moment.tags),
+      Stack: backup.stack,
+      Moment: shortResticId(backup.id),
+      ...missingField(backup.tags),
     };
-    return moment.parts.flatMap((snapshot) =>
+    return backup.parts.flatMap((snapshot) =>
       linkedBySlots(partsOf(snapshot)).map((parts) => ({ snapshot, parts, backupFields }))
     );
   });

@@ -14,29 +14,32 @@ interface Tagged {
 }
 
 /** The snapshot that describes a stack's backup, and in `parts` the snapshots with its data. */
-type StackMoment = Tagged & { readonly parts: readonly Tagged[] };
+type TaggedBackup = Tagged & { readonly parts: readonly Tagged[] };
 
 /**
  * The backups that stay. The rules are also applied to the whole backups alone, so no partial
  * backup displaces one. If the newest backup lacks some data, the last backup with it stays too.
- * @param moments newest first
+ * @param backups newest first
  */
-export function keptMoments<T extends StackMoment>(moments: readonly T[], keep: KeepRules): Set<T> {
+export function keptStackBackups<T extends TaggedBackup>(
+  backups: readonly T[],
+  keep: KeepRules,
+): Set<T> {
   // The keep rules spare recent backups that a person has started ("by hand").
   const isByHand = ({ parts }: T) => parts.some(({ tags }) => tags?.includes(BY_HAND));
   // `missingOf` reads from the tags which volumes and folders a backup could not save.
-  const whole = moments.filter(({ tags }) => missingOf(tags).length === 0);
-  const missingInNewest = missingOf(moments[0]?.tags);
+  const whole = backups.filter(({ tags }) => missingOf(tags).length === 0);
+  const missingInNewest = missingOf(backups[0]?.tags);
   const lastWithMissingData = missingInNewest.flatMap((name) =>
-    moments.find((moment) => hasAllOf(moment, name)) ?? []
+    backups.find((backup) => hasAllOf(backup, name)) ?? []
   );
   return new Set([
-    ...keptBackups(moments, keep, isByHand),
+    ...keptBackups(backups, keep, isByHand),
     ...keptBackups(whole, keep, isByHand),
     ...lastWithMissingData,
   ]);
 }
 
 /** Whether the backup has saved the volume or folder on every node that had it. */
-const hasAllOf = ({ tags, parts }: StackMoment, name: string): boolean =>
+const hasAllOf = ({ tags, parts }: TaggedBackup, name: string): boolean =>
   !missingOf(tags).includes(name) && parts.flatMap(partsOf).some((part) => part.name === name);

@@ -8,7 +8,7 @@ import { keptForLosses } from "../core/find_losses.ts";
 import type { RepositoryAccess } from "../model/backup_repository.ts";
 import { shortResticId } from "../model/restic_ids.ts";
 import { keptBackups } from "./keep_rules.ts";
-import { keptMoments } from "./keep_whole_backups.ts";
+import { keptStackBackups } from "./keep_whole_backups.ts";
 import {
   clusterOfTags,
   hasTag,
@@ -23,7 +23,7 @@ import {
   lossesOf,
   lossesOfStacks,
   separateFailed,
-  wholeMoments,
+  stackBackupsIn,
 } from "./snapshot_history.ts";
 import type { Listed } from "./snapshot_list.ts";
 import { PASS, RECORD } from "./tag_names.ts";
@@ -97,14 +97,13 @@ function isInHistory(snapshot: Listed, data: Data, retention: VolumeRetention): 
 }
 
 /**
- * The snapshots to delete among those of one stack. A stack's backup (a "moment") is a snapshot of
- * each node's data (a "part") and a record that names the parts. Parts that no remaining record
- * names are deleted.
+ * The snapshots to delete among those of one stack. Parts that no remaining record names are
+ * deleted.
  */
 export function oldStackSnapshots(snapshots: readonly Listed[], keep: KeepRules): Listed[] {
   // The rules see only the backups whose records find all their parts.
-  const backups = wholeMoments(snapshots);
-  const kept = keptMoments(backups, keep);
+  const backups = stackBackupsIn(snapshots);
+  const kept = keptStackBackups(backups, keep);
   const pinned = keptForLosses(lossesOfStacks(backups));
   const old = backups.filter((backup) =>
     !kept.has(backup) && !pinned.has(shortResticId(backup.id))

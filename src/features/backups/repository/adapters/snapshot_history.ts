@@ -22,7 +22,7 @@ import { BY_HAND, RECORD, STACK, VOID } from "./tag_names.ts";
  * A stack's backup. The snapshot itself is the "record", which has what the stack ran and names the
  * `parts`: a snapshot of each node's data.
  */
-export interface Moment extends Listed {
+export interface ListedStackBackup extends Listed {
   readonly stack: string;
   readonly parts: readonly Listed[];
 }
@@ -52,18 +52,18 @@ export function separateFailed(found: readonly Listed[]): { sound: Listed[]; was
 }
 
 /** The backups of stacks that have every part that their record names, newest first. */
-export function wholeMoments(found: readonly Listed[]): Moment[] {
+export function stackBackupsIn(found: readonly Listed[]): ListedStackBackup[] {
   const byId = new Map(found.map((snapshot) => [shortResticId(snapshot.id), snapshot]));
-  const moments: Moment[] = [];
+  const backups: ListedStackBackup[] = [];
   for (const record of found) {
     if (!hasTag(record, RECORD)) continue;
     const [stack] = valuesOf(record.tags, STACK);
     const partIds = partIdsOf(record.tags);
     const parts = partIds.flatMap((id) => byId.get(id) ?? []);
     const isWhole = partIds.length > 0 && parts.length === partIds.length;
-    if (stack && isWhole) moments.push({ ...record, stack, parts });
+    if (stack && isWhole) backups.push({ ...record, stack, parts });
   }
-  return moments.sort((a, b) => timeMs(b.time) - timeMs(a.time));
+  return backups.sort((a, b) => timeMs(b.time) - timeMs(a.time));
 }
 
 /** The losses of data between these backups of volumes and folders. */
@@ -72,10 +72,11 @@ export function lossesOf(snapshots: readonly Listed[]): Loss[] {
 }
 
 /** The losses of data between the backups of each stack. */
-export function lossesOfStacks(moments: readonly Moment[]): Loss[] {
-  const byStack = Map.groupBy(moments, (moment) => moment.stack);
-  const savedInMoment = ({ id, parts }: Moment) => parts.flatMap((part) => savedIn(part, id));
-  return [...byStack.values()].flatMap((history) => lossesIn(history.flatMap(savedInMoment)));
+export function lossesOfStacks(backups: readonly ListedStackBackup[]): Loss[] {
+  const byStack = Map.groupBy(backups, (backup) => backup.stack);
+  const savedInBackup = ({ id, parts }: ListedStackBackup) =>
+    parts.flatMap((part) => savedIn(part, id));
+  return [...byStack.values()].flatMap((history) => lossesIn(history.flatMap(savedInBackup)));
 }
 
 /** The volumes and folders of a snapshot that belongs to the backup `backupId`. */

@@ -59,10 +59,10 @@ const parentText = ({ uid, gid, mode }: Parent): string => `${uid}.${gid}.${mode
 /** A volume or folder that is about to be saved. `content` lets later backups notice lost data. */
 type NewPart = Required<Part> & { readonly content?: Content | undefined };
 
-/** All tags of a new snapshot of data. `isPass` marks a live one; see {@link PASS}. */
-export function tagsOf(from: Origin, parts: readonly NewPart[], isPass: boolean): string[] {
+/** All tags of a new snapshot of data. `isLive` marks a live one; see {@link PASS}. */
+export function tagsOf(from: Origin, parts: readonly NewPart[], isLive: boolean): string[] {
   const origin = originTags(from.access, from.node, from.stack);
-  if (isPass) return [PASS, ...origin];
+  if (isLive) return [PASS, ...origin];
   const facts = parts.flatMap((part) => partTags(part, from));
   if (from.isByHand) facts.push(BY_HAND);
   facts.push(...missingTags(from));

@@ -33,8 +33,8 @@ export async function measureData(
     total.logBytes += content.logBytes ?? 0;
     total.logFiles += content.logFiles ?? 0;
   }
-  const isPreliminary = false;
-  return { tags: tagsOf(backup, parts, isPreliminary), total };
+  const isLive = false;
+  return { tags: tagsOf(backup, parts, isLive), total };
 }
 
 /**

@@ -74,8 +74,8 @@ export class Saver {
       const beganMs = performance.now();
       await onNode.whileInUse((source) => {
         // A live snapshot is tagged as such, and its tags describe none of the data.
-        const isPreliminary = true;
-        const run = { source, tags: tagsOf(backup, [], isPreliminary), parent: passes.parent };
+        const isLive = true;
+        const run = { source, tags: tagsOf(backup, [], isLive), parent: passes.parent };
         const save = (onError: (line: string) => void) =>
           onNode.runRestic({ ...run, onError }, signal);
         return passes.run(source, save, { needsWatch, signal });

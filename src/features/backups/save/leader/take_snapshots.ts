@@ -24,13 +24,13 @@ export async function takeSnapshots(
   // If the tasks are stopped already, a live snapshot would only prolong their pause.
   const prepared = backup.wasStopped
     ? nodes
-    : await onAllNodes(run, nodes, (node, link) => takePreliminarySnapshot(run, node, link));
+    : await onAllNodes(run, nodes, (node, link) => takeLiveSnapshot(run, node, link));
   // A freeze is tried again after a temporary failure. A stop is not, to keep the pause short.
   if (backup.stopped.length > 0) return await stopSaveAndRestart(run, backup, prepared);
   return await retrying(run, prepared[0]!.nodeId, () => takeFinalSnapshots(run, backup, prepared));
 }
 
-async function takePreliminarySnapshot(
+async function takeLiveSnapshot(
   run: JobRun,
   node: NodeBackup,
   link: JobLink,

@@ -12,7 +12,7 @@ import { nameInFile, type Writer, writerAt } from "@/src/model/data/writer.ts";
 import { isListedAsShared } from "@/src/model/data/shared_data.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
-import type { PlainUser, UsersByNode } from "@/src/model/data/stranger.ts";
+import type { Stranger, StrangersByNode } from "@/src/model/data/stranger.ts";
 import type { NeededMount } from "./needed_data.ts";
 
 /**
@@ -79,7 +79,7 @@ interface Project {
 export function secondWriters(
   view: View,
   written: readonly NeededMount[],
-  containers: UsersByNode,
+  containers: StrangersByNode,
   { stack, folder, takenOverOn }: Project,
 ): string[] {
   const refusals: string[] = [];
@@ -98,7 +98,7 @@ export function secondWriters(
   return refusals;
 }
 
-function refusal(user: PlainUser, node: string, service: string): string {
+function refusal(user: Stranger, node: string, service: string): string {
   const { data, container, project, isLasting } = user;
   const clash = `writes to ${dataTitle(data)} on ${node}, and ${service} would be a second writer`;
   if (project === undefined || !isLasting) {

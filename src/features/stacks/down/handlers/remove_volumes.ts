@@ -13,7 +13,7 @@ import type { View } from "@/src/model/view.ts";
 import type { NodeData, Volume } from "@/src/model/data/volume.ts";
 import { otherApp, outsideUser, wasUsedBy } from "../../data/core/own_data.ts";
 import { dataOfDownStacks } from "../../data/file_data.handlers.ts";
-import type { UsersByNode } from "@/src/model/data/stranger.ts";
+import type { StrangersByNode } from "@/src/model/data/stranger.ts";
 import type { Removal } from "../down_request.model.ts";
 import { reservationOf } from "@/src/core/data/jobs/reservation.ts";
 import type { OwnVolume } from "./own_volumes.ts";
@@ -38,7 +38,7 @@ export async function removeVolumes(
   const nodes = await nodesData(own, signal);
   const [present, users, downStacks] = await Promise.all([
     nodes.refresh(question),
-    nodes.plainUsers(question),
+    nodes.strangers(question),
     dataOfDownStacks(parts, stack, signal),
   ]);
   const answers = { present, users, downStacks, person };
@@ -89,7 +89,7 @@ interface Answers {
   /** The volumes on each node that has answered, by node id. */
   readonly present: ReadonlyMap<string, readonly NodeData[]>;
   /** The containers outside fleet that mount the volumes. */
-  readonly users: UsersByNode;
+  readonly users: StrangersByNode;
   /** By volume, a stack that is down and whose file mounts it. */
   readonly downStacks: ReadonlyMap<string, string>;
   readonly person: RouteParts["person"];

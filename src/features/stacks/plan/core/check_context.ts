@@ -3,7 +3,7 @@
  * one state of the cluster, and ask no node.
  */
 import type { ServicePlan } from "@/src/core/stack/plan/plan.ts";
-import type { UsersByNode } from "@/src/model/data/stranger.ts";
+import type { StrangersByNode } from "@/src/model/data/stranger.ts";
 import type { View } from "@/src/model/view.ts";
 import type { FreedSubnet } from "../../writes/write.model.ts";
 import type { Draft } from "./draft_plan.ts";
@@ -24,7 +24,7 @@ export interface PlanFacts {
   /** By service, the mounted paths that were replaced on disk, so that containers see old files. */
   readonly replacedPaths: ReadonlyMap<string, readonly string[]>;
   /** The containers outside fleet that mount the services' data. */
-  readonly plainUsers: UsersByNode;
+  readonly strangers: StrangersByNode;
 }
 
 export interface CheckContext {

@@ -55,7 +55,7 @@ function clusterConflicts(context: CheckContext, rehearsed: RehearsedPlan): stri
   return [
     ...request.Run ? [] : dataOnTwoNodesRefusals(view, after, triedNames, context.nowMs),
     ...placementRefusals(request, rehearsed),
-    ...secondWriters(after, written, facts.plainUsers, { stack, folder, takenOverOn }),
+    ...secondWriters(after, written, facts.strangers, { stack, folder, takenOverOn }),
     ...duplicateServiceRefusals(after, written, plan, { stack, folder }),
   ];
 }

@@ -103,7 +103,7 @@ async function findImagesAndVolumes(planning: Planning, draft: Draft): Promise<P
     volumeRefusals,
     freedSubnets: planning.freedSubnets,
     replacedPaths: planning.replacedPaths,
-    plainUsers: new Map(),
+    strangers: new Map(),
   };
 }
 
@@ -198,10 +198,10 @@ async function checkWithData(planning: Planning, latest: CheckedDraft): Promise<
   const asked = checked.needs.filter(({ places }) => showsNewData || places.length > 0);
   const nodes = await nodesData(planning.parts.own, planning.signal);
   // "Plain users" are containers outside fleet. They matter for the data that new tasks write to.
-  const [plainUsers, dataByNode] = await Promise.all([
-    nodes.plainUsers(checked.written),
+  const [strangers, dataByNode] = await Promise.all([
+    nodes.strangers(checked.written),
     nodes.refresh(asked),
   ]);
-  const final = await check(planning, draft, { ...facts, plainUsers });
+  const final = await check(planning, draft, { ...facts, strangers });
   return { ...final, nodeData: [...dataByNode.values()].flat() };
 }

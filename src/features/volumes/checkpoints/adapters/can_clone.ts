@@ -7,10 +7,12 @@ import { diskOf, nearestFolder } from "../../disks/adapters/path_facts.ts";
 import { makeWorkFolder, newWorkPath } from "../../disks/adapters/work_folders.ts";
 import { MeasuredCommand } from "@/src/adapters/host/progress.ts";
 
-/** Whether the file system can clone all the data into `place`. It tries that with a small file. */
+/**
+ * Whether the file system can clone all the data into `parent`. It tries that with a small file.
+ */
 export async function canClone(
   data: readonly LocalVolume[],
-  place: string,
+  parent: string,
   signal: AbortSignal,
 ): Promise<boolean> {
   // The data can have other mounts inside it. `areasOf` lists each of them beside the data's own
@@ -19,9 +21,9 @@ export async function canClone(
   for (const { path } of await areasOf({ targets, keptLinks: [] }, signal)) {
     using folder = OpenFolder.at(nearestFolder(path));
     // Btrfs clones no file with the attribute `+C` into a folder without it.
-    if (folder.isNoCow || diskOf(path) !== diskOf(place)) return false;
+    if (folder.isNoCow || diskOf(path) !== diskOf(parent)) return false;
   }
-  const trial = newWorkPath(place);
+  const trial = newWorkPath(parent);
   try {
     makeWorkFolder(trial);
     await Deno.writeFile(`${trial}/a`, new Uint8Array(8_192).fill(1));

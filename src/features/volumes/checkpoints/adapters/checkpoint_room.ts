@@ -6,47 +6,47 @@ import type { Entry } from "./checkpoint_entries.ts";
 import type { LocalVolume } from "../../inventory/adapters/engine_volumes.ts";
 import { diskUsage } from "../../disks/adapters/folders.ts";
 import { diskOf, zoneOf } from "../../disks/adapters/path_facts.ts";
-import { placesOutside } from "../../disks/adapters/work_folders.ts";
+import { workParentsOutside } from "../../disks/adapters/work_folders.ts";
 import { canClone } from "./can_clone.ts";
 import { measureRooms, type Room } from "./measure_room.ts";
 import { roomText } from "../../disks/room_text.model.ts";
 
-export interface CheckpointPlace {
+export interface CheckpointParent {
   /** The folder that takes the checkpoint. */
-  readonly place: string;
+  readonly parent: string;
   /** Whether the file system can clone the data there, so that the copy takes no room. */
   readonly clones: boolean;
 }
 
 interface Placing {
   /** By the name of the volume or folder. */
-  readonly places: ReadonlyMap<string, CheckpointPlace>;
+  readonly parents: ReadonlyMap<string, CheckpointParent>;
   /** Whether the earlier checkpoints must make room first. */
   readonly isTight: boolean;
 }
 
 /**
- * Chooses a place for the checkpoint of each volume or folder, if possible on the data's own disk.
+ * Chooses a folder for the checkpoint of each volume or folder, if possible on the data's own disk.
  * A checkpoint is never inside the data, where the new version could damage it. The checkpoints of
  * one zone go to the same disk, which keeps their hard links.
  * @param earlier the stack's older checkpoints, whose room the new ones may take
  * @throws FleetError invalid without room
  */
-export async function placeCheckpoints(
+export async function chooseParents(
   ownFolder: string,
   volumes: readonly LocalVolume[],
   earlier: readonly Entry[],
   signal: AbortSignal,
 ): Promise<Placing> {
-  const places = new Map<string, CheckpointPlace>();
+  const parents = new Map<string, CheckpointParent>();
   const dataPaths = volumes.map((volume) => volume.folder);
   const takenByDisk = new Map<string, number>();
   let isTight = false;
   for (const group of Map.groupBy(volumes, (volume) => zoneOf(volume.folder)).values()) {
     const { folder } = group[0]!;
     const dataDisk = diskOf(folder);
-    // The places that lie in none of the data, nearest first.
-    const choices = placesOutside(ownFolder, folder, dataPaths).sort((a, b) =>
+    // The folders that lie in none of the data, nearest first.
+    const choices = workParentsOutside(ownFolder, folder, dataPaths).sort((a, b) =>
       distance(folder, a) - distance(folder, b)
     );
     const clones = await canClone(group, choices[0]!, signal);
@@ -58,26 +58,26 @@ export async function placeCheckpoints(
     isTight ||= chosen.isTight;
     takenByDisk.set(chosen.disk, (takenByDisk.get(chosen.disk) ?? 0) + bytes);
     for (const { name } of group) {
-      places.set(name, { place: chosen.place, clones: clones && chosen.disk === dataDisk });
+      parents.set(name, { parent: chosen.parent, clones: clones && chosen.disk === dataDisk });
     }
   }
-  return { places, isTight };
+  return { parents, isTight };
 }
 
-/** 0 for a place in the data's zone, 1 for a place on its disk, and 2 for another disk. */
-function distance(dataFolder: string, place: string): number {
-  if (zoneOf(place) === zoneOf(dataFolder)) return 0;
-  return diskOf(place) === diskOf(dataFolder) ? 1 : 2;
+/** 0 for a folder in the data's zone, 1 for a folder on its disk, and 2 for another disk. */
+function distance(dataFolder: string, parent: string): number {
+  if (zoneOf(parent) === zoneOf(dataFolder)) return 0;
+  return diskOf(parent) === diskOf(dataFolder) ? 1 : 2;
 }
 
 async function noRoom(
   ownFolder: string,
   volumes: readonly LocalVolume[],
-  { place, disk, needed, free }: Room,
+  { parent, disk, needed, free }: Room,
   dataDisk: string,
 ): Promise<FleetError> {
   const titles = volumes.map((volume) => dataTitle(volume.name)).join(", ");
-  const where = disk === dataDisk ? "" : ` lies outside the mount point, in ${place}; it`;
+  const where = disk === dataDisk ? "" : ` lies outside the mount point, in ${parent}; it`;
   // `aside` is the room that old data takes on that disk, which a person could delete.
   const room = roomText({ needed, free, aside: await asideBytesOn(ownFolder, disk) });
   return new FleetError(

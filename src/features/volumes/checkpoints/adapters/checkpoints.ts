@@ -25,7 +25,7 @@ import {
   removeEntry,
 } from "./checkpoint_entries.ts";
 import { findUnrestored, type RestoreRequest, restoreStep } from "./checkpoint_restore.ts";
-import { type CheckpointPlace, placeCheckpoints } from "./checkpoint_room.ts";
+import { type CheckpointParent, chooseParents } from "./checkpoint_room.ts";
 
 /** A volume or folder that is not inside other data of the stack. Only these get a checkpoint. */
 interface OuterData extends LocalVolume {
@@ -52,7 +52,7 @@ export class Checkpoints {
     const ownFolder = await this.#volumes.received.replacer.swaps.ownFolderAfterRecovery(signal);
     await this.#refuseHostWrites(stack, names, signal);
     const earlier = entriesOfStack(ownFolder, stack);
-    await placeCheckpoints(ownFolder, await this.#outerData(names, signal), earlier, signal);
+    await chooseParents(ownFolder, await this.#outerData(names, signal), earlier, signal);
   }
 
   /**
@@ -73,11 +73,11 @@ export class Checkpoints {
       const notBegun = outerData.filter((data) => !entryIn(folderOf(ownFolder, data.name, at)));
       const earlier = entriesOfStack(ownFolder, stack)
         .filter((entry) => !entry.folder.endsWith(`@${at}`));
-      // `places` has the folder for each copy. `isTight` says that the copies fit only after the
+      // `parents` has the folder for each copy. `isTight` says that the copies fit only after the
       // earlier checkpoints are deleted.
-      const { places, isTight } = await placeCheckpoints(ownFolder, notBegun, earlier, signal);
+      const { parents, isTight } = await chooseParents(ownFolder, notBegun, earlier, signal);
       if (isTight) await this.#removeAll(earlier);
-      for (const data of notBegun) createEntry(ownFolder, request, data, places.get(data.name)!);
+      for (const data of notBegun) createEntry(ownFolder, request, data, parents.get(data.name)!);
 
       await this.#drafts.copyLive(draftsOf(ownFolder, outerData, at), signal);
       // The copy can have taken hours, so the host's programs are checked again.
@@ -206,11 +206,11 @@ function createEntry(
   ownFolder: string,
   request: CheckpointRequest,
   data: OuterData,
-  { place, clones }: CheckpointPlace,
+  { parent, clones }: CheckpointParent,
 ): void {
   const folder = folderOf(ownFolder, data.name, request.at);
   // In fleet's own folder, the copy lies inside its entry. Elsewhere it gets a temporary folder.
-  const parentFolder = place === ownFolder ? folder : newWorkPath(place);
+  const parentFolder = parent === ownFolder ? folder : newWorkPath(parent);
   const note: Note = {
     kind: "checkpoint",
     until: request.until,

@@ -15,9 +15,9 @@ interface Demand {
   readonly earlier: readonly Entry[];
 }
 
-/** The room in one folder (`place`). The checkpoints fit there if `needed` is at most `free`. */
+/** The room in one folder (`parent`). The checkpoints fit there if `needed` is at most `free`. */
 export interface Room {
-  readonly place: string;
+  readonly parent: string;
   readonly disk: string;
   /** In bytes, with the stack's other new checkpoints and the margin that fleet leaves free. */
   readonly needed: number;
@@ -28,17 +28,17 @@ export interface Room {
 }
 
 export async function measureRooms(
-  places: readonly string[],
+  parents: readonly string[],
   { dataDisk, bytes, takenByDisk, earlier }: Demand,
   signal: AbortSignal,
 ): Promise<Room[]> {
   // On another disk than the data's, a checkpoint may take only a fraction of the room. That limit
-  // does not apply if the data's disk has no place at all. The nearest place is listed first.
-  const mustLeaveDataDisk = diskOf(places[0]!) !== dataDisk;
+  // does not apply if the data's disk has no folder at all. The nearest folder is listed first.
+  const mustLeaveDataDisk = diskOf(parents[0]!) !== dataDisk;
   const rooms: Room[] = [];
-  for (const place of places) {
-    const disk = diskOf(place);
-    const { free, usable } = roomAt(place);
+  for (const parent of parents) {
+    const disk = diskOf(parent);
+    const { free, usable } = roomAt(parent);
     const allowedFraction = disk === dataDisk || mustLeaveDataDisk ? 1 : FOREIGN_PART;
     const takenByOthers = takenByDisk.get(disk) ?? 0;
     // A copy that may take only half of the room needs twice its size to be free.
@@ -47,7 +47,7 @@ export async function measureRooms(
     const needed = takenByOthers + roomForCopy + free - usable;
     const isTight = needed > free;
     const freed = isTight ? await sizeOnDisk(earlier, disk, signal) : 0;
-    rooms.push({ place, disk, needed, free: free + freed, isTight });
+    rooms.push({ parent, disk, needed, free: free + freed, isTight });
   }
   return rooms;
 }

@@ -1,7 +1,7 @@
 /**
  * Tells what this node really has of a standby copy. Nothing but a transfer may change a copy, and
  * any other change leaves a new ctime. So a copy is untouched while none of its entries is newer
- * than the stamp of its place.
+ * than the stamp of its directory.
  */
 import { bytePath } from "../../disks/adapters/byte_paths.ts";
 import { exists } from "../../disks/adapters/folders.ts";
@@ -10,15 +10,15 @@ import { copyNote, presentCopy, stampOf } from "./kept_copies.ts";
 
 /** `At` is the time of the copy, and absent if it is gone. Only `examines` can find it changed. */
 export async function copyState(
-  place: string,
+  directory: string,
   examines: boolean,
   signal: AbortSignal,
 ): Promise<{ At?: string; IsChanged?: true }> {
-  const tree = presentCopy(place);
+  const tree = presentCopy(directory);
   if (tree === undefined) return {};
   // A copy whose note is lost still has its files, and a real copy writes the note again.
-  const At = copyNote(place).current?.at ?? "";
-  const isChanged = examines && await hasChangedSince(tree, stampOf(place), signal);
+  const At = copyNote(directory).current?.at ?? "";
+  const isChanged = examines && await hasChangedSince(tree, stampOf(directory), signal);
   return isChanged ? { At, IsChanged: true } : { At };
 }
 

@@ -1,7 +1,7 @@
 /**
- * Compares standby copies that have arrived (the tree `next` of a place) with the current ones, to
- * find the data that their source has lost. The facts that the source has sent settle an ordinary
- * copy. The trees are only read once those facts suggest a loss.
+ * Compares standby copies that have arrived (the tree `next` of a directory) with the current ones,
+ * to find the data that their source has lost. The facts that the source has sent settle an
+ * ordinary copy. The trees are only read once those facts suggest a loss.
  */
 import { timeMs } from "@/src/model/meta.ts";
 import { sizesOf } from "../../content/data_facts.adapters.ts";
@@ -29,7 +29,7 @@ import {
 import type { Content } from "../../content/content.model.ts";
 
 interface Arrival {
-  readonly place: string;
+  readonly directory: string;
   readonly facts: CopyFacts;
 }
 
@@ -41,9 +41,9 @@ const NEVER = new AbortController().signal;
 
 /** For each of the copies of one moment, what it has lost since the current copy, if anything. */
 export async function findLosses(copies: readonly Arrival[]): Promise<(NewLoss | undefined)[]> {
-  const parts = copies.map(({ place, facts }) => ({
-    place,
-    old: contentOf(copyNote(place).current ?? {}),
+  const parts = copies.map(({ directory, facts }) => ({
+    directory,
+    old: contentOf(copyNote(directory).current ?? {}),
     now: contentOf(facts),
   }));
   const mayHaveInbox = keepsMostData(parts);
@@ -53,15 +53,17 @@ export async function findLosses(copies: readonly Arrival[]): Promise<(NewLoss |
 }
 
 async function findLoss(
-  { place, old, now }: { place: string; old: Content; now: Content },
+  { directory, old, now }: { directory: string; old: Content; now: Content },
   mayBeInbox: boolean,
 ): Promise<NewLoss | undefined> {
-  const current = currentCopy(place);
-  const next = `${place}/next`;
+  const current = currentCopy(directory);
+  const next = `${directory}/next`;
   if (current === undefined || isEmpty(current)) return undefined;
   if (!isEmpty(next) && !lossBetween(old, now)) return undefined;
   const isDatabase = await holdsDatabase(current, []);
-  if (mayBeInbox && !isDatabase && hasOnlyPassedThrough(copyNote(place).low, now)) return undefined;
+  if (mayBeInbox && !isDatabase && hasOnlyPassedThrough(copyNote(directory).low, now)) {
+    return undefined;
+  }
   // The source's totals include the logs of databases, and these sizes tell them apart.
   const good = { ...old, ...await sizesOf(current, NEVER) };
   const kind = lossBetween(good, { ...now, ...await sizesOf(next, NEVER) });
@@ -71,17 +73,17 @@ async function findLoss(
 }
 
 /** The earlier losses and the `added` one, without those whose data is there in the new copy. */
-export function remainingLosses({ place, facts }: Arrival, added?: NotedLoss): NotedLoss[] {
-  return [...openLosses(place), ...(added ? [added] : [])]
+export function remainingLosses({ directory, facts }: Arrival, added?: NotedLoss): NotedLoss[] {
+  return [...openLosses(directory), ...(added ? [added] : [])]
     .filter(({ good, isDatabase }) => stillLacks(good, contentOf(facts), isDatabase));
 }
 
 /** The mark that goes with the new copy, which is of the time `at`. */
-export async function lowMarkAfter({ place, facts }: Arrival, at: string): Promise<LowMark> {
-  const { low } = copyNote(place);
+export async function lowMarkAfter({ directory, facts }: Arrival, at: string): Promise<LowMark> {
+  const { low } = copyNote(directory);
   const now = contentOf(facts);
   // The first copy has no history. An inbox may just then hold a few small files.
-  const hasOnlyNewTrifles = !low && isTrifle(now) && !await hasOldFile(`${place}/next`, at);
+  const hasOnlyNewTrifles = !low && isTrifle(now) && !await hasOldFile(`${directory}/next`, at);
   return nextLowMark(hasOnlyNewTrifles ? emptyBefore(at) : low, now, at);
 }
 

@@ -1,5 +1,5 @@
 /**
- * Reads and removes this node's standby copies. Each has a directory `place` in the own folder,
+ * Reads and removes this node's standby copies. Each has a directory in the own folder,
  * with the trees `current`, `previous` (which shares unchanged files with `current`) and `next` (a
  * copy that is arriving).
  */
@@ -32,7 +32,7 @@ export interface NotedLoss {
   readonly aside: string;
 }
 
-/** The content of `note.json` in a place. */
+/** The content of `note.json` in a directory. */
 export interface CopyNote {
   readonly current?: CopyFacts | undefined;
   readonly previous?: CopyFacts | undefined;
@@ -41,58 +41,62 @@ export interface CopyNote {
   readonly low?: LowMark;
 }
 
-export const copyNote = (place: string): CopyNote => readNote(`${place}/note.json`) ?? {};
+export const copyNote = (directory: string): CopyNote => readNote(`${directory}/note.json`) ?? {};
 
-/** The noted losses whose good copies nobody has pruned. So the limit of those copies bounds them. */
-export const openLosses = (place: string): NotedLoss[] =>
-  (copyNote(place).losses ?? []).filter(({ aside }) => exists(aside));
+/**
+ * The noted losses whose good copies nobody has pruned. So the limit of those copies bounds them.
+ */
+export const openLosses = (directory: string): NotedLoss[] =>
+  (copyNote(directory).losses ?? []).filter(({ aside }) => exists(aside));
 
 /** The oldest open loss of each copy that has one. The later good copies lack its data too. */
-export function lossesOf(copies: readonly { name: string; place: string }[]): CopyLosses {
-  return copies.flatMap(({ name, place }) => {
-    const [loss] = openLosses(place);
+export function lossesOf(copies: readonly { name: string; directory: string }[]): CopyLosses {
+  return copies.flatMap(({ name, directory }) => {
+    const [loss] = openLosses(directory);
     return loss ? [{ Name: name, Kind: loss.kind, GoodAt: timeOfAside(loss.aside) }] : [];
   });
 }
 
 /**
- * The folder that holds the tree `next` of a move. It is the place itself, unless the file
+ * The folder that holds the tree `next` of a move. It is the directory itself, unless the file
  * `landing` there names a hidden work folder on the disk for which the data is meant.
  */
-export const landingOf = (place: string): string => readNote(`${place}/landing`) ?? place;
+export const landingOf = (directory: string): string =>
+  readNote(`${directory}/landing`) ?? directory;
 
 /**
  * The tree of the current copy, or undefined if there is no copy. The tree is named `old` if an
  * older agent was killed while it replaced the copy.
  */
-export const currentCopy = (place: string): string | undefined =>
-  firstFolder(`${place}/current`, `${place}/old`);
+export const currentCopy = (directory: string): string | undefined =>
+  firstFolder(`${directory}/current`, `${directory}/old`);
 
 /** Like {@link currentCopy}, but undefined too if somebody has deleted all files of the copy. */
-export function presentCopy(place: string): string | undefined {
-  const copy = currentCopy(place);
-  const isEmptied = copy !== undefined && !!copyNote(place).current?.files && isEmpty(copy);
+export function presentCopy(directory: string): string | undefined {
+  const copy = currentCopy(directory);
+  const isEmptied = copy !== undefined && !!copyNote(directory).current?.files && isEmpty(copy);
   return isEmptied ? undefined : copy;
 }
 
 /** The file whose mtime is the end of fleet's last work on the current copy. */
-export const stampOf = (place: string): string => `${place}/kept`;
+export const stampOf = (directory: string): string => `${directory}/kept`;
 
-/** Sets the current copy aside, and deletes the other trees of its place. */
-export async function setCopyAside(own: string, name: string, place: string): Promise<void> {
-  const copy = presentCopy(place);
-  const { at = new Date().toISOString(), labels = {} } = copyNote(place).current ?? {};
+/** Sets the current copy aside, and deletes the other trees of its directory. */
+export async function setCopyAside(own: string, name: string, directory: string): Promise<void> {
+  const copy = presentCopy(directory);
+  const { at = new Date().toISOString(), labels = {} } = copyNote(directory).current ?? {};
   // The other trees share files with the copy, and must never become a volume's data.
-  await removeTree(`${place}/next`);
+  await removeTree(`${directory}/next`);
   if (copy !== undefined) await Deno.rename(copy, newAside(own, name, at, { labels }));
-  await removeCopy(place);
+  await removeCopy(directory);
 }
 
 /**
- * Deletes a place with all its trees. The rename ensures that a half-deleted copy is never used.
+ * Deletes a directory with all its trees. The rename ensures that a half-deleted copy is never
+ * used.
  */
-export async function removeCopy(place: string): Promise<void> {
-  const doomed = `${place}@deleted`;
+export async function removeCopy(directory: string): Promise<void> {
+  const doomed = `${directory}@deleted`;
   const clear = async () => {
     for (const tree of new Set([landingOf(doomed), doomed])) {
       if (exists(tree)) await removeTree(tree);
@@ -100,6 +104,6 @@ export async function removeCopy(place: string): Promise<void> {
   };
   // An interrupted removal can have left data under that name.
   await clear();
-  if (exists(place)) await Deno.rename(place, doomed);
+  if (exists(directory)) await Deno.rename(directory, doomed);
   await clear();
 }

@@ -26,10 +26,10 @@ import {
 const OLDEST_KEPT = 2;
 const NEWEST_KEPT = 3;
 
-/** A complete copy in the tree `next` of its place. */
+/** A complete copy in the tree `next` of its directory. */
 export interface ArrivedCopy {
   readonly name: string;
-  readonly place: string;
+  readonly directory: string;
   readonly facts: CopyFacts;
 }
 
@@ -37,6 +37,7 @@ export interface ArrivedCopy {
  * A journal entry for one volume or folder. The old copy becomes `previous`, or goes to `aside`.
  */
 interface JournalEntry {
+  /** The copy's directory. The field is stored, so it keeps its name. */
   readonly place: string;
   readonly note: CopyNote;
   readonly aside?: string;
@@ -50,7 +51,7 @@ interface JournalEntry {
 export async function keepCopies(own: string, copies: readonly ArrivedCopy[]): Promise<CopyLosses> {
   const losses = await findLosses(copies);
   const setsAside = losses.some((loss) => loss !== undefined);
-  for (const { place } of copies) await removeStaleTrees(place);
+  for (const { directory } of copies) await removeStaleTrees(directory);
   await flush(own);
   const journal: JournalEntry[] = [];
   for (const [index, copy] of copies.entries()) {
@@ -59,11 +60,11 @@ export async function keepCopies(own: string, copies: readonly ArrivedCopy[]): P
   // Once this journal is written, `finishKeeping` does all its renames, even after a crash.
   writeNote(`${own}/keeping/${crypto.randomUUID()}`, journal);
   finishKeeping(own);
-  for (const { place } of copies) await discardTree(`${place}/trash`);
+  for (const { directory } of copies) await discardTree(`${directory}/trash`);
   // This only frees room, so its failure does not fail the copy.
   if (setsAside) await removeSurplusAside(own, copies).catch(() => {});
   // The stamp comes last, because deleting a hard link changes the ctime of the file that stays.
-  for (const { place } of copies) await Deno.writeTextFile(stampOf(place), "");
+  for (const { directory } of copies) await Deno.writeTextFile(stampOf(directory), "");
   return lossesOf(copies);
 }
 
@@ -71,10 +72,10 @@ export async function keepCopies(own: string, copies: readonly ArrivedCopy[]): P
  * Deletes the trees that earlier transfers have left. `trash` is a former `previous`, and `before`
  * a former `next` that a transfer has built anew. `old` stays while it is the only copy.
  */
-async function removeStaleTrees(place: string): Promise<void> {
-  await removeTree(`${place}/trash`);
-  await removeTree(`${place}/before`);
-  if (exists(`${place}/current`)) await removeTree(`${place}/old`);
+async function removeStaleTrees(directory: string): Promise<void> {
+  await removeTree(`${directory}/trash`);
+  await removeTree(`${directory}/before`);
+  if (exists(`${directory}/current`)) await removeTree(`${directory}/old`);
 }
 
 async function journalEntryOf(
@@ -82,18 +83,18 @@ async function journalEntryOf(
   copy: ArrivedCopy,
   { setsAside, loss }: { readonly setsAside: boolean; readonly loss: NewLoss | undefined },
 ): Promise<JournalEntry> {
-  const { name, place, facts } = copy;
+  const { name, directory, facts } = copy;
   const now = new Date().toISOString();
-  const old = copyNote(place).current ?? { at: now };
+  const old = copyNote(directory).current ?? { at: now };
   const common = { current: facts, low: await lowMarkAfter(copy, facts.at ?? now) };
-  if (!setsAside || !presentCopy(place)) {
+  if (!setsAside || !presentCopy(directory)) {
     // Without a whole old copy, no tree is the state of the time `old.at`.
-    const previous = presentCopy(place) ? old : undefined;
-    return { place, note: { ...common, previous, losses: remainingLosses(copy) } };
+    const previous = presentCopy(directory) ? old : undefined;
+    return { place: directory, note: { ...common, previous, losses: remainingLosses(copy) } };
   }
   const aside = newAside(own, name, old.at ?? now, { kind: "copy", labels: old.labels ?? {} });
   const losses = remainingLosses(copy, loss && { ...loss, aside });
-  return { place, note: { ...common, losses }, aside };
+  return { place: directory, note: { ...common, losses }, aside };
 }
 
 async function removeSurplusAside(own: string, copies: readonly ArrivedCopy[]): Promise<void> {
@@ -117,14 +118,16 @@ export function finishKeeping(own: string): void {
 }
 
 /** Makes `next` the current copy. It is safe to repeat this after a crash at any point. */
-function rotateTrees({ place, note, aside }: JournalEntry): void {
-  const old = currentCopy(place);
-  if (exists(`${place}/next`)) {
+function rotateTrees({ place: directory, note, aside }: JournalEntry): void {
+  const old = currentCopy(directory);
+  if (exists(`${directory}/next`)) {
     if (old) {
-      if (exists(`${place}/previous`)) Deno.renameSync(`${place}/previous`, `${place}/trash`);
-      Deno.renameSync(old, aside ?? `${place}/previous`);
+      if (exists(`${directory}/previous`)) {
+        Deno.renameSync(`${directory}/previous`, `${directory}/trash`);
+      }
+      Deno.renameSync(old, aside ?? `${directory}/previous`);
     }
-    Deno.renameSync(`${place}/next`, `${place}/current`);
+    Deno.renameSync(`${directory}/next`, `${directory}/current`);
   }
-  writeNote(`${place}/note.json`, note);
+  writeNote(`${directory}/note.json`, note);
 }

@@ -30,7 +30,7 @@ class Standby {
   }
 
   name = (part: string): string => `${this.root}/live/${part}`;
-  place = (part: string): string => `${this.own}/copies/${keyOf(this.own, this.name(part))}`;
+  directory = (part: string): string => `${this.own}/copies/${keyOf(this.own, this.name(part))}`;
   sh = (line: string): Promise<string> => must(["sh", "-ec", `cd ${this.root}/source; ${line}`]);
 
   /** Runs `change` on the source, copies a minute later, and returns the losses as `PART KIND`. */
@@ -39,15 +39,15 @@ class Standby {
     const at = new Date(this.nowMs += MINUTE_MS).toISOString();
     const copies = [];
     for (const part of ["main", "other"]) {
-      const place = this.place(part);
+      const directory = this.directory(part);
       await this.sh(
-        `mkdir -p ${place}; rsync -acH --link-dest=../current ${part}/ ${place}/next 2>&1`,
+        `mkdir -p ${directory}; rsync -acH --link-dest=../current ${part}/ ${directory}/next 2>&1`,
       );
       const { logBytes: _, logFiles: __, ...content } = await contentOf(
         `${this.root}/source/${part}`,
         signal,
       );
-      copies.push({ name: this.name(part), place, facts: { ...content, at, from: "a" } });
+      copies.push({ name: this.name(part), directory, facts: { ...content, at, from: "a" } });
     }
     const losses = await keepCopies(this.own, copies);
     return losses.map(({ Name, Kind }) => `${Name.split("/").at(-1)} ${Kind}`);
@@ -97,7 +97,7 @@ test("emptied data is reported until it is back, and its copy shares the rest", 
   const inodeIn = (tree: string) => Deno.statSync(`${tree}/large`).ino;
   assert.equal(
     inodeIn(standby.aside("other")[0]!.path),
-    inodeIn(`${standby.place("other")}/current`),
+    inodeIn(`${standby.directory("other")}/current`),
   );
   assert.deepEqual(await standby.copy("cp ../photo main"), []);
 });
@@ -187,9 +187,9 @@ test("after a failover, writes do not reach the set-aside copy", async (standby)
 test("a move separates the set-aside copy too", async (standby) => {
   await standby.copy("seq 9000 >main/photo");
   await standby.copy("rm main/photo");
-  const incoming = standby.place("other").replace("/copies/", "/incoming/");
+  const incoming = standby.directory("other").replace("/copies/", "/incoming/");
   await standby.sh(
-    `mkdir -p ${incoming}; cp -al ${standby.place("other")}/current ${incoming}/next`,
+    `mkdir -p ${incoming}; cp -al ${standby.directory("other")}/current ${incoming}/next`,
   );
   await standby.node.received.adopt(standby.name("other"), "incoming", {}, signal);
   await standby.sh(
@@ -201,7 +201,7 @@ test("a move separates the set-aside copy too", async (standby) => {
 
 /** Lets the current and the set-aside copy share more bytes than a failover copies. */
 async function shareFilm(standby: Standby): Promise<void> {
-  const film = `${standby.place("main")}/current/film`;
+  const film = `${standby.directory("main")}/current/film`;
   await standby.sh(`fallocate -l 257M ${film}; ln ${film} ${standby.aside("main")[0]!.path}`);
 }
 
@@ -230,7 +230,7 @@ test("the last good copy of a database stays whole, however large it is", async 
 });
 
 test("a node vouches only for a copy that is there and untouched", async (standby) => {
-  const current = `${standby.place("main")}/current`;
+  const current = `${standby.directory("main")}/current`;
   for (let i = 0; i < 3; i++) {
     await standby.copy("mkdir -p main/a; echo old >main/a/f; touch -d @1 main/a/f");
   }
@@ -239,6 +239,6 @@ test("a node vouches only for a copy that is there and untouched", async (standb
   assert.deepEqual([await standby.state(false), await standby.state(true)], ["intact", "changed"]);
   await standby.sh(`rm -r ${current}/a`);
   assert.equal(await standby.state(false), "gone");
-  await standby.sh(`rm -r ${standby.place("main")}`);
+  await standby.sh(`rm -r ${standby.directory("main")}`);
   assert.equal(await standby.state(false), "gone");
 });

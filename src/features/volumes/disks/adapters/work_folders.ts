@@ -21,23 +21,27 @@ const PROJECT_FILES = [
   ".git",
 ];
 
-/** The place for a work folder in the zone of `path`. It is inside the data only if it must be. */
-export function placeFor(ownFolder: string, path: string, dataPaths: readonly string[]): string {
-  const outside = placesOutside(ownFolder, path, dataPaths);
-  return outside.find((place) => zoneOf(place) === zoneOf(path)) ?? nearestFolder(path);
+/** The parent of a work folder in the zone of `path`. It is inside the data only if it must be. */
+export function workParentFor(
+  ownFolder: string,
+  path: string,
+  dataPaths: readonly string[],
+): string {
+  const outside = workParentsOutside(ownFolder, path, dataPaths);
+  return outside.find((parent) => zoneOf(parent) === zoneOf(path)) ?? nearestFolder(path);
 }
 
 /**
  * The folders that could take a copy of `path`: fleet's own folder, and a folder around `path`.
  * A folder within one of `dataPaths` is left out.
  */
-export function placesOutside(
+export function workParentsOutside(
   ownFolder: string,
   path: string,
   dataPaths: readonly string[],
 ): string[] {
   const candidates = [ownFolder, outsideProjects(nearestFolder(dirname(path)))];
-  return candidates.filter((place) => !dataPaths.some((dataPath) => isWithin(place, dataPath)));
+  return candidates.filter((parent) => !dataPaths.some((dataPath) => isWithin(parent, dataPath)));
 }
 
 /**
@@ -47,30 +51,30 @@ export function placesOutside(
  */
 function outsideProjects(start: string): string {
   const zone = zoneOf(start);
-  let place = start;
+  let parent = start;
   let folder = start;
   while (folder !== "/" && zoneOf(dirname(folder)) === zone) {
-    if (isProject(folder)) place = dirname(folder);
+    if (isProject(folder)) parent = dirname(folder);
     folder = dirname(folder);
   }
-  return place;
+  return parent;
 }
 
 const isProject = (folder: string): boolean =>
   PROJECT_FILES.some((name) => exists(join(folder, name)));
 
-export const newWorkPath = (place: string): string =>
-  join(place, `.fleet-work-${crypto.randomUUID().slice(0, 8)}`);
+export const newWorkPath = (parent: string): string =>
+  join(parent, `.fleet-work-${crypto.randomUUID().slice(0, 8)}`);
 
 /**
  * Creates a work folder. Only root can enter it, and its files inherit no access list and no group.
  * The folder around it keeps its modification time.
  */
 export function makeWorkFolder(path: string): void {
-  using place = OpenFolder.at(dirname(path));
-  const { mtime } = place;
-  using folder = place.ensure(basename(path));
-  place.mtime = mtime;
+  using parent = OpenFolder.at(dirname(path));
+  const { mtime } = parent;
+  using folder = parent.ensure(basename(path));
+  parent.mtime = mtime;
   folder.setAttributes(undefined);
   folder.setOwner({ uid: Deno.uid()!, gid: Deno.gid()!, mode: 0o700 });
 }

@@ -14,7 +14,7 @@ import { nameInFile } from "@/src/model/data/writer.ts";
 import type { CopyStop } from "@/src/model/data/stopped_copies.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import { databaseFolderKey } from "../core/task_writers.ts";
-import { type Inspected, plainUses } from "../../inventory/adapters/strangers.ts";
+import { type Inspected, strangerUses } from "../../inventory/adapters/strangers.ts";
 import { type WrittenMount, writtenMounts } from "./second_writers.ts";
 import { stopCopy } from "./stop_copy.ts";
 
@@ -22,7 +22,7 @@ import { stopCopy } from "./stop_copy.ts";
 const COMPOSES_OWN_LABEL = "com.docker.compose.oneoff";
 
 /** A container's use of one volume or folder. */
-type DataUse = Awaited<ReturnType<typeof plainUses>>[number];
+type DataUse = Awaited<ReturnType<typeof strangerUses>>[number];
 
 /** `user` describes the copy's mount of the data. `inspected` is the engine's view of the copy. */
 interface Copy extends Pick<DataUse, "user" | "inspected"> {
@@ -98,7 +98,7 @@ async function stopCopiesOfTask(search: Search, task: Task): Promise<CopyStop[]>
   // `uses` says which of these volumes and folders each namesake has mounted.
   const [taskContainer, uses] = await Promise.all([
     engineFind<Inspected>(engine, `/containers/${listed.Id}/json`, signal),
-    plainUses(engine, namesakes, mounts.map(({ name }) => name), signal),
+    strangerUses(engine, namesakes, mounts.map(({ name }) => name), signal),
   ]);
   if (!taskContainer?.State.Running) return [];
 

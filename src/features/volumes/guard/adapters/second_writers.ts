@@ -7,7 +7,7 @@ import { nameInFile, type Writer, writerAt } from "@/src/model/data/writer.ts";
 import { isListedAsShared } from "@/src/model/data/shared_data.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import { dataMounts, writtenSources } from "@/src/model/data/task_data.ts";
-import { plainUsers } from "../../inventory/adapters/strangers.ts";
+import { findStrangers } from "../../inventory/adapters/strangers.ts";
 
 /** A volume or folder to which a task writes. */
 export interface WrittenMount {
@@ -32,7 +32,7 @@ export async function secondWriters(
   if (written.length === 0) return [];
   const names = [...new Set(written.map(({ name }) => name))];
   const dataByContainer = new Map<string, string>();
-  const outsiders = await plainUsers(engine, { names, all: false }, signal);
+  const outsiders = await findStrangers(engine, { names, all: false }, signal);
   for (const outsider of outsiders.filter(({ writes }) => writes)) {
     const canDamage = ({ name, own: taskWriter, isDatabase }: WrittenMount): boolean => {
       if (name !== outsider.data) return false;

@@ -9,7 +9,7 @@ import type { Mount } from "@/src/model/containers/container_spec.ts";
 import { composeServiceOf, PROJECT_LABEL } from "@/src/model/stacks/compose_labels.ts";
 import { isLasting } from "@/src/model/data/writer.ts";
 import { isDataName, isFolder, overlaps } from "@/src/model/data/task_data.ts";
-import type { PlainUser } from "@/src/model/data/stranger.ts";
+import type { Stranger } from "@/src/model/data/stranger.ts";
 import { isAnonymous } from "@/src/model/data/volume.ts";
 import { EngineVolumes, type LocalVolume } from "./engine_volumes.ts";
 import { readMounts, resolvePath } from "../../disks/adapters/mounts.ts";
@@ -22,7 +22,7 @@ interface Program {
   readonly Cmd?: readonly string[] | null;
 }
 
-/** The fields that fleet reads from the engine's inspection of a plain container. */
+/** The fields that fleet reads from the engine's inspection of a stranger. */
 export interface Inspected {
   readonly Id: string;
   readonly Created: string;
@@ -49,26 +49,26 @@ interface ContainerMount {
   readonly mount: ListedMount;
 }
 
-/** A plain container's use of one volume or folder, through one of its mounts. */
+/** A stranger's use of one volume or folder, through one of its mounts. */
 interface Use {
-  readonly user: PlainUser;
+  readonly user: Stranger;
   readonly inspected: Inspected;
   /** Whether the mount is writable. `user.writes` also requires that the container runs. */
   readonly mayWrite: boolean;
 }
 
-/** The running plain containers that mount these volumes and folders. `all` adds stopped ones. */
-export async function plainUsers(
+/** The running strangers that mount these volumes and folders. `all` adds stopped ones. */
+export async function findStrangers(
   engine: EngineApi,
   { names, all }: { readonly names: readonly string[]; readonly all: boolean },
   signal: AbortSignal,
-): Promise<PlainUser[]> {
+): Promise<Stranger[]> {
   const containers = await plainContainers(engine, { all }, signal);
-  return (await plainUses(engine, containers, names, signal)).map(({ user }) => user);
+  return (await strangerUses(engine, containers, names, signal)).map(({ user }) => user);
 }
 
-/** Like {@link plainUsers}, among the given containers. */
-export async function plainUses(
+/** Like {@link findStrangers}, among the given containers. */
+export async function strangerUses(
   engine: EngineApi,
   containers: readonly ListedContainer[],
   names: readonly string[],
@@ -140,7 +140,7 @@ async function describeMount(
   { container, mount }: ContainerMount,
   volumes: readonly LocalVolume[],
   signal: AbortSignal,
-): Promise<{ user: Omit<PlainUser, "data">; inspected: Inspected } | undefined> {
+): Promise<{ user: Omit<Stranger, "data">; inspected: Inspected } | undefined> {
   const { Id, Names, Labels } = container;
   const inspected = await engineFind<Inspected>(engine, `/containers/${Id}/json`, signal);
   if (!inspected) return undefined;

@@ -17,7 +17,7 @@ import { knowsCall } from "@/src/model/calls/node_call.ts";
 import { managerBelow } from "@/src/model/levels.ts";
 import type { Node } from "@/src/model/nodes/node.ts";
 import { isUnlisted, nameBatches } from "@/src/model/data/task_data.ts";
-import type { PlainUser } from "@/src/model/data/stranger.ts";
+import type { Stranger } from "@/src/model/data/stranger.ts";
 import type { NodeData } from "@/src/model/data/volume.ts";
 import { asideIn, goneNames, withCompanions } from "../../set_aside/entry_lists.core.ts";
 import { DATA_CALLS } from "../../jobs/data_calls.model.ts";
@@ -40,10 +40,10 @@ export const nodesData = (backend: Backend, signal: AbortSignal): NodesData => (
     if (answers.size > 0) await recordSetAsideData(backend, question, signal);
     return answers;
   },
-  plainUsers: (question) =>
+  strangers: (question) =>
     askNodes(backend, question, signal, {
       canAnswer: (node) => knowsCall(node, DATA_CALLS["data-users"]),
-      ask: (request) => listPlainUsers(backend, request),
+      ask: (request) => listStrangers(backend, request),
     }),
   setAside: (question) =>
     askNodes(backend, question, signal, {
@@ -185,12 +185,12 @@ function listSetAside(backend: Backend, { nodeId, names, signal }: NodeRequest) 
 }
 
 /** The node's containers outside fleet that mount the data. */
-async function listPlainUsers(
+async function listStrangers(
   backend: Backend,
   { nodeId, names, signal }: NodeRequest,
-): Promise<PlainUser[]> {
+): Promise<Stranger[]> {
   const call = DATA_CALLS["data-users"];
-  const users: PlainUser[] = [];
+  const users: Stranger[] = [];
   for (const batch of nameBatches(names)) {
     users.push(...await callNode(nodeLink(backend), nodeId, call, { names: batch }, { signal }));
   }

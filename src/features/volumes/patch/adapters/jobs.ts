@@ -23,9 +23,9 @@ export interface ReceivedPart {
   /** How messages name it. */
   readonly title: string;
   /** The folder in which the tree `next` arrives. */
-  readonly place: string;
-  /** The place of this node's standby copy of the same data, if it has one. */
-  readonly copyPlace?: string | undefined;
+  readonly directory: string;
+  /** The directory of this node's standby copy of the same data, if it has one. */
+  readonly copyDirectory?: string | undefined;
 }
 
 /** The agent's first message to the helper of a target. */

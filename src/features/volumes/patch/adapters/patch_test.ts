@@ -79,7 +79,7 @@ for (
             afterThaw: () => changer.change(4),
           });
           assert.deepEqual(await describeTree(pair.trees(names)), moment, `copy ${copy}`);
-          if (names.every((name) => exists(`${pair.placeOf(name)}/previous`))) {
+          if (names.every((name) => exists(`${pair.directoryOf(name)}/previous`))) {
             assert.deepEqual(await describeTree(pair.trees(names, "previous")), moments.at(-1));
           }
           moments.push(moment);
@@ -157,12 +157,12 @@ withMounts.test("a single file is copied, also after an editor has replaced it",
 withMounts.test("a part can turn from a folder into a file, and back", () =>
   withPair(async ({ root, sh, pair }) => {
     const names = [`${root}/data/conf`];
-    const place = pair.placeOf(names[0]!, "incoming");
+    const directory = pair.directoryOf(names[0]!, "incoming");
     const folder = "mkdir conf; echo 1 >conf/a; echo 2 >conf/b";
     for (const [make, files] of [[folder, 2], ["echo 3 >conf", 1], [folder, 2]] as const) {
       await sh(`cd data; rm -rf conf; ${make}`);
       assert.equal((await pair.patch(names, "use")).parts[0]!.facts.files, files);
-      const arrived = contentOf(`${landingOf(place)}/next`, names[0]!);
+      const arrived = contentOf(`${landingOf(directory)}/next`, names[0]!);
       assert.deepEqual(await describeTree([arrived]), await describeTree(names));
     }
   }));
@@ -294,7 +294,7 @@ withMounts.test("a freeze that finds too much ends early, and another one follow
 withMounts.test("a first copy is refused unless its busy file fits twice, and leaves nothing", () =>
   withPair(async ({ root, sh, pair, names }) => {
     await sh(fill("data/a/db", 24));
-    const left = () => namesIn(pair.placeOf(names[0]!)).filter((name) => name !== "lag");
+    const left = () => namesIn(pair.directoryOf(names[0]!)).filter((name) => name !== "lag");
     const isRefused = /data\/a needs .* MB, and its disk has .* free on this node: make room/;
     await assert.rejects(
       pair.copy(names, { beforeFreeze: () => sh(poke("data/a/db", 1)) }),
@@ -343,7 +343,7 @@ withMounts.test("only a move's first pass reads a distrusted copy", () =>
   withPair(async ({ sh, pair, names }) => {
     await sh(fill("data/a/film", 8));
     await pair.copy(names);
-    pair.target.received.fetcher.distrustCopy(pair.placeOf(names[0]!));
+    pair.target.received.fetcher.distrustCopy(pair.directoryOf(names[0]!));
     for (const [quiet, readsAll] of [["use", true], ["unused", false]] as const) {
       const before = readBytes();
       await pair.patch(names, quiet);
@@ -361,7 +361,7 @@ withMounts.test("a move builds on the standby copy, mends it, and leaves it as i
       await sh(poke("data/a/db", block));
       assert((await pair.patch(names, quiet)).bytes < 100_000);
     }
-    const arrived = names.map((name) => `${landingOf(pair.placeOf(name, "incoming"))}/next`);
+    const arrived = names.map((name) => `${landingOf(pair.directoryOf(name, "incoming"))}/next`);
     assert.deepEqual(await describeTree(arrived), await describeTree(names));
     assert.deepEqual(await describeTree(pair.trees(names)), copy);
   }));

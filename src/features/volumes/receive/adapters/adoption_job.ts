@@ -12,18 +12,18 @@ import { treeSource } from "../../replace/adapters/tree_source.ts";
 import type { ReplaceRequest } from "../../replace/model/replacement.ts";
 
 /**
- * @param places by the name of each volume or folder, its directory in `store`
+ * @param directories by the name of each volume or folder, its directory in `store`
  * @param endCopy removes this node's standby copy of a volume or folder that a move replaces
  */
 export function adoptionJob(
   store: Store,
   { at, parts }: Pick<ReplaceRequest, "at" | "parts">,
-  places: ReadonlyMap<string, string>,
-  endCopy: (name: string, place: string) => Promise<void>,
+  directories: ReadonlyMap<string, string>,
+  endCopy: (name: string, directory: string) => Promise<void>,
 ): Replacement {
   // An earlier call may have adopted the data without the leader getting the answer.
-  const pending = [...places].filter(([, place]) => awaitsAdoption(store, place));
-  const pendingPlaces = pending.map(([, place]) => place);
+  const pending = [...directories].filter(([, directory]) => awaitsAdoption(store, directory));
+  const pendingDirectories = pending.map(([, directory]) => directory);
   const origins = originsOf(store, pending);
   // The received trees are renamed into place (`isMovable`). Afterwards, the `receipts` mark the
   // data as adopted, and the hidden folders on other disks that held it (`spent`) are deleted.
@@ -32,29 +32,36 @@ export function adoptionJob(
     names: pending.map(([name]) => name),
     source: () => treeSource({ origins, isMovable: true, lacks: nothingReceived }),
     labelsOf: (name) => ({
-      ...copyNote(places.get(name)!).current?.labels,
+      ...copyNote(directories.get(name)!).current?.labels,
       ...parts.find((part) => part.name === name)!.labels,
     }),
-    receipts: pendingPlaces.map((place) => ({ path: marker(place, "adopted"), value: at })),
-    spent: pendingPlaces.filter((place) => landingOf(place) !== place).map(landingOf),
+    receipts: pendingDirectories.map((directory) => ({
+      path: marker(directory, "adopted"),
+      value: at,
+    })),
+    spent: pendingDirectories.filter((directory) => landingOf(directory) !== directory).map(
+      landingOf,
+    ),
     beforeSwap: async (trees, signal) => {
-      await separateFromAside(pendingPlaces, trees, signal);
+      await separateFromAside(pendingDirectories, trees, signal);
       if (store !== "incoming") return;
-      for (const [name, place] of pending) await endCopy(name, place);
+      for (const [name, directory] of pending) await endCopy(name, directory);
     },
   };
 }
 
 /** Tasks must not write to a file of a set-aside copy. Moved data has links to the copies too. */
 async function separateFromAside(
-  places: readonly string[],
+  directories: readonly string[],
   trees: readonly string[],
   signal: AbortSignal,
 ): Promise<void> {
-  const [first] = places;
+  const [first] = directories;
   if (first === undefined) return;
   const own = ownOf(first);
-  const losses = places.flatMap((place) => openLosses(`${own}/copies/${basename(place)}`));
+  const losses = directories.flatMap((directory) =>
+    openLosses(`${own}/copies/${basename(directory)}`)
+  );
   await separateAside(own, { trees, scratch: `${first}/separating`, losses }, signal);
 }
 
@@ -62,26 +69,29 @@ async function separateFromAside(
  * Whether the data must still be put in place. An adoption leaves a receipt file with its time. An
  * empty receipt, as older agents wrote it, counts only if the received data is gone too.
  */
-function awaitsAdoption(store: Store, place: string): boolean {
-  const receipt = marker(place, "adopted");
+function awaitsAdoption(store: Store, directory: string): boolean {
+  const receipt = marker(directory, "adopted");
   if (!exists(receipt)) return true;
-  return !!receivedTree(store, place) && readNote(receipt) === undefined;
+  return !!receivedTree(store, directory) && readNote(receipt) === undefined;
 }
 
 /** Where the received data of each name is. Names without received data are left out. */
-function originsOf(store: Store, places: readonly [string, string][]): Map<string, Origin> {
+function originsOf(store: Store, directories: readonly [string, string][]): Map<string, Origin> {
   const origins = new Map<string, Origin>();
-  for (const [name, place] of places) {
-    const tree = receivedTree(store, place);
+  for (const [name, directory] of directories) {
+    const tree = receivedTree(store, directory);
     if (!tree) continue;
-    origins.set(name, { from: contentOf(tree, name), parents: copyNote(place).current?.parents });
+    origins.set(name, {
+      from: contentOf(tree, name),
+      parents: copyNote(directory).current?.parents,
+    });
   }
   return origins;
 }
 
 /**
- * The tree with the received data in a store's directory `place`, if there is one. A move's data is
- * in `next`, inside its "landing": the place itself, or a hidden folder on the data's own disk.
+ * The tree with the received data in a store's `directory`, if there is one. A move's data is
+ * in `next`, inside its "landing": the directory itself, or a hidden folder on the data's own disk.
  */
-const receivedTree = (store: Store, place: string): string | undefined =>
-  store === "copies" ? currentCopy(place) : firstFolder(`${landingOf(place)}/next`);
+const receivedTree = (store: Store, directory: string): string | undefined =>
+  store === "copies" ? currentCopy(directory) : firstFolder(`${landingOf(directory)}/next`);

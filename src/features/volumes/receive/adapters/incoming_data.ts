@@ -57,9 +57,9 @@ export class DataFetcher {
     return this.#stores.withLock(name, "incoming", caller, async (signal) => {
       const { from, pieces = {} } = source.origins.get(name) ?? {};
       if (from === undefined || Object.keys(pieces).length > 1) throw source.lacks(name);
-      const place = await this.#stores.place("incoming", name, signal);
-      // This deletes all that an earlier attempt has left in the place.
-      await removeCopy(place);
+      const directory = await this.#stores.directory("incoming", name, signal);
+      // This deletes all that an earlier attempt has left in the directory.
+      await removeCopy(directory);
       try {
         const request = { store: "incoming", first: true } as const;
         const part = { name, continues: false };
@@ -67,7 +67,7 @@ export class DataFetcher {
         return await writeFromSource(landing, source, from, signal);
       } catch (error) {
         // The disk may be full, and the next attempt starts from the beginning anyway.
-        await removeCopy(place).catch(() => {});
+        await removeCopy(directory).catch(() => {});
         throw error;
       }
     });
@@ -134,14 +134,24 @@ export class DataFetcher {
     const run = async (signal: AbortSignal) => {
       const peer = new Channel(await connectWithTicket(address, ticket));
       try {
-        const places: NamedPlace[] = [];
+        const directories: NamedPart[] = [];
         for (const part of parts) {
           const landing = await prepareLanding(this.#landingContext, part, request, signal);
-          places.push(placeOf(landing, store));
+          directories.push(partOf(landing, store));
         }
         const isMove = store === "incoming";
-        const received = await fetchPatch({ start, peer, parts: places, isMove, onBytes, signal });
-        return { ...received, lost: await this.#finishPatch(request, places, received, signal) };
+        const received = await fetchPatch({
+          start,
+          peer,
+          parts: directories,
+          isMove,
+          onBytes,
+          signal,
+        });
+        return {
+          ...received,
+          lost: await this.#finishPatch(request, directories, received, signal),
+        };
       } finally {
         peer.close();
       }
@@ -151,23 +161,25 @@ export class DataFetcher {
 
   async #finishPatch(
     { store, last }: FetchAll,
-    places: readonly NamedPlace[],
+    directories: readonly NamedPart[],
     { parts, token, afterMs }: Received,
     signal: AbortSignal,
   ): Promise<CopyLosses> {
     if (!last) return [];
     const own = await this.#stores.ownFolder(signal);
     if (store === "incoming") {
-      for (const [i, { name }] of places.entries()) noteArrival(own, name, parts[i]!.facts);
+      for (const [i, { name }] of directories.entries()) noteArrival(own, name, parts[i]!.facts);
       return [];
     }
     const ofAll = { ...last, at: timeText(timeMs(last.at) + afterMs), token };
-    const copies = places.map((place, i) => ({
-      ...place,
+    const copies = directories.map((directory, i) => ({
+      ...directory,
       facts: { ...parts[i]!.facts, ...ofAll },
     }));
     const lost = await this.#makeCurrent(own, copies);
-    for (const { place } of places) await Deno.remove(distrustMarker(place)).catch(() => {});
+    for (const { directory } of directories) {
+      await Deno.remove(distrustMarker(directory)).catch(() => {});
+    }
     return lost;
   }
 
@@ -179,7 +191,7 @@ export class DataFetcher {
   ): Promise<CopyLosses> {
     const own = await this.#stores.ownFolder(signal);
     if (!last) {
-      for (const { place, listing } of arrived) this.#setBase(`${place}/next`, listing);
+      for (const { directory, listing } of arrived) this.#setBase(`${directory}/next`, listing);
     }
     if (store === "copies") {
       if (!last) return [];
@@ -187,20 +199,20 @@ export class DataFetcher {
       const copies = arrived.map((part) => ({ ...part, facts: { ...part.facts, ...last } }));
       return await this.#makeCurrent(own, copies);
     }
-    for (const { name, place, facts } of arrived) {
+    for (const { name, directory, facts } of arrived) {
       if (last) noteArrival(own, name, facts);
-      await flush(place);
+      await flush(directory);
     }
     return [];
   }
 
   /**
-   * Makes the next transfer compare the whole standby copy in this place with its source, and mend
-   * it. Something other than a transfer has changed the copy.
+   * Makes the next transfer compare the whole standby copy in this directory with its source, and
+   * mend it. Something other than a transfer has changed the copy.
    */
-  distrustCopy(place: string): void {
-    this.#bases.delete(`${place}/current`);
-    if (exists(place)) writeNote(distrustMarker(place), true);
+  distrustCopy(directory: string): void {
+    this.#bases.delete(`${directory}/current`);
+    if (exists(directory)) writeNote(distrustMarker(directory), true);
   }
 
   #setBase(tree: string, listing: string): void {
@@ -210,21 +222,21 @@ export class DataFetcher {
 
   /** Makes the arrived copies the current ones, and deletes set-aside data that has expired. */
   async #makeCurrent(own: string, copies: readonly ArrivedCopy[]): Promise<CopyLosses> {
-    for (const { place } of copies) this.#bases.delete(`${place}/current`);
+    for (const { directory } of copies) this.#bases.delete(`${directory}/current`);
     const lost = await keepCopies(own, copies);
-    for (const { place } of copies) {
-      this.#setBase(`${place}/current`, this.#bases.get(`${place}/next`) ?? "");
+    for (const { directory } of copies) {
+      this.#setBase(`${directory}/current`, this.#bases.get(`${directory}/next`) ?? "");
     }
     await expireAside(own, Date.now()).catch(() => {});
     return lost;
   }
 }
 
-type NamedPlace = ReceivedPart & { readonly name: string };
+type NamedPart = ReceivedPart & { readonly name: string };
 
-function placeOf({ name, place, olderCopy }: NamedLanding, store: Store): NamedPlace {
-  const copyPlace = store === "copies" ? place : olderCopy && dirname(olderCopy);
-  return { name, title: dataTitle(name), place, copyPlace };
+function partOf({ name, directory, olderCopy }: NamedLanding, store: Store): NamedPart {
+  const copyDirectory = store === "copies" ? directory : olderCopy && dirname(olderCopy);
+  return { name, title: dataTitle(name), directory, copyDirectory };
 }
 
 /** Notes that all of a move's data has arrived. */
@@ -247,12 +259,12 @@ async function writeFromSource(
     const leastBytes = await source.leastBytes?.(signal) ?? bytes;
     await landing.checkSpace(Math.min(bytes, leastBytes));
   }
-  const root = await Deno.makeTempDir({ dir: landing.place, prefix: "restored-" });
+  const root = await Deno.makeTempDir({ dir: landing.directory, prefix: "restored-" });
   await source.write([bytePath(from)], root, signal);
   // The source writes the data under its full path. No link in it may lead out of `root`.
   const written = root + from;
   if (!exists(written) || Deno.realPathSync(written) !== written) throw source.lacks(landing.name);
-  storeAs(written, `${landing.place}/next`);
+  storeAs(written, `${landing.directory}/next`);
   await flush(root);
   return bytes;
 }

@@ -62,7 +62,7 @@ export class Stores {
   }
 
   /** Returns the directory for one volume or folder in a store, and creates it if necessary. */
-  async place(store: Store, name: string, signal: AbortSignal): Promise<string> {
+  async directory(store: Store, name: string, signal: AbortSignal): Promise<string> {
     const own = await this.ownFolder(signal);
     const folder = `${own}/${store}/${keyOf(own, name)}`;
     await Deno.mkdir(folder, { recursive: true, mode: 0o700 });

@@ -1,5 +1,5 @@
 /**
- * Prepares the landing of a volume or folder: its directory `place` in the own folder, or a work
+ * Prepares the landing of a volume or folder: its directory in the own folder, or a work
  * folder on the data's own disk.
  */
 import { basename } from "node:path";
@@ -11,13 +11,13 @@ import type { Landing } from "../../transfer/adapters/pull_part.ts";
 import { beginCopy, beginMove, type FetchAll, marker, ownOf } from "./receive_requests.ts";
 import { checkSpace } from "./space.ts";
 import { checkReplaceable } from "../../replace/adapters/read_only_paths.ts";
-import { makeWorkFolder, newWorkPath, placeFor } from "../../disks/adapters/work_folders.ts";
+import { makeWorkFolder, newWorkPath, workParentFor } from "../../disks/adapters/work_folders.ts";
 import { below } from "../../disks/adapters/byte_paths.ts";
 import type { Replacer } from "../../replace/adapters/replacer.ts";
 import { removeLag } from "../../patch/adapters/target/lag.ts";
 import type { Stores } from "./incoming_stores.ts";
 
-/** Its field `place` is the landing, which is not always the directory in fleet's own folder. */
+/** Its `directory` is the landing, which is not always in fleet's own folder. */
 export interface NamedLanding extends Landing {
   /** The volume's name, or the folder's path. */
   readonly name: string;
@@ -42,20 +42,20 @@ export async function prepareLanding(
   // Refuse a path now, and not when the tasks have stopped or their node is lost.
   const path = await context.replacer.pathOf(name, signal);
   checkReplaceable(path);
-  const place = await context.stores.place(store, name, signal);
+  const directory = await context.stores.directory(store, name, signal);
   // This marker says that the received data was put in place, which is not true of the new data.
-  await Deno.remove(marker(place, "adopted")).catch(() => {});
+  await Deno.remove(marker(directory, "adopted")).catch(() => {});
   // Both calls clear away earlier data that this transfer must not build on.
-  if (store === "copies" && first) await beginCopy(place, part, isPatch);
-  if (store === "incoming") await beginMove(place, continues);
+  if (store === "copies" && first) await beginCopy(directory, part, isPatch);
+  if (store === "incoming") await beginMove(directory, continues);
   const folder = store === "incoming"
-    ? await ensureLanding(context, place, name, path, signal)
-    : place;
+    ? await ensureLanding(context, directory, name, path, signal)
+    : directory;
   const next = `${folder}/next`;
   // rsync changes the trees without a note of what it does.
   if (!isPatch) removeLag(folder);
-  const own = ownOf(place);
-  const standbyCopy = `${own}/copies/${basename(place)}/current`;
+  const own = ownOf(directory);
+  const standbyCopy = `${own}/copies/${basename(directory)}/current`;
   if (!exists(next)) context.bases.delete(next);
   // `continues` says that this node's standby copy is an older state of the incoming data.
   const olderCopy = continues ? firstFolder(standbyCopy) : undefined;
@@ -63,7 +63,7 @@ export async function prepareLanding(
   const startingTree = firstFolder(next) ?? olderCopy;
   return {
     name,
-    place: folder,
+    directory: folder,
     olderCopy,
     base: context.bases.get(startingTree ?? "") ?? "",
     // The trees `held` have much of the data already, so that much needs no new room.
@@ -78,25 +78,25 @@ export async function prepareLanding(
  */
 async function ensureLanding(
   context: LandingContext,
-  place: string,
+  directory: string,
   name: string,
   path: string,
   signal: AbortSignal,
 ): Promise<string> {
-  if (exists(`${landingOf(place)}/next`)) return landingOf(place);
+  if (exists(`${landingOf(directory)}/next`)) return landingOf(directory);
   // An earlier landing on another disk has no data, so it is removed and the choice is made anew.
-  if (landingOf(place) !== place) await removeCopy(place);
-  const own = ownOf(place);
+  if (landingOf(directory) !== directory) await removeCopy(directory);
+  const own = ownOf(directory);
   const data = await context.localData.locate(name, signal);
   // A folder from which renames reach `path`. It lies inside the data if there is no other.
-  const onSameDisk = placeFor(own, path, [path]);
+  const onSameDisk = workParentFor(own, path, [path]);
   const isVisibleToContainers = data && below(path, onSameDisk) !== undefined &&
     (await context.localData.users([data], signal)).length > 0;
   if (onSameDisk === own || isVisibleToContainers) {
-    return await context.stores.place("incoming", name, signal);
+    return await context.stores.directory("incoming", name, signal);
   }
   // From now on, `landingOf` returns the path in this note.
-  writeNote(`${place}/landing`, newWorkPath(onSameDisk));
-  makeWorkFolder(landingOf(place));
-  return landingOf(place);
+  writeNote(`${directory}/landing`, newWorkPath(onSameDisk));
+  makeWorkFolder(landingOf(directory));
+  return landingOf(directory);
 }

@@ -1,6 +1,6 @@
 /**
  * The request that makes this node fetch data from another node, and the preparation of the
- * directory (`place`) in which one volume or folder arrives.
+ * directory in which one volume or folder arrives.
  */
 import { dirname } from "node:path";
 import type { Ticket } from "../../transfer/adapters/transfer_listener.ts";
@@ -51,14 +51,15 @@ export interface FetchAll {
 export const MARKERS = ["adopted", "separate"] as const;
 
 /**
- * The path of a marker: a small file beside the folder `place`. The marker's presence records a
+ * The path of a marker: a small file beside `directory`. The marker's presence records a
  * fact about the received data. Volume names cannot contain `@`, so a marker never collides with a
  * volume's folder.
  */
-export const marker = (place: string, kind: typeof MARKERS[number]): string => `${place}@${kind}`;
+export const marker = (directory: string, kind: typeof MARKERS[number]): string =>
+  `${directory}@${kind}`;
 
-/** Returns fleet's own folder, which holds the stores, for a `place` at `OWN/STORE/KEY`. */
-export const ownOf = (place: string): string => dirname(dirname(place));
+/** Returns fleet's own folder, which holds the stores, for a `directory` at `OWN/STORE/KEY`. */
+export const ownOf = (directory: string): string => dirname(dirname(directory));
 
 /**
  * Prepares to receive a standby copy in the folder `next`. A leftover `next` has hard links into
@@ -68,16 +69,16 @@ export const ownOf = (place: string): string => dirname(dirname(place));
  * if another node also has its data (`isSpare`), and set aside otherwise.
  */
 export async function beginCopy(
-  place: string,
+  directory: string,
   { name, continues, isSpare = false }: FetchAll["parts"][number],
   isPatch: boolean,
 ): Promise<void> {
-  if (!exists(`${place}/current`) || (continues && isPatch)) return;
-  await removeTree(`${place}/next`);
+  if (!exists(`${directory}/current`) || (continues && isPatch)) return;
+  await removeTree(`${directory}/next`);
   if (continues) return;
-  if (isSpare) await removeCopy(place);
-  else await setCopyAside(ownOf(place), name, place);
-  await Deno.mkdir(place, { recursive: true, mode: 0o700 });
+  if (isSpare) await removeCopy(directory);
+  else await setCopyAside(ownOf(directory), name, directory);
+  await Deno.mkdir(directory, { recursive: true, mode: 0o700 });
 }
 
 /**
@@ -89,10 +90,10 @@ export async function beginCopy(
  * records that no files are shared. If the marker is missing, data left by an interrupted
  * transfer may contain hard links to the copy, so that data is removed first.
  */
-export async function beginMove(place: string, continues: boolean): Promise<void> {
-  const separate = marker(place, "separate");
+export async function beginMove(directory: string, continues: boolean): Promise<void> {
+  const separate = marker(directory, "separate");
   if (continues) return await Deno.remove(separate).catch(() => {});
   if (exists(separate)) return;
-  await removeTree(`${landingOf(place)}/next`);
+  await removeTree(`${landingOf(directory)}/next`);
   await Deno.writeTextFile(separate, "");
 }

@@ -141,34 +141,37 @@ export class ReceivedData {
     { at, parts }: Pick<ReplaceRequest, "at" | "parts">,
     signal: AbortSignal,
   ): Promise<PartResult[]> {
-    const places = new Map<string, string>();
-    for (const { name } of parts) places.set(name, await this.#stores.place(store, name, signal));
-    const endCopy = (name: string, place: string) => this.#endCopy(name, place, signal);
-    const job = adoptionJob(store, { at, parts }, places, endCopy);
+    const directories = new Map<string, string>();
+    for (const { name } of parts) {
+      directories.set(name, await this.#stores.directory(store, name, signal));
+    }
+    const endCopy = (name: string, directory: string) => this.#endCopy(name, directory, signal);
+    const job = adoptionJob(store, { at, parts }, directories, endCopy);
     const results = await this.replace(step, job, signal, store);
     if (step === "replace") {
-      for (const place of places.values()) await this.#cleanUp(place);
+      for (const directory of directories.values()) await this.#cleanUp(directory);
     }
     return parts.map(({ name }) =>
       results.find((result) => result.name === name) ??
-        earlierResult(ownOf(places.get(name)!), name, at)
+        earlierResult(ownOf(directories.get(name)!), name, at)
     );
   }
 
   /**
-   * Deletes what is left in `place` after an adoption. The volume already has its new data, so a
-   * failure is only reported.
+   * Deletes what is left in `directory` after an adoption. The volume already has its new data, so
+   * a failure is only reported.
    */
-  async #cleanUp(place: string): Promise<void> {
-    await removeCopy(place).catch((error) => this.#faults?.note("old-data-stays", error));
-    await Deno.remove(marker(place, "separate")).catch(() => {});
+  async #cleanUp(directory: string): Promise<void> {
+    await removeCopy(directory).catch((error) => this.#faults?.note("old-data-stays", error));
+    await Deno.remove(marker(directory, "separate")).catch(() => {});
   }
 
   /**
    * Whether the job that started at `at` has finished the latest adoption of this incoming data.
    */
   async isAdopted(name: string, at: string, signal: AbortSignal): Promise<boolean> {
-    return readNote(marker(await this.#stores.place("incoming", name, signal), "adopted")) === at;
+    return readNote(marker(await this.#stores.directory("incoming", name, signal), "adopted")) ===
+      at;
   }
 
   /**
@@ -190,9 +193,9 @@ export class ReceivedData {
    */
   async drop(name: string, store: Store, caller: AbortSignal, isLast = false): Promise<void> {
     await this.#stores.withLock(name, store, caller, async (signal) => {
-      const place = await this.#stores.place(store, name, signal);
-      if (isLast) await setCopyAside(ownOf(place), name, place);
-      else await removeCopy(place);
+      const directory = await this.#stores.directory(store, name, signal);
+      if (isLast) await setCopyAside(ownOf(directory), name, directory);
+      else await removeCopy(directory);
     });
   }
 
@@ -202,14 +205,14 @@ export class ReceivedData {
     examines: boolean,
     signal: AbortSignal,
   ): Promise<CopyStates> {
-    const copies: { name: string; place: string }[] = [];
+    const copies: { name: string; directory: string }[] = [];
     for (const name of names) {
-      copies.push({ name, place: await this.#stores.place("copies", name, signal) });
+      copies.push({ name, directory: await this.#stores.directory("copies", name, signal) });
     }
     const Copies: CopyStates["Copies"][number][] = [];
-    for (const { name, place } of copies) {
-      const state = await copyState(place, examines, signal);
-      if (state.At === undefined || state.IsChanged) this.fetcher.distrustCopy(place);
+    for (const { name, directory } of copies) {
+      const state = await copyState(directory, examines, signal);
+      if (state.At === undefined || state.IsChanged) this.fetcher.distrustCopy(directory);
       Copies.push({ Name: name, ...state });
     }
     return { Copies, Lost: lossesOf(copies) };

@@ -60,13 +60,12 @@ export async function checkSpace(
  */
 export async function failTransfer(
   error: unknown,
-  parts: readonly { readonly name: string; readonly place: string }[],
+  parts: readonly { readonly name: string; readonly directory: string }[],
 ): Promise<never> {
   if (!messageOf(error).includes(DISK_FULL)) throw error;
-  // A part is one volume or folder of the transfer, and `place` is the directory that receives it.
   // The partial data is in its subfolder `next`, and an earlier pass's data can be in `before`.
-  for (const { place } of parts) {
-    for (const tree of ["next", "before"]) await discardTree(`${place}/${tree}`);
+  for (const { directory } of parts) {
+    for (const tree of ["next", "before"]) await discardTree(`${directory}/${tree}`);
   }
   const titles = parts.map(({ name }) => dataTitle(name)).join(" with ");
   throw new FleetError("invalid", `the disk is full: ${titles} does not fit on this node`, {

@@ -43,8 +43,8 @@ export function newJournal(
   // That tree lies beside the area's work folder, where renames can reach it.
   const withOldData = areas.filter(({ area }) => !overwritten.includes(area));
   const asides = [...Map.groupBy(withOldData, ({ area }) => area.name)].map(([name, group]) => {
-    const places = new Map(group.map(({ area, work }) => [area, dirname(work)]));
-    return planAside(ownFolder, { name, at: request.at, note: noteOf(name) }, places);
+    const parents = new Map(group.map(({ area, work }) => [area, dirname(work)]));
+    return planAside(ownFolder, { name, at: request.at, note: noteOf(name) }, parents);
   });
   const asideTrees = new Map(asides.flatMap(({ trees }) => [...trees]));
   return {

@@ -25,8 +25,8 @@ import { diskOf, roomAt } from "../../disks/adapters/path_facts.ts";
 import {
   makeWorkFolder,
   newWorkPath,
-  placesOutside,
   treeOrItsWorkFolder,
+  workParentsOutside,
 } from "../../disks/adapters/work_folders.ts";
 import { FOREIGN_PART } from "../room_for_old_data.core.ts";
 
@@ -36,19 +36,19 @@ type Pieces = Readonly<Record<string, string>>;
 /**
  * Writes the entry for the old data of one volume or folder, before any file moves. Returns the
  * entry's folder, and the tree that takes each area's files.
- * @param places for each area, a folder that renames from the area can reach
+ * @param parents for each area, a folder that renames from the area can reach
  */
 export function planAside(
   ownFolder: string,
   { name, at, note }: { readonly name: string; readonly at: string; readonly note: AsideNote },
-  places: ReadonlyMap<Area, string>,
+  parents: ReadonlyMap<Area, string>,
 ): { entry: string; trees: Map<Area, string> } {
   const entry = dirname(newAside(ownFolder, name, at, note));
   const trees = new Map<Area, string>();
   const pieces: Record<string, string> = {};
-  for (const [area, place] of places) {
-    const liesInEntry = place === ownFolder && isOneWholeTree(note, places.size);
-    const tree = liesInEntry ? `${entry}/data` : newTreePath(ownFolder, entry, place);
+  for (const [area, parent] of parents) {
+    const liesInEntry = parent === ownFolder && isOneWholeTree(note, parents.size);
+    const tree = liesInEntry ? `${entry}/data` : newTreePath(ownFolder, entry, parent);
     trees.set(area, tree);
     pieces[area.inner] = tree;
   }
@@ -58,12 +58,12 @@ export function planAside(
 
 /**
  * Writes the entry for single files that a restore of a path replaces. Creates and returns their
- * tree, in the folder `place` outside the data.
+ * tree, in the folder `parent` outside the data.
  */
-export function planChangedAside(ownFolder: string, name: string, place: string): string {
+export function planChangedAside(ownFolder: string, name: string, parent: string): string {
   const note: AsideNote = { kind: "changes" };
   const entry = dirname(newAside(ownFolder, name, new Date().toISOString(), note));
-  const tree = newTreePath(ownFolder, entry, place);
+  const tree = newTreePath(ownFolder, entry, parent);
   writePieces(entry, note, { "": tree });
   makeWorkFolder(dirname(tree));
   Deno.mkdirSync(tree);
@@ -87,9 +87,9 @@ export async function tidyAsideAfterSwap(
     return await removeAside({ trees: [...Object.values(pieces).map(treeOrItsWorkFolder), entry] });
   }
   for (const [inner, tree] of Object.entries(pieces)) {
-    const place = await betterPlaceFor(tree, ownFolder, dataPaths);
-    if (place === undefined) continue;
-    const copy = newTreePath(ownFolder, entry, place);
+    const parent = await betterParentFor(tree, ownFolder, dataPaths);
+    if (parent === undefined) continue;
+    const copy = newTreePath(ownFolder, entry, parent);
     // A crash can leave both the tree and its copy. `spare` names the one that does not count, so
     // that it is deleted with the entry.
     writePieces(entry, { ...note, spare: dirname(copy) }, pieces);
@@ -105,11 +105,11 @@ const isOneWholeTree = (note: AsideNote, pieceCount: number): boolean =>
   pieceCount === 1 && note.kind !== "changes";
 
 /**
- * A path for a tree, inside a new hidden work folder in the folder `place`. If `place` is fleet's
+ * A path for a tree, inside a new hidden work folder in the folder `parent`. If `parent` is fleet's
  * own folder, the work folder goes into the entry.
  */
-function newTreePath(ownFolder: string, entry: string, place: string): string {
-  return `${newWorkPath(place === ownFolder ? entry : place)}/data`;
+function newTreePath(ownFolder: string, entry: string, parent: string): string {
+  return `${newWorkPath(parent === ownFolder ? entry : parent)}/data`;
 }
 
 /**
@@ -127,7 +127,7 @@ function writePieces(entry: string, note: AsideNote, pieces: Pieces): void {
  * For a tree inside the data, returns a folder outside that has room, on the same disk if possible.
  * Undefined if the tree is outside already or is missing, or if no folder has room.
  */
-async function betterPlaceFor(
+async function betterParentFor(
   tree: string,
   ownFolder: string,
   dataPaths: readonly string[],
@@ -135,9 +135,9 @@ async function betterPlaceFor(
   const dataAround = dataPaths.toSorted().find((path) => isStrictlyWithin(tree, path));
   if (dataAround === undefined || !exists(tree)) return undefined;
   const bytes = await sizeOf(tree, new AbortController().signal) ?? 0;
-  const withRoom = placesOutside(ownFolder, dataAround, dataPaths)
-    .filter((place) => bytes <= FOREIGN_PART * roomAt(place).usable);
-  return withRoom.find((place) => diskOf(place) === diskOf(tree)) ?? withRoom[0];
+  const withRoom = workParentsOutside(ownFolder, dataAround, dataPaths)
+    .filter((parent) => bytes <= FOREIGN_PART * roomAt(parent).usable);
+  return withRoom.find((parent) => diskOf(parent) === diskOf(tree)) ?? withRoom[0];
 }
 
 /** Returns whether the copy is on the disk. A failed copy is deleted. */

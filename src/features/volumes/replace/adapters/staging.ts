@@ -9,7 +9,7 @@ import { foldersOf } from "./entries.ts";
 import { HashSet } from "./hash_set.ts";
 import { addWork } from "./swap_records.ts";
 import { type AreaPlan, titlesOf } from "./area_plan.ts";
-import { newWorkPath, placeFor } from "../../disks/adapters/work_folders.ts";
+import { newWorkPath, workParentFor } from "../../disks/adapters/work_folders.ts";
 import { bytePath, isWithin, textPath } from "../../disks/adapters/byte_paths.ts";
 import { sameFiles, stampsOfSame } from "./compare_with_fetched.ts";
 import { isAbsent } from "./selection.ts";
@@ -155,14 +155,13 @@ function newZone(
   allPlans: readonly AreaPlan[],
 ): Zone {
   const dataPaths = allPlans.map((plan) => plan.area.path);
-  const isInsideData = (place: string) => dataPaths.some((path) => isWithin(place, path));
-  // A "place" is a folder in the zone in which the work folder could be created.
-  const places = plans.map((plan) => placeFor(ownFolder, plan.area.path, dataPaths));
-  const place = places.find((place) => !isInsideData(place)) ?? places.at(-1)!;
+  const isInsideData = (parent: string) => dataPaths.some((path) => isWithin(parent, path));
+  const parents = plans.map((plan) => workParentFor(ownFolder, plan.area.path, dataPaths));
+  const parent = parents.find((parent) => !isInsideData(parent)) ?? parents.at(-1)!;
   // A plan keeps `nothing` if its old files must be deleted to make room on the disk.
   const isFull = allPlans.some((plan) => plan.disk === plans[0]!.disk && plan.kept === "nothing");
-  const earliest = earliestPhase(isFull, isInsideData(place));
-  return { plans, work: newWorkPath(place), earliest, isFetched: false };
+  const earliest = earliestPhase(isFull, isInsideData(parent));
+  return { plans, work: newWorkPath(parent), earliest, isFetched: false };
 }
 
 function earliestPhase(isDiskFull: boolean, isWorkInsideData: boolean): FetchPhase {

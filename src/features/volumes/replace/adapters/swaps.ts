@@ -19,7 +19,7 @@ import { tidyAsideAfterSwap } from "./old_data.ts";
 import { finishOldJournal, namesOfOldJournal } from "./old_journals.ts";
 import { outcomeReceipt } from "./outcomes.ts";
 import { realPath } from "../../disks/adapters/path_facts.ts";
-import { newWorkPath, placeFor } from "../../disks/adapters/work_folders.ts";
+import { newWorkPath, workParentFor } from "../../disks/adapters/work_folders.ts";
 import type { JobIdentity } from "./replacement_job.ts";
 import { type AreaToSwap, type JournalRequest, newJournal } from "./new_journal.ts";
 
@@ -205,7 +205,7 @@ export class Swaps {
       const areas = await areasOf({ targets: [{ name, path, from: path }], keptLinks: [] }, signal);
       const areasToSwap = areas.filter((area) => !area.isReadOnly).map((area) => ({
         area,
-        work: addWork(record, newWorkPath(placeFor(ownFolder, area.path, [path]))),
+        work: addWork(record, newWorkPath(workParentFor(ownFolder, area.path, [path]))),
       }));
       await this.swap(record, areasToSwap, {
         names: [name],

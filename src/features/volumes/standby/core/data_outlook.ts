@@ -19,7 +19,7 @@ import {
 import { resumedSpec } from "@/src/model/services/stopped.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 
-type Prospects = Pick<ListedVolume, "Staying" | "Stopped" | "Spare" | "TakeOver" | "FailoverOf">;
+type DataOutlook = Pick<ListedVolume, "Staying" | "Stopped" | "Spare" | "TakeOver" | "FailoverOf">;
 
 /**
  * `Staying` lists the slots that would wait for the data, and `Stopped` the slots of stopped
@@ -27,12 +27,12 @@ type Prospects = Pick<ListedVolume, "Staying" | "Stopped" | "Spare" | "TakeOver"
  * names the copy that a failover would use.
  * @param set the data and its standby copies, if it has a plan for copies
  */
-export function prospects(
+export function dataOutlook(
   view: View,
   name: string,
   slots: readonly string[],
   set: CopiedSet | undefined,
-): Prospects {
+): DataOutlook {
   const Staying: string[] = [];
   const Stopped: string[] = [];
   const Spare: string[] = [];
@@ -51,7 +51,7 @@ export function prospects(
     if (task.Slot! > lastWantedSlot && !isLive(view, task)) Spare.push(slot);
     else if (replicasOf(Spec) === 0) Stopped.push(slot);
   }
-  const slotLists: Prospects = {
+  const slotLists: DataOutlook = {
     Staying,
     ...(Stopped.length > 0 ? { Stopped } : {}),
     ...(Spare.length > 0 ? { Spare } : {}),

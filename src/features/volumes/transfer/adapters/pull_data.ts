@@ -14,7 +14,7 @@ import { receiveChanges, receiveMessage } from "./source_messages.ts";
 export async function pullData(pass: Pass, landings: readonly Landing[]): Promise<Part[]> {
   const { channel, isLast, verifies, signal } = pass;
   // A last pass into a missing tree needs all files, not only those that a watch has reported.
-  const mayWatch = !isLast || landings.every(({ place }) => exists(`${place}/next`));
+  const mayWatch = !isLast || landings.every(({ directory }) => exists(`${directory}/next`));
   await channel.send({ bases: landings.map(({ base }) => base), mayWatch, verifies });
   const parts: Part[] = [];
   const trees: string[] = [];

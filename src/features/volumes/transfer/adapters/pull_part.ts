@@ -16,7 +16,7 @@ const VERDICT_MS = 1_000;
 /** Where one volume or folder arrives. */
 export interface Landing {
   /** The folder with the tree `next`. */
-  readonly place: string;
+  readonly directory: string;
   /** An older copy of the same data. Unchanged files are hard-linked from it; it never changes. */
   readonly olderCopy: string | undefined;
   /**
@@ -52,14 +52,14 @@ interface IncomingPart {
 /** Updates one part, and returns its tree. */
 export async function pullPart(
   pass: Pass,
-  { place, olderCopy }: Landing,
+  { directory, olderCopy }: Landing,
   { changes, isFile, earlier }: IncomingPart,
 ): Promise<string> {
   const { isLast, verifies, signal } = pass;
   // A single file is stored in a subfolder of the tree.
   const contentIn = (tree: string) => isFile ? `${tree}/${SINGLE_FILE}` : tree;
-  const next = `${place}/next`;
-  const before = `${place}/before`;
+  const next = `${directory}/next`;
+  const before = `${directory}/before`;
   const tree = contentIn(next);
   const isNew = !exists(next);
   const sharesFiles = olderCopy !== undefined;

@@ -47,9 +47,9 @@ function transferIn(root: string) {
     );
     const channel = new Channel(await connectWithTicket(address, ticket));
     const landings = NAMES.map((name, i) => {
-      const place = `${root}/copy/${name}`;
-      const olderCopy = exists(`${place}/current`) ? `${place}/current` : undefined;
-      return { place, olderCopy, base: bases[i]!, checkSpace: () => Promise.resolve() };
+      const directory = `${root}/copy/${name}`;
+      const olderCopy = exists(`${directory}/current`) ? `${directory}/current` : undefined;
+      return { directory, olderCopy, base: bases[i]!, checkSpace: () => Promise.resolve() };
     });
     const pulling = {
       channel,

@@ -30,8 +30,8 @@ export async function fetchPatch({ parts, isMove, ...run }: IncomingPatch): Prom
   } catch (error) {
     if (!factsOf(error)?.lacksRoom) throw error;
     // The disk's other users get their room back.
-    for (const { place } of parts) {
-      for (const tree of ["next", "spare"]) await discardTree(`${place}/${tree}`);
+    for (const { directory } of parts) {
+      for (const tree of ["next", "spare"]) await discardTree(`${directory}/${tree}`);
     }
     throw new FleetError("invalid", messageOf(error), { facts: { lacksRoom: true } });
   }

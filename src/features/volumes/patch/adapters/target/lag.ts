@@ -1,6 +1,6 @@
 /**
- * The "lag" of a place: the entries in which its newer tree differs from the older one. The older
- * tree catches up by it, without a walk. After a failed patch it names the entries in doubt.
+ * The "lag" of a directory: the entries in which its newer tree differs from the older one. The
+ * older tree catches up by it, without a walk. After a failed patch it names the entries in doubt.
  */
 import { syncDirectory } from "@/src/adapters/host/replace_file.ts";
 import type { BytePath } from "../../../disks/adapters/byte_paths.ts";
@@ -18,7 +18,7 @@ const MAX_RANGES = 200_000;
  */
 export type Difference = "entry" | "tree" | Range[];
 
-/** The file `lag` in a place. It is only there while it is true of the trees on the disk. */
+/** The file `lag` in a directory. It is only there while it is true of the trees on the disk. */
 export interface LagNote {
   /** The state of the newer tree. After a failure, the state from before the patch. */
   readonly token: string;
@@ -29,18 +29,19 @@ export interface LagNote {
   readonly differences: readonly [BytePath, Difference][];
 }
 
-export const readLag = (place: string): LagNote | undefined => readNote(`${place}/lag`);
+export const readLag = (directory: string): LagNote | undefined => readNote(`${directory}/lag`);
 
-export const writeLag = (place: string, note: LagNote): void => writeNote(`${place}/lag`, note);
+export const writeLag = (directory: string, note: LagNote): void =>
+  writeNote(`${directory}/lag`, note);
 
 /** Must come before any change of the trees, because a power cut can keep any part of one. */
-export function removeLag(place: string): void {
+export function removeLag(directory: string): void {
   try {
-    Deno.removeSync(`${place}/lag`);
+    Deno.removeSync(`${directory}/lag`);
   } catch (error) {
     if (!(error instanceof Deno.errors.NotFound)) throw error;
   }
-  syncDirectory(place);
+  syncDirectory(directory);
 }
 
 export class Lag {

@@ -1,4 +1,4 @@
-/** The files in a place by which the agent tells a later patch what it cannot know. */
+/** The files in a directory by which the agent tells a later patch what it cannot know. */
 
 /** Is there if something else has changed the current copy. The next patch then compares it all. */
-export const distrustMarker = (place: string): string => `${place}/distrusted`;
+export const distrustMarker = (directory: string): string => `${directory}/distrusted`;

@@ -1,6 +1,6 @@
 /**
- * Gets the tree `next` of a place ready for a patch, from whatever the place has. No step changes
- * the tree `current`.
+ * Gets the tree `next` of a directory ready for a patch, from whatever the directory has. No step
+ * changes the tree `current`.
  */
 import { syncDirectory } from "@/src/adapters/host/replace_file.ts";
 import { exists, firstFolder, removeTree } from "../../../disks/adapters/folders.ts";
@@ -33,29 +33,31 @@ const unknownTree = (): NextTree => ({
 export async function prepareNext(
   edits: TreeEdits,
   part: number,
-  { place, copyPlace }: ReceivedPart,
+  { directory, copyDirectory }: ReceivedPart,
 ): Promise<NextTree> {
-  const next = `${place}/next`;
-  const current = copyPlace && currentCopy(copyPlace);
-  const currentToken = (current && copyNote(copyPlace).current?.token) ?? "";
-  const isDistrusted = !!copyPlace && exists(distrustMarker(copyPlace));
-  const lag = readLag(place);
-  removeLag(place);
-  if (exists(next) && exists(`${place}/spare`)) await removeTree(`${place}/spare`);
+  const next = `${directory}/next`;
+  const current = copyDirectory && currentCopy(copyDirectory);
+  const currentToken = (current && copyNote(copyDirectory).current?.token) ?? "";
+  const isDistrusted = !!copyDirectory && exists(distrustMarker(copyDirectory));
+  const lag = readLag(directory);
+  removeLag(directory);
+  if (exists(next) && exists(`${directory}/spare`)) await removeTree(`${directory}/spare`);
 
   // A lag with the copy's own token is from before the last rotation, and says nothing of `next`.
   const isAboutNext = lag && exists(next) && !(lag.isFinished && lag.token === currentToken);
   // Only a new copy ends the distrust, but a move's tasks must not wait for a second comparison.
-  const isLaterPass = place !== copyPlace && !!lag?.isFinished;
+  const isLaterPass = directory !== copyDirectory && !!lag?.isFinished;
   if (isAboutNext && (!isDistrusted || isLaterPass)) return resumed(part, lag);
 
-  const older = exists(next) ? undefined : firstFolder(`${place}/spare`, `${place}/previous`);
+  const older = exists(next)
+    ? undefined
+    : firstFolder(`${directory}/spare`, `${directory}/previous`);
   const isLagTrue = !!older && !!lag?.isFinished && lag.token === currentToken;
   if (older) Deno.renameSync(older, next);
   const hasTree = exists(next);
   if (!hasTree) Deno.mkdirSync(next, { mode: 0o700 });
   // The rename must be on the disk before the tree changes, or `previous` could be no whole copy.
-  syncDirectory(place);
+  syncDirectory(directory);
   if (!current || (isDistrusted && hasTree)) return unknownTree();
 
   const root = `${part}`;

@@ -16,9 +16,9 @@ import { DamagedTree, flushDisk, TreeEdits } from "./tree_edits.ts";
 export async function receivePatch(job: ReceiveJob, line: Line): Promise<Received> {
   const { parts, isMove } = job;
   using stack = new DisposableStack();
-  for (const { place } of parts) stack.use(lock(place));
+  for (const { directory } of parts) stack.use(lock(directory));
   const trees = stack.use(
-    new Trees(parts.map(({ place }, i) => ({ path: `${i}`, local: `${place}/next` }))),
+    new Trees(parts.map(({ directory }, i) => ({ path: `${i}`, local: `${directory}/next` }))),
   );
   const edits = new TreeEdits(trees, new Room(parts), () => line.breathe());
   // The previous copy stays as it is until the source has answered.
@@ -31,7 +31,7 @@ export async function receivePatch(job: ReceiveJob, line: Line): Promise<Receive
     }
     nexts.push(next);
   }
-  const isFirst = !isMove && parts.every(({ place }) => !currentCopy(place));
+  const isFirst = !isMove && parts.every(({ directory }) => !currentCopy(directory));
   const holdings: Holdings = {
     tokens: nexts.map(({ token }) => token),
     doubts: nexts.flatMap(({ doubts }) => doubts),
@@ -85,18 +85,18 @@ async function saveLags(
   trees: readonly Pick<NextTree, "token" | "lag">[],
   isFinished: boolean,
 ): Promise<void> {
-  const disks = new Map(parts.map(({ place }) => [Deno.statSync(place).dev, place]));
-  for (const place of disks.values()) await flushDisk(place);
+  const disks = new Map(parts.map(({ directory }) => [Deno.statSync(directory).dev, directory]));
+  for (const directory of disks.values()) await flushDisk(directory);
   for (const [part, { token, lag }] of trees.entries()) {
     const { isOpenEnded, differences } = lag;
-    writeLag(parts[part]!.place, { token, isFinished, isOpenEnded, differences });
+    writeLag(parts[part]!.directory, { token, isFinished, isOpenEnded, differences });
   }
 }
 
 /** The helper of an agent that has died can still be at work for a moment. */
-function lock(place: string): Disposable {
-  const folder = Deno.openSync(place);
+function lock(directory: string): Disposable {
+  const folder = Deno.openSync(directory);
   if (folder.tryLockSync(true)) return folder;
   folder.close();
-  throw new FleetError("unavailable", `an earlier copy still writes to ${place}: try again`);
+  throw new FleetError("unavailable", `an earlier copy still writes to ${directory}: try again`);
 }

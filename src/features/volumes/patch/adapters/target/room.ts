@@ -43,8 +43,8 @@ export class Room {
   /** Checks the needs of all parts, of which several can share a disk. */
   checkAll(needs: readonly number[]): void {
     const byDisk = new Map<string, number>();
-    for (const [part, { place }] of this.#parts.entries()) {
-      const disk = diskOf(place);
+    for (const [part, { directory }] of this.#parts.entries()) {
+      const disk = diskOf(directory);
       byDisk.set(disk, (byDisk.get(disk) ?? 0) + (needs[part] ?? 0));
       if (needs[part]) this.check(part, byDisk.get(disk)!);
     }
@@ -55,10 +55,10 @@ export class Room {
    * @throws FleetError unavailable if that is less than `bytes`
    */
   check(part: number, bytes: number): number {
-    const { title, place } = this.#parts[part]!;
-    const { free, reserve } = roomAt(place);
+    const { title, directory } = this.#parts[part]!;
+    const { free, reserve } = roomAt(directory);
     const isSmall = this.#taken + bytes <= SMALL_BYTES;
-    if (!isSmall && lacksInodes(place)) {
+    if (!isSmall && lacksInodes(directory)) {
       const message = `${title} has more files than this node's disk has inodes: make room on it`;
       throw new FleetError("unavailable", message, { facts: { lacksRoom: true } });
     }
@@ -72,7 +72,7 @@ export class Room {
 }
 
 /** A disk without a fixed number of inodes, such as Btrfs, reports none at all. */
-function lacksInodes(place: string): boolean {
-  const { files, ffree } = statfsSync(place);
+function lacksInodes(directory: string): boolean {
+  const { files, ffree } = statfsSync(directory);
   return ffree < Math.min(INODE_RESERVE.share * files, INODE_RESERVE.most);
 }

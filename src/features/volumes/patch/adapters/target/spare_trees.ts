@@ -1,6 +1,7 @@
 /**
- * Makes the second tree of a first copy, with files of its own for those that are busy. So a standby
- * that is called ready has the room that its next copies need, and those cost only their changes.
+ * Makes the second tree of a first copy, with files of its own for those that are busy. So a
+ * standby that is called ready has the room that its next copies need, and those cost only their
+ * changes.
  */
 import type { BytePath } from "../../../disks/adapters/byte_paths.ts";
 import { Trees } from "../files/trees.ts";
@@ -13,7 +14,9 @@ export async function makeSpareTrees(
   parts: readonly ReceivedPart[],
   busy: ReadonlySet<BytePath>,
 ): Promise<void> {
-  using trees = new Trees(parts.map(({ place }, i) => ({ path: `${i}`, local: `${place}/spare` })));
+  using trees = new Trees(
+    parts.map(({ directory }, i) => ({ path: `${i}`, local: `${directory}/spare` })),
+  );
   const edits = new TreeEdits(trees, room, breathe);
   const alone = [...busy].filter((path) => next.status(path)?.links === 1);
   for (const { path, local } of trees.roots) {

@@ -119,8 +119,8 @@ export class TreeEdits {
   }
 }
 
-export async function flushDisk(place: string): Promise<void> {
-  using folder = Folder.at(place);
+export async function flushDisk(directory: string): Promise<void> {
+  using folder = Folder.at(directory);
   if (await folder.flushDisk()) return;
-  throw new FleetError("unavailable", `the data in ${place} is not on the disk`);
+  throw new FleetError("unavailable", `the data in ${directory} is not on the disk`);
 }
