@@ -10,35 +10,28 @@ import { MeasuredCommand } from "@/src/adapters/host/progress.ts";
 import { outputOf } from "@/src/adapters/host/child_output.ts";
 import { moveCommand } from "./coreutils.ts";
 import { isLocationAttribute } from "./location_attributes.ts";
-import { errnoAt, namesOfEntries, SYS_GETDENTS64, withErrorNumbers } from "./system_calls.ts";
+import {
+  AT_FDCWD,
+  COMMON_CALLS,
+  cText,
+  ERRNO,
+  errnoAt,
+  namesOfEntries,
+  OPEN,
+  SYS_GETDENTS64,
+  withErrorNumbers,
+} from "./system_calls.ts";
 
-/** O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC */
-const OPEN_FLAGS = (Deno.build.arch === "aarch64" ? 0o140000 : 0o600000) | 0o2000000;
-/** O_PATH | O_NOFOLLOW | O_CLOEXEC: such a descriptor pins an entry, and opens no device or pipe. */
-const PIN_FLAGS = (Deno.build.arch === "aarch64" ? 0o100000 : 0o400000) | 0o12000000;
-/** O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC. With O_EXCL, a link in the file's place is an error. */
-const CREATE_FLAGS = 0o2000301;
-const O_CLOEXEC = 0o2000000;
+const OPEN_FLAGS = OPEN.DIRECTORY | OPEN.NO_FOLLOW | OPEN.CLOSE_ON_EXEC;
+/** Such a descriptor pins an entry, and opens no device or pipe. */
+const PIN_FLAGS = OPEN.PATH | OPEN.NO_FOLLOW | OPEN.CLOSE_ON_EXEC;
+/** With `NEW`, a link in the file's place is an error. */
+const CREATE_FLAGS = OPEN.WRITE | OPEN.NEW | OPEN.CLOSE_ON_EXEC;
 const AT_SYMLINK_NOFOLLOW = 0x100;
-const AT_FDCWD = -100;
 const AT_REMOVEDIR = 0x200;
 const W_OK = 2;
-const EPERM = 1;
-const ENOENT = 2;
-const EBUSY = 16;
-const EEXIST = 17;
-const EXDEV = 18;
-const ENOTDIR = 20;
-const EROFS = 30;
-const EMLINK = 31;
-const ENOTTY = 25;
-const ENOSYS = 38;
-const ENOTEMPTY = 39;
-const ELOOP = 40;
-const ENODATA = 61;
-const ENOTSUP = 95;
 /** The answers of a file system without owners or attributes, such as exFAT. */
-const UNSUPPORTED = [EPERM, ENOTTY, ENOSYS, ENOTSUP];
+const UNSUPPORTED = [ERRNO.EPERM, ERRNO.ENOTTY, ERRNO.ENOSYS, ERRNO.ENOTSUP];
 const FS_IOC_GETFLAGS = 0x80086601n;
 const FS_NOCOW_FL = 0x800000;
 /** The mask for all classic fields of `struct statx`. */
@@ -54,30 +47,18 @@ const MAX_ATTRIBUTE_BYTES = 65_536;
 
 function openLibc() {
   const { __errno_location, strerror, close, ...calls } = Deno.dlopen("libc.so.6", {
-    __errno_location: { parameters: [], result: "pointer" },
-    strerror: { parameters: ["i32"], result: "pointer" },
+    ...COMMON_CALLS,
     openat: { parameters: ["i32", "buffer", "i32"], result: "i32" },
     createat: { name: "openat", parameters: ["i32", "buffer", "i32", "u32"], result: "i32" },
-    close: { parameters: ["i32"], result: "i32" },
-    getdents64: { name: "syscall", parameters: ["i64", "i32", "buffer", "u32"], result: "i32" },
     faccessat: { parameters: ["i32", "buffer", "i32", "i32"], result: "i32" },
-    mkdirat: { parameters: ["i32", "buffer", "u32"], result: "i32" },
     renameat: { parameters: ["i32", "buffer", "i32", "buffer"], result: "i32" },
-    linkat: { parameters: ["i32", "buffer", "i32", "buffer", "i32"], result: "i32" },
-    symlinkat: { parameters: ["buffer", "i32", "buffer"], result: "i32" },
-    readlinkat: { parameters: ["i32", "buffer", "buffer", "usize"], result: "i32" },
-    fchownat: { parameters: ["i32", "buffer", "u32", "u32", "i32"], result: "i32" },
-    utimensat: { parameters: ["i32", "buffer", "buffer", "i32"], result: "i32" },
-    unlinkat: { parameters: ["i32", "buffer", "i32"], result: "i32" },
     fchown: { parameters: ["i32", "u32", "u32"], result: "i32" },
     fchmod: { parameters: ["i32", "u32"], result: "i32" },
     futimens: { parameters: ["i32", "buffer"], result: "i32" },
-    statx: { parameters: ["i32", "buffer", "i32", "u32", "buffer"], result: "i32" },
     ioctl: { parameters: ["i32", "u64", "buffer"], result: "i32" },
     flistxattr: { parameters: ["i32", "buffer", "usize"], result: "i32" },
     fgetxattr: { parameters: ["i32", "buffer", "buffer", "usize"], result: "i32" },
     fsetxattr: { parameters: ["i32", "buffer", "buffer", "usize", "i32"], result: "i32" },
-    lsetxattr: { parameters: ["buffer", "buffer", "buffer", "usize", "i32"], result: "i32" },
     fremovexattr: { parameters: ["i32", "buffer"], result: "i32" },
   }).symbols;
   return { strerror, close, ...withErrorNumbers(calls, errnoAt(__errno_location())) };
@@ -87,9 +68,6 @@ function openLibc() {
 let libc: ReturnType<typeof openLibc>;
 /** Takes the output of a call. All folders share it, so it must be read before the next call. */
 let scratch: Buffer<ArrayBuffer>;
-
-/** A byte path as a C string. */
-const cText = (raw: string): Buffer<ArrayBuffer> => Buffer.from(`${raw}\0`, "latin1");
 
 /** The time from the last call of `statx`. */
 function mtimeInScratch(): string {
@@ -159,7 +137,7 @@ export class OpenFolder {
 
   /** Returns undefined unless the entry is a folder. */
   open(name: string): OpenFolder | undefined {
-    return this.#open(name, [ENOENT, ENOTDIR, ELOOP]);
+    return this.#open(name, [ERRNO.ENOENT, ERRNO.ENOTDIR, ERRNO.ELOOP]);
   }
 
   /** Returns undefined for the error numbers in `allowed`, and throws for all others. */
@@ -170,7 +148,7 @@ export class OpenFolder {
 
   /** Opens a subfolder, and creates it first if it is missing. */
   ensure(name: string): OpenFolder {
-    this.#check(libc.mkdirat(this.#fd, cText(name), 0o700), name, [EEXIST]);
+    this.#check(libc.mkdirat(this.#fd, cText(name), 0o700), name, [ERRNO.EEXIST]);
     return this.#open(name, [])!;
   }
 
@@ -181,7 +159,7 @@ export class OpenFolder {
     const names: string[] = [];
     while (true) {
       const count = libc.getdents64(SYS_GETDENTS64, listed.#fd, scratch, scratch.length);
-      if (!this.#check(count, "", [ENOENT]) || count === 0) return names;
+      if (!this.#check(count, "", [ERRNO.ENOENT]) || count === 0) return names;
       names.push(...namesOfEntries(scratch.subarray(0, count)));
     }
   }
@@ -189,8 +167,8 @@ export class OpenFolder {
   /** Renames an entry into the folder `to`. Does nothing if the entry is gone. */
   async move(name: string, to: OpenFolder, newName: string): Promise<void> {
     const result = libc.renameat(this.#fd, cText(name), to.#fd, cText(newName));
-    const isRenamed = this.#check(result, name, [ENOENT, EXDEV]);
-    if (isRenamed || result === -ENOENT) return;
+    const isRenamed = this.#check(result, name, [ERRNO.ENOENT, ERRNO.EXDEV]);
+    if (isRenamed || result === -ERRNO.ENOENT) return;
     // Quotas, encrypted folders and pools such as mergerfs can refuse a rename within one mount.
     await this.#moveByCopy(name, to, newName);
   }
@@ -217,7 +195,7 @@ export class OpenFolder {
   /** Describes an entry, and a link as itself. Undefined if there is none. */
   factsOf(name: string): EntryFacts | undefined {
     const result = libc.statx(this.#fd, cText(name), AT_SYMLINK_NOFOLLOW, STATX_BASIC, scratch);
-    if (!this.#check(result, name, [ENOENT])) return undefined;
+    if (!this.#check(result, name, [ERRNO.ENOENT])) return undefined;
     // The numbers are offsets in `struct statx`.
     const mode = scratch.readUInt16LE(28);
     return {
@@ -238,7 +216,7 @@ export class OpenFolder {
     try {
       const handle = `/proc/self/fd/${pin}`;
       if (!Deno.statSync(handle).isFile) throw this.#failure(name, "it has just changed");
-      return this.#asFile(libc.openat(AT_FDCWD, cText(handle), O_CLOEXEC), name);
+      return this.#asFile(libc.openat(AT_FDCWD, cText(handle), OPEN.CLOSE_ON_EXEC), name);
     } finally {
       libc.close(pin);
     }
@@ -279,21 +257,21 @@ export class OpenFolder {
   /** Renames an entry over the one in `to`. Returns false if `to` is on another mount. */
   tryRename(name: string, to: OpenFolder, newName: string): boolean {
     const result = libc.renameat(this.#fd, cText(name), to.#fd, cText(newName));
-    return to.#check(result, newName, [EXDEV]);
+    return to.#check(result, newName, [ERRNO.EXDEV]);
   }
 
   /** Gives an entry a hard link with the same name in `to`. Returns false if the disk cannot. */
   tryHardLink(name: string, to: OpenFolder): boolean {
     const result = libc.linkat(this.#fd, cText(name), to.#fd, cText(name), 0);
-    return this.#check(result, name, [EXDEV, EMLINK, ...UNSUPPORTED]);
+    return this.#check(result, name, [ERRNO.EXDEV, ERRNO.EMLINK, ...UNSUPPORTED]);
   }
 
   removeFile(name: string): void {
-    this.#check(libc.unlinkat(this.#fd, cText(name), 0), name, [ENOENT]);
+    this.#check(libc.unlinkat(this.#fd, cText(name), 0), name, [ERRNO.ENOENT]);
   }
 
   removeIfEmpty(name: string): void {
-    const allowed = [ENOENT, ENOTEMPTY, EEXIST, EBUSY];
+    const allowed = [ERRNO.ENOENT, ERRNO.ENOTEMPTY, ERRNO.EEXIST, ERRNO.EBUSY];
     this.#check(libc.unlinkat(this.#fd, cText(name), AT_REMOVEDIR), name, allowed);
   }
 
@@ -303,8 +281,8 @@ export class OpenFolder {
    */
   lockOf(name: string): "disk" | "attribute" | undefined {
     const result = libc.faccessat(this.#fd, cText(name), W_OK, 0);
-    if (result === -EROFS) return "disk";
-    return result === -EPERM ? "attribute" : undefined;
+    if (result === -ERRNO.EROFS) return "disk";
+    return result === -ERRNO.EPERM ? "attribute" : undefined;
   }
 
   /** Whether the folder has Btrfs's attribute `+C`, which files get only when they are created. */
@@ -336,11 +314,11 @@ export class OpenFolder {
   setAttributes(from: OpenFolder | undefined): void {
     const wanted = from ? from.#attributeNames() : [];
     for (const name of this.#attributeNames().filter((name) => !wanted.includes(name))) {
-      this.#check(libc.fremovexattr(this.#fd, cText(name)), "", [ENODATA, ...UNSUPPORTED]);
+      this.#check(libc.fremovexattr(this.#fd, cText(name)), "", [ERRNO.ENODATA, ...UNSUPPORTED]);
     }
     for (const name of wanted.map(cText)) {
       const size = libc.fgetxattr(from!.#fd, name, scratch, BigInt(scratch.length));
-      if (!from!.#check(size, "", [ENODATA])) continue;
+      if (!from!.#check(size, "", [ERRNO.ENODATA])) continue;
       this.#check(libc.fsetxattr(this.#fd, name, scratch, BigInt(size), 0), "", UNSUPPORTED);
     }
   }
@@ -374,7 +352,7 @@ export class OpenFolder {
     const code = -result;
     if (allowed.includes(code)) return false;
     const reason = Deno.UnsafePointerView.getCString(libc.strerror(code)!);
-    const hint = code === EPERM
+    const hint = code === ERRNO.EPERM
       ? "; if it or its folder is append-only, run chattr -a on that"
       : "";
     throw this.#failure(name, reason + hint);

@@ -7,8 +7,15 @@ import { FleetError } from "@/src/base/errors.ts";
 import { type BytePath, bytePath, textPath } from "../../../disks/adapters/byte_paths.ts";
 import { isWorkName } from "../../../disks/adapters/work_folder_names.ts";
 import { isLocationAttribute } from "../../../disks/adapters/location_attributes.ts";
-import { namesOfEntries, SYS_GETDENTS64 } from "../../../disks/adapters/system_calls.ts";
-import { AT_FDCWD, check, cText, ERRNO, libc, OPEN, scratch, SYS_MKNODAT } from "./libc.ts";
+import {
+  AT_FDCWD,
+  cText,
+  ERRNO,
+  namesOfEntries,
+  OPEN,
+  SYS_GETDENTS64,
+} from "../../../disks/adapters/system_calls.ts";
+import { check, libc, scratch, SYS_MKNODAT } from "./libc.ts";
 import { OpenFile } from "./open_file.ts";
 import { type Facts, type Status, statusAt } from "./status.ts";
 

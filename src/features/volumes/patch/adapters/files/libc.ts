@@ -5,57 +5,21 @@
 import { Buffer } from "node:buffer";
 import { FleetError } from "@/src/base/errors.ts";
 import { type BytePath, textPath } from "../../../disks/adapters/byte_paths.ts";
-import { errnoAt, withErrorNumbers } from "../../../disks/adapters/system_calls.ts";
-
-export const ERRNO = {
-  EPERM: 1,
-  ENOENT: 2,
-  ENXIO: 6,
-  EXDEV: 18,
-  ENOTDIR: 20,
-  EINVAL: 22,
-  ENOSPC: 28,
-  EMLINK: 31,
-  ENOSYS: 38,
-  ELOOP: 40,
-  ENODATA: 61,
-  ENOTSUP: 95,
-  EDQUOT: 122,
-} as const;
-
-const isArm = Deno.build.arch === "aarch64";
-export const OPEN = {
-  READ_WRITE: 0o2,
-  NEW: 0o300,
-  DIRECTORY: isArm ? 0o40000 : 0o200000,
-  NO_FOLLOW: isArm ? 0o100000 : 0o400000,
-  NO_ATIME: 0o1000000,
-  CLOSE_ON_EXEC: 0o2000000,
-  PATH: 0o10000000,
-  TEMPORARY: 0o20000000,
-} as const;
-export const AT_FDCWD = -100;
+import {
+  COMMON_CALLS,
+  ERRNO,
+  errnoAt,
+  withErrorNumbers,
+} from "../../../disks/adapters/system_calls.ts";
 
 const { __errno_location, strerror, close, ioctl, syncfs, ...calls } = Deno.dlopen("libc.so.6", {
-  __errno_location: { parameters: [], result: "pointer" },
-  strerror: { parameters: ["i32"], result: "pointer" },
+  ...COMMON_CALLS,
   openat: { parameters: ["i32", "buffer", "i32", "u32"], result: "i32" },
-  close: { parameters: ["i32"], result: "i32" },
-  getdents64: { name: "syscall", parameters: ["i64", "i32", "buffer", "u32"], result: "i32" },
-  statx: { parameters: ["i32", "buffer", "i32", "u32", "buffer"], result: "i32" },
-  mkdirat: { parameters: ["i32", "buffer", "u32"], result: "i32" },
-  unlinkat: { parameters: ["i32", "buffer", "i32"], result: "i32" },
-  linkat: { parameters: ["i32", "buffer", "i32", "buffer", "i32"], result: "i32" },
-  symlinkat: { parameters: ["buffer", "i32", "buffer"], result: "i32" },
-  readlinkat: { parameters: ["i32", "buffer", "buffer", "usize"], result: "i32" },
   // glibc has `mknodat` only since 2.33.
   mknodat: { name: "syscall", parameters: ["i64", "i32", "buffer", "u32", "u32"], result: "i32" },
-  fchownat: { parameters: ["i32", "buffer", "u32", "u32", "i32"], result: "i32" },
   fchmodat: { parameters: ["i32", "buffer", "u32", "i32"], result: "i32" },
-  utimensat: { parameters: ["i32", "buffer", "buffer", "i32"], result: "i32" },
   llistxattr: { parameters: ["buffer", "buffer", "usize"], result: "i32" },
   lgetxattr: { parameters: ["buffer", "buffer", "buffer", "usize"], result: "i32" },
-  lsetxattr: { parameters: ["buffer", "buffer", "buffer", "usize", "i32"], result: "i32" },
   lremovexattr: { parameters: ["buffer", "buffer"], result: "i32" },
   pread: { parameters: ["i32", "buffer", "usize", "i64"], result: "i32" },
   pwrite: { parameters: ["i32", "buffer", "usize", "i64"], result: "i32" },
@@ -79,12 +43,10 @@ export const libc = {
   ...withErrorNumbers(calls, errnoAt(__errno_location())),
 };
 
-export const SYS_MKNODAT = isArm ? 33n : 259n;
+export const SYS_MKNODAT = Deno.build.arch === "aarch64" ? 33n : 259n;
 
 /** Takes the output of a call. All calls share it, so it must be read before the next one. */
 export const scratch: Buffer<ArrayBuffer> = Buffer.alloc(65_536);
-
-export const cText = (path: BytePath): Buffer<ArrayBuffer> => Buffer.from(`${path}\0`, "latin1");
 
 /**
  * Whether a call has succeeded. A negative `result` is a failure, and throws unless its

@@ -1,6 +1,7 @@
 /** An open regular file, which is read and written at given offsets. */
 import type { BytePath } from "../../../disks/adapters/byte_paths.ts";
-import { check, ERRNO, libc } from "./libc.ts";
+import { ERRNO } from "../../../disks/adapters/system_calls.ts";
+import { check, libc } from "./libc.ts";
 import { type Status, statusAt } from "./status.ts";
 
 const SEEK_DATA = 3;

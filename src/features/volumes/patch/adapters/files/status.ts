@@ -1,7 +1,8 @@
 /** What the kernel knows about an entry of a folder, and the part of it that a copy keeps. */
 import { type Infer, list, obj, oneOf, opt, str, uint } from "@/src/model/json.ts";
 import type { BytePath } from "../../../disks/adapters/byte_paths.ts";
-import { check, cText, ERRNO, libc, scratch } from "./libc.ts";
+import { cText, ERRNO } from "../../../disks/adapters/system_calls.ts";
+import { check, libc, scratch } from "./libc.ts";
 
 const TYPE_BITS = 0o170000;
 const TYPES: Readonly<Record<number, EntryType>> = {
