@@ -72,9 +72,7 @@ export function Node({ id, asked }: { id: string; asked: string }) {
   const tasks = store.tasksByNode.get(id) ?? [];
   const used = reserved(tasks, node.state);
   const state = nodeState(node, store.cluster?.silent.includes(id));
-  const tasksWord = isLimited() ? "your tasks" : "tasks";
   const days = daysLeft(node);
-  const member = store.cluster?.managers.find((manager) => manager.node === id);
   return (
     <>
       <div class="page-head">
@@ -93,50 +91,7 @@ export function Node({ id, asked }: { id: string; asked: string }) {
       </div>
       <Problems of={problems} />
       <div class="cards">
-        <section class="card">
-          <h2>Resources</h2>
-          <h3>Reserved by {tasksWord}</h3>
-          <Bar
-            value={used.cpus}
-            of={node.cpus}
-            label={`${cpus(used.cpus)} of ${cpus(node.cpus)}`}
-          />
-          <Bar
-            value={used.memory}
-            of={node.memory}
-            label={`${bytes(used.memory)} of ${bytes(node.memory)}`}
-          />
-          <h3>Used by {tasksWord}</h3>
-          {usage.kind === "there"
-            ? (
-              <>
-                <Bar
-                  value={usage.value.cpus}
-                  of={node.cpus}
-                  label={`${cpus(usage.value.cpus)} of ${cpus(node.cpus)}`}
-                />
-                {usage.value.memory === undefined
-                  ? <p class="soft">Memory: unknown. Run fleet doctor to see how to turn it on.</p>
-                  : (
-                    <Bar
-                      value={usage.value.memory}
-                      of={node.memory}
-                      label={`${bytes(usage.value.memory)} of ${bytes(node.memory)}`}
-                    />
-                  )}
-                {usage.value.asked < usage.value.tasks && (
-                  <p class="soft">
-                    {usage.value.asked} of its {usage.value.tasks} tasks were measured.
-                  </p>
-                )}
-              </>
-            )
-            : (
-              <p class="soft">
-                {usage.kind === "failed" ? "the machine does not answer" : "being measured…"}
-              </p>
-            )}
-        </section>
+        <Resources node={node} used={used} usage={usage} />
         <section class="card">
           <h2>Facts</h2>
           <Facts
@@ -148,15 +103,7 @@ export function Node({ id, asked }: { id: string; asked: string }) {
                 />
               ),
               "Availability": node.availability,
-              "Role": member
-                ? `manager, ${
-                  store.cluster?.leader === id
-                    ? "the leader"
-                    : member.reachable
-                    ? "reachable"
-                    : "unreachable"
-                }`
-                : node.role,
+              "Role": roleText(node, store.cluster),
               "Address": <code>{node.addr}</code>,
               ...machineFacts(node, health),
               "Overlay networks":
@@ -192,6 +139,65 @@ export function Node({ id, asked }: { id: string; asked: string }) {
       )}
     </>
   );
+}
+
+function Resources(
+  { node, used, usage }: { node: NodeRow; used: ReturnType<typeof reserved>; usage: Loaded<Usage> },
+) {
+  const tasksWord = isLimited() ? "your tasks" : "tasks";
+  return (
+    <section class="card">
+      <h2>Resources</h2>
+      <h3>Reserved by {tasksWord}</h3>
+      <Bar
+        value={used.cpus}
+        of={node.cpus}
+        label={`${cpus(used.cpus)} of ${cpus(node.cpus)}`}
+      />
+      <Bar
+        value={used.memory}
+        of={node.memory}
+        label={`${bytes(used.memory)} of ${bytes(node.memory)}`}
+      />
+      <h3>Used by {tasksWord}</h3>
+      {usage.kind === "there"
+        ? (
+          <>
+            <Bar
+              value={usage.value.cpus}
+              of={node.cpus}
+              label={`${cpus(usage.value.cpus)} of ${cpus(node.cpus)}`}
+            />
+            {usage.value.memory === undefined
+              ? <p class="soft">Memory: unknown. Run fleet doctor to see how to turn it on.</p>
+              : (
+                <Bar
+                  value={usage.value.memory}
+                  of={node.memory}
+                  label={`${bytes(usage.value.memory)} of ${bytes(node.memory)}`}
+                />
+              )}
+            {usage.value.asked < usage.value.tasks && (
+              <p class="soft">
+                {usage.value.asked} of its {usage.value.tasks} tasks were measured.
+              </p>
+            )}
+          </>
+        )
+        : (
+          <p class="soft">
+            {usage.kind === "failed" ? "the machine does not answer" : "being measured…"}
+          </p>
+        )}
+    </section>
+  );
+}
+
+function roleText(node: NodeRow, cluster: ReturnType<typeof useStore>["cluster"]): string {
+  const member = cluster?.managers.find((manager) => manager.node === node.id);
+  if (!member) return node.role;
+  if (cluster?.leader === node.id) return "manager, the leader";
+  return member.reachable ? "manager, reachable" : "manager, unreachable";
 }
 
 /** A button that opens the dialog for an action. */

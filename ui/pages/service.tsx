@@ -25,7 +25,7 @@ import {
   ServiceChange,
 } from "./service_changes.tsx";
 import { Running, UpdateWord } from "./services.tsx";
-import type { ServiceRow } from "@/src/api/ui/rows.ts";
+import type { ServiceRow, TaskRow } from "@/src/api/ui/rows.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { whySpared } from "../stack_upkeep.ts";
 
@@ -53,7 +53,6 @@ export function Service({ id, asked }: { id: string; asked: string }) {
   const usage = useUsage();
   const statuses = useStatuses();
   const history = useHistory(id);
-  const points = history ?? [];
   if (!service) {
     return (
       <Empty title="No such service">
@@ -63,8 +62,6 @@ export function Service({ id, asked }: { id: string; asked: string }) {
   }
   const { running, wanted } = live.count(id);
   const state = serviceState(service, live.count(id), problems, jobsOf(jobs, service.stack));
-  const needsTask = (i: number): boolean =>
-    Boolean(service.published[i]?.local || service.hostPorts?.includes(service.ports[i]!));
   return (
     <>
       <div class="page-head">
@@ -75,23 +72,7 @@ export function Service({ id, asked }: { id: string; asked: string }) {
             ? [`#/stack/${service.stack}`, service.stack]
             : ["#/services", "Services"]}
         />
-        {may("restart") && (
-          <div class="buttons">
-            {may("change") && <Ask id={id} action="change">Change…</Ask>}
-            {service.mode === "replicated" && <Ask id={id} action="scale">Scale…</Ask>}
-            <Ask id={id} action="restart">Restart…</Ask>
-            <Ask id={id} action="rollback" disabled={!service.canRollBack}>Roll back…</Ask>
-            {(service.mode === "global"
-              ? !service.stopped
-              : service.mode === "replicated" && service.replicas > 0) && (
-              <Ask id={id} action="stop">Stop…</Ask>
-            )}
-            {!whySpared("start", service, store.count(service.id), true) && (
-              <Ask id={id} action="start">Start…</Ask>
-            )}
-            {may("remove") && <Ask id={id} action="remove">Remove…</Ask>}
-          </div>
-        )}
+        {may("restart") && <Buttons service={service} may={may} />}
       </div>
       <Problems of={problems} />
       <div class="cards">
@@ -111,17 +92,7 @@ export function Service({ id, asked }: { id: string; asked: string }) {
           />
           <UpdateProgress service={service} />
         </section>
-        <section class="card">
-          <h2>Usage</h2>
-          <Facts
-            rows={{
-              ...usage([service]),
-              "Reserved": service.cpus + service.memory === 0
-                ? "nothing"
-                : `${cpus(service.cpus)}, ${bytes(service.memory)} for each task`,
-            }}
-          />
-        </section>
+        <UsageFacts service={service} usage={usage} />
       </div>
       <section class="card">
         <div class="page-head">
@@ -137,23 +108,7 @@ export function Service({ id, asked }: { id: string; asked: string }) {
       </section>
       <DayCharts of="service" id={id} />
       <div class="cards">
-        <section class="card">
-          <h2>Published ports</h2>
-          {service.ports.length === 0
-            ? <p class="soft">none</p>
-            : service.ports.map((port, i) => (
-              <div key={port}>
-                <p>
-                  <code>{port}</code>
-                </p>
-                <p class="soft">
-                  {needsTask(i) ? "answered where a task runs: " : "answered by: "}
-                  {answeringNodes(live.list("node"), tasks, needsTask(i)).join(", ") ||
-                    "no machine"}
-                </p>
-              </div>
-            ))}
-        </section>
+        <PublishedPorts service={service} tasks={tasks} />
         <section class="card">
           <h2>Environment and mounts</h2>
           <WhenLoaded of={full} rows={3}>
@@ -162,31 +117,8 @@ export function Service({ id, asked }: { id: string; asked: string }) {
         </section>
       </div>
       <div class="cards">
-        <section class="card">
-          <h2>Spec</h2>
-          <Facts
-            rows={{
-              "Mode": service.mode,
-              "Networks": names("network", service.networks),
-              "Secrets": names("secret", service.secrets),
-              "Configs": names("config", service.configs),
-              "Labels": <Labels of={service.labels} />,
-              "Version": String(service.v),
-            }}
-          />
-        </section>
-        <section class="card replicas">
-          <h2>Replicas</h2>
-          <Chart
-            times={points.map(([time]) =>
-              time
-            )}
-            lines={[points.map(([, has]) => has), points.map(([, , wants]) => wants)]}
-            counting="whole"
-            loading={history === undefined}
-            label={`Tasks of ${service.name} over time: ${running} run, ${wanted} are wanted`}
-          />
-        </section>
+        <SpecFacts service={service} />
+        <Replicas service={service} history={history} />
       </div>
       {action && full.kind === "there" && (
         <ServiceChange
@@ -199,6 +131,106 @@ export function Service({ id, asked }: { id: string; asked: string }) {
         />
       )}
     </>
+  );
+}
+
+function Buttons({ service, may }: { service: ServiceRow; may(action: ServiceAction): boolean }) {
+  const { id } = service;
+  return (
+    <div class="buttons">
+      {may("change") && <Ask id={id} action="change">Change…</Ask>}
+      {service.mode === "replicated" && <Ask id={id} action="scale">Scale…</Ask>}
+      <Ask id={id} action="restart">Restart…</Ask>
+      <Ask id={id} action="rollback" disabled={!service.canRollBack}>Roll back…</Ask>
+      {(service.mode === "global"
+        ? !service.stopped
+        : service.mode === "replicated" && service.replicas > 0) && (
+        <Ask id={id} action="stop">Stop…</Ask>
+      )}
+      {!whySpared("start", service, store.count(service.id), true) && (
+        <Ask id={id} action="start">Start…</Ask>
+      )}
+      {may("remove") && <Ask id={id} action="remove">Remove…</Ask>}
+    </div>
+  );
+}
+
+function UsageFacts(
+  { service, usage }: { service: ServiceRow; usage: ReturnType<typeof useUsage> },
+) {
+  return (
+    <section class="card">
+      <h2>Usage</h2>
+      <Facts
+        rows={{
+          ...usage([service]),
+          "Reserved": service.cpus + service.memory === 0
+            ? "nothing"
+            : `${cpus(service.cpus)}, ${bytes(service.memory)} for each task`,
+        }}
+      />
+    </section>
+  );
+}
+
+function PublishedPorts({ service, tasks }: { service: ServiceRow; tasks: readonly TaskRow[] }) {
+  const needsTask = (i: number): boolean =>
+    Boolean(service.published[i]?.local || service.hostPorts?.includes(service.ports[i]!));
+  return (
+    <section class="card">
+      <h2>Published ports</h2>
+      {service.ports.length === 0
+        ? <p class="soft">none</p>
+        : service.ports.map((port, i) => (
+          <div key={port}>
+            <p>
+              <code>{port}</code>
+            </p>
+            <p class="soft">
+              {needsTask(i) ? "answered where a task runs: " : "answered by: "}
+              {answeringNodes(store.list("node"), tasks, needsTask(i)).join(", ") ||
+                "no machine"}
+            </p>
+          </div>
+        ))}
+    </section>
+  );
+}
+
+function SpecFacts({ service }: { service: ServiceRow }) {
+  return (
+    <section class="card">
+      <h2>Spec</h2>
+      <Facts
+        rows={{
+          "Mode": service.mode,
+          "Networks": names("network", service.networks),
+          "Secrets": names("secret", service.secrets),
+          "Configs": names("config", service.configs),
+          "Labels": <Labels of={service.labels} />,
+          "Version": String(service.v),
+        }}
+      />
+    </section>
+  );
+}
+
+function Replicas(
+  { service, history }: { service: ServiceRow; history: readonly Point[] | undefined },
+) {
+  const points = history ?? [];
+  const { running, wanted } = store.count(service.id);
+  return (
+    <section class="card replicas">
+      <h2>Replicas</h2>
+      <Chart
+        times={points.map(([time]) => time)}
+        lines={[points.map(([, has]) => has), points.map(([, , wants]) => wants)]}
+        counting="whole"
+        loading={history === undefined}
+        label={`Tasks of ${service.name} over time: ${running} run, ${wanted} are wanted`}
+      />
+    </section>
   );
 }
 

@@ -1,7 +1,7 @@
 import { SquareTerminal } from "lucide";
 import type { ServiceRow } from "@/src/api/ui/rows.ts";
 import { mayDeploy, mayMaintain, send } from "../api.ts";
-import { byUrgency, whereabouts } from "../apps.ts";
+import { type App, byUrgency, whereabouts } from "../apps.ts";
 import { ago, dateTime } from "../format.ts";
 import { backTo, showPage } from "../hooks.ts";
 import { Badge, Dialog, Empty, Facts, Name, Table, Title } from "../parts/basics.tsx";
@@ -106,7 +106,7 @@ export function Stack(
   if (asked === "edit" && mayDeploy(name)) {
     return <StackEditor key={version} stack={name} version={version} />;
   }
-  const { Versions: files = [], Differences = [], Edited, Folder, Repo } = stack.kept ?? {};
+  const files = stack.kept?.Versions ?? [];
   const shown = files.find((file) => String(file.Version) === version) ?? files[0];
   const record = shown && <Deployment key={shown.Version} stack={name} file={shown} />;
   const isUrgent = shown === files[0] && shown?.Result && shown.Result !== "converged";
@@ -131,21 +131,7 @@ export function Stack(
       <Problems of={stack.problems} />
       {update?.Job && <UpdateBanner job={update.Job} />}
       <StackJobs name={name} asked={asked} />
-      {Differences.length > 0 && (
-        <p class="banner" data-differences>
-          <strong>This app differs from its file:</strong>{" "}
-          {Differences.join("; ")}. The next deployment undoes that, unless you change the file too.
-        </p>
-      )}
-      {Edited && (
-        <p class="banner" data-behind>
-          <strong>
-            {Repo ? `The repository ${Repo}` : `The files in ${Folder}`} may lack an edit
-          </strong>{" "}
-          by {Edited.Author}.{" "}
-          {Repo ? "Commit it there too." : "fleet up in that folder offers to write it into them."}
-        </p>
-      )}
+      <FileBanners stack={stack} />
       {isUrgent && record}
       <section class="card">
         <Facts
@@ -156,30 +142,7 @@ export function Stack(
         />
       </section>
       {stack.services.length > 0 && <Standby app={name} asked={asked} />}
-      <section class="card">
-        <h2>
-          Services <span class="soft">{whereabouts(store, stack)}</span>
-        </h2>
-        {stack.services.length === 0 ? <p class="soft">This app has no services now.</p> : (
-          <Table
-            caption={`Services of the app ${name}`}
-            head={["Service", "State", "Running", ...USAGE_HEAD, "Image", ""]}
-          >
-            {stack.services.map((service) => (
-              <tr key={service.id}>
-                <ServiceCells service={service} />
-                {usageCells(usage([service]))}
-                <td class="wide">
-                  <Name of={service.image} />
-                </td>
-                <td class="actions">
-                  <TerminalLink service={service} />
-                </td>
-              </tr>
-            ))}
-          </Table>
-        )}
-      </section>
+      <StackServices stack={stack} usage={usage} />
       <RecentHistory app={name} />
       {stack.kept && update && (
         <SafeUpdates
@@ -213,6 +176,59 @@ export function Stack(
       )}
       {asked === "remove" && mayDeploy(name) && <Remove stack={stack} />}
     </>
+  );
+}
+
+/** Says where the app and its files have drifted apart. */
+function FileBanners({ stack }: { stack: App }) {
+  const { Differences = [], Edited, Folder, Repo } = stack.kept ?? {};
+  return (
+    <>
+      {Differences.length > 0 && (
+        <p class="banner" data-differences>
+          <strong>This app differs from its file:</strong>{" "}
+          {Differences.join("; ")}. The next deployment undoes that, unless you change the file too.
+        </p>
+      )}
+      {Edited && (
+        <p class="banner" data-behind>
+          <strong>
+            {Repo ? `The repository ${Repo}` : `The files in ${Folder}`} may lack an edit
+          </strong>{" "}
+          by {Edited.Author}.{" "}
+          {Repo ? "Commit it there too." : "fleet up in that folder offers to write it into them."}
+        </p>
+      )}
+    </>
+  );
+}
+
+function StackServices({ stack, usage }: { stack: App; usage: ReturnType<typeof useUsage> }) {
+  return (
+    <section class="card">
+      <h2>
+        Services <span class="soft">{whereabouts(store, stack)}</span>
+      </h2>
+      {stack.services.length === 0 ? <p class="soft">This app has no services now.</p> : (
+        <Table
+          caption={`Services of the app ${stack.name}`}
+          head={["Service", "State", "Running", ...USAGE_HEAD, "Image", ""]}
+        >
+          {stack.services.map((service) => (
+            <tr key={service.id}>
+              <ServiceCells service={service} />
+              {usageCells(usage([service]))}
+              <td class="wide">
+                <Name of={service.image} />
+              </td>
+              <td class="actions">
+                <TerminalLink service={service} />
+              </td>
+            </tr>
+          ))}
+        </Table>
+      )}
+    </section>
   );
 }
 
