@@ -21,7 +21,7 @@ Deno.test("an import begins with @/ if it leaves its feature or top folder, and 
 
 Deno.test("a file imports its names from a module in one statement", () => {
   const wrong = FILES.flatMap((file) => {
-    const statements = sourceText(file).matchAll(/^import (?:type )?\{[^}]*\} from "(.+)";$/gm);
+    const statements = sourceText(file).matchAll(/^import [^";]* from "(.+)";$/gm);
     const modules = [...statements].map(([, specifier]) => specifier);
     return modules.filter((one, at) => modules.indexOf(one) < at).map((one) => `${file}: ${one}`);
   });

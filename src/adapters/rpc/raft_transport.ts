@@ -12,7 +12,6 @@ import type { Message } from "../../core/raft/message.ts";
 import type { RaftId } from "../../core/raft/types.ts";
 import { decodeBatch } from "../../core/raft/message_codec.ts";
 import type * as link from "../../model/cluster/raft_link.ts";
-import type { Run } from "../../model/cluster/raft_link.ts";
 import type { Peer, RouteTable, RpcDialer, RpcStream } from "../../model/calls/rpc.ts";
 import { helloOf, readAbilities, readHello } from "./raft_hello.ts";
 import { MESSAGES_ROUTE, RaftPeer } from "./raft_peer.ts";
@@ -67,7 +66,7 @@ export class RaftEndpoint {
 
   /** Closes the previous transport, if any, and opens a new transport. */
   open(
-    options: { nodeId: RaftId; run: Run; dialer: RpcDialer; inbox: RaftInbox },
+    options: { nodeId: RaftId; run: link.Run; dialer: RpcDialer; inbox: RaftInbox },
   ): RaftTransport {
     this.#transport?.close();
     const transport = new Transport({ ...this.#options, ...options });
@@ -90,7 +89,7 @@ function managerId(peer: Peer): RaftId {
 
 interface Incoming {
   readonly stream: RpcStream;
-  readonly run: Run;
+  readonly run: link.Run;
   readonly remoteAddress: string;
   /**
    * Callbacks to run when the member answers a liveness check. A check is sent when another process
@@ -107,7 +106,7 @@ interface Incoming {
 
 interface TransportOptions extends RaftEndpointOptions {
   readonly nodeId: RaftId;
-  readonly run: Run;
+  readonly run: link.Run;
   readonly dialer: RpcDialer;
   readonly inbox: RaftInbox;
 }
@@ -292,7 +291,7 @@ class Transport implements RaftTransport {
    * merely restarted, its old connection fails the liveness check, so the new process is accepted.
    * @throws FleetError corrupt
    */
-  async #refuseSecond(id: RaftId, run: Run): Promise<void> {
+  async #refuseSecond(id: RaftId, run: link.Run): Promise<void> {
     const first = this.#incoming.get(id);
     if (!first || first.run.name === run.name) return;
     const alive = await new Promise<boolean>((resolve) => {

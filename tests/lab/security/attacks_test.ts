@@ -9,7 +9,6 @@ import { issue, makeCa } from "@/src/adapters/rpc/test_support.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import { ROUTE_ROLES } from "@/src/core/pki/route_roles.ts";
 import * as attack from "../support/attacker.ts";
-import { refusal } from "../support/attacker.ts";
 import { attackApi } from "../support/api_attacks.ts";
 import { attackDashboard, UI_ARGS } from "../support/dashboard_attacks.ts";
 import { randomFrames } from "../support/malformed_frames.ts";
@@ -68,10 +67,13 @@ Deno.test("a running cluster resists outsiders, workers with stolen keys and for
         const { csrPem } = createKeyAndCsr();
         for (const [route, roles] of Object.entries(ROUTE_ROLES)) {
           if ((roles as readonly string[]).includes("anonymous")) continue;
-          assert.equal((await refusal(caller, route)).kind, "unauthorized", route);
+          assert.equal((await attack.refusal(caller, route)).kind, "unauthorized", route);
         }
-        assert.equal((await refusal(caller, "nowhere")).kind, "unauthorized");
-        assert.equal((await refusal(caller, "ca.issue", { csr: csrPem })).kind, "unauthorized");
+        assert.equal((await attack.refusal(caller, "nowhere")).kind, "unauthorized");
+        assert.equal(
+          (await attack.refusal(caller, "ca.issue", { csr: csrPem })).kind,
+          "unauthorized",
+        );
         assert.match(JSON.stringify(await caller.call("ca.root", {})), /BEGIN CERTIFICATE/);
         caller.close();
       },
@@ -138,13 +140,16 @@ Deno.test("a running cluster resists outsiders, workers with stolen keys and for
       for (const [route, roles] of Object.entries(ROUTE_ROLES)) {
         if ((roles as readonly string[]).includes("worker")) continue;
         const body = { method: "node.remove", args: { id: manager.nodeId, force: true } };
-        const { kind, message } = await refusal(caller, route, body);
+        const { kind, message } = await attack.refusal(caller, route, body);
         assert.equal(kind, "forbidden", route);
         assert.match(message, new RegExp(`worker ${worker.nodeId} may not call`));
       }
       caller.close();
       // A worker cannot join the consensus group either.
-      assert.equal((await refusal(await attack.dial(h1, worker), "raft.join")).kind, "forbidden");
+      assert.equal(
+        (await attack.refusal(await attack.dial(h1, worker), "raft.join")).kind,
+        "forbidden",
+      );
     });
 
     await t.step("a worker that requests another name or role gets its own", async () => {
@@ -272,7 +277,7 @@ Deno.test("a running cluster resists outsiders, workers with stolen keys and for
         const caller = await attack.dial(h1, worker);
         assert.equal(await caller.call("attachments.find", { reference: "closed" }), null);
         const attach = (body: object) =>
-          refusal(caller, "attachments.attach", { networkId: open, aliases: [], ...body });
+          attack.refusal(caller, "attachments.attach", { networkId: open, aliases: [], ...body });
         assert.equal((await attach({ networkId: closed })).kind, "forbidden");
         assert.equal((await attach({ networkId: "../x" })).kind, "not-found");
         // Control characters are not tested: the manager replaces them before validating a name.
@@ -296,7 +301,7 @@ Deno.test("a running cluster resists outsiders, workers with stolen keys and for
         };
         const before = await theirs();
         const stop = { taskId: before.ID, keepAddress: false };
-        assert.equal((await refusal(caller, "attachments.stopped", stop)).kind, "forbidden");
+        assert.equal((await attack.refusal(caller, "attachments.stopped", stop)).kind, "forbidden");
         assert.deepEqual(await caller.call("attachments.started", { taskIds: [before.ID] }), []);
         assert.equal(before.addresses?.length, 1);
         assert.deepEqual(await theirs(), before);
@@ -483,11 +488,11 @@ Deno.test("a running cluster resists outsiders, workers with stolen keys and for
     await t.step("line breaks for the log: text from outside stays in its line", async () => {
       const forged = "\n2026-01-01T00:00:00.000Z error forged by a stranger\x1b[2J";
       const caller = await attack.dialAnonymously(h1);
-      await refusal(caller, `x${forged}`);
-      await refusal(caller, "ca.issue", { csr: "x", token: "x", availability: forged });
+      await attack.refusal(caller, `x${forged}`);
+      await attack.refusal(caller, "ca.issue", { csr: "x", token: "x", availability: forged });
       caller.close();
       const asWorker = await attack.dial(h1, worker);
-      await refusal(asWorker, `x${forged}`);
+      await attack.refusal(asWorker, `x${forged}`);
       asWorker.close();
       await attack.rawHttp(
         h1,
@@ -511,7 +516,7 @@ Deno.test("a running cluster resists outsiders, workers with stolen keys and for
       assert.equal(caller.peer.role, "manager");
       const removal = { method: "node.remove", args: { id: thief.nodeId, force: true } };
       for (const route of ["control.call", "ca.issueFor", "raft.join"]) {
-        const { kind, message } = await refusal(caller, route, {
+        const { kind, message } = await attack.refusal(caller, route, {
           ...removal,
           addr: "10.9.9.9:2377",
         });
