@@ -1,6 +1,6 @@
 /**
- * How the system service runs the agent. Labs start their agents in the same way, so that tests see
- * what users see. `install.sh` must work alone, so a test compares its unit with these values.
+ * How the system service runs the agent. `install.sh` must work alone, so a test compares its unit
+ * with these values.
  */
 
 /** Files are private unless the code that writes them sets their mode. */

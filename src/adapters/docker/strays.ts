@@ -1,6 +1,6 @@
 /**
- * Finds strays. Updaters such as Watchtower make them, and so do Portainer's "recreate" and
- * "duplicate". They have the task's mounts, so they are second writers.
+ * Finds strays, which Watchtower and Portainer's "recreate" and "duplicate" make. They have the
+ * task's mounts, so they are second writers.
  */
 import { pause } from "../../base/abortable.ts";
 import { messageOf } from "../../base/errors.ts";

@@ -1,6 +1,6 @@
 /**
  * Encodes and decodes frames, the units on the wire. A frame consists of the payload length (u32),
- * the kind (u8), the stream id (u32) and the payload. Integers are big-endian.
+ * the kind (u8), the stream id (u32) and the payload, all big-endian.
  */
 import { GrowBuffer } from "./grow_buffer.ts";
 

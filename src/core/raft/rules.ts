@@ -1,8 +1,7 @@
 /**
- * The rules on which Raft's safety rests. To prove that the simulator detects faults, one rule at a
- * time is replaced with a broken rule. Section numbers are those of the Raft paper, "In Search of
- * an Understandable Consensus Algorithm" (extended version). "Dissertation" is Ongaro's "Consensus:
- * Bridging Theory and Practice".
+ * The rules on which Raft's safety rests, which the simulator breaks one at a time. Section numbers
+ * are those of "In Search of an Understandable Consensus Algorithm" (extended version), and
+ * "Dissertation" is Ongaro's "Consensus: Bridging Theory and Practice".
  */
 
 /** The last entry of a log. */

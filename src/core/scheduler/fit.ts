@@ -1,8 +1,6 @@
 /**
- * Answers "could these tasks, or this app, run on that node?" with the scheduler's own filters, for
- * plans that must know before they touch any data. It assumes that the data is on the node, and
- * that the node is ready and active. Callers check those, because they have their own words for
- * them.
+ * Answers "could these tasks, or this app, run on that node?" with the scheduler's own filters.
+ * Callers must check that the data is on the node, and that the node is ready and active.
  */
 import { timeMs } from "../../model/meta.ts";
 import { type Node, nodeName } from "../../model/nodes/node.ts";

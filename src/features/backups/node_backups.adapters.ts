@@ -42,7 +42,7 @@ export class NodeBackups {
    */
   readonly #steps = new NewestWins();
   readonly #saver: Saver;
-  /** Writes and reads "records": the snapshots that describe what a stack ran at its backup. */
+  /** Writes and reads the records of stacks' backups. */
   readonly records: StackRecords = new StackRecords((access) => this.restic(access));
 
   constructor(engine: EngineApi, volumes: NodeVolumes, dataDir: string, faults?: Faults) {

@@ -134,8 +134,8 @@ export class OwnBackups {
       "backup-read": async ({ quiet, ...subject }, { signal }) => {
         await this.#guard.checkSource(namesIn(subject), signal);
         // `unused` announces that the tasks will be stopped. Fail early if the data is in use by a
-        // "stranger", a container that the cluster cannot stop. Otherwise tasks would be stopped
-        // for a backup that is bound to fail.
+        // stranger, which the cluster cannot stop. Otherwise tasks would be stopped for a backup
+        // that is bound to fail.
         if (quiet === "unused") {
           for (const name of namesIn(subject)) await this.#volumes.refuseStrangers(name, signal);
         }

@@ -37,7 +37,7 @@ export async function replaceStep(
     for (const name of names) await volumes.refuseStrangers(name, caller);
   }
   if (kind === "checkpoint") return await checkpoints.replace(step, request, caller);
-  // To "adopt" is to put received data in place: that of a move, or the standby copies.
+  // This adopts the data of a move, or the standby copies.
   if (kind === "incoming" || kind === "copies") {
     return await volumes.received.adoptAll(step, kind, request, caller);
   }

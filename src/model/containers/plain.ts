@@ -1,6 +1,6 @@
 /**
- * The two forms of a container. A plain one's names lead to its own address, and the engine
- * publishes its ports. `src/core/orchestrator/DESIGN.md` says when a task changes its form.
+ * The two forms of a container. `src/core/orchestrator/DESIGN.md` says when a task changes its
+ * form.
  */
 import { managerBelow } from "../levels.ts";
 import { BALANCED_LABEL, followsCompose } from "../stacks/compose_labels.ts";

@@ -1,7 +1,6 @@
 /**
- * Warnings about two settings that endanger a service's data. With the order `start-first`, the old
- * and the new task write to the same files. With several replicas, each node has separate data,
- * while replicas on one node share theirs.
+ * Warnings about two settings that endanger a service's data: the order `start-first`, and several
+ * replicas.
  */
 import { shellWord } from "../../base/shell_words.ts";
 import type { Policy } from "../cluster/cluster.ts";

@@ -1,6 +1,6 @@
 /**
  * Checks the logins that protect a domain with HTTP basic authentication. Each is `name:hash`, as
- * `htpasswd` prints it. The proxy must know the kind of hash, and be able to compute it quickly.
+ * `htpasswd` prints it.
  */
 import { bad } from "../../base/errors.ts";
 

@@ -1,6 +1,6 @@
 /**
  * Handles a registry that refuses to look up a tag because it has had too many requests (status
- * 429). A service that already runs the tag keeps its image. Any other change is refused.
+ * 429). Only a service that already runs the tag is accepted, and keeps its image.
  */
 import { FleetError } from "../../base/errors.ts";
 import { registryOf } from "./registry_login.ts";

@@ -1,8 +1,6 @@
 /**
- * The table of all labels of fleet. People may begin a label with `fleet.` or `io.fleet.`. The
- * table has each label's "first spelling": the prefix with which it was introduced, and the only
- * one that older nodes know. A test compares the table with the code, docs/reference/labels.md and
- * src/FORMATS.md.
+ * The table of all labels of fleet. The table has each label's "first spelling": the prefix with
+ * which it was introduced, and the only one that older nodes know.
  */
 import { isOwnLabel, otherSpelling } from "./own_labels.ts";
 import { isSettingLabel, SETTING_PREFIX } from "../containers/container_settings.ts";

@@ -1,6 +1,6 @@
 /**
- * Renumbering gives a network another subnet while it is in use. Its tasks must stop and give up
- * their addresses first. `src/core/allocator/DESIGN.md` has the steps.
+ * Renumbering gives a network another subnet while it is in use. `src/core/allocator/DESIGN.md` has
+ * the steps.
  */
 import { cidrText, parseCidr } from "../../base/cidr.ts";
 import { shellWord } from "../../base/shell_words.ts";

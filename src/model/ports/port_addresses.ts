@@ -1,7 +1,6 @@
 /**
  * Published ports that answer only at some addresses of their hosts, as `127.0.0.1:8080:80` does in
  * a compose file. Docker's service spec has no field for the address, so a container label has it.
- * This file reads and writes the entries of that label.
  */
 import { canonicalAddress } from "../../base/address_range.ts";
 import { ownLabel } from "../labels/own_labels.ts";

@@ -1,7 +1,5 @@
 /**
  * Compares specs by their meaning: a field set to its default value is equal to an omitted field.
- * The orchestrator uses this comparison to decide which tasks to replace. `stack deploy` uses it to
- * show in advance what a deployment will change.
  */
 import { withDefaults } from "./defaults.ts";
 import type { EndpointSpec, ServiceSpec, TaskSpec } from "./service_spec.ts";

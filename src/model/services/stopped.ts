@@ -1,6 +1,6 @@
 /**
- * The changes to a spec that `fleet stop` and `fleet start` make. A stopped service has 0 replicas,
- * and a label with the number to restore. A stopped global service has only the label.
+ * The changes to a spec that `fleet stop` and `fleet start` make. A stopped service has a label
+ * with the number of replicas to restore and, unless it is global, 0 replicas.
  */
 import { FleetError } from "../../base/errors.ts";
 import { isCronjob } from "./schedule_labels.ts";

@@ -1,6 +1,6 @@
 /**
- * A cluster that was restored from a backup does not know what has become of its data since. Its
- * nodes do, so tasks with data wait until each node has reported. Until then a node is `Unheard`.
+ * A cluster that was restored from a backup does not know what has become of its data since. So
+ * tasks with data wait while a node is `Unheard`, until it has reported.
  */
 import { shellWord } from "../../../base/shell_words.ts";
 import { isAwaited, nodeName } from "../../../model/nodes/node.ts";

@@ -1,7 +1,7 @@
 /**
  * Keeps the secret variables and files of a project that was sent as text away from people who may
- * only see the stack. A secret value may reach a service's environment, where a label marks it so
- * that the API hides it, or the data of a secret. Any other use is refused.
+ * only see the stack. A secret value may reach only the data of a secret, or a service's
+ * environment with a label that hides it.
  */
 
 import { FleetError } from "../../../base/errors.ts";

@@ -1,6 +1,6 @@
 /**
- * Gives a service another image in the person's own compose files. Only that value is replaced, so
- * comments and layout stay. If the image comes from a variable, the variable is changed instead.
+ * Gives a service another image in the person's own compose files, or in the variable that the
+ * image comes from. Only that value is replaced, so comments and layout stay.
  */
 import { isAlias, isScalar, parseDocument, type Scalar } from "yaml";
 import { imageVariable } from "../../../model/images/image_variable.ts";

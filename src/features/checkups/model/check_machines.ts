@@ -1,6 +1,6 @@
 /**
- * One round of probes: asks each node for its report, and tests the paths between the nodes.
- * Managers run it. The command line runs it only where no manager can.
+ * One round of probes: asks each node for its report, and tests the paths between the nodes. A
+ * manager runs it, or the command line where no manager can.
  */
 import { messageOf } from "@/src/base/errors.ts";
 import { runPool } from "@/src/base/worker_pool.ts";

@@ -1,8 +1,7 @@
 /**
- * Reads images straight from the files of Docker's classic image store (driver overlay2). The
- * engine has no API that returns single layers: `docker save` copies the whole image, and
- * `docker push` compresses each layer slowly. The store's layout has not changed since Docker 1.12.
- * Nothing is written to the store, and all bytes are checked against their digests.
+ * Reads images straight from the files of Docker's classic image store (driver overlay2), and
+ * checks all bytes against their digests. The engine has no API that returns just one layer:
+ * `docker save` copies the whole image, and `docker push` compresses each layer slowly.
  */
 import { digestOf } from "@/src/base/digest.ts";
 import { messageOf } from "@/src/base/errors.ts";

@@ -1,7 +1,6 @@
 /**
- * Reads and writes a service's proxy variables, such as `HTTP_PROXY`. Docker Compose gives them to
- * each container, from `proxies` in Docker's `config.json`. A label lists them, which tells them
- * apart from the variables that the compose file sets.
+ * Reads and writes a service's proxy variables, such as `HTTP_PROXY`. A label lists them, which
+ * tells them apart from the variables that the compose file sets.
  */
 import { filterValues } from "@/src/base/records.ts";
 import { SECRET_ENV_LABEL } from "@/src/model/access/hidden_values.ts";

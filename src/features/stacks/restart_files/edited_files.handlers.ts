@@ -96,8 +96,8 @@ async function applyWrites(
 }
 
 /**
- * A service may mount the project's own files ("originals") in place of their copies. It then needs
- * these records for the new copies, or its restart would end those mounts.
+ * A service may mount originals in place of their copies. It then needs these records for the new
+ * copies, or its restart would end those mounts.
  * @param nodeId the node from which the files were sent
  */
 function newOriginals(

@@ -1,6 +1,6 @@
 /**
- * The cluster's side of `fleet eject`. The command line gets a plan from `checkedEject`, moves the
- * data here and takes the stack down. It then calls `finishEject`.
+ * The cluster's side of `fleet eject`. The command line calls `checkedEject` for a plan, and
+ * `finishEject` once it has moved the data and taken the stack down.
  */
 import { nodeLink } from "@/src/api/node_answer.ts";
 import type { RouteParts } from "@/src/api/routes/parts.ts";

@@ -103,7 +103,7 @@ export async function onCheckpoints(
   });
 }
 
-/** For each node, its "share": the request to restore that node's data from the checkpoint. */
+/** For each node, the request to restore that node's data from the checkpoint. */
 export function sharesToRestore(run: Run): NodeShare[] {
   // The store has the newer job: a person may have allowed a stuck rollback to overwrite data.
   const stored = run.store.get("update", run.stack)?.Job;

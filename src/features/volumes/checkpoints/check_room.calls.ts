@@ -10,8 +10,8 @@ import type { CheckpointShare } from "./checkpoint.model.ts";
 import { CHECKPOINT_CALLS } from "./checkpoint_calls.model.ts";
 
 /**
- * Returns a warning for each node that lacks room or has not answered. A "share" is a node with the
- * names of the stack's volumes and folders there. Nodes that are too old for the call are skipped.
+ * Returns a warning for each node that lacks room or has not answered. Nodes that are too old for
+ * the call are skipped.
  */
 export async function checkCheckpointRoom(
   link: NodeLink,

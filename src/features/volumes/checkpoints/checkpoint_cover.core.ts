@@ -88,7 +88,7 @@ function blocksOlderNode(spec: ServiceSpec, mount: DataMount, part: Location): b
   return (mount.writes || !spec.Mode?.Global) && overlaps(mount.name, part.Name);
 }
 
-/** The nodes on which the service's replicas ("slots") have their current data `name`. */
+/** The nodes on which the service's slots have their current data `name`. */
 function nodesWithDataOf(view: View, spec: ServiceSpec, name: string): string[] {
   const volume = view.get("volume", name);
   if (!volume) return [];

@@ -1,10 +1,6 @@
 /**
- * The control methods of this feature, which are all the changes to volumes and their copies
- * that can be requested. The leader runs each as a function over a transaction. This file only
- * declares their arguments and results, and names the function of each.
- *
- * A `name` is that of a volume or stack, or the path of a bind-mounted folder. A "part" is one
- * volume or folder in a job. In a "failover", a standby copy on another node replaces lost data.
+ * Declares the control methods of volumes and their copies. A `name` is that of a volume or stack,
+ * or the path of a bind-mounted folder.
  */
 import type { CopyLosses } from "@/src/model/data/data_loss.ts";
 import { resetVolume } from "../inventory/core/start_without_data.ts";

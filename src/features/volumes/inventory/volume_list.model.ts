@@ -15,7 +15,7 @@ export type DrainMove =
   /** `retries`: the move has failed, and will be tried again. `stays`: a person must act. */
   | { readonly Stack: string; readonly State: "retries" | "stays"; readonly Problem: string };
 
-/** A volume's data on one node, as lists show it. A "slot" is one replica, such as `shop_db.1`. */
+/** A volume's data on one node, as lists show it. */
 export interface ListedVolume {
   readonly Name: string;
   /** For a folder: the volumes with `o=bind` that stand for it. */

@@ -1,6 +1,6 @@
 /**
- * Builds the rows of `fleet volume ls` and of the dashboard from the store. A volume's record has
- * one "place" for each node with data, and each place becomes a row.
+ * Builds the rows of `fleet volume ls` and of the dashboard from the store. Each place becomes a
+ * row.
  */
 import { slotName } from "@/src/model/tasks/task.ts";
 import type { View } from "@/src/model/view.ts";
@@ -22,7 +22,6 @@ import { backupLookups } from "../inventory/core/backup_lookups.ts";
 /** Lists the volumes. A volume has one row for each node that holds data for it. */
 export function listVolumes(view: View, nowMs = 0): ListedVolume[] {
   const rows: ListedVolume[] = [];
-  // A "set" is the data of one node that gets its standby copies together.
   const sets = copiedSets(view);
   const bound = boundVolumes(view);
   const leftOut = backupLookups(view).leftOut(view);

@@ -139,7 +139,6 @@ function canReplace(
   damaged: OwnedBackup,
   snapshotsById: ReadonlyMap<string, Listed>,
 ): boolean {
-  // A backup's "owner" is what it saves, such as a stack or a volume.
   if (backup === damaged || ownerKey(backup) !== ownerKey(damaged)) return false;
   const snapshot = snapshotsById.get(backup.ID)!;
   const damagedSnapshot = snapshotsById.get(damaged.ID)!;

@@ -1,8 +1,4 @@
-/**
- * Chooses the node whose data of a volume a backup saves.
- * A volume can have separate data on several nodes, called its "places".
- * Its "own places" are those on a node's own storage that no person has given up.
- */
+/** Chooses the node whose data of a volume a backup saves. */
 import { FleetError } from "@/src/base/errors.ts";
 import type { View } from "@/src/model/view.ts";
 import { dataNames, dataTitle } from "@/src/model/data/task_data.ts";

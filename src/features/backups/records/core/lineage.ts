@@ -14,8 +14,6 @@ import type { Lineage } from "@/src/features/volumes/content/content.model.ts";
  * a stack and those of its volume both learn that other data has taken the place of the old data.
  */
 export function lineageOf(volume: Volume, nodeId: string): Lineage {
-  // The "place" is the store's record of the data on this node. A slot is a replica, such as
-  // `db.1`.
   const place = placeOn(volume, nodeId);
   const slots = slotsWithDataOn(volume, nodeId);
   const users = (place?.Users ?? []).filter((user) => slots.includes(user.Slot));

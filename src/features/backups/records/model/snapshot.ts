@@ -66,8 +66,8 @@ const SNAPSHOT = /^[0-9a-f]{8,64}$/;
 export const isSnapshotId = (text: string): boolean => SNAPSHOT.test(text);
 
 /**
- * Groups volumes and folders that share a slot (a replica such as `db.1`), directly or through
- * others. The data of one group must be on one node.
+ * Groups volumes and folders that share a slot, directly or through others. The data of one group
+ * must be on one node.
  */
 export function linkedBySlots<T extends { readonly slots: readonly string[] }>(
   parts: readonly T[],

@@ -5,10 +5,10 @@
 import type { Transaction } from "@/src/core/store/transaction.ts";
 
 /**
- * The nodes may no longer have the data that was last backed up. So each "place", the record of the
- * data on one node, loses its link to the backups. `BackupOf` names the node whose data the backups
- * have, and becomes empty for "unknown". Scheduled backups then fail, so that snapshots of the
- * wrong data cannot push out the good ones.
+ * The nodes may no longer have the data that was last backed up. So each place loses its link to
+ * the backups. `BackupOf` names the node whose data the backups have, and becomes empty for
+ * "unknown". Scheduled backups then fail, so that snapshots of the wrong data cannot push out the
+ * good ones.
  */
 export function doubtVolumes(tx: Transaction): void {
   for (const volume of [...tx.all("volume")]) {

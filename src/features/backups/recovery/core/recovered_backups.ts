@@ -47,7 +47,7 @@ function noteVolumeBackup(tx: Transaction, snapshot: Snapshot): void {
   const { ID, Stack } = snapshot;
   const At = endOfSecond(snapshot.Time);
   const volume = tx.get("volume", snapshot.Volume);
-  // A "place" is the record of the volume's data on one node. Snapshots have only the node's name.
+  // Snapshots have only the node's name.
   const place = volume?.Places.find((place) => nameOfPlace(tx, place) === snapshot.Node);
   if (!volume || !place) return;
   const isKnown = goodBackup(volume)?.Snapshot?.startsWith(ID);

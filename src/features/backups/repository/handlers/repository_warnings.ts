@@ -77,8 +77,7 @@ export async function locationWarnings(
     );
   }
   const { value: names } = await backend.read((view) => {
-    // Old nodes and managers cannot handle the question. A "place" records a volume's data on a
-    // node.
+    // Old nodes and managers cannot handle the question.
     if (!knowsDisks(view, nodeId)) return [];
     return [...view.all("volume")].filter((volume) => placeOn(volume, nodeId)).map(({ ID }) => ID);
   });

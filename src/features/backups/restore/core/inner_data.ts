@@ -23,7 +23,6 @@ export function innerDataWarnings(
   for (const { ID: path, Places } of view.all("volume")) {
     // A record's id is a volume's name or a folder's path, and only folders are checked.
     if (!path.startsWith("/")) continue;
-    // Each "place" is the data on one node. Its `Users` are the replicas that have used it.
     for (const { NodeID, Users = [] } of Places) {
       const otherUser = Users.find(({ Stack }) => stack === undefined || Stack !== stack);
       const restored = parts.filter((part) => part.NodeID === NodeID).map(({ Name }) => Name);

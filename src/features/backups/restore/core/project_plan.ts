@@ -64,7 +64,6 @@ export function planProject(
     inPlace: mayUseOldPaths,
   };
   const isNodeUpgraded = knowsCall(view.get("node", NodeID), BACKUP_CALLS["project-write"]);
-  // A service's "originals" are the project's files that it can mount from their own paths.
   const originals = Object.entries(file.services).map(([key, { volumes = [] }]) =>
     [stackService(stack, key), originalFiles(project, key, volumes)] as const
   );

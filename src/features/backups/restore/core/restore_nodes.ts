@@ -38,7 +38,6 @@ export function restoreNodes(view: View, groups: readonly Group[]): Choices {
  */
 function presentNode(view: View, group: Group): string | undefined {
   const tasks = tasksOf(view, group);
-  // A "place" is the store's record of the data on one node.
   const readyPlaces = group.flatMap(({ dataset }) => dataset.place ?? [])
     .filter(({ NodeID }) => isReady(view, NodeID));
   if (readyPlaces.length > 0 || group.some(({ dataset }) => dataset.isSplit)) {

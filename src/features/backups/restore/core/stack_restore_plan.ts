@@ -110,8 +110,8 @@ function groupsOf(view: View, record: StackRecord): Group[] {
 }
 
 /**
- * The present data (the "dataset") that a part replaces. Adds its place to `takenPlaces`. The part
- * must go to another node (`isSplit`) if an earlier replica has taken the place, or if the backup's
+ * The present dataset that a part replaces. Adds its place to `takenPlaces`. The part must go to
+ * another node (`isSplit`) if an earlier replica has taken the place, or if the backup's
  * constraints forbid its node.
  */
 function claimDataset(view: View, part: SavedPart, takenPlaces: Set<string>): Dataset {

@@ -21,7 +21,7 @@ export async function roomForRestore(
   parts: readonly RestoredPart[],
   signal: AbortSignal,
 ) {
-  // A "share" is the request for one node's data. A dry run needs a start time, but stores none.
+  // A dry run needs a start time, but stores none.
   const { value: shares } = await backend.read(
     (view) =>
       restoreShares(view, parts, { StartedAt: timeText(Date.now()) }).map((share) => ({

@@ -1,7 +1,6 @@
 /**
- * Takes the final snapshot of a backup on this node, while nothing writes to the data. It is a
- * patch of the live snapshot if the containers run and their changes are known. Otherwise restic
- * reads all files, during the freeze or the stop.
+ * Takes the final snapshot of a backup on this node, while nothing writes to the data. It patches
+ * the live snapshot if the changes are known, and otherwise reads all files.
  */
 import { boundAdvanced, measured } from "@/src/adapters/host/progress.ts";
 import { FleetError, kindOf, messageOf } from "@/src/base/errors.ts";

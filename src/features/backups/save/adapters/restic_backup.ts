@@ -57,9 +57,7 @@ export const targetsOf = ({ folders, top }: Source): readonly string[] =>
 /** The pattern that matches only this path. */
 export const literally = (path: string): string => path.replace(/[\\*?[\]]/g, "\\$&");
 
-/**
- * The patterns that exclude "work folders", which are fleet's temporary folders inside the data.
- */
+/** The patterns that exclude work folders inside the data. */
 function workFolderPatterns(folders: readonly string[]): readonly string[] {
   const liesInWorkFolder = folders.some((folder) => folder.split("/").some(isWorkName));
   if (!liesInWorkFolder) return WORK_PATTERNS;

@@ -117,8 +117,7 @@ export function absentGlobalParts(
   names: readonly string[],
 ): MissingPart[] {
   const services = new Set(servicesOf(view, stack).map(({ Spec }) => Spec.Name));
-  // A "place" is the record of the data on one node. `ownPlaces` leaves out network storage, and
-  // the data that a person has given up.
+  // `ownPlaces` leaves out network storage, and the data that a person has given up.
   return names.flatMap((Name) =>
     ownPlaces(view.get("volume", Name)).flatMap((place) => {
       const { NodeID } = place;

@@ -1,7 +1,6 @@
 /**
  * Starts the backups of whole stacks. Starting only checks the request, stores the job in the
- * stack's record, and reserves its volumes; the leader then carries the job out. A "part" of a job
- * is one volume or folder on one node.
+ * stack's record, and reserves its volumes; the leader then carries the job out.
  */
 import { FleetError, messageOf } from "@/src/base/errors.ts";
 import type { Asker, ControlContext } from "@/src/core/control/context.ts";

@@ -13,7 +13,7 @@ import type { BackupSubject } from "../../repository/model/backup_calls.ts";
 import type { JobRun } from "../../jobs/job_run.leader.ts";
 import type { StackPart } from "@/src/features/volumes/jobs/stack_data.model.ts";
 
-/** How many slots (replicas, such as `db.1`) a snapshot names for each volume or folder. */
+/** How many slots a snapshot names for each volume or folder. */
 const MAX_NAMED_SLOTS = 20;
 
 /** The parts to save, and the steps in which the backups of volumes and of stacks differ. */

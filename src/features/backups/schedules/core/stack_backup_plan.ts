@@ -34,7 +34,7 @@ export function planStackBackups(context: ControlContext, request: PlanRequest):
 /** The volumes and folders that backups leave out after the request. */
 function excludedNames(view: View, { name, exclude = [], include = [] }: PlanRequest) {
   const old = view.get("backup", name)?.Exclude ?? [];
-  // What a backup would save if nothing were left out. Each "part" is one volume or folder.
+  // What a backup would save if nothing were left out.
   const cover = backupCover(view, name, []);
   const excluded = changedExclusions(view, name, cover, { old, exclude, include });
   const dataNames = namesOf(cover.parts);

@@ -30,7 +30,7 @@ export function applyWrites(context: ControlContext, call: WritesCall, asker?: A
   const { tx } = context;
   const { name, writes = [], freed = [], basedOn, home } = call;
   checkManagersStore(tx);
-  // A safe update or a restore "holds" the services, which refuses all other changes.
+  // A safe update or a restore holds the services, which refuses all other changes.
   withOneOffs(tx, name).forEach(checkNotHeld);
   // `basedOn` is the number of the stack's version at the time of the plan.
   if (basedOn !== undefined && basedOn !== (currentVersion(tx, name)?.Number ?? 0)) {

@@ -138,9 +138,9 @@ function imageEdits(
 }
 
 /**
- * The "originals" of each service that has stored copies of its project's files. These are the
- * files that the restore has written into the project's folder, which the service may mount instead
- * of the copies. A service without any stays on its copies.
+ * The originals of each service that has stored copies of its project's files. These are the files
+ * that the restore has written into the project's folder, which the service may mount instead of
+ * the copies. A service without any stays on its copies.
  */
 function originalsOf(tx: Transaction, { specs, written }: ServicesToRestore) {
   // Only a "plain" container, which is made as Compose would make it, can mount originals.

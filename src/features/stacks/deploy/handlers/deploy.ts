@@ -132,8 +132,8 @@ function startsServices({ Selection, Run }: DeployRequest): boolean {
 }
 
 /**
- * The answer to the dry run of a safe update. Such an update first saves the stack's data as a
- * "checkpoint", so the answer warns of nodes that lack the disk space for it.
+ * The answer to the dry run of a safe update. Such an update first makes a checkpoint, so the
+ * answer warns of nodes that lack the disk space for it.
  */
 async function withRoomWarnings(planning: Planning, planned: Planned): Promise<DeployAnswer> {
   const { answer, args: { name: stack, writes = [] } } = planned;

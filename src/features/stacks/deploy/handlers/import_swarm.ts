@@ -1,6 +1,6 @@
 /**
- * Imports a stack from a Docker Swarm. The request has Swarm's own specs, because a compose file
- * cannot express all of them. An import only creates objects.
+ * Imports a stack from a Docker Swarm, which only creates objects. The request has Swarm's own
+ * specs, because a compose file cannot express all of them.
  */
 import { specOf } from "@/src/model/networks/create_request.ts";
 import type { RouteParts } from "@/src/api/routes/parts.ts";

@@ -168,7 +168,6 @@ function newDataNames(view: View, task: Task): string[] {
   return dataOf(view, task).filter((data) => {
     // `counts` is false for a folder that does not tie its task to a node.
     if (!data.writes || !data.counts) return false;
-    // A "place" is the cluster's record that a node has this data.
     const places = whereaboutsOf(view, task, data, view.get("volume", data.name))?.places ?? [];
     return !places.some(({ Users, Filled, Shared }) => Users?.length || Filled || Shared);
   }).map(({ name }) => name);

@@ -16,7 +16,7 @@ import { servicesOf } from "../../records/core/stack_services.ts";
 const isEmpty = (proxies: Proxies = {}): boolean => Object.keys(proxies).length === 0;
 
 /**
- * Gives each service the proxies that it has had, even if it was removed in between: a "carryover"
+ * Gives each service the proxies that it has had, even if it was removed in between: a carryover
  * remembers those. A new service under Compose's rules gets the proxies of the other services.
  */
 export function withLastProxies(

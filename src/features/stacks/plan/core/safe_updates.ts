@@ -18,7 +18,7 @@ interface SafeUpdates {
     specs: readonly ServiceSpec[],
     isWanted: boolean | undefined,
   ): UpdatePlan | undefined;
-  /** The data that the checkpoint would cover. A "share" is one node's portion of it. */
+  /** The data that the checkpoint would cover. */
   dataToCheckpoint(view: View, stack: string, specs: readonly ServiceSpec[]): CheckpointShare[];
   /**
    * Checks that the update may run while no person watches, as when Git deploys.

@@ -1,7 +1,6 @@
 /**
  * Plans a deployment, and asks the nodes about what the store cannot tell: their subnets, devices,
- * ports and data. A question is only asked if the plan's check shows that the answer matters. A
- * quick plan, for an editor, skips the slow questions.
+ * ports and data. A question is only asked if the plan's check shows that the answer matters.
  */
 import { nodesData } from "@/src/api/data_feature.ts";
 import { nodeLink } from "@/src/api/node_answer.ts";

@@ -103,10 +103,9 @@ function hasStoredFiles(version: Version | undefined, relative: string | undefin
 }
 
 /**
- * Runs after all machines were lost, for each service that mounts its project's own files
- * ("originals"). The recovery may write the files of secrets so that only their owner can read
- * them. With `NeedsReadable`, a container gets the stored copy of each file that not all users can
- * read.
+ * Runs after all machines were lost, for each service that mounts originals. The recovery may write
+ * the files of secrets so that only their owner can read them. With `NeedsReadable`, a container
+ * gets the stored copy of each file that not all users can read.
  */
 export function requireReadableOriginals(tx: Transaction): void {
   for (const { Originals, ...service } of [...tx.all("service")]) {

@@ -26,8 +26,7 @@ export interface BoundPath {
 
 /**
  * The files and folders that a task under Compose's rules mounts from its node. These are its bind
- * mounts, except those of the system's paths, and the project's own files that it mounts instead of
- * their stored copies ("originals").
+ * mounts, except those of the system's paths, and the originals that it mounts.
  */
 export function boundPaths(task: Task): BoundPath[] {
   if (!followsCompose(task.ServiceAnnotations?.Labels)) return [];

@@ -1,7 +1,6 @@
 /**
- * Carries the guards of Traefik's routers over to a service's new labels. A router's "guards" are
- * its middlewares and TLS options that can refuse a visitor. Declared guards are left out, because
- * a file may remove what a file has added.
+ * Carries the guards of Traefik's routers over to a service's new labels. Declared guards are left
+ * out, because a file may remove what a file has added.
  */
 import { harmlessMiddlewares, type Labels, spellings } from "./guard_labels.ts";
 

@@ -1,7 +1,6 @@
 /**
- * The "project" of a stack's version is the variables and small files that are stored beside its
- * compose file. Answers leave out secret values, so a request can leave them out too. This file
- * hides those values, fills them in again from an earlier version, and checks names and sizes.
+ * Hides the secret values of a version's variables and small files, fills them in again from an
+ * earlier version, and checks names and sizes.
  */
 import { bad, FleetError } from "@/src/base/errors.ts";
 import {

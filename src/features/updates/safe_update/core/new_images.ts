@@ -1,7 +1,6 @@
 /**
  * Builds the deployment of `fleet stack update` and of scheduled updates. It gives a stack's
- * services the newer images of the tags that they already run, and changes nothing else. It reads
- * no compose file.
+ * services the newer images of the tags that they already run, and changes nothing else.
  */
 import { FleetError } from "@/src/base/errors.ts";
 import { STACK_LABEL } from "@/src/core/stack/naming.ts";

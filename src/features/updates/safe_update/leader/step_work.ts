@@ -82,7 +82,7 @@ async function prepareStep(run: Run): Promise<void> {
  */
 async function stopStep(run: Run): Promise<void> {
   await stopServices(run);
-  // `run.final` carries out a rollback's last steps on the nodes. A "share" is one node's data.
+  // `run.final` carries out a rollback's last steps on the nodes.
   if (run.job.IsRollback) await run.final.complete(run, sharesToRestore(run));
   else await onCheckpoints(run, "finish");
   await report(run, { kind: "saved" });

@@ -13,7 +13,7 @@ import { treeOrItsWorkFolder } from "../../disks/adapters/work_folders.ts";
 /** The content of an entry's `note.json`. It extends the note of all old data that a node keeps. */
 export interface Note extends AsideNote {
   readonly stack: string;
-  /** The path of the whole copy: in its entry, or in a temporary "work folder" on another disk. */
+  /** The path of the whole copy: in its entry, or in a work folder on another disk. */
   readonly tree: string;
   /** Set if the file system can clone the data, so that the copy takes no room. */
   readonly clones: boolean;

@@ -63,7 +63,7 @@ export class Checkpoints {
   copy(request: CheckpointRequest, caller: AbortSignal): Promise<void> {
     const { stack, names, at } = request;
     return this.#runAlone(stack, caller, async (ownFolder, signal) => {
-      // A "stranger" is a container that uses the data, and that the cluster cannot stop.
+      // The cluster cannot stop a stranger.
       for (const name of names) await this.#volumes.refuseStrangers(name, signal);
       await this.#refuseHostWrites(stack, names, signal);
       await Deno.mkdir(ownFolder, { recursive: true, mode: 0o700 });

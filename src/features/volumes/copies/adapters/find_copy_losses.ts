@@ -1,7 +1,6 @@
 /**
- * Compares standby copies that have arrived (the tree `next` of a directory) with the current ones,
- * to find the data that their source has lost. The facts that the source has sent settle an
- * ordinary copy. The trees are only read once those facts suggest a loss.
+ * Compares standby copies that have arrived with the current ones, to find the data that their
+ * source has lost. The trees are only read if the source's facts suggest a loss.
  */
 import { timeMs } from "@/src/model/meta.ts";
 import { sizesOf } from "../../content/data_facts.adapters.ts";

@@ -1,7 +1,6 @@
 /**
- * A repeated copy skips the files that are known to be unchanged, by their ctime or by the kernel's
- * change events. This file says on which file systems that is safe. Mounts inside the data count
- * too.
+ * Says on which file systems a repeated copy may skip files by their ctime or by the kernel's
+ * change events. Mounts inside the data count too.
  */
 import { flush } from "./folders.ts";
 import { mountOf, type MountPoint, mountsInside, readMounts } from "./mounts.ts";

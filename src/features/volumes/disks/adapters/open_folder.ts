@@ -1,7 +1,7 @@
 /**
  * Changes a folder through its file descriptor, so that a symbolic link cannot lead a write
  * elsewhere. It calls libc, because Deno has no such calls, and none for names as bytes, extended
- * attributes or nanoseconds. The swap of old and new data does its renames with this class.
+ * attributes or nanoseconds.
  */
 import { Buffer } from "node:buffer";
 import { FleetError } from "@/src/base/errors.ts";

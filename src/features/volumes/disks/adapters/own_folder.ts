@@ -1,7 +1,4 @@
-/**
- * File names and notes in the own folder. Its subfolders `incoming`, `copies` and `aside` have one
- * entry for each volume or folder. A note survives a power cut.
- */
+/** File names and notes in the own folder. A note survives a power cut. */
 import { createHash } from "node:crypto";
 import { basename, dirname } from "node:path";
 import { isFolder } from "@/src/model/data/task_data.ts";

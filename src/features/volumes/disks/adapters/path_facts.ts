@@ -49,10 +49,7 @@ export function firstLink(folder: string, inner: string): string | undefined {
   return undefined;
 }
 
-/**
- * Identifies the "zone" of a path, within which renames work: one mount, one Btrfs subvolume, and
- * one setting of Btrfs's attribute `+C`.
- */
+/** Identifies the zone of a path. */
 export function zoneOf(path: string): string {
   const nearest = nearestFolder(path);
   const mount = mountOf(readMounts(), nearest);

@@ -1,6 +1,6 @@
 /**
- * Limits how long containers stay frozen for a backup or a copy. A changed file is read whole,
- * which can take long. So the freeze goes on while the work makes progress, up to an hour.
+ * Limits how long containers stay frozen for a backup or a copy. Reading a changed file can take
+ * long, so the freeze goes on while the work makes progress, up to an hour.
  */
 import { measured } from "@/src/adapters/host/progress.ts";
 import { FleetError } from "@/src/base/errors.ts";

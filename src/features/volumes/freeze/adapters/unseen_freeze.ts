@@ -1,7 +1,6 @@
 /**
- * Freezes containers without the engine's knowledge, so that their health stays as it is. runc
- * refuses to start a health check in a frozen cgroup, so a lease on its state file makes it wait
- * for the thaw. `../DESIGN.md` has the reasons.
+ * Freezes containers without the engine's knowledge, so that their health stays as it is.
+ * `../DESIGN.md` has the reasons.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { noteFreeze } from "@/src/adapters/docker/freeze_times.ts";

@@ -1,6 +1,6 @@
 /**
  * Keeps a task from starting if a task of another service runs the same database on the same data
- * on this node. Such a task is a "double". Two servers on one set of files would damage them.
+ * on this node. Such a task is a "double".
  */
 import { areDatabases, runsDatabase } from "@/src/model/data/database_writers.ts";
 import { areServers, runOneProgramTwice } from "@/src/model/data/second_writer.ts";

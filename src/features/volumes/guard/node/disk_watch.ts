@@ -1,6 +1,6 @@
 /**
- * Stops a task whose data is on a disk that has failed. Many programs run on although all their
- * writes fail. The task's successor finds the flaw at its start, so a standby copy can take over.
+ * Stops a task whose data is on a failed disk, since many programs run on although all their writes
+ * fail. The task's successor finds the flaw at its start, so a standby copy can take over.
  */
 import { sleep, untilBeat } from "@/src/base/clock.ts";
 import type { Controller, Exit } from "@/src/core/task/controller.ts";

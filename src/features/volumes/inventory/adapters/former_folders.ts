@@ -1,7 +1,6 @@
 /**
- * A running container keeps its folder when a `mount` or `mv` gives the path another one. A backup
- * or a move of the path would then lack what the container writes. This file detects that, by
- * comparing the container's view through /proc with the host's.
+ * Detects a running container that has kept its folder after a `mount` or `mv` gave the path
+ * another one. A backup or a move of the path would lack what the container writes.
  */
 import { isInside } from "@/src/model/data/task_data.ts";
 import { hasEntries } from "../../disks/adapters/folders.ts";

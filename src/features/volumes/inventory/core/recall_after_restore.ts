@@ -1,7 +1,6 @@
 /**
  * Merges the records that nodes hand back into a store that was restored from a backup: for each
- * slot, the data that it got last wins. Until then a node is `Unheard`. `told` is a place as the
- * node's records have it.
+ * slot, the data that it got last wins. `told` is a place as the node's records have it.
  */
 import type { ControlContext } from "@/src/core/control/context.ts";
 import type { ControlArgs } from "@/src/core/control/methods.ts";
@@ -63,7 +62,7 @@ function withToldPlace(view: View, volume: Volume, told: ToldPlace): Volume {
   const newer = newerUsers(volume, told);
   const kept = (place?.Users ?? []).filter(({ Slot }) => !newer.some((user) => user.Slot === Slot));
   const users = [...kept, ...newer];
-  // The time at which its first slot got the data, its "generation", identifies the data.
+  // The generation identifies the data.
   const isSameData = kept.some(({ At }) => At === generationOf(told.Users));
   if (place && isSameData) {
     // The store knows this data, but maybe not all its slots, or that it has got files.

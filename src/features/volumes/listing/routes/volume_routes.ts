@@ -1,7 +1,6 @@
 /**
- * The routes under /fleet/volumes, which list and show the volumes of all nodes.
- * Each route first translates the given name into the name by which tasks know the data. A volume's
- * record has one "place" for each node with data.
+ * The routes under /fleet/volumes, which list and show the volumes of all nodes. Each route first
+ * translates the given name into the name by which tasks know the data.
  */
 import { companions } from "@/src/core/data/failover/companions.ts";
 import { copiedSetOf, sourcesOf } from "@/src/core/data/failover/copied_sets.ts";

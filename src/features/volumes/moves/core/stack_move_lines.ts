@@ -52,8 +52,8 @@ export function subnetAdvice(view: View, stack: string, target: Node): string[] 
 }
 
 /**
- * On the project's node, a service mounts the project's own files (the "originals"), and so sees
- * every edit. On another node it gets the copies from the last deployment. The line says so.
+ * On the project's node, a service mounts the originals, and so sees every edit. On another node it
+ * gets the copies from the last deployment. The line says so.
  */
 export function copiesAdvice(view: View, name: string, to: string): string[] {
   const paths = [...view.tasksOfService(view.byName("service", name)?.ID ?? "")]

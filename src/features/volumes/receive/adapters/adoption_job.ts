@@ -90,8 +90,8 @@ function originsOf(store: Store, directories: readonly [string, string][]): Map<
 }
 
 /**
- * The tree with the received data in a store's `directory`, if there is one. A move's data is
- * in `next`, inside its "landing": the directory itself, or a hidden folder on the data's own disk.
+ * The tree with the received data in a store's `directory`, if there is one. A move's data is in
+ * `next`, inside its landing.
  */
 const receivedTree = (store: Store, directory: string): string | undefined =>
   store === "copies" ? currentCopy(directory) : firstFolder(`${landingOf(directory)}/next`);

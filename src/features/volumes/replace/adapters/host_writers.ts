@@ -40,7 +40,7 @@ export async function hostWrites(
     for (const { name, root } of roots) {
       const inner = below(root, path);
       if (inner === undefined) continue;
-      // fleet keeps temporary "work folders" of its own inside the data. Their files are no data.
+      // fleet keeps work folders inside the data. Their files are no data.
       if (inner.split("/").some(isWorkName)) continue;
       // The same path can be another file in the mount namespace of the process.
       const open = await calls.status(link, { follows: true });

@@ -1,7 +1,6 @@
 /**
  * The last step of a replacement, and the only one that changes people's data. On disks that had no
- * room for staging, it deletes the differing old files and fetches the rest. Then it starts the
- * swap.
+ * room for staging, it deletes the differing old files and fetches the rest before the swap.
  */
 import { FleetError } from "@/src/base/errors.ts";
 import type { EngineVolumes, LocalVolume } from "../../inventory/adapters/engine_volumes.ts";
@@ -34,7 +33,7 @@ interface LastStep {
   readonly job: Replacement;
   /** The real paths of the job's data, and the symbolic links that must lead to them. */
   readonly layout: Targets;
-  /** The fetched data, with a plan for each "area": the data on one mount or subvolume. */
+  /** The fetched data, with a plan for each area. */
   readonly staging: Staging;
   readonly signal: AbortSignal;
 }

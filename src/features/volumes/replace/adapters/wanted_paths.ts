@@ -1,6 +1,6 @@
 /**
  * Shortens a list of files to fetch. A folder of which nothing is left out is named once, in place
- * of all paths inside it. The other folders are `partial`.
+ * of all paths inside it.
  */
 import { type Entry, folderFacts, type Folders } from "./entries.ts";
 import { isStrictlyWithin } from "../../disks/adapters/byte_paths.ts";

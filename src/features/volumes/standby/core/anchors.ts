@@ -1,6 +1,5 @@
 /**
- * Decides which anchors a node gets. An anchor lists the birth of each written folder, by which the
- * node recognizes the same data. Data with a standby copy has none, because the copy may run
+ * Decides which anchors a node gets. Data with a standby copy has none, because the copy may run
  * already.
  */
 import { placeOn } from "@/src/core/data/location/places.ts";

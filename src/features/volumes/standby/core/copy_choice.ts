@@ -19,7 +19,7 @@ import { tasksWith } from "../../inventory/core/volume_users.ts";
 export function chooseCopy(view: View, volume: Volume): UsableCopy & Pick<CopiedSet, "names"> {
   const isLost = (nodeId: string) =>
     isAway(view, nodeId) || placeOn(volume, nodeId)?.GoneAt !== undefined;
-  // The sources are the nodes whose data is copied. A "set" is the data that is copied together.
+  // The sources are the nodes whose data is copied.
   const allSources = sourcesOf(volume);
   const sources = allSources.some(isLost) ? allSources.filter(isLost) : allSources;
   for (const nodeId of sources) {

@@ -48,7 +48,7 @@ export const Part = obj({
   /** Whether there may be sparse files. */
   holes: bool,
   diskBytes: int,
-  /** The target stores these with the copy. A "birth" is a creation time. */
+  /** The target stores these with the copy. */
   facts: obj({
     labels,
     bytes: opt(int),

@@ -1,6 +1,6 @@
 /**
- * An open folder. Its entries are read and changed through its descriptor, so that no symbolic link
- * can lead elsewhere. All names are byte paths.
+ * An open folder, whose names are byte paths. Its entries are read and changed through its
+ * descriptor, so that no symbolic link can lead elsewhere.
  */
 import { Buffer } from "node:buffer";
 import { FleetError } from "@/src/base/errors.ts";

@@ -1,6 +1,6 @@
 /**
- * The calls of libc that a patch needs. Deno has none for names as bytes, for paths below a file
- * descriptor, for extended attributes or for holes. They block, so only a helper process uses them.
+ * The calls of libc that a patch needs and Deno lacks. They block, so only a helper process uses
+ * them.
  */
 import { Buffer } from "node:buffer";
 import { FleetError } from "@/src/base/errors.ts";

@@ -1,7 +1,7 @@
 /**
- * The source's index of what the target's trees hold, with the hashes of all blocks. It is an SQLite
- * file, so that it outlasts the agent and needs little memory. A patch changes it in one
- * transaction. The index is only a cache: without it, the target describes its trees again.
+ * The source's index of what the target's trees hold, with the hashes of all blocks, in an SQLite
+ * file that outlasts the agent. It is only a cache: without it, the target describes its trees
+ * again.
  */
 import { DatabaseSync, type SQLInputValue, type StatementSync } from "node:sqlite";
 import { FleetError, messageOf } from "@/src/base/errors.ts";

@@ -1,6 +1,6 @@
 /**
- * Finds the paths that are due in a round. Small data is walked whole. For large data the agent
- * keeps a watch, and only the paths in its notices are walked.
+ * Finds the paths that are due in a round: by a walk of small data, or from the notices of a watch
+ * on large data.
  */
 import { type BytePath, bytePath } from "../../../disks/adapters/byte_paths.ts";
 import { mountsOf, notifies } from "../../../disks/adapters/file_systems.ts";

@@ -1,7 +1,4 @@
-/**
- * The rounds of a patch. Each sends what has changed since the one before. The last round of a
- * standby copy runs in a freeze, and works only with the local disk.
- */
+/** The rounds of a patch. Each sends what has changed since the one before. */
 import { FleetError } from "@/src/base/errors.ts";
 import { textPath } from "../../../disks/adapters/byte_paths.ts";
 import { Done } from "../messages.ts";
