@@ -2,7 +2,7 @@ import { type ErrorKind, factsOf, FleetError, kindOf, messageOf } from "../base/
 
 /**
  * The HTTP status of each kind of error, as in Docker's API. Only the image registry has statuses
- * of its own, in `registry/errors.ts`.
+ * of its own, in `images/handlers/errors.ts`.
  */
 const STATUS: Readonly<Record<ErrorKind, number>> = {
   invalid: 400,
