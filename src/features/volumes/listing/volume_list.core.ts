@@ -24,7 +24,7 @@ export function listVolumes(view: View, nowMs = 0): ListedVolume[] {
   const rows: ListedVolume[] = [];
   const sets = copiedSets(view);
   const bound = boundVolumes(view);
-  const leftOut = backupLookups(view).leftOut(view);
+  const leftOut = backupLookups(view)?.leftOut(view) ?? new Set<string>();
   for (const volume of [...view.all("volume")].sort((a, b) => a.ID < b.ID ? -1 : 1)) {
     if (isListedAsFolder(view, volume, bound)) continue;
     const common = volumeFields(view, volume, { bound, leftOut, nowMs });
@@ -91,7 +91,7 @@ function placeFields(
   const [Note] = tasks.flatMap((task) => dataNote(view, task) ?? []);
   const backup = goodBackupAt(volume, place);
   return {
-    ...(backup ? { BackupAt: backup.At, ...backupLookups(view).checkOf(view, name, backup) } : {}),
+    ...(backup ? { BackupAt: backup.At, ...backupLookups(view)?.checkOf(view, name, backup) } : {}),
     ...(set ? { CopyPlan: set.plan } : {}),
     Node: nameOfPlace(view, place),
     NodeID: place.NodeID,

@@ -23,5 +23,6 @@ declare module "@/src/core/control/feature.ts" {
   }
 }
 
-export const backupLookups = (view: View): BackupLookups =>
-  controlFeatures(view).find((feature) => feature.backupLookups)!.backupLookups!;
+/** Undefined without the feature `backups`, which volumes do not need. */
+export const backupLookups = (view: View): BackupLookups | undefined =>
+  controlFeatures(view).find((feature) => feature.backupLookups)?.backupLookups;

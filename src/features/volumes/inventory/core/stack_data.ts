@@ -184,6 +184,6 @@ export function meantName(
 /** A stack that is down exists as long as it has data or backups. @throws FleetError not-found */
 export function checkStackExists(view: View, stack: string): void {
   if (servicesOf(view, stack).length > 0 || storedStack(view, stack)) return;
-  if (backupLookups(view).knowsStack(view, stack) || stackDatasets(view, stack).length > 0) return;
+  if (backupLookups(view)?.knowsStack(view, stack) || stackDatasets(view, stack).length > 0) return;
   throw new FleetError("not-found", `there is no stack ${stack}: see fleet stack ls`);
 }
