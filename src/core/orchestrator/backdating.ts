@@ -1,6 +1,6 @@
 /**
- * Keeps the order of a service's tasks after the cluster's clock was set back. Many rules take the
- * task with the latest `CreatedAt` for the newest, so no task may be dated after a new one.
+ * Keeps the order of events after the cluster's clock was set back. Many rules compare a task's
+ * `CreatedAt` with that of other tasks, with a node's loss or with the start of a deployment.
  */
 import { timeText } from "../../model/meta.ts";
 import type { Change } from "../../model/view.ts";

@@ -31,10 +31,9 @@ export interface OrchestratorFeature extends StoredFeature {
  * or their nodes. In the global modes, call it after a change to any node.
  */
 export function orchestrate(situation: Situation, serviceId: string): Outcome {
-  const outcome = reconcile(situation, serviceId);
-  const createsTask = outcome.changes.some(({ op, table }) => op === "create" && table === "task");
-  const backdated = createsTask ? backdateTasks(situation, serviceId) : [];
-  return backdated.length > 0 ? outcomeOf(backdated, situation.nowMs) : outcome;
+  const backdated = backdateTasks(situation, serviceId);
+  if (backdated.length > 0) return outcomeOf(backdated, situation.nowMs);
+  return reconcile(situation, serviceId);
 }
 
 function reconcile(situation: Situation, serviceId: string): Outcome {

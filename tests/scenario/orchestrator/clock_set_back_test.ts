@@ -39,3 +39,22 @@ Deno.test("the history keeps the tasks from after the step, in their order", asy
   const oldestFirst = cluster.tasks().sort((a, b) => a.CreatedAt < b.CreatedAt ? -1 : 1);
   assert.deepEqual(oldestFirst.map(({ ID }) => ID), ids);
 });
+
+Deno.test("a node that returns keeps its task, although the slot was elsewhere before the step", async () => {
+  const cluster = new DataCluster(["n1"]);
+  cluster.create("web", []);
+  await cluster.run();
+  cluster.join("n2");
+  cluster.updateNode("n1", (node) => ({ ...node, Spec: { ...node.Spec, Availability: "drain" } }));
+  await cluster.run();
+  const { ID } = cluster.tasks().find(isLive)!;
+  cluster.nowMs -= HOUR_MS;
+  await cluster.run();
+  cluster.lose("n2");
+  // The leader's next pass comes a moment later.
+  cluster.nowMs += 50;
+  await cluster.run();
+  cluster.setNodeState("n2", "ready");
+  await cluster.run();
+  assert.deepEqual(cluster.tasks().filter(isLive).map(({ ID }) => ID), [ID]);
+});
