@@ -133,7 +133,8 @@ export class Store {
         const rows = new Map<string, unknown>();
         for (const row of snapshot.rows[table]) {
           const known = this.tables[table]?.get(row.id);
-          rows.set(row.id, known?.v === row.v ? known : row);
+          // Without a leader, a task's row changes and keeps its version.
+          rows.set(row.id, JSON.stringify(known) === JSON.stringify(row) ? known : row);
         }
         (this.tables as Record<string, unknown>)[table] = rows;
       }

@@ -1,5 +1,6 @@
 import type { Clock } from "../../base/clock.ts";
 import { type Applied, clusterOf, type View } from "../../model/view.ts";
+import type { Objects } from "../../model/objects.ts";
 import type { Backend } from "../backend.ts";
 import type { ManagerState } from "../../model/cluster/manager_state.ts";
 import { toleranceSentence } from "../../model/cluster/tolerance.ts";
@@ -15,6 +16,7 @@ import {
   type RowTable,
   type ServiceCount,
   type Snapshot,
+  type TaskRow,
 } from "./rows.ts";
 import type { DashboardFeature } from "./dashboard_feature.ts";
 
@@ -67,12 +69,14 @@ export class LiveFeed {
   readonly #epoch: string;
   readonly #tables: readonly RowTable[];
   readonly #rows: Tables;
+  /** By the object and not by its version, which stays the same in a view without a leader. */
+  readonly #rowsByObject = new WeakMap<object, unknown>();
   /**
    * This manager's store, once `#rows` has been filled from it. Until then, `#rows` holds only the
    * objects that have changed. The feed keeps the view, because each read would ask other managers.
    */
   #view: View | undefined;
-  /** A view without a leader has fixed statuses of this node's tasks, so the next change ends it. */
+  /** A view without a leader has fixed statuses of this node's tasks, so it must be read again. */
   #isViewStale = false;
   readonly #readers = new Set<FeedReader>();
   readonly #batches: { seq: number; text: string }[] = [];
@@ -132,13 +136,35 @@ export class LiveFeed {
     const fresh = emptyTables(this.#tables);
     for (const table of this.#tables) {
       for (const object of view.all(table)) {
-        const known = this.#rows[table].get(object.ID);
-        const row = known?.v === object.Version.Index ? known : rowOf(table, object);
+        const row = this.#rowOf(table, object);
         (fresh[table] as Map<string, unknown>).set(object.ID, row);
       }
     }
+    for (const row of fresh.task.values()) this.#noteUnstoredChange(row);
     Object.assign(this.#rows, fresh);
     this.#view = view;
+  }
+
+  #rowOf<T extends RowTable>(table: T, object: Objects[T]): unknown {
+    if (!this.#rowsByObject.has(object)) this.#rowsByObject.set(object, rowOf(table, object));
+    return this.#rowsByObject.get(object);
+  }
+
+  /** Without a leader, this node's tasks stop and start without a change in the store. */
+  #noteUnstoredChange(row: TaskRow): void {
+    const known = this.#rows.task.get(row.id);
+    if (!known || known === row || JSON.stringify(known) === JSON.stringify(row)) return;
+    this.#changed.set(row.id, "task");
+    this.#touched.add(row.service);
+    this.#planFlush();
+  }
+
+  /** If the store cannot be read, the rows stay as they are. */
+  async #readAgain(): Promise<void> {
+    await this.#backend.read((view) => this.#fill(view)).then(
+      ({ stale }) => this.#isViewStale = stale,
+      () => {},
+    );
   }
 
   /**
@@ -183,7 +209,7 @@ export class LiveFeed {
       if (!this.#tables.includes(table)) continue;
       const rows = this.#rows[table] as Map<string, unknown>;
       if (op === "remove") rows.delete(object.ID);
-      else rows.set(object.ID, rowOf(table, object as never));
+      else rows.set(object.ID, this.#rowOf(table, object as never));
       this.#changed.set(object.ID, table);
       for (const id of this.#servicesOf(change)) this.#touched.add(id);
     }
@@ -254,9 +280,11 @@ export class LiveFeed {
 
   async #look(): Promise<void> {
     const heard = await this.#heard();
-    this.#lookPlanned = false;
     if (this.#closed) return;
-    this.#takeCluster(this.#clusterRow(this.#cluster?.id ?? "", heard));
+    const cluster = this.#clusterRow(this.#cluster?.id ?? "", heard);
+    this.#takeCluster(cluster);
+    if (!cluster.quorum || this.#isViewStale) await this.#readAgain();
+    this.#lookPlanned = false;
     this.#planLook();
   }
 

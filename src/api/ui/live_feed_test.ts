@@ -2,6 +2,9 @@ import assert from "node:assert/strict";
 import { FakeCluster } from "@/tests/support/fake_cluster.ts";
 import { ManualClock } from "@/tests/support/manual_clock.ts";
 import { serviceStatus } from "../../model/services/service_status.ts";
+import { withOwnStatuses } from "../../core/store/own_statuses.ts";
+import type { TaskStatus } from "../../model/tasks/task.ts";
+import { DOWN } from "../../model/tasks/task_restarts.ts";
 import { LiveFeed } from "./live_feed.ts";
 import type { Batch, ClusterRow } from "./rows.ts";
 
@@ -98,5 +101,50 @@ Deno.test("the feed tells a service's readiness without a read, also from a new 
   assert.deepEqual(await after("starting"), ["starting", 1]);
   current = second;
   assert.deepEqual(await after("running"), ["running", 2]);
+  feed.close();
+});
+
+Deno.test("without a leader, open and new pages show a task that this machine has stopped", async () => {
+  const clock = new ManualClock();
+  const cluster = new FakeCluster();
+  cluster.fill({ nodes: 1, services: 1, tasks: 1 });
+  const [task] = cluster.store.all("task");
+  const backend = cluster.backend();
+  const heard = backend.managerState();
+  const own = new Map<string, TaskStatus>();
+  let stale = false;
+  backend.managersHeard = () => Promise.resolve(stale ? { ...heard, leaderId: "" } : heard);
+  backend.read = (read) => {
+    const view = withOwnStatuses(cluster.store, stale ? own : undefined, 0);
+    return Promise.resolve({ value: read(view, 0), stale });
+  };
+  const feed = new LiveFeed(backend, clock, "e", []);
+  const { at, rows, counts } = await feed.snapshot();
+  let [row] = rows.task;
+  let batches = 0;
+  const send = (_at: string, text: string) => {
+    const batch = JSON.parse(text) as Batch;
+    batches++;
+    row = batch.put.task?.[0] ?? row;
+    Object.assign(counts, batch.counts);
+  };
+  feed.join({ send }, at);
+  const shownSoon = async () => {
+    for (let i = 0; i < 3; i++) await clock.advance(500);
+    return [row!.state, counts[task!.ServiceID!]!.running];
+  };
+
+  stale = true;
+  assert.deepEqual(await shownSoon(), ["running", 1]);
+  own.set(task!.ID, { State: "running", Message: DOWN.waiting, Err: "it was cut off" });
+  assert.deepEqual(await shownSoon(), ["restarting", 0]);
+  assert.equal((await feed.snapshot()).rows.task[0]!.error, "it was cut off");
+  const batchesBefore = batches;
+  await shownSoon();
+  assert.equal(batches, batchesBefore);
+
+  // The task runs again, so the store never hears of the stop.
+  stale = false;
+  assert.deepEqual(await shownSoon(), ["running", 1]);
   feed.close();
 });
