@@ -16,7 +16,6 @@ import { RaftLogStore } from "../adapters/sqlite/raft_log_store.ts";
 import { WorkerTaskStore } from "../adapters/sqlite/worker_task_store.ts";
 import { startClusterWork } from "../roles/manager/cluster_work.ts";
 import { FleetNode } from "../roles/node/fleet_node.ts";
-import { DEFAULT_PORT } from "../roles/node/addresses.ts";
 import type { NodeNetwork, Trust } from "../roles/node/ports.ts";
 import { type NodeParts, raftPath, workerPath } from "./node_parts.ts";
 import { nodeFiles } from "./node_files.ts";
@@ -99,7 +98,7 @@ export function createNode(parts: NodeParts, onFatal: (error: unknown) => void):
         logger,
         meter: local.figures.meter,
         tracer: local.tracer,
-        machineAnswers: (address, signal) => machineAnswers(address, DEFAULT_PORT, signal),
+        machineAnswers,
         followsOutage: manager.followsOutage,
         confirmLead: () => manager.runner.readBarrier(CONFIRM_LEAD_MS),
         managers: () => manager.members().map(({ nodeId, addr }) => ({ nodeId, addr })),

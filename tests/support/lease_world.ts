@@ -5,6 +5,7 @@ import { silentLogger as logger } from "@/src/base/log.ts";
 import { SeededRandom } from "@/src/base/random.ts";
 import { levelsOf } from "@/src/model/levels.ts";
 import { timeText } from "@/src/model/meta.ts";
+import type { MachineProbe } from "@/src/model/networks/machine_probe.ts";
 import type { Node } from "@/src/model/nodes/node.ts";
 import type { Task, TaskStatus } from "@/src/model/tasks/task.ts";
 import { DATA_LEVEL } from "@/src/model/data/volume.ts";
@@ -144,7 +145,8 @@ export class LeaseWorld {
         return world.call(method, args);
       },
     });
-    const machineAnswers = (address: string) => Promise.resolve(this.#reachesLeader(address));
+    const machineAnswers = ({ address }: MachineProbe) =>
+      Promise.resolve(this.#reachesLeader(address));
     new Failovers(work, { random: this.#random, machineAnswers }).start(signal);
   }
 

@@ -1,24 +1,26 @@
+import type { MachineProbe } from "../../model/networks/machine_probe.ts";
 import { probePort } from "./tcp_probe.ts";
 
 /** A short timeout is enough, because a reply takes only one network round trip. */
 const TIMEOUT_MS = 1_000;
 
-/**
- * Whether the machine at `address` is running, even if its agent is not. The machine is running if
- * its kernel accepts or refuses a connection to `port`. In case a firewall drops connections, a
- * reply to a ping is also enough.
- */
+/** Whether the machine is running, even if its agent is not. The first answer is enough. */
 export async function machineAnswers(
-  address: string,
-  port: number,
+  { address, ports, pings }: MachineProbe,
   signal: AbortSignal,
 ): Promise<boolean> {
   const bounded = AbortSignal.any([signal, AbortSignal.timeout(TIMEOUT_MS)]);
-  const refused = probePort(address, port, bounded)
-    .then((result) => result === "open" || result === "refused", () => false);
-  const pinged = ping(address, bounded);
-  const first = await Promise.race([refused, pinged]);
-  return first || (await refused) || await pinged;
+  const attempts = ports.map((port) => connect(address, port, bounded));
+  if (pings) attempts.push(ping(address, bounded));
+  const answers = attempts.map(async (attempt) => {
+    if (!await attempt) throw new Error("no answer");
+  });
+  return await Promise.any(answers).then(() => true, () => false);
+}
+
+async function connect(address: string, port: number, signal: AbortSignal): Promise<boolean> {
+  const result = await probePort(address, port, signal).catch(() => "silent");
+  return result === "open" || result === "refused";
 }
 
 async function ping(address: string, signal: AbortSignal): Promise<boolean> {

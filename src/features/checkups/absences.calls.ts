@@ -1,6 +1,7 @@
 /** Finds out why nodes are down. */
 import { runPool } from "@/src/base/worker_pool.ts";
 import { timeMs } from "@/src/model/meta.ts";
+import { type MachineProbe, probeAt, probeOf } from "@/src/model/networks/machine_probe.ts";
 import { tunnelAddressOf } from "@/src/model/networks/tunnel_plan.ts";
 import type { Absence } from "@/src/model/nodes/absence.ts";
 import type { Node } from "@/src/model/nodes/node.ts";
@@ -13,7 +14,7 @@ const CALLS_WITHIN_MS = 30_000;
 
 /** What this manager can tell about another machine without its agent's help. */
 export interface Witness {
-  machineAnswers(address: string): Promise<boolean>;
+  machineAnswers(probe: MachineProbe): Promise<boolean>;
   /** When the address has last connected to this manager's port; 0 if never. */
   lastCallMs(address: string): number;
   now(): number;
@@ -37,6 +38,7 @@ async function causeOf(node: Node, witness: Witness): Promise<Absence> {
   const address = node.Status.Addr!;
   const sinceMs = Math.max(timeMs(node.DownSince), witness.now() - CALLS_WITHIN_MS);
   if (witness.lastCallMs(address) > sinceMs) return "agent-refused";
-  const answers = await witness.machineAnswers(tunnelAddressOf(node) ?? address);
-  return answers ? "agent-silent" : "machine-silent";
+  const inTunnel = tunnelAddressOf(node);
+  const probe = inTunnel ? probeAt(inTunnel) : probeOf(node, address);
+  return await witness.machineAnswers(probe) ? "agent-silent" : "machine-silent";
 }

@@ -1,6 +1,5 @@
 import { machineAnswers } from "@/src/adapters/host/machine_answers.ts";
 import { lastCallMs } from "@/src/adapters/rpc/last_calls.ts";
-import { DEFAULT_PORT } from "@/src/roles/node/addresses.ts";
 import type { Feature } from "@/src/features/feature.ts";
 import type { Host } from "@/src/features/node_part.ts";
 import type { Witness } from "./absences.calls.ts";
@@ -10,7 +9,7 @@ import { Checkup, CHECKUP_LEVEL } from "./model/checkup.ts";
 import { checkupRoute } from "./checkup.routes.ts";
 
 const witness = (signal: AbortSignal): Witness => ({
-  machineAnswers: (address) => machineAnswers(address, DEFAULT_PORT, signal),
+  machineAnswers: (probe) => machineAnswers(probe, signal),
   lastCallMs,
   now: Date.now,
 });

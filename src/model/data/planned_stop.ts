@@ -7,6 +7,9 @@ export const PLANNED_STOP_LEVEL = 6;
 /** The level of the feature `volumes` that counts failed last copies. */
 export const FAILED_COPIES_LEVEL = 7;
 
+/** The level of the feature `volumes` that stores {@link PowerCut}. */
+export const POWER_CUT_LEVEL = 7;
+
 /**
  * A shutdown gives up its last copy after this many failures. The attempts span 30 s, so a target
  * that has just died is down by the last one, and another node takes the copy.
@@ -51,6 +54,14 @@ export const StopCause = oneOf([
 ]);
 export type StopCause = Infer<typeof StopCause>;
 
+/**
+ * Whether the outage behind a stop with the cause `managers` was a power cut of all machines.
+ * - `possible`: no leader has heard a node that had stayed on.
+ * - `certain`: the node's witnesses have lost their power, and the node has not been back since.
+ */
+export const PowerCut = oneOf(["possible", "certain"]);
+export type PowerCut = Infer<typeof PowerCut>;
+
 /** The planned stop of one volume or folder on one node. */
 export const PlannedStop = obj({
   Cause: StopCause,
@@ -60,6 +71,8 @@ export const PlannedStop = obj({
   CopiedTo: opt(list(str)),
   /** How often a last copy has failed, up to {@link MAX_FAILED_COPIES}. It needs level 7. */
   FailedCopies: opt(int),
+  /** While this is set, the stop can end without its node. It needs level 7. */
+  PowerCut: opt(PowerCut),
 });
 export type PlannedStop = Infer<typeof PlannedStop>;
 

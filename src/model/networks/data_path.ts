@@ -64,15 +64,5 @@ export function addressBetween(from: DataPath | undefined, to: DataPath): string
   return isInside ? to.local : to.outer;
 }
 
-/**
- * The address at which a probe shows whether the node's machine runs. If the leader has `seen` the
- * node at a router's address, it is the machine's own, because the router would answer for ever.
- */
-export function machineAddressOf(node: Node | undefined, seen: string): string {
-  const { Addr, PublicAddr, OwnAddrs = [] } = node?.Description?.Overlay ?? {};
-  if (!Addr || PublicAddr || OwnAddrs.length === 0 || !isMachineIPv4(seen)) return seen;
-  return OwnAddrs.includes(seen) ? seen : Addr;
-}
-
 /** The length of the common prefix of two IPv4 addresses. */
 const commonBits = (a: string, b: string): number => Math.clz32(ipv4ToInt(a)! ^ ipv4ToInt(b)!);

@@ -62,7 +62,7 @@ export class Agent {
       },
       ...(draining ? { drain: (task, status, signal) => draining.wait(task, status, signal) } : {}),
     });
-    const powerCuts = this.#powerCuts = options.leases && new PowerCuts(options.leases);
+    const powerCuts = this.#powerCuts = options.leases && new PowerCuts(options.leases, clock);
     this.#announcer = new StopAnnouncer({
       clock,
       logger,
@@ -230,6 +230,7 @@ export class Agent {
   async stop(): Promise<void> {
     this.#leases?.close();
     await this.#group?.stop();
+    this.#powerCuts?.close();
     this.#exchanges?.close();
     await this.worker.close();
     await this.#assignments.close();

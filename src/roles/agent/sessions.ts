@@ -151,6 +151,7 @@ export class Sessions {
     } finally {
       this.#current = undefined;
       assignments.sessionEnded();
+      this.#parts.powerCuts?.noteSessionEnd();
       await group.stop();
     }
   }

@@ -9,9 +9,9 @@ import { Semaphore } from "../../base/semaphore.ts";
 import { ensureIngress } from "../../core/control/networks.ts";
 import { answerToStop, recordNodeStop } from "../../core/control/announced_stops.ts";
 import {
-  placesStoppedByOutage,
+  powerCuts,
   stopsAfterOutage,
-  withoutOutageStops,
+  storeFinding,
 } from "../../core/data/failover/planned_stops.ts";
 import { findReach } from "../../core/dispatcher/reach.ts";
 import { type Now, Sessions } from "../../core/dispatcher/sessions.ts";
@@ -385,20 +385,19 @@ export class DispatcherServer implements LeaderWork {
   }
 
   /**
-   * Keeps the data of missing nodes from failing over, because they may have shut down unheard. If
-   * all other nodes have lost their power, so have these, and they only get the time to boot.
+   * After an outage, keeps the data of missing nodes from failing over, because they may have shut
+   * down unheard. If all other nodes have lost their power, these only get the time to boot.
    */
   async #recordOutage(signal: AbortSignal): Promise<void> {
-    const { store } = this.#options;
-    const placesByNode = Map.groupBy(
-      placesStoppedByOutage(store),
-      ({ nodeId }) => store.get("node", nodeId)!,
-    );
-    while (await this.#commitSome(stopsAfterOutage(store), signal));
-    for (const [node, places] of placesByNode) {
+    const { store, followsOutage } = this.#options;
+    while (followsOutage && await this.#commitSome(stopsAfterOutage(store), signal));
+    for (const [nodeId, powerCut] of powerCuts(store)) {
+      const node = store.get("node", nodeId);
+      if (!node) continue;
       this.#group?.go("slow boot", async (inner) => {
-        if (!await this.#slowBoots.hasLostPower(node, inner)) return;
-        while (await this.#commitSome(withoutOutageStops(store, places), inner));
+        for await (const finding of this.#slowBoots.findings(node, powerCut, inner)) {
+          while (await this.#commitSome(storeFinding(store, nodeId, finding), inner));
+        }
       });
     }
   }
@@ -408,7 +407,7 @@ export class DispatcherServer implements LeaderWork {
     signal.addEventListener("abort", () => this.#lookAtDeadlines(), { once: true });
     while (await this.#commitSome(this.#sessions.takeOver(store, this.#now()), signal));
     // From here on, a node is ready only if this leader has heard it.
-    if (this.#options.followsOutage) await this.#recordOutage(signal);
+    await this.#recordOutage(signal);
     this.#group?.go("missing agents", (inner) => this.#lost.askMissing(store, inner));
     for (;;) {
       signal.throwIfAborted();

@@ -6,11 +6,11 @@ import {
 } from "../../core/dispatcher/sessions.ts";
 import type { View } from "../../model/view.ts";
 import { tunnelAddressOf } from "../../model/networks/tunnel_plan.ts";
-import { machineAddressOf } from "../../model/networks/data_path.ts";
+import { type MachineProbe, probeAt, probeOf } from "../../model/networks/machine_probe.ts";
 import type { Node } from "../../model/nodes/node.ts";
 
-/** Probes the machine at an address. True if the machine responds, even if its agent is down. */
-export type MachineAnswers = (address: string, signal: AbortSignal) => Promise<boolean>;
+/** Probes a machine. True if the machine responds, even if its agent is down. */
+export type MachineAnswers = (probe: MachineProbe, signal: AbortSignal) => Promise<boolean>;
 
 /** Interval between probes of a machine whose agent has lost its session. */
 const ASK_EVERY_MS = 500;
@@ -43,10 +43,11 @@ export class LostAgents {
   async ask(node: Node, seen: string, signal: AbortSignal): Promise<void> {
     const { sessions, machineAnswers, clock, now, onAnswer } = this.#options;
     const nodeId = node.ID;
-    const addr = tunnelAddressOf(node) ?? machineAddressOf(node, seen);
+    const inTunnel = tunnelAddressOf(node);
+    const probe = inTunnel ? probeAt(inTunnel) : probeOf(node, seen);
     if (!machineAnswers || !sessions.askMachine(nodeId, now())) return;
     for (;;) {
-      const answered = await machineAnswers(addr, signal);
+      const answered = await machineAnswers(probe, signal);
       signal.throwIfAborted();
       const goOn = sessions.machineSaid(nodeId, answered, now());
       onAnswer();

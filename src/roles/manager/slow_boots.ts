@@ -3,8 +3,9 @@
  * outage of the managers, a missing node may have run on and shut down unheard.
  */
 import { witnessesToFailOver } from "../../core/data/failover/lease.ts";
-import { type Clock, sleep } from "../../base/clock.ts";
-import { SLOW_BOOT_MS } from "../../model/data/planned_stop.ts";
+import type { PowerCutFinding } from "../../core/data/failover/planned_stops.ts";
+import type { Clock } from "../../base/clock.ts";
+import { type PowerCut, SLOW_BOOT_MS } from "../../model/data/planned_stop.ts";
 import type { Node } from "../../model/nodes/node.ts";
 
 /** One leader's knowledge of the nodes that have connected to it. */
@@ -23,25 +24,49 @@ export class SlowBoots {
   noteHello(nodeId: string, isAfterPowerCut: boolean): void {
     if (isAfterPowerCut) this.#powerless.add(nodeId);
     else this.#hasSurvivor = true;
-    for (const wake of this.#waiting) wake();
+    this.#wake();
   }
 
   /**
-   * Whether the missing node has lost its power too. Resolves to true only after its witnesses are
-   * back from a power cut, and it has had the time to boot. A witness that is still off may have
-   * renewed its lease for hours.
+   * Yields what this leader finds out about the node's power cut. The caller stores each finding,
+   * so that the next leader continues from there, with a new wait.
    */
-  async hasLostPower({ Lease }: Node, signal: AbortSignal): Promise<boolean> {
-    const witnesses = Lease?.Witnesses ?? [];
-    const countBack = () => witnesses.filter(({ NodeID }) => this.#powerless.has(NodeID)).length;
-    while (!this.#hasSurvivor && countBack() < witnessesToFailOver(witnesses.length)) {
-      await this.#nextHello(signal);
+  async *findings(
+    node: Node,
+    stored: PowerCut,
+    signal: AbortSignal,
+  ): AsyncIterable<PowerCutFinding> {
+    // After a boot, only a leader starts leased tasks. So later outages change nothing.
+    const isRuledOut = () => stored !== "certain" && this.#hasSurvivor;
+    if (stored !== "certain") {
+      await this.#until(() => isRuledOut() || this.#areWitnessesBack(node), signal);
+      if (!isRuledOut()) yield "certain";
     }
-    if (!this.#hasSurvivor) await sleep(this.#clock, SLOW_BOOT_MS, signal);
-    return !this.#hasSurvivor;
+    let isTimeUp = false;
+    const cancel = this.#clock.after(SLOW_BOOT_MS, () => {
+      isTimeUp = true;
+      this.#wake();
+    });
+    await this.#until(() => isRuledOut() || isTimeUp, signal).finally(cancel);
+    yield isRuledOut() ? "ruled-out" : "over";
   }
 
-  async #nextHello(signal: AbortSignal): Promise<void> {
+  /** A witness that is still off may have renewed the lease for hours. */
+  #areWitnessesBack({ Lease }: Node): boolean {
+    const witnesses = Lease?.Witnesses ?? [];
+    const back = witnesses.filter(({ NodeID }) => this.#powerless.has(NodeID));
+    return back.length >= witnessesToFailOver(witnesses.length);
+  }
+
+  #wake(): void {
+    for (const wake of this.#waiting) wake();
+  }
+
+  async #until(condition: () => boolean, signal: AbortSignal): Promise<void> {
+    while (!condition()) await this.#nextWake(signal);
+  }
+
+  async #nextWake(signal: AbortSignal): Promise<void> {
     signal.throwIfAborted();
     const { promise, resolve } = Promise.withResolvers<void>();
     const wake = () => resolve();

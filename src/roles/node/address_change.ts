@@ -2,7 +2,8 @@
 import { formatHostPort, parseHostPort } from "../../base/addresses.ts";
 import { FleetError } from "../../base/errors.ts";
 import { withAddresses } from "./address_choice.ts";
-import { DEFAULT_PORT, recoveredAddresses } from "./addresses.ts";
+import { DEFAULT_PORT } from "../../model/nodes/node_ports.ts";
+import { recoveredAddresses } from "./addresses.ts";
 import { saveIdentity } from "./identity.ts";
 import { managerAt, noteManager } from "./manager_search.ts";
 import type { MemberLife } from "./member_life.ts";

@@ -1,6 +1,7 @@
 import { formatHostPort, isIP, isIPv4, parseHostPort } from "../../base/addresses.ts";
 import { FleetError } from "../../base/errors.ts";
 import type { Role } from "../../model/nodes/node.ts";
+import { DEFAULT_PORT } from "../../model/nodes/node_ports.ts";
 import type { Interfaces } from "./ports.ts";
 import { canonicalAddress } from "../../base/address_range.ts";
 import { isMachineIPv4 } from "../../base/cidr.ts";
@@ -9,8 +10,6 @@ import { isOwnable, preferred } from "./address_choice.ts";
 import type { OwnAddresses } from "./identity.ts";
 import type { RestoreRequest } from "../../api/backend.ts";
 
-/** Docker's port for traffic between nodes. */
-export const DEFAULT_PORT = 2377;
 const DEFAULT_LISTEN = `0.0.0.0:${DEFAULT_PORT}`;
 
 export const hostOf = (address: string): string => parseHostPort(address, 0).host;

@@ -4,7 +4,7 @@ import { isTemporary } from "../../base/retry.ts";
 import { parseJoinToken } from "../../core/pki/join_token.ts";
 import type { TlsCredentials } from "../../model/calls/rpc.ts";
 import type { IssueReply } from "../manager/certificate_authority.ts";
-import { DEFAULT_PORT } from "./addresses.ts";
+import { DEFAULT_PORT } from "../../model/nodes/node_ports.ts";
 import type { NodeNetwork, Trust } from "./ports.ts";
 import type { Levels } from "../../model/levels.ts";
 import { skewSentence } from "../../core/pki/clock_skew.ts";

@@ -5,7 +5,7 @@ import type { RpcDialer, RpcListener } from "../../model/calls/rpc.ts";
 import type { Task, TaskStatus } from "../../model/tasks/task.ts";
 import type { BulkStreams } from "../bulk_streams.ts";
 import type { Manager } from "../manager/manager.ts";
-import { DEFAULT_PORT } from "./addresses.ts";
+import { DEFAULT_PORT } from "../../model/nodes/node_ports.ts";
 import type { Renewal } from "./renewal.ts";
 import { type HeldCredentials, type Identity, storedAddresses } from "./identity.ts";
 import type { NodeTunnel } from "./tunnel/node_tunnel.ts";

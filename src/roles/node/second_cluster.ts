@@ -7,7 +7,7 @@ import { formatHostPort, parseHostPort } from "../../base/addresses.ts";
 import { sleep, untilBeat } from "../../base/clock.ts";
 import { type Node, nodeName } from "../../model/nodes/node.ts";
 import { clusterOf } from "../../model/view.ts";
-import { DEFAULT_PORT } from "./addresses.ts";
+import { DEFAULT_PORT } from "../../model/nodes/node_ports.ts";
 import type { FleetNodeOptions } from "./node_options.ts";
 import type { Running } from "./running.ts";
 

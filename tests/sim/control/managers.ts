@@ -100,7 +100,8 @@ export class Managers {
         leadVolumes(leader);
         leadBackups(leader);
       },
-      ...(this.hasVolumes && { machineAnswers: async (address) => this.machineAnswers(address) }),
+      ...(this.hasVolumes &&
+        { machineAnswers: async ({ address }) => this.machineAnswers(address) }),
     };
   }
 

@@ -5,6 +5,8 @@
 import {
   PLANNED_STOP_LEVEL,
   type PlannedStop,
+  POWER_CUT_LEVEL,
+  type PowerCut,
   type StopCause,
 } from "../../../model/data/planned_stop.ts";
 import { dataMounts } from "../../../model/data/task_data.ts";
@@ -54,9 +56,12 @@ function presentStop(
   const earlierCause = isBackInService(data) ? undefined : place.Stop?.Cause;
   const Cause = presentCause(view, data) ?? earlierCause;
   if (!Cause) return undefined;
-  if (!haveWritesEnded(data, Cause)) return { Cause };
+  // A node that is back can write again, so its next absence needs a new proof of a power cut.
+  const stored = place.Stop?.PowerCut;
+  const mark = stored && { PowerCut: node.Status.State === "ready" ? "possible" as const : stored };
+  if (!haveWritesEnded(data, Cause)) return { Cause, ...mark };
   // A stop that had settled before keeps its time, and its list of the copies made since.
-  return { SettledAt: timeText(nowMs), ...place.Stop, Cause };
+  return { SettledAt: timeText(nowMs), ...place.Stop, Cause, ...mark };
 }
 
 /**
@@ -65,55 +70,73 @@ function presentStop(
  */
 export function stopsAfterOutage(view: View): Change[] {
   if (!knowsPlannedStops(view)) return [];
-  const changes: Change[] = [];
-  for (const volume of view.all("volume")) {
-    const Places = volume.Places.map((place) => withOutageStop(view, volume, place));
-    if (Places.every((place, index) => place === volume.Places[index])) continue;
-    changes.push({ op: "update", table: "volume", object: { ...volume, Places } });
-  }
-  return changes;
-}
-
-/** A volume's data on one node. */
-interface PlaceId {
-  readonly name: string;
-  readonly nodeId: string;
-}
-
-/** The places that get their stop from this outage, and so not from an earlier one. */
-export function placesStoppedByOutage(view: View): PlaceId[] {
-  return [...view.all("volume")].flatMap((volume) =>
-    volume.Places
-      .filter((place) => !place.Stop && withOutageStop(view, volume, place).Stop)
-      .map(({ NodeID }) => ({ name: volume.ID, nodeId: NodeID }))
-  );
-}
-
-/** The changes that end the stops of an outage that was a power cut of all machines. */
-export function withoutOutageStops(view: View, places: readonly PlaceId[]): Change[] {
-  const changes: Change[] = [];
-  for (const [name, ofVolume] of Map.groupBy(places, ({ name }) => name)) {
-    const volume = view.get("volume", name);
-    const isOver = ({ NodeID, Stop }: VolumePlace) =>
-      Stop?.Cause === "managers" && ofVolume.some(({ nodeId }) => nodeId === NodeID);
-    if (!volume?.Places.some(isOver)) continue;
-    const Places = volume.Places.map((place) => isOver(place) ? withStop(place, undefined) : place);
-    changes.push({ op: "update", table: "volume", object: { ...volume, Places } });
-  }
-  return changes;
+  return changePlaces(view, (volume, place) => withOutageStop(view, volume, place));
 }
 
 function withOutageStop(view: View, volume: Volume, place: VolumePlace): VolumePlace {
   const node = view.get("node", place.NodeID);
   const isMissing = node !== undefined && node.Status.State !== "ready";
   if (!isMissing || !isCopiedFrom(volume, node.ID)) return place;
-  return withStop(place, stopOfAbsentNode(node, place) ?? { Cause: "managers" });
+  const mark = !managerBelow(view, "volumes", POWER_CUT_LEVEL) && { PowerCut: "possible" as const };
+  return withStop(place, stopOfAbsentNode(node, place) ?? { Cause: "managers", ...mark });
+}
+
+const powerCutOf = ({ Stop }: VolumePlace): PowerCut | undefined =>
+  Stop?.Cause === "managers" ? Stop.PowerCut : undefined;
+
+/** The nodes whose data may have stopped in a power cut of all machines, by id. */
+export function powerCuts(view: View): Map<string, PowerCut> {
+  const byNode = new Map<string, PowerCut>();
+  for (const place of [...view.all("volume")].flatMap(({ Places }) => Places)) {
+    const powerCut = powerCutOf(place);
+    if (powerCut && byNode.get(place.NodeID) !== "possible") byNode.set(place.NodeID, powerCut);
+  }
+  return byNode;
+}
+
+/**
+ * What a leader finds out about a possible power cut.
+ * - `certain`: see {@link PowerCut}.
+ * - `ruled-out`: some machine has stayed on, so the stop lasts until its node is back.
+ * - `over`: the node has had the time to boot, so the stop ends.
+ */
+export type PowerCutFinding = "certain" | "ruled-out" | "over";
+
+/** The changes that store the finding in the node's stops. */
+export function storeFinding(view: View, nodeId: string, finding: PowerCutFinding): Change[] {
+  if (finding === "certain" && view.get("node", nodeId)?.Status.State === "ready") return [];
+  const isConcerned = (place: VolumePlace) => place.NodeID === nodeId && powerCutOf(place);
+  return changePlaces(
+    view,
+    (_, place) => isConcerned(place) ? withStop(place, stopAfter(finding, place.Stop!)) : place,
+  );
+}
+
+function stopAfter(finding: PowerCutFinding, stop: PlannedStop): PlannedStop | undefined {
+  if (finding === "over") return undefined;
+  const { PowerCut: _, ...rest } = stop;
+  return finding === "certain" ? { ...rest, PowerCut: finding } : rest;
+}
+
+function changePlaces(
+  view: View,
+  change: (volume: Volume, place: VolumePlace) => VolumePlace,
+): Change[] {
+  const changes: Change[] = [];
+  for (const volume of view.all("volume")) {
+    const Places = volume.Places.map((place) => change(volume, place));
+    if (Places.every((place, index) => place === volume.Places[index])) continue;
+    changes.push({ op: "update", table: "volume", object: { ...volume, Places } });
+  }
+  return changes;
 }
 
 /** The place with this stop, or without any; `place` itself if nothing changes. */
 function withStop(place: VolumePlace, Stop: PlannedStop | undefined): VolumePlace {
   const { Stop: stored, ...rest } = place;
-  if (Stop?.Cause === stored?.Cause && Stop?.SettledAt === stored?.SettledAt) return place;
+  const isSame = Stop?.Cause === stored?.Cause && Stop?.SettledAt === stored?.SettledAt &&
+    Stop?.PowerCut === stored?.PowerCut;
+  if (isSame) return place;
   return Stop ? { ...rest, Stop } : rest;
 }
 

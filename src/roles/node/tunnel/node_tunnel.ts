@@ -10,7 +10,8 @@ import type { StateFiles } from "../ports.ts";
 import { TunnelLinks } from "./links.ts";
 import { meetManagers } from "./meeting.ts";
 import { forgetTunnel, loadTunnel, saveTunnel } from "./stored.ts";
-import { DEFAULT_PORT, hostOf } from "../addresses.ts";
+import { DEFAULT_PORT } from "../../../model/nodes/node_ports.ts";
+import { hostOf } from "../addresses.ts";
 import type { Identity } from "../identity.ts";
 import type { Runtime } from "../../runtime.ts";
 

@@ -18,6 +18,13 @@ const THREE_MANAGERS: PromiseOptions = {
   jobs: [],
 };
 
+const BEHIND_FORWARDING_ROUTER: Partial<PromiseOptions> = {
+  managers: 1,
+  hasNat: true,
+  forwardsPorts: true,
+  apps: [{ ...SHOP, home: 2 }],
+};
+
 export const CASES: Readonly<Record<string, Partial<PromiseOptions>>> = {
   "a dead data disk fails over": { apps: [{ ...SHOP, data: "both" }], events: ["data disk dies"] },
   "a death during a safe update runs the old version from the standby": {
@@ -48,6 +55,15 @@ export const CASES: Readonly<Record<string, Partial<PromiseOptions>>> = {
     apps: [{ ...SHOP, home: 2 }],
     events: ["power cut"],
   },
+  "a router that forwards its ports and answers pings prevents no failover": {
+    ...BEHIND_FORWARDING_ROUTER,
+    events: ["power cut"],
+  },
+  "a machine without its agent answers through its router, and stays the only writer": {
+    ...BEHIND_FORWARDING_ROUTER,
+    length: 4,
+    events: ["agent crashes"],
+  },
   "apps run on while the other machines shut down": { events: ["the others shut down"] },
   "a machine that is left alone says what it has stopped": {
     events: ["the others lose their power"],
@@ -69,6 +85,25 @@ export const CASES: Readonly<Record<string, Partial<PromiseOptions>>> = {
   },
   "a second start of the agents does not hide a power cut of the house": {
     events: ["power cut of the house, and the agents start twice"],
+  },
+  "power that flickers ends with a failover": { events: ["the power of the house flickers"] },
+  "a second power cut before the witnesses are back ends with a failover": {
+    managers: 1,
+    apps: [{ ...SHOP, home: 2 }],
+    events: ["the power fails again before the workers are back"],
+  },
+  "a machine that outlasts a second power cut prevents no failover": {
+    events: ["one machine outlasts the second power cut"],
+  },
+  "a power cut of the house does not hide an earlier shutdown": {
+    managers: 1,
+    apps: [{ ...SHOP, home: 2 }],
+    events: ["shutdown without a leader, and then a power cut of the house"],
+  },
+  "a witness's later power cut does not hide a shutdown": {
+    managers: 1,
+    apps: [{ ...SHOP, home: 2 }],
+    events: ["shutdown without a leader, and then a power cut of the witness"],
   },
   "a manager's power cut loses nothing if its workers shut down and come back late": {
     managers: 1,

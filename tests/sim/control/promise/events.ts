@@ -1,4 +1,5 @@
 /** What happens to the machines, and what must follow from it. All is well before each event. */
+import { sleep } from "@/src/base/clock.ts";
 import type { Machine } from "./machine.ts";
 import type { Person } from "./person.ts";
 import {
@@ -62,7 +63,27 @@ export const EVENTS: Readonly<Record<string, Event>> = {
   "dead disk right after a rollback": { weight: 0, happen: deadDiskAfterRollback },
   "power cut of the house, and the agents start twice": {
     weight: 0,
-    happen: (person) => housePowerCut(person, bootWithTwoStarts),
+    happen: (person) => housePowerCut(person, (others) => bootAll(others, bootWithTwoStarts)),
+  },
+  "the power of the house flickers": {
+    weight: 0,
+    happen: (person) => housePowerCut(person, flicker),
+  },
+  "the power fails again before the workers are back": {
+    weight: 0,
+    happen: (person) => housePowerCut(person, cutBeforeWorkers),
+  },
+  "one machine outlasts the second power cut": {
+    weight: 0,
+    happen: (person) => housePowerCut(person, cutAllButOne),
+  },
+  "shutdown without a leader, and then a power cut of the house": {
+    weight: 0,
+    happen: shutdownBeforeHouseCut,
+  },
+  "shutdown without a leader, and then a power cut of the witness": {
+    weight: 0,
+    happen: shutdownBeforeWitnessCut,
   },
 };
 
@@ -214,8 +235,8 @@ async function partialSplit(person: Person): Promise<void> {
 /** Its containers run on, so no copy may take over. */
 async function agentCrashes({ world }: Person): Promise<void> {
   const machine = victim(world);
-  // Behind NAT, nothing shows that the machine is still there. The manual names this limit.
-  if (world.isBehindNat(machine)) return;
+  // Without a forwarded port, nothing shows that the machine is there. The manual names this limit.
+  if (world.isBehindNat(machine) && !world.isForwardedTo(machine)) return;
   world.trace(`the agent of ${machine.name} crashes`);
   await world.passWhile(machine.stopAgent());
   await world.pass(world.random.float() * A_WHILE_MS);
@@ -362,6 +383,70 @@ async function shutdownAfterManager({ world }: Person): Promise<void> {
   await world.pass(SLOW_BOOT_MS + A_WHILE_MS);
 }
 
+/** The power cut comes after a leader has heard that some machines had stayed on. */
+async function shutdownBeforeHouseCut({ world }: Person): Promise<void> {
+  const [manager, ...workers] = world.machines;
+  const home = workers.at(-1)!;
+  await world.passWhile(manager!.losePower());
+  await world.pass(A_WHILE_MS);
+  await world.passWhile(home.shutDown());
+  manager!.boot();
+  await world.pass(60_000);
+  await world.passWhile(losePower(othersOf(world, home)));
+  await bootAll(othersOf(world, home));
+  await world.pass(SLOW_BOOT_MS + A_WHILE_MS);
+}
+
+/** No leader ever hears that the witness has outlasted the manager. */
+async function shutdownBeforeWitnessCut({ world }: Person): Promise<void> {
+  const [manager, witness, home] = world.machines;
+  await world.passWhile(manager!.losePower());
+  await world.pass(A_WHILE_MS);
+  await world.passWhile(home!.shutDown());
+  await world.passWhile(witness!.losePower());
+  await bootAll([manager!, witness!]);
+  await world.pass(SLOW_BOOT_MS + A_WHILE_MS);
+}
+
+async function losePower(machines: readonly Machine[]): Promise<void> {
+  await Promise.all(machines.map((machine) => machine.losePower()));
+}
+
+async function bootAll(
+  machines: readonly Machine[],
+  boot = async (machine: Machine) => machine.boot(),
+): Promise<void> {
+  await Promise.all(machines.map(boot));
+}
+
+/** The power fails again at each stage: before the election, after it, and late in the wait. */
+async function flicker(machines: readonly Machine[], world: World): Promise<void> {
+  for (const poweredMs of [500, 5_000, 30_000, A_WHILE_MS]) {
+    await bootAll(machines);
+    await sleep(world.time, poweredMs);
+    await losePower(machines);
+    await sleep(world.time, 20_000);
+  }
+  await bootAll(machines);
+}
+
+async function cutBeforeWorkers(machines: readonly Machine[], world: World): Promise<void> {
+  const managers = machines.filter((machine) => world.quorum.memberOn(machine));
+  await bootAll(managers);
+  await sleep(world.time, 60_000);
+  await losePower(managers);
+  await bootAll(machines);
+}
+
+/** When the others are back, the first machine's own power cut is no longer recent. */
+async function cutAllButOne(machines: readonly Machine[], world: World): Promise<void> {
+  await bootAll(machines);
+  await sleep(world.time, A_WHILE_MS);
+  await losePower(machines.slice(1));
+  await sleep(world.time, A_WHILE_MS);
+  await bootAll(machines);
+}
+
 /** The router is slower than the machine, whose agent starts again when it gets a new address. */
 async function bootWithTwoStarts(machine: Machine): Promise<void> {
   machine.boot();
@@ -382,15 +467,15 @@ async function shutDownInAnyOrder(world: World, machines: readonly Machine[]): P
 /** One machine stays dead. Its apps wait for a slow boot, and then start as promised. */
 async function housePowerCut(
   person: Person,
-  boot = async (machine: Machine) => machine.boot(),
+  bringBack: (others: readonly Machine[], world: World) => Promise<void> = (all) => bootAll(all),
 ): Promise<void> {
   const { world } = person;
   const dead = victim(world);
   const promises = (await readPromises(person, dead))
     .filter(({ outlook }) => outlook.Kind === "fails-over");
-  await world.passWhile(Promise.all(world.machines.map((machine) => machine.losePower())));
+  await world.passWhile(losePower(world.machines));
   await world.pass(A_WHILE_MS);
-  await world.passWhile(Promise.all(othersOf(world, dead).map(boot)));
+  await world.passWhile(bringBack(othersOf(world, dead), world));
   await world.pass(SLOW_BOOT_MS);
   const early = promises.find(({ app }) => isRunning(world, app));
   world.expect(!early, `${early?.app.name} has not waited for a slow boot`);

@@ -7,6 +7,7 @@ import { DataGuard } from "@/src/features/volumes/guard/node/data_guard.ts";
 import type { Assignment } from "@/src/model/calls/session.ts";
 import { DATA_LEVEL } from "@/src/model/data/volume.ts";
 import { levelsOf } from "@/src/model/levels.ts";
+import type { MachineProbe } from "@/src/model/networks/machine_probe.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import type { AgentOptions } from "@/src/roles/agent/agent_options.ts";
 import { MemoryLeaseStorage } from "@/src/roles/agent/lease_ports.ts";
@@ -55,8 +56,9 @@ export interface Surroundings extends HostWorld {
   };
   reaches(a: Machine, b: Machine): boolean;
   isBehindNat(machine: Machine): boolean;
-  /** Whether a machine, or the router in front of it, answers at the address. */
-  probe(from: Machine, address: string, signal: AbortSignal): Promise<boolean>;
+  isForwardedTo(machine: Machine): boolean;
+  /** Whether a machine, or the router in front of it, answers. */
+  probe(from: Machine, probe: MachineProbe, signal: AbortSignal): Promise<boolean>;
   answer(machine: Machine, path: string, signal: AbortSignal): HttpAnswer;
 }
 
@@ -178,7 +180,8 @@ export class Machine {
   #equipEngine(): void {
     const { executor, disk, world: { time, random } } = this;
     const Volumes = { Level: DATA_LEVEL };
-    const Overlay = { Addr: this.address, OwnAddrs: [this.address] };
+    const outer = this.world.isForwardedTo(this) && { PublicAddr: ROUTER_ADDRESS };
+    const Overlay = { Addr: this.address, OwnAddrs: [this.address], ...outer };
     executor.description = { ...executor.description, Hostname: this.name, Volumes, Overlay };
     const prepare = executor.beforePrepare;
     executor.beforePrepare = async (task, signal) => {

@@ -18,6 +18,8 @@ export interface PromiseOptions {
   readonly managers: number;
   /** Whether the last machine is a worker behind a router, which answers in its place. */
   readonly hasNat: boolean;
+  /** Whether that router forwards the node's ports, and the node advertises its address. */
+  readonly forwardsPorts?: boolean;
   /** Whether the machines' wall clocks differ, and step. */
   readonly hasWrongClocks: boolean;
   readonly apps: readonly AppOptions[];
@@ -63,5 +65,6 @@ export function drawPromiseOptions(seed: number): PromiseOptions {
       standby: pick(STANDBYS),
     })),
     length: 3,
+    forwardsPorts: random.float() < 0.5,
   };
 }

@@ -77,7 +77,7 @@ export class Quorum {
       outages: machine.outages,
       hasMajority: () => this.hasMajority(machine),
       lead: leadFeatures,
-      machineAnswers: (address, signal) => world.probe(machine, address, signal),
+      machineAnswers: (probe, signal) => world.probe(machine, probe, signal),
     };
   }
 

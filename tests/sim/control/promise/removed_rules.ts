@@ -6,6 +6,8 @@ interface RemovedRule extends Patch {
 }
 
 const FAILOVERS = "src/core/data/failover/failovers.ts";
+const SLOW_BOOTS = "src/roles/manager/slow_boots.ts";
+const RULED_OUT = 'isRuledOut() ? "ruled-out" : "over"';
 
 export const REMOVED_RULES: Readonly<Record<string, RemovedRule>> = {
   "a dead data disk fails over": {
@@ -32,13 +34,23 @@ export const REMOVED_RULES: Readonly<Record<string, RemovedRule>> = {
     failure: /^it is late: notes, if h1 dies: runs on h2/,
   },
   "a router that answers prevents no failover": {
-    file: "src/model/networks/data_path.ts",
-    replace: ["OwnAddrs.includes(seen) ? seen : Addr", "seen"],
+    file: "src/model/networks/machine_probe.ts",
+    replace: ["return probeAt(Addr)", "return probeAt(seen)"],
+    failure: /^it is late: shop, if h3 dies: runs on h1/,
+  },
+  "a router that forwards its ports and answers pings prevents no failover": {
+    file: "src/model/networks/machine_probe.ts",
+    replace: ["pings: false", "pings: true"],
     failure: /^it is late: shop, if h3 dies: runs on h1/,
   },
   "a power cut of the house ends with a failover": {
-    file: "src/roles/manager/dispatcher_server.ts",
-    replace: ["await this.#slowBoots.hasLostPower(node, inner)", "false"],
+    file: SLOW_BOOTS,
+    replace: [RULED_OUT, '"ruled-out"'],
     failure: /^it is late: shop, if h1 dies: runs on h2/,
+  },
+  "a power cut of the house does not hide an earlier shutdown": {
+    file: SLOW_BOOTS,
+    replace: [`yield ${RULED_OUT}`, 'if (!isRuledOut()) yield "over"'],
+    failure: /^shop_db.* loses \d+ ms of writes to shop_data, not 0 ms$/,
   },
 };

@@ -1,6 +1,8 @@
 /** Everything that exists in one run: the machines, their network, and the record of writes. */
 import { sleep } from "@/src/base/clock.ts";
 import { randomInt, SeededRandom } from "@/src/base/random.ts";
+import type { MachineProbe } from "@/src/model/networks/machine_probe.ts";
+import { VOLUME_PORT } from "@/src/model/nodes/node_ports.ts";
 import { MemoryWitnessDoors } from "../../../support/memory_witness_doors.ts";
 import { AsyncTime } from "../async_time.ts";
 import type { Saved } from "../data/answers.ts";
@@ -107,10 +109,17 @@ export class World implements Surroundings {
     return this.options.hasNat && machine === this.machines.at(-1);
   }
 
+  isForwardedTo(machine: Machine): boolean {
+    return this.isBehindNat(machine) && this.options.forwardsPorts === true;
+  }
+
   readonly answer = answerOf;
 
-  async probe(from: Machine, address: string, signal: AbortSignal): Promise<boolean> {
-    const to = this.machines.find((machine) => machine.address === address);
+  async probe(from: Machine, probe: MachineProbe, signal: AbortSignal): Promise<boolean> {
+    // The router itself answers pings, and refuses the ports that it does not forward.
+    const passesRouter = !probe.pings && probe.ports.every((port) => port === VOLUME_PORT);
+    const to = this.machines.find((machine) => machine.address === probe.address) ??
+      this.machines.find((machine) => passesRouter && this.isForwardedTo(machine));
     if (!to || this.reaches(from, to)) return true;
     await sleep(this.time, PROBE_TIMEOUT_MS, signal);
     return false;

@@ -14,7 +14,7 @@ import type { View } from "@/src/model/view.ts";
 import type { MachineAnswers } from "@/src/roles/manager/lost_agents.ts";
 import type { VolumeWork } from "../../jobs/volume_work.leader.ts";
 import { tunnelAddressOf } from "@/src/model/networks/tunnel_plan.ts";
-import { machineAddressOf } from "@/src/model/networks/data_path.ts";
+import { probeAt, probeOf } from "@/src/model/networks/machine_probe.ts";
 
 /** Finds out for how long the leases of the nodes that are down have not been renewed. */
 export class Lapses {
@@ -58,8 +58,9 @@ export class Lapses {
 
   /** Either address counts, because the tunnel can fail on a machine that still writes. */
   async #machineResponds(node: Node, signal: AbortSignal): Promise<boolean> {
-    for (const address of [machineAddressOf(node, addressOf(node)), tunnelAddressOf(node)]) {
-      if (address !== undefined && await this.#machineAnswers?.(address, signal)) return true;
+    const inTunnel = tunnelAddressOf(node);
+    for (const probe of [probeOf(node, addressOf(node)), inTunnel && probeAt(inTunnel)]) {
+      if (probe && await this.#machineAnswers?.(probe, signal)) return true;
     }
     return false;
   }

@@ -5,14 +5,10 @@
 import { close, type Duplex, writeAll } from "@/src/base/duplex.ts";
 import { FleetError, messageOf } from "@/src/base/errors.ts";
 import type { Logger } from "@/src/base/log.ts";
+import { VOLUME_PORT } from "@/src/model/nodes/node_ports.ts";
 import { createWebCertificate } from "@/src/adapters/crypto/web_certificate.ts";
 import { type Opening, openInTunnel } from "@/src/adapters/wireguard/firewall.ts";
 
-/**
- * The preferred port for transfers of volume data. Swarm also uses this port between nodes, so a
- * firewall that is set up for Swarm needs no change.
- */
-const VOLUME_PORT = 7946;
 const TICKET_BYTES = 32;
 /** How long a ticket is valid, and how long a new connection may take to send its ticket. */
 const TICKET_MS = 30_000;
