@@ -172,6 +172,7 @@ export const PATCH_JOB: Job = {
   name: "patches with many seeds, and a power cut at each step",
   args: [...TEST, "src/features/volumes/patch"],
   env: { FLEET_FUZZ_SEED: "2" },
+  deadlineSeconds: 5_400,
 };
 
 /** The jobs of `deno task test release`. */
