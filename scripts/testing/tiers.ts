@@ -137,6 +137,7 @@ const RELEASE_TESTS: readonly string[] = [
   "home/engine_stop",
   // CI has IPVS and ESP on Debian's kernel in vm/mesh_kernel.
   "vm/engines",
+  "vm/selinux",
   "vm/service",
   "vm/stock",
   // CI has every operation on all layouts at once, with one interruption, in volumes/contract.

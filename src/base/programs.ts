@@ -258,6 +258,7 @@ export const PROGRAMS: readonly Program[] = [
     ["shellcheck", "shellcheck"],
     ["debootstrap", "debootstrap"],
     ["mmdebstrap", "mmdebstrap"],
+    ["secilc", "secilc"],
     ["chromium", "chromium"],
     ["prometheus", "prometheus"],
     ["promtool", "prometheus"],

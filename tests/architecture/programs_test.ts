@@ -114,7 +114,7 @@ Deno.test("deno task test installs every program that a unit test needs", async 
     }
   }
   const lacking = needs.difference(new Set([...installed, ...OF_ITS_KIND]));
-  // Debian has no micromamba, and only a lab of the release tier needs it.
+  // Debian has no micromamba, and only tests of the release tier need it.
   assert.deepEqual([...lacking].sort(), ["micromamba", "mount rights", "root"]);
 });
 

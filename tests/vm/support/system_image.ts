@@ -8,6 +8,8 @@ export interface SystemImage {
   readonly root: string;
   readonly kernel: string;
   readonly initrd: string;
+  /** More words for the kernel's command line. */
+  readonly kernelArguments?: string;
   /** The folder of kernel modules, which the machine sees as `/lib/modules`. */
   readonly modules: string;
   /**

@@ -81,12 +81,13 @@ export class VirtualMachine {
       ...["-chardev", `socket,id=${name},path=${folder}/${name},server=on,wait=off`],
       ...["-device", `virtserialport,chardev=${name},name=${name}`],
     ]);
+    const settings = `${FAST_KERNEL} ${image.kernelArguments ?? ""}`;
     const qemu = [
       ...["qemu-system-x86_64", "-accel", "tcg,thread=multi"],
       ...["-cpu", PROCESSOR, "-smp", `${processors}`],
       ...["-m", `${memoryMb}`, "-display", "none", "-nodefaults", "-no-user-config"],
       ...["-serial", `file:${folder}/console`, "-kernel", image.kernel, "-initrd", image.initrd],
-      ...["-append", `console=ttyS0 panic=1 quiet ${FAST_KERNEL} systemd.hostname=${this.name}`],
+      ...["-append", `console=ttyS0 panic=1 quiet ${settings} systemd.hostname=${this.name}`],
       ...(image.disk ? ["-drive", `file=${folder}/disk,if=virtio,format=raw,cache=unsafe`] : []),
       ...shared(image.root, "root"),
       ...shared(image.modules, "modules"),

@@ -1,0 +1,45 @@
+/**
+ * Runs in a virtual machine, with the arguments WAY SOURCE WORK TARGET. Fetches the folder SOURCE
+ * into WORK, and swaps the fetched files into TARGET.
+ */
+import { Restic } from "@/src/features/backups/repository/adapters/restic.ts";
+import { restorePaths } from "@/src/features/backups/restore/adapters/snapshot_source.ts";
+import { foldersOf } from "@/src/features/volumes/replace/adapters/entries.ts";
+import { moveIn } from "@/src/features/volumes/replace/adapters/swap_entries.ts";
+import { copyFolder } from "@/src/features/volumes/transfer/adapters/local_rsync.ts";
+import { PatchPair } from "../../support/patch_pair.ts";
+
+const { signal } = new AbortController();
+
+/** Each returns the fetched tree. */
+const WAYS: Readonly<Record<string, (source: string, work: string) => Promise<string>>> = {
+  /** As for a checkpoint, or a move from a node of 0.6.0. */
+  async rsync(source, work) {
+    await copyFolder(source, `${work}/next`, { signal });
+    return `${work}/next`;
+  },
+  async restic(source, work) {
+    const url = Deno.env.get("RESTIC_REPOSITORY")!;
+    const password = Deno.env.get("RESTIC_PASSWORD")!;
+    const restic = new Restic({ url, password, env: {} }, `${work}/cache`);
+    await restorePaths(restic, [`/latest${source}`], work, signal);
+    return `${work}/latest${source}`;
+  },
+  /** As for a move or a standby. The later copies change trees that have labels already. */
+  async patch(source, work) {
+    const nodes = { source: `${work}/source`, target: `${work}/target` };
+    for (const folder of Object.values(nodes)) await Deno.mkdir(folder);
+    await using pair = new PatchPair(nodes);
+    for (const text of ["first\n", "second\n", "rows\n"]) {
+      await Deno.writeTextFile(`${source}/db/table`, text);
+      await pair.copy([source]);
+    }
+    return pair.trees([source])[0]!;
+  },
+};
+
+if (import.meta.main) {
+  const [way = "", source = "", work = "", target = ""] = Deno.args;
+  const tree = await WAYS[way]!(source, work);
+  await moveIn({ path: target, holes: [] }, tree, await foldersOf(tree, {}));
+}
