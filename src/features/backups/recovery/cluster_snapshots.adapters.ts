@@ -166,7 +166,8 @@ export class ClusterSnapshots {
     const folder = await Deno.makeTempDir({ dir: `${this.#dataDir}/images/uploads` });
     try {
       const reader = new RepositoryReader(this.#restic, signal);
-      const args = ["restore", snapshot, "--target", folder];
+      const flags = await this.#restic.restoreFlags(signal);
+      const args = ["restore", snapshot, "--target", folder, ...flags];
       // `isStrict` ends restic at the first damaged file.
       if (await reader.attempt(args, { isStrict: true }) === "done") return await use(folder);
       // A machine without a cluster cannot run fleet's repair.

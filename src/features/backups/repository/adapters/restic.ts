@@ -28,6 +28,14 @@ import { stopWith } from "./stop_restic.ts";
  * The exit code of `backup` if some files could not be read. Other commands have failed with it.
  */
 const INCOMPLETE = 3;
+/** The flags of every `restore`, each with the first version of restic that knows it. */
+const RESTORE_FLAGS = [
+  // Without it, the holes in files take up space.
+  { flag: "--sparse", since: "0.15" },
+  // From 0.17 on, restic removes the attributes that a snapshot lacks, and SELinux refuses that.
+  { flag: "--exclude-xattr=security.selinux", since: "0.18" },
+];
+
 /** The options of one run of restic. */
 interface Run extends Receivers {
   readonly cwd?: string;
@@ -181,6 +189,12 @@ export class Restic {
     };
     await this.command(["version"], { signal, onLine });
     return version;
+  }
+
+  /** The flags for `restore` that this machine's restic knows. */
+  async restoreFlags(signal: AbortSignal): Promise<string[]> {
+    const version = await this.version(signal);
+    return RESTORE_FLAGS.filter(({ since }) => !isOlder(version, since)).map(({ flag }) => flag);
   }
 
   /** Creates the repository. `oldFormat` chooses the format that every version of restic opens. */

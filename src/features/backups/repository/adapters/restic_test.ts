@@ -204,3 +204,16 @@ Deno.test("a repository on a read-only disk fails at once, although restic retri
     });
   });
 });
+
+Deno.test("a restore keeps holes and leaves SELinux's label alone, where restic can", async () => {
+  const flagsByVersion = {
+    "0.14.0": [],
+    "0.17.3": ["--sparse"],
+    "0.18.0": ["--sparse", "--exclude-xattr=security.selinux"],
+  };
+  for (const [version, flags] of Object.entries(flagsByVersion)) {
+    await withStandIn(`echo restic ${version} compiled with go`, async (restic) => {
+      assert.deepEqual(await restic.restoreFlags(signal), flags);
+    });
+  }
+});

@@ -3,7 +3,7 @@
  * restic reads without a lock, so the locks of a lost node cannot prevent a restore.
  */
 import { isSetIdForbidden, SET_ID_FORBIDDEN } from "@/src/adapters/host/set_id_bits.ts";
-import { FleetError, messageOf } from "@/src/base/errors.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import { cleanPath, dataTitle, isFolder } from "@/src/model/data/task_data.ts";
 import type { Restic } from "../../repository/adapters/restic.ts";
 import { isWithin, textPath } from "@/src/features/volumes/disks/adapters/byte_paths.ts";
@@ -101,11 +101,13 @@ export async function restorePaths(
   root: string,
   signal: AbortSignal,
 ): Promise<void> {
+  const flags = await restic.restoreFlags(signal);
   const bySnapshot = Map.groupBy(sourcePaths.map(parseSourcePath), (file) => file.snapshot);
   for (const [snapshot, files] of bySnapshot) {
     for (const includes of includeBatches(files.map((file) => file.path))) {
       const target = `${root}/${snapshot}`;
-      await runRestore(restic, ["restore", snapshot, "--target", target, ...includes], signal);
+      const options = ["--target", target, ...flags, ...includes];
+      await readSnapshot(restic, ["restore", snapshot, ...options], { signal });
     }
   }
 }
@@ -136,31 +138,13 @@ async function leastBytes(
   ids: readonly string[],
   signal: AbortSignal,
 ): Promise<number> {
-  let keepsHoles = false;
-  const onLine = (line: string) => {
-    if (line.includes("--sparse")) keepsHoles = true;
-  };
-  await restic.command(["restore", "--help"], { signal, onLine });
+  const keepsHoles = (await restic.restoreFlags(signal)).includes("--sparse");
   if (!keepsHoles) return Infinity;
   const stats = await restic.json<{ total_size: number; total_uncompressed_size?: number }>(
     ["stats", "--no-lock", "--mode", "raw-data", ...ids],
     { signal },
   );
   return stats.total_uncompressed_size ?? stats.total_size;
-}
-
-async function runRestore(
-  restic: Restic,
-  args: readonly [command: "restore", snapshot: string, ...flags: string[]],
-  signal: AbortSignal,
-): Promise<void> {
-  try {
-    await readSnapshot(restic, [...args, "--sparse"], { signal });
-  } catch (error) {
-    if (!messageOf(error).includes("unknown flag")) throw error;
-    // restic before 0.15 has no `--sparse`. Without it, the holes in files take up space.
-    await readSnapshot(restic, args, { signal });
-  }
 }
 
 /** Opens the snapshots that a request to replace data names. @throws FleetError invalid */
