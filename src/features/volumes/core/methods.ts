@@ -108,6 +108,8 @@ interface Methods {
     args: {
       name: string;
       copy?: VolumeCopy;
+      /** The sum of the clock's steps when the time of `copy` was read. Default: the present sum. */
+      stepsMs?: number;
       problem?: string;
       lacksRoom?: boolean;
       failedLastFrom?: string;

@@ -3,7 +3,7 @@
  * finished copy.
  */
 import { FleetError } from "@/src/base/errors.ts";
-import { steppedTime } from "@/src/model/cluster/clock_steps.ts";
+import { clockStepsMs, steppedTime, timeAfterSteps } from "@/src/model/cluster/clock_steps.ts";
 import { timeMs, timeText } from "@/src/model/meta.ts";
 import { COPY_LOSS_LEVEL, type CopyLosses } from "@/src/model/data/data_loss.ts";
 import {
@@ -73,7 +73,7 @@ export function recordCopy(
   { tx, nowMs }: ControlContext,
   args: ControlArgs<"volume.copied">,
 ): null {
-  const copy = args.copy && notAfter(args.copy, nowMs);
+  const copy = args.copy && notAfter(afterSteps(tx, args.copy, args.stepsMs), nowMs);
   const { name, problem, lacksRoom, failedLastFrom, lost, others = {}, settled = {} } = args;
   const losses = managerBelow(tx, "volumes", COPY_LOSS_LEVEL) ? [] : args.losses ?? [];
   const sizes: [string, number][] = [[name, copy?.Bytes ?? 0], ...Object.entries(others)];
@@ -140,7 +140,12 @@ function storableCopy(view: View, copy: VolumeCopy): VolumeCopy {
   return managerBelow(view, "volumes", COPY_PACE_LEVEL) ? withoutCosts : copy;
 }
 
-/** A copy's time is in the future if the clock was set back while the copy ran. */
+/** A step of the clock has moved the stored copies, but not one that was running. */
+function afterSteps(view: View, copy: VolumeCopy, stepsMs = clockStepsMs(view)): VolumeCopy {
+  return { ...copy, At: timeAfterSteps(view, { At: copy.At, stepsMs }) };
+}
+
+/** A copy's time is in the future if the clock was set back meanwhile, and no step was stored. */
 const notAfter = (copy: VolumeCopy, nowMs: number): VolumeCopy =>
   timeMs(copy.At) > nowMs ? { ...copy, At: timeText(nowMs) } : copy;
 

@@ -6,6 +6,7 @@ import { untilBeat } from "@/src/base/clock.ts";
 import { copiesOn, momentOf } from "@/src/core/data/failover/copied_sets.ts";
 import { copyPace, costsAfter } from "@/src/core/data/standby/copy_pace.ts";
 import { factsOf, messageOf } from "@/src/base/errors.ts";
+import { timeAfterSteps } from "@/src/model/cluster/clock_steps.ts";
 import { isBelowFloor } from "@/src/model/cluster/floor.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
 import { type CopySort, type RunningCopy, untilTurn } from "../core/copy_turns.ts";
@@ -193,10 +194,12 @@ export class VolumeCopies {
   }
 
   /** The costs to store with a copy that has just arrived. */
-  #costsWith({ At, frozenMs, workMs }: SentCopy, due: DueCopy, dueMs: number): CopyCost[] {
+  #costsWith(sent: SentCopy, due: DueCopy, dueMs: number): CopyCost[] {
     const { store, clock } = this.#work.options;
+    const { frozenMs, workMs } = sent;
+    const At = timeAfterSteps(store, sent);
     const TookMs = Math.round(clock.monotonic() - dueMs);
-    // The wall clock can have jumped meanwhile.
+    // Beside a manager of 0.6.0, the clock can have jumped without a stored step.
     const AgeMs = Math.min(Math.max(0, Math.round(clock.now() - timeMs(At))), TookMs);
     const cost = { TookMs, AgeMs, FrozenMs: Math.round(frozenMs), WorkMs: Math.round(workMs) };
     const isFirst = copiedAt(store, due) === undefined;
@@ -222,9 +225,10 @@ export class VolumeCopies {
   async #recordSuccess(
     due: DueCopy,
     key: string,
-    { At, sizes, lost: losses, Costs, Stranger }: SentCopy & Pick<VolumeCopy, "Costs" | "Stranger">,
+    sent: SentCopy & Pick<VolumeCopy, "Costs" | "Stranger">,
     settled: Readonly<Record<string, string>>,
   ): Promise<void> {
+    const { At, stepsMs, sizes, lost: losses, Costs, Stranger } = sent;
     const copy = {
       NodeID: due.to,
       From: due.from,
@@ -236,6 +240,7 @@ export class VolumeCopies {
     const record = {
       name: due.names[0] ?? "",
       copy,
+      stepsMs,
       others: sizesOfOthers(due, sizes),
       settled,
       losses,

@@ -3,10 +3,13 @@ import assert from "node:assert/strict";
 import { levelsUpTo } from "@/tests/support/levels.ts";
 import { ManualClock } from "@/tests/support/manual_clock.ts";
 import { sleep } from "@/src/base/clock.ts";
+import { stepClock } from "@/src/core/control/clock_steps.ts";
 import { copiedSetOf } from "@/src/core/data/failover/copied_sets.ts";
 import { paceOfSet } from "@/src/core/data/standby/copy_pace.ts";
 import { MemoryStore } from "@/src/core/store/memory_store.ts";
 import { Transaction } from "@/src/core/store/transaction.ts";
+import { clockStepsMs } from "@/src/model/cluster/clock_steps.ts";
+import type { Cluster } from "@/src/model/cluster/cluster.ts";
 import type { Volume } from "@/src/model/data/volume.ts";
 import { timeMs, timeText } from "@/src/model/meta.ts";
 import type { Node } from "@/src/model/nodes/node.ts";
@@ -63,6 +66,7 @@ class World {
         const Status = { State: "ready" };
         tx.create("node", { ID, Role: "manager", Spec: {}, Status, Description } as Node);
       }
+      tx.create("cluster", { ID: "cluster", Spec: {} } as Cluster);
       const CopyPlan = { Count: count, EveryMs: 1_000 * every, TakeOverMs: 0 };
       for (const index of loads.keys()) {
         tx.create("volume", { ID: `${index}`, Places: [{ NodeID: "node1" }], CopyPlan });
@@ -75,10 +79,24 @@ class World {
     return this.histories[0]!;
   }
 
+  /** The cluster's time. */
+  get nowMs(): number {
+    return this.clock.now() + clockStepsMs(this.store);
+  }
+
+  stepClock(seconds: number): void {
+    this.#write((tx) => stepClock(tx, 1_000 * seconds));
+  }
+
   elect(): void {
     this.#leader.abort();
     this.#leader = new AbortController();
-    const { store, clock } = this;
+    const { store } = this;
+    const clock = {
+      now: () => this.nowMs,
+      monotonic: () => this.clock.monotonic(),
+      after: this.clock.after.bind(this.clock),
+    };
     const perform = (_method: string, args: never) =>
       Promise.resolve(this.#write((tx) => recordCopy({ tx, nowMs: clock.now() } as never, args)));
     const sender = { send: (due: DueCopy, signal: AbortSignal) => this.#send(due, signal) };
@@ -103,7 +121,7 @@ class World {
       for (const [index, history] of this.histories.entries()) {
         const [copy] = this.store.get("volume", `${index}`)!.Copies ?? [];
         if (!copy) continue;
-        const ageMs = this.clock.now() - timeMs(copy.At);
+        const ageMs = this.nowMs - timeMs(copy.At);
         history.greatestAge = Math.max(history.greatestAge, ageMs / 1_000);
         if (ageMs > 10_000 && ageMs > this.pace(index).limitMs) history.late++;
       }
@@ -121,9 +139,9 @@ class World {
     const { before = 1, frozen = 0, after = 0, work = 0 } = seconds;
     starts.push(this.clock.monotonic() / 1_000);
     await sleep(this.clock, 1_000 * before, signal);
-    const At = timeText(this.clock.now());
+    const reading = { At: timeText(this.nowMs), stepsMs: clockStepsMs(this.store) };
     await sleep(this.clock, 1_000 * (frozen + after), signal);
-    return { At, sizes: [1], lost: [], frozenMs: 1_000 * frozen, workMs: 1_000 * work };
+    return { ...reading, sizes: [1], lost: [], frozenMs: 1_000 * frozen, workMs: 1_000 * work };
   }
 
   #write(change: (tx: Transaction) => void): void {
@@ -163,6 +181,21 @@ Deno.test("the interval stretches to keep the shares of freeze and work", async 
     const { Cause, EveryMs } = world.pace().stretch!;
     assert.deepEqual([world.first.period, EveryMs / 1_000, Cause], [period, period, cause]);
     assert.equal(world.first.late, 0);
+  }
+});
+
+Deno.test("a copy during which the clock steps has its true age", async () => {
+  for (const step of [3_600, -3_600]) {
+    const world = await settled([{ before: 0, after: 20 }]);
+    const { starts } = world.first;
+    const count = starts.length;
+    while (starts.length === count) await world.pass(1);
+    world.stepClock(step);
+    await world.pass(25);
+    const [copy] = world.store.get("volume", "0")!.Copies!;
+    const trueAgeMs = world.clock.monotonic() - 1_000 * starts[count]!;
+    assert.equal(world.nowMs - timeMs(copy!.At), trueAgeMs);
+    assert.equal(copy!.Costs!.at(-1)!.AgeMs, 20_000);
   }
 });
 

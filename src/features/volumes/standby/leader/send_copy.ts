@@ -4,17 +4,16 @@
  */
 import type { DueCopy } from "../core/due_copies.ts";
 import type { CopyLosses } from "@/src/model/data/data_loss.ts";
-import { timeText } from "@/src/model/meta.ts";
+import { type ClockReading, clockReading } from "@/src/model/cluster/clock_steps.ts";
+import { timeMs, timeText } from "@/src/model/meta.ts";
 import type { VolumeWork } from "../../jobs/volume_work.leader.ts";
 
 /** If a copy pass takes longer than this, another pass runs before the containers are frozen. */
 const LONG_PASS_MS = 3_000;
 const MAX_LIVE_PASSES = 3;
 
-/** The result of a finished copy. */
-export interface SentCopy {
-  /** The time of the copied data. */
-  readonly At: string;
+/** The result of a finished copy. Its time is that of the copied data. */
+export interface SentCopy extends ClockReading {
   /** How long the containers were frozen. */
   readonly frozenMs: number;
   /** How long the copy kept a disk or a core busy, on the busier machine. Waiting is not counted. */
@@ -34,11 +33,12 @@ export async function sendCopy(
   const { names, from, to } = due;
   if (!work.canPatch(from, to)) return await sendWithRsync(work, due, signal);
   // The patch counts from a later moment than this, so a copy never seems newer than it is.
-  const beganMs = work.options.clock.now();
+  const began = clockReading(work.options.store, work.options.clock.now());
   const pass = { names, from, to, store: "copies", quiet: "freeze", first: true } as const;
-  const passed = await work.pass({ ...pass, at: timeText(beganMs) }, signal);
+  const passed = await work.pass({ ...pass, at: began.At }, signal);
   const { sizes, lost, pauseMs, afterMs, workMs } = passed;
-  return { At: timeText(beganMs + afterMs), sizes, lost, frozenMs: pauseMs, workMs };
+  const At = timeText(timeMs(began.At) + afterMs);
+  return { ...began, At, sizes, lost, frozenMs: pauseMs, workMs };
 }
 
 /**
@@ -50,7 +50,7 @@ async function sendWithRsync(
   { names, from, to }: DueCopy,
   signal: AbortSignal,
 ): Promise<SentCopy> {
-  const { clock } = work.options;
+  const { store, clock } = work.options;
   const transfer = { names, from, to, store: "copies" } as const;
   const firstPassMs = clock.monotonic();
   let sizes: readonly number[] = [];
@@ -62,7 +62,10 @@ async function sendWithRsync(
     if (clock.monotonic() - beganMs <= LONG_PASS_MS) break;
   }
   // The time is taken before the freeze, so that a copy never seems newer than it is.
-  const At = timeText(clock.now());
-  const { pauseMs, lost } = await work.pass({ ...transfer, quiet: "freeze", at: At }, signal);
-  return { At, sizes, lost, frozenMs: pauseMs, workMs: clock.monotonic() - firstPassMs };
+  const reading = clockReading(store, clock.now());
+  const { pauseMs, lost } = await work.pass(
+    { ...transfer, quiet: "freeze", at: reading.At },
+    signal,
+  );
+  return { ...reading, sizes, lost, frozenMs: pauseMs, workMs: clock.monotonic() - firstPassMs };
 }

@@ -6,7 +6,7 @@
 import { copiesOn, momentOf } from "@/src/core/data/failover/copied_sets.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
 import { knowsCall } from "@/src/model/calls/node_call.ts";
-import { timeText } from "@/src/model/meta.ts";
+import { clockReading, timeAfterSteps } from "@/src/model/cluster/clock_steps.ts";
 import type { VolumeWork } from "../../jobs/volume_work.leader.ts";
 import { type CopyStates, DATA_CALLS } from "../../jobs/data_calls.model.ts";
 import { checkCopies } from "./check_copies.ts";
@@ -38,10 +38,10 @@ export class ChangedDataSender {
 
   /** Sends a copy, unless the target has the present data already. */
   async send(due: DueCopy, signal: AbortSignal): Promise<SentCopy> {
-    const { clock } = this.#work.options;
+    const { store, clock } = this.#work.options;
     const key = JSON.stringify([due.from, due.to, due.names]);
     // The time is taken first, so that a copy never seems newer than it is.
-    const At = timeText(clock.now());
+    const reading = clockReading(store, clock.now());
     const fingerprint = await this.#fingerprint(due, signal);
     const known = this.#known.get(key);
     const maySkip = !!known && known.fingerprint === fingerprint && this.#isUsable(known, due);
@@ -49,7 +49,7 @@ export class ChangedDataSender {
     const question = { nodeId: due.to, names: due.names, examines: maySkip };
     const states = await checkCopies(this.#work, question, signal);
     if (maySkip && states && isIntact(states, known)) {
-      const copy = { ...known.copy, At, lost: states.Lost, frozenMs: 0, workMs: 0 };
+      const copy = { ...known.copy, ...reading, lost: states.Lost, frozenMs: 0, workMs: 0 };
       this.#known.set(key, { ...known, copy });
       return copy;
     }
@@ -66,7 +66,7 @@ export class ChangedDataSender {
   #isUsable({ sentMs, copy }: KnownCopy, due: DueCopy): boolean {
     const { store, clock } = this.#work.options;
     return clock.monotonic() - sentMs < MAX_SKIPPED_MS &&
-      momentOf(copiesOn(store, due, due.to)) === copy.At;
+      momentOf(copiesOn(store, due, due.to)) === timeAfterSteps(store, copy);
   }
 
   /** Undefined if the node cannot tell. The copy itself then reports any failure. */

@@ -2,8 +2,10 @@ import assert from "node:assert/strict";
 import { levelsUpTo } from "@/tests/support/levels.ts";
 import { ManualClock } from "@/tests/support/manual_clock.ts";
 import { resultLines } from "@/src/base/http/result_lines.ts";
+import { stepClock } from "@/src/core/control/clock_steps.ts";
 import { MemoryStore } from "@/src/core/store/memory_store.ts";
 import { Transaction } from "@/src/core/store/transaction.ts";
+import type { Cluster } from "@/src/model/cluster/cluster.ts";
 import type { Node } from "@/src/model/nodes/node.ts";
 import { FEATURES } from "@/src/wiring/features.ts";
 import type { CopyStates } from "../../jobs/data_calls.model.ts";
@@ -26,6 +28,7 @@ class IdleData {
         const Description = { Hostname: ID, Levels: levelsUpTo(level) };
         tx.create("node", { ID, Spec: {}, Status: { State: "ready" }, Description } as Node);
       }
+      tx.create("cluster", { ID: "cluster", Spec: {} } as Cluster);
       tx.create("volume", { ID: "db", Places: [{ NodeID: "n1" }] });
     });
     const answer = (path: string) =>
@@ -54,6 +57,10 @@ class IdleData {
     this.store.apply(this.store.index + 1, tx.changes());
   }
 
+  stepClock(stepMs: number): void {
+    this.#write((tx) => stepClock(tx, stepMs));
+  }
+
   async copy(times: number): Promise<void> {
     for (let i = 0; i < times; i++) {
       await this.clock.advance(60_000);
@@ -80,6 +87,14 @@ Deno.test("idle data is copied again once its copy is changed, or gone and so un
   data.held = { At: "2020-01-01T00:00:00.000Z" };
   await data.copy(3);
   assert.equal(data.realCopies.length, 4);
+});
+
+Deno.test("a step of the clock costs idle data no copy", async () => {
+  const data = new IdleData();
+  await data.copy(2);
+  data.stepClock(-3_600_000);
+  await data.copy(2);
+  assert.equal(data.realCopies.length, 1);
 });
 
 Deno.test("a node of 0.6.0 cannot vouch for its copy, so it always gets a real one", async () => {
