@@ -150,6 +150,7 @@ const RELEASE_TESTS: readonly string[] = [
   // CI has these events in the simulator of promises.
   "home/others_off",
   "home/standby_rollback",
+  "home/standby_promises",
 ];
 
 /** CI has the same inputs at an eighth of their size. */
