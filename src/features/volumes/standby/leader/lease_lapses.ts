@@ -32,9 +32,13 @@ export class Lapses {
     this.#machineAnswers = machineAnswers;
   }
 
-  /** Call this at each change of a node. A node that is not down ends its count. */
+  /** Call this at each change of a node. Its count runs for as long as it is down. */
   noteChange(node: Node): void {
-    if (node.Status.State !== "down") this.#silentSince.delete(keyOf(node));
+    const key = keyOf(node);
+    if (node.Status.State !== "down") this.#silentSince.delete(key);
+    else if (!this.#silentSince.has(key)) {
+      this.#silentSince.set(key, this.#work.options.clock.monotonic());
+    }
   }
 
   /** Returns the lapses by node id. Calls must not overlap. */

@@ -1,0 +1,41 @@
+import assert from "node:assert/strict";
+import { ManualClock } from "@/tests/support/manual_clock.ts";
+import { node, storeWith } from "@/tests/support/problem_state.ts";
+import { resultLines } from "@/src/base/http/result_lines.ts";
+import { silentLogger } from "@/src/base/log.ts";
+import { levelsUpTo } from "@/tests/support/levels.ts";
+import { VolumeWork } from "../../jobs/volume_work.leader.ts";
+import { Lapses } from "./lease_lapses.ts";
+
+Deno.test("a lease lapses from the moment when its node goes down, not from the next poll", async () => {
+  const clock = new ManualClock();
+  const TakeOverMs = 45_000;
+  const Witnesses = ["2", "3"].map((NodeID) => ({ NodeID, Addr: "" }));
+  const Lease = { ID: "lease", Confirmed: true, Data: [{ Name: "db", TakeOverMs }], Witnesses };
+  const Description = { Levels: levelsUpTo(7) };
+  const store = storeWith({
+    node: [
+      node("1", "down", { Lease }),
+      ...Witnesses.map(({ NodeID }) => node(NodeID, "ready", { Description })),
+    ],
+    volume: [{
+      ID: "db",
+      Places: [{ NodeID: "1" }],
+      CopyPlan: { Count: 2, EveryMs: 60_000, TakeOverMs },
+    }],
+  });
+  const ask = () => Promise.resolve(resultLines(() => Promise.resolve(3_600_000)));
+  const perform = () => Promise.resolve(null as never);
+  const work = new VolumeWork({ store, clock, logger: silentLogger, ask, perform });
+  const lapses = new Lapses(work, undefined);
+  const measureAfter = async (ms: number) => {
+    await clock.advance(ms);
+    return (await lapses.measure(new AbortController().signal)).get("1")?.unrenewedMs;
+  };
+
+  lapses.noteChange(store.get("node", "1")!);
+  assert.equal(await measureAfter(4_000), undefined);
+  lapses.noteChange(store.get("node", "1")!);
+  assert.equal(await measureAfter(40_999), undefined);
+  assert.equal(await measureAfter(1), TakeOverMs);
+});
