@@ -79,9 +79,10 @@ function eventsOf(server: HomeServer, reader: GuideReader): Events {
       await h1.sh("fleet stack standby feeds");
       await h2.labHost.crash();
       await untilNode("h2", /Down/);
+      // A short wait is only a warning.
       const waits = async () =>
-        /waits for volume/.test(await h1.sh("fleet service ps feeds_db --no-trunc"));
-      await until("the database waits for its data", waits, 180_000, 1000);
+        /error +feeds_db: waits for volume/.test((await h1.try("fleet doctor --quiet")).stdout);
+      await until("the database waits for its data", waits, 180_000, 2_000);
     },
     "the app runs": () => untilRows(h1),
     "a second manager is lost": async () => {
