@@ -1,5 +1,6 @@
 /** Steps the cluster's time, so that no wait, interval or time limit changes its length. */
 import { steppedTime } from "../../model/cluster/clock_steps.ts";
+import { timeMs } from "../../model/meta.ts";
 import { clusterOf } from "../../model/view.ts";
 import type { Transaction } from "../store/transaction.ts";
 import { controlFeatures } from "./feature.ts";
@@ -16,9 +17,15 @@ export function stepClock(tx: Transaction, stepMs: number): void {
     tx.update("node", { ...node, DownSince: steppedTime(node.DownSince, stepMs) });
   }
   for (const task of [...tx.all("task")]) {
-    // Only a task that is ready waits for this time. Others would be written for nothing.
-    if (task.DesiredState !== "ready" || !task.NotBefore) continue;
-    tx.update("task", { ...task, NotBefore: steppedTime(task.NotBefore, stepMs) });
+    const { NotBefore, Relocate } = task;
+    // Other tasks wait for nothing, so they are not written.
+    const waits = NotBefore && (task.DesiredState === "ready" || timeMs(NotBefore) > tx.nowMs);
+    if (!waits && !Relocate) continue;
+    tx.update("task", {
+      ...task,
+      ...(waits && { NotBefore: steppedTime(NotBefore, stepMs) }),
+      ...(Relocate && { Relocate: { ...Relocate, At: steppedTime(Relocate.At, stepMs) } }),
+    });
   }
   for (const feature of controlFeatures(tx)) feature.afterClockStep?.(tx, stepMs);
 }
