@@ -117,7 +117,6 @@ export async function contents(
       "user ls -q",
       "schedule ls -q",
       ...extras.map(({ listing }) => listing),
-      "volume ls -q",
       "volume snapshots -q rows",
     ]),
     ...(SCRIPTS[release].includes(THIRD) ? ["notify ls -q", "stack history wiki 1"] : []),
@@ -127,12 +126,21 @@ export async function contents(
     assert.ok(code === 0 && stdout.trim(), `${line}: ${stderr}`);
     found[line] = stdout;
   }));
+  if (SCRIPTS[release].includes(SECOND)) found["volumes"] = await volumeNames(lab);
   found["policy"] =
     (await lab.get<{ MovesPerMinute: number }>("h1", "/fleet/policy")).MovesPerMinute;
   for (const { host, id } of [...await lab.containers("web"), ...await lab.containers("db")]) {
     found[id] = (await lab.host(host).docker(["inspect", "-f", "{{.State.StartedAt}}", id])).stdout;
   }
   return found;
+}
+
+/** Leaves out the previous standby copies, because each new copy makes another one. */
+async function volumeNames(lab: FleetLab): Promise<string[]> {
+  const listed = await lab.fleet("h1", "volume", "ls", "--format", "{{.Name}} {{.Note}}");
+  const lines = listed.trim().split("\n").filter((line) => !line.endsWith("the previous copy"));
+  assert.match(lines.join("\n"), /^rows\b/m);
+  return lines.map((line) => line.split(" ")[0]!);
 }
 
 /** Uses what the release has stored about its stacks. This changes {@link contents}. */
