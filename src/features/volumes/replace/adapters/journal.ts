@@ -2,7 +2,7 @@
 import { dirname } from "node:path";
 import { syncDirectory } from "@/src/adapters/host/replace_file.ts";
 import { exists, flush } from "../../disks/adapters/folders.ts";
-import { writeNote } from "../../disks/adapters/own_folder.ts";
+import { readNote, writeNote } from "../../disks/adapters/own_folder.ts";
 import type { Area } from "./areas.ts";
 import type { Folders } from "./entries.ts";
 import type { HashSet } from "./hash_set.ts";
@@ -65,6 +65,10 @@ export interface NumberedSwap {
 
 export const readJournal = (record: string): Journal =>
   JSON.parse(Deno.readTextFileSync(`${record}/journal`));
+
+/** The record's journal, if all its steps are done. */
+export const finishedJournal = (record: string): Journal | undefined =>
+  readNote(`${record}/finished`);
 
 /**
  * Flushes the new data, and then writes the journal. From here on, the swap always finishes.

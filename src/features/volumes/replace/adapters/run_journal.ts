@@ -16,7 +16,7 @@ import { moveIn, moveOut } from "./swap_entries.ts";
 import { activeSwaps, flushDisks, isLost, type Journal, type NumberedSwap } from "./journal.ts";
 
 /**
- * Takes all steps of the journal, and then deletes it.
+ * Takes all steps of the journal, and then renames it to `finished`, for the clean-up.
  * @throws FleetError unavailable; the journal then stays for the next attempt
  */
 export async function runJournal(record: string, journal: Journal): Promise<void> {
@@ -40,7 +40,7 @@ export async function runJournal(record: string, journal: Journal): Promise<void
   for (const [link, target] of Object.entries(journal.links)) ensureLink(link, target);
   await flushDisks(journal);
   for (const { path, value } of journal.receipts) writeNote(path, value);
-  Deno.removeSync(`${record}/journal`);
+  Deno.renameSync(`${record}/journal`, `${record}/finished`);
   syncDirectory(record);
 }
 

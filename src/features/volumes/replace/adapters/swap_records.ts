@@ -28,8 +28,12 @@ export function noteWork(record: string, path: string): void {
 /** Deletes a record and its work folders, unless a swap still needs them. */
 export async function removeRecord(record: string): Promise<void> {
   if (hasJournal(record)) return;
-  for (const work of workFoldersOf(record)) await removeTree(work);
+  await removeWorkFolders(record);
   await removeTree(record);
+}
+
+export async function removeWorkFolders(record: string): Promise<void> {
+  for (const work of workFoldersOf(record)) await removeTree(work);
 }
 
 export const hasJournal = (record: string): boolean => exists(`${record}/journal`);

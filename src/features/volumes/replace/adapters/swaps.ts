@@ -6,15 +6,29 @@ import type { Faults } from "@/src/base/faults.ts";
 import { dataTitle, isFolder, overlaps } from "@/src/model/data/task_data.ts";
 import type { AsideNote } from "../../set_aside/adapters/entries.ts";
 import type { EngineVolumes } from "../../inventory/adapters/engine_volumes.ts";
-import { removeTree } from "../../disks/adapters/folders.ts";
+import { exists, removeTree } from "../../disks/adapters/folders.ts";
 import { notesIn } from "../../disks/adapters/own_folder.ts";
 import { isWithin } from "../../disks/adapters/byte_paths.ts";
 import { areasOf } from "./areas.ts";
 import { type Folders, foldersOf } from "./entries.ts";
 import { HashSet } from "./hash_set.ts";
-import { dropLostSwaps, isLost, type Journal, readJournal, writeJournal } from "./journal.ts";
+import {
+  dropLostSwaps,
+  finishedJournal,
+  isLost,
+  type Journal,
+  readJournal,
+  writeJournal,
+} from "./journal.ts";
 import { resetTimes, runJournal } from "./run_journal.ts";
-import { addWork, hasJournal, newRecord, recordsIn, removeRecord } from "./swap_records.ts";
+import {
+  addWork,
+  hasJournal,
+  newRecord,
+  recordsIn,
+  removeRecord,
+  removeWorkFolders,
+} from "./swap_records.ts";
 import { tidyAsideAfterSwap } from "./old_data.ts";
 import { finishOldJournal, namesOfOldJournal } from "./old_journals.ts";
 import { outcomeReceipt } from "./outcomes.ts";
@@ -87,8 +101,9 @@ export class Swaps {
     }
     const abandoned = recordsIn(ownFolder).filter((record) => !this.#openRecords.has(record));
     for (const record of abandoned) {
-      // Without a journal the swap has not begun, so the record's staged data is only deleted.
-      const ending = hasJournal(record) ? this.#finish(ownFolder, record) : this.close(record);
+      const ending = hasJournal(record)
+        ? this.#finish(ownFolder, record)
+        : this.#cleanUp(ownFolder, record);
       await ending.catch((error) => errors.push(error));
     }
     // The node reports a fault until it is ended, so only this attempt's errors remain.
@@ -184,13 +199,15 @@ export class Swaps {
       this.#unfinished.set(record, { names, error, journal });
       throw error;
     }
-    try {
-      await cleanUp(ownFolder, record, journal);
-    } catch (error) {
-      // The new data is in place, so the work has succeeded.
-      this.#faults?.note("old-data-stays", error);
-    }
+    await this.#cleanUp(ownFolder, record);
     this.#unfinished.delete(record);
+  }
+
+  /** Deletes a record whose swap has ended or never begun. A failure does no harm to the data. */
+  async #cleanUp(ownFolder: string, record: string): Promise<void> {
+    const note = (error: unknown) => this.#faults?.note("old-data-stays", error);
+    await tidyAfterJournal(ownFolder, record).catch(note);
+    await removeRecord(record).catch(note);
   }
 
   /** Sets data aside, and puts no new data in its place. A folder stays behind empty. */
@@ -234,11 +251,18 @@ function mayGiveUp(job: JobIdentity, { names, journal }: Unfinished): boolean {
   return names.every((name) => job.names.some((outer) => isWithin(name, outer)));
 }
 
-/** Deletes the work folders of a finished journal, and gives the old data its final place. */
-async function cleanUp(ownFolder: string, record: string, journal: Journal): Promise<void> {
-  await removeRecord(record);
+/**
+ * Deletes the work folders of a finished journal, and gives the old data its final place. After a
+ * kill, the next agent does this again.
+ */
+async function tidyAfterJournal(ownFolder: string, record: string): Promise<void> {
+  const journal = finishedJournal(record);
+  if (!journal) return;
+  await removeWorkFolders(record);
   for (const tree of journal.spent ?? []) await removeTree(tree);
   const dataPaths = journal.swaps.map((swap) => swap.path);
-  for (const entry of journal.asides) await tidyAsideAfterSwap(ownFolder, entry, dataPaths);
+  for (const entry of journal.asides.filter((entry) => exists(`${entry}/note.json`))) {
+    await tidyAsideAfterSwap(ownFolder, entry, dataPaths);
+  }
   resetTimes(journal);
 }
