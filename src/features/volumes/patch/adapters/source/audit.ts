@@ -42,10 +42,12 @@ export async function audit(source: Source, { from, ms, readsSource }: Audit): P
   }));
   let isWhole = await compare(source, tops, readsSource);
   let cursor: Cursor | undefined = from;
-  while (isWhole && cursor && performance.now() < endMs) {
+  while (isWhole && cursor) {
     const { questions, next } = questionsFrom(source, cursor);
     isWhole = await compare(source, questions, readsSource);
     cursor = next;
+    // At least one request, or an audit over a slow link would never get past the tops.
+    if (performance.now() >= endMs) break;
   }
   if (isWhole) return cursor ?? FIRST_CURSOR;
   // Damage rarely comes alone.
