@@ -58,7 +58,7 @@ export class DataFetcher {
       const { from, pieces = {} } = source.origins.get(name) ?? {};
       if (from === undefined || Object.keys(pieces).length > 1) throw source.lacks(name);
       const directory = await this.#stores.directory("incoming", name, signal);
-      // This deletes all that an earlier attempt has left in the directory.
+      // An earlier attempt may have left files here.
       await removeCopy(directory);
       try {
         const request = { store: "incoming", first: true } as const;
