@@ -5,9 +5,10 @@
 import { replicasOf, type Service } from "../../../model/services/service.ts";
 import { slotName } from "../../../model/tasks/task.ts";
 import type { View } from "../../../model/view.ts";
-import { placeOfSlot, placeOn } from "../location/places.ts";
+import { placeOfSlot } from "../location/places.ts";
 import { firstTaskOf } from "../location/project_data.ts";
 import { neededNames, nextTaskOf, STACK_LABEL } from "../location/task_data.ts";
+import { isLostOn } from "../location/reach.ts";
 import { type CopiedSet, copiedSetOf } from "./copied_sets.ts";
 import { type UsableCopy, usableCopy } from "./failovers.ts";
 
@@ -39,7 +40,9 @@ export const servicesOfApp = (view: View, app: string): Service[] =>
 export function appFailover(view: View, app: string, silent: readonly string[] = []): AppFailover {
   const data = servicesOfApp(view, app).flatMap((service) => neededData(view, service));
   if (data.length === 0) return { kind: "no-data" };
-  const lost = data.filter((item) => isLost(view, item, silent));
+  const lost = data.filter(({ name, nodeId }) =>
+    silent.includes(nodeId) || isLostOn(view, name, nodeId)
+  );
   if (lost.length === 0) {
     return { kind: "not-lost", nodeIds: [...new Set(data.map(({ nodeId }) => nodeId))] };
   }
@@ -47,12 +50,6 @@ export function appFailover(view: View, app: string, silent: readonly string[] =
   if (uncopied.length > 0) return { kind: "no-copy", lost: uncopied };
   const unfit = sets.find(({ copy }) => !copy.mayRun);
   return unfit ? { kind: "no-fit", ...unfit } : { kind: "possible", sets };
-}
-
-/** Whether the data's node does not answer, or has reported that the data is gone. */
-function isLost(view: View, { name, nodeId }: DataOnNode, silent: readonly string[]): boolean {
-  const isNodeLost = silent.includes(nodeId) || view.get("node", nodeId)?.Status.State !== "ready";
-  return isNodeLost || placeOn(view.get("volume", name), nodeId)?.GoneAt !== undefined;
 }
 
 /** Sorts lost data into the sets that have a copy on a node that answers, and the rest. */

@@ -6,7 +6,8 @@ import { abandonedVersionAt } from "../../../model/stacks/abandoned_version.ts";
 import { companions } from "../failover/companions.ts";
 import { placeOn, slotsWithDataOn } from "../location/places.ts";
 import { STACK_LABEL } from "../location/task_data.ts";
-import { isReady, type Loss, type MaybeWay, mayRun, newestFirst, withFirst } from "./loss.ts";
+import { isReady } from "../location/reach.ts";
+import { type Loss, type MaybeWay, mayRun, newestFirst, withFirst } from "./loss.ts";
 
 /** The newest set-aside data that has all of the lost data, from one moment. */
 export function fromAside(loss: Loss): MaybeWay<"aside"> {

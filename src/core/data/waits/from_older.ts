@@ -9,7 +9,8 @@ import { companions } from "../failover/companions.ts";
 import { isLeft } from "../location/places.ts";
 import { moveTarget } from "../jobs/move_targets.ts";
 import { leftAt } from "../location/left_data.ts";
-import { isReady, type Loss, type MaybeWay, type WayOut, withFirst } from "./loss.ts";
+import { isReady } from "../location/reach.ts";
+import { type Loss, type MaybeWay, type WayOut, withFirst } from "./loss.ts";
 
 /**
  * Offers the newest data that the slot has left behind on a ready node.

@@ -5,8 +5,9 @@
  */
 import { copiedSetOf, copiesOn } from "../failover/copied_sets.ts";
 import { isLeft, placeOn } from "../location/places.ts";
+import { isLostOn } from "../location/reach.ts";
 import { usableCopy } from "../failover/failovers.ts";
-import { isReady, type Loss, mayRun, type WayOut } from "./loss.ts";
+import { type Loss, mayRun, type WayOut } from "./loss.ts";
 
 /** The reset that gives up as little data as possible. */
 export function giveUp(loss: Loss): WayOut {
@@ -27,8 +28,7 @@ export function namesThatBlockFailover(
   if (!set || usableCopy(view, set)) return [];
   const hasCopy = (name: string) =>
     [...view.all("node")].some(({ ID }) => copiesOn(view, { names: [name], from: nodeId }, ID)[0]);
-  const isLost = (name: string) =>
-    !isReady(view, nodeId) || placeOn(view.get("volume", name), nodeId)?.GoneAt;
+  const isLost = (name: string) => isLostOn(view, name, nodeId);
   const uncopied = set.names.filter((name) => !hasCopy(name));
   return uncopied.length < set.names.length && uncopied.every(isLost) ? uncopied : [];
 }

@@ -6,6 +6,7 @@ import type { AsideData, Volume } from "../../../model/data/volume.ts";
 import { placeOfSlot, placeOn } from "../location/places.ts";
 import { fitOfTasks } from "../../scheduler/fit.ts";
 import { dataOf } from "../location/task_data.ts";
+import { isLostOn } from "../location/reach.ts";
 
 /** A task, and its data `name` that is lost on the node `nodeId`. */
 export interface Loss {
@@ -74,12 +75,9 @@ export function lostVolumes(view: View, task: Task, nodeId: string): Volume[] {
     // A restore may have given the slot this data on another node already.
     const ofSlot = placeOfSlot(volume, slotName(task));
     if (ofSlot && ofSlot !== place) return [];
-    return !isReady(view, nodeId) || place.GoneAt ? [volume] : [];
+    return isLostOn(view, data.name, nodeId) ? [volume] : [];
   });
 }
-
-export const isReady = (view: View, id: string): boolean =>
-  view.get("node", id)?.Status.State === "ready";
 
 export const mayRun = (view: View, task: Task, node: Node): boolean =>
   node.Status.State === "ready" && (node.Spec.Availability ?? "active") === "active" &&

@@ -10,7 +10,8 @@ import { copiedSetOf } from "../failover/copied_sets.ts";
 import { usableCopy } from "../failover/failovers.ts";
 import { whyCopyIsEmptied, whyCopyIsTooOld, whyNotAutomatic } from "../failover/lease_notes.ts";
 import { placeOn } from "../location/places.ts";
-import { isReady, type WayOut } from "./loss.ts";
+import { isReady } from "../location/reach.ts";
+import type { WayOut } from "./loss.ts";
 import { worded } from "./way_texts.ts";
 import { waysOut } from "./ways_out.ts";
 

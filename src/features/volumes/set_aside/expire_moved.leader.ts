@@ -6,10 +6,10 @@ import { sleep } from "@/src/base/clock.ts";
 import { runPool } from "@/src/base/worker_pool.ts";
 import { sourcesOf } from "@/src/core/data/failover/copied_sets.ts";
 import { readyNodes } from "@/src/core/data/failover/witnesses.ts";
-import { placeOn } from "@/src/core/data/location/places.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
 import { knowsCall } from "@/src/model/calls/node_call.ts";
 import type { View } from "@/src/model/view.ts";
+import { isLostOn } from "@/src/core/data/location/reach.ts";
 import { type LeaderVolumesOptions, noteFailure } from "../jobs/volume_work.leader.ts";
 import { DATA_CALLS } from "../jobs/data_calls.model.ts";
 import { withCompanions } from "./entry_lists.core.ts";
@@ -41,8 +41,6 @@ export async function expireMovedData(
 /** The volumes and folders whose present data is missing, or on a node that is not ready. */
 function unreachableNames(view: View): string[] {
   return [...view.all("volume")].filter((volume) =>
-    sourcesOf(volume).some((nodeId) =>
-      view.get("node", nodeId)?.Status.State !== "ready" || placeOn(volume, nodeId)?.GoneAt
-    )
+    sourcesOf(volume).some((nodeId) => isLostOn(view, volume.ID, nodeId))
   ).map(({ ID }) => ID);
 }

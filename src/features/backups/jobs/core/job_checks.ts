@@ -9,11 +9,12 @@ import type { View } from "@/src/model/view.ts";
 import type { Volume } from "@/src/model/data/volume.ts";
 import { isSnapshotId } from "../../records/model/snapshot.ts";
 import { hasOwnHistories } from "../../records/core/backup_nodes.ts";
-import { isReady, isWanted, slotsOn } from "@/src/features/volumes/inventory/core/data_owners.ts";
+import { isWanted, slotsOn } from "@/src/features/volumes/inventory/core/data_owners.ts";
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
 import { mayDifferFromBackups } from "../../records/core/backed_up_data.ts";
 import { type Node, nodeName } from "@/src/model/nodes/node.ts";
 import { isReplica } from "@/src/model/data/volume_backup.ts";
+import { isReady } from "@/src/core/data/location/reach.ts";
 import type { StackPart } from "@/src/features/volumes/jobs/stack_data.model.ts";
 import { workingNode } from "@/src/features/volumes/jobs/core/job_checks.ts";
 

@@ -1,9 +1,9 @@
 /** Plans the restore of set-aside data, together with the data that was set aside with it. */
 import type { View } from "@/src/model/view.ts";
 import { companions, savedTogether } from "@/src/core/data/failover/companions.ts";
-import { placeOn, slotsWithDataOn } from "@/src/core/data/location/places.ts";
-import { isReady } from "@/src/core/data/waits/loss.ts";
+import { slotsWithDataOn } from "@/src/core/data/location/places.ts";
 import { liesIn } from "@/src/core/data/location/real_paths.ts";
+import { isLostOn } from "@/src/core/data/location/reach.ts";
 import { planRestores, type RestorePlan } from "./restore_plan.ts";
 import { SET_ASIDE_ID } from "../../records/model/snapshot.ts";
 
@@ -55,7 +55,6 @@ function namesToBringBack(view: View, { name, nodeId, names }: SetAside): string
 function lostCompanions(view: View, name: string, nodeId: string): string[] {
   return companions(view, name, nodeId).filter((other) => {
     const volume = view.get("volume", other);
-    const isLost = !isReady(view, nodeId) || placeOn(volume, nodeId)?.GoneAt !== undefined;
-    return volume && isLost && slotsWithDataOn(volume, nodeId).length > 0;
+    return volume && isLostOn(view, other, nodeId) && slotsWithDataOn(volume, nodeId).length > 0;
   });
 }

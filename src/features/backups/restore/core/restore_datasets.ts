@@ -9,12 +9,12 @@ import {
   datasetAt,
   datasetsOf,
   hasWantedSlot,
-  isReady,
   newestFirst,
   ownPlaces,
   shareSlot,
 } from "@/src/features/volumes/inventory/core/data_owners.ts";
 import { placeOn } from "@/src/core/data/location/places.ts";
+import { isReady } from "@/src/core/data/location/reach.ts";
 
 /** One volume or folder, with its snapshots. */
 export interface BackedUpName {

@@ -7,11 +7,12 @@ import { shellWord } from "@/src/base/shell_words.ts";
 import { type Node, nodeName } from "@/src/model/nodes/node.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
-import { isReady, shareSlot } from "@/src/features/volumes/inventory/core/data_owners.ts";
+import { shareSlot } from "@/src/features/volumes/inventory/core/data_owners.ts";
 import { placeOfSlot } from "@/src/core/data/location/places.ts";
 import { ownerText } from "./restore_sources.ts";
 import { dataOf, nextTaskOf } from "@/src/core/data/location/task_data.ts";
 import { reservationOf } from "@/src/core/data/jobs/reservation.ts";
+import { isReady } from "@/src/core/data/location/reach.ts";
 import { type Group, slotsOfGroup } from "./restore_groups.ts";
 import { type Choices, freeNodes, mayRun, tasksOf } from "./free_nodes.ts";
 

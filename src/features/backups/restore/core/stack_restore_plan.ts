@@ -9,13 +9,14 @@ import type { View } from "@/src/model/view.ts";
 import { isReplica } from "@/src/model/data/volume_backup.ts";
 import { linkedBySlots } from "../../records/model/snapshot.ts";
 import type { StackRecord } from "../../records/model/stack_backup.ts";
-import { type Dataset, isReady } from "@/src/features/volumes/inventory/core/data_owners.ts";
+import type { Dataset } from "@/src/features/volumes/inventory/core/data_owners.ts";
 import { restoreNodes } from "./restore_nodes.ts";
 import type { Group } from "./restore_groups.ts";
 import { ownerText } from "./restore_sources.ts";
 import { fileWarnings, serviceLines } from "./stack_restore_changes.ts";
 import { dataWarnings, whyBarred } from "./stack_restore_warnings.ts";
 import type { VolumePlace } from "@/src/model/data/volume.ts";
+import { isReady } from "@/src/core/data/location/reach.ts";
 import type { StackDataPlan, StackPart } from "@/src/features/volumes/jobs/stack_data.model.ts";
 
 export interface StackRestorePlan extends StackDataPlan {

@@ -11,11 +11,11 @@ import { uncoveredText } from "../../save/uncovered.model.ts";
 import { backupCover } from "../../schedules/core/covered_data.ts";
 import { dataTitle, writtenSources } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
+import { isReady } from "@/src/core/data/location/reach.ts";
 import type { StackRecord } from "../../records/model/stack_backup.ts";
 import {
   type Dataset,
   datasetsOf,
-  isReady,
   shareSlot,
 } from "@/src/features/volumes/inventory/core/data_owners.ts";
 import { innerDataWarnings } from "./inner_data.ts";

@@ -8,10 +8,10 @@ import { managerBelow } from "@/src/model/levels.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
 import type { MissingPart } from "@/src/model/data/volume_backup.ts";
+import { isReady } from "@/src/core/data/location/reach.ts";
 import { PARTIAL_LEVEL } from "../../records/model/missing_parts.ts";
 import {
   datasetAt,
-  isReady,
   ownPlaces,
   slotsOn,
 } from "@/src/features/volumes/inventory/core/data_owners.ts";

@@ -14,7 +14,6 @@ import type { View } from "@/src/model/view.ts";
 import type { Volume } from "@/src/model/data/volume.ts";
 import { STACK_LEVEL, type StackJob } from "../../records/model/stack_backup.ts";
 import { backupCover } from "../../schedules/core/covered_data.ts";
-import { isReady } from "@/src/features/volumes/inventory/core/data_owners.ts";
 import {
   absentGlobalParts,
   notReadyText,
@@ -33,6 +32,7 @@ import { checkParts, checkSameData } from "../../jobs/core/job_checks.ts";
 import { findVolume } from "@/src/features/volumes/inventory/core/volume_records.ts";
 import { checkIdle, reservationOf } from "@/src/core/data/jobs/reservation.ts";
 import { checkStackFree, jobInTheWay } from "@/src/core/control/jobs.ts";
+import { isReady } from "@/src/core/data/location/reach.ts";
 import { putStackBackups, storeStackJob } from "../../records/core/stack_records.ts";
 import type { StackPart } from "@/src/features/volumes/jobs/stack_data.model.ts";
 import { keepsLastGood } from "@/src/features/volumes/inventory/core/saved_data.ts";

@@ -4,7 +4,6 @@ import { decodeFromNode } from "@/src/model/calls/from_agent.ts";
 import { list } from "@/src/model/json.ts";
 import { knowsCall } from "@/src/model/calls/node_call.ts";
 import { MissingPart } from "@/src/model/data/volume_backup.ts";
-import { isReady } from "@/src/features/volumes/inventory/core/data_owners.ts";
 import { isPart, missingPart, notReadyText } from "../core/missing_parts.ts";
 import { namesOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
 import { BACKUP_CALLS } from "../../repository/model/backup_calls.ts";
@@ -14,6 +13,7 @@ import {
   type JobLink,
 } from "@/src/features/volumes/jobs/job_link.calls.ts";
 import type { View } from "@/src/model/view.ts";
+import { isReady } from "@/src/core/data/location/reach.ts";
 import type { StackPart } from "@/src/features/volumes/jobs/stack_data.model.ts";
 
 /**

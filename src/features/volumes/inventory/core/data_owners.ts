@@ -12,6 +12,7 @@ import { placeOfSlot, placeOn, slotsWithDataOn } from "@/src/core/data/location/
 import { readsEverywhere } from "@/src/core/data/location/readers.ts";
 import { nameOfPlace } from "@/src/core/data/waits/phrases.ts";
 import { nextTaskOf, serviceOfSlot } from "@/src/core/data/location/task_data.ts";
+import { isReady } from "@/src/core/data/location/reach.ts";
 import { tasksWith } from "./volume_users.ts";
 
 /** The data that some slots use under one name, on one node. */
@@ -71,9 +72,6 @@ export function datasetsOf(view: View, name: string): Dataset[] {
 
 export const newestFirst = (places: readonly VolumePlace[]): VolumePlace[] =>
   places.toSorted((a, b) => (a.UsedAt ?? "") > (b.UsedAt ?? "") ? -1 : 1);
-
-export const isReady = (view: View, nodeId: string): boolean =>
-  view.get("node", nodeId)?.Status.State === "ready";
 
 /**
  * Whether the slot has a task that mounts the data, or gets one when its stopped service starts.

@@ -16,8 +16,9 @@ import { isFormerFolder } from "@/src/features/stacks/data/model/former_folders.
 import { storedStack } from "@/src/features/stacks/versions/model/stack_lookups.ts";
 import { placeOn } from "@/src/core/data/location/places.ts";
 import { linkedOut } from "@/src/core/data/location/real_paths.ts";
+import { isReady } from "@/src/core/data/location/reach.ts";
 import { boundVolumes } from "./aliases.ts";
-import { type Dataset, datasetsOf, isReady, isWanted } from "./data_owners.ts";
+import { type Dataset, datasetsOf, isWanted } from "./data_owners.ts";
 import { backupLookups } from "./backup_lookups.ts";
 
 /** One volume or folder on a known node. `place` is its record there; `host` names the node. */

@@ -18,7 +18,8 @@ import type { ControlArgs } from "@/src/core/control/methods.ts";
 import { saveVolume, withoutOrigin, withoutPlace } from "@/src/core/control/volume_places.ts";
 import { checkIdle, mayBeReplaced } from "@/src/core/data/jobs/reservation.ts";
 import type { Transaction } from "@/src/core/store/transaction.ts";
-import { findVolume, inNewFolder, isAway, withOtherData } from "./volume_records.ts";
+import { isReady } from "@/src/core/data/location/reach.ts";
+import { findVolume, inNewFolder, withOtherData } from "./volume_records.ts";
 import { keepsLastGood, savedSlotsOn } from "./saved_data.ts";
 
 /**
@@ -61,14 +62,14 @@ function resetOnNode(tx: Transaction, stored: Volume, nodeId: string, nowMs: num
  * a node that is away, is given up.
  */
 function resetOnAllNodes(tx: Transaction, stored: Volume, nowMs: number): void {
-  const replaced = stored.Places.filter(({ NodeID, Other }) => Other && !isAway(tx, NodeID));
+  const replaced = stored.Places.filter(({ NodeID, Other }) => Other && isReady(tx, NodeID));
   if (replaced.length > 0) {
     const hosts = replaced.map((place) => nameOfPlace(tx, place));
     let volume = withoutAwaited(stored, ({ Node }) => hosts.includes(Node));
     for (const { NodeID } of replaced) volume = withAcceptedFiles(volume, NodeID, nowMs);
     saveVolume(tx, volume);
     const hasLostData = stored.Places
-      .some(({ NodeID, GoneAt, Other }) => isAway(tx, NodeID) || (GoneAt && !Other));
+      .some(({ NodeID, GoneAt, Other }) => !isReady(tx, NodeID) || (GoneAt && !Other));
     if (!hasLostData) return;
   }
   giveUpData(tx, findVolume(tx, stored.ID));
@@ -110,7 +111,7 @@ function placesToGiveUp(view: View, volume: Volume): VolumePlace[] {
   const places = volume.Places.filter(({ Shared, Dismissed }) => !Shared && !Dismissed);
   // `Adopting` means that a failover is still waiting for the node to put its copy in place.
   const lost = places.filter((place) =>
-    isAway(view, place.NodeID) || (place.GoneAt && !isUsed(place)) || place.Adopting
+    !isReady(view, place.NodeID) || (place.GoneAt && !isUsed(place)) || place.Adopting
   );
   if (lost.length > 0) return lost;
 

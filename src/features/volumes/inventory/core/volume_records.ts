@@ -127,10 +127,6 @@ export const backupsFollow = ({ BackupOf }: Volume, from: string, to: string) =>
 /** Sanitizes and truncates a message from a node for storage and display. */
 export const storedSentence = (text: string) => printableSentence(text).slice(0, MAX_SENTENCE);
 
-/** Whether the node is not ready, or has been removed. */
-export const isAway = (view: View, nodeId: string) =>
-  view.get("node", nodeId)?.Status.State !== "ready";
-
 /**
  * Returns the place without what describes its folder. A move, a restore or a failover gives the
  * data a new folder, and the node's next report describes that one.

@@ -1,10 +1,9 @@
 /** Chooses the standby copy with which `fleet volume use-copy` replaces a volume's data. */
 import { FleetError } from "@/src/base/errors.ts";
-import { isAway } from "../../inventory/core/volume_records.ts";
 import { type CopiedSet, copiedSetOf, sourcesOf } from "@/src/core/data/failover/copied_sets.ts";
-import { placeOn } from "@/src/core/data/location/places.ts";
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
 import { type UsableCopy, usableCopy } from "@/src/core/data/failover/failovers.ts";
+import { isLostOn, isReady } from "@/src/core/data/location/reach.ts";
 import { slotName } from "@/src/model/tasks/task.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
@@ -17,13 +16,12 @@ import { tasksWith } from "../../inventory/core/volume_users.ts";
  * @throws FleetError conflict while tasks use the data; not-found without a copy
  */
 export function chooseCopy(view: View, volume: Volume): UsableCopy & Pick<CopiedSet, "names"> {
-  const isLost = (nodeId: string) =>
-    isAway(view, nodeId) || placeOn(volume, nodeId)?.GoneAt !== undefined;
+  const isLost = (nodeId: string) => isLostOn(view, volume.ID, nodeId);
   // The sources are the nodes whose data is copied.
   const allSources = sourcesOf(volume);
   const sources = allSources.some(isLost) ? allSources.filter(isLost) : allSources;
   for (const nodeId of sources) {
-    if (!isAway(view, nodeId)) checkUnused(view, volume.ID, nodeId);
+    if (isReady(view, nodeId)) checkUnused(view, volume.ID, nodeId);
   }
   for (const set of sources.flatMap((nodeId) => copiedSetOf(view, volume.ID, nodeId) ?? [])) {
     const copy = usableCopy(view, set);

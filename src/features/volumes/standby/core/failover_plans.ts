@@ -22,12 +22,12 @@ import { mayStillRun } from "@/src/core/data/failover/lease_notes.ts";
 import { STACK_LABEL } from "@/src/core/data/location/task_data.ts";
 import { namesThatBlockFailover } from "@/src/core/data/waits/give_up.ts";
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
+import { isReady } from "@/src/core/data/location/reach.ts";
 import type { Managers } from "@/src/model/cluster/tolerance.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";
 import { keepsAway, recordOfProject } from "@/src/model/stacks/project_home.ts";
 import { slotName } from "@/src/model/tasks/task.ts";
 import type { View } from "@/src/model/view.ts";
-import { isAway } from "../../inventory/core/volume_records.ts";
 import type { AppFailoverPlan, FailoverPlans, LeaderState } from "../failover_plan.model.ts";
 import { tasksWith } from "../../inventory/core/volume_users.ts";
 
@@ -96,7 +96,7 @@ function planFromCopies(
     return { App, Kind: "refused", Reason };
   }
   // On a node that works, only a part of a set may be missing, and tasks may use the rest.
-  const users = sets.filter(({ set }) => !silent.includes(set.from) && !isAway(view, set.from))
+  const users = sets.filter(({ set }) => !silent.includes(set.from) && isReady(view, set.from))
     .flatMap(({ set }) => set.names.flatMap((name) => tasksWith(view, set.from, name)));
   if (users.length > 0) {
     const slots = [...new Set(users.map(slotName))].sort().join(", ");
@@ -140,7 +140,7 @@ function hasLostTasks(view: View, app: string, { silent }: Moment): boolean {
   return servicesOfApp(view, app).filter(({ Spec }) => !Spec.Mode?.Global)
     .flatMap(({ ID }) => [...view.tasksOfService(ID)])
     .filter(({ DesiredState }) => DesiredState === "running")
-    .some(({ NodeID = "" }) => silent.includes(NodeID) || isAway(view, NodeID));
+    .some(({ NodeID = "" }) => silent.includes(NodeID) || !isReady(view, NodeID));
 }
 
 function noCopyText(

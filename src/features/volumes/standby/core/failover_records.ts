@@ -27,12 +27,12 @@ import { saveVolume, withoutPlace } from "@/src/core/control/volume_places.ts";
 import {
   backupsFollow,
   findVolume,
-  isAway,
   runningUsers,
   storedSentence,
 } from "../../inventory/core/volume_records.ts";
 import { checkIdle } from "@/src/core/data/jobs/reservation.ts";
 import { controlFeatures } from "@/src/core/control/feature.ts";
+import { isReady } from "@/src/core/data/location/reach.ts";
 
 /** The level that all managers need for `FromCopy.DownAt`. */
 const DOWN_AT_LEVEL = 7;
@@ -115,7 +115,7 @@ function lossMarks(
   if (hasEveryWrite(view, set, nodeId)) return { HasEveryWrite: true };
   // The node is unknown if an older version has recorded the loss.
   const isNodeKnown = set.from !== "";
-  const mayStillWrite = isNodeKnown && isAway(view, set.from) && !isProvenStopped(view, request);
+  const mayStillWrite = isNodeKnown && !isReady(view, set.from) && !isProvenStopped(view, request);
   return mayStillWrite ? { MayRunOn: set.from } : {};
 }
 
@@ -183,7 +183,7 @@ function findCompleteCopy(
 
 /** Whether tasks are known to run with some of the original data. */
 function isInUse(view: View, { names, from }: CopiedSet): boolean {
-  if (isAway(view, from)) return false;
+  if (!isReady(view, from)) return false;
   const running = runningUsers(view, from);
   return names.some((name) => running.has(name));
 }

@@ -9,9 +9,9 @@ import {
   sourcesOf,
 } from "@/src/core/data/failover/copied_sets.ts";
 import { placeOn } from "@/src/core/data/location/places.ts";
-import { isReady } from "@/src/core/data/waits/loss.ts";
 import { canFailOverTo } from "./copy_targets.ts";
 import { isCopied } from "@/src/core/data/standby/covered_data.ts";
+import { isLostOn, isReady } from "@/src/core/data/location/reach.ts";
 
 /** A copy that is no longer needed. */
 export interface UnwantedCopy {
@@ -29,9 +29,10 @@ export function unwantedCopies(view: View): UnwantedCopy[] {
   const sets = copiedSets(view);
   return [...view.all("volume")].flatMap((volume) => {
     const { ID: name, Copies = [], Places } = volume;
-    const isSafe = Places.every(({ NodeID, GoneAt }) => isReady(view, NodeID) && !GoneAt);
     if (Copies.length === 0) return [];
-    if (!isSafe) return strandedCopies(view, volume);
+    if (Places.some(({ NodeID }) => isLostOn(view, name, NodeID))) {
+      return strandedCopies(view, volume);
+    }
     const setsOfVolume = sets.filter(({ names }) => names.includes(name));
     const needed = neededOn(view, volume, setsOfVolume);
     return Copies.filter(({ NodeID }) => isReady(view, NodeID) && !needed.includes(NodeID))
@@ -49,7 +50,7 @@ export function unwantedCopies(view: View): UnwantedCopy[] {
  * first copy. No failover uses them, but once they are set aside a person can restore them.
  */
 function strandedCopies(view: View, volume: Volume): UnwantedCopy[] {
-  const hasData = (id: string) => isReady(view, id) && !placeOn(volume, id)?.GoneAt;
+  const hasData = (id: string) => !isLostOn(view, volume.ID, id);
   if (sourcesOf(volume).some(hasData)) return [];
   return volume.Copies!.filter(({ NodeID, From }) => From === NodeID && isReady(view, NodeID))
     .map(({ NodeID }) => ({ volume: volume.ID, nodeId: NodeID, isLast: true }));
