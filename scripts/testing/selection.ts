@@ -58,6 +58,7 @@ function named(words: readonly string[]): Job[] {
     ["long", releaseJobs()],
     ["simulations", simulations],
     ["limits", [FULL_LIMITS_JOB]],
+    ["damage", [DAMAGE_JOB, PATCH_JOB]],
     ["oldest-engine", oldestEngineJobs()],
     ["any-engine", ENGINE_TESTS.map((name) => realJob(name))],
     ...Map.groupBy(real, ({ area }) => area),

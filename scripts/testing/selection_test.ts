@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
 import { longestFirst } from "./durations.ts";
 import { attackFiles, testFilesBelow } from "./files.ts";
-import { restAreas, select } from "./selection.ts";
+import { isReal, restAreas, select } from "./selection.ts";
 
 const names = (...words: string[]) => select(words).map(({ name }) => name);
+const realAreas = () => select(["all"]).filter(isReal).map(({ area }) => area);
 const filesOf = (...words: string[]) =>
   select(words).filter(({ env }) => !env?.FLEET_LAB_ENGINE).flatMap(({ files = [] }) => files);
 
@@ -44,6 +45,12 @@ Deno.test("an area beside release chooses among the jobs of that tier", () => {
   assert.deepEqual(names("long"), names("release"));
   assert.throws(() => select(["release", "vm", "managers"]), /CI has all jobs of managers/);
   assert.deepEqual(names("long", "managers"), [...names("long"), ...names("managers")]);
+});
+
+Deno.test("each job of the release tier belongs to an area", () => {
+  const areas = ["simulations", "limits", "damage", ...new Set(realAreas())];
+  const reached = areas.flatMap((area) => names(area));
+  assert.deepEqual(names("release").filter((name) => !reached.includes(name)), []);
 });
 
 Deno.test("selected tests that can share a lab are one job, in the order that they need", () => {
