@@ -29,13 +29,22 @@ export function sourceText(file: string): string {
   return texts.get(file)!;
 }
 
+const COMMENT = /\/\*[\s\S]*?\*\/|\/\/.*/;
+const STRING = /"(?:[^"\\\n]|\\.)*"|'(?:[^'\\\n]|\\.)*'/g;
+const TEMPLATE = /`(?:[^`\\$]|\\[\s\S]|\$\{(?:[^`{}]|`[^`]*`)*\}|\$)*`/;
+/** A slash begins a regular expression where no value stands before it. */
+const REGEXP = /\/(?<=(?:[(,=:[!&|?>]|return)\s*\/)(?:[^/[\\\n]|\\.|\[(?:[^\]\\\n]|\\.)*\])+\//;
+const COMMENT_OR_LITERAL = new RegExp(
+  `(${COMMENT.source})|${STRING.source}|${TEMPLATE.source}|${REGEXP.source}`,
+  "g",
+);
+
+/** Skips the literals, because a pattern such as `"/dev/*"` begins no comment. */
+const withoutComments = (text: string): string =>
+  text.replace(COMMENT_OR_LITERAL, (match, comment) => comment ? match.replace(/.+/g, " ") : match);
+
 /** The text with comments and string contents blanked out; line numbers stay the same. */
-export function codeOnly(text: string): string {
-  return text
-    .replace(/\/\*[\s\S]*?\*\//g, (match) => match.replace(/[^\n]/g, " "))
-    .replace(/(^|[^:"'`])\/\/[^\n]*/g, "$1")
-    .replace(/"(?:[^"\\\n]|\\.)*"|'(?:[^'\\\n]|\\.)*'/g, '""');
-}
+export const codeOnly = (text: string): string => withoutComments(text).replace(STRING, '""');
 
 export const LAYERS = "model|core|calls|leader|node|routes|handlers|adapters|client|wiring".split(
   "|",
@@ -64,8 +73,13 @@ export async function importedFiles(file: string): Promise<string[]> {
 
 /** Specifiers of all static, dynamic and type imports and re-exports of a file. */
 export async function moduleImports(file: string): Promise<string[]> {
-  const text = sourceText(file).replace(/\/\*[\s\S]*?\*\//g, "");
+  return specifiersIn(sourceText(file));
+}
+
+/** The same for a file's text. */
+export function specifiersIn(source: string): string[] {
+  const text = withoutComments(source);
   const pattern =
-    /(?:^|[\s;])(?:import|export)\s[^"';]*?from\s*["']([^"']+)["']|(?:^|[\s;])import\s*["']([^"']+)["']|\bimport\(\s*["']([^"']+)["']\s*\)/g;
+    /(?:^|[\s;])(?:import|export)\s[^"';]*?from\s*["']([^"']+)["']|(?:^|[\s;])import\s*["']([^"']+)["']|\bimport\(\s*["'`]([^"'`$]+)["'`]\s*[,)]/g;
   return [...text.matchAll(pattern)].map((match) => match[1] ?? match[2] ?? match[3]!);
 }
