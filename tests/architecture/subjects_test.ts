@@ -11,11 +11,12 @@ function subjectOf(file: string): string | undefined {
 function rowsOf(design: string): Map<string, number> {
   const table = design.split("\n## Subjects\n")[1]?.split("\n## ")[0] ?? "";
   const firstCells = [...table.matchAll(/^\| (`.*?) \|/gm)].map(([, cell]) => cell!);
-  return new Map(
-    firstCells.flatMap((cell, row) =>
-      [...cell.matchAll(/`(\w+)`/g)].map(([, name]) => [name!, row])
-    ),
+  const entries = firstCells.flatMap((cell, row) =>
+    [...cell.matchAll(/`(\w+)`/g)].map(([, name]) => [name!, row] as const)
   );
+  const rows = new Map(entries);
+  assert.equal(rows.size, entries.length, "a subject is listed twice");
+  return rows;
 }
 
 /** The files at the top of a feature join its subjects, so they are above all of them. */
@@ -23,6 +24,25 @@ function pointsUpwards(rows: ReadonlyMap<string, number>, file: string, target: 
   const [from, to] = [subjectOf(file), subjectOf(target)];
   if (from === undefined || from === to) return false;
   return to === undefined || rows.get(to)! >= rows.get(from)!;
+}
+
+/**
+ * Returns a function that finds the files in `folder` which an import leads to: the imported file
+ * itself, or those that it brings along, as the `model` of another feature can.
+ */
+function entriesInto(folder: string): (target: string) => Promise<string[]> {
+  const known = new Map<string, string[]>();
+  return async function entries(target) {
+    if (target.startsWith(folder)) return [target];
+    if (!known.has(target)) {
+      // An empty answer ends a circle, which has a test of its own.
+      known.set(target, []);
+      const found: string[] = [];
+      for (const next of await importedFiles(target)) found.push(...await entries(next));
+      known.set(target, [...new Set(found)]);
+    }
+    return known.get(target)!;
+  };
 }
 
 const FILES = (await sourceFiles(["src/features"])).filter((file) => !file.endsWith("_test.ts"));
@@ -35,10 +55,14 @@ for (const [feature, files] of Map.groupBy(FILES, (file) => file.split("/")[2]!)
     const rows = rowsOf(sourceText(`src/features/${feature}/DESIGN.md`));
     assert.deepEqual([...rows.keys()].sort(), [...subjects].sort(), "the table in DESIGN.md");
     const wrong: string[] = [];
-    for (const file of files) {
-      const targets = (await importedFiles(file)).filter((target) => files.includes(target));
-      const above = targets.filter((target) => pointsUpwards(rows, file, target));
-      wrong.push(...above.map((target) => `${file}: imports ${target}`));
+    const entries = entriesInto(`src/features/${feature}/`);
+    for (const file of files.filter(subjectOf)) {
+      for (const target of await importedFiles(file)) {
+        for (const entry of await entries(target)) {
+          if (!pointsUpwards(rows, file, entry)) continue;
+          wrong.push(`${file}: imports ${entry}${entry === target ? "" : ` through ${target}`}`);
+        }
+      }
     }
     assert.deepEqual(wrong, []);
   });
