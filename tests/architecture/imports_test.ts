@@ -19,6 +19,13 @@ Deno.test("an import begins with @/ if it leaves its feature or top folder, and 
   assert.deepEqual(wrong, []);
 });
 
+/** The tests of layers and subjects would take any other such name for a package. */
+Deno.test("the import map names the checkout only as @/", () => {
+  const imports: Record<string, string> = JSON.parse(sourceText("deno.json")).imports;
+  const local = Object.entries(imports).filter(([, target]) => !/^(npm|jsr):/.test(target));
+  assert.deepEqual(local, [["@/", "./"]]);
+});
+
 Deno.test("a file imports its names from a module in one statement", () => {
   const wrong = FILES.flatMap((file) => {
     const statements = sourceText(file).matchAll(/^import [^";]* from "(.+)";$/gm);

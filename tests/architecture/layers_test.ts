@@ -3,6 +3,7 @@ import {
   byLayer,
   fromRoot,
   importTarget,
+  LAYERS,
   moduleImports,
   sourceFiles,
   sourceText,
@@ -74,6 +75,16 @@ Deno.test("a file's layer is its folder, or else the end of its name", () => {
   );
 });
 
+/** Without a layer, as after a slip in `plan.core.ts`, a file would have the rights of wiring. */
+Deno.test("every file of a feature has a layer, except its declaration", async () => {
+  const files = (await sourceFiles(["src/features"])).filter((file) => !file.endsWith("_test.ts"));
+  const wrong = files.filter((file) => {
+    const layer = byLayer(file).split("/")[3];
+    return layer !== undefined && layer !== "feature.ts" && !LAYERS.includes(layer);
+  });
+  assert.deepEqual(wrong, []);
+});
+
 Deno.test("every import follows the table of src/README.md", async () => {
   const table = await rules();
   const wrong: string[] = [];
@@ -93,6 +104,9 @@ Deno.test("every import follows the table of src/README.md", async () => {
       const target = importTarget(file, specifier);
       if (target !== undefined) {
         if (!mayImport(rule, file, target)) wrong.push(`${file}: imports ${target}`);
+        if (inside(target, "src") && /_test\.ts$|\.([cm]?jsx?|[cm]ts)$/.test(target)) {
+          wrong.push(`${file}: imports ${target}, whose own imports are not checked`);
+        }
       } else if (rule.packages !== "any") {
         const name = specifier.replace(/^npm:/, "").replace(/^(@[^/]+\/[^/]+|[^/]+).*$/, "$1");
         if (!rule.packages.includes(name)) wrong.push(`${file}: imports package ${specifier}`);
