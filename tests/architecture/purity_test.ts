@@ -3,8 +3,9 @@ import { byLayer, codeOnly, sourceFiles, sourceText } from "./source_files.ts";
 
 const EFFECTS: readonly [RegExp, string][] = [
   [/\bDeno\./, "Deno"],
+  [/\bprocess\.(env|argv|cwd|exit|pid|platform|hrtime|stdout|stderr)\b/, "the process"],
   [/\bsetTimeout\b|\bsetInterval\b|\bsetImmediate\b|\bqueueMicrotask\b/, "a timer"],
-  [/\bDate\.now\b|\bnew Date\(\s*\)|\bperformance\b/, "the clock"],
+  [/\bDate\.now\b|\bnew Date\(\s*\)|\bperformance\b|\bTemporal\.Now\b/, "the clock"],
   [/\bMath\.random\b|\bcrypto\b/, "randomness"],
   [/\bconsole\b/, "the console"],
   [/\bfetch\(/, "the network"],
@@ -69,7 +70,7 @@ Deno.test("the deciding cores are synchronous", async () => {
 Deno.test("roles take time and randomness as arguments", async () => {
   const files = await filesOf("roles", "leader|node");
   const clock = EFFECTS.filter(([, what]) =>
-    ["Deno", "the clock", "randomness", "the console"].includes(what)
+    ["Deno", "the process", "the clock", "randomness", "the console"].includes(what)
   );
   assert.deepEqual(await matching(files, clock), []);
 });
