@@ -18,8 +18,9 @@ const SHAPE: ListShape = {
     Object: "OBJECT",
     Version: "VERSION",
     Result: "RESULT",
+    Changes: "CHANGES",
   },
-  columns: ["Time", "Actor", "Via", "Action", "Object", "Version", "Result"],
+  columns: ["Time", "Actor", "Via", "Action", "Object", "Version", "Result", "Changes"],
 };
 
 export const verb = defineVerb({
@@ -53,6 +54,7 @@ export const verb = defineVerb({
         ? "-"
         : `${entry.From ?? "-"}>${entry.To ?? "-"}`,
       Result: entry.Result,
+      Changes: entry.Changes ?? "",
     }));
     show(env, renderList(SHAPE, rows, flags));
   },

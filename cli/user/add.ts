@@ -13,7 +13,8 @@ export const verb = defineVerb({
       .flag("-q, --quiet", "Print the password only")
       .addHelpText(
         "after",
-        "\nThe new password is shown only once. With --sign-on and no --password-file, the person has none.",
+        "\nThe new password is shown only once. With --sign-on and no --password-file, the person has none.\n" +
+          "From the first account on, a client certificate needs an account of its name.",
       )
       .examples(
         "fleet user add ann",

@@ -7,8 +7,7 @@ export const verb = defineVerb({
     command.argument("<person...>", "Names")
       .addHelpText(
         "after",
-        "\nTheir sessions and tokens end at once. A client certificate with such a name then has all rights:\n" +
-          "if there is one, use fleet user set --disabled instead. That of an account with --hide-others stays refused.",
+        "\nTheir sessions and tokens end at once, and their client certificates are refused.",
       )
       .examples("fleet user rm bob"),
   run: (context, names) =>

@@ -7,7 +7,7 @@ import { EventHistory } from "@/src/api/events/event_history.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import { bootstrap } from "@/src/core/control/bootstrap.ts";
 import type { ControlContext } from "@/src/core/control/context.ts";
-import { findPerson } from "@/src/features/accounts/core/users.ts";
+import { findPerson } from "@/src/features/accounts/core/find_person.ts";
 import { fakePasswords } from "../support/fake_access.ts";
 import type { ControlMethod } from "@/src/core/control/methods.ts";
 import { performAudited } from "@/src/core/control/audit.ts";
@@ -178,5 +178,5 @@ export function api(
   /** Returns the API for one user. Without `person`, the user has all rights. */
   const appOf = (actor: string, person?: Person) =>
     createApp(backend, engine, { ...options, actor, person });
-  return { app: appOf("test"), appOf, store, write, asked, routes, backend, passwords };
+  return { app: appOf("test"), appOf, store, write, control, asked, routes, backend, passwords };
 }

@@ -179,7 +179,10 @@ function Password({ user, onClose }: { user: ShownUser; onClose: () => void }) {
         </label>
       ))}
       {user.Factor && <CodeField onInput={setCode} />}
-      <p class="plan">You are logged out everywhere else.</p>
+      <p class="plan">
+        You are logged out everywhere else.
+        {user.Tokens.length > 0 && " Your tokens stay: remove those that you do not know."}
+      </p>
     </Dialog>
   );
 }

@@ -163,7 +163,9 @@ export function Audit() {
                 <tr key={entry.ID}>
                   <td class="number" title={entry.Time}>{dateTime(Date.parse(entry.Time))}</td>
                   <td>{entry.Actor}</td>
-                  <td>{entry.Action}</td>
+                  <td>
+                    {entry.Action} <span class="soft">{entry.Changes}</span>
+                  </td>
                   <td>{entry.Object.Name || entry.Object.ID}</td>
                   <td class="number">{entry.From ?? "–"} → {entry.To ?? "–"}</td>
                   <td class="reason">

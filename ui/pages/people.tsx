@@ -14,6 +14,7 @@ const ACTIONS = [
   ["change", "Change…"],
   ["password", "New password…"],
   ["factor", "Reset second factor…"],
+  ["tokens", "Tokens…"],
   ["end", "Log out…"],
   ["remove", "Remove…"],
 ] as const;
@@ -61,6 +62,7 @@ export function People({ asked, id }: { asked: string; id: string }) {
               )}
               {asked === "password" && user && <Password user={user} onClose={onClose} />}
               {asked === "factor" && user && <ResetFactor user={user} onClose={onClose} />}
+              {asked === "tokens" && user && <EndTokens user={user} onClose={onClose} />}
               {asked === "end" && user && <End user={user} onClose={onClose} />}
               {asked === "remove" && user && <Remove user={user} onClose={onClose} />}
             </>
@@ -78,6 +80,11 @@ export function People({ asked, id }: { asked: string; id: string }) {
 const rightsOf = ({ ID, Role, Stacks, HideOthers, SignOn, Disabled }: ShownUser) =>
   JSON.stringify([ID, Role, Stacks, HideOthers, SignOn, Disabled]);
 
+function isOffered(action: typeof ACTIONS[number][0], user: ShownUser): boolean {
+  if (action === "factor") return user.Factor !== undefined;
+  return action !== "tokens" || user.Tokens.length > 0;
+}
+
 function All({ users }: { users: readonly ShownUser[] }) {
   return (
     <Table caption="People" head={["Name", "Role", "Apps", "Sessions", "Tokens", ""]}>
@@ -94,9 +101,7 @@ function All({ users }: { users: readonly ShownUser[] }) {
           <td class="number">{user.Sessions.length}</td>
           <td class="number">{user.Tokens.length}</td>
           <td class="actions">
-            {ACTIONS.filter(([action]) => action !== "factor" || user.Factor).map((
-              [action, label],
-            ) => (
+            {ACTIONS.filter(([action]) => isOffered(action, user)).map(([action, label]) => (
               <button
                 type="button"
                 key={action}
@@ -212,6 +217,11 @@ interface UserProps {
   readonly onClose: () => void;
 }
 
+function endOfTokens({ Tokens }: ShownUser): string {
+  if (Tokens.length === 0) return "";
+  return `These tokens end too: ${Tokens.map(({ Name }) => Name).join(", ")}.`;
+}
+
 function Password({ user, onClose }: UserProps) {
   const [password, setPassword] = useState("");
   if (password !== "") {
@@ -232,7 +242,7 @@ function Password({ user, onClose }: UserProps) {
         setPassword(made.Password);
       }}
     >
-      <p class="plan">The old password ends, and {user.Name} is logged out.</p>
+      <p class="plan">The old password ends, and {user.Name} is logged out. {endOfTokens(user)}</p>
     </Dialog>
   );
 }
@@ -246,7 +256,37 @@ function ResetFactor({ user, onClose }: UserProps) {
       onClose={onClose}
       onConfirm={() => send("DELETE", `${PATH}/${user.ID}/factor`)}
     >
-      <p class="plan">{user.Name} is logged out, and the password alone logs in again.</p>
+      <p class="plan">
+        {user.Name} is logged out, and the password alone logs in again. {endOfTokens(user)}
+      </p>
+    </Dialog>
+  );
+}
+
+function EndTokens({ user, onClose }: UserProps) {
+  const [chosen, setChosen] = useState<readonly string[]>([]);
+  const choose = (id: string, isChosen: boolean) =>
+    setChosen(isChosen ? [...chosen, id] : chosen.filter((other) => other !== id));
+  const end = async () => {
+    for (const id of chosen) await send("DELETE", `${PATH}/${user.ID}/tokens/${id}`);
+  };
+  return (
+    <Dialog
+      title={`Tokens of ${user.Name}`}
+      confirm="End"
+      danger
+      missing={chosen.length === 0 ? "Choose the tokens that end." : ""}
+      onClose={onClose}
+      onConfirm={end}
+    >
+      {user.Tokens.map(({ ID, Name, UsedOn }) => (
+        <Check
+          key={ID}
+          label={`${Name}, ${UsedOn ? `last used on ${UsedOn}` : "never used"}`}
+          value={chosen.includes(ID)}
+          onChange={(isChosen) => choose(ID, isChosen)}
+        />
+      ))}
     </Dialog>
   );
 }
@@ -275,11 +315,7 @@ function Remove({ user, onClose }: UserProps) {
       onConfirm={() => send("DELETE", `${PATH}/${user.ID}`)}
     >
       <p class="plan">
-        The account, its sessions and its tokens end at once. A client certificate with this name
-        {" "}
-        {user.HideOthers
-          ? "stays refused."
-          : "then has all rights: remove it, or disable the account instead."}
+        The account, its sessions and its tokens end at once, and its client certificate is refused.
       </p>
     </Dialog>
   );

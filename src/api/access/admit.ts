@@ -12,7 +12,7 @@ import {
   isStanding,
   tokenIn,
 } from "./identify.ts";
-import type { Person } from "../../model/access/person.ts";
+import { nobody, type Person } from "../../model/access/person.ts";
 import type { Access } from "./actions.ts";
 import { accessFeatures } from "../../core/access/feature.ts";
 
@@ -93,9 +93,7 @@ async function clientOf(
     const actor = `certificate ${name}`;
     if (head.method === "POST" && path === "/swarm/unlock") return { actor };
     // The account may have been limited since its last request, so it sees no app.
-    if (ABOUT_NODE.includes(path)) {
-      return { actor, person: { id: "", name, role: "viewer", stacks: [], hideOthers: true } };
-    }
+    if (ABOUT_NODE.includes(path)) return { actor, person: nobody(name) };
     throw new FleetError(
       "unavailable",
       `nobody can tell what ${name} may do: ${

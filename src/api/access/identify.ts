@@ -35,15 +35,21 @@ export async function clientOfToken(backend: Backend, token: string): Promise<Cl
 }
 
 /**
- * Identifies a client by the name in its certificate. A client without an account has administrator
- * rights, because its certificate was signed by the CA that the cluster's owner chose to trust.
- * @throws FleetError forbidden for a disabled account, unavailable when no manager answers
+ * Identifies a client by the name in its certificate. Until the cluster's first account, every
+ * certificate has all rights, as with Docker: the cluster's owner has chosen to trust its CA.
+ * @throws FleetError forbidden for a missing or disabled account, unavailable when no manager answers
  */
 export async function clientOfCertificate(backend: Backend, name: string): Promise<Client> {
-  const found = name === "" ? undefined : await backend.findPerson({ name });
-  return found
-    ? clientOf(found, "certificate")
-    : { actor: `certificate ${name || "without a name"}` };
+  const found = await backend.findPerson({ name });
+  if (!found) return { actor: `certificate ${name || "without a name"}` };
+  if (found.isMissing) throw new FleetError("forbidden", missingAccount(name));
+  return clientOf(found, "certificate");
+}
+
+function missingAccount(name: string): string {
+  if (name === "") return "this certificate has no common name: use one that names your account";
+  const quoted = JSON.stringify(name);
+  return `the certificate of ${quoted} has no account, and so no rights: an administrator adds one of that name with fleet user add`;
 }
 
 /**

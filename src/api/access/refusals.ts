@@ -61,7 +61,16 @@ export function noteRefusedRequest(
   note(backend, person, what, error);
 }
 
-/** Records a refusal, without delaying the answer to the person. */
+/**
+ * Records a wrong password for the account `id`. An unknown name is not recorded, because people
+ * also type passwords into that field. `where` completes the sentence.
+ */
+export function noteWrongPassword(backend: Backend, id: string | undefined, where: string): void {
+  const refusal = id === undefined ? `an unknown name ${where}` : `a wrong password ${where}`;
+  const about = id === undefined ? {} : { id };
+  record(backend, `password ${id ?? ""}`, { method: "user.log-in", about, refusal });
+}
+
 function note(
   backend: Backend,
   person: Person,
@@ -70,10 +79,14 @@ function note(
 ): void {
   if (!(error instanceof FleetError) || error.kind !== "forbidden" || isNoted(error)) return;
   noted.add(error);
-  if (notes >= MAX_NOTES || !isOneOfFew(person.id)) return;
+  record(backend, person.id, { ...what, refusal: error.message });
+}
+
+/** Records a refusal, without delaying the answer. Refusals of one `key` share a limit. */
+function record(backend: Backend, key: string, refused: ControlArgs<"access.refuse">): void {
+  if (notes >= MAX_NOTES || !isOneOfFew(key)) return;
   notes++;
-  void backend.call("access.refuse", { ...what, refusal: error.message })
-    .catch(() => {}).finally(() => notes--);
+  void backend.call("access.refuse", refused).catch(() => {}).finally(() => notes--);
 }
 
 /**

@@ -8,7 +8,7 @@ import { clusterOf, type View } from "../../model/view.ts";
 import type { Asker, ControlContext } from "./context.ts";
 import type { ControlArgs, ControlMethod, ControlResult } from "./methods.ts";
 import { perform } from "./perform.ts";
-import { controlFeatures } from "./feature.ts";
+import { type ChangesOf, controlFeatures } from "./feature.ts";
 
 /** Messages are truncated to this many characters, because a refusal can quote a whole spec. */
 const MAX_SENTENCE = 500;
@@ -41,10 +41,26 @@ export function performNoted<M extends ControlMethod>(
 ): ControlResult<M> {
   if (!asker) return perform(context, method, args);
   const before = subjectOf(context.tx, method, args);
+  const changesSince = watchChanges(context.tx, typeOf(method), before.id);
   const result = perform(context, method, args, asker);
   const id = before.id ?? (result as { id?: string } | null)?.id;
-  note(context, method, { ...before, ...(id === undefined ? {} : { id }) }, asker);
+  const subject = id === undefined ? before : { ...before, id, changes: changesSince(id) };
+  note(context, method, subject, asker);
   return result;
+}
+
+const typeOf = (method: string): string => method.split(".", 1)[0]!;
+
+/** Remembers an object. The result says what has changed since, if a feature has words for that. */
+function watchChanges(view: View, type: string, id = ""): (id: string) => string {
+  const table = type as TableName;
+  const [describe] = controlFeatures(view).flatMap(({ changesOf }) => changesOf?.[table] ?? []);
+  if (!describe) return () => "";
+  const before = view.get(table, id);
+  return (id) => {
+    const after = view.get(table, id);
+    return before || after ? (describe as ChangesOf<unknown>)(before, after).join(", ") : "";
+  };
 }
 
 /** Records a change of an object that no control method has made. */
@@ -82,12 +98,13 @@ interface Subject {
   readonly id?: string;
   readonly name?: string;
   readonly version?: number;
+  readonly changes?: string;
 }
 
 function note(
   { tx, nowMs, newId }: ControlContext,
   method: string,
-  { id, name, version }: Subject,
+  { id, name, version, changes }: Subject,
   { actor, via }: Asker,
   refusal?: string,
 ): void {
@@ -100,10 +117,11 @@ function note(
     Actor: actor.slice(0, MAX_ACTOR),
     ...(via ? { Via: via } : {}),
     Action: method,
-    ObjectType: method.split(".", 1)[0]!,
+    ObjectType: typeOf(method),
     ...(id ? { ObjectID: id } : {}),
     ...(name ? { ObjectName: name.slice(0, MAX_SENTENCE) } : {}),
     ...(version === undefined ? {} : { From: version }),
+    ...(changes ? { Changes: changes.slice(0, MAX_SENTENCE) } : {}),
     ...(refusal === undefined ? {} : { Refusal: refusal.slice(0, MAX_SENTENCE) }),
   };
   tx.create("audit", entry);
@@ -122,7 +140,7 @@ function subjectOf(view: View, method: string, args: unknown): Subject {
     serviceId?: string;
     spec?: { Name?: string };
   };
-  const type = method.split(".", 1)[0]!;
+  const type = typeOf(method);
   const [named] = controlFeatures(view).flatMap(({ audited }) => audited?.[type] ?? []);
   if (named === "name") {
     return given.name === undefined ? {} : { id: given.name, name: given.name };

@@ -1,5 +1,5 @@
 import type { OwnImage } from "../../model/images/own_image.ts";
-import type { StoredFeature } from "../../model/objects.ts";
+import type { Objects, StoredFeature, TableName } from "../../model/objects.ts";
 import type { Service } from "../../model/services/service.ts";
 import type { ServiceSpec } from "../../model/services/service_spec.ts";
 import type { View } from "../../model/view.ts";
@@ -29,11 +29,16 @@ export interface DataOnNode {
   readonly nodeId: string;
 }
 
+/** One of the two objects is undefined after a creation or a removal. */
+export type ChangesOf<T> = (before: T | undefined, after: T | undefined) => readonly string[];
+
 /** What a feature adds to the changes that people can request. */
 export interface ControlFeature extends StoredFeature {
   readonly methods?: Partial<Handlers>;
   /** For the first word of methods without an `id`: what the audit log names as their object. */
   readonly audited?: Readonly<Record<string, "name" | "cluster">>;
+  /** For objects of these tables: what a method has changed, in the words of the audit log. */
+  readonly changesOf?: { readonly [T in TableName]?: ChangesOf<Objects[T]> };
   /** Runs before the ports of a service's new spec are checked. */
   makeRoom?(context: Pick<Context, "tx">, spec: ServiceSpec, id: string): void;
   /** Runs before a service's new spec is stored. @throws FleetError to refuse the spec */

@@ -1,7 +1,6 @@
 import type { Clock } from "@/src/base/clock.ts";
-import { FleetError, kindOf, messageOf } from "@/src/base/errors.ts";
-import { hasAccounts } from "./core/barred_names.ts";
-import { findPerson } from "./core/users.ts";
+import { FleetError, messageOf } from "@/src/base/errors.ts";
+import { findPerson, hasHadAccounts } from "./core/find_person.ts";
 import { rolesOf } from "@/src/core/pki/route_roles.ts";
 import { decodeFromNode } from "@/src/model/calls/from_agent.ts";
 import { int, obj, opt, str } from "@/src/model/json.ts";
@@ -24,18 +23,15 @@ const ProofBody = obj({ name: opt(str), token: opt(str), level: opt(int) });
 const TIMEOUT_MS = 5_000;
 /** How long a worker caches a manager's response about a client. */
 const KEPT_MS = 2_000;
-/**
- * How long a manager's response is cached if the cluster has no accounts. This is longer than
- * {@link KEPT_MS}, so that few requests have to wait for a manager.
- */
-const KEPT_WITHOUT_ACCOUNTS_MS = 30_000;
+/** How often a worker that admits every certificate asks whether that is still right. */
+const RECHECK_MS = 30_000;
 /** Maximum number of cached responses; the oldest are evicted first. */
 const MAX_KEPT = 1_000;
 
 /** A manager's answer when a worker looks up a client's account. */
 interface Answer {
   readonly found: FoundPerson | null;
-  /** Whether the cluster has any accounts. */
+  /** Whether the cluster has ever had an account. */
   readonly some: boolean;
 }
 
@@ -46,13 +42,28 @@ export class Accounts {
   readonly #files: StateFiles;
   readonly #kept = new Map<
     string,
-    { readonly answer: Promise<Answer>; untilMs: number }
+    { readonly answer: Promise<Answer>; readonly untilMs: number }
   >();
+  #cancelRecheck: () => void = () => {};
 
   constructor(running: () => AccountsNode | undefined, clock: Clock, files: StateFiles) {
     this.#running = running;
     this.#clock = clock;
     this.#files = files;
+  }
+
+  /** Keeps a worker's knowledge fresh, because the worker relies on it once the managers are lost. */
+  start(): void {
+    this.#cancelRecheck = this.#clock.after(RECHECK_MS, () => {
+      this.start();
+      const running = this.#running();
+      if (!running || running.manager || !this.#hadNone(running)) return;
+      this.#askLeader(running, { name: "" }).catch(() => {});
+    });
+  }
+
+  close(): void {
+    this.#cancelRecheck();
   }
 
   /**
@@ -70,7 +81,7 @@ export class Accounts {
     if (manager) {
       // Fast path for clusters without accounts, the common case: skip `read`, which would first
       // contact the other managers.
-      if (!hasAccounts(manager.store) && this.#hadNone(running)) return undefined;
+      if (!hasHadAccounts(manager.store) && this.#hadNone(running)) return undefined;
       const { value, stale } = await manager.read((view) =>
         answerTo(view, proof, this.#clock.now())
       );
@@ -80,9 +91,7 @@ export class Accounts {
     try {
       return (await this.#ask(running, proof)).found ?? undefined;
     } catch (error) {
-      // `unimplemented` comes from an older manager that does not support accounts. Accounts can
-      // only exist if all managers support them, so the cluster has no accounts in that case.
-      if (kindOf(error) === "unimplemented" || this.#hadNone(running)) return undefined;
+      if (this.#hadNone(running)) return undefined;
       throw new FleetError("unavailable", `no manager answers: ${messageOf(error)}`);
     }
   }
@@ -102,12 +111,8 @@ export class Accounts {
     const known = this.#kept.get(key);
     if (known && now < known.untilMs) return known.answer;
     const answer = this.#askLeader(running, proof);
-    const kept = { answer, untilMs: now + KEPT_MS };
     this.#kept.delete(key);
-    this.#kept.set(key, kept);
-    answer.then(({ some }) => {
-      if (!some) kept.untilMs = now + KEPT_WITHOUT_ACCOUNTS_MS;
-    }, () => {});
+    this.#kept.set(key, { answer, untilMs: now + KEPT_MS });
     for (const oldest of this.#kept.keys()) {
       if (this.#kept.size <= MAX_KEPT) break;
       this.#kept.delete(oldest);
@@ -150,7 +155,7 @@ export class Accounts {
 
 const answerTo = (view: View, proof: Proof, nowMs: number): Answer => ({
   found: findPerson(view, proof, nowMs) ?? null,
-  some: hasAccounts(view),
+  some: hasHadAccounts(view),
 });
 
 /**

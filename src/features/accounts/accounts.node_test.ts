@@ -45,17 +45,23 @@ Deno.test("a worker asks the managers once for many requests of a client", async
   for (let i = 0; i < 10; i++) await own.find({ name: "ann" });
   assert.equal(state.asked, 1);
   await own.find({ name: "bob" });
-  await clock.advance(29_000);
-  await own.find({ name: "ann" });
   assert.equal(state.asked, 2);
-  // Once the cluster has accounts, the worker caches the managers' answers for a shorter time, so
-  // that changes to an account take effect quickly.
-  state.some = true;
-  await clock.advance(1_000);
-  await own.find({ name: "ann" });
   await clock.advance(2_000);
   await own.find({ name: "ann" });
-  assert.equal(state.asked, 4);
+  assert.equal(state.asked, 3);
+  assert.equal(clock.timers, 0);
+});
+
+Deno.test("a worker without clients learns of the first account before the managers are lost", async () => {
+  const { clock, state, accounts } = worker();
+  const own = accounts();
+  own.start();
+  await own.find({ name: "ann" });
+  state.some = true;
+  await clock.advance(30_000);
+  state.reachable = false;
+  await assert.rejects(own.find({ name: "ann" }), /no manager answers/);
+  own.close();
   assert.equal(clock.timers, 0);
 });
 

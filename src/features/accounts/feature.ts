@@ -1,5 +1,7 @@
 import type { Feature } from "@/src/features/feature.ts";
 import { User } from "./model/user.ts";
+import { accountChanges } from "./core/account_changes.ts";
+import { removedAccountsMigration } from "./core/find_person.ts";
 import { methods } from "./core/methods.ts";
 import { Accounts, registerAccountRoute } from "./accounts.node.ts";
 import { realClock } from "@/src/adapters/host/real_clock.ts";
@@ -11,7 +13,9 @@ import { ports } from "./ports.wiring.ts";
 export const accounts: Feature<Accounts> = {
   name: "accounts",
   tables: { user: User },
+  migrations: [removedAccountsMigration],
   methods,
+  changesOf: { user: accountChanges },
   // An administrator must be able to log in, in order to finish the upgrade.
   methodsDuringUpgrade: ["user.log-in", "user.check-code", "user.token-used", "user.end-sessions"],
   sight: { user: { show: (user, { person }) => user.ID === person.id ? user : undefined } },

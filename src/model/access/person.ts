@@ -28,6 +28,11 @@ export function coversStack({ stacks }: Pick<Person, "stacks">, stack: string): 
 export const seesStack = (person: Person | undefined, stack = ""): boolean =>
   !person?.hideOthers || coversStack({ stacks: person.stacks ?? [] }, stack);
 
+/** Stands for a client without a known account: it sees no app, and changes nothing. */
+export function nobody(name: string): Person {
+  return { id: "", name, role: "viewer", stacks: [], hideOthers: true };
+}
+
 /** How a client proves who it is: the name in its certificate, or the hash of its token. */
 export type Proof = { readonly name: string } | { readonly token: string };
 
@@ -35,6 +40,8 @@ export type Proof = { readonly name: string } | { readonly token: string };
 export interface FoundPerson {
   readonly person: Person;
   readonly disabled: boolean;
+  /** Set for a certificate that needs an account and has none. It counts as disabled. */
+  readonly isMissing?: true;
   /**
    * Id of the token that the client presented. Set only if the store does not yet record that the
    * token was used today.

@@ -24,6 +24,8 @@ export const Audit = obj({
   ObjectName: opt(str),
   /** The object's version before the change; absent for a new object. */
   From: opt(int),
+  /** What has changed in an account, such as `role viewer -> administrator`. */
+  Changes: opt(str),
   /** Why the request was refused; absent for a successful one. */
   Refusal: opt(str),
 });
@@ -39,8 +41,24 @@ export interface ShownAudit {
   readonly Object: { readonly Type: string; readonly ID: string; readonly Name: string };
   readonly From?: number;
   readonly To?: number;
+  /** What has changed in an account. */
+  readonly Changes?: string;
   readonly Result: string;
 }
 
 /** Number of entries that are kept; the oldest are removed first. */
 export const MAX_AUDIT_ENTRIES = 2_000;
+/** A full log first drops its refusals beyond this number, so that a stranger pushes out no change. */
+export const MAX_AUDIT_REFUSALS = 500;
+
+/** The entries that a log must drop to get back to its limit. */
+export function excessEntries(entries: readonly Audit[]): Audit[] {
+  const excess = entries.length - MAX_AUDIT_ENTRIES;
+  if (excess <= 0) return [];
+  const oldestFirst = entries
+    .toSorted((a, b) => a.Version.Index - b.Version.Index || (a.ID < b.ID ? -1 : 1));
+  const refusals = oldestFirst.filter(({ Refusal }) => Refusal !== undefined);
+  const firstToGo = new Set(refusals.slice(0, -MAX_AUDIT_REFUSALS));
+  const others = oldestFirst.filter((entry) => !firstToGo.has(entry));
+  return [...firstToGo, ...others].slice(0, excess);
+}

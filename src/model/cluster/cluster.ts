@@ -222,7 +222,9 @@ export const Cluster = obj({
   Web: opt(WebSettings),
   /** Internal, because it contains the client secret. */
   SignOn: opt(SignOn),
-  /** Internal: the names of removed limited accounts, whose certificates stay refused. Level 7. */
+  /** Internal: set once an account was removed. Certificates then still need an account. */
+  HadAccounts: opt(bool),
+  /** Internal: the migration to format 8 turns this into `HadAccounts`. */
   BarredNames: opt(list(str)),
   /** Internal: the sum of the steps of the cluster's time; see `clock_steps.ts`. Level 7. */
   ClockStepsMs: opt(int),

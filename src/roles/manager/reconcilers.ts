@@ -14,7 +14,7 @@ import { memberNames } from "../../model/services/sharing.ts";
 import type { Config } from "../../model/files/config.ts";
 import { yieldSubnets } from "../../core/control/yield_subnet.ts";
 import { fileIds, type FileKind, isSuperseded } from "../../model/files/file_versions.ts";
-import { MAX_AUDIT_ENTRIES } from "../../model/cluster/audit.ts";
+import { excessEntries, MAX_AUDIT_ENTRIES } from "../../model/cluster/audit.ts";
 import type { Secret } from "../../model/files/secret.ts";
 import { globalServices, tasksOnNetwork } from "../../model/relations.ts";
 import { isTerminal } from "../../model/tasks/task_state.ts";
@@ -366,14 +366,7 @@ export function auditReconciler(): Reconciler {
     keysOf: ({ op }, view) => op === "create" && isTooLong(view) ? [EVERYTHING] : [],
     reconcile: (view) => {
       if (!isTooLong(view)) return { changes: [] };
-      const entries = [...view.all("audit")];
-      const excess = entries.length - MAX_AUDIT_ENTRIES;
-      // Sorting plain numbers is much faster than sorting all entries.
-      const newest = new Float64Array(entries.map(({ Version }) => Version.Index))
-        .sort()[excess - 1]!;
-      const oldest = entries.filter(({ Version }) => Version.Index <= newest)
-        .sort((a, b) => a.Version.Index - b.Version.Index || (a.ID < b.ID ? -1 : 1))
-        .slice(0, excess);
+      const oldest = excessEntries([...view.all("audit")]);
       return { changes: oldest.map(({ ID }) => ({ op: "remove", table: "audit", id: ID })) };
     },
   };

@@ -160,8 +160,21 @@ export async function everyAction(browser: Browser, world: PageWorld, width: num
   await root.page.click("button:has-text('Log out…')");
   await confirm(root.page);
   await bob.page.waitForSelector("text=Your session has ended");
+  for (const Name of ["backup", "deploy"]) {
+    await world.send("POST", "/fleet/users/bob/tokens", { Name, TTL: 3.6e15 });
+  }
+  const tokens = () => world.store.byName("user", "bob")!.Tokens.map(({ Name }) => Name);
+  await openPage(root.page, world, "#/");
+  await openPage(root.page, world, "#/people");
+  await root.page.click("button:has-text('Tokens…')");
+  await root.page.getByLabel("backup, never used").check();
+  await check(root.page, "people-tokens", width);
+  await confirm(root.page);
+  assert.deepEqual(tokens(), ["deploy"]);
   await root.page.click("button:has-text('New password…')");
+  await root.page.waitForSelector("dialog:has-text('These tokens end too: deploy.')");
   const second = await shownOnce(root.page);
+  assert.deepEqual(tokens(), []);
   await logIn(bob.page, world, "bob", second);
   await bob.page.waitForSelector("[data-link=live]");
   await root.page.click("button:has-text('Remove…')");

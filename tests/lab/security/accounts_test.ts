@@ -116,8 +116,16 @@ Deno.test("accounts have the same rights over TCP, on workers and on all manager
       );
 
       await t.step(
-        "a certificate without an account has all rights",
+        "a certificate without an account has no rights, until it gets one",
         async () => {
+          for (const host of ["h1", "h3"]) {
+            assert.match(await docker("ops", host, ["ps"]), /^1 [^]*"ops" has no account/);
+          }
+          await lab.fleet("h1", "user", "add", "-q", "--role", "administrator", "ops");
+          await until(
+            "the worker knows it",
+            async () => /^0 /.test(await docker("ops", "h3", ["ps"])),
+          );
           for (const host of ["h1", "h3"]) {
             assert.match(
               await docker("ops", host, ["run", "--rm", "busybox", "echo", "hi"]),

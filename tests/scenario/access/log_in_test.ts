@@ -3,106 +3,14 @@
  * certificate.
  */
 import assert from "node:assert/strict";
-import { realRandom } from "@/src/adapters/host/real_clock.ts";
 import { admit } from "@/src/api/access/admit.ts";
 import { whileStanding } from "@/src/api/access/standing.ts";
-import { createUi } from "@/src/api/ui/app.ts";
-import { UiSessions } from "@/src/api/ui/sessions.ts";
 import { FleetError } from "@/src/base/errors.ts";
-import { noSignOn } from "../../support/fake_access.ts";
 import { ManualClock } from "../../support/manual_clock.ts";
-import { api } from "../cluster_api.ts";
 import { FEATURES } from "@/src/wiring/features.ts";
 import { fleetRoutes } from "@/src/api/routes/fleet_routes.ts";
-import { logins } from "@/src/features/accounts/handlers/log_in.ts";
 import { codeAt } from "@/src/features/accounts/handlers/codes.ts";
-
-const HOST = "fleet.test:2380";
-const SAME = { origin: `http://${HOST}`, host: HOST, "sec-fetch-site": "same-origin" };
-const PASSWORD = "four random words";
-
-async function world(clock = new ManualClock()) {
-  const sockets: FakeSocket[] = [];
-  // Simulates a terminal session, which runs until its connection is closed.
-  const exchange = (_: unknown, signal: AbortSignal) =>
-    new Promise<never>((_, reject) =>
-      signal.addEventListener("abort", () => reject(signal.reason), { once: true })
-    );
-  const made = api({ leaderNow: () => clock.now(), backend: { exchange } });
-  /**
-   * Creates the dashboard of one manager. With `lags`, the dashboard gets no change notifications,
-   * as if its manager were lagging behind.
-   */
-  const manager = (lags = false) => {
-    const watch = lags ? () => () => {} : made.backend.watch;
-    const sessions = new UiSessions(clock, realRandom);
-    const ui = createUi({
-      features: FEATURES,
-      backend: {
-        ...made.backend,
-        watch,
-        build: { version: "1" },
-      } as unknown as typeof made.backend,
-      sessions,
-      clock,
-      random: realRandom,
-      secure: false,
-      asset: () => undefined,
-      api: made.appOf,
-      logins: logins(made.passwords, noSignOn),
-      upgrade: () => {
-        const socket = new FakeSocket();
-        sockets.push(socket);
-        return { socket: socket as unknown as WebSocket, response: new Response("") };
-      },
-    });
-    const ask = async (path: string, init: RequestInit = {}) => {
-      const response = await ui.fetch(new Request(`http://${HOST}${path}`, init), "192.0.2.1");
-      return { status: response.status, text: await response.text(), headers: response.headers };
-    };
-    const open = async (proof: unknown) => {
-      const init = { method: "POST", headers: SAME, body: JSON.stringify(proof) };
-      const { status, text, headers } = await ask("/session", init);
-      const cookie = headers.get("set-cookie")?.split(";")[0] ?? "";
-      const csrf = status === 200 ? JSON.parse(text).csrf as string : "";
-      return { status, text, headers: { cookie, "x-fleet-csrf": csrf } };
-    };
-    return { sessions, ask, open, close: () => ui.close() };
-  };
-  const root = async (method: string, path: string, body?: unknown) => {
-    const response = await made.app(
-      new Request(`http://fleet${path}`, {
-        method,
-        ...(body === undefined ? {} : {
-          body: JSON.stringify(body),
-          headers: { "content-type": "application/json" },
-        }),
-      }),
-    );
-    const text = await response.text();
-    assert.ok(response.ok, text);
-    return JSON.parse(text || "null");
-  };
-  await root("POST", "/fleet/users", { Name: "ann", Password: PASSWORD });
-  return { ...made, clock, sockets, manager, root, one: manager(), two: manager() };
-}
-
-class FakeSocket {
-  readyState: number = WebSocket.OPEN;
-  readonly bufferedAmount = 0;
-  readonly sent: unknown[] = [];
-  onclose = () => {};
-  set onopen(run: () => void) {
-    run();
-  }
-  send(message: unknown): void {
-    this.sent.push(message);
-  }
-  close(): void {
-    this.readyState = WebSocket.CLOSED;
-    this.onclose();
-  }
-}
+import { PASSWORD, SAME, world } from "./log_in_world.ts";
 
 Deno.test("a session continues on another manager, and ends on all of them", async () => {
   const { one, two, root, store, clock } = await world();
@@ -256,7 +164,7 @@ Deno.test("a token opens the API of the dashboard's address without a cookie, wi
   two.close();
 });
 
-Deno.test("on TCP, a certificate has its account's rights; without one, all of them", async () => {
+Deno.test("on TCP, a certificate has its account's rights; without one, none", async () => {
   const { backend, appOf, root } = await world();
   const used: string[] = [];
   const send = async (
@@ -279,6 +187,13 @@ Deno.test("on TCP, a certificate has its account's rights; without one, all of t
     const head = { method, target, headers, version: "1.1", length: 0, chunked: false } as const;
     return await admit(options, head).then(() => "served", (error: Error) => error.message);
   };
+  for (const name of ["ops", "", "ann\u00c3"]) {
+    assert.match(
+      await send(name, "GET", "/info"),
+      /has no (account, and so no rights|common name)/,
+    );
+  }
+  await root("POST", "/fleet/users", { Name: "ops", Role: "administrator" });
   // Requests bound for the engine are allowed or refused by method, path and headers alone.
   assert.equal(await send("ops", "POST", "/v1.41/containers/create"), "served");
   assert.match(await send("ann", "POST", "/v1.41/containers/create"), /ann is a viewer/);
@@ -309,6 +224,8 @@ Deno.test("on TCP, a certificate has its account's rights; without one, all of t
   await root("POST", "/fleet/users/ann/update", { Disabled: true });
   assert.match(await send("ann", "GET", "/info"), /ann is disabled/);
   assert.match(await send(undefined, "GET", "/info", Token), /ann is disabled/);
+  await root("DELETE", "/fleet/users/ann");
+  assert.match(await send("ann", "POST", "/configs/create"), /"ann" has no account/);
   // If no manager can look up the client's account, the node only describes itself, and unlocks.
   backend.findPerson = () => Promise.reject(new FleetError("unavailable", "no manager answers"));
   assert.equal(await send("ann", "GET", "/info"), "served");
@@ -342,6 +259,7 @@ Deno.test("a long answer ends when its certificate loses its rights", async () =
   const { root, one, two, backend, appOf, clock } = await world();
   let closed = 0;
   const stops: (() => void)[] = [];
+  await root("POST", "/fleet/users", { Name: "ops", Role: "administrator" });
   for (const name of ["ann", "ops"]) {
     const head = {
       method: "GET",
@@ -366,9 +284,7 @@ Deno.test("a long answer ends when its certificate loses its rights", async () =
   await root("POST", "/fleet/users/ann/update", { Disabled: true });
   await clock.advance(5_000);
   assert.equal(closed, 1);
-  // A client certificate with CN=ops has all rights as long as there is no account named `ops`.
-  // Creating that account limits the client to a viewer's rights, which aborts its open request.
-  await root("POST", "/fleet/users", { Name: "ops" });
+  await root("DELETE", "/fleet/users/ops");
   await clock.advance(5_000);
   assert.equal(closed, 2);
   assert.equal(clock.timers, 0);

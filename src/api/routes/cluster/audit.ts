@@ -64,6 +64,7 @@ function auditJson(view: View, entry: Audit) {
     },
     ...(entry.From === undefined ? {} : { From: entry.From }),
     ...(entry.Refusal === undefined ? { To: entry.Version.Index } : {}),
+    ...(entry.Changes === undefined ? {} : { Changes: entry.Changes }),
     Result: entry.Refusal ?? "done",
   };
 }

@@ -31,7 +31,8 @@ interface Methods {
   /**
    * Sets an account's password hash to `password`, and ends all of the account's sessions except
    * the session with the id `keep`. `replaces` is the hash that the person's old password was
-   * checked against; the call fails if the account's hash has changed since that check.
+   * checked against; the call fails if the account's hash has changed since that check. An
+   * administrator's reset has no `replaces`, and also ends the tokens.
    */
   "user.set-password": {
     args: { id: string; password: string; keep?: string; replaces?: string };
@@ -42,7 +43,8 @@ interface Methods {
     args: { id: string; factor: Factor; password: string; keep?: string };
     result: null;
   };
-  "user.remove-factor": { args: { id: string; keep?: string }; result: null };
+  /** Ends all sessions except `keep`. An administrator's reset also ends the tokens. */
+  "user.remove-factor": { args: { id: string; keep?: string; isReset?: true }; result: null };
   /** `hash` is the typed code's digest, and `step` its time step if it is a right TOTP code. */
   "user.check-code": {
     args: { id: string; hash: string; step?: number };

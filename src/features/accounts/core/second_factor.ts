@@ -35,11 +35,12 @@ export function addFactor(
 
 export function removeFactor(
   { tx }: ControlContext,
-  { id, keep }: ControlArgs<"user.remove-factor">,
+  { id, keep, isReset }: ControlArgs<"user.remove-factor">,
 ): null {
   const { Factor, WrongCodes: _, ...user } = find(tx, "user", id);
   if (!Factor) throw new FleetError("not-found", `${user.Spec.Name} has no second factor`);
-  tx.update("user", { ...user, Sessions: user.Sessions.filter(({ ID }) => ID === keep) });
+  const Sessions = user.Sessions.filter(({ ID }) => ID === keep);
+  tx.update("user", { ...user, Sessions, Tokens: isReset ? [] : user.Tokens });
   return null;
 }
 

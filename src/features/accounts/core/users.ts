@@ -4,10 +4,10 @@ import { checkFloor } from "@/src/model/cluster/floor.ts";
 import { timeText } from "@/src/model/meta.ts";
 import {
   changedUserSpec,
+  dayOf,
   isCurrent,
   LIMITED_ACCOUNTS,
   LIMITED_LEVEL,
-  personOf,
   type User,
   type UserChange,
   type UserSpec,
@@ -16,9 +16,8 @@ import { clusterOf, type View } from "@/src/model/view.ts";
 import type { ControlContext } from "@/src/core/control/context.ts";
 import { find } from "@/src/core/control/lookup.ts";
 import type { ControlArgs } from "@/src/core/control/methods.ts";
-import type { FoundPerson, Proof } from "@/src/model/access/person.ts";
 import { checkManagersKnow } from "@/src/core/control/manager_versions.ts";
-import { barredPerson, setBarred } from "./barred_names.ts";
+import { rememberAccounts } from "./find_person.ts";
 
 const MAX_USERS = 500;
 const MAX_TOKENS = 50;
@@ -168,15 +167,15 @@ export function updateUser(
 }
 
 export function removeUser({ tx }: ControlContext, { id }: ControlArgs<"user.remove">): null {
-  const { Spec } = find(tx, "user", id);
-  tx.remove("user", id);
-  setBarred(tx, Spec.Name, Spec.HideOthers === true);
+  tx.remove("user", find(tx, "user", id).ID);
+  rememberAccounts(tx);
   return null;
 }
 
 /**
  * Stores the hash of a new password. Ends all of the account's sessions except `keep`, the session
- * that is making the change. If `replaces` is given, it must equal the currently stored hash.
+ * that is making the change. Without `replaces`, this is an administrator's reset, and the tokens
+ * end too: whoever had the old password may have made some.
  * @throws FleetError not-found; conflict if the stored hash differs from `replaces`
  */
 export function setPassword(
@@ -192,7 +191,8 @@ export function setPassword(
     );
   }
   const Sessions = user.Sessions.filter(({ ID }) => ID === keep);
-  tx.update("user", { ...user, Password: password, Sessions });
+  const Tokens = replaces === undefined ? [] : user.Tokens;
+  tx.update("user", { ...user, Password: password, Sessions, Tokens });
   return null;
 }
 
@@ -256,8 +256,6 @@ export function recordTokenUse(
   return null;
 }
 
-const dayOf = (ms: number): string => timeText(ms).slice(0, 10);
-
 /** Records a login, so that every manager knows the session and can end it. */
 export function openUserSession(
   { tx, nowMs, newId }: ControlContext,
@@ -293,46 +291,3 @@ export function endUserSessions(
   if (Sessions.length < user.Sessions.length) tx.update("user", { ...user, Sessions });
   return null;
 }
-
-/** The account of a client; undefined if it has none. Expired tokens are ignored. */
-export function findPerson(view: View, proof: Proof, nowMs: number): FoundPerson | undefined {
-  if ("name" in proof) {
-    const user = view.byName("user", proof.name) ?? view.byName("user", meantName(proof.name));
-    return user ? found(user) : barredPerson(view, meantName(proof.name));
-  }
-  for (const user of view.all("user")) {
-    const token = user.Tokens.find(({ Hash }) => Hash === proof.token);
-    if (!token) continue;
-    if (!isCurrent(token, nowMs)) return undefined;
-    return {
-      ...found(user),
-      token: token.Name,
-      ...(token.UsedOn === dayOf(nowMs) ? {} : { unrecorded: token.ID }),
-    };
-  }
-  return undefined;
-}
-
-/**
- * Normalizes the user name from a certificate, so that it matches the account's name. The two can
- * differ because `openssl req` without `-utf8` encodes each byte as a separate character, and
- * because some keyboards produce combining accents. A missed match would be dangerous: a
- * certificate that matches no account has full rights.
- */
-function meantName(name: string): string {
-  const codes = Array.from(name, (letter) => letter.codePointAt(0)!);
-  try {
-    if (codes.every((code) => code < 256)) {
-      return new TextDecoder("utf-8", { fatal: true }).decode(Uint8Array.from(codes))
-        .normalize("NFC");
-    }
-  } catch {
-    // The character codes do not form valid UTF-8 bytes, so the name is already decoded.
-  }
-  return name.normalize("NFC");
-}
-
-const found = (user: User): FoundPerson => ({
-  person: personOf(user),
-  disabled: user.Spec.Disabled === true,
-});

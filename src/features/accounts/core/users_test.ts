@@ -2,12 +2,11 @@ import { deepEqual, equal, match, ok, throws } from "node:assert/strict";
 import { CONTROL_NOW, controlContext } from "@/tests/support/control_context.ts";
 import type { UserSpec } from "../model/user.ts";
 import type { ControlContext } from "@/src/core/control/context.ts";
-import { hasAccounts } from "./barred_names.ts";
+import { findPerson, removedAccountsMigration } from "./find_person.ts";
 import {
   createUser,
   createUserToken,
   endUserSessions,
-  findPerson,
   openUserSession,
   recordTokenUse,
   removeUser,
@@ -27,18 +26,41 @@ function world(spec: UserSpec = VIEWER) {
   return { context, id, user, later };
 }
 
-Deno.test("users: the certificate of a removed limited account gets no rights", () => {
-  const { context, id } = world({ ...VIEWER, Stacks: ["shop"], HideOthers: true });
-  context.tx.create("cluster", { ID: "c" } as never);
-  const certificate = () => findPerson(context.tx, { name: "Ann" }, 0);
-  removeUser(context, { id });
-  equal(certificate()?.disabled, true);
-  ok(hasAccounts(context.tx));
-  equal(findPerson(context.tx, { name: "bob" }, 0), undefined);
-  const again = createUser(context, { spec: VIEWER });
-  equal(certificate()?.disabled, false);
-  removeUser(context, again);
-  equal(certificate(), undefined);
+/** A cluster without accounts. `isRefused` is about a certificate that names none. */
+function emptyCluster(fields = {}) {
+  const context = controlContext();
+  context.tx.create("cluster", { ID: "c", ...fields } as never);
+  const isRefused = (name = "ops") => findPerson(context.tx, { name }, 0)?.disabled ?? false;
+  const cluster = () => context.tx.get("cluster", "c")!;
+  return { context, isRefused, cluster };
+}
+
+Deno.test("users: from the first account on, a certificate without one has no rights", () => {
+  const { context, isRefused } = emptyCluster();
+  deepEqual([isRefused("ann"), isRefused("")], [false, false]);
+  const ann = createUser(context, { spec: VIEWER });
+  deepEqual([isRefused("Ann"), isRefused("ops"), isRefused("")], [false, true, true]);
+  removeUser(context, ann);
+  deepEqual([isRefused("ann"), isRefused("ops"), isRefused("")], [true, true, true]);
+  createUser(context, { spec: VIEWER });
+  equal(isRefused("ann"), false);
+});
+
+Deno.test("users: the migration finds accounts that an older version has removed", () => {
+  const removal = { ID: "a", Action: "user.remove" };
+  for (
+    const [fields, entry, expected] of [
+      [{ BarredNames: ["tom"] }, undefined, true],
+      [{}, removal, true],
+      [{}, { ...removal, Refusal: "user tom not found" }, false],
+      [{}, undefined, false],
+    ] as const
+  ) {
+    const { context, isRefused, cluster } = emptyCluster(fields);
+    if (entry) context.tx.create("audit", entry as never);
+    removedAccountsMigration.convert(context.tx, cluster() as never);
+    deepEqual([isRefused(), cluster().BarredNames], [expected, undefined]);
+  }
 });
 
 Deno.test("users: names are unique whatever their case, and roles need fitting stacks", () => {
@@ -48,18 +70,11 @@ Deno.test("users: names are unique whatever their case, and roles need fitting s
   for (const Name of ["", " ann", "a/b", "a\nb", "-a", "x".repeat(65)]) {
     throws(() => create({ Name, Role: "viewer" }), /invalid user name/, Name);
   }
-  // Certificates can contain names like these. They must be valid account names too, because the
-  // only way to limit a certificate's rights is to create an account with the same name.
+  // Certificates can contain names like these, and each needs an account of its name.
   for (const Name of ["Ann Lee", "Lee, Ann", "Sinéad O'Connor", "Ann B. Lee Jr."]) {
     create({ Name, Role: "viewer" });
     deepEqual(findPerson(context.tx, { name: Name }, 0)?.person.role, "viewer");
   }
-  // Other encodings of the name must find the same account. `openssl req` without -utf8 encodes
-  // each byte as a separate character, and some keyboards produce combining accents.
-  for (const name of ["Sin\u00c3\u00a9ad O'Connor", "Sine\u0301ad O'Connor"]) {
-    deepEqual(findPerson(context.tx, { name }, 0)?.person.name, "Sinéad O'Connor", name);
-  }
-  equal(findPerson(context.tx, { name: "Sin\u00e9" }, 0), undefined);
   throws(() => create({ Name: "bob", Role: "deployer" }), /a deployer needs stacks/);
   throws(
     () => create({ Name: "bob", Role: "viewer", Stacks: ["a"] }),
@@ -128,5 +143,5 @@ Deno.test("users: a token finds its person until it expires, is removed, or the 
   deepEqual(user().Tokens.map(({ Name }) => Name), ["new"]);
   deepEqual(findPerson(context.tx, { name: "Ann" }, 0)?.person.name, "ann");
   removeUser(context, { id });
-  equal(findPerson(context.tx, { name: "ann" }, 0), undefined);
+  equal(find(), undefined);
 });

@@ -4,11 +4,16 @@ import type { View } from "@/src/model/view.ts";
 import type { Passwords } from "./passwords.ts";
 import { type Link, SESSION_LIFE_MS, type UiRole, type UiSession } from "@/src/api/ui/sessions.ts";
 import type { LoginParts, Logins, OpenLogins, Origin } from "@/src/api/ui/logins.ts";
+import { noteWrongPassword } from "@/src/api/access/refusals.ts";
+import { asActor } from "@/src/api/actor.ts";
 import { checkCode } from "./codes.ts";
 import { type SignOnProvider, SignOns } from "./sign_on_page.ts";
 
 export const logins = (passwords: Passwords, provider: SignOnProvider): OpenLogins => (parts) =>
   new LogIn({ ...parts, passwords }, provider);
+
+/** The audit log names no person for a wrong password, because anybody can have typed it. */
+const STRANGER = "a visitor (dashboard)";
 
 type Options = LoginParts & { readonly passwords: Passwords };
 
@@ -77,6 +82,7 @@ class LogIn implements Logins {
     const { address } = origin;
     if (!await passwords.check(password, { name, address, hash: user?.Password }) || !user) {
       backend.log("warn", `a wrong name or password for the dashboard, from ${address}`);
+      noteWrongPassword(asActor(backend, STRANGER), user?.ID, `from ${address}`);
       throw new FleetError("unauthorized", "the name or the password is wrong");
     }
     await checkCode(backend, user, { code, nowMs: clock.now(), kind: "unauthorized" });

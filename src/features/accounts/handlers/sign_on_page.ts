@@ -114,9 +114,7 @@ export class SignOns<Begun> {
       (text(claims["preferred_username"]) || text(claims["email"]) || subject);
     const rule = ruleFor(signOn, claims);
     if (!rule && user) {
-      // Disable the account instead of removing it. A client certificate that matches no account
-      // has all rights, so removing the account would give all rights to a certificate with this
-      // name.
+      // A disabled account keeps its name and its tokens, in case the person gets the role again.
       const args = updateArgs(user, { Disabled: true });
       await this.#backend.call("user.update", args, signal, ACTOR);
       throw new FleetError("forbidden", `${signOn.Name} no longer gives ${name} a role here`);

@@ -1,5 +1,5 @@
 import { bool, type Infer, int, list, obj, oneOf, opt, str } from "@/src/model/json.ts";
-import { metaFields, timeMs } from "@/src/model/meta.ts";
+import { metaFields, timeMs, timeText } from "@/src/model/meta.ts";
 import { type Role, ROLES } from "@/src/model/access/roles.ts";
 import { coversStack, type Person } from "@/src/model/access/person.ts";
 import type { View } from "@/src/model/view.ts";
@@ -147,6 +147,9 @@ export function personOf({ ID, Spec: { Name, Role, Stacks, HideOthers } }: User)
 
 export const isCurrent = ({ ExpiresAt }: { readonly ExpiresAt: string }, nowMs: number): boolean =>
   timeMs(ExpiresAt) > nowMs;
+
+/** A day as in `UsedOn`. */
+export const dayOf = (ms: number): string => timeText(ms).slice(0, 10);
 
 /**
  * Whether only administrators can change the stack, and have made all of these `versions`.

@@ -1,5 +1,6 @@
 import { FleetError } from "@/src/base/errors.ts";
 import { obj, opt, str } from "@/src/model/json.ts";
+import { noteWrongPassword } from "@/src/api/access/refusals.ts";
 import { read } from "@/src/api/routes/read.ts";
 import { createToken, findUser, shownUser, TokenBody } from "./users.ts";
 import { type Route, route } from "@/src/api/routes/route.ts";
@@ -16,13 +17,13 @@ const own = (person: Person | undefined) => {
   if (person) return person;
   throw new FleetError(
     "not-found",
-    "you have no account here: access by the socket, a link or a certificate needs none",
+    "you have no account here: access by the socket or by a link needs none",
   );
 };
 
 /** Checks the person's password. `ids` name the account, and the session that a change keeps. */
 async function withPassword(
-  { backend, person, passwords }: RouteParts,
+  { backend, own: unchecked, person, passwords }: RouteParts,
   typed: string,
   action: string,
   field = "password",
@@ -31,7 +32,10 @@ async function withPassword(
   const { value: user } = await backend.read((view) => findUser(view, id));
   const hash = user.Password;
   const isRight = await passwords.check(typed, { name, address: `account ${id}`, hash });
-  if (!isRight || hash === undefined) throw new FleetError("invalid", `the ${field} is wrong`);
+  if (!isRight || hash === undefined) {
+    noteWrongPassword(unchecked, id, `in a request to ${action}`);
+    throw new FleetError("invalid", `the ${field} is wrong`);
+  }
   return { user, hash, ids: { id, ...(session === undefined ? {} : { keep: session }) } };
 }
 

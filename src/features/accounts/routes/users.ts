@@ -107,7 +107,7 @@ export const userRoutes: readonly Route[] = [
     dashboard: "operator",
     async serve(c, { backend }) {
       const { ID } = await userOf(backend, c);
-      await backend.call("user.remove-factor", { id: ID }, c.req.raw.signal);
+      await backend.call("user.remove-factor", { id: ID, isReset: true }, c.req.raw.signal);
       return c.body(null, 204);
     },
   }),
