@@ -2,7 +2,8 @@ import { FleetError } from "@/src/base/errors.ts";
 import type { CliEnvironment } from "./environment.ts";
 
 /**
- * Asks the user whether to continue, unless `yes` is set.
+ * Asks the user whether to continue, unless `yes` is set. Without a terminal, nobody can answer, so
+ * the command is refused.
  * @throws FleetError invalid (no terminal), canceled (the answer is no)
  */
 export async function confirm(
@@ -40,18 +41,4 @@ export async function offer(env: CliEnvironment, question: string): Promise<bool
     throw new FleetError("canceled", "nothing was changed");
   }
   return !/n/i.test(answer);
-}
-
-/**
- * Like {@link confirm}, but skips the prompt if there is no terminal. Use it for verbs that never
- * prompt in Docker's client, so that existing scripts keep working.
- * @throws FleetError canceled
- */
-export async function confirmOnTerminal(
-  env: CliEnvironment,
-  question: string,
-  yes: boolean | undefined,
-): Promise<void> {
-  if (!env.stdin.isTTY || !env.stdout.isTTY) return;
-  await confirm(env, question, yes);
 }

@@ -1,4 +1,3 @@
-import { confirmOnTerminal } from "./confirm.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import { fileIds, type FileKind } from "@/src/model/files/file_versions.ts";
 import { checkFileObjectName } from "@/src/model/names.ts";
@@ -221,11 +220,9 @@ export function removeVerb(kind: FileKind) {
   return defineVerb({
     define: (command) =>
       command.argument(`<${kind}...>`, "Names or ids")
-        .flag("-y, --yes", "Do not ask for confirmation")
+        .flag("-y, --yes", "Has no effect: the command asks nothing")
         .examples(`fleet ${kind} rm site`),
-    async run(context, args, { yes }) {
-      const question = `Remove ${args.join(", ")} for good?`;
-      await confirmOnTerminal(context.env, question, yes);
+    async run(context, args) {
       return await forEachReference(
         context,
         args,

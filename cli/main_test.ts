@@ -218,25 +218,19 @@ Deno.test("lab verbs receive plain options", async () => {
   ]);
 });
 
-Deno.test("irreversible verbs ask on a terminal, unless --yes is given", async () => {
-  const verbs = [
-    ["service", "rm", "web2"],
-    ["stack", "rm", "shop"],
-    ["secret", "rm", "tls2"],
-    ["config", "rm", "site"],
-    ["node", "rm", "h10"],
-    ["leave", "--force"],
-    ["init", "--force-new-cluster"],
-  ];
-  for (const verb of verbs) {
-    await using agent = new FakeAgent(answerFixture);
-    const options = { host: agent.host, isTTY: true };
-    const no = await runFleet(verb, { ...options, stdin: "n\n" });
-    assert.deepEqual([no.code, agent.writes], [1, []], verb.join(" "));
-    assert.match(no.err, /nothing was changed/);
-    const yes = await runFleet([...verb, "--yes"], { ...options, stdin: "" });
-    assert.doesNotMatch(yes.err, /nothing was changed/, verb.join(" "));
-    if (verb[0] !== "stack") assert(agent.writes.length > 0, verb.join(" "));
+Deno.test("a verb that asks on a terminal is refused in a script, and others ask nobody", async () => {
+  const asking = ["volume rm data", "stack rm --volumes shop", "init --force-new-cluster"];
+  const plain = ["service rm web2", "secret rm tls2", "config rm site", "leave --force"];
+  for (const line of [...asking, ...plain]) {
+    for (const options of [{ isTTY: true, stdin: "n\n" }, {}]) {
+      await using agent = new FakeAgent(answerFixture);
+      const run = (...more: string[]) =>
+        runFleet([...line.split(" "), ...more], { host: agent.host, ...options });
+      const stop = /nothing was changed|add --yes to confirm/;
+      assert.equal(stop.test((await run()).err), asking.includes(line), line);
+      assert.equal(agent.writes.length === 0, asking.includes(line), line);
+      assert.doesNotMatch((await run("--yes")).err, stop, line);
+    }
   }
 });
 

@@ -1,9 +1,9 @@
+import { confirm } from "../confirm.ts";
 import type { ApiNetwork } from "@/src/client/api_types.ts";
 import { ApiError } from "@/src/client/client.ts";
 import { segment } from "@/src/client/query.ts";
 import { forEachReference } from "../several.ts";
 import { defineVerb } from "../verb.ts";
-import { FleetError } from "@/src/base/errors.ts";
 
 export const verb = defineVerb({
   define: (command) =>
@@ -16,13 +16,9 @@ export const verb = defineVerb({
     return forEachReference(context, args, async (reference) => {
       const path = `/networks/${segment(reference)}`;
       try {
-        if (!yes && env.stdin.isTTY && (await client.get<ApiNetwork>(path)).Ingress) {
-          const answer = await env.stdin.readLine({
-            prompt: `${reference} carries the published ports of all services. Remove it? [y/N] `,
-          });
-          if (!/^y(es)?$/i.test(answer?.trim() ?? "")) {
-            throw new FleetError("canceled", `${reference} was kept`);
-          }
+        if (!yes && (await client.get<ApiNetwork>(path)).Ingress) {
+          const question = `${reference} carries the published ports of all services. Remove it?`;
+          await confirm(env, question, false);
         }
         await client.remove(path);
       } catch (error) {

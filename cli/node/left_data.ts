@@ -9,7 +9,7 @@ import {
 } from "@/src/features/volumes/listing/left_behind.model.ts";
 import type { ListedVolume } from "@/src/features/volumes/inventory/volume_list.model.ts";
 import type { ApiClient } from "@/src/client/client.ts";
-import { confirmOnTerminal } from "../confirm.ts";
+import { confirm } from "../confirm.ts";
 import type { VerbContext } from "../verb.ts";
 
 /** A list that only serves a warning must not hold up the command for longer. */
@@ -94,12 +94,12 @@ async function announceDrain(
   return [...staying, ...leftLines(context, rows, nodeId, "drain")];
 }
 
-/** Warns of the data that a drain leaves behind, and then asks on a terminal. @throws FleetError */
+/** Warns of the data that a drain leaves behind, and then asks. @throws FleetError */
 export async function confirmDrain(
   context: VerbContext,
   { id, name }: { readonly id: string; readonly name: string },
   yes: boolean | undefined,
 ): Promise<void> {
   if (!await warnOfLeftData(context, [id], "drain")) return;
-  await confirmOnTerminal(context.env, `Drain ${name} without its data?`, yes);
+  await confirm(context.env, `Drain ${name} without its data?`, yes);
 }

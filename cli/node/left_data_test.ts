@@ -18,14 +18,15 @@ function agentWith(answers: Record<string, () => unknown>) {
   return new FakeAgent((request) => answers[request.path]?.() ?? answerFixture(request));
 }
 
-Deno.test("a node's data is named before it goes: scripts go on, and a terminal asks", async () => {
+Deno.test("a node's data is named before it goes: a terminal asks, and a script needs --yes", async () => {
   for (const command of ["node rm", "node drain", "node update --availability drain"]) {
     await using agent = agentWith({ "/fleet/volumes": () => ({ Volumes: [row("/srv/db")] }) });
     const args = [...command.split(" "), "h1"];
     const asked = await runFleet(args, { host: agent.host, isTTY: true, stdin: "n\n" });
     assert.equal(asked.code, 1, command);
+    assert.match((await runFleet(args, { host: agent.host })).err, /add --yes to confirm/);
     assert.deepEqual(agent.writes, []);
-    const { code, err } = await runFleet(args, { host: agent.host });
+    const { code, err } = await runFleet([...args, "--yes"], { host: agent.host });
     assert.equal(code, 0, err);
     assert.match(err, /\/srv\/db stays on h1: db.1 will wait for it\n.*--move-volumes h1\n/);
     assert.equal(agent.writes.length, 1);
@@ -40,10 +41,11 @@ Deno.test("old data on a lost node is not called used after a failover", async (
   assert.match(err, /volume data stays on h1: no service needs it/);
 });
 
-Deno.test("commands go on if the data cannot be listed", async () => {
+Deno.test("with --yes, commands go on if the data cannot be listed", async () => {
   await using agent = agentWith({ "/fleet/volumes": () => refusal(503, "no leader") });
+  assert.equal((await runFleet(["node", "rm", "h1"], { host: agent.host })).code, 2);
   for (const args of [["node", "rm", "h1"], ["node", "drain", "h1"], ["leave"]]) {
-    assert.equal((await runFleet(args, { host: agent.host })).code, 0);
+    assert.equal((await runFleet([...args, "--yes"], { host: agent.host })).code, 0);
   }
   assert.equal(agent.writes.length, 3);
 });
@@ -102,7 +104,9 @@ Deno.test("a wait ends with the reason if an app cannot leave", async () => {
     "/fleet/volumes": () => ({ Volumes: [row("data", { DrainMove })] }),
     "/tasks": () => [],
   });
-  const { code, err } = await runFleet(["node", "drain", "--wait", "h1"], { host: agent.host });
+  const { code, err } = await runFleet(["node", "drain", "-y", "--wait", "h1"], {
+    host: agent.host,
+  });
   assert.equal(code, 3);
   assert.match(err, /leaves shop waiting: cannot leave the node: no other node is active/);
 });
@@ -158,7 +162,7 @@ Deno.test("a worker that leaves names the data that its engine knows", async () 
       { Mounts: [{ Type: "volume", Name: "private" }] },
     ],
   });
-  const { code, err } = await runFleet(["leave"], { host: agent.host });
+  const { code, err } = await runFleet(["leave", "--yes"], { host: agent.host });
   assert.equal(code, 0, err);
   assert.deepEqual(err.split("\n").filter((line) => line.includes("stays")), [
     "/srv/db stays on this machine: used by db",

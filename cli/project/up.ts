@@ -70,7 +70,7 @@ container serves until the new one is healthy. Never do that for a database.
 
 From CI: give the job an SSH key for a manager, and the compose file a "name:".
 The exit code is not 0 if the deployment fails.
-  FLEET_HOST=ssh://root@MACHINE fleet up --yes --safe
+  FLEET_HOST=ssh://root@MACHINE fleet up --safe
 
 With a domain or a login: x-domains and fleet.domain.logins in the compose file.
 "fleet domain --help" has an example.`;

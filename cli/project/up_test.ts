@@ -87,9 +87,15 @@ Deno.test("a takeover keeps the container's image, and leaves no running contain
       ])),
     };
   };
-  assert.match((await up("db", {}, project("db"))).writes, /db\/stop.*postgres:latest@sha256:15/);
+  const asked = await up("db", {}, project("db"));
+  assert.match(asked.err, /over\? .*add --yes/);
+  assert.equal(asked.writes, "[]");
+  assert.match(
+    (await up("-y db", {}, project("db"))).writes,
+    /db\/stop.*postgres:latest@sha256:15/,
+  );
   const unread = { ...project("db"), "/images/old/json": refusal(500, "busy") };
-  assert.equal((await up("db", {}, unread)).writes, "[]");
+  assert.equal((await up("-y db", {}, unread)).writes, "[]");
   const { err, writes } = await up("", {}, project("db", "tool"));
   assert.match(err, /tool-1 runs and is not among the services/);
   assert.equal(writes, "[]");

@@ -1,6 +1,6 @@
 import { FleetError, kindOf } from "@/src/base/errors.ts";
 import type { CliEnvironment } from "../environment.ts";
-import { confirmOnTerminal } from "../confirm.ts";
+import { confirm } from "../confirm.ts";
 import { defineVerb } from "../verb.ts";
 import { factsText, inspectBackup, sizeText } from "./facts.ts";
 import { isStackName } from "./named_stack.ts";
@@ -42,7 +42,7 @@ export const verb = defineVerb({
       throw new FleetError("conflict", `${file} exists: choose another name, or add --force`);
     }
     if (isStack && flags.passphraseFile === undefined) {
-      await confirmOnTerminal(env, "Write that file?", false);
+      await confirm(env, "Write that file?", flags.force, "--force");
     }
     const word = await passphrase(env, flags, "new");
     const weak = passphraseWarning(word);

@@ -1,4 +1,3 @@
-import { confirmOnTerminal } from "../confirm.ts";
 import { segment } from "@/src/client/query.ts";
 import { forEachReference } from "../several.ts";
 import { defineVerb } from "../verb.ts";
@@ -6,13 +5,9 @@ import { defineVerb } from "../verb.ts";
 export const verb = defineVerb({
   define: (command) =>
     command.argument("<service...>", "Names or ids")
-      .flag("-y, --yes", "Do not ask for confirmation")
-      .examples("fleet service rm web", "fleet service rm --yes web db"),
-  async run(context, args, { yes }) {
-    const question = `Remove ${args.join(", ")} and stop all ${
-      args.length === 1 ? "its" : "their"
-    } tasks?`;
-    await confirmOnTerminal(context.env, question, yes);
+      .flag("-y, --yes", "Has no effect: the command asks nothing")
+      .examples("fleet service rm web", "fleet service rm web db"),
+  async run(context, args) {
     return await forEachReference(
       context,
       args,

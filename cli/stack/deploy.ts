@@ -26,7 +26,7 @@ import {
   type StackInput,
 } from "@/src/features/stacks/read/client/stack_input.ts";
 import type { Deployment } from "@/src/features/stacks/records/model/stack.ts";
-import { confirmOnTerminal } from "../confirm.ts";
+import { confirm } from "../confirm.ts";
 import { EXIT } from "../exit_codes.ts";
 import { checkManagersReadFiles } from "../manager_floor.ts";
 import { oldProxies } from "../project/compose_project.ts";
@@ -157,7 +157,7 @@ export async function deployFiles(
     return !code && failures.length > 0 ? EXIT.failed : code;
   };
   if (!takeover) return await deploy();
-  await confirmOnTerminal(context.env, `Take ${stack} over?`, flags.yes);
+  await confirm(context.env, `Take ${stack} over?`, flags.yes);
   return await takeOver(context, stack, takeover, deploy);
 }
 

@@ -21,7 +21,7 @@ interface SenderOptions {
 export class DeploySender {
   readonly #context: VerbContext;
   readonly #options: SenderOptions;
-  /** Gets the person's answer to the offer of a safe update. */
+  /** Gets the person's answers. */
   #request: DeployRequest;
 
   constructor(context: VerbContext, request: DeployRequest, options: SenderOptions) {
@@ -35,11 +35,11 @@ export class DeploySender {
     const { flags } = this.#options;
     const canAsk = !DryRun && mayAsk(this.#context.env, flags);
     const OfferSafe = canAsk && flags.safe === undefined;
-    const request = { ...this.#request, DryRun, Pull: false, ...(OfferSafe && { OfferSafe }) };
+    const asked = { DryRun, Pull: false, ...(OfferSafe && { OfferSafe }) };
     // A takeover has shown its plan, and its app is down by now.
-    const first = DryRun || request.Takeover
-      ? await this.#options.submit(request)
-      : await this.#tellBeforeUndo(request, canAsk);
+    const first = DryRun || this.#request.Takeover
+      ? await this.#options.submit({ ...this.#request, ...asked, MayUndo: true })
+      : await this.#askBeforeUndo(asked);
     const chosen = await this.#maybeOfferSafe(first, OfferSafe);
     const answer = await this.#maybePull(chosen, DryRun);
     for (const warning of answer.Warnings) this.#context.warn(warning);
@@ -47,20 +47,17 @@ export class DeploySender {
     return answer;
   }
 
-  /**
-   * Says first if the files undo a newer deployment, a `secret update` or a `config update`. A
-   * person is then asked, and a script goes on.
-   */
-  async #tellBeforeUndo(request: DeployRequest, canAsk: boolean): Promise<DeployAnswer> {
+  /** Asks first if the files undo a newer deployment, a `secret update` or a `config update`. */
+  async #askBeforeUndo(asked: Partial<DeployRequest>): Promise<DeployAnswer> {
     const { env, warn } = this.#context;
-    const answer = await this.#options.submit({ ...request, AskBeforeUndo: true });
+    const { submit, flags } = this.#options;
+    const answer = await submit({ ...this.#request, ...asked, AskBeforeUndo: true });
     if (!answer.Undoes) return answer;
     for (const sentence of answer.Undoes) warn(sentence);
-    if (canAsk) {
-      for (const line of answer.Plan.Changes) warn(line);
-      await confirm(env, "Undo that, and deploy your files?", false);
-    }
-    return await this.#options.submit(request);
+    if (!flags.yes) { for (const line of answer.Plan.Changes) warn(line); }
+    await confirm(env, "Undo that, and deploy your files?", flags.yes);
+    this.#request = { ...this.#request, MayUndo: true };
+    return await submit({ ...this.#request, ...asked });
   }
 
   /** If new images will meet the stack's data, offers a safe update, or else mentions it. */

@@ -23,8 +23,9 @@ export interface Settled {
 
 /**
  * Names the edits that the files lack. On a terminal, it offers to write them into the files, and
- * asks before it goes on without them. Elsewhere, the manager refuses an older image.
- * @throws FleetError canceled
+ * asks before it goes on without them. Elsewhere, it needs `--yes`, and even then the manager
+ * refuses an older image.
+ * @throws FleetError canceled, invalid
  */
 export async function settleFiles(
   context: VerbContext,
@@ -52,7 +53,15 @@ export async function settleFiles(
       }).`,
     ));
   }
-  if (!mayAsk(env, flags)) return { input, consent: {} };
+  if (!mayAsk(env, flags)) {
+    if (lacking.length === 0 || flags.dryRun) return { input, consent: {} };
+    // The manager's refusal of an older image says more, and `--yes` would not help.
+    if (!flags.yes && (await imagesBehind(context, input)).length > 0) {
+      return { input, consent: {} };
+    }
+    await confirm(env, "Go on without that edit?", flags.yes);
+    return { input, consent: { DropsEdits: true } };
+  }
 
   let behind = await imagesBehind(context, input);
   if (lacking.length + behind.length === 0) return { input, consent: {} };

@@ -9,7 +9,7 @@ import { parseDuration } from "@/src/base/duration.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import { isKeptConfig } from "@/src/model/stacks/stack_version.ts";
 import { ApiError, ConnectError } from "@/src/client/client.ts";
-import { confirm, mayAsk } from "../confirm.ts";
+import { confirm } from "../confirm.ts";
 import { EXIT, InterruptedError } from "../exit_codes.ts";
 import { filtersText, segment } from "@/src/client/query.ts";
 import { interruptible } from "../interruptible.ts";
@@ -30,6 +30,7 @@ import {
   usedData,
   volumeNames,
 } from "./left_data.ts";
+import type { StackDetails } from "@/src/features/stacks/overview/listed_stack.model.ts";
 import { managersStack } from "./stack_details.ts";
 import { volumesOfFile } from "../project/file_volumes.ts";
 import { AGAIN, poll } from "../poll.ts";
@@ -46,7 +47,7 @@ export const verb = defineVerb({
         "-v, --volumes",
         "Also delete the named and anonymous volumes on all nodes, except external ones",
       )
-      .flag("-y, --yes", "Do not ask for confirmation")
+      .flag("-y, --yes", "Do not ask before data or the only copy of a file is deleted")
       .addHelpText(
         "after",
         "\nRemoves the services, networks, secrets, configs and history, and names the data\n" +
@@ -54,16 +55,14 @@ export const verb = defineVerb({
       )
       .examples("fleet stack rm shop", "fleet stack rm --volumes shop"),
   async run(context, stacks, flags) {
-    const { client, env } = context;
+    const { client } = context;
     if (flags.volumes && flags.detach) {
       throw new FleetError(
         "invalid",
         "--volumes must wait until the tasks have ended: leave out --detach",
       );
     }
-    if (mayAsk(env, flags)) {
-      await confirm(env, await question(context, stacks, flags.volumes), false);
-    }
+    if (!flags.yes) await confirmLosses(context, stacks, flags.volumes);
     const timeoutMs = (flags.timeout ?? DEFAULT_TIMEOUT_NS) / 1e6;
     const removed: string[] = [];
     for (const stack of stacks) {
@@ -82,20 +81,30 @@ export const verb = defineVerb({
   },
 });
 
-async function question(
-  { client }: VerbContext,
+/** Asks if the removal deletes something that exists nowhere else. @throws FleetError */
+async function confirmLosses(
+  { client, env }: VerbContext,
   stacks: readonly string[],
   withVolumes = false,
-): Promise<string> {
-  const removal = `Remove ${
-    stacks.join(", ")
-  } with all services, networks, secrets and configs of it`;
-  if (!withVolumes) return `${removal}?`;
-  const used = await Promise.all(stacks.map((stack) => usedData(client, stack)));
-  const names = volumeNames(used.flat()).join(", ");
-  return printableLine(
-    `${removal}, and DELETE THE DATA in its own volumes${names && ` (it uses ${names})`}?`,
-  );
+): Promise<void> {
+  const removal = `Remove ${stacks.join(", ")} with all services, networks, secrets and configs`;
+  if (withVolumes) {
+    const used = await Promise.all(stacks.map((stack) => usedData(client, stack)));
+    const names = volumeNames(used.flat()).join(", ");
+    const data = `DELETE THE DATA in its own volumes${names && ` (it uses ${names})`}`;
+    return await confirm(env, printableLine(`${removal}, and ${data}?`), false);
+  }
+  for (const stack of stacks) {
+    // The removal itself reports a stack that cannot be read.
+    const details = await managersStack(client, stack).catch(() => undefined);
+    if (!details || !isOnlyInCluster(details)) continue;
+    const fact = `${stack} came from no folder, so only the cluster may have its compose file.`;
+    return await confirm(env, printableLine(`${fact} ${removal}?`), false);
+  }
+}
+
+function isOnlyInCluster({ Versions = [], Folder, Repo }: StackDetails): boolean {
+  return Versions.length > 0 && Folder === undefined && Repo === undefined;
 }
 
 /**

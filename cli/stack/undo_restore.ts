@@ -3,7 +3,7 @@ import type {
   RestoreToUndo,
   UndoAnswer,
 } from "@/src/features/backups/records/model/former_state.ts";
-import { confirmOnTerminal } from "../confirm.ts";
+import { confirm } from "../confirm.ts";
 import { followRestores } from "../jobs/follow.ts";
 import { timeText } from "../render/text.ts";
 import type { VerbContext } from "../verb.ts";
@@ -32,7 +32,7 @@ export async function undoRestore(
   showPlan(context, plan);
   const consent = await overwriteConsent(context, plan, flags);
   if (flags.dryRun) return 0;
-  await confirmOnTerminal(env, `Replace the data and the services of ${stack}?`, flags.yes);
+  await confirm(env, `Replace the data and the services of ${stack}?`, flags.yes);
   const result = await followRestores(
     context,
     (jobs) => startStackRestore(context, jobs, stack, { Time, ...consent }, "undo-restore"),

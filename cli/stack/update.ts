@@ -15,7 +15,6 @@ import {
 } from "@/src/features/updates/job/model/update_texts.ts";
 import type { ServiceUpdates } from "@/src/features/updates/newer_images/model/outdated.ts";
 import { minuteText } from "@/src/model/meta.ts";
-import { confirmOnTerminal } from "../confirm.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
 import { showUpdate } from "./follow_update.ts";
 import { checked, checkStack, warnOfUnchecked } from "./outdated.ts";
@@ -52,7 +51,7 @@ const define = (command: FleetCommand) =>
       "Time for the new version to start (default 10m)",
       parseDuration,
     )
-    .flag("-y, --yes", "Do not ask for confirmation")
+    .flag("-y, --yes", "Has no effect: the command asks nothing")
     .addHelpText(
       "after",
       "\nTakes the newer images of the same tags. The app is closed to visitors until the new version\n" +
@@ -62,7 +61,7 @@ const define = (command: FleetCommand) =>
     )
     .examples(
       "fleet stack update shop",
-      "fleet stack update --all --yes",
+      "fleet stack update --all",
       "fleet stack update --exclude ./photos shop",
       "fleet stack update --schedule '0 4 * * 0' --time-zone Europe/Berlin shop",
     );
@@ -138,7 +137,7 @@ async function update(
   flags: Flags,
   show = showUpdate,
 ): Promise<number | void> {
-  const { client, env, print, warn } = context;
+  const { client, print, warn } = context;
   const { alwaysSafe, exclude = [], include = [], minAge, schedule, timeZone } = flags;
   const settings = {
     ...(alwaysSafe !== undefined && { Always: alwaysSafe }),
@@ -172,7 +171,6 @@ async function update(
   for (const line of plan.Warnings) warn(printableLine(line));
   if (!plan.Changes) return say(nothingToTake(stack, found));
   if (flags.dryRun) return;
-  await confirmOnTerminal(env, `Update ${stack}?`, flags.yes);
   const { ID } = await client.post<UpdateAnswer>(path, { body });
   return ID === undefined
     ? say(`${stack} was updated meanwhile.`)

@@ -1,7 +1,7 @@
 import { FleetError } from "@/src/base/errors.ts";
 import { isReplica } from "@/src/model/data/volume_backup.ts";
 import type { PlannedRestore, Snapshot } from "@/src/features/backups/records/model/snapshot.ts";
-import { confirmOnTerminal } from "../confirm.ts";
+import { confirm } from "../confirm.ts";
 import { nodeReference } from "@/src/client/nodes.ts";
 import { bytesText, timeText } from "../render/text.ts";
 import { errorLine } from "../several.ts";
@@ -86,7 +86,7 @@ export const verb = defineVerb({
     const allowed = await withConsent(context, Restores, flags);
     if (flags.dryRun) return Problems.length > 0 ? 1 : 0;
     const names = [...new Set(Restores.flatMap(namesOf))];
-    await confirmOnTerminal(env, `Replace the data of ${names.join(", ")}?`, flags.yes);
+    await confirm(env, `Replace the data of ${names.join(", ")}?`, flags.yes);
     const before = await tasksBefore(context);
     const failures = await followRestores(
       context,

@@ -1,4 +1,4 @@
-import { confirmOnTerminal } from "../confirm.ts";
+import { confirm } from "../confirm.ts";
 import { nodeReference } from "@/src/client/nodes.ts";
 import { segment } from "@/src/client/query.ts";
 import { forEachReference } from "../several.ts";
@@ -12,7 +12,7 @@ export const verb = defineVerb({
       .flag("-y, --yes", "Do not ask")
       .examples("fleet volume rm old_data", "fleet volume rm --node h2 db_data"),
   async run(context, args, { node, force = false, yes }) {
-    await confirmOnTerminal(context.env, `Remove the data of ${args.join(", ")}?`, yes);
+    await confirm(context.env, `Remove the data of ${args.join(", ")}?`, yes);
     const on = node === undefined ? {} : { node: await nodeReference(context.client, node) };
     return await forEachReference(
       context,

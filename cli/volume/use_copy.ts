@@ -1,4 +1,4 @@
-import { confirmOnTerminal } from "../confirm.ts";
+import { confirm } from "../confirm.ts";
 import { segment } from "@/src/client/query.ts";
 import { timeText } from "../render/text.ts";
 import { tasksBefore, untilRunningAgain } from "../jobs/running_again.ts";
@@ -21,7 +21,7 @@ export const verb = defineVerb({
     const path = `/fleet/volumes/${segment(name)}`;
     const inspect = () => client.get<{ ID: string; MayStillRun?: string[] }>(path);
     const before = ((await inspect()).MayStillRun ?? []).map((warning) => `${warning}.\n`).join("");
-    await confirmOnTerminal(
+    await confirm(
       env,
       `${before}Start ${name} from its copy, without newer changes?`,
       yes,

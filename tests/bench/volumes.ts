@@ -41,7 +41,7 @@ export async function run(): Promise<void> {
       });
       const { LastMove } = await lab.get<Volume>("h1", `/fleet/volumes/${name}`);
       times["fleet"]!.push({ allMs, pauseMs: LastMove!.PauseMs! });
-      await lab.fleet("h1", "volume", "rm", "--node", "h2", name);
+      await lab.fleet("h1", "volume", "rm", "--yes", "--node", "h2", name);
       await lab.fleet("h1", "volume", "prune", "--yes");
     }
     const seconds = (all: number[]) => `${(median(all) / 1000).toFixed(1)} s`;

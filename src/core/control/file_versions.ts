@@ -1,6 +1,11 @@
 import { FleetError } from "../../base/errors.ts";
 import type { Config } from "../../model/files/config.ts";
-import { type FileKind, SUPERSEDED_LABEL, withVersions } from "../../model/files/file_versions.ts";
+import {
+  type FileKind,
+  replacedAfter,
+  SUPERSEDED_LABEL,
+  withVersions,
+} from "../../model/files/file_versions.ts";
 import { isJobMode, modeOf } from "../../model/services/service.ts";
 import type { Secret } from "../../model/files/secret.ts";
 import type { View } from "../../model/view.ts";
@@ -62,7 +67,8 @@ export function rotateFileObject(
       Labels: { ...old.Spec.Labels, [SUPERSEDED_LABEL]: id },
     },
   });
-  tx.create(kind, { ID: id, Spec: { ...old.Spec, Name: name, Labels: labels, Data: args.data } });
+  const Spec = { ...old.Spec, Name: name, Labels: labels, Data: args.data };
+  tx.create(kind, { ID: id, Spec, ...(kind === "secret" && replacedAfter(old, Spec)) });
   const services: string[] = [];
   for (const service of [...tx.all("service")].sort((a, b) => a.ID < b.ID ? -1 : 1)) {
     if (args.except.includes(service.ID)) continue;

@@ -49,7 +49,7 @@ export interface ShownAudit {
 /** Number of entries that are kept; the oldest are removed first. */
 export const MAX_AUDIT_ENTRIES = 2_000;
 /** A full log first drops its refusals beyond this number, so that a stranger pushes out no change. */
-export const MAX_AUDIT_REFUSALS = 500;
+const MAX_AUDIT_REFUSALS = 500;
 
 /** The entries that a log must drop to get back to its limit. */
 export function excessEntries(entries: readonly Audit[]): Audit[] {

@@ -2,6 +2,7 @@
  * Versions of secrets and configs. New data makes a new object, which takes over the name. The old
  * object is marked as superseded, and services are changed to refer to the new one.
  */
+import { fnv32 } from "../../base/fnv.ts";
 import type { Config } from "./config.ts";
 import type { ContainerSpec } from "../containers/container_spec.ts";
 import type { Secret } from "./secret.ts";
@@ -20,6 +21,23 @@ export const SUPERSEDED_LABEL = "io.fleet.superseded-by";
  * person, and stays until a deployment brings data of its own.
  */
 export const UPDATED_BY_LABEL = "io.fleet.updated-by";
+
+/** A secret remembers this many of its replaced values. */
+const MAX_REPLACED = 16;
+
+/** The field `Replaced` of the version that follows `old` with `next` as its spec. */
+export function replacedAfter(old: Secret, next: Secret["Spec"]): Pick<Secret, "Replaced"> {
+  const isByHand = next.Labels?.[UPDATED_BY_LABEL] !== undefined;
+  const all = [...old.Replaced ?? [], ...isByHand ? [fnv32(old.Spec.Data ?? "")] : []];
+  const present = fnv32(next.Data ?? "");
+  const Replaced = all.filter((hash) => hash !== present).slice(-MAX_REPLACED);
+  return Replaced.length > 0 ? { Replaced } : {};
+}
+
+/** Whether a person has replaced `data` in this secret. Without a record, any data may be that. */
+export function wasReplaced({ Spec, Replaced }: Secret, data: string): boolean {
+  return Replaced?.includes(fnv32(data)) ?? Spec.Labels?.[UPDATED_BY_LABEL] !== undefined;
+}
 
 export function isSuperseded(object: Secret | Config): boolean {
   return object.Spec.Labels?.[SUPERSEDED_LABEL] !== undefined;

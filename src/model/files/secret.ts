@@ -1,7 +1,7 @@
 /**
  * The schema of a secret: a confidential file that the cluster stores and mounts into containers.
  */
-import { type Infer, obj, opt, str } from "../json.ts";
+import { type Infer, list, obj, opt, str, uint } from "../json.ts";
 import { annotationFields, Driver, metaFields } from "../meta.ts";
 
 /** `Data` is standard base64. The API never returns it. */
@@ -13,5 +13,10 @@ export const SecretSpec = obj({
 });
 export type SecretSpec = Infer<typeof SecretSpec>;
 
-export const Secret = obj({ ...metaFields, Spec: SecretSpec });
+export const Secret = obj({
+  ...metaFields,
+  Spec: SecretSpec,
+  /** Internal: short hashes of the data that people have replaced under this name, oldest first. */
+  Replaced: opt(list(uint)),
+});
 export type Secret = Infer<typeof Secret>;

@@ -274,7 +274,10 @@ Deno.test("volumes keep their data when they move or a node is lost", async (t) 
           "the way out is named",
           async () => (await reason(lab)).includes("fleet volume use-copy db_data"),
         );
-        assert.match(await lab.fleet("h1", "volume", "use-copy", "db_data"), /from the copy of/);
+        assert.match(
+          await lab.fleet("h1", "volume", "use-copy", "--yes", "db_data"),
+          /from the copy of/,
+        );
         await until("the copy is used", async () => await asked(lab, "SELECT 1") === "1");
         assert.deepEqual((await asked(lab, BALANCES)).split("|"), [String(rows), "t"]);
         const note = await reason(lab);

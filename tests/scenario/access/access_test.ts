@@ -275,6 +275,7 @@ Deno.test("a deployer's services get no secrets, networks and volumes of other s
 Deno.test("people see and change only their own account; hashes are never shown", async () => {
   const { as, root, store } = await world();
   const viewer = as("viewer");
+  await root("POST", "/fleet/users/viewer/password", { Password: "the old password" });
   const made = JSON.parse(
     (await viewer("POST", "/fleet/account/tokens", { Name: "ci", TTL: 6e10 })).text,
   );
@@ -286,7 +287,6 @@ Deno.test("people see and change only their own account; hashes are never shown"
     (await viewer("POST", "/fleet/users/viewer/update", { Role: "administrator" })).status,
     403,
   );
-  await root("POST", "/fleet/users/viewer/password", { Password: "the old password" });
   const change = (Old: string) =>
     viewer("POST", "/fleet/account/password", { Old, New: "the new password" });
   assert.match((await change("a wrong password")).text, /the old password is wrong/);

@@ -260,8 +260,8 @@ for (const [name, [files, named]] of Object.entries(NEWER)) {
     assert.match(asked, /would undo version 2, which bob deployed at \S+ .*UTC from \S+\/copy/);
     assert.match(asked, named);
     assert.match(asked, /shop_app/);
-    // A script goes on, and the next deployment has nothing left to undo.
-    assert.match(await world.fleet("up"), /would undo version 2/);
+    assert.match(await world.refused("up"), /would undo version 2[^]*add --yes/);
+    assert.match(await world.fleet("up --yes"), /would undo version 2/);
     assert.doesNotMatch(await world.fleet("up"), /would undo/);
   });
 }

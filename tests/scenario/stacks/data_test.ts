@@ -114,10 +114,10 @@ Deno.test("after fleet down, each copy of a project has its own folder", async (
   await using world = await withFolder();
   await world.fleet("down", LIVE);
   world.write(app("./data"), TRIAL.at);
-  assert.match(await world.fleet("up", TRIAL), /live\/shop\/data stays as it is/);
+  assert.match(await world.fleet("up -y", TRIAL), /live\/shop\/data stays as it is/);
   assert.equal(folderOf(world), "trial/shop/data");
   await world.fleet("down", TRIAL);
-  await world.fleet("up", LIVE);
+  await world.fleet("up -y", LIVE);
   assert.equal(folderOf(world), "live/shop/data");
 });
 

@@ -82,14 +82,14 @@ Deno.test("fleet up names an edit of the stored file, and the editor does not", 
   const edit = (text: string) => text.replace("A=1", "A=2");
   await world.fleet("stack edit -y shop", { as: "dora", edit });
   assert.deepEqual((await world.deploy(await world.editor())).Warnings, []);
-  assert.match(await world.fleet("up"), /shop_web: dora has changed .* in version 2, and this/);
+  assert.match(await world.fleet("up -y"), /shop_web: dora has changed .* in version 2, and this/);
 });
 
 Deno.test("fleet up names a removed service and a rotated config", async () => {
   await using world = await running();
   await world.ask("DELETE", "/services/shop_api", undefined, "ann");
   await world.rotate("config", "shop_motd", "changed", "dora");
-  const text = await world.fleet("up");
+  const text = await world.fleet("up -y");
   assert.match(text, /shop_api: ann has removed it/);
   assert.match(text, /config shop_motd: dora has changed its data/);
 });

@@ -53,13 +53,13 @@ Deno.test("without a terminal, no command starts the older image on the newer da
   assert.equal((await world.ask("GET", STACK)).Edited, undefined);
 });
 
-Deno.test("a script may still go back in its own file, and undo other edits", async () => {
+Deno.test("with --yes, a script may still go back in its own file, and undo other edits", async () => {
   await using world = await running();
   world.write({ "compose.yaml": FILE.replace("1.0", "1.1") });
   assert.match(await world.fleet("up"), /shop_web gets another image.*--safe/);
   await edit(world, "A=1", "A=2");
   world.write({ "compose.yaml": FILE });
-  const text = await world.fleet("up");
+  const text = await world.fleet("up -y");
   assert.match(text, /compose.yaml lacks what dora[^]*goes back to the image of version/);
   assert.deepEqual([image(world), world.container("web").Env], ["app:1.0", ["A=1"]]);
 });

@@ -247,7 +247,7 @@ Deno.test("a deployer gives up only the data of the own stack", async () => {
   await world.fleet("up --start-empty shop_rows", dora);
 });
 
-for (const removal of ["down -v", "volume rm shop_rows", "docker volume rm"]) {
+for (const removal of ["down -v", "volume rm -y shop_rows", "docker volume rm"]) {
   Deno.test(`${removal} is consent`, async () => {
     await using world = await shop();
     await world.fleet("down");
@@ -434,13 +434,13 @@ Deno.test("stack rm --volumes asks, and deletes no external volume, also if repe
   assert.ok(world.disk.has("shop_rows"));
   const text = await world.fleet("stack rm -v shop", { types: "y\n" });
   assert.match(text, /Removing volume shop_rows on h1[^]*stays:[^]*volume outside on h1/);
-  assert.match(await world.refused("stack rm -v shop"), /volume rm NAME" for any of outside/);
+  assert.match(await world.refused("stack rm -v -y shop"), /volume rm NAME" for any of outside/);
   assert.deepEqual([...world.disk.keys()].sort(), [`${world.root}/shop/data`, "outside"]);
   await world.fleet("up");
 });
 
 for (const [who, keep] of Object.entries(KEEPERS)) {
-  for (const lines of [["stack rm -v shop"], ["stack rm shop", "down -v"]]) {
+  for (const lines of [["stack rm -v -y shop"], ["stack rm shop", "down -v"]]) {
     Deno.test(`${lines.join(", ")} keeps a volume that ${who}`, async () => {
       await using world = await shop();
       await keep(world);
@@ -464,7 +464,7 @@ Deno.test("a volume that a removed service has used stays, with the command that
   await using world = await shop();
   await KEEPERS["another stack has used"]!(world);
   assert.match(
-    await world.fleet("stack rm -v shop"),
+    await world.fleet("stack rm -v -y shop"),
     /stays on h1: the service x_db has used it too. To delete it: fleet volume rm --node h1 shop_rows/,
   );
 });

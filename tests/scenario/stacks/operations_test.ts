@@ -176,7 +176,7 @@ Deno.test("a stop calls no container stopped whose node is down", async () => {
 
 Deno.test("stack rm has the order of a down", async () => {
   await using world = await LiveWorld.start(shop());
-  await fleet(world, "stack rm shop");
+  await fleet(world, "stack rm -y shop");
   assert.deepEqual([world.events, world.sim.store.count("version")], [STOPS, 0]);
 });
 

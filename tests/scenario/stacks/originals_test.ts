@@ -49,7 +49,7 @@ Deno.test("only the project's node mounts in place, and only what Compose binds"
   assert.deepEqual(world.services(), before);
   await world.rotate("secret", "shop_key", "new", "root");
   assert.deepEqual(inPlace(world), ["/conf", "/page"]);
-  await world.fleet("up", { remote: true });
+  await world.fleet("up -y", { remote: true });
   assert.deepEqual(inPlace(world), []);
 });
 
@@ -117,7 +117,7 @@ Deno.test("a deployer's program gets no file in place by a rollback", async () =
   await using world = await shop();
   const request = await world.editor();
   await world.deploy({ ...request, File: request.File.replace(FILE, NEWER) }, "dora");
-  await world.fleet("up");
+  await world.fleet("up -y");
   await world.update("web", (spec) => spec, "dora", "&rollback=previous");
   assert.deepEqual(inPlace(world), []);
   await world.fleet("up");

@@ -123,7 +123,7 @@ for (const [name, { files, flags = "", variables = {} }] of Object.entries(PROJE
     const { Plan } = await world.deploy({ ...shown, Prune: true });
     assert.deepEqual(Plan.Changes, []);
     await world.fleet("stack edit -y --prune shop", { edit: (text) => `${text}# More.\n` });
-    await world.fleet(`up${flags}`, { variables });
+    await world.fleet(`up -y${flags}`, { variables });
     assert.deepEqual(world.services(), before);
   });
 }

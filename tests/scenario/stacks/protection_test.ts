@@ -6,7 +6,7 @@ import { isProblem } from "@/src/model/problem.ts";
 import { levelsOf } from "@/src/model/levels.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { FEATURES } from "@/src/wiring/features.ts";
-import { STACK, World } from "./world.ts";
+import { World } from "./world.ts";
 
 const ANN = "ann:$6$salt$0123456789abcdef";
 const BOB = "bob:$6$salt$fedcba9876543210";
@@ -388,52 +388,4 @@ Deno.test("beside an older manager, down refuses to forget a login", async () =>
   world.change((tx) => tx.remove("service", tx.byName("service", "shop_web")!.ID));
   assert.match(await world.refused("up"), /root has given shop_web a login/);
   assert.equal(world.store.count("carryover"), 0);
-});
-
-const WITH_SECRET = `services:
-  web: {image: "app:1", secrets: [key]}
-  api: {image: "app:1"}
-secrets: {key: {file: key.txt}}
-`;
-const secretOf = (world: World) => atob(world.store.byName("secret", "shop_key")!.Spec.Data!);
-
-async function withUpdatedSecret(): Promise<World> {
-  const world = new World();
-  world.write({ "key.txt": "leaked" });
-  await up(world, WITH_SECRET);
-  await world.rotate("secret", "shop_key", "fresh", "ann");
-  return world;
-}
-
-Deno.test("a deployment asks on a terminal before it undoes secret update", async () => {
-  await using world = await withUpdatedSecret();
-  for (const line of ["up", "compose up -d", "stack deploy -c compose.yaml shop"]) {
-    const text = await world.refused(line, { types: "n\n" });
-    assert.match(text, /secret shop_key: ann has changed its data/);
-  }
-  await world.fleet("up", { types: "y\n" });
-  assert.equal(secretOf(world), "leaked");
-  world.write({ "key.txt": "from the file" });
-  assert.doesNotMatch(await world.fleet("up", { types: "n\n" }), /undoes/);
-});
-
-Deno.test("a secret's update is remembered over other deployments and down", async () => {
-  await using world = await withUpdatedSecret();
-  await world.fleet("up api");
-  await world.fleet("stack edit -y shop", { edit: (text) => `${text}# edited\n` });
-  await world.fleet("down");
-  assert.equal(secretOf(world), "fresh");
-  assert.match(await world.fleet("up"), /ann has changed its data, and this deployment undoes/);
-  await world.rotate("secret", "shop_key", "fresh", "ann");
-  await world.commit({ "compose.yaml": WITH_SECRET, "key.txt": "leaked" });
-  const { Warnings } = await world.ask("GET", `${STACK}/versions/latest/record`);
-  assert.match(Warnings.join(), /ann has changed its data/);
-});
-
-Deno.test("a file that has taken up a secret's update raises no question", async () => {
-  await using world = await withUpdatedSecret();
-  for (const text of ["fresh", "later"]) {
-    world.write({ "key.txt": text });
-    assert.doesNotMatch(await world.fleet("up", { types: "n\n" }), /undoes/);
-  }
 });

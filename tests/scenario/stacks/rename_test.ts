@@ -63,7 +63,7 @@ for (const [state, prepare] of Object.entries(STATES)) {
     await using world = await shop();
     await world.fleet("down");
     await prepare(world);
-    const text = await world.fleet("stack rm -v shop", ELSEWHERE);
+    const text = await world.fleet("stack rm -v -y shop", ELSEWHERE);
     assert.ok(world.disk.has("shop_rows"));
     assert.ok(!world.disk.has("shop_logs"));
     assert.match(text, /volume shop_rows stays on h1: .*store.* also uses it\n/);
@@ -78,7 +78,7 @@ for (const [state, prepare] of Object.entries(STATES)) {
     assert.match(text, /store uses it:\n {2}.*\/files on h1\n {2}volume shop_rows on h1\n/);
     assert.match(text, /of shop stays:\n {2}volume shop_logs on h1\nTo delete a volume/);
     assert.doesNotMatch(text, /yourself/);
-    assert.match(await world.refused("stack rm -v shop", ELSEWHERE), /any of shop_logs\n/);
+    assert.match(await world.refused("stack rm -v -y shop", ELSEWHERE), /any of shop_logs\n/);
     world.write(file(), "old/shop");
     await world.fleet("down -v", { at: "old/shop" });
     assert.deepEqual([world.disk.has("shop_rows"), world.disk.has("shop_logs")], [true, false]);

@@ -75,7 +75,7 @@ Deno.test("an edit after fleet down is refused if a deployer has changed a confi
   await world.rotate("config", "shop_script", "dora", "dora");
   const { Missing } = await world.ask("POST", `${STACK}/plan`, await world.editor());
   assert.match(Missing.join(), /its config shop_script was replaced after version 3/);
-  await world.fleet("up");
+  await world.fleet("up -y");
   assert.equal(scripts(world), "own,newer,own");
 });
 

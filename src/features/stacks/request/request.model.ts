@@ -162,6 +162,11 @@ export const DeployRequest = obj({
    * plan has `Undoes`, the manager only answers with the plan, and deploys nothing.
    */
   AskBeforeUndo: opt(bool),
+  /**
+   * The person's consent to bring back data that `secret update` has replaced. Without it or
+   * `AskBeforeUndo`, such a secret keeps its data.
+   */
+  MayUndo: opt(bool),
   /** The person's consent to undo the edits in the cluster, so that `Undoes` leaves them out. */
   DropsEdits: opt(bool),
   /**

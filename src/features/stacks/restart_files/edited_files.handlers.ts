@@ -34,7 +34,9 @@ export async function storeEditedFiles(
   signal: AbortSignal,
 ): Promise<FilesAnswer> {
   const { own, person } = parts;
-  const { draft } = await quickPlan(parts, stack, { ...request, Resolve: "never" }, signal);
+  // The plan must show every file that differs. `planCopyWrites` then decides which are sent.
+  const asFilesAre = { ...request, Resolve: "never", MayUndo: true } as const;
+  const { draft } = await quickPlan(parts, stack, asFilesAre, signal);
   const deployedVersion = draft.current;
   const folder = request.Folder;
   // Another folder with the same project may be older than what runs.

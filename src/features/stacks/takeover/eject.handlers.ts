@@ -36,7 +36,9 @@ async function planFromStore(
 ) {
   const { nodeId } = parts.own.localState();
   // Only the mounts of this plan count: an obstacle to a deployment does not prevent an eject.
-  const { answer, behind } = await quickPlan(parts, stack, request.Deploy, signal);
+  // Docker Compose will read the secrets from their files, whatever the cluster has.
+  const asFilesAre = { ...request.Deploy, MayUndo: true };
+  const { answer, behind } = await quickPlan(parts, stack, asFilesAre, signal);
   const mounts = answer.Plan.Mounts;
   return await readAs(parts, (view) => {
     const plan = planEject(view, { stack, nodeId, request, mounts });

@@ -155,7 +155,7 @@ export const COMMANDS: Readonly<Record<string, Step>> = {
   "drain": {
     async run(turn) {
       // The exit code says that the database waits for its data.
-      await turn.site.try(`fleet node drain --wait ${turn.home}`);
+      await turn.site.try(`fleet node drain --yes --wait ${turn.home}`);
       await followDoctorUntilServed(turn);
     },
   },
@@ -163,7 +163,7 @@ export const COMMANDS: Readonly<Record<string, Step>> = {
     aim: "any",
     overlaps: true,
     async run({ site, home }) {
-      await site.type(`fleet node drain ${home}`);
+      await site.type(`fleet node drain --yes ${home}`);
       await site.type(`fleet node update --availability active ${home}`);
     },
   },

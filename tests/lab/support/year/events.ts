@@ -50,7 +50,7 @@ async function longShutdown(lab: HomeLab, host: HomeHost): Promise<Loss[]> {
 
 /** As on a patch day. The owner pulls the plug of the drained machine. */
 async function drain(lab: HomeLab, host: HomeHost): Promise<Loss[]> {
-  await lab.type(`fleet node drain --wait ${host.name}`);
+  await lab.type(`fleet node drain --yes --wait ${host.name}`);
   assert.equal((await lab.app("shop")).State, "running", "the drain has ended too early");
   await whileAbsent(lab, host, {
     leave: () => host.labHost.crash(),

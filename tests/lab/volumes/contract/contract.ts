@@ -109,7 +109,9 @@ async function failOver(server: HomeServer, prints: Prints, steps: readonly Step
   );
   await h2.labHost.crash();
   await until("h2 is down", async () => /h2 +Down/.test(await h1.sh("fleet node ls")));
-  const useCopies = h1.try(names.map((name) => `fleet volume use-copy ${name} 2>&1`).join("\n"));
+  const useCopies = h1.try(
+    names.map((name) => `fleet volume use-copy --yes ${name} 2>&1`).join("\n"),
+  );
   await interrupt(h1, steps);
   console.log((await useCopies).stdout);
   await untilIdle(server);

@@ -22,7 +22,12 @@ import { withMachines } from "../../placement/core/machine_ties.ts";
 import { withAvoided } from "../../placement/taken_ports.model.ts";
 import { plannedFile } from "./planned_files.ts";
 import { selected } from "./selection.ts";
-import { type FilesPlan, withCopies, withoutReplacements } from "./spared_files.ts";
+import {
+  type FilesPlan,
+  withCopies,
+  withoutReplacedSecrets,
+  withoutReplacements,
+} from "./spared_files.ts";
 import type { PlannedFile } from "../../writes/core/writes.ts";
 import { observe } from "./observe_stack.ts";
 import type { PlanInput } from "./plan_input.ts";
@@ -157,7 +162,7 @@ function planFiles(
   // Neither `fleet compose run` nor `--no-recreate` may change the files of running services.
   if (request.Run) return withCopies(plan, `${stack}_run-${mark}`);
   if (request.Selection?.NoRecreate) return withoutReplacements(view, plan);
-  return plan;
+  return request.AskBeforeUndo || request.MayUndo ? plan : withoutReplacedSecrets(view, plan);
 }
 
 /**

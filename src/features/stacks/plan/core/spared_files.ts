@@ -1,12 +1,12 @@
 /**
  * Normally, a deployment replaces a changed secret or config, which restarts the services that use
- * it. `fleet compose run` and `up --no-recreate` must leave the running services alone, so they
- * change the plan with these functions.
+ * it. These functions change the plan where it must not.
  */
 import { fileIds, SUPERSEDED_LABEL } from "@/src/model/files/file_versions.ts";
 import { PACKED_LABEL } from "@/src/model/project_files/packed_files.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { View } from "@/src/model/view.ts";
+import { bringsBackSecret } from "../../project_files/core/updated_files.ts";
 import type { PlannedFile } from "../../writes/core/writes.ts";
 
 /**
@@ -76,6 +76,20 @@ export function withoutReplacements(view: View, plan: FilesPlan): FilesPlan {
     notes.push(
       `${file.kind} ${file.name} differs from its file, and stays as it is for the services that use it: "fleet up" updates it`,
     );
+    return { ...rest, step: "none" };
+  });
+  return { ...plan, files, notes };
+}
+
+/** Keeps each secret whose file has data that a person has replaced, as after a leak. */
+export function withoutReplacedSecrets(view: View, plan: FilesPlan): FilesPlan {
+  const notes = [...plan.notes];
+  const files = plan.files.map((file): PlannedFile => {
+    if (!bringsBackSecret(view, file)) return file;
+    notes.push(
+      `secret ${file.name} keeps its data, because the files have a value that was replaced: put the new one into them, or use "fleet secret update"`,
+    );
+    const { data: _, ...rest } = file;
     return { ...rest, step: "none" };
   });
   return { ...plan, files, notes };

@@ -3,7 +3,7 @@
  * `config update`, and that a deployment would overwrite with the project's file. The client asks
  * before it does so.
  */
-import { UPDATED_BY_LABEL } from "@/src/model/files/file_versions.ts";
+import { UPDATED_BY_LABEL, wasReplaced } from "@/src/model/files/file_versions.ts";
 import type { View } from "@/src/model/view.ts";
 import type { Version } from "../../records/model/stack.ts";
 import type { PlannedFile } from "../../writes/core/writes.ts";
@@ -18,10 +18,18 @@ export function undoneUpdates(
   current: Version | undefined,
 ): string[] {
   return files.filter((file) => file.step === "rotate").flatMap((file) => {
-    const author = authorOfUpdate(view, file, current);
+    const author = authorOfUpdate(view, file, current) ??
+      (bringsBackSecret(view, file) && "somebody");
     if (!author) return [];
     return `${file.kind} ${file.name}: ${author} has changed its data, and this deployment undoes that`;
   });
+}
+
+/** Whether the deployment would give a secret data that a person has replaced. */
+export function bringsBackSecret(view: View, file: PlannedFile): boolean {
+  if (file.kind !== "secret" || file.step !== "rotate") return false;
+  const stored = view.byName("secret", file.name);
+  return stored !== undefined && wasReplaced(stored, file.data ?? "");
 }
 
 /**

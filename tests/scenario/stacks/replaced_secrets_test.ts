@@ -1,0 +1,132 @@
+/** Tests that no deployment brings back a replaced secret, or undoes an edit, without consent. */
+import assert from "node:assert/strict";
+import { STACK, World } from "./world.ts";
+
+const FILE = `services:
+  web: {image: "app:1", secrets: [key]}
+  api: {image: "app:1"}
+secrets: {key: {file: key.txt}}
+`;
+const DEPLOYMENTS = ["up", "compose up -d", "stack deploy -c compose.yaml shop"];
+const secretOf = (world: World) => atob(world.store.byName("secret", "shop_key")!.Spec.Data!);
+
+async function withUpdatedSecret(): Promise<World> {
+  const world = new World({ hasDisk: true });
+  world.write({ "compose.yaml": FILE, "key.txt": "leaked" });
+  await world.fleet("up");
+  await world.rotate("secret", "shop_key", "fresh", "ann");
+  return world;
+}
+
+Deno.test("a deployment asks on a terminal before it undoes secret update", async () => {
+  await using world = await withUpdatedSecret();
+  for (const line of DEPLOYMENTS) {
+    const text = await world.refused(line, { types: "n\n" });
+    assert.match(text, /secret shop_key: ann has changed its data/);
+  }
+  await world.fleet("up", { types: "y\n" });
+  assert.equal(secretOf(world), "leaked");
+  world.write({ "key.txt": "from the file" });
+  assert.doesNotMatch(await world.fleet("up", { types: "n\n" }), /undoes/);
+});
+
+Deno.test("a script undoes a secret's update only with --yes", async () => {
+  await using world = await withUpdatedSecret();
+  for (const line of DEPLOYMENTS) {
+    assert.match(await world.refused(line), /ann has changed its data[^]*add --yes/);
+  }
+  assert.match(await world.fleet("up --dry-run"), /ann has changed its data/);
+  assert.equal(secretOf(world), "fresh");
+  await world.fleet("up --yes");
+  assert.equal(secretOf(world), "leaked");
+});
+
+Deno.test("a script undoes an edit in the cluster only with --yes", async () => {
+  await using world = await withUpdatedSecret();
+  world.write({ "key.txt": "fresh" });
+  const edit = (text: string) => text.replace('api: {image: "app:1"', "$&, command: [edited]");
+  await world.fleet("stack edit -y shop", { edit });
+  for (const line of DEPLOYMENTS) {
+    assert.match(await world.refused(line), /files here are behind[^]*add --yes/);
+  }
+  assert.deepEqual(world.container("api").Args, ["edited"]);
+  await world.fleet("up --yes");
+  assert.equal(world.container("api").Args, undefined);
+});
+
+Deno.test("a secret's update is remembered over other deployments and down", async () => {
+  await using world = await withUpdatedSecret();
+  await world.fleet("up api");
+  await world.fleet("stack edit -y shop", { edit: (text) => `${text}# edited\n` });
+  await world.fleet("down");
+  assert.equal(secretOf(world), "fresh");
+  assert.match(await world.fleet("up -y"), /ann has changed its data, and this deployment undoes/);
+});
+
+Deno.test("a commit brings back no replaced secret, but it can bring a new one", async () => {
+  await using world = await withUpdatedSecret();
+  const commit = (key: string, word: string) =>
+    world.commit({
+      "compose.yaml": FILE.replace("[key]", `[key], command: [${word}]`),
+      "key.txt": key,
+    });
+  await commit("leaked", "first");
+  assert.deepEqual([secretOf(world), world.container("web").Args], ["fresh", ["first"]]);
+  const { Warnings } = await world.ask("GET", `${STACK}/versions/latest/record`);
+  assert.match(Warnings.join(), /secret shop_key keeps its data/);
+  for (const [key, expected] of [["leaked", "fresh"], ["newer", "newer"], ["leaked", "newer"]]) {
+    await commit(key!, "second");
+    assert.equal(secretOf(world), expected);
+  }
+  assert.doesNotMatch(JSON.stringify(await world.ask("GET", "/secrets")), /Replaced/);
+});
+
+Deno.test("the editor and a rollback keep a secret that a stored variable had", async () => {
+  await using world = new World({ hasDisk: true });
+  const file = FILE.replace("file: key.txt", "environment: KEY");
+  world.write({ "compose.yaml": file, ".env": "KEY=leaked" });
+  await world.fleet("up");
+  await world.rotate("secret", "shop_key", "fresh", "ann");
+  const edit = (text: string) => text.replace("[key]", "[key], command: [edited]");
+  await world.fleet("stack edit -y shop", { edit });
+  await world.deploy(await world.editor());
+  await world.fleet("stack rollback -y shop");
+  assert.equal(secretOf(world), "fresh");
+});
+
+Deno.test("a file that has taken up a secret's update raises no question", async () => {
+  await using world = await withUpdatedSecret();
+  for (const text of ["fresh", "later"]) {
+    world.write({ "key.txt": text });
+    assert.doesNotMatch(await world.fleet("up", { types: "n\n" }), /undoes/);
+  }
+  world.write({ "key.txt": "leaked" });
+  assert.match(await world.refused("up"), /has changed its data[^]*add --yes/);
+  assert.match(await world.fleet("restart -q shop_web"), /shop_key differs from its file/);
+  assert.equal(secretOf(world), "later");
+});
+
+Deno.test("a script deploys its next version after a rollback, but not the same one again", async () => {
+  await using world = new World({ hasDisk: true });
+  const write = (word: string) =>
+    world.write({
+      "compose.yaml": `services:\n  web:\n    image: app:1\n    command: [${word}]\n`,
+    });
+  for (const word of ["good", "broken"]) {
+    write(word);
+    await world.fleet("up");
+  }
+  await world.fleet("stack rollback -y shop");
+  assert.match(await world.refused("up"), /add --yes/);
+  write("mended");
+  await world.fleet("up");
+  assert.deepEqual(world.container("web").Args, ["mended"]);
+});
+
+Deno.test("a script removes a stack from a folder, and one from the editor only with --yes", async () => {
+  await using world = await withUpdatedSecret();
+  await world.fleet("stack rm shop");
+  await world.deploy({ File: 'services: {web: {image: "app:1"}}' });
+  assert.match(await world.refused("stack rm shop"), /came from no folder[^]*add --yes/);
+  await world.fleet("stack rm --yes shop");
+});
