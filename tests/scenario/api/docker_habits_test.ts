@@ -26,6 +26,16 @@ Deno.test("docker ps --filter is-task asks the engine for the label that tasks h
   });
 });
 
+Deno.test("docker ps -n lists stopped containers too, also without those of tasks", async () => {
+  const { app, asked } = api();
+  const filters = encodeURIComponent('{"is-task":["false"]}');
+  for (const [limit, all] of [[3, "1"], [-1, null]]) {
+    await call(app, `/v1.41/containers/json?limit=${limit}&filters=${filters}`);
+    const target = asked.findLast((one) => one.includes("/containers/json"))!;
+    assert.equal(new URL(target, "http://engine").searchParams.get("all"), all);
+  }
+});
+
 Deno.test("an update of a manager must name a valid role and availability", async () => {
   const { app, store } = api();
   const before = store.index;

@@ -54,8 +54,11 @@ async function engineTarget(context: Context, given: Filters, ids: NetworkIds): 
   const wantsTasks = taskChoice(given);
   if (wantsTasks !== undefined) delete filters["is-task"];
   if (wantsTasks) filters["label"] = [...given["label"] ?? [], TASK_LABEL];
-  // The engine would count the containers of tasks towards the limit.
-  if (wantsTasks === false) url.searchParams.delete("limit");
+  if (wantsTasks === false && Number(url.searchParams.get("limit")) > 0) {
+    // The engine would count the containers of tasks towards the limit, which also implies `all`.
+    url.searchParams.delete("limit");
+    url.searchParams.set("all", "1");
+  }
   const networks = given["network"];
   if (networks) {
     const meant = (await ids.list())
