@@ -3,7 +3,7 @@
  * while a compose file is loaded, so that a mistake is reported with its line.
  */
 import { ownValue } from "../../../base/own_value.ts";
-import { nearest } from "../yaml/keys.ts";
+import { nearest } from "../../../base/nearest.ts";
 import { discardsPorts, sharesIn } from "../convert/sharing.ts";
 import type { ServiceEntry, StackFile } from "../stack_file.ts";
 import type { Fail, Note } from "./check_networks.ts";

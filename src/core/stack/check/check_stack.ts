@@ -8,7 +8,7 @@ import { validateServiceSpec } from "../../../model/services/validate_service.ts
 import { convertService } from "../convert/convert_service.ts";
 import { checkShares } from "./check_sharing.ts";
 import { predecessorsOf } from "../convert/sharing.ts";
-import { nearest } from "../yaml/keys.ts";
+import { nearest } from "../../../base/nearest.ts";
 import type { ServiceEntry, StackFile } from "../stack_file.ts";
 import { stackService } from "../../../model/stacks/compose_labels.ts";
 import { SETTING_PREFIX } from "../../../model/containers/container_settings.ts";

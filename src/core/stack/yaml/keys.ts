@@ -1,4 +1,5 @@
 /** Reads the keys of a YAML mapping with a table that gives each known key a reader. */
+import { nearest } from "../../../base/nearest.ts";
 import { ownValue } from "../../../base/own_value.ts";
 import type { Cursor } from "./cursor.ts";
 
@@ -65,40 +66,6 @@ export const bytes = (at: Cursor): number => at.bytes();
 export const duration = (at: Cursor): number => at.duration();
 export const strings = (at: Cursor): string[] => at.strings();
 export const stringOrList = (at: Cursor): string[] => at.stringOrList();
-
-/** Maximum edit distance for a "did you mean" suggestion. */
-const MAX_DISTANCE = 2;
-
-/** The candidate that is most similar to `word`, if one is close enough to suggest. */
-export function nearest(word: string, words: readonly string[]): string | undefined {
-  let best: string | undefined;
-  // A candidate must be nearer than `least`. At most half of a short word may differ.
-  let least = Math.min(MAX_DISTANCE, Math.floor(word.length / 2)) + 1;
-  for (const candidate of words) {
-    if (Math.abs(word.length - candidate.length) >= least) continue;
-    const distance = editDistance(word, candidate);
-    if (distance >= least) continue;
-    best = candidate;
-    least = distance;
-  }
-  return best;
-}
-
-/** The Levenshtein distance, computed one row of the table at a time. */
-function editDistance(a: string, b: string): number {
-  let row = Array.from({ length: b.length + 1 }, (_, i) => i);
-  for (let i = 1; i <= a.length; i++) {
-    const next = [i];
-    for (let j = 1; j <= b.length; j++) {
-      const byReplacing = (row[j - 1] ?? 0) + (a[i - 1] === b[j - 1] ? 0 : 1);
-      const byDeleting = (row[j] ?? 0) + 1;
-      const byInserting = (next[j - 1] ?? 0) + 1;
-      next.push(Math.min(byReplacing, byDeleting, byInserting));
-    }
-    row = next;
-  }
-  return row[b.length] ?? 0;
-}
 
 export const NO_MODELS = "nodes have no Docker Model Runner: run the model's server as a service";
 
