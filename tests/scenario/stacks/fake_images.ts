@@ -22,6 +22,8 @@ export class FakeImages {
   moved: string | undefined;
   /** The registry lists its images, and refuses their pulls with these words. */
   refusal: string | undefined;
+  /** The engine's words if it refuses to give an image another name. */
+  tagRefusal: string | undefined;
   /** Reproducible builds all have one date. */
   hasOneDate = false;
   /** containerd's store gives every image a digest, which it finds only under the image's tags. */
@@ -82,6 +84,9 @@ export class FakeImages {
     if (kind === "images") {
       const image = this.#engine.get(name) ?? this.#engine.get(taggedImage(name));
       return Response.json(image ?? { message: "no such image" }, { status: image ? 200 : 404 });
+    }
+    if (this.tagRefusal && pathname.endsWith("/tag")) {
+      return new Response(this.tagRefusal, { status: 500 });
     }
     if (pathname.endsWith("/images/create")) this.pull(searchParams.get("fromImage")!);
     if (!pathname.endsWith("/containers/json")) return undefined;

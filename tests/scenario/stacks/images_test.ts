@@ -334,3 +334,13 @@ Deno.test("a plan is made again if its service changes while the engine is asked
   const File = (await world.editor()).File.replace(TAG, "app:2");
   assert.deepEqual((await world.ask("POST", "/fleet/stacks/shop/plan", { File })).Missing, []);
 });
+
+Deno.test("fleet up says if the engine cannot hold on to an image that only it has", async () => {
+  await using world = new World();
+  world.write(FILES);
+  world.images.usesContainerd = true;
+  world.images.failure = () => "dial tcp";
+  world.images.tagRefusal = "no space left on device";
+  world.images.build(TAG);
+  assert.match(await world.fleet("up"), /app:1 can be lost when its tag moves: .*no space left/);
+});

@@ -177,7 +177,7 @@ export class ImageSources {
     );
   }
 
-  /** Gives an image of the engine another name. */
+  /** Gives an image of the engine another name. @throws FleetError unavailable */
   async tag(id: string, name: string): Promise<void> {
     const colon = name.lastIndexOf(":");
     const query = new URLSearchParams({ repo: name.slice(0, colon), tag: name.slice(colon + 1) });
@@ -188,7 +188,9 @@ export class ImageSources {
       negotiated: true,
       signal,
     });
-    await response.text();
+    const text = await response.text();
+    if (response.ok) return;
+    throw new FleetError("unavailable", `the engine cannot name the image ${name}: ${text.trim()}`);
   }
 
   /** The result of an earlier {@link pull} of the image. Undefined if there was none. */

@@ -54,7 +54,10 @@ async function maybeStore(
     );
     if (stored) return stored;
   }
-  if (digest) await sources.tag(image.Id, heldName(tag));
+  if (!digest) return undefined;
+  await sources.tag(image.Id, heldName(tag)).catch((error) =>
+    warn(`${tag} can be lost when its tag moves: ${messageOf(error)}`)
+  );
   return digest;
 }
 
