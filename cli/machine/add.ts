@@ -11,8 +11,7 @@ import { checkDestination, SSH_LABEL } from "@/src/client/ssh_destination.ts";
 import { onMachine, SUDO } from "./ssh.ts";
 import { withOwnLabel } from "@/src/model/labels/own_labels.ts";
 import type { PublicPorts } from "@/src/model/ports/node_mesh.ts";
-import { mayAsk } from "../confirm.ts";
-import { askPublicPorts, PUBLIC_PORTS_FLAG } from "../swarm/public_ports.ts";
+import { PUBLIC_PORTS_FLAG } from "../swarm/public_ports.ts";
 import { AGAIN, poll } from "../poll.ts";
 
 /** How long to wait for a new node to appear in the node list and report its name. */
@@ -72,11 +71,8 @@ export const verb = defineVerb({
   },
 });
 
-/**
- * Runs the join on the machine, and returns its output. SSH may ask for a password at each
- * connection, so only a question about public ports takes a second one.
- */
-async function join(
+/** Runs the join on the machine, and returns its output. */
+function join(
   context: VerbContext,
   target: { readonly machine: string; readonly token: string; readonly args: string },
   ports: PublicPorts | undefined,
@@ -84,23 +80,14 @@ async function join(
   const { machine, token, args } = target;
   // Pass the token on standard input: every user of the machine can read a command's arguments.
   const command = `echo "$token" | $sudo "$fleet" join --token-file - ${args}`;
-  const asks = !ports && mayAsk(context.env, {});
-  const preview = `if "$fleet" join --help | grep -q -e --dry-run; then
-  offers=$(${command} --dry-run) || exit
-  [ -z "$offers" ] || { echo "$offers" | sed 's/^/offer=/'; exit; }
-fi
-`;
-  const said = await onMachine(
+  const choice = ports ? ` --public-ports ${ports}` : "";
+  return onMachine(
     context.env,
     machine,
-    `${SUDO}read -r token\n${asks ? preview : ""}${command}${
-      ports ? ` --public-ports ${ports}` : ""
-    } && ` +
+    `${SUDO}read -r token\n${command}${choice} && ` +
       `$sudo "$fleet" info --format 'node={{.Swarm.NodeID}}'`,
     new TextEncoder().encode(`${token}\n`),
   );
-  const answer = asks && await askPublicPorts(context, said.match(/(?<=^offer=).*/gm) ?? []);
-  return answer ? await join(context, target, answer) : said;
 }
 
 async function install(

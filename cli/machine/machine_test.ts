@@ -357,15 +357,12 @@ Deno.test("ssh uses the agent's machine as the jump host", async () => {
   assert.deepEqual(await login("self"), { host: "office", user: "root", port: 22, command: [] });
 });
 
-Deno.test("machine add asks about public ports, and joins with the answer", async () => {
+Deno.test("machine add joins in one connection, and passes --public-ports on", async () => {
   await using agent = new FakeAgent(cluster);
-  const { env, err } = await runFleet(["machine", "add", "--no-install", "ann@far"], {
-    ...{ host: agent.host, isTTY: true, stdin: "y\n" },
-    ssh: "offer=the new node would offer 8080/tcp\n",
-  });
-  assert.match(err, /Warning: the new node would offer 8080/);
+  const command = ["machine", "add", "--no-install", "--public-ports", "close", "ann@far"];
+  const { env } = await runFleet(command, { host: agent.host, isTTY: true, stdin: "" });
   assert.deepEqual(
     env.sshCalls.map(({ script }) => /--dry-run|--public-ports \w+/.exec(script)?.[0]),
-    ["--dry-run", "--public-ports close"],
+    ["--public-ports close"],
   );
 });

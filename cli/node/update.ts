@@ -6,7 +6,7 @@ import { choice, parseNonNegativeDuration } from "../spec/values.ts";
 import { defineVerb } from "../verb.ts";
 import { addWaitFlags, waitUntilDrained } from "./drained.ts";
 import { getNode } from "@/src/client/nodes.ts";
-import { checkKnowsMesh, putNode } from "./shared.ts";
+import { putNode } from "./shared.ts";
 import { confirmDrain } from "./left_data.ts";
 
 interface Flags {
@@ -41,7 +41,6 @@ export const verb = defineVerb({
     }
     const node = await getNode(client, reference);
     const spec = changedNodeSpec(node.Spec, flags);
-    await checkKnowsMesh(client, toRecord(flags.labelAdd));
     if (flags.availability === "drain") {
       await confirmDrain(context, { id: node.ID, name: reference }, flags.yes);
     }

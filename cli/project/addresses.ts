@@ -19,6 +19,7 @@ import { floatingIfAny } from "../floating/listed.ts";
 import type { VerbContext } from "../verb.ts";
 import { hasLocalMesh } from "@/src/model/ports/node_mesh.ts";
 import { AGAIN, poll } from "../poll.ts";
+import type { ClosedPlace } from "@/src/model/ports/public_ports.ts";
 
 /** A range of ports would fill the screen. */
 const MAX_PER_SERVICE = 8;
@@ -64,19 +65,23 @@ export async function addressLines(
   const ready = nodes.filter(({ Status }) => Status.State === "ready");
   const rows = services.flatMap((service, i) => {
     const { ID, Spec } = service;
-    const { Ports = [], Domains = domainsOf(ID).map((one) => ({ ...one, ...UNCHECKED })) } =
-      seen[i] ?? {};
+    const {
+      Closed = [],
+      Ports = [],
+      Domains = domainsOf(ID).map((one) => ({ ...one, ...UNCHECKED })),
+    } = seen[i] ?? {};
     const sighting = ({ Protocol, Count, TargetPort }: PortConfig) =>
       (Protocol || "tcp") === "tcp" && !Count &&
         Ports.find(({ Target }) => Target === TargetPort) || UNCHECKED;
     const texts = [
       ...new Set([
         ...Domains.map((one) => told(`${one.Signer ? "https" : "http"}://${one.Name}`, one)),
-        ...portPlaces(service, runningOf(ID), ready, own, floating)
+        ...portPlaces(service, runningOf(ID), ready, own, floating, Closed)
           .map(({ port, place, isKnown }) => {
             const seen = sighting(port);
             return told(place, isKnown || seen.State !== "served" ? seen : UNCHECKED);
           }),
+        ...closedNotes(Closed, runningOf(ID), own),
       ]),
     ];
     const more = texts.splice(MAX_PER_SERVICE).length;
@@ -88,6 +93,15 @@ export async function addressLines(
   const width = Math.max(0, ...rows.map(({ name }) => name.length));
   return rows.map(({ name, text }) => `  ${name.padEnd(width)}  ${text}`);
 }
+
+/** A person looks for an app on the nodes of its tasks, and on the one that takes the command. */
+const closedNotes = (
+  closed: readonly ClosedPlace[],
+  running: readonly ApiTask[],
+  own: string | undefined,
+): string[] =>
+  closed.filter(({ NodeID }) => NodeID === own || running.some((task) => task.NodeID === NodeID))
+    .map(({ Note }) => Note);
 
 /** Returns when the nodes of the services' tasks lead their ports to them. */
 export async function untilServed(
@@ -141,6 +155,7 @@ export function portPlaces(
   nodes: readonly ApiNode[],
   own: string | undefined,
   floating: readonly ListedFloating[] = [],
+  closed: readonly ClosedPlace[] = [],
 ): { port: PortConfig; place: string; isKnown: boolean }[] {
   const { Spec } = service;
   const boundTo = portAddresses(Spec);
@@ -154,7 +169,9 @@ export function portPlaces(
         answering: open.map(({ ID }) => ID),
       });
       if (address) return [portUrl(address, port)];
-      return shown.slice(0, limit).map((node) => portUrl(addressOf(node) || "localhost", port));
+      return shown.map((node) => addressOf(node) || "localhost")
+        .filter((host) => !closed.some(({ Addresses }) => Addresses.includes(host)))
+        .slice(0, limit).map((host) => portUrl(host, port));
     }
     return bound.flatMap((address) => {
       const url = portUrl(address, port);

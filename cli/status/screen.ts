@@ -215,6 +215,7 @@ function notesOf(app: AppStatus, status: ClusterStatus, options: ScreenOptions):
   const notes = verdictNotes(app, status, isDetailed);
   const away = awayText(app);
   if (away) notes.push({ tone: "busy", text: away });
+  for (const text of app.Closed ?? []) notes.push({ tone: "busy", text });
   const ready = isTerminal && !hasOutage(app) && readyStandbyText(app);
   if (ready) notes.push({ tone: "ok", text: `standby: ${ready}` });
   const outlooks = isTerminal ? tellingOutlooks(app) : app.IfMachineDies;

@@ -4,10 +4,8 @@ import type { ApiInfo } from "@/src/client/api_types.ts";
 import { ensureAgent } from "../ensure_agent.ts";
 import { choice } from "../spec/values.ts";
 import { defineVerb } from "../verb.ts";
-import { type ApiClient, ApiError } from "@/src/client/client.ts";
 import type { JoinPreview } from "@/src/model/ports/node_mesh.ts";
-import { mayAsk } from "../confirm.ts";
-import { askPublicPorts, PUBLIC_PORTS_FLAG } from "./public_ports.ts";
+import { PUBLIC_PORTS_FLAG } from "./public_ports.ts";
 
 export const verb = defineVerb({
   define: (command) =>
@@ -23,7 +21,7 @@ export const verb = defineVerb({
         choice("active", "pause", "drain"),
       )
       .value(...PUBLIC_PORTS_FLAG)
-      .flag("--dry-run", "Only name the ports that public nodes would offer after the join")
+      .flag("--dry-run", "Only name the ports that would answer at this machine's public address")
       .examples("fleet join --token SWMTKN-1-… 192.168.10.5:2377"),
   async run(context, [remote = ""], flags) {
     const { client, env } = context;
@@ -51,30 +49,16 @@ export const verb = defineVerb({
       RemoteAddrs: [remote],
       JoinToken: token,
       Availability: flags.availability ?? "active",
+      PublicPorts: flags.publicPorts,
     };
-    const asks = !flags.publicPorts && flags.tokenFile !== "-" && mayAsk(env, flags);
-    const { Offers = [], Refusal } = asks || flags.dryRun || flags.publicPorts === "close"
-      ? await preview(client, body)
-      : {};
-    if (flags.dryRun) return Offers.forEach((sentence) => context.print(sentence));
-    const PublicPorts = flags.publicPorts ?? await askPublicPorts(context, Offers);
-    if (PublicPorts === "close" && Refusal) throw new FleetError("invalid", Refusal);
-    const joined = await client.post<{ Warnings?: string[] } | undefined>("/swarm/join", {
-      body: { ...body, PublicPorts },
-    });
+    if (flags.dryRun) {
+      const { Offers } = await client.post<JoinPreview>("/fleet/tokens/preview", { body });
+      return Offers.forEach((sentence) => context.print(sentence));
+    }
+    const joined = await client.post<{ Warnings?: string[] } | undefined>("/swarm/join", { body });
     const info = await client.get<ApiInfo>("/info");
     const role = info.Swarm?.ControlAvailable ? "manager" : "worker";
     context.print(`This node joined a swarm as a ${role}.`);
     for (const warning of joined?.Warnings ?? []) context.warn(`Warning: ${warning}`);
   },
 });
-
-async function preview(client: ApiClient, body: object): Promise<JoinPreview> {
-  try {
-    return await client.post<JoinPreview>("/fleet/tokens/preview", { body });
-  } catch (error) {
-    if (!(error instanceof ApiError) || error.status !== 404) throw error;
-    const Refusal = "this node's agent is too old to close ports: upgrade it first (fleet upgrade)";
-    return { Offers: [], Refusal };
-  }
-}

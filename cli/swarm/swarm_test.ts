@@ -214,22 +214,16 @@ Deno.test("ca --rotate names the nodes that it waits for, and those that are dow
   ]);
 });
 
-Deno.test("join asks about public ports before it joins, and only on a terminal", async () => {
-  let preview: unknown = { Offers: ["node h1 would offer 8080/tcp"] };
+Deno.test("join asks nothing about public ports, and passes the flag on", async () => {
+  const preview = { Offers: ["the new node would answer for 8080/tcp"] };
   await using agent = new FakeAgent(({ path }) => path.endsWith("/preview") ? preview : {});
-  const join = async (stdin: string, isTTY: boolean, ...flags: string[]): Promise<unknown> => {
-    await runFleet(["join", "--token", "t", ...flags, "h1"], { host: agent.host, stdin, isTTY });
+  const join = async (...flags: string[]): Promise<string> => {
+    const terminal = { host: agent.host, stdin: "", isTTY: true };
+    const { out } = await runFleet(["join", "--token", "t", ...flags, "h1"], terminal);
     const { path, body } = agent.writes.at(-1)!;
-    return path === "/swarm/join" ? (body as { PublicPorts?: string }).PublicPorts : "outside";
+    return `${path} ${(body as { PublicPorts?: string }).PublicPorts} ${out}`;
   };
-  assert.equal(await join("y\n", true), "close");
-  assert.equal(await join("n\n", true), "keep");
-  assert.equal(await join("what\n", true), "outside");
-  assert.equal(await join("y\n", false), undefined);
-  assert.equal(await join("", false, "--dry-run"), "outside");
-  preview = { Offers: [] };
-  assert.equal(await join("y\n", true), undefined);
-  // An agent of 0.4.0 would ignore the choice.
-  preview = Response.json({ message: "page not found" }, { status: 404 });
-  assert.equal(await join("", false, "--public-ports", "close"), "outside");
+  assert.match(await join(), /^\/swarm\/join undefined This node joined/);
+  assert.match(await join("--public-ports", "keep"), /^\/swarm\/join keep /);
+  assert.match(await join("--dry-run"), /preview undefined the new node would answer/);
 });

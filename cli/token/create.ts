@@ -2,7 +2,6 @@ import { toRecord } from "../spec/pairs.ts";
 import { choice, parseNonNegativeDuration, parseUint } from "../spec/values.ts";
 import { defineVerb } from "../verb.ts";
 import { joinCommand, managerAddress } from "../swarm/join_command.ts";
-import { checkKnowsMesh } from "../node/shared.ts";
 
 /** One day, which is enough to set up a machine. */
 const DEFAULT_TTL_NS = 24 * 3_600e9;
@@ -31,7 +30,6 @@ export const verb = defineVerb({
       ),
   async run({ client, env, print }, _args, flags) {
     const { role = "worker", ttl = DEFAULT_TTL_NS, uses = 1, nodeLabel } = flags;
-    await checkKnowsMesh(client, toRecord(nodeLabel));
     const { ID, Token } = await client.post<{ ID: string; Token: string }>("/fleet/tokens/create", {
       body: { Role: role, TTL: ttl, Uses: uses, NodeLabels: toRecord(nodeLabel) },
     });

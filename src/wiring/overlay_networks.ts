@@ -29,6 +29,7 @@ import { ipv6Subnets } from "../adapters/network/ipv6_subnets.ts";
 import { ownAddresses } from "../adapters/network/local_addresses.ts";
 import { ClosingHost } from "../adapters/network/closing_host.ts";
 import { ClosedApps } from "../roles/agent/closed_apps.ts";
+import { PortLimits } from "../roles/agent/port_limits.ts";
 
 /**
  * Creates the adapters that implement overlay networks on this machine, and wires them together.
@@ -71,6 +72,7 @@ export function overlayNetworks(
     host: machine,
     names,
     relays,
+    limits: new PortLimits(machine, () => host.publicSide()),
     paths: new OffloadProbe({ host: machine, clock: realClock, logger }),
     bridgePorts: new BridgePorts({ host: new BridgePortHost(engine), clock: realClock, logger }),
     hardware: new HardwareAddresses({

@@ -17,6 +17,8 @@ export interface Foundation {
   readonly clusterId: string;
   readonly nodeId: string;
   readonly managerAddr: string;
+  /** Whether the first node has a public IPv4 address of its own. */
+  readonly isPublic?: boolean;
   readonly availability: NonNullable<NodeSpec["Availability"]>;
   readonly spec: ClusterSpec | undefined;
   readonly rootCa: Cluster["RootCA"];
@@ -35,6 +37,7 @@ export function bootstrap(tx: Transaction, newId: () => string, foundation: Foun
     ID: foundation.clusterId,
     Spec: initialClusterSpec(foundation.spec),
     RootCA: foundation.rootCa,
+    Founder: { NodeID: foundation.nodeId, IsPublic: foundation.isPublic ?? false },
     Policy: { Volumes: "stay" },
     Levels: levelsFor(FORMAT),
     DefaultImageCleanup: 80,

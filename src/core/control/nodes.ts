@@ -20,7 +20,7 @@ export function updateNode(context: ControlContext, args: ControlArgs<"node.upda
   const { tx } = context;
   checkNodeName(args.spec.Name);
   const node = findVersion(tx, "node", args.id, args.version);
-  checkMeshLabel(tx, args.spec.Labels, node);
+  checkMeshLabel(args.spec.Labels, node);
   // A user accepts a node's newly reported host name by renaming the node to that name. From then
   // on, constraints match the new host name.
   const accepted = args.spec.Name !== undefined && args.spec.Name === node.ReportedHostname;

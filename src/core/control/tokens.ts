@@ -27,7 +27,7 @@ export function createToken(
   if (uses !== undefined && !(Number.isInteger(uses) && uses >= 1 && uses <= MAX_USES)) {
     throw new FleetError("invalid", `--uses: a whole number from 1 to ${MAX_USES}`);
   }
-  checkMeshLabel(tx, labels);
+  checkMeshLabel(labels);
   const cluster = findCluster(tx);
   const live = (cluster.IssuedTokens ?? []).filter((token) => isLive(token, nowMs));
   if (live.length >= MAX_TOKENS) {

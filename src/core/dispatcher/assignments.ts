@@ -3,12 +3,14 @@ import { compareStates, isTerminal } from "../../model/tasks/task_state.ts";
 import type { Task } from "../../model/tasks/task.ts";
 import { commonMounts, writtenSources } from "../../model/data/task_data.ts";
 import { withStoredEdits } from "../../model/project_files/stored_edits.ts";
-import { networksOfTask } from "../../model/relations.ts";
+import { ingressNetwork, meshedServices, networksOfTask } from "../../model/relations.ts";
 import { isOnNode } from "../../model/tasks/task_transitions.ts";
 import { type Applied, clusterOf, type View } from "../../model/view.ts";
 import { addNetworks, networkOf, serviceOf, taskEndpoint } from "./network_assignments.ts";
 import { withLabelsForNode } from "./task_labels.ts";
 import { type StoredFeature, type TableName, tablesIn } from "../../model/objects.ts";
+import { serviceLimits, taskLimits } from "./port_limits.ts";
+import { isMeshed } from "../../model/services/service.ts";
 
 type Kind = Assignment["kind"];
 
@@ -21,12 +23,12 @@ export interface Part {
 export interface DispatcherFeature extends StoredFeature {
   /** Adds what the feature needs on a node that has these tasks. */
   assign?(set: Map<string, Assignment>, view: View, tasks: readonly Task[], nodeId: string): void;
-  /** The nodes for which `assign` must run again after a change. */
+  /** The nodes whose assignments must be computed again after a change. */
   reach?(view: View, change: Applied): Iterable<string>;
 }
 
 export const assigning = (features: readonly DispatcherFeature[]): DispatcherFeature[] =>
-  features.filter(({ assign }) => assign);
+  features.filter(({ assign, reach }) => assign ?? reach);
 
 /** The tables from which features compute assignments. */
 export const assignedTables = (view: View): TableName[] =>
@@ -47,9 +49,29 @@ export function assignmentsOf(view: View, nodeId: string): Map<string, Assignmen
     for (const { ConfigID } of container?.Configs ?? []) addFile(set, view, "config", ConfigID);
   }
   addNetworks(set, view, nodeId, tasks);
-  for (const feature of assigning(view.features)) feature.assign!(set, view, tasks, nodeId);
+  addLimits(set, view, nodeId, tasks);
+  for (const feature of assigning(view.features)) feature.assign?.(set, view, tasks, nodeId);
   return set;
 }
+
+function addLimits(
+  set: Map<string, Assignment>,
+  view: View,
+  nodeId: string,
+  tasks: readonly Task[],
+): void {
+  const node = view.get("node", nodeId);
+  if (!node) return;
+  const services = hasMesh(set, view) ? [...meshedServices(view)] : [];
+  const limits = [
+    ...services.map((service) => serviceLimits(view, service, node)),
+    ...tasks.map((task) => taskLimits(view, task, node)),
+  ];
+  for (const item of limits) if (item) set.set(`limits/${item.id}`, item);
+}
+
+const hasMesh = (set: ReadonlyMap<string, Assignment>, view: View): boolean =>
+  set.has(`network/${ingressNetwork(view)?.ID}`);
 
 const taskForNode = (view: View, task: Task): Task =>
   withLabelsForNode(view, withStoredEdits(view, task));
@@ -95,6 +117,7 @@ export function refreshParts(
       set.set(key, item);
     } else if (set.delete(key)) remove.push({ kind, id });
   };
+  const node = view.get("node", changed.nodeId);
   const isKnown = (networkId: string) => set.has(`network/${networkId}`);
   for (const id of [...changed.network ?? []].filter(isKnown).sort()) {
     const network = view.get("network", id);
@@ -102,8 +125,9 @@ export function refreshParts(
   }
   for (const id of [...changed.service ?? []].sort()) {
     const service = view.get("service", id);
-    const node = view.get("node", changed.nodeId);
     refresh("service", id, service && serviceOf(view, service, isKnown, node));
+    const isServed = service && node && isMeshed(service) && hasMesh(set, view);
+    refresh("limits", id, isServed ? serviceLimits(view, service, node) : undefined);
   }
   for (const id of [...changed.task ?? []].sort()) {
     const task = view.get("task", id);
@@ -113,6 +137,7 @@ export function refreshParts(
       id,
       isOwn ? { kind: "task", id, task: taskForNode(view, task) } : undefined,
     );
+    refresh("limits", id, isOwn && node ? taskLimits(view, task, node) : undefined);
     refresh("endpoint", id, task && taskEndpoint(view, task, isKnown));
   }
   return incremental(update, remove, appliesTo);

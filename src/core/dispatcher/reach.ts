@@ -20,7 +20,9 @@ import {
   standsAlone,
 } from "./assignments.ts";
 import { mayHavePlainTasks, passesAddressOn } from "../../model/containers/plain.ts";
-import { hasLocalMesh } from "../../model/ports/node_mesh.ts";
+import { hasOwnPublicIPv4, internetAddressesOf } from "../../model/networks/internet_addresses.ts";
+import { isPublicNode } from "../../model/ports/exposure.ts";
+import { portsOfTask } from "./port_limits.ts";
 
 /** Learns that one part of a node's assignments may be out of date, or without `part`, any. */
 type Reached = (nodeId: string, part?: Part) => void;
@@ -119,6 +121,12 @@ class Reach {
       this.#addPart([...networksOfService(service), ...(mesh ? [mesh.ID] : [])], part);
       if (service.Domains) this.#addProxy();
     }
+    if (!previous?.Spec.EndpointSpec?.Ports?.length) return;
+    // A label can open or close the ports that the engine publishes for a task.
+    for (const task of this.#view.tasksOfService(object.ID)) {
+      const hasPorts = task.NodeID && portsOfTask(task).length > 0;
+      if (hasPorts) this.#reached(task.NodeID!, { kind: "task", id: task.ID });
+    }
   }
 
   #addNetwork({ object: { ID: id, Gateways = {} }, previous }: Applied<"network">): void {
@@ -132,10 +140,12 @@ class Reach {
   }
 
   /** Other nodes need a node's address, and must not send traffic to its tasks while it is down. */
-  #addNode({ object, previous }: Applied<"node">): void {
+  #addNode({ op, object, previous }: Applied<"node">): void {
     // Only the proxies of managers serve the dashboard's domain.
     if (previous && previous.Role !== object.Role) this.#reached(object.ID);
-    if (hasLocalMesh(previous) !== hasLocalMesh(object)) this.#reached(object.ID);
+    if (op === "remove" || !sameValue(exposureFacts(previous), exposureFacts(object))) {
+      this.#addExposure(object);
+    }
     if (!previous || !hasSameAddress(previous, object)) {
       for (const { ID: id } of networksWithGateway(this.#view, object.ID)) {
         this.#addPart([id], { kind: "network", id });
@@ -145,7 +155,24 @@ class Reach {
     for (const task of this.#view.tasksOfNode(object.ID)) this.#addEndpoint(task);
   }
 
+  /** A node also decides what is open on others: by constraints that it meets, and by its LAN. */
+  #addExposure(changed: Node): void {
+    this.#reached(changed.ID);
+    const others = [...this.#view.all("node")].filter(isPublicNode);
+    const hasConstraints = others.length > 0 &&
+      [...this.#view.all("service")].some(({ Spec }) =>
+        Spec.EndpointSpec?.Ports?.length && Spec.TaskTemplate?.Placement?.Constraints?.length
+      );
+    for (const node of others) {
+      if (hasConstraints || !hasOwnPublicIPv4(internetAddressesOf(node))) this.#reached(node.ID);
+    }
+  }
+
   #addCluster({ object, previous }: Applied<"cluster">): void {
+    const isProxyNew = object.Web?.ServiceID !== previous?.Web?.ServiceID;
+    if (isProxyNew || !sameValue(object.Founder, previous?.Founder)) {
+      for (const { ID } of this.#view.all("node")) this.#reached(ID);
+    }
     if (!sameValue(object.Web, previous?.Web)) {
       this.#addProxy(object);
       this.#addProxy(previous);
@@ -171,6 +198,14 @@ function seenByNodes(service: Service): unknown {
     isClosed(service),
     mayHavePlainTasks(service),
   ];
+}
+
+/** What `exposureOn` and the label `fleet.mesh` read of a node. */
+function exposureFacts(node: Node | undefined): unknown {
+  if (!node) return undefined;
+  const { Hostname, Overlay } = node.Description ?? {};
+  const { Name, Labels } = node.Spec;
+  return [Name, Labels, node.Role, Hostname, internetAddressesOf(node), Overlay?.Subnets6];
 }
 
 function hasSameAddress(before: Node, after: Node): boolean {

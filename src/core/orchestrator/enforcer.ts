@@ -13,13 +13,16 @@ import { type Outcome, outcomeOf, type Situation } from "./outcome.ts";
 import { isOfVersion } from "./restart.ts";
 import { isWanted } from "./slots.ts";
 import { StopOrder, TURN_POLL_MS } from "../data/jobs/stop_order.ts";
+import { wouldOpenPorts } from "../../model/ports/exposure.ts";
 
 const WRONG_DATA = "not started, because its data on this node is missing, replaced or outdated";
+const OPEN_PORTS = "stopped, because the internet would reach its ports on this node";
 
 /**
  * Rejects the tasks that may no longer run on a node:
  * - tasks with a volume that must not be used right now;
  * - on an active node, tasks whose service's constraints no longer hold;
+ * - on an active node, tasks whose ports it cannot close at its public address;
  * - on an active node, tasks whose reservations no longer fit (older tasks have priority).
  *
  * Paused and drained nodes have their own rules. Call this function when {@link concernsEnforcer}
@@ -44,6 +47,11 @@ export function enforce(situation: Situation, nodeId: string): Outcome {
     // A task that is waiting to replace another task on this node needs no resources of its own,
     // because the two tasks never run at the same time.
     const shares = task.DesiredState === "ready" && here.has(task.Replaces ?? "");
+    const service = view.get("service", task.ServiceID ?? "");
+    if (service && wouldOpenPorts(view, service, node)) {
+      changes.push(rejected(task, nowMs, OPEN_PORTS));
+      continue;
+    }
     if (constraintsHold(view, task, node) && (shares || left.take(task))) continue;
     changes.push(rejected(task, nowMs));
   }

@@ -1,14 +1,15 @@
-import { type Constraint, matches, parseConstraints } from "../../model/services/constraint.ts";
+import { matches, parseConstraints } from "../../model/services/constraint.ts";
 import type { Node } from "../../model/nodes/node.ts";
 import type { Service } from "../../model/services/service.ts";
 import type { Task } from "../../model/tasks/task.ts";
-import { clusterOf } from "../../model/view.ts";
+import { clusterOf, type View } from "../../model/view.ts";
 import { isOutdated } from "./dirty.ts";
 import type { Draft } from "./draft.ts";
 import { isWanted, nodeKey, occupantsOf, type Slot, slotsOf } from "./slots.ts";
 import { createWaiting, isInUse, type SlotState, superviseSlot } from "./supervise.ts";
 import { planUpdate } from "./update.ts";
 import { isStopped } from "../../model/services/stopped.ts";
+import { wouldOpenPorts } from "../../model/ports/exposure.ts";
 
 /**
  * Keeps one task of a global service on every active node that meets the constraints. A paused node
@@ -21,17 +22,17 @@ import { isStopped } from "../../model/services/stopped.ts";
 export function reconcileGlobal(draft: Draft): void {
   const { service } = draft;
   const { view } = draft.situation;
-  const constraints = constraintsOf(service);
   const stays = clusterOf(view)?.Web?.ServiceID === service.ID;
+  const belongsOn = nodeTestOf(view, service, stays);
   const slots = new Map(slotsOf(draft.tasks(), nodeKey).map((slot) => [slot.key, slot]));
   const isOff = isStopped(service.Spec);
   const updatable: SlotState[] = [];
   for (const slot of slots.values()) {
     const node = isOff ? undefined : view.get("node", slot.key);
-    if (!node || !belongsOn(node, constraints, stays)) stopOrRemove(draft, slot, node);
+    if (!node || !belongsOn(node)) stopOrRemove(draft, slot, node);
   }
   for (const node of isOff ? [] : sortedNodes(draft)) {
-    if (!belongsOn(node, constraints, stays) || node.Status.State === "down") continue;
+    if (!belongsOn(node) || node.Status.State === "down") continue;
     const slot = slots.get(node.ID) ?? { key: node.ID, tasks: [] };
     const state = superviseSlot(draft, slot, { global: true, isLost: () => false });
     if ((node.Spec.Availability ?? "active") !== "active") continue;
@@ -44,17 +45,17 @@ export function reconcileGlobal(draft: Draft): void {
   }, ({ slot }) => ({ nodeId: slot.key }));
 }
 
-export function constraintsOf(service: Service): Constraint[] {
-  return parseConstraints(service.Spec.TaskTemplate?.Placement?.Constraints ?? []);
-}
-
-export function belongsOn(
-  node: Node,
-  constraints: readonly Constraint[],
+/** Returns the test for the nodes on which a global service must have a task. */
+export function nodeTestOf(
+  view: View,
+  service: Service,
   staysWhenDrained = false,
-): boolean {
-  return (staysWhenDrained || node.Spec.Availability !== "drain") &&
-    constraints.every((constraint) => matches(constraint, node));
+): (node: Node) => boolean {
+  const constraints = parseConstraints(service.Spec.TaskTemplate?.Placement?.Constraints ?? []);
+  return (node) =>
+    (staysWhenDrained || node.Spec.Availability !== "drain") &&
+    constraints.every((constraint) => matches(constraint, node)) &&
+    !wouldOpenPorts(view, service, node);
 }
 
 export function sortedNodes(draft: Draft): Node[] {

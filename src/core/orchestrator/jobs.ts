@@ -2,7 +2,7 @@ import { isTerminal } from "../../model/tasks/task_state.ts";
 import type { Task } from "../../model/tasks/task.ts";
 import type { Draft } from "./draft.ts";
 import { endRun, errorOf, openIterations } from "./runs.ts";
-import { belongsOn, constraintsOf, sortedNodes, stopOrRemove } from "./global.ts";
+import { nodeTestOf, sortedNodes, stopOrRemove } from "./global.ts";
 import { isGone, isVacated, isWanted, nodeKey, type Slot, slotKey, slotsOf } from "./slots.ts";
 import { createWaiting, isInUse, type SlotState, superviseSlot } from "./supervise.ts";
 
@@ -66,15 +66,15 @@ export function reconcileGlobalJob(draft: Draft): void {
 }
 
 function reconcileGlobalRun(draft: Draft, index: number, found: readonly Slot[]): void {
-  const constraints = constraintsOf(draft.service);
+  const belongsOn = nodeTestOf(draft.situation.view, draft.service);
   const slots = new Map(found.map((slot) => [slot.key, slot]));
   for (const slot of slots.values()) {
     const node = draft.situation.view.get("node", slot.key);
-    if (!node || !belongsOn(node, constraints)) stopOrRemove(draft, slot, node);
+    if (!node || !belongsOn(node)) stopOrRemove(draft, slot, node);
   }
   let [open, completed, ended] = [0, 0, 0];
   for (const node of sortedNodes(draft)) {
-    if (!belongsOn(node, constraints) || isGone(node)) continue;
+    if (!belongsOn(node) || isGone(node)) continue;
     const slot = slots.get(node.ID) ?? { key: node.ID, tasks: [] };
     if (settleCompleted(draft, slot)) {
       completed++;

@@ -15,7 +15,7 @@ import { DOWN, errorWithRestarts } from "../../model/tasks/task_restarts.ts";
 import { isTerminal } from "../../model/tasks/task_state.ts";
 import { isOnNode } from "../../model/tasks/task_transitions.ts";
 import type { View } from "../../model/view.ts";
-import { belongsOn, constraintsOf } from "./global.ts";
+import { nodeTestOf } from "./global.ts";
 import { getsTasks, stateOf } from "./service_state.ts";
 import { isGone, isLive, isWanted, slotsOf } from "./slots.ts";
 import { isStranded } from "./stranded.ts";
@@ -114,7 +114,7 @@ function counts(view: View, service: Service, task: Task): boolean {
   if (!service.Spec.Mode?.Global) return true;
   if (isWanted(task)) return waitOf(task)?.Kind !== "platform";
   const node = view.get("node", task.NodeID ?? "");
-  return !!node && belongsOn(node, constraintsOf(service));
+  return !!node && nodeTestOf(view, service)(node);
 }
 
 /** One refusal can pass, so it takes two in a row, or one that the leader has made the last. */

@@ -6,7 +6,7 @@ import {
   PROXY_PORTS,
 } from "../../model/ports/guarded_port.ts";
 import { type Node, nodeName } from "../../model/nodes/node.ts";
-import { hasLocalMesh, meshCommand } from "../../model/ports/node_mesh.ts";
+import { hasLocalMesh } from "../../model/ports/node_mesh.ts";
 import { portAddresses } from "../../model/ports/port_addresses.ts";
 import { hasPort, spanText } from "../../model/ports/port_ranges.ts";
 import { isLocalPort, sourceOf } from "../../model/ports/port_source.ts";
@@ -185,7 +185,7 @@ export function firewallProblems(
         `it lets everybody reach ports that ${by} guards: ${
           portsText(same.map(({ port }) => port))
         }`,
-        `add the rule on ${nodeName(node)} too, or run ${meshCommand(nodeName(node), "local")}`,
+        `add the rule on ${nodeName(node)} too`,
       )
     );
     return [...missed, ...around];

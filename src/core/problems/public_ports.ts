@@ -1,44 +1,34 @@
-import { managerBelow, nodeLevel } from "../../model/levels.ts";
-import { type Node, nodeName } from "../../model/nodes/node.ts";
-import { hasLocalMesh, MESH_LABEL, MESH_LEVEL } from "../../model/ports/node_mesh.ts";
-import { type Check, fine, type Problem } from "../../model/problem.ts";
-import { closingAdvice, isUndecided, textOfOffer } from "../../model/ports/public_port_warnings.ts";
-import { publicOffers } from "../../model/ports/public_ports.ts";
+import { internetAddressesOf } from "../../model/networks/internet_addresses.ts";
+import { nodeName } from "../../model/nodes/node.ts";
+import { isPublicNode, OPEN_LABEL, wouldOpenPorts } from "../../model/ports/exposure.ts";
+import { hasLocalMesh } from "../../model/ports/node_mesh.ts";
+import { publicPortList } from "../../model/ports/public_ports.ts";
+import { type Check, fine } from "../../model/problem.ts";
 import type { View } from "../../model/view.ts";
 
-const about = (node: Node): Pick<Problem, "Subject" | "Page"> => (
-  { Subject: nodeName(node), Page: `#/node/${node.ID}` }
-);
+/** Each listed node costs a pass over all services. */
+const MAX_NODES = 32;
+const MAX_SERVICES = 100;
 
-/** The ports that public nodes offer for tasks elsewhere, and the nodes that have closed them. */
+/** Lists what the internet reaches at each public node, and what it does not. */
 export function* publicPortChecks(view: View): Iterable<Check> {
-  for (const offer of publicOffers(view, view.all("service"))) {
-    if (offer.ports.length === 0) continue;
-    const Sentence = `it offers ${textOfOffer(offer)}`;
-    yield !isUndecided(offer) ? fine(nodeName(offer.node), Sentence) : {
-      ...about(offer.node),
-      Kind: "public-ports",
-      // The internet reaches the task of a public node anyway.
-      Severity: offer.leadsInside ? "warning" : "notice",
-      Title: "A machine opens the apps of other machines to the internet",
-      Sentence,
-      WayOut: closingAdvice(offer.node),
-    };
+  // `MayReturn` is false for a node that has left the cluster.
+  const nodes = [...view.all("node")].filter((one) => one.Description && one.MayReturn !== false);
+  for (const node of nodes.filter(isPublicNode).slice(0, MAX_NODES)) {
+    const { open, closed } = publicPortList(view, node);
+    const place = `at its public address ${internetAddressesOf(node)[0]}`;
+    if (open) yield fine(nodeName(node), `open ${place}: ${open}`);
+    const unless = `unless the service gets the label ${OPEN_LABEL}=${nodeName(node)}`;
+    if (closed) yield fine(nodeName(node), `closed ${place}, ${unless}: ${closed}`);
+    const keptAway = [...view.all("service")].filter((one) => wouldOpenPorts(view, one, node))
+      .map(({ Spec }) => Spec.Name).sort().slice(0, MAX_SERVICES).join(", ");
+    if (!keptAway) continue;
+    yield fine(
+      nodeName(node),
+      `kept away, because the internet would reach it, ${unless}: ${keptAway}`,
+    );
   }
-  const closed = [...view.all("node")].filter((node) => node.Description && hasLocalMesh(node));
-  const older = closed.length > 0 && managerBelow(view, "kernel", MESH_LEVEL);
-  for (const node of closed) {
-    const Sentence = older
-      ? `its ports are open while manager ${nodeName(older)} leads, which ignores ${MESH_LABEL}`
-      : nodeLevel(node, "kernel") < MESH_LEVEL &&
-        `the ports of its own tasks are closed too, because its fleet does not know ${MESH_LABEL}`;
-    yield !Sentence ? fine(nodeName(node), "its published ports lead only to its own tasks") : {
-      ...about(node),
-      Kind: "node-mesh",
-      Severity: "error",
-      Title: "A machine's setting needs a newer fleet",
-      Sentence,
-      WayOut: "fleet upgrade --all",
-    };
+  for (const node of nodes.filter(hasLocalMesh)) {
+    yield fine(nodeName(node), "its published ports lead only to its own tasks");
   }
 }

@@ -53,14 +53,22 @@ export function causeOfArrival(
   project: string,
   { from, to }: { readonly from: string; readonly to: string },
 ): ArrivalCause {
-  const causes = projectData(view, project)
-    .filter(({ nodeId }) => nodeId === to)
-    .flatMap(({ name }) => causeOfData(view.get("volume", name)!, to) ?? []);
-  const byData = (["loss", "person", "drain"] as const).find((cause) => causes.includes(cause));
+  const byData = causeByData(view, project, to);
   if (byData) return byData;
   // No data was brought there. If the old node still takes tasks, the file has asked for the change.
   const left = view.get("node", from);
   return left && isAvailable({ node: left }) ? "person" : causeOfLeaving(left);
+}
+
+export const isBroughtByPerson = (view: View, project: string, nodeId: string): boolean =>
+  causeByData(view, project, nodeId) === "person";
+
+/** Undefined if none of the project's data was brought to the node. */
+function causeByData(view: View, project: string, to: string): ArrivalCause | undefined {
+  const causes = projectData(view, project)
+    .filter(({ nodeId }) => nodeId === to)
+    .flatMap(({ name }) => causeOfData(view.get("volume", name)!, to) ?? []);
+  return (["loss", "person", "drain"] as const).find((cause) => causes.includes(cause));
 }
 
 /** The latest of the failover, the move and the restore that have put the data on the node. */

@@ -13,6 +13,8 @@ import { webPortsTaken } from "../../model/domains/web_ports.ts";
 import { renumberCommand } from "../../model/networks/renumbering.ts";
 import { shareCommand, sharingObstacle } from "../../model/networks/shared_networks.ts";
 import type { Filter } from "./filter.ts";
+import { hasUnknownPorts, openingAdvice, wouldOpenPorts } from "../../model/ports/exposure.ts";
+import type { Service } from "../../model/services/service.ts";
 
 export function networkFilters(view: View, task: Task): Filter[] {
   const filters: Filter[] = [];
@@ -30,7 +32,25 @@ export function networkFilters(view: View, task: Task): Filter[] {
     return network && isEncrypted(network) ? [network.Spec.Name ?? network.ID] : [];
   });
   if (encrypted.length > 0) filters.push(encryption(encrypted[0]!));
+  const service = view.get("service", task.ServiceID ?? "");
+  if (service && hasUnknownPorts(view, service)) filters.push(exposureFilter(view, service));
   return filters;
+}
+
+/** Refuses public nodes that could not close the ports of a service that was not put there. */
+function exposureFilter(view: View, service: Service): Filter {
+  return {
+    dynamic: false,
+    passes: ({ node }) => !wouldOpenPorts(view, service, node),
+    refusal: ({ node }) => ({
+      what: `public ${node.ID}`,
+      cause: "constraints",
+      say: () =>
+        `the internet would reach its ports on ${nodeName(node)}: to allow that, ${
+          openingAdvice(service, node)
+        }`,
+    }),
+  };
 }
 
 /** A task in a plan has no addresses yet, so the network's driver tells. */

@@ -26,6 +26,7 @@ const KEPT: Record<Assignment["kind"], "never" | "memory" | "disk"> = {
   data: "never",
   floating: "disk",
   closed: "disk",
+  limits: "disk",
   stamp: "disk",
 };
 

@@ -54,6 +54,7 @@ import { sight } from "./sight.core.ts";
 import { stepStackTimes } from "./deploy/core/clock_step.ts";
 import { ownersMigration } from "./data/core/owners_migration.ts";
 import { versionsMigration } from "./versions/core/migration.ts";
+import { chosenMigrations, chosenReach } from "./placement/core/chosen_nodes.ts";
 
 /**
  * Whether a stored version still needs a secret or config. A rollback restores configs, and the
@@ -78,7 +79,7 @@ export const stacks: Feature<Pick<Host, "engine" | "tasks">> = {
     operation: Operation,
     carryover: Carryover,
   },
-  migrations: [versionsMigration, ownersMigration],
+  migrations: [versionsMigration, ownersMigration, ...chosenMigrations],
   methods,
   sight,
   jobs: deploymentJobs,
@@ -108,6 +109,9 @@ export const stacks: Feature<Pick<Host, "engine" | "tasks">> = {
   // The node on which the tasks of a Compose project run together, and the project's home.
   maybeMoveHome,
   projectHome: (view, name) => view.get("stack", name)?.Home,
+  // The node on which a person has put a stack. Its ports answer at that node's public address.
+  chosenNode: (view, name) => view.get("stack", name)?.Chosen,
+  reach: chosenReach,
   // These three serve the moves that the leader starts for drains and returns.
   stuckMove: (view, name) => view.get("stack", name)?.StuckMove,
   storeStuckMove,

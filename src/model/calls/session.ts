@@ -161,6 +161,8 @@ export type Assignment =
   }
   /** A stack that a safe update has closed. Its id is the stack's name. Older nodes ignore it. */
   | { readonly kind: "closed"; readonly id: string; readonly app: ClosedApp }
+  /** Ports that some clients must not reach on this node. Its id is a service's or a task's. */
+  | { readonly kind: "limits"; readonly id: string; readonly ports: readonly PortLimit[] }
   | { readonly kind: "web"; readonly id: string; readonly web: WebAssignment }
   | { readonly kind: "certificate"; readonly id: string; readonly pem: string };
 
@@ -325,6 +327,11 @@ export interface PublishedPort {
    * node that forwards the traffic.
    */
   readonly source?: "node-local" | "preserve" | "proxy";
+}
+
+export interface PortLimit extends Pick<PublishedPort, "protocol" | "published" | "count"> {
+  /** The families in which the internet must not reach the port; see `exposure.ts`. */
+  readonly closed?: "all" | "ipv4";
 }
 
 /**

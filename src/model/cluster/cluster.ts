@@ -24,6 +24,7 @@ import { SignOn } from "../access/sign_on.ts";
 import { WebSettings } from "../domains/web_settings.ts";
 import { TunnelSettings } from "../networks/tunnel.ts";
 import { Descent } from "./descent.ts";
+import { ChosenNode } from "../ports/chosen_node.ts";
 
 export const ExternalCA = obj({
   Protocol: opt(str),
@@ -181,6 +182,8 @@ export const Cluster = obj({
   DataPathPort: opt(uint),
   /** Internal: set while the nodes are connected by WireGuard. */
   Tunnel: opt(TunnelSettings),
+  /** Internal: the machine on which the cluster began. Since format 8. */
+  Founder: opt(ChosenNode),
   UnlockKey: opt(str),
   /** Removed nodes by id, with the time (RFC 3339) by which all their certificates have expired. */
   BlockedNodes: opt(map(str)),

@@ -39,7 +39,7 @@ export const KNOWN_LABELS: readonly KnownLabel[] = [
   ...settable(["service"], "fleet.target.cpu", "fleet.target.memory", "fleet.target.requests"),
   ...settable(["service"], "fleet.schedule", "fleet.schedule.zone", "fleet.schedule.overlap"),
   ...settable(["service"], "fleet.schedule.late", "fleet.schedule.keep"),
-  ...settable(["service"], "fleet.source", "fleet.source.PORT"),
+  ...settable(["service"], "fleet.source", "fleet.source.PORT", "fleet.open"),
   ...settable(["service"], "io.fleet.volumes", "io.fleet.volumes.shared"),
   ...settable(["service", "container"], "io.fleet.backup.before", "io.fleet.backup.after"),
   ...settable(["service", "container"], "io.fleet.backup.user", "io.fleet.backup.stop"),

@@ -9,12 +9,16 @@ import {
   isMachineAddress,
   isPrivateAddress,
   type MachineAddress,
+  PRIVATE_IPV4,
 } from "../nodes/machine_address.ts";
 import type { Node } from "../nodes/node.ts";
 
 export const MAX_INTERNET_ADDRESSES = 16;
 /** Link-local addresses, those of 464XLAT, and those for benchmarks, which tunnels use. */
 const UNROUTED = ["169.254.0.0/16", "192.0.0.0/24", "198.18.0.0/15"];
+
+/** The IPv4 addresses that the internet does not route. */
+export const LOCAL_IPV4 = [...PRIVATE_IPV4, ...UNROUTED, "127.0.0.0/8"];
 
 const isPublicAddress = (address: string): boolean =>
   isMachineAddress(address) && !isPrivateAddress(address) &&
@@ -42,6 +46,31 @@ export function internetAddresses(own: readonly MachineAddress[], advertised: st
     !own.some(({ address }) => address === advertised);
   const innerAddresses = isBehindNat ? onLan.map(({ address }) => address) : [];
   return [...new Set([...publicAddresses, ...innerAddresses])].slice(0, MAX_INTERNET_ADDRESSES);
+}
+
+/**
+ * Whether a machine with these internet addresses has a public IPv4 address itself. Homes have IPv6
+ * addresses too, and can advertise the address of their router.
+ */
+export const hasOwnPublicIPv4 = (addresses: readonly string[]): boolean =>
+  addresses.some(isIPv4) && !addresses.some(isPrivateAddress);
+
+/** What a machine must know of itself to close a port to the internet. */
+export interface PublicSide {
+  readonly isPublic: boolean;
+  readonly hasIPv4: boolean;
+  /** The interfaces whose global IPv6 addresses are behind a home's router. */
+  readonly homeInterfaces: readonly string[];
+}
+
+export function publicSide(own: readonly MachineAddress[], advertised: string): PublicSide {
+  const addresses = internetAddresses(own, advertised);
+  const onLan = addresses.length > 0 ? [] : own.filter(({ address }) => isLanIPv4(address));
+  return {
+    isPublic: addresses.length > 0,
+    hasIPv4: addresses.some(isIPv4),
+    homeInterfaces: [...new Set(onLan.map(({ name }) => name))].sort(),
+  };
 }
 
 /** The internet addresses that a node has reported. Empty unless the node is public. */

@@ -15,7 +15,8 @@ export interface MachineAddress {
   readonly isPassing?: boolean;
 }
 
-const PRIVATE = ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "fc00::/7"];
+export const PRIVATE_IPV4 = ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10"];
+const PRIVATE = [...PRIVATE_IPV4, "fc00::/7"];
 
 export const isPrivateAddress = (address: string): boolean =>
   PRIVATE.some((range) => inRange(address, range));

@@ -1,137 +1,83 @@
-/**
- * Lists each public node's "offer": the ports that the mesh opens to the internet there, even for
- * tasks in a home network. The node label `fleet.mesh` closes the ports or confirms them.
- */
-import { inRange } from "../../base/address_range.ts";
-import { isIPv4 } from "../../base/addresses.ts";
-import { compareText } from "../../base/compare_text.ts";
-import { matches, parseConstraints } from "../services/constraint.ts";
-import { internetAddressesOf } from "../networks/internet_addresses.ts";
+/** Lists the ports that are open and closed at a node's public address, for messages. */
 import { type Node, nodeName } from "../nodes/node.ts";
-import { hasLocalMesh, meshOf } from "./node_mesh.ts";
+import type { Service } from "../services/service.ts";
+import type { PortConfig } from "../services/service_spec.ts";
+import type { View } from "../view.ts";
+import { closedAddresses, openingAdvice } from "./exposure.ts";
+import { hasLocalMesh } from "./node_mesh.ts";
 import { portAddresses } from "./port_addresses.ts";
 import { spanText } from "./port_ranges.ts";
 import { isLocalPort } from "./port_source.ts";
 import { servedPorts } from "./served_ports.ts";
-import { modeOf, replicasOf, type Service } from "../services/service.ts";
-import { compareStates } from "../tasks/task_state.ts";
-import type { View } from "../view.ts";
+import { isPrivateAddress } from "../nodes/machine_address.ts";
 
-/** The most nodes that get an offer, because each costs a pass over all services. */
-const MAX_NODES = 32;
-/** The ports that one public node opens to the internet for tasks on other nodes. */
-export interface Offer {
-  readonly node: Node;
-  /** Texts such as `8080/tcp (shop_web)`, sorted by port number. Can be empty. */
-  readonly ports: readonly string[];
-  /** Whether a port leads to a node without a public address. */
-  readonly leadsInside: boolean;
+const MAX_NAMED_PORTS = 100;
+
+/** Each is a text such as `8080/tcp (shop_web), 53/udp (dns)`, and empty without such ports. */
+export interface PublicPortList {
+  readonly open: string;
+  readonly closed: string;
 }
 
-/** A service with ports that every node accepts. */
-interface MeshedService {
-  readonly ports: readonly MeshedPort[];
-  /** The nodes that run its tasks, or may run them. */
-  readonly hosts: readonly Node[];
-}
-
-interface MeshedPort {
-  readonly number: number;
-  /** Such as `8080/tcp (shop_web)`. */
-  readonly text: string;
-  /** The addresses at which the port answers; undefined for all. */
-  readonly addresses: readonly string[] | undefined;
-  /** Whether one of the service's hosts has no public address. */
-  readonly leadsInside: boolean;
-}
-
-/**
- * One offer for each public node whose label does not close the ports.
- * @param joining a node that is not in `view` yet. Its offer comes first.
- */
-export function publicOffers(view: View, services: Iterable<Service>, joining?: Node): Offer[] {
-  // `MayReturn` is false for a node that has left the cluster.
-  const members = [...view.all("node")].filter(({ MayReturn }) => MayReturn !== false);
-  const offering = offeringNodes(members, joining);
-  if (offering.length === 0) return [];
-  const meshed = [...services].flatMap((service) =>
-    meshedService(view, service, members, joining) ?? []
-  );
-  return offering.map((node) => offerOf(node, meshed));
-}
-
-/** The public nodes that expose another node: the joining one, then those without the label. */
-function offeringNodes(members: Node[], joining: Node | undefined): Node[] {
-  const nodes = joining ? [joining, ...members] : members;
-  function rank(node: Node): number {
-    if (node === joining) return 0;
-    return meshOf(node.Spec.Labels) ? 2 : 1;
-  }
-  return nodes
-    .filter((node) => internetAddressesOf(node).length > 0 && !hasLocalMesh(node))
-    .sort((a, b) => rank(a) - rank(b) || compareText(nodeName(a), nodeName(b)))
-    .slice(0, MAX_NODES)
-    .filter((node) => nodes.some((other) => exposes(node, other)));
-}
-
-/**
- * Whether `node` is a new way from the internet to `other`. It is not if all its internet addresses
- * are in an IPv6 LAN that `other` is on too.
- */
-export function exposes(node: Node, other: Node): boolean {
-  const isNeighbour = (address: string): boolean =>
-    !isIPv4(address) && internetAddressesOf(other).some((peer) => inRange(peer, `${address}/64`));
-  return node.ID !== other.ID && !internetAddressesOf(node).every(isNeighbour);
-}
-
-/** Undefined if the service's ports answer only on the nodes of its tasks. */
-function meshedService(
-  view: View,
-  service: Service,
-  members: Node[],
-  joining: Node | undefined,
-): MeshedService | undefined {
-  const meshPorts = servedPorts(service).filter((port) => !isLocalPort(service.Spec, port));
-  if (meshPorts.length === 0) return undefined;
-  const hosts = hostsOf(view, service, members, joining);
-  const leadsInside = hosts.some((host) => internetAddressesOf(host).length === 0);
-  const addressesOf = portAddresses(service.Spec);
-  const ports = meshPorts.map((port) => {
-    const number = port.PublishedPort ?? 0;
-    const text = `${spanText(number, port.Count)}/${port.Protocol || "tcp"} (${service.Spec.Name})`;
-    return { number, text, addresses: addressesOf(port), leadsInside };
-  });
-  return { ports, hosts };
-}
-
-/** The nodes of a service's tasks. While some task has no node, all nodes that it may get. */
-function hostsOf(view: View, { ID, Spec }: Service, nodes: Node[], joining?: Node): Node[] {
-  const constraints = parseConstraints(Spec.TaskTemplate?.Placement?.Constraints ?? []);
-  const suits = (node: Node): boolean =>
-    node.Spec.Availability !== "drain" &&
-    constraints.every((constraint) => matches(constraint, node));
-  const wanted = modeOf(Spec) === "replicated" ? replicasOf(Spec) : Infinity;
-  if (wanted === 0) return [];
-  const placed = [...view.tasksOfService(ID)]
-    .filter(({ DesiredState }) => compareStates(DesiredState, "shutdown") < 0)
-    .flatMap(({ NodeID = "" }) => view.get("node", NodeID) ?? []).filter(suits);
-  if (placed.length >= wanted) return placed;
-  const candidates = nodes.filter(suits);
-  return joining ? [...candidates, joining] : candidates;
-}
-
-function offerOf(node: Node, services: readonly MeshedService[]): Offer {
-  const publicAddresses = internetAddressesOf(node);
-  const answersInPublic = ({ addresses }: MeshedPort): boolean =>
-    addresses === undefined || addresses.some((address) => publicAddresses.includes(address));
-  const offered = services
-    .filter(({ hosts }) => hosts.some((host) => exposes(node, host)))
-    .flatMap(({ ports }) => ports)
-    .filter(answersInPublic)
-    .sort((a, b) => a.number - b.number);
-  return {
-    node,
-    ports: offered.map(({ text }) => text),
-    leadsInside: offered.some(({ leadsInside }) => leadsInside),
+export function publicPortList(view: View, node: Node): PublicPortList {
+  const ports = [...view.all("service")].flatMap((service) => {
+    const isClosed = closedAddresses(view, service, node).length > 0;
+    return portsOn(view, service, node).map((port) => ({ service, port, isClosed }));
+  }).sort((a, b) => (a.port.PublishedPort ?? 0) - (b.port.PublishedPort ?? 0));
+  const textOf = (some: typeof ports): string => {
+    const named = some.slice(0, MAX_NAMED_PORTS).map(({ service, port }) =>
+      `${portText(port)} (${service.Spec.Name})`
+    );
+    const more = some.length - named.length;
+    return named.join(", ") + (more > 0 ? ` and ${more} more` : "");
   };
+  return {
+    open: textOf(ports.filter(({ isClosed }) => !isClosed)),
+    closed: textOf(ports.filter(({ isClosed }) => isClosed)),
+  };
+}
+
+const portText = ({ PublishedPort = 0, Count, Protocol }: PortConfig): string =>
+  `${spanText(PublishedPort, Count)}/${Protocol || "tcp"}`;
+
+/** The service's ports that the node has at all its addresses. */
+function portsOn(view: View, service: Service, node: Node): PortConfig[] {
+  const addressesOf = portAddresses(service.Spec);
+  const ports = servedPorts(service).filter((port) => port.PublishedPort && !addressesOf(port));
+  if (ports.length === 0 || nodesRunning(view, service).includes(node)) return ports;
+  return hasLocalMesh(node) ? [] : ports.filter((port) => !isLocalPort(service.Spec, port));
+}
+
+/** The nodes on which the service should run now. */
+export function nodesRunning(view: View, { ID }: Pick<Service, "ID">): Node[] {
+  const tasks = [...view.tasksOfService(ID)].filter((task) => task.DesiredState === "running");
+  const ids = new Set(tasks.flatMap(({ NodeID }) => NodeID ?? []));
+  return [...ids].sort().flatMap((id) => view.get("node", id) ?? []);
+}
+
+/** A public node that keeps a service's ports from the internet. */
+export interface ClosedPlace {
+  readonly NodeID: string;
+  /** The addresses at which the ports answer no other machine. */
+  readonly Addresses: readonly string[];
+  /** Says that, and how to open them. */
+  readonly Note: string;
+}
+
+/** Undefined unless the node would answer for the service at a public address, were it open. */
+export function closedPlace(view: View, service: Service, node: Node): ClosedPlace | undefined {
+  const Addresses = closedAddresses(view, service, node).filter((one) => !isPrivateAddress(one));
+  if (Addresses.length === 0 || portsOn(view, service, node).length === 0) return undefined;
+  const place = `${Addresses[0]}, the public address of ${nodeName(node)}`;
+  const Note = `closed at ${place}; to open it there, ${openingAdvice(service, node)}`;
+  return { NodeID: node.ID, Addresses, Note };
+}
+
+/** The notes for the services that run on a public node, and are closed there. */
+export function closedNotes(view: View, services: readonly Service[]): string[] {
+  return services.flatMap((service) => {
+    const places = nodesRunning(view, service).map((node) => closedPlace(view, service, node));
+    const place = places.find((one) => one !== undefined);
+    return place ? [`${service.Spec.Name} is ${place.Note}`] : [];
+  });
 }

@@ -53,8 +53,10 @@ export class LastAssignments {
     for (const item of update.filter(isKept)) this.#items.set(`${item.kind}/${item.id}`, item);
     for (const item of remove) this.#items.delete(`${item.kind}/${item.id}`);
     this.#writeIn(GATHER_MS);
-    // A withdrawn anchor protects data, so it does not wait.
-    if (kind === "complete" || remove.some((item) => item.kind === "anchor")) void this.#flush();
+    // A withdrawn anchor protects data, and a limit closes a stored task's ports, so neither waits.
+    const isUrgent = remove.some((item) => item.kind === "anchor") ||
+      update.some((item) => item.kind === "limits");
+    if (kind === "complete" || isUrgent) void this.#flush();
   }
 
   async close(): Promise<void> {

@@ -32,6 +32,7 @@ import type { Runtime } from "../runtime.ts";
 import { guardRoutes } from "./route_guard.ts";
 import { closedPorts, engineTasks } from "../../core/network/engine_ports.ts";
 import { serverKey } from "../../core/network/port_spans.ts";
+import type { PortLimits } from "./port_limits.ts";
 
 export interface PassOptions extends Runtime {
   readonly nodeId: string;
@@ -41,6 +42,8 @@ export interface PassOptions extends Runtime {
   readonly host: NetworkHost;
   readonly names: NameServer;
   readonly relays: PortRelays;
+  /** Closes ports to the internet, and to the clients that an owner's firewall blocks. */
+  readonly limits?: PortLimits;
   /** Checks that packets reach other nodes undamaged; never throws. See `offload_probe.ts`. */
   readonly paths?: {
     look(networks: readonly ProbedNetwork[], signal: AbortSignal): Promise<void>;
@@ -388,6 +391,7 @@ export class NetworkPasses {
   /** Puts the rules, the load balancer and the relays in force, and returns what the kernel has. */
   async #balance(pass: Pass, signal: AbortSignal): ReturnType<MeshRules["apply"]> {
     const { audit, picture, observed, desired } = pass;
+    await this.#options.limits?.ensure(signal, pass.taken.free);
     this.#balanced = desired;
     // A peer may have fallen silent since this pass began.
     const newest = this.#loop.wanted();

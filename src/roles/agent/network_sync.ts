@@ -194,6 +194,7 @@ export class NetworkSync {
    */
   apply(assignments: Assignments, done: () => void = () => {}): void {
     this.#options.closedApps?.apply(assignments);
+    if (this.#options.limits?.apply(assignments)) this.#changed = true;
     this.#done = done;
     this.#passingLooks = 0;
     const before = this.#picture;
@@ -320,8 +321,12 @@ export class NetworkSync {
     return this.#waiters.ready({ networkId, name, serviceId }, signal);
   }
 
-  /** Resolves when no visitor can reach a container of this stack, if a safe update has closed it. */
+  /**
+   * Resolves when the node's ports have their limits, and when no visitor can reach a container of
+   * this stack if a safe update has closed it.
+   */
   async untilClosed(stack: string, signal: AbortSignal): Promise<void> {
+    await this.#options.limits?.ensure(signal);
     await this.#options.closedApps?.beforeStart(stack, signal);
   }
 
@@ -371,6 +376,7 @@ export class NetworkSync {
     this.#tellNames();
     await this.#options.closedApps?.openAll(signal);
     const removed = await this.#passes.runLast(signal);
+    await this.#options.limits?.removeAll(signal);
     if (removed) return;
     this.#options.logger.log("warn", "not all overlay networks could be removed from this node", {
       way:
@@ -379,7 +385,7 @@ export class NetworkSync {
   }
 
   async #run(signal: AbortSignal): Promise<void> {
-    const { clock, logger, resets } = this.#options;
+    const { clock, logger, resets, limits } = this.#options;
     signal.addEventListener("abort", () => this.#rest.wake(), { once: true });
     let nextAudit = clock.monotonic();
     let failures = 0;
@@ -398,7 +404,8 @@ export class NetworkSync {
         const pass = { picture: this.#picture, number: ++this.#begunPasses };
         try {
           if (resets) await resets.note(pass.picture, signal);
-          retry = !await this.#passes.run(audit, signal);
+          const run = (): Promise<boolean> => this.#passes.run(audit, signal);
+          retry = !await (limits ? limits.around(audit, run, signal) : run());
           this.#trouble = undefined;
         } catch (error) {
           if (signal.aborted) return;
@@ -462,6 +469,7 @@ export class NetworkSync {
 
   #isUsed(): boolean {
     return this.#picture.networks.size > 0 || hasProxy(this.#picture.declared) ||
+      this.#options.limits?.isUsed === true ||
       (this.#passes.observed?.engineNetworks.length ?? 0) > 0;
   }
 }

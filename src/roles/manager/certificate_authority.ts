@@ -20,7 +20,7 @@ import { checkJoiningManager } from "../../core/control/manager_versions.ts";
 import type { Levels } from "../../model/levels.ts";
 import { decode, int, list, map, oneOf, str } from "../../model/json.ts";
 import { checkJoiningTunnel } from "../../core/control/tunnel.ts";
-import { previewJoin, settleJoin } from "../../core/control/node_mesh.ts";
+import { labelsOfJoiner, previewJoin } from "../../core/control/node_mesh.ts";
 import { MAX_INTERNET_ADDRESSES } from "../../model/networks/internet_addresses.ts";
 import { type JoinPreview, PUBLIC_PORTS, type PublicPorts } from "../../model/ports/node_mesh.ts";
 
@@ -50,8 +50,6 @@ export interface IssueReply {
   readonly seenAddr?: string;
   /** For a node that joins: the subnets of overlay networks by name, to compare with its routes. */
   readonly subnets?: Readonly<Record<string, string>>;
-  /** For a node that joins: sentences about ports at public addresses. Absent before 0.5.0. */
-  readonly warnings?: readonly string[];
 }
 
 /** Longest accepted CSR, in characters; one with a P-256 key has about 500. */
@@ -94,14 +92,17 @@ const decodeAddresses = (given: unknown): readonly string[] =>
  * @throws FleetError unauthorized, invalid
  */
 export function answerPreview(view: View, trust: Trust, body: unknown, nowMs: number): JoinPreview {
-  const { token, internetAddrs } = (body ?? {}) as Record<string, unknown>;
+  const { token, internetAddrs, publicPorts } = (body ?? {}) as Record<string, unknown>;
   const tx = new Transaction(view, nowMs);
   const { labels } = redeemToken(
     { tx, nowMs },
     decode(str, token, "token").slice(0, MAX_TOKEN_LENGTH),
     trust.equal,
   );
-  return previewJoin(view, { id: "", labels, internetAddrs: decodeAddresses(internetAddrs) });
+  const choice = publicPorts === undefined
+    ? undefined
+    : decode(oneOf(PUBLIC_PORTS), publicPorts, "publicPorts");
+  return previewJoin(view, { labels, internetAddrs: decodeAddresses(internetAddrs), choice });
 }
 
 /** The subset of the leader's interface that is needed to issue certificates. */
@@ -258,8 +259,8 @@ function admit(
   const { role, labels: granted } = redeemToken(context, request.token ?? "", trust.equal);
   if (role === "manager") checkJoiningManager(context.tx, request.levels);
   checkJoiningTunnel(context.tx, request.levels);
-  const joiner = { id: nodeId, labels: granted, internetAddrs: request.internetAddrs ?? [] };
-  const { labels, warnings } = settleJoin(context.tx, joiner, request.publicPorts);
+  const { internetAddrs = [], publicPorts: choice } = request;
+  const labels = labelsOfJoiner({ labels: granted, internetAddrs, choice });
   const signed = sign(context, { nodeId, role });
   admitNode(context, {
     id: nodeId,
@@ -268,9 +269,7 @@ function admit(
     availability: (request.availability ?? "active") as "active",
     certificate: signed.facts,
   });
-  const issued = reply(context, { nodeId, role }, signed);
-  // An older manager drops the addresses from a request that it forwards.
-  return request.internetAddrs ? { ...issued, warnings } : issued;
+  return reply(context, { nodeId, role }, signed);
 }
 
 /** Issues a new certificate to a known node, with the node's current role. */

@@ -7,7 +7,7 @@ import { followToldRoot } from "./prepare_running.ts";
 import { managerAddresses, type Running } from "./running.ts";
 import { cachedTlsInfo } from "./trust_root.ts";
 import { hostOf } from "./addresses.ts";
-import { internetAddresses } from "../../model/networks/internet_addresses.ts";
+import { internetAddresses, publicSide } from "../../model/networks/internet_addresses.ts";
 import { isOwnable } from "./address_choice.ts";
 
 const RETRY_MS = 30_000;
@@ -44,6 +44,8 @@ export function agentHost(options: FleetNodeOptions, running: Running): AgentHos
       }
     }
   };
+  const ownAddresses = () => options.interfaces.list().filter(isOwnable);
+  const advertised = (): string => hostOf(running.identity.advertiseAddr);
   return {
     nodeId: running.identity.nodeId,
     get dataPathAddr() {
@@ -53,11 +55,8 @@ export function agentHost(options: FleetNodeOptions, running: Running): AgentHos
       const { identity: { nat, advertiseAddr }, tunnel } = running;
       return nat === "all" && !tunnel.dataPathAddr ? hostOf(advertiseAddr) : undefined;
     },
-    internetAddrs: () =>
-      internetAddresses(
-        options.interfaces.list().filter(isOwnable),
-        hostOf(running.identity.advertiseAddr),
-      ),
+    internetAddrs: () => internetAddresses(ownAddresses(), advertised()),
+    publicSide: () => publicSide(ownAddresses(), advertised()),
     apiPort: parseHostPort(running.identity.advertiseAddr, 0).port,
     dialer: running.dialer,
     bulk: running.bulk,

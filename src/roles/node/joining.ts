@@ -9,7 +9,6 @@ import type { NodeNetwork, Trust } from "./ports.ts";
 import type { Levels } from "../../model/levels.ts";
 import { skewSentence } from "../../core/pki/clock_skew.ts";
 import type { JoinPreview, PublicPorts } from "../../model/ports/node_mesh.ts";
-import { offerText } from "../../model/ports/public_port_warnings.ts";
 
 export interface Joined {
   readonly reply: IssueReply;
@@ -53,8 +52,10 @@ export function joinCluster(options: JoinOptions): Promise<Joined> {
   return askManagers(options, (manager) => joinThrough(manager, options));
 }
 
+type Previewed = Applicant & Pick<JoinOptions, "publicPorts">;
+
 /** Asks what a join would open, and changes nothing. @throws FleetError as {@link joinCluster} */
-export function previewCluster(options: Applicant): Promise<JoinPreview> {
+export function previewCluster(options: Previewed): Promise<JoinPreview> {
   return askManagers(options, (manager) => previewThrough(manager, options));
 }
 
@@ -105,27 +106,15 @@ async function verifiedRoot(
 }
 
 async function previewThrough(
-  { address, caller, token }: Verified,
-  { internetAddrs = [] }: Applicant,
+  { caller, token }: Verified,
+  { internetAddrs = [], publicPorts }: Previewed,
 ): Promise<JoinPreview> {
-  // A manager refuses an unknown route just like a wrong token.
-  const { hasPreview } = await caller.call("ca.root", {}) as { hasPreview?: true };
-  if (hasPreview) return await caller.call("ca.preview", { token, internetAddrs }) as JoinPreview;
-  return {
-    Offers: internetAddrs.slice(0, 1).map((own) =>
-      `the new node would offer ${offerText(own, [])}`
-    ),
-    Refusal:
-      `the manager at ${address} has a version of fleet that cannot close ports: upgrade it first (fleet upgrade --all)`,
-  };
+  return await caller.call("ca.preview", { token, internetAddrs, publicPorts }) as JoinPreview;
 }
 
 async function joinThrough(manager: Verified, options: JoinOptions): Promise<Joined> {
   const { address, caPem, caller, token } = manager;
   const { availability, levels, internetAddrs, publicPorts, trust, nowMs } = options;
-  // An older manager would ignore the choice, and admit the node with open ports.
-  const refusal = publicPorts === "close" && (await previewThrough(manager, options)).Refusal;
-  if (refusal) throw new FleetError("invalid", refusal);
   const { keyPem, csrPem } = trust.createKeyAndCsr();
   const request = { csr: csrPem, token, availability, levels, internetAddrs, publicPorts };
   const reply = await caller.call("ca.issue", request) as IssueReply;

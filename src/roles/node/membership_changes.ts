@@ -43,9 +43,8 @@ import { hiddenManagerWarnings, natWarnings } from "./tunnel/nat_warning.ts";
 import { hidingRefusals } from "../../model/networks/hidden_routes.ts";
 import type { IssueReply } from "../manager/certificate_authority.ts";
 import { isOwnable } from "./address_choice.ts";
-import { internetAddresses } from "../../model/networks/internet_addresses.ts";
+import { hasOwnPublicIPv4, internetAddresses } from "../../model/networks/internet_addresses.ts";
 import type { JoinPreview } from "../../model/ports/node_mesh.ts";
-import { offerText } from "../../model/ports/public_port_warnings.ts";
 
 /**
  * How long `init` and `join` wait for this node's agent to open its first session with a manager.
@@ -66,6 +65,8 @@ export async function init(
   const addresses = foundersAddresses(request, options);
   if (request.Spec) initialClusterSpec(request.Spec);
   const availability = checkAvailability(request.Availability);
+  const own = options.interfaces.list().filter(isOwnable);
+  const isPublic = hasOwnPublicIPv4(internetAddresses(own, hostOf(addresses.advertiseAddr)));
   await options.checkEngine();
   const nodeId = await life.fromOutside(async () => {
     const { identity, credentials, foundation } = foundCluster({
@@ -83,7 +84,7 @@ export async function init(
       credentials,
       (log) => Manager.found(log, identity.nodeId),
       async (manager) => {
-        await manager.bootstrap(foundation);
+        await manager.bootstrap({ ...foundation, isPublic });
         await maybeRotateToExternalRoot(manager, request);
       },
     );
@@ -277,7 +278,10 @@ export async function previewJoin(
   request: JoinRequest,
 ): Promise<JoinPreview> {
   life.assertOutside();
-  return await previewCluster(applicantOf(options, request));
+  return await previewCluster({
+    ...applicantOf(options, request),
+    publicPorts: request.PublicPorts,
+  });
 }
 
 export async function join(
@@ -298,7 +302,6 @@ export async function join(
   addressesFor(request.AdvertiseAddr ? resolveAdvertiseAddress(advertised) : listenAddr);
   await options.checkEngine();
   let subnets: IssueReply["subnets"];
-  let offers: readonly string[] = [];
   const warnings = await life.fromOutside(async () => {
     const applicant = applicantOf(options, request);
     const joined = await joinCluster({
@@ -309,12 +312,6 @@ export async function join(
     });
     const { reply, credentials, managerAddr } = joined;
     subnets = reply.subnets;
-    offers = reply.warnings ??
-      applicant.internetAddrs.slice(0, 1).map((own) =>
-        `the new node offers ${
-          offerText(own, [])
-        }; after fleet upgrade --all, fleet doctor says how to close them`
-      );
     try {
       const advertiseAddr = await joinersAddress(advertised, { role: reply.role, managerAddr });
       const identity: Identity = {
@@ -343,7 +340,7 @@ export async function join(
   if (warnings.length === 0 && !request.DataPathAddr && running && !running.tunnel.state()) {
     warnings.push(...await hiddenManagerWarnings(running.identity, interfaces));
   }
-  warnings.push(...hidingRefusals(subnets ?? {}, await interfaces.routes?.() ?? {}), ...offers);
+  warnings.push(...hidingRefusals(subnets ?? {}, await interfaces.routes?.() ?? {}));
   for (const warning of warnings) options.logger.log("warn", warning);
   return warnings;
 }

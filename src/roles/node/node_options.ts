@@ -14,6 +14,7 @@ import type { RunningAgent } from "./running.ts";
 import type { TunnelPlan } from "../../model/networks/tunnel.ts";
 import type { TunnelDevice } from "../../model/networks/tunnel_device.ts";
 import type { MeasuredRuntime } from "../runtime.ts";
+import type { PublicSide } from "../../model/networks/internet_addresses.ts";
 
 export interface AgentHost {
   readonly nodeId: string;
@@ -23,6 +24,7 @@ export interface AgentHost {
   readonly publicDataAddr: string | undefined;
   /** The addresses at which the internet reaches this machine. */
   internetAddrs(): string[];
+  publicSide(): PublicSide;
   /** TCP port on which nodes talk to each other. */
   readonly apiPort: number;
   readonly dialer: RpcDialer;

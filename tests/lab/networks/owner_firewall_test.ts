@@ -89,6 +89,9 @@ async function walk(t: Deno.TestContext, lab: FleetLab): Promise<void> {
       SERVE,
     ]);
   }
+  for (const { name } of hosts) {
+    await lab.fleet("h1", "node", "update", "--label-add", "fleet.mesh=all", name);
+  }
   await on(h1, "ip addr add 2001:db8::1/64 dev eth0 nodad");
   for (const name of ["back", "web"]) {
     await lab.docker("h1", "network", "create", "-d", "overlay", name);

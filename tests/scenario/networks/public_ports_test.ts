@@ -1,33 +1,92 @@
-/** The ports that public nodes offer for tasks elsewhere, and the label that closes them. */
+/** Which ports answer at a node's public address, and which nodes a port leads to. */
 import assert from "node:assert/strict";
-import { previewJoin, settleJoin } from "@/src/core/control/node_mesh.ts";
-import { assignmentsOf, completeAssignments } from "@/src/core/dispatcher/assignments.ts";
+import { labelsOfJoiner, previewJoin } from "@/src/core/control/node_mesh.ts";
+import {
+  assignmentsOf,
+  completeAssignments,
+  type Part,
+  refreshParts,
+} from "@/src/core/dispatcher/assignments.ts";
 import { findReach } from "@/src/core/dispatcher/reach.ts";
 import { desiredState } from "@/src/core/network/desired.ts";
 import { applyToPicture, EMPTY_PICTURE } from "@/src/core/network/picture.ts";
 import { publicPortChecks } from "@/src/core/problems/public_ports.ts";
-import { FORMAT } from "@/src/model/upgrade/format.ts";
 import {
   internetAddresses,
   internetAddressesOf,
   lanAddressOf,
+  publicSide,
 } from "@/src/model/networks/internet_addresses.ts";
 import type { Node } from "@/src/model/nodes/node.ts";
 import { meshOf, type PublicPorts } from "@/src/model/ports/node_mesh.ts";
-import { publicOffers } from "@/src/model/ports/public_ports.ts";
-import { publicPortWarnings } from "@/src/model/ports/public_port_warnings.ts";
 import type { PortConfig } from "@/src/model/services/service_spec.ts";
 import { TestCluster } from "../../support/test_cluster.ts";
+import type { Assignment } from "@/src/model/calls/session.ts";
+import { chosenAs } from "@/src/model/ports/exposure.ts";
+import { appAddress } from "@/src/features/floating/model/app_address.ts";
+import { closedNotes } from "@/src/model/ports/public_ports.ts";
 
 const PUBLIC = "203.0.113.1";
 
+const ROOT = { CACert: "", CACertHash: "", JoinTokens: { Worker: "", Manager: "" } };
+const SHOP = { "com.docker.stack.namespace": "shop" };
+const RENTED = { rented: [PUBLIC] };
+
+/** The first node is the founder. Each node's assignments follow the store as in a session. */
 class World extends TestCluster {
-  constructor(nodes: Record<string, string[]> = { rented: [PUBLIC], home: [] }) {
+  readonly #told = new Map<string, Map<string, Assignment>>();
+
+  constructor(nodes: Record<string, string[]> = { home: [], ...RENTED }) {
     super();
-    for (const [Hostname, InternetAddrs] of Object.entries(nodes)) {
-      const Description = { Hostname, Levels: { kernel: FORMAT }, Overlay: { InternetAddrs } };
-      this.addNode(Hostname, { Description });
+    this.store.onApply((changes) =>
+      findReach(this.store, changes, (id, part) => this.#tell(id, part))
+    );
+    for (const [id, addresses] of Object.entries(nodes)) {
+      this.addNode(id, { Status: { State: "ready", Addr: addresses[0] ?? "192.168.1.5" } });
+      this.address(id, addresses);
     }
+    const ids = Object.keys(nodes);
+    this.write((tx) => {
+      const Founder = chosenAs(tx.get("node", ids[0]!)!);
+      tx.create("cluster", { ID: "c", Spec: {}, RootCA: ROOT, Founder });
+      tx.create("network", {
+        ID: "mesh",
+        Spec: { Name: "ingress", Ingress: true, Driver: { Name: "overlay" } },
+        VNI: 4096,
+        Gateways: Object.fromEntries(ids.map((id, i) => [id, `10.0.0.${i + 1}`])),
+      });
+    });
+  }
+
+  #tell(nodeId: string, part?: Part): void {
+    const told = this.#told.get(nodeId);
+    if (part && told) refreshParts(told, this.store, { nodeId, [part.kind]: [part.id] }, 0);
+    else this.#told.set(nodeId, assignmentsOf(this.store, nodeId));
+  }
+
+  address(Hostname: string, InternetAddrs: string[], Subnets6: string[] = []): void {
+    const Description = { Hostname, Overlay: { InternetAddrs, Subnets6 } };
+    this.updateNode(Hostname, (node) => ({ ...node, Description }));
+  }
+
+  /** The ports that the node was told to close. */
+  closedOn(nodeId: string): string {
+    const ports = [...this.#told.get(nodeId)!.values()]
+      .flatMap((item) => item.kind === "limits" ? item.ports : [])
+      .filter(({ closed }) => closed).sort((a, b) => a.published - b.published);
+    return ports.map((port) => `${port.published}${port.closed === "ipv4" ? " ipv4" : ""}`).join();
+  }
+
+  edit(port: number, labels: Record<string, string>, ...Constraints: string[]): void {
+    const service = this.service(`s${port}`);
+    const TaskTemplate = { ...service.Spec.TaskTemplate, Placement: { Constraints } };
+    const Spec = { ...service.Spec, Labels: labels, TaskTemplate };
+    this.write((tx) => tx.update("service", { ...service, Spec }));
+  }
+
+  put(stack: string, nodeId: string): void {
+    const Chosen = chosenAs(this.store.get("node", nodeId)!);
+    this.write((tx) => tx.create("stack", { ID: stack, Rules: "compose", Data: [], Chosen }));
   }
 
   /** A service that is named after its port, with one task on `NodeID`. */
@@ -45,7 +104,7 @@ class World extends TestCluster {
     this.write((tx) => {
       tx.create("service", { ID, Spec, Endpoint: { Ports } });
       tx.create("task", {
-        ...{ ID, ServiceID: ID, NodeID, Spec: {} },
+        ...{ ID: `t${port}`, ServiceID: ID, NodeID, Spec: {}, EndpointSpec: { Ports } },
         ...{ DesiredState: "running", Status: { State: "running" } },
         NetworksAttachments: [{ NetworkID: "mesh", Addresses: [`10.0.0.${port}/24`] }],
       });
@@ -58,27 +117,8 @@ class World extends TestCluster {
     this.perform("node.update", { id, version: Version.Index, spec });
   }
 
-  downgrade(id: string, Role: Node["Role"]): void {
-    this.updateNode(
-      id,
-      (node) => ({ ...node, Role, Description: { ...node.Description, Levels: { kernel: 4 } } }),
-    );
-  }
-
   checks(): string {
-    return [...publicPortChecks(this.store)].map((one) => "Kind" in one ? one.Severity : "fine")
-      .join();
-  }
-
-  /** The labels of the new node and of the rented one, and the warnings. */
-  join(internetAddrs: string[], choice?: PublicPorts, labels: Record<string, string> = {}): string {
-    let text = "";
-    this.write((tx) => {
-      const got = settleJoin(tx, { id: "new", labels, internetAddrs }, choice);
-      text = [meshOf(got.labels), meshOf(tx.get("node", "rented")?.Spec.Labels), ...got.warnings]
-        .join();
-    });
-    return text;
+    return JSON.stringify([...publicPortChecks(this.store)]);
   }
 }
 
@@ -122,44 +162,149 @@ Deno.test("a node has an address in its LAN only if the managers see its router"
   assert.equal(found(PUBLIC), undefined);
 });
 
-Deno.test("only the ports that lead from the internet to another node are named", () => {
-  const { store } = withEachKindOfPort();
-  assert.deepEqual(publicOffers(store, store.all("service")).map(({ ports }) => ports.join()), [
-    "11/tcp (s11),12/sctp (s12),13/tcp (s13),14/tcp (s14),100-199/udp (s100)",
-  ]);
+Deno.test("only an interface of a home's LAN keeps its IPv6 addresses open", () => {
+  const side = (...own: string[]) =>
+    publicSide(own.map((address) => ({ name: "eth0", address })), own[0]!);
+  assert.deepEqual(side("192.168.1.5", "2001:db8::5").homeInterfaces, ["eth0"]);
+  assert.deepEqual(side("10.0.0.1", PUBLIC, "2001:db8::5").homeInterfaces, []);
+  assert.deepEqual(side("2001:db8::5"), { isPublic: true, hasIPv4: false, homeInterfaces: [] });
 });
 
-Deno.test("an app at home is a warning, one on a rented server a notice, and the label ends both", () => {
-  for (
-    const [rented, home, severity] of [
-      [[PUBLIC], [], "warning"],
-      [[PUBLIC], ["203.0.113.2"], "notice"],
-      [["2001:db8::1"], ["2001:db8::2"], ""],
-    ] as [string[], string[], string][]
-  ) {
-    const world = new World({ rented, home });
-    world.publish("home", 11);
-    assert.equal(world.checks(), severity);
-    world.label("rented", "all");
-    assert.equal(world.checks(), severity && "fine");
-    assert.deepEqual(publicPortWarnings(world.store, [world.service("s11")]), []);
+Deno.test("a node closes all ports that name no address, also those of its own tasks", () => {
+  const world = withEachKindOfPort();
+  world.publish("rented", 18, { PublishMode: "host" });
+  assert.equal(world.closedOn("rented"), "10,11,12,13,16,18,100");
+  assert.equal(world.closedOn("home"), "");
+  assert.match(world.checks(), /closed at its public address 203.0.113.1, .*: 10\/tcp \(s10\), 11/);
+});
+
+Deno.test("a node closes the ports before it has a public address", () => {
+  const world = new World({ home: [], later: [] });
+  world.publish("later", 11);
+  assert.equal(world.closedOn("later"), "11");
+  assert.equal(world.checks(), "[]");
+});
+
+Deno.test("the labels of a service and of a node open ports, until they are removed", () => {
+  const world = new World();
+  world.publish("home", 11);
+  world.publish("rented", 12, { PublishMode: "host" });
+  world.edit(11, { "fleet.open": "other, rented" });
+  assert.equal(world.closedOn("rented"), "12");
+  world.edit(12, { "io.fleet.open": "all" });
+  assert.equal(world.closedOn("rented"), "");
+  for (const port of [11, 12]) world.edit(port, { "fleet.open": "other" });
+  assert.equal(world.closedOn("rented"), "11,12");
+  world.label("rented", "all");
+  assert.equal(world.closedOn("rented"), "");
+  world.label("rented", "local");
+  assert.equal(world.closedOn("rented"), "11,12");
+});
+
+Deno.test("a constraint opens a node only if it chooses public nodes", () => {
+  const world = new World();
+  world.publish("rented", 11);
+  world.label("rented", "local", { edge: "yes" });
+  const closedWith = (constraint: string): string => {
+    world.edit(11, {}, constraint);
+    return world.closedOn("rented");
+  };
+  assert.equal(closedWith("node.hostname==rented"), "");
+  assert.equal(world.closedOn("home"), "11");
+  assert.equal(closedWith("node.hostname!=home"), "11");
+  assert.equal(closedWith("node.role==worker"), "11");
+  assert.equal(closedWith("node.labels.edge==yes"), "");
+  world.label("home", "local", { edge: "yes" });
+  assert.equal(world.closedOn("rented"), "11");
+});
+
+Deno.test("an app is open on the machine on which the owner has put it, and on no other", () => {
+  const world = new World({ home: [], ...RENTED, other: ["203.0.113.2"] });
+  world.publish("home", 11);
+  world.edit(11, SHOP);
+  world.put("shop", "rented");
+  assert.deepEqual(["rented", "other"].map((id) => world.closedOn(id)), ["", "11"]);
+});
+
+Deno.test("a cluster that began in public closes only the apps that the owner has put at home", () => {
+  const world = new World({ ...RENTED, other: ["203.0.113.2"], home: [] });
+  for (const port of [11, 12, 13]) world.publish("home", port);
+  assert.equal(world.closedOn("other"), "");
+  world.edit(12, {}, "node.hostname==home");
+  world.edit(13, SHOP);
+  world.put("shop", "home");
+  assert.deepEqual(["rented", "other"].map((id) => world.closedOn(id)), ["12,13", "12,13"]);
+  world.write((tx) => ["rented", "home"].forEach((id) => tx.remove("node", id)));
+  assert.equal(world.closedOn("other"), "12,13");
+});
+
+Deno.test("a home that has only IPv6, or advertises its router, is no public cluster", () => {
+  for (const own of [["2001:db8::1"], ["198.51.100.1", "192.168.1.5"]]) {
+    const world = new World({
+      first: own,
+      second: ["2001:db8::2"],
+      far: ["2001:db8:9::1"],
+      ...RENTED,
+    });
+    world.publish("first", 11);
+    world.address("first", own, ["2001:db8::/64"]);
+    const closed = ["first", "second", "far", "rented"].map((id) => world.closedOn(id));
+    assert.deepEqual(closed, ["", "11 ipv4", "11", "11"]);
   }
 });
 
-Deno.test("a closed node leads ports only to its own tasks, and an older one to none", () => {
-  const world = withEachKindOfPort();
+Deno.test("a service whose ports no node can close stays off a public node", async () => {
+  const world = new World({ home: [], ...RENTED, later: [] });
   world.write((tx) =>
     tx.create("network", {
-      ...{
-        ID: "mesh",
-        Spec: { Name: "ingress", Ingress: true, Driver: { Name: "overlay" } },
-        VNI: 4096,
-      },
-      Gateways: { rented: "10.0.0.1", home: "10.0.0.2" },
+      ID: "h",
+      Spec: { Name: "host", Driver: { Name: "host" }, Scope: "local" },
     })
   );
-  const reached: string[] = [];
-  world.store.onApply((changes) => findReach(world.store, changes, (id) => reached.push(id)));
+  const Spec = { ContainerSpec: { Image: "x" } };
+  world.addService({
+    Name: "exporter",
+    Mode: { Global: {} },
+    TaskTemplate: { ...Spec, Networks: [{ Target: "h" }] },
+  });
+  world.addService({
+    Name: "any",
+    Mode: { Replicated: { Replicas: 3 } },
+    TaskTemplate: Spec,
+    EndpointSpec: { Ports: [{ TargetPort: 80, PublishMode: "host" }] },
+  });
+  const nodesOf = async (id: string): Promise<string> => {
+    await world.advance(60_000);
+    const wanted = world.tasks(id).filter(({ DesiredState }) => DesiredState === "running");
+    return [...new Set(wanted.map(({ NodeID }) => NodeID))].sort().join();
+  };
+  assert.deepEqual([await nodesOf("exporter"), await nodesOf("any")], ["home,later", "home,later"]);
+  world.address("later", ["203.0.113.2"]);
+  assert.deepEqual([await nodesOf("exporter"), await nodesOf("any")], ["home", "home"]);
+  assert.match(world.checks(), /kept away.*fleet.open=later: any, exporter/);
+  world.label("rented", "all");
+  assert.equal(await nodesOf("exporter"), "home,rented");
+});
+
+Deno.test("status names an address that answers, and says how to open the closed one", () => {
+  const world = new World();
+  world.publish("rented", 11);
+  const told = (): unknown[] => {
+    const services = [world.service("s11")];
+    return [appAddress(world.store, services), ...closedNotes(world.store, services)];
+  };
+  assert.deepEqual(told(), [
+    "http://192.168.1.5:11",
+    's11 is closed at 203.0.113.1, the public address of rented; to open it there, run "fleet service update --label-add fleet.open=rented s11"',
+  ]);
+  world.setNodeState("home", "down");
+  assert.equal(told()[0], undefined);
+  world.edit(11, { "fleet.open": "rented" });
+  assert.deepEqual(told(), ["http://203.0.113.1:11"]);
+});
+
+Deno.test("a node with fleet.mesh=local leads ports only to its own tasks", () => {
+  const world = withEachKindOfPort();
   const open = (nodeId: string): string => {
     const told = completeAssignments(assignmentsOf(world.store, nodeId), 1);
     const facts = { nodeId, dataPathAddr: "10.1.0.1", dataPathMtu: 1500, apiPort: 2377 };
@@ -169,12 +314,6 @@ Deno.test("a closed node leads ports only to its own tasks, and an older one to 
   assert.equal(open("rented"), "10,11,12,13,14,15,100");
   world.label("rented", "local");
   assert.deepEqual([open("rented"), open("home")], ["10", "10,11,12,13,14,15,16,100"]);
-  world.downgrade("rented", "worker");
-  assert.deepEqual([world.checks(), reached], ["error", ["rented"]]);
-  assert.doesNotMatch(
-    JSON.stringify([...assignmentsOf(world.store, "rented")]),
-    /"(ports|boundPorts)"/,
-  );
 });
 
 Deno.test("the label is refused where it would close nothing", () => {
@@ -183,33 +322,18 @@ Deno.test("the label is refused where it would close nothing", () => {
     () => new World().label("rented", "all", { "io.fleet.mesh": "local" }),
     /one value/,
   );
-  for (const [id, role] of [["rented", "worker"], ["home", "manager"]] as const) {
-    const world = new World();
-    world.downgrade(id, role);
-    assert.throws(() => world.label("rented", "local"), new RegExp(`${id} .* upgrade it first`));
-    assert.throws(() => world.join([], "close"), /upgrade it first/);
-  }
 });
 
-Deno.test("a join names the ports or closes them, in both directions", () => {
-  const home = new World({ home: [] });
-  home.publish("home", 11);
-  assert.match(home.join([PUBLIC]), /^,,the new node offers .*11\/tcp.*fleet.mesh=local new/);
-  assert.equal(home.join([PUBLIC], "close"), "local,");
-  assert.equal(home.join([PUBLIC], "keep"), "all,");
-  assert.deepEqual(previewJoin(home.store, { id: "", labels: {}, internetAddrs: [] }).Offers, []);
-  const rented = new World({ rented: [PUBLIC] });
-  rented.publish("rented", 10);
-  assert.match(rented.join([], "keep"), /^,,node rented offers .*fleet.mesh=local rented/);
-  assert.match(rented.join([], "close"), /^,local,the join has closed .* node rented;/);
-});
-
-Deno.test("a join closes no port that is in use, and opens none", () => {
-  const [used, wanted] = [withEachKindOfPort(), new World()];
-  wanted.label("rented", "all");
-  for (const world of [used, wanted]) {
-    assert.throws(() => world.join([], "close"), /first run .*fleet.mesh=local rented/);
-  }
-  assert.match(used.join(["203.0.113.2"], "close"), /^local,,node rented offers/);
-  assert.equal(wanted.join(["203.0.113.2"], "keep", { "fleet.mesh": "local" }), "local,all");
+Deno.test("a join opens ports only on request, and none that its token closes", () => {
+  const world = new World({ home: [] });
+  world.publish("home", 11);
+  const joined = (choice?: PublicPorts, labels = {}, internetAddrs = [PUBLIC]): string => {
+    const joiner = { labels, internetAddrs, choice };
+    return [meshOf(labelsOfJoiner(joiner)), ...previewJoin(world.store, joiner).Offers].join();
+  };
+  assert.equal(joined(), "");
+  assert.equal(joined("close"), "local");
+  assert.equal(joined("keep"), "all,the new node would answer at 203.0.113.1 for 11/tcp (s11)");
+  assert.equal(joined("keep", { "fleet.mesh": "local" }), "local");
+  assert.equal(joined("keep", {}, []), "");
 });

@@ -20,6 +20,7 @@ import { takesTraffic } from "../../../model/tasks/task_restarts.ts";
 import { hasLocalMesh, MESH_LABEL } from "../../../model/ports/node_mesh.ts";
 import type { Person } from "../../../model/access/person.ts";
 import { ownProblems } from "../../sight/own_problems.ts";
+import { type ClosedPlace, closedPlace } from "../../../model/ports/public_ports.ts";
 
 /** Maximum number of concurrent connection attempts. */
 const PARALLEL = 32;
@@ -41,6 +42,8 @@ interface PublishedPort {
   readonly servedBy: ReadonlySet<string>;
   /** Whether the service should have running tasks. */
   readonly wanted: boolean;
+  /** The public nodes that keep the port from the internet, by id. */
+  readonly closed: ReadonlyMap<string, ClosedPlace>;
 }
 
 interface Cell {
@@ -125,6 +128,8 @@ function gather(
     const serving = [...view.tasksOfService(service.ID)].filter((task) =>
       takesTraffic(task.Status) && compareStates(task.DesiredState, "shutdown") < 0
     );
+    const places = nodes.flatMap((node) => closedPlace(view, service, node) ?? []);
+    const closed = new Map(places.map((place) => [place.NodeID, place]));
     const addressesOf = portAddresses(service.Spec);
     for (const port of servedPorts(service)) {
       if ((port.PublishMode ?? "ingress") !== "ingress" || !port.PublishedPort) continue;
@@ -138,6 +143,7 @@ function gather(
         addresses: addressesOf(port),
         servedBy: new Set(serving.map(({ NodeID = "" }) => NodeID)),
         wanted: isWanted(service),
+        closed,
       });
     }
   }
@@ -201,6 +207,8 @@ async function look(
       `no task of ${service} runs on this node, which has ${MESH_LABEL}=local`,
     );
   }
+  const closed = port.addresses ? undefined : port.closed.get(node.ID);
+  if (closed?.Addresses.includes(address)) return verdict("idle", closed.Note);
   const told = ofPort ?? ofNode;
   if (port.addresses && !port.addresses.includes(address)) {
     return told

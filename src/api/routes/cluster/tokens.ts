@@ -44,7 +44,7 @@ export const tokenRoutes: readonly Route[] = [
         throw new FleetError("invalid", `role "${Role}" is neither worker nor manager`);
       }
       // An older leader would store the label unchecked.
-      await backend.read((view) => checkMeshLabel(view, NodeLabels), c.req.raw.signal);
+      checkMeshLabel(NodeLabels);
       const { id, token } = await backend.call("token.create", {
         role: Role,
         labels: NodeLabels,

@@ -113,7 +113,7 @@ export function nodeRoutes(app: Hono, backend: Backend): void {
     // A newer version can have another role or availability. The leader refuses an older version.
     const spec = wholeSpec(body, version <= node.Version.Index ? node.Spec : undefined);
     // An older leader would store the label unchecked.
-    await backend.read((view) => checkMeshLabel(view, spec.Labels, node), c.req.raw.signal);
+    checkMeshLabel(spec.Labels, node);
     await backend.call("node.update", { id: node.ID, version, spec }, c.req.raw.signal);
     return c.body(null, 200);
   });

@@ -11,6 +11,7 @@ import type { View } from "@/src/model/view.ts";
 import { listDomains, type ListedDomain } from "../model/listed_domain.ts";
 import type { Served, Sighting } from "../model/served.ts";
 import type { TaskPorts } from "../model/task_ports.ts";
+import { closedPlace } from "@/src/model/ports/public_ports.ts";
 
 const MAX_ASKED_TASKS = 3;
 const MAX_ASKED_PROXIES = 16;
@@ -45,7 +46,9 @@ export function servedOf(view: View, service: Service, answers: Answers, nowMs: 
     .flatMap(({ Protocol, Count, TargetPort }) =>
       (Protocol || "tcp") === "tcp" && !Count ? TargetPort ?? [] : []
     );
+  const Closed = [...view.all("node")].flatMap((node) => closedPlace(view, service, node) ?? []);
   return {
+    ...(Closed.length > 0 && { Closed }),
     Ports: [...new Set(targets)].map((Target) => ({ Target, ...atPort(service, Target, answers) })),
     Domains: (service.Domains ? listDomains(view, nowMs) : [])
       .filter(({ ServiceID }) => ServiceID === service.ID)

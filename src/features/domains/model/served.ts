@@ -1,5 +1,6 @@
 /** What the nodes say now about the addresses of a service. */
 import type { ListedDomain } from "./listed_domain.ts";
+import type { ClosedPlace } from "@/src/model/ports/public_ports.ts";
 
 export interface Sighting {
   /** `pending` can pass by itself, and `closed` needs a person. */
@@ -9,6 +10,8 @@ export interface Sighting {
 }
 
 export interface Served {
+  /** The public nodes that keep the service's ports from the internet. */
+  readonly Closed?: readonly ClosedPlace[];
   /** The TCP ports of the container that are published one by one. */
   readonly Ports: readonly (Sighting & { readonly Target: number })[];
   readonly Domains: readonly (Sighting & Pick<ListedDomain, "Name" | "Signer"> & {

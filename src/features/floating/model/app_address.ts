@@ -13,10 +13,12 @@ import type { View } from "@/src/model/view.ts";
 import { followedBy } from "./followed.ts";
 import { floatingAddressFor, heldAddresses } from "./held.ts";
 import { portRank, preferredService } from "./preferred.ts";
+import { closedPlace, nodesRunning } from "@/src/model/ports/public_ports.ts";
 
 /**
  * The first domain of an app's services. Without one, their first port: at a floating address if
- * one leads there, and otherwise at the node of its task. Undefined if there is neither.
+ * one leads there, and otherwise at a node that answers, if possible that of its task.
+ * Undefined if there is neither.
  */
 export function appAddress(view: View, services: readonly Service[]): string | undefined {
   const domain = services.flatMap(({ Domains = [] }) => Domains).find(({ To }) => To === undefined);
@@ -36,19 +38,23 @@ function hostOf(view: View, service: Service, port: PortConfig): string | undefi
   const bound = portAddresses(service.Spec)(port);
   if (bound) return bound[0];
   const running = nodesOf(view, service);
-  const answering = isLocalPort(service.Spec, port)
-    ? running
-    : [...view.all("node")].filter((node) => !hasLocalMesh(node)).map(({ ID }) => ID)
-      .concat(running);
-  const node = view.get("node", running[0] ?? "");
-  return floatingAddressFor(heldAddresses(view), { running, answering }) ??
-    (node && (lanAddressOf(node) ?? node.Status.Addr));
+  const forwarding = isLocalPort(service.Spec, port)
+    ? []
+    : [...view.all("node")].filter((node) => !hasLocalMesh(node));
+  const answering = [...running, ...forwarding.map(({ ID }) => ID)];
+  const floating = floatingAddressFor(heldAddresses(view), { running, answering });
+  if (floating || running.length === 0) return floating;
+  const ready = forwarding.filter(({ Status }) => Status.State === "ready");
+  for (const node of [...nodesRunning(view, service), ...ready]) {
+    const address = lanAddressOf(node) ?? node.Status.Addr;
+    if (address && !closedPlace(view, service, node)?.Addresses.includes(address)) return address;
+  }
+  return undefined;
 }
 
 /** The ids of the nodes on which the service should run now. */
-const nodesOf = (view: View, { ID }: Service): string[] =>
-  [...view.tasksOfService(ID)].filter(({ DesiredState }) => DesiredState === "running")
-    .flatMap(({ NodeID }) => NodeID ?? []).sort();
+const nodesOf = (view: View, service: Service): string[] =>
+  nodesRunning(view, service).map(({ ID }) => ID);
 
 /**
  * Tells how visitors reach the service `name` after its move to `target`. Undefined if the move

@@ -11,6 +11,8 @@ import type { Applied, Change, View } from "@/src/model/view.ts";
 import type { Reconciler } from "@/src/roles/manager/control_loop.ts";
 import type { Stack } from "../records/model/stack.ts";
 import { keepsHomes } from "./core/home.ts";
+import { putOn } from "./core/chosen_nodes.ts";
+import { isBroughtByPerson } from "@/src/core/scheduler/away.ts";
 
 const allProjects = (view: View): string[] =>
   [...view.all("stack")].filter(({ Rules }) => Rules === "compose").map(({ ID }) => ID).sort();
@@ -47,8 +49,15 @@ function changesOfProject(view: View, name: string, nowMs: number): Change[] {
   if (!stack || !keepsHomes(view)) return [];
   const record = nextRecord(view, name, stack.Home, nowMs);
   if (!record) return [];
-  if (record !== stack.Home) return [storeRecord(stack, record)];
+  if (record !== stack.Home) return [storeRecord(withChoice(view, stack, record), record)];
   return record.Gathers ? gatherTasks(view, stack, record, nowMs) : [];
+}
+
+/** A person who moves or restores all data of a project to a node puts the project there. */
+function withChoice(view: View, stack: Stack, { NodeID, Away }: ProjectHome): Stack {
+  const homeId = stack.Home?.Away?.HomeID ?? stack.Home?.NodeID;
+  const isPut = !Away && NodeID !== homeId && isBroughtByPerson(view, stack.ID, NodeID);
+  return isPut ? { ...stack, ...putOn(view, NodeID) } : stack;
 }
 
 /** Tells the tasks on other nodes to move to the project's node, and removes the mark `Gathers`. */

@@ -47,6 +47,8 @@ export interface AppStatus {
   readonly Home?: AppHome;
   /** Its first domain, or else its first published port. */
   readonly Address?: string;
+  /** A sentence for each service that is closed at the public address of its machine. Never empty. */
+  readonly Closed?: readonly string[];
   readonly Backup: AppBackup;
   readonly Standby: StandbyState;
   /** Whether some of its data exists only once, with neither a standby copy nor a backup. */

@@ -1,8 +1,14 @@
 /** Stores the node on which a project runs, after a move or a deployment. */
 import { managerBelow } from "@/src/model/levels.ts";
 import type { View } from "@/src/model/view.ts";
-import { type ArrivalCause, arrivedOn, causeOfArrival } from "@/src/core/scheduler/away.ts";
+import {
+  type ArrivalCause,
+  arrivedOn,
+  causeOfArrival,
+  homeNodeOf,
+} from "@/src/core/scheduler/away.ts";
 import type { Transaction } from "@/src/core/store/transaction.ts";
+import { putOn } from "./chosen_nodes.ts";
 
 /** Whether the cluster can store homes. An older manager would forget a stack's `Home`. */
 export const keepsHomes = (view: View): boolean => managerBelow(view, "stacks", 5) === undefined;
@@ -10,7 +16,7 @@ export const keepsHomes = (view: View): boolean => managerBelow(view, "stacks", 
 /**
  * Makes a project run on a node. After a person's move, that node is its home. The mark `Gathers`
  * tells the leader to bring the tasks there.
- * @returns false if nothing was changed, because the stack is no project or a manager is too old
+ * @returns false if the stack gets no home, because it is no project or a manager is too old
  */
 export function maybeMoveHome(
   tx: Transaction,
@@ -18,11 +24,20 @@ export function maybeMoveHome(
   nodeId: string,
   cause: ArrivalCause = "person",
 ): boolean {
+  if (cause === "person") noteChoice(tx, name, nodeId);
   const stack = tx.get("stack", name);
   if (stack?.Rules !== "compose" || !keepsHomes(tx)) return false;
   const arrived = arrivedOn(tx, stack.Home, { nodeId, cause, nowMs: tx.nowMs });
   tx.update("stack", { ...stack, Home: { ...arrived, Gathers: true } });
   return true;
+}
+
+/** A return is no choice: fleet starts it too, and the home can be one that the app got by chance. */
+function noteChoice(tx: Transaction, name: string, nodeId: string): void {
+  const stack = tx.get("stack", name);
+  const away = stack?.Home?.Away;
+  if (!stack || (away && homeNodeOf(tx, away)?.ID === nodeId)) return;
+  tx.update("stack", { ...stack, ...putOn(tx, nodeId) });
 }
 
 /**
@@ -37,7 +52,8 @@ export function startProjectOn(tx: Transaction, name: string, nodeId: string): v
     ? stack.Home?.Away?.Cause ?? "person"
     : causeOfArrival(tx, name, { from, to: nodeId });
   const Home = arrivedOn(tx, stack.Home, { nodeId, cause, nowMs: tx.nowMs });
-  tx.update("stack", { ...stack, Home });
+  // A project's first node is the one with its folder, or the one on which Compose has run it.
+  tx.update("stack", { ...stack, Home, ...(!stack.Home && putOn(tx, nodeId)) });
 }
 
 /** After the loss of all machines, each project is at home on the node on which it comes back. */

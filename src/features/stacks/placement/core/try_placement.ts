@@ -4,7 +4,7 @@
  */
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
 import { isOutdated } from "@/src/core/orchestrator/dirty.ts";
-import { belongsOn, constraintsOf } from "@/src/core/orchestrator/global.ts";
+import { nodeTestOf } from "@/src/core/orchestrator/global.ts";
 import { newTask, type Place } from "@/src/core/orchestrator/new_task.ts";
 import { isLive, isVacated, nodeKey, slotKey } from "@/src/core/orchestrator/slots.ts";
 import { Claims } from "@/src/core/scheduler/claims.ts";
@@ -81,9 +81,9 @@ export function fitsNowhere(view: View, service: Service): string | undefined {
 export function lacksNodeOfGlobal(view: View, service: Service): string | undefined {
   if (!modeOf(service.Spec).startsWith("global")) return undefined;
   const nodes = [...view.all("node")];
-  const constraints = constraintsOf(service);
+  const belongsOn = nodeTestOf(view, service);
   // A node that has not described itself yet may still turn out to meet the constraints.
-  const mayRun = (node: Node) => !node.Description || belongsOn(node, constraints);
+  const mayRun = (node: Node) => !node.Description || belongsOn(node);
   if (nodes.length === 0 || nodes.some(mayRun)) return undefined;
   return "no active node meets its constraints: change them, or the labels of a node";
 }
@@ -158,7 +158,7 @@ function currentTasks(view: View, service: Service): Task[] {
   return [...view.tasksOfService(service.ID)].filter((task) => {
     const node = view.get("node", task.NodeID ?? "");
     return !isVacated(node) && !isOutdated(service, task, node) &&
-      belongsOn(node!, constraintsOf(service));
+      nodeTestOf(view, service)(node!);
   });
 }
 
@@ -187,9 +187,9 @@ function vacanciesOf(view: View, service: Service, infos: readonly NodeInfo[]): 
     .filter(needsNoSuccessor);
   if (mode.startsWith("global")) {
     const taken = new Set(staying.map(nodeKey));
-    const constraints = constraintsOf(service);
+    const belongsOn = nodeTestOf(view, service);
     return infos.filter(isAvailable)
-      .filter(({ node }) => belongsOn(node, constraints) && !taken.has(node.ID))
+      .filter(({ node }) => belongsOn(node) && !taken.has(node.ID))
       .map(({ node }) => ({ nodeId: node.ID }));
   }
   const taken = new Set(staying.map(slotKey));

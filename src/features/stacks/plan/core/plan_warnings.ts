@@ -2,7 +2,6 @@
 import { stackWarnings } from "@/src/core/stack/check/warnings.ts";
 import { rulesOf, rulesOfServices } from "@/src/core/stack/rules.ts";
 import { openPortWarnings } from "@/src/model/domains/open_ports.ts";
-import { publicPortWarnings } from "@/src/model/ports/public_port_warnings.ts";
 import { clusterOf } from "@/src/model/view.ts";
 import type { Loss } from "../../data/core/lost_data.ts";
 import { dataChanges } from "../../data/core/data_changes.ts";
@@ -91,7 +90,7 @@ function rollbackWarnings(
   ];
 }
 
-/** The ports that become public, bypass a login, or belong to another program on their node. */
+/** The ports that bypass a login, or belong to another program on their node. */
 function portWarnings(
   { input: { takenPorts = new Map() } }: CheckContext,
   { plan, tried, rehearsal: { after, warnings } }: RehearsedPlan,
@@ -102,7 +101,6 @@ function portWarnings(
   const bypasses = services.flatMap(({ Spec, Domains = [] }) => openPortWarnings(Spec, Domains))
     .filter((bypass) => !warnings.some((warning) => warning.endsWith(bypass)));
   return [
-    ...publicPortWarnings(after, services),
     ...bypasses,
     ...tried.flatMap((service) => firstNodes.portWarning(service, takenPorts) ?? []),
   ];

@@ -26,6 +26,7 @@ import type { PlanInput } from "./plan_input.ts";
 import { type Rehearsal, rehearse } from "../../writes/core/rehearsal.ts";
 import { onCopies } from "../../project_files/core/planned_originals.ts";
 import { withoutDigest } from "@/src/model/images/image_digest.ts";
+import { putOn } from "../../placement/core/chosen_nodes.ts";
 
 /**
  * The most services whose placement is tried, because each try reads all other services. Further
@@ -73,7 +74,13 @@ export function rehearsePlan(
   const rehearsal = rehearseServices(context, completed, plan.services, givenUp);
   const { after } = rehearsal;
   const home = draft.observed.services.length === 0 ? plannedNode(after, input) : undefined;
-  if (home) storeStack(after, input.stack, { Home: { NodeID: home } });
+  if (home) {
+    const isFirstNode = !after.get("stack", input.stack)?.Home;
+    storeStack(after, input.stack, {
+      Home: { NodeID: home },
+      ...(isFirstNode && putOn(after, home)),
+    });
+  }
   const { forbidden } = maybeRehearseWholeFile(context, completed, givenUp) ?? rehearsal;
   // Without the rights, a person learns nothing about data and other people's containers.
   const names = plan.services.map(({ name }) => name);

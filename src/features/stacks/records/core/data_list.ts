@@ -24,12 +24,13 @@ export function noteOneOffVolumes(tx: Transaction, name: string, spec: ServiceSp
 /**
  * Creates or updates a stack's object, and notes the volumes of its services. An entry leaves the
  * list only for a newer one about the same mount, because a rollback can need it again. The given
- * `Data` is added to the list, while `Current` and `Home` replace the stored fields.
+ * `Data` is added to the list, while the other fields replace the stored ones.
  */
 export function storeStack(
   tx: Transaction,
   name: string,
-  { Data: added = [], ...change }: Partial<Pick<Stack, "Data" | "Current" | "Home">> = {},
+  { Data: added = [], ...change }: Partial<Pick<Stack, "Data" | "Current" | "Home" | "Chosen">> =
+    {},
 ): void {
   const before = tx.get("stack", name);
   const specs = servicesOf(tx, name).map(({ Spec }) => Spec);

@@ -12,6 +12,7 @@ import { StaleFile } from "./stale_file.ts";
 import { ProjectHome } from "@/src/model/stacks/project_home.ts";
 import { StuckMove } from "@/src/model/stacks/stuck_move.ts";
 import { AppStandby, FileStandby } from "@/src/model/stacks/standby.ts";
+import { ChosenNode } from "@/src/model/ports/chosen_node.ts";
 
 /** The volume or folder behind a mount whose source the compose file does not spell out. */
 const StackData = obj({
@@ -47,6 +48,8 @@ export const Stack = obj({
   Current: opt(str),
   /** Under Compose's rules, the node on which its services run, and its home. Since 0.5.0. */
   Home: opt(ProjectHome),
+  /** The node on which a person has put the stack, unlike a home that it got by chance. Format 8. */
+  Chosen: opt(ChosenNode),
   /** Set while the leader cannot move the app for a drain or a return. Needs level 6. */
   StuckMove: opt(StuckMove),
   /** Set if the app is kept ready on another node. Needs level 6. */

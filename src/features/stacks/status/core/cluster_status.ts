@@ -24,6 +24,7 @@ import { type App, listApps } from "./apps.ts";
 import { crowdingIn } from "./crowding.ts";
 import { outlooksOf } from "./outlooks.ts";
 import { backupOfApp, hasUnprotectedData } from "./protection.ts";
+import { closedNotes } from "@/src/model/ports/public_ports.ts";
 
 /** The screen names an app for this long after `fleet down`. */
 const JUST_DOWN_MS = 24 * 3_600_000;
@@ -50,6 +51,7 @@ export function clusterStatus(
   const Apps = apps.map((app): AppStatus => {
     const Home = homeOf(view, app, nowMs);
     const Address = appAddress(view, app.services);
+    const Closed = closedNotes(view, app.services);
     const runsOn = machinesOf(view, app);
     const hasStandby = app.kind === "stack" && standbyOf(view, app.name) !== undefined;
     const OutsideContainers = outsideContainers(view, app.services)
@@ -61,6 +63,7 @@ export function clusterStatus(
       Machines: runsOn,
       ...(Home && { Home }),
       ...(Address && { Address }),
+      ...(Closed.length > 0 && { Closed }),
       Backup: backupOfApp(view, app),
       Standby: app.kind === "stack" ? standbyState(view, app.name, nowMs, sets) : { State: "off" },
       HasUnprotectedData: hasUnprotectedData(view, app),
