@@ -27,7 +27,7 @@ export function within(range: Range, text: string): boolean {
     address.value >> BigInt(range.width - range.length) === range.prefix;
 }
 
-function parseAddress(
+export function parseAddress(
   text: string,
 ): { readonly width: number; readonly value: bigint } | undefined {
   if (/^\d{1,3}(\.\d{1,3}){3}$/.test(text)) {

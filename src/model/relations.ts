@@ -18,6 +18,7 @@ import { projectOf } from "./stacks/project_home.ts";
 const MESHED = "is meshed";
 const GLOBAL = "is global";
 const INGRESS = "is ingress";
+const BLOCKS = "blocks clients";
 const MOUNTS = "mounts";
 const PROJECT = "stays with";
 const NONE: readonly string[] = [];
@@ -52,7 +53,8 @@ function nodeKeys(node: Node): string[] {
   const addresses = ADDRESS_LISTS.flatMap((list) =>
     (node.Description?.Overlay?.[list] ?? []).map((text) => `${list} ${text}`)
   );
-  return mayManage(node) ? [...addresses, MANAGER_KEY] : addresses;
+  const keys = mayManage(node) ? [...addresses, MANAGER_KEY] : addresses;
+  return node.Description?.Overlay?.Blocked?.length ? [...keys, BLOCKS] : keys;
 }
 
 /** Each value that nodes report in this list, with one of the nodes that report it. */
@@ -110,6 +112,11 @@ export function servicesOnNetwork(view: View, networkId: string): Iterable<Servi
 /** The services whose tasks join the routing mesh's network. */
 export function meshedServices(view: View): Iterable<Service> {
   return view.withKey("service", MESHED);
+}
+
+/** The nodes whose firewalls keep some clients from published ports. */
+export function nodesThatBlock(view: View): Iterable<Node> {
+  return view.withKey("node", BLOCKS);
 }
 
 /** The global services and global jobs. */

@@ -61,7 +61,7 @@ export async function startAgent(
   const own = { stores, networks, containers, leaseFiles, watchdog, transport };
   const agent: Agent = newAgent(host, parts, own, registered.resolve);
   // `fleet up` chooses the addresses that it prints within a second.
-  networks.sync.onTakenPorts(() => agent.describeAgain());
+  networks.sync.onPortNews(() => agent.describeAgain());
   parts.local.tasks = runningTasks(agent, own);
   await agent.start();
   parts.local.announceRestart = () => agent.announceRestart();

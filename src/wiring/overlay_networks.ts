@@ -107,6 +107,7 @@ export function overlayNetworks(
       ...(host.publicDataAddr ? { PublicAddr: host.publicDataAddr } : {}),
       InternetAddrs: host.internetAddrs(),
       ...(mesh ? { Mesh: mesh } : {}),
+      ...sync.blocked(),
       ...sync.described(support.Problem),
     };
   };

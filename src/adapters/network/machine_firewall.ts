@@ -1,13 +1,24 @@
 /** Reads the firewall of this machine, and keeps fleet's rules in its chains. */
 import { FleetError } from "../../base/errors.ts";
 import { isOnPath } from "../../base/installed.ts";
-import { type NodePorts, planGuards } from "../../core/network/firewall/guard_plan.ts";
+import {
+  type Guarded,
+  type NodePorts,
+  planGuards,
+} from "../../core/network/firewall/guard_plan.ts";
 import { dropsAllForwarded, planMesh, planNames } from "../../core/network/firewall/own_rules.ts";
 import { ownerRules, ownersTables, rulesOfPort } from "../../core/network/firewall/port_guard.ts";
 import type { PortRules } from "../../model/ports/guarded_port.ts";
 import { NETWORK_LABEL, type ShownNetwork } from "../../model/networks/network.ts";
 import { type EngineApi, engineGet } from "../docker/engine.ts";
 import { mustRun, runTool, type ToolOutput } from "./run_tool.ts";
+import {
+  blockedClients,
+  type ListedRoute,
+  mayBlock,
+  routesOf,
+} from "../../core/network/firewall/blocked_clients.ts";
+import type { Route } from "../../core/network/firewall/client_walk.ts";
 
 /** Others change the same chains, so a plan can miss its place. It is then made again. */
 const MAX_ATTEMPTS = 3;
@@ -94,18 +105,39 @@ const outerAddresses = (): string[] =>
     .map(({ address }) => address);
 
 /**
- * Makes the owner's rules for Docker's ports apply to the ports that do not pass `FORWARD`. Returns
- * the ports that nftables must translate for this. @throws FleetError when iptables rejects a rule
+ * Makes the owner's rules for Docker's ports apply to the ports that do not pass `FORWARD`, and finds
+ * the clients that they block. @throws FleetError when iptables rejects a rule
  */
-export async function ensureGuards(wanted: NodePorts, signal: AbortSignal): Promise<string[]> {
+export async function ensureGuards(wanted: NodePorts, signal: AbortSignal): Promise<Guarded> {
   const all = { ...wanted, addresses: outerAddresses() };
+  const { ports, judged = [] } = wanted;
   let tables: string[] | undefined;
-  const { forwarded } = await ensureRules(4, async (filter) => {
-    tables ??= wanted.ports.length > 0 ? await listOwnersTables(filter, signal) : [];
-    return planGuards(all, ownerRules(4, filter, tables), filter);
+  const four = await ensureRules(4, async (filter) => {
+    tables ??= ports.length + judged.length > 0 ? await listOwnersTables(filter, signal) : [];
+    const rules = ownerRules(4, filter, tables);
+    return { ...planGuards(all, rules, filter), rules };
   }, signal);
-  await ensureRules(6, (filter) => planGuards(all, ownerRules(6, filter), filter), signal);
-  return [...forwarded];
+  const six = await ensureRules(
+    6,
+    (filter) => ({ ...planGuards(all, ownerRules(6, filter), filter), filter }),
+    signal,
+  );
+  const families = [four.rules, ownerRules(6, six.filter, tables)];
+  const blocked = mayBlock(judged, families, all)
+    ? blockedClients(judged, families, all, await listRoutes(signal))
+    : [];
+  return { forwarded: four.forwarded, blocked };
+}
+
+async function listRoutes(signal: AbortSignal): Promise<Route[]> {
+  const routes: Route[] = [];
+  for (const family of [4, 6] as const) {
+    const command = ["-j", `-${family}`, "route", "show", "table", "all"];
+    // A kernel without IPv6 lists nothing.
+    const { stdout } = await runTool(["ip", ...command], signal);
+    routes.push(...routesOf(family, JSON.parse(stdout || "[]") as ListedRoute[]));
+  }
+  return routes;
 }
 
 /** What the owner's present rules mean for each of the ports. The node need not have them yet. */

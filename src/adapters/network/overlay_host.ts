@@ -24,7 +24,7 @@ import { parseAddresses, parseForwarding, parseLinks, parseNeighbours } from "./
 import { batchFailures, batchLines, explain, isDoneAlready } from "./render.ts";
 import { answers } from "./answers.ts";
 import { ensureGuards, ensureMeshOpen } from "./machine_firewall.ts";
-import type { NodePorts } from "../../core/network/firewall/guard_plan.ts";
+import type { Guarded, NodePorts } from "../../core/network/firewall/guard_plan.ts";
 import { followEvents } from "../docker/event_stream.ts";
 import { mtuAt } from "./overlay_support.ts";
 import { maybeMergePackets } from "./merged_packets.ts";
@@ -251,7 +251,7 @@ export class OverlayHost {
     await ensureMeshOpen({ bridge, patterns, engineFilters: this.#engineFilters }, signal);
   }
 
-  guardPorts(ports: NodePorts, signal: AbortSignal): Promise<readonly string[]> {
+  guardPorts(ports: NodePorts, signal: AbortSignal): Promise<Guarded> {
     return ensureGuards(ports, signal);
   }
 

@@ -9,11 +9,15 @@ import type { PortConfig } from "../../model/services/service_spec.ts";
 import type { Task } from "../../model/tasks/task.ts";
 import { isOnNode } from "../../model/tasks/task_transitions.ts";
 import type { View } from "../../model/view.ts";
+import { carriedBlocks } from "../../model/ports/guarding_nodes.ts";
 
 /** The limits of the service's ports in the mesh; undefined if there are none. */
 export function serviceLimits(view: View, service: Service, node: Node): Assignment | undefined {
   const ports = servedPorts(service).filter(({ PublishMode }) => PublishMode !== "host");
-  return assignmentOf(service.ID, closedPorts(view, service, ports, node));
+  return assignmentOf(service.ID, [
+    ...closedPorts(view, service, ports, node),
+    ...ports.flatMap((port) => blockedPort(view, service, port, node) ?? []),
+  ]);
 }
 
 /** The ports that the engine publishes for a task. They can differ from its service's by now. */
@@ -49,6 +53,18 @@ function closedPorts(
   const addressesOf = portAddresses(service.Spec);
   return ports.filter((port) => port.PublishedPort && !addressesOf(port))
     .map((port) => ({ ...spanOf(port), closed }));
+}
+
+function blockedPort(
+  view: View,
+  service: ExposedService,
+  port: PortConfig,
+  node: Node,
+): PortLimit | undefined {
+  const blocked = carriedBlocks(view, service, port, node).flatMap(({ clients }) => clients);
+  if (blocked.length === 0) return undefined;
+  const addresses = portAddresses(service.Spec)(port);
+  return { ...spanOf(port), blocked, ...(addresses && { addresses }) };
 }
 
 const spanOf = ({ Protocol, PublishedPort = 0, Count }: PortConfig): PortLimit => ({

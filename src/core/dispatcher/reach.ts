@@ -2,6 +2,7 @@ import { isEncrypted } from "../../model/networks/network.ts";
 import type { Node } from "../../model/nodes/node.ts";
 import {
   ingressNetwork,
+  meshedServices,
   networksOfService,
   networksOfTask,
   networksWithGateway,
@@ -97,6 +98,10 @@ class Reach {
   #addTask({ object, previous }: Applied<"task">): void {
     if (previous && !changesAssignments(previous, object)) return;
     const part: Part = { kind: "task", id: object.ID };
+    const service = this.#view.get("service", object.ServiceID ?? "");
+    if (service && blockedBy(this.#view.get("node", object.NodeID ?? ""))) {
+      this.#addPorts([service]);
+    }
     const isProgress = previous !== undefined && hasSameNeeds(previous, object);
     for (const task of isProgress ? [object] : [object, previous]) {
       if (!task?.NodeID) continue;
@@ -146,6 +151,11 @@ class Reach {
     if (op === "remove" || !sameValue(exposureFacts(previous), exposureFacts(object))) {
       this.#addExposure(object);
     }
+    if (
+      op === "remove" ? blockedBy(object) : !sameValue(guardFacts(previous), guardFacts(object))
+    ) {
+      this.#addPorts(meshedServices(this.#view));
+    }
     if (!previous || !hasSameAddress(previous, object)) {
       for (const { ID: id } of networksWithGateway(this.#view, object.ID)) {
         this.#addPart([id], { kind: "network", id });
@@ -153,6 +163,13 @@ class Reach {
     }
     if (previous && (previous.Status.State === "down") === (object.Status.State === "down")) return;
     for (const task of this.#view.tasksOfNode(object.ID)) this.#addEndpoint(task);
+  }
+
+  /** The firewall of a node limits these services' ports on all others. */
+  #addPorts(services: Iterable<Service>): void {
+    const mesh = ingressNetwork(this.#view);
+    if (!mesh) return;
+    for (const { ID: id } of services) this.#addPart([mesh.ID], { kind: "service", id });
   }
 
   /** A node also decides what is open on others: by constraints that it meets, and by its LAN. */
@@ -199,6 +216,14 @@ function seenByNodes(service: Service): unknown {
     mayHavePlainTasks(service),
   ];
 }
+
+const blockedBy = (node: Node | undefined): boolean =>
+  Boolean(node?.Description?.Overlay?.Blocked?.length);
+
+/** What `carriedBlocks` reads of a node. */
+const guardFacts = (node: Node | undefined): unknown =>
+  blockedBy(node) &&
+  [node!.Description!.Overlay!.Blocked, node!.Spec.Availability, node!.Status.State === "down"];
 
 /** What `exposureOn` and the label `fleet.mesh` read of a node. */
 function exposureFacts(node: Node | undefined): unknown {

@@ -187,7 +187,7 @@ export class Sessions {
       MayReturn: _returned,
       ...rest
     } = node;
-    const { Hostname: said, ...others } = withKnownCopies(view, description);
+    const { Hostname: said, ...others } = withKnownCopies(view, withBlocked(node, description));
     const { hostname, reported } = hostNames(view, node, said);
     const next: Node = {
       ...rest,
@@ -423,4 +423,11 @@ function entriesLeftBy(view: View, nodeId: string, hostname: string | undefined)
       node.Status.State === "down" && node.Role === "worker" &&
       node.Description?.Hostname?.toLowerCase() === hostname.toLowerCase(),
   );
+}
+
+/** An agent that has just started has not read its firewall yet, so its last report still holds. */
+function withBlocked({ Description: stored }: Node, description: NodeDescription): NodeDescription {
+  const Blocked = stored?.Overlay?.Blocked;
+  if (!Blocked?.length || description.Overlay?.Blocked) return description;
+  return { ...description, Overlay: { ...description.Overlay, Blocked } };
 }

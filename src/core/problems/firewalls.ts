@@ -19,6 +19,7 @@ import type { ServiceSpec } from "../../model/services/service_spec.ts";
 import type { View } from "../../model/view.ts";
 import { portsForEngine } from "../../model/ports/publishing.ts";
 import { getsPlainTasks } from "../../model/containers/plain.ts";
+import { isGuardOf } from "../../model/ports/guarding_nodes.ts";
 
 const MAX_NAMED_PORTS = 20;
 
@@ -27,6 +28,8 @@ export interface ServicePort {
   readonly port: GuardedPort;
   /** Whether nodes without a task answer too. */
   readonly isEverywhere: boolean;
+  /** The ids of the nodes whose firewalls guard the port everywhere. Absent for a planned service. */
+  readonly guards?: readonly string[];
   /** Set for a planned service that gets a plain task. */
   readonly plain?: Pick<Service, "Spec" | "Endpoint">;
 }
@@ -47,15 +50,20 @@ const hasDomains = (spec: ServiceSpec): boolean =>
 /** The service's ports that other machines can reach. */
 export function reachablePorts(
   view: View,
-  service: Pick<Service, "Spec" | "Endpoint">,
+  service: Pick<Service, "Spec" | "Endpoint"> & { readonly ID?: string },
 ): readonly ServicePort[] {
-  const { Spec } = service;
+  const { ID, Spec } = service;
   if (Spec.Name === PROXY_NAME) return OF_PROXY;
   // Without a network, a task is on the engine's own bridge, where all rules for Docker apply.
   const hasNetwork = Spec.TaskTemplate?.Networks?.length || Spec.Networks?.length ||
     ingressPorts(Spec).length || hasDomains(Spec);
   if (!hasNetwork || isOnHost(view, Spec)) return [];
   const addressesOf = portAddresses(Spec);
+  const guards = ID === undefined
+    ? undefined
+    : [...view.all("node")].filter((node) => isGuardOf(view, { ID, Spec }, node)).map(({ ID }) =>
+      ID
+    );
   return servedPorts(service).flatMap((config): ServicePort[] => {
     const { PublishedPort: published, TargetPort: target, Count: count } = config;
     if (!published || !target) return [];
@@ -66,6 +74,7 @@ export function reachablePorts(
       service: Spec.Name ?? "",
       port: config.PublishMode === "host" ? { ...port, kind: "engine" } : port,
       isEverywhere: !addresses && !isLocalPort(Spec, config),
+      ...(guards && { guards }),
     }];
   });
 }
@@ -161,6 +170,10 @@ export function firewallProblems(
 ): Problem[] {
   const ruleText = (rule = ""): string =>
     showsRules ? `the firewall rule "${rule}"` : "a firewall rule";
+  // The rules of an app's own machine hold on all nodes. Those of another machine do not.
+  const isUnguarded = ({ guards = [] }: ServicePort, i: number): boolean =>
+    guards.length > 0 &&
+    !answers.some(({ node, rules }) => guards.includes(node.ID) && rules[i]?.Blocker);
   return answers.flatMap(({ node, rules }) => {
     const gaps = ports.flatMap((port, i) => rules[i]?.Gaps.map((gap) => ({ ...gap, port })) ?? []);
     const missed = [...Map.groupBy(gaps, ({ Cause, Rule }) => Cause + ruleText(Rule)).values()]
@@ -175,7 +188,7 @@ export function firewallProblems(
       });
     const bare = hasLocalMesh(node) ? [] : ports.flatMap((port, i) => {
       const other = answers.find((one) => one.rules[i]?.Blocker);
-      return other && port.isEverywhere && rules[i]?.IsFiltered === false
+      return other && port.isEverywhere && isUnguarded(port, i) && rules[i]?.IsFiltered === false
         ? [{ port, by: `${ruleText(other.rules[i]!.Blocker)} on ${nodeName(other.node)}` }]
         : [];
     });
@@ -185,7 +198,7 @@ export function firewallProblems(
         `it lets everybody reach ports that ${by} guards: ${
           portsText(same.map(({ port }) => port))
         }`,
-        `add the rule on ${nodeName(node)} too`,
+        "add the rule on the machine of these apps, and it holds on all nodes",
       )
     );
     return [...missed, ...around];

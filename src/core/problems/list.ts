@@ -17,6 +17,7 @@ import { publicPortChecks } from "./public_ports.ts";
 import { versionChecks } from "./versions.ts";
 import type { Absence } from "../../model/nodes/absence.ts";
 import type { Node } from "../../model/nodes/node.ts";
+import { carriedRuleChecks } from "./carried_rules.ts";
 
 /** What a feature tells about its own state. */
 export interface WatchedFeature extends StoredFeature {
@@ -48,6 +49,7 @@ export function listProblems(view: View, nowMs: number, managers: Managers): Pro
       ...versionChecks(view),
       ...addressChecks(view),
       ...publicPortChecks(view),
+      ...carriedRuleChecks(view),
     ],
     ...features.map((feature) => feature.problems?.(view, nowMs) ?? []),
     // The result of a one-off container is its client's business.

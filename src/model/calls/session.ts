@@ -329,9 +329,12 @@ export interface PublishedPort {
   readonly source?: "node-local" | "preserve" | "proxy";
 }
 
-export interface PortLimit extends Pick<PublishedPort, "protocol" | "published" | "count"> {
+export interface PortLimit
+  extends Pick<PublishedPort, "protocol" | "published" | "count" | "addresses"> {
   /** The families in which the internet must not reach the port; see `exposure.ts`. */
   readonly closed?: "all" | "ipv4";
+  /** The clients that the firewall of the app's machine blocks; see `guarding_nodes.ts`. */
+  readonly blocked?: readonly string[];
 }
 
 /**

@@ -11,6 +11,7 @@ import { Equipment } from "./equipment.ts";
 import { TunnelSeat } from "../networks/tunnel.ts";
 import { ProblemScope } from "../networks/network_problem.ts";
 import { IPAMConfig } from "../networks/network.ts";
+import { BlockedClients } from "../ports/blocked_clients.ts";
 
 export const ROLES = ["worker", "manager"] as const;
 export const Role = oneOf(ROLES);
@@ -74,6 +75,8 @@ export const OverlaySupport = obj({
   ClosesApps: opt(bool),
   /** The machine's lasting IPv4 addresses, at which its engine can publish ports. Since 0.5.0. */
   OwnAddrs: opt(list(str)),
+  /** The clients that the machine's firewall keeps from published ports. Since format 8. */
+  Blocked: opt(list(BlockedClients)),
 });
 export type OverlaySupport = Infer<typeof OverlaySupport>;
 

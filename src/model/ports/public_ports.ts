@@ -23,18 +23,21 @@ export function publicPortList(view: View, node: Node): PublicPortList {
   const ports = [...view.all("service")].flatMap((service) => {
     const isClosed = closedAddresses(view, service, node).length > 0;
     return portsOn(view, service, node).map((port) => ({ service, port, isClosed }));
-  }).sort((a, b) => (a.port.PublishedPort ?? 0) - (b.port.PublishedPort ?? 0));
-  const textOf = (some: typeof ports): string => {
-    const named = some.slice(0, MAX_NAMED_PORTS).map(({ service, port }) =>
-      `${portText(port)} (${service.Spec.Name})`
-    );
-    const more = some.length - named.length;
-    return named.join(", ") + (more > 0 ? ` and ${more} more` : "");
-  };
+  });
   return {
-    open: textOf(ports.filter(({ isClosed }) => !isClosed)),
-    closed: textOf(ports.filter(({ isClosed }) => isClosed)),
+    open: portsText(ports.filter(({ isClosed }) => !isClosed)),
+    closed: portsText(ports.filter(({ isClosed }) => isClosed)),
   };
+}
+
+export function portsText(
+  ports: readonly { readonly service: Service; readonly port: PortConfig }[],
+): string {
+  const named = ports.toSorted((a, b) => (a.port.PublishedPort ?? 0) - (b.port.PublishedPort ?? 0))
+    .slice(0, MAX_NAMED_PORTS)
+    .map(({ service, port }) => `${portText(port)} (${service.Spec.Name})`);
+  const more = ports.length - named.length;
+  return named.join(", ") + (more > 0 ? ` and ${more} more` : "");
 }
 
 const portText = ({ PublishedPort = 0, Count, Protocol }: PortConfig): string =>

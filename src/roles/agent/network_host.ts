@@ -1,5 +1,5 @@
 import type { DesiredNetwork } from "../../core/network/desired_network.ts";
-import type { NodePorts } from "../../core/network/firewall/guard_plan.ts";
+import type { Guarded, NodePorts } from "../../core/network/firewall/guard_plan.ts";
 import type { NameTable } from "../../core/network/names/names.ts";
 import type { ObservedState } from "../../core/network/observed.ts";
 import type { Operation } from "../../core/network/operations.ts";
@@ -42,11 +42,8 @@ export interface NetworkHost extends RulesHost {
     patterns: readonly string[],
     signal: AbortSignal,
   ): Promise<void>;
-  /**
-   * Applies the owner's firewall rules to the ports. Returns the `serverKey` of each port that
-   * nftables must translate for this.
-   */
-  guardPorts(ports: NodePorts, signal: AbortSignal): Promise<readonly string[]>;
+  /** Applies the owner's firewall rules to the ports, and finds the clients that they block. */
+  guardPorts(ports: NodePorts, signal: AbortSignal): Promise<Guarded>;
   /** Calls `changed` when `openMesh` must run again. Runs until the signal aborts. */
   watchEngineRules?(changed: () => void, signal: AbortSignal): Promise<void>;
 }

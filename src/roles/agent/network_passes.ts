@@ -33,6 +33,7 @@ import { guardRoutes } from "./route_guard.ts";
 import { closedPorts, engineTasks } from "../../core/network/engine_ports.ts";
 import { serverKey } from "../../core/network/port_spans.ts";
 import type { PortLimits } from "./port_limits.ts";
+import { judgedPorts } from "../../core/network/firewall/blocked_clients.ts";
 
 export interface PassOptions extends Runtime {
   readonly nodeId: string;
@@ -177,6 +178,11 @@ export class NetworkPasses {
   /** The networks that the last pass has set up. */
   get usable(): DesiredState["networks"] {
     return this.#usable;
+  }
+
+  /** The clients that the owner's firewall blocks; undefined until a pass has read it. */
+  get blocked(): PortGuards["blocked"] {
+    return this.#guards.blocked;
   }
 
   forgetObserved(): void {
@@ -467,8 +473,10 @@ export class NetworkPasses {
     audit: boolean,
     signal: AbortSignal,
   ): Promise<ReadonlySet<string>> {
-    const ports = nodePorts(state, this.#loop.wanted(), ipvs ? "ipvs" : "nftables");
-    return this.#guards.ensure(ports, audit, signal);
+    const picture = this.#loop.wanted();
+    const ports = nodePorts(state, picture, ipvs ? "ipvs" : "nftables");
+    const judged = judgedPorts(picture, this.#options.nodeId);
+    return this.#guards.ensure({ ...ports, judged }, audit, signal);
   }
 
   async #openMesh(

@@ -21,7 +21,9 @@ Deno.test("a port is guarded before it opens, and a refused guard is a problem",
   const seen: string[] = [];
   host.guardPorts = ({ ports }) => {
     seen.push(`${ports.length} ports, rules: ${host.nft.listing("ip") !== ""}`);
-    return seen.length === 2 ? Promise.reject(new Error("no such match")) : Promise.resolve([]);
+    return seen.length === 2
+      ? Promise.reject(new Error("no such match"))
+      : Promise.resolve({ forwarded: [], blocked: [] });
   };
   sync.apply(publishing({ name: "web", published: 8080, since: "1" }));
   await clock.settle();

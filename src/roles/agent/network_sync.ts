@@ -91,9 +91,9 @@ export class NetworkSync {
   #silentNodes = NO_SILENT_PEERS;
   #silentTasks = NO_SILENT_PEERS;
   #onSilence: (silent: SilentPeers) => void = () => {};
-  #onTakenPorts: () => void = () => {};
+  #onPortNews: () => void = () => {};
   #hides: Hides | undefined;
-  #takenPorts = "";
+  #portNews = "";
   #isAlone = false;
   /** The assigned picture, changed to avoid the silent peers. */
   #picture: Picture = EMPTY_PICTURE;
@@ -133,7 +133,7 @@ export class NetworkSync {
       onInForce: (picture) => {
         this.#inForce = picture;
         options.resets?.setInForce(picture);
-        this.#tellTakenPorts();
+        this.#tellPortNews();
         this.#tellDone();
       },
       onWorkLeft: () => this.#changed = true,
@@ -171,15 +171,16 @@ export class NetworkSync {
     this.#onSilence = listener;
   }
 
-  /** Sets the listener for a change of the published ports that other programs hold. */
-  onTakenPorts(listener: () => void): void {
-    this.#onTakenPorts = listener;
+  /** Sets the listener for a change of the ports that other programs hold, or that a firewall blocks. */
+  onPortNews(listener: () => void): void {
+    this.#onPortNews = listener;
   }
 
-  #tellTakenPorts(): void {
-    const before = this.#takenPorts;
-    this.#takenPorts = [...this.#passes.results().takenPorts.keys()].join();
-    if (this.#takenPorts !== before) this.#onTakenPorts();
+  #tellPortNews(): void {
+    const before = this.#portNews;
+    const blocked = this.#passes.blocked?.length ? JSON.stringify(this.#passes.blocked) : "";
+    this.#portNews = [...this.#passes.results().takenPorts.keys(), blocked].join();
+    if (this.#portNews !== before) this.#onPortNews();
   }
 
   setAlone(isAlone: boolean): void {
@@ -256,6 +257,12 @@ export class NetworkSync {
 
   sharedWith(nodeId: string): SharedNetwork[] {
     return sharedNetworks(this.#assigned, this.#passes.usable, nodeId);
+  }
+
+  /** The field of the node's description. Absent until the firewall was read. */
+  blocked(): Pick<OverlaySupport, "Blocked"> {
+    const { blocked } = this.#passes;
+    return blocked ? { Blocked: [...blocked] } : {};
   }
 
   /** The problems for the node's description, each once, and without the one in `told`. */

@@ -340,7 +340,7 @@ Deno.test("network sync: the name server keeps the port of its sockets, and the 
 Deno.test("network sync: a port that is taken or free again is announced at once", async () => {
   const { sync, clock, host, end } = setUp();
   const told: unknown[] = [];
-  sync.onTakenPorts(() => told.push(sync.described().Scopes?.[0]?.Port));
+  sync.onPortNews(() => told.push(sync.described().Scopes?.[0]?.Port));
   host.portUsers = () => Promise.resolve(new Map([["tcp/8080", "nginx"]]));
   sync.apply(publishing({ name: "web", published: 8080, since: "1" }));
   await clock.settle();

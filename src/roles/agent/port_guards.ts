@@ -2,6 +2,7 @@ import { messageOf } from "../../base/errors.ts";
 import { MissingProgram } from "../../base/installed.ts";
 import type { NodePorts } from "../../core/network/firewall/guard_plan.ts";
 import type { NetworkHost } from "./network_host.ts";
+import type { BlockedClients } from "../../model/ports/blocked_clients.ts";
 
 /** Keeps the firewall rules of the machine's owner in front of the node's ports. */
 export class PortGuards {
@@ -9,10 +10,16 @@ export class PortGuards {
   /** The ports of the last success, as JSON. */
   #guarded: string | undefined;
   #forwarded: ReadonlySet<string> = new Set();
+  #blocked: readonly BlockedClients[] | undefined;
   #problem: string | undefined;
 
   constructor(host: Pick<NetworkHost, "guardPorts">) {
     this.#host = host;
+  }
+
+  /** Undefined until the firewall was read. */
+  get blocked(): readonly BlockedClients[] | undefined {
+    return this.#blocked;
   }
 
   get problems(): readonly (readonly [subject: string, problem: string])[] {
@@ -32,7 +39,9 @@ export class PortGuards {
     if (!audit && wanted === this.#guarded) return this.#forwarded;
     this.#guarded = undefined;
     try {
-      this.#forwarded = new Set(await this.#host.guardPorts(ports, signal));
+      const { forwarded, blocked } = await this.#host.guardPorts(ports, signal);
+      this.#forwarded = new Set(forwarded);
+      this.#blocked = blocked;
       [this.#guarded, this.#problem] = [wanted, undefined];
     } catch (error) {
       signal.throwIfAborted();

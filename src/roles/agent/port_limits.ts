@@ -66,7 +66,9 @@ export class PortLimits {
   }
 
   #retire(limits: readonly PortLimit[]): void {
-    for (const limit of limits) this.#retired.set(`${spanKey(limit)} ${limit.closed}`, limit);
+    for (const limit of limits) {
+      this.#retired.set(`${spanKey(limit)} ${limit.closed} ${limit.addresses}`, limit);
+    }
   }
 
   /** Runs a pass over the node's networks. Limits that have ended before it end after it. */

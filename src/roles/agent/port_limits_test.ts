@@ -91,3 +91,16 @@ Deno.test("refused rules keep ports from opening on a public machine, and not at
   machine.isPublic = false;
   await machine.limits.ensure(signal);
 });
+
+Deno.test("only addresses of another node's report get into the rules", async () => {
+  const machine = new Machine();
+  const blocked = ["192.0.2.0-192.0.2.9", "192.0.2.5", "2001:db8::1", "} flush ruleset"];
+  const ports = [{ protocol: "udp", published: 53, blocked } as const];
+  const update = [{ kind: "limits", id: "s", ports } as const];
+  machine.limits.apply({ kind: "complete", appliesTo: 0, resultsIn: 1, update, remove: [] });
+  await machine.pass();
+  assert.deepEqual(machine.rules.match(/udp .*/g), [
+    "udp dport { 53 } ip saddr { 192.0.2.0-192.0.2.9 } drop",
+    "udp dport { 53 } ip6 saddr { 2001:db8::1 } drop",
+  ]);
+});

@@ -20,6 +20,14 @@ const HOST_PORTS = [8081, 8085, 8088, 8090];
 const NODE_LOCAL = [8082, 8086, 8089];
 const MASQUERADED = [MESH, 8084, 8087];
 
+const APP = 8097;
+const OWN_TABLE = `table inet own {
+  chain guard {
+    type filter hook forward priority -5
+    iifname "eth0" ip saddr != ${FRIEND} tcp dport 80 drop
+  }
+}`;
+
 const publish = (port: number, more = "") => ["-p", `published=${port},target=80${more}`];
 const kinds = (i: number) => [
   ...publish(MASQUERADED[i]!),
@@ -153,6 +161,36 @@ async function walk(t: Deno.TestContext, lab: FleetLab): Promise<void> {
     });
   }
 
+  await t.step("the rules of an app's machine hold on a machine that has none", async () => {
+    const folder = `${h1.layout.folder}/app`;
+    const command = JSON.stringify(["sh", "-c", SERVE.replace("$", "$$$$")]);
+    await Deno.mkdir(folder);
+    await Deno.writeTextFile(
+      `${folder}/compose.yaml`,
+      `services: { web: { image: "busybox:latest", pull_policy: never, stop_signal: SIGKILL,
+        command: ${command}, ports: ["${APP}:80"] } }`,
+    );
+    await on(h2, loading([]));
+    await lab.fleet("h1", "up", "--yes", "-f", `${folder}/compose.yaml`);
+    const places = [`203.0.113.2:${APP}`, `203.0.113.2:${MESH}`];
+    await become(FRIEND, places, places);
+    assert.deepEqual(await open(STRANGER, places), []);
+    await on(h1, loading([]));
+    await become(STRANGER, places, places);
+
+    await on(h1, `nft -f - <<'END'\n${OWN_TABLE}\nEND`);
+    await become(STRANGER, places, []);
+    await lab.fleet("h1", "node", "drain", "--wait", "h1");
+    await become(FRIEND, places, places);
+    assert.deepEqual(await open(STRANGER, places.slice(0, 1)), [], "away from its machine");
+
+    await lab.fleet("h1", "stack", "rm", "app");
+    await lab.fleet("h1", "node", "update", "--availability", "active", "h1");
+    await on(h1, "nft delete table inet own");
+    await onAll(loading(OWNER_RULES.allowList));
+    for (const name of Object.keys(SERVICES)) await lab.converged(name, 2);
+  });
+
   await t.step("they hold after the engine has put its own rules on top", async () => {
     await Promise.all(hosts.map(async (host) => {
       await host.stop("dockerd");
@@ -180,7 +218,7 @@ async function walk(t: Deno.TestContext, lab: FleetLab): Promise<void> {
         text,
         RegExp(`h2: the firewall rule ".* -o docker0 .*another network.* ${port}/tcp`),
       );
-      assert.match(text, RegExp(`h2: it lets everybody reach .* on h1 guards:.* ${port}/tcp`));
+      assert.doesNotMatch(text, /lets everybody reach/);
     }
   });
 

@@ -124,6 +124,8 @@ async function walk(t: Deno.TestContext, lab: FleetLab): Promise<void> {
     await areClosed(`${H2}/8086`);
     assert.ok(await isOpen(`${H2}/2222`));
     await lab.fleet("h1", "service", "rm", "git");
+    const tasks = async () => JSON.stringify(await lab.get("h1", "/tasks"));
+    await until("the end of its task", async () => !(await tasks()).includes("node.hostname==h1"));
   });
 
   await step("a drain opens nothing, and status says how to open the app", async () => {

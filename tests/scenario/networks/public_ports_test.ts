@@ -25,6 +25,7 @@ import type { Assignment } from "@/src/model/calls/session.ts";
 import { chosenAs } from "@/src/model/ports/exposure.ts";
 import { appAddress } from "@/src/features/floating/model/app_address.ts";
 import { closedNotes } from "@/src/model/ports/public_ports.ts";
+import { carriedRuleChecks } from "@/src/core/problems/carried_rules.ts";
 
 const PUBLIC = "203.0.113.1";
 
@@ -75,6 +76,21 @@ class World extends TestCluster {
       .flatMap((item) => item.kind === "limits" ? item.ports : [])
       .filter(({ closed }) => closed).sort((a, b) => a.published - b.published);
     return ports.map((port) => `${port.published}${port.closed === "ipv4" ? " ipv4" : ""}`).join();
+  }
+
+  block(nodeId: string, Clients: string[], Fingerprint?: number): void {
+    const Doubtful = Fingerprint === undefined
+      ? {}
+      : { Doubtful: { Clients: ["::-ffff::"], Fingerprint } };
+    const Overlay = { Blocked: [{ Ports: ["tcp/11"], Clients, ...Doubtful }] };
+    this.updateNode(nodeId, (node) => ({ ...node, Description: { Hostname: nodeId, Overlay } }));
+  }
+
+  /** The clients that the node was told to refuse. */
+  blockedOn(nodeId: string): string {
+    return [...this.#told.get(nodeId)!.values()]
+      .flatMap((item) => item.kind === "limits" ? item.ports : [])
+      .flatMap(({ blocked = [] }) => blocked).join();
   }
 
   edit(port: number, labels: Record<string, string>, ...Constraints: string[]): void {
@@ -336,4 +352,38 @@ Deno.test("a join opens ports only on request, and none that its token closes", 
   assert.equal(joined("keep"), "all,the new node would answer at 203.0.113.1 for 11/tcp (s11)");
   assert.equal(joined("keep", { "fleet.mesh": "local" }), "local");
   assert.equal(joined("keep", {}, []), "");
+});
+
+Deno.test("the firewall of an app's machine holds on the others, also after a drain", () => {
+  const world = new World({ a: [], b: [], c: [] });
+  world.block("c", ["192.0.2.3"]);
+  world.block("a", ["192.0.2.1"]);
+  world.publish("a", 11);
+  assert.deepEqual(["a", "b"].map((id) => world.blockedOn(id)), ["", "192.0.2.1"]);
+  world.block("a", ["192.0.2.2"]);
+  assert.equal(world.blockedOn("b"), "192.0.2.2");
+
+  const offer = (Availability: "active" | "drain"): void =>
+    world.updateNode("a", (node) => ({ ...node, Spec: { Availability } }));
+  offer("drain");
+  world.write((tx) =>
+    tx.update("task", { ...tx.get("task", "t11")!, Status: { State: "shutdown" } })
+  );
+  assert.equal(world.blockedOn("b"), "192.0.2.2");
+  world.edit(11, { "fleet.open": "b" });
+  assert.deepEqual(["b", "c"].map((id) => world.blockedOn(id)), ["", "192.0.2.2"]);
+  offer("active");
+  assert.equal(world.blockedOn("c"), "");
+});
+
+Deno.test("a rule that fleet cannot read closes the nodes that lack it, and the doctor says so", () => {
+  const world = new World({ a: [], b: [] });
+  world.publish("a", 11);
+  world.block("a", [], 1);
+  world.block("b", [], 2);
+  const said = (): string => JSON.stringify([...carriedRuleChecks(world.store)]);
+  assert.equal(world.blockedOn("b"), "::-ffff::");
+  assert.match(said(), /refuses every client that the firewall of a may block.*same rules on b/);
+  world.block("b", [], 1);
+  assert.deepEqual([world.blockedOn("b"), said()], ["", "[]"]);
 });

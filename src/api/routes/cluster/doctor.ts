@@ -21,6 +21,7 @@ import { hasLocalMesh, MESH_LABEL } from "../../../model/ports/node_mesh.ts";
 import type { Person } from "../../../model/access/person.ts";
 import { ownProblems } from "../../sight/own_problems.ts";
 import { type ClosedPlace, closedPlace } from "../../../model/ports/public_ports.ts";
+import { type CarriedBlock, carriedBlocks } from "../../../model/ports/guarding_nodes.ts";
 
 /** Maximum number of concurrent connection attempts. */
 const PARALLEL = 32;
@@ -44,6 +45,8 @@ interface PublishedPort {
   readonly wanted: boolean;
   /** The public nodes that keep the port from the internet, by id. */
   readonly closed: ReadonlyMap<string, ClosedPlace>;
+  /** The firewalls of other nodes that hold for the port on this node. */
+  readonly blocksOn: (node: Node) => readonly CarriedBlock[];
 }
 
 interface Cell {
@@ -133,6 +136,9 @@ function gather(
     const addressesOf = portAddresses(service.Spec);
     for (const port of servedPorts(service)) {
       if ((port.PublishMode ?? "ingress") !== "ingress" || !port.PublishedPort) continue;
+      const blocks = new Map(
+        nodes.map((node) => [node.ID, carriedBlocks(view, service, port, node)]),
+      );
       ports.push({
         service: service.Spec.Name ?? service.ID,
         serviceId: service.ID,
@@ -144,6 +150,7 @@ function gather(
         servedBy: new Set(serving.map(({ NodeID = "" }) => NodeID)),
         wanted: isWanted(service),
         closed,
+        blocksOn: (node) => blocks.get(node.ID) ?? [],
       });
     }
   }
@@ -233,6 +240,10 @@ async function look(
     return ofPort === undefined || isIpv6Only ? verdict("open", ofPort) : verdict("failed", ofPort);
   }
   if (told) return verdict("failed", told);
+  const [block] = port.blocksOn(node);
+  if (block && !inner && result === "silent") {
+    return verdict("untried", `no answer; the firewall of ${nodeName(block.guard)} holds here too`);
+  }
   if (inner) {
     const firewall = `the node's firewall may block TCP ${published} from ${TUNNEL_DEVICE}`;
     const cause = result === "refused" ? `${REFUSED}, or ${firewall}` : `no answer: ${firewall}`;

@@ -30,13 +30,13 @@ export interface Decision {
 /** A walk that would read more rules assumes that the rest can block. */
 const MAX_RULES = 5_000;
 
-const VERDICTS: ReadonlyMap<string, Decision["verdict"]> = new Map([
+export const VERDICTS: ReadonlyMap<string, Decision["verdict"]> = new Map([
   ...["DROP", "REJECT", "TARPIT", "QUEUE", "NFQUEUE"].map((name) => [name, "block"] as const),
   ["ACCEPT", "accept"],
   ["RETURN", "return"],
 ]);
 /** No other machine's packets arrive by these. */
-const INNER_DEVICE = /^(lo$|docker|veth|br-([\da-f]{12}|\+)$|fl-[\d+])/;
+export const INNER_DEVICE = /^(lo$|docker|veth|br-([\da-f]{12}|\+)$|fl-[\d+])/;
 
 /** Follows the rules and their jumps, in the kernel's order, until one decides for every client. */
 export function decisionsOf(
@@ -70,14 +70,20 @@ export function decisionsOf(
   return found;
 }
 
-/** Undefined if the rule cannot match. */
-function openConditions(matches: readonly Match[], sight: Sight): string[] | undefined {
-  const open: string[] = [];
-  for (const { option, isNegated, value } of matches) {
-    const results = value.split(",").map((one) => holds(option, one, sight));
+const openConditions = (matches: readonly Match[], sight: Sight): string[] | undefined =>
+  openMatches(matches, sight)
+    ?.map(({ option, isNegated, value }) => `${isNegated ? "! " : ""}${option} ${value}`);
+
+/** The conditions that depend on the client or are unknown. Undefined if the rule cannot match. */
+export function openMatches(matches: readonly Match[], sight: Sight): Match[] | undefined {
+  const open: Match[] = [];
+  for (const match of matches) {
+    const { option, isNegated, value } = match;
+    const alternatives = option === "--tcp-flags" ? [value] : value.split(",");
+    const results = alternatives.map((one) => holds(option, one, sight));
     const result = results.includes(true) || (results.includes(undefined) ? undefined : false);
     if (result === isNegated) return undefined;
-    if (result === undefined) open.push(`${isNegated ? "! " : ""}${option} ${value}`);
+    if (result === undefined) open.push(match);
   }
   return open;
 }
@@ -96,6 +102,13 @@ function holds(option: string, value: string, sight: Sight): boolean | undefined
     case "--ctstate":
     case "--state":
       return /^new$/i.test(value) || (sight.isDnat && /^dnat$/i.test(value));
+    case "--tcp-flags": {
+      // The first packet of a connection has only the flag SYN.
+      const [examined = "", wanted] = value.split(" ");
+      return wanted === (examined.includes("SYN") ? "SYN" : "NONE");
+    }
+    case "--rt-type":
+      return false;
     case "--ctdir":
       return value === "ORIGINAL";
     case "-i":

@@ -7,12 +7,16 @@ import type { Picture } from "../picture.ts";
 import { serverKey } from "../port_spans.ts";
 import { planCalls } from "./own_rules.ts";
 import { guardOf, type Hook, type OwnerRules, type Surroundings, wayOf } from "./port_guard.ts";
+import type { JudgedPort } from "./blocked_clients.ts";
+import type { BlockedClients } from "../../../model/ports/blocked_clients.ts";
 
 /** The ports of a node that other machines can reach. */
 export interface NodePorts extends Omit<Surroundings, "addresses"> {
   readonly ports: readonly GuardedPort[];
   /** Set if IPVS takes the packets between containers through `INPUT` and `OUTPUT`. */
   readonly passesVips?: boolean;
+  /** The ports whose blocked clients the other nodes must know. */
+  readonly judged?: readonly JudgedPort[];
 }
 
 export function nodePorts(
@@ -29,6 +33,13 @@ export function nodePorts(
       ...hasProxy(declared) ? PROXY_PORTS : [],
     ],
   };
+}
+
+/** What a node has found when it has guarded its ports. */
+export interface Guarded {
+  /** The `serverKey` of each port that nftables must translate in place of IPVS. */
+  readonly forwarded: readonly string[];
+  readonly blocked: readonly BlockedClients[];
 }
 
 export interface GuardPlan {

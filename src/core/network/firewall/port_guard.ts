@@ -16,6 +16,7 @@ import {
   IPTABLES_TABLE,
   parseIptables,
   parseNftTable,
+  STOCK_RULE,
   USER_CHAIN,
 } from "./rules.ts";
 
@@ -28,6 +29,8 @@ export interface OwnerRules {
   readonly input: readonly Hooked[];
   /** The rules of `FORWARD` that come before the engine's, without `DOCKER-USER`. */
   readonly forward: readonly Hooked[];
+  /** The same with `DOCKER-USER`. */
+  readonly beforeEngine: Hooked;
   readonly nftForward: readonly Hooked[];
 }
 
@@ -61,9 +64,6 @@ const ENGINE_POOL = "172.16.0.0/12";
 /** The tables for IPv4 that belong to neither iptables, the engine nor fleet. */
 const OWNERS_TABLE =
   /^table (?:inet|ip(?! (?:filter|nat|mangle|raw|security)$)) (?!fleet|docker-bridges$)\S+$/gm;
-/** The rules of libvirt for its guests, and of Tailscale against forged addresses. */
-const STOCK_RULE =
-  /^-A LIBVIRT_FW|^table ip libvirt_network,|^(?=.* 100\.64\.0\.0\/10 ).*(! -i |!= ")tailscale0/;
 
 /** Chooses the lines of `nft list tables` whose rules the lines of `iptables -S` do not show. */
 export function ownersTables(tables: string, iptables: readonly string[]): string[] {
@@ -79,11 +79,12 @@ export function ownerRules(
 ): OwnerRules {
   const chains = parseIptables(iptables.filter((line) => !isOwnRule(line)));
   const forward = chains.get("FORWARD") ?? [];
-  const early = forward.slice(0, engineJump(forward.map(({ text }) => text)))
-    .filter(({ text }) => !/ -j (DOCKER|FLEET)/.test(text));
+  const beforeEngine = forward.slice(0, engineJump(forward.map(({ text }) => text)))
+    .filter(({ target }) => target === USER_CHAIN || !/^(DOCKER|FLEET)/.test(target));
+  const early = beforeEngine.filter(({ target }) => target !== USER_CHAIN);
   const isCalled = [...chains.values()].flat().some(({ target }) => target === USER_CHAIN);
   const dropPolicy = iptables.find((line) => line === "-P INPUT DROP");
-  const native = nftTables.flatMap(parseNftTable);
+  const native = nftTables.flatMap((listing) => parseNftTable(listing, family));
   return {
     family,
     chains,
@@ -93,6 +94,7 @@ export function ownerRules(
       ...native.filter(({ hook }) => hook === "input"),
     ],
     forward: [{ hook: "forward", rules: early, chains }],
+    beforeEngine: { hook: "forward", rules: beforeEngine, chains },
     nftForward: native.filter(({ hook }) => hook === "forward"),
   };
 }
@@ -108,7 +110,7 @@ export function wayOf(
   return kind === "balanced" && mesh === "ipvs" ? "ipvs" : "forward";
 }
 
-function sightsOf(
+export function sightsOf(
   { protocol, published, target, count = 1 }: GuardedPort,
   { subnets, addresses }: Surroundings,
 ): Record<Hook | "FORWARD", Sight> {
@@ -129,7 +131,7 @@ function sightsOf(
   };
 }
 
-const decide = (hooked: readonly Hooked[], sight: Sight): Decision[] =>
+export const decide = (hooked: readonly Hooked[], sight: Sight): Decision[] =>
   hooked.flatMap((one) => decisionsOf(one, sight)).filter(({ rule }) => !STOCK_RULE.test(rule));
 
 export function guardOf(port: GuardedPort, rules: OwnerRules, around: Surroundings): PortGuard {

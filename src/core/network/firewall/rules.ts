@@ -18,6 +18,8 @@ export interface FirewallRule {
   /** A verdict or a chain; empty if the rule only counts. */
   readonly target: string;
   readonly isGoto: boolean;
+  /** The sources of the next rules, which differ from this one only in `-s`. */
+  readonly moreSources?: readonly string[];
 }
 
 /** The chains of one table, by name. */
@@ -32,16 +34,28 @@ export interface Hooked {
   readonly dropPolicy?: string | undefined;
 }
 
+/** The rules of libvirt for its guests, and of Tailscale against forged addresses. */
+export const STOCK_RULE =
+  /^-A LIBVIRT_FW|^table ip libvirt_network,|^(?=.* 100\.64\.0\.0\/10 ).*(! -i |!= ")tailscale0/;
+
+const SOURCE = /(?<=(?<! !) -s )\S+/;
+
 /** Reads the lines of `iptables -S`. The first rule of a list of bans stands for the whole list. */
 export function parseIptables(lines: readonly string[]): Chains {
   const chains = new Map<string, FirewallRule[]>();
-  let lastShape = "";
+  let last = { shape: "", moreSources: [] as string[] };
   for (const line of lines) {
     const [verb, name = ""] = line.split(" ", 2);
-    const shape = line.replace(/ -s \S+/, " -s");
+    const [source = ""] = SOURCE.exec(line) ?? [];
+    const shape = line.replace(SOURCE, "");
     if (verb === "-P" || verb === "-N") chains.set(name, []);
-    else if (verb === "-A" && shape !== lastShape) chains.get(name)?.push(iptablesRule(line));
-    lastShape = shape;
+    if (verb !== "-A") continue;
+    if (shape === last.shape) {
+      last.moreSources.push(source);
+      continue;
+    }
+    last = { shape, moreSources: [] };
+    chains.get(name)?.push({ ...iptablesRule(line), moreSources: last.moreSources });
   }
   return chains;
 }
@@ -64,6 +78,7 @@ const NFT_OPTIONS: Readonly<Record<string, string>> = {
   "oifname": "-o",
   "oif": "-o",
   "ip daddr": "-d",
+  "ip6 daddr": "-d",
   "ct state": "--ctstate",
   "ct status": "--ctstate",
   "ct original proto-dst": "--ctorigdstport",
@@ -75,15 +90,18 @@ const NFT_MATCH = new RegExp(
   "g",
 );
 
-/** Reads the output of `nft list table` for IPv4, and returns the table's filtering base chains. */
-export function parseNftTable(listing: string): Hooked[] {
+const OF_OTHER_FAMILY = { 4: /\b(ip6|icmpv6|nfproto ipv6) /, 6: /\b(ip|icmp|nfproto ipv4) / };
+
+/** Reads the output of `nft list table` for one family, and returns the table's filtering base chains. */
+export function parseNftTable(listing: string, family: 4 | 6): Hooked[] {
+  if (family === 6 && !listing.startsWith("table inet ")) return [];
   const table = listing.split(" {", 1)[0];
   const chains = new Map<string, FirewallRule[]>();
   const hooked: Hooked[] = [];
   for (const [, name = "", body = ""] of listing.matchAll(/^\tchain (\S+) \{$(.*?)^\t\}/gms)) {
     const place = `${table}, chain ${name}: `;
     const rules = body.split("\n").map((line) => line.trim())
-      .filter((line) => !/^(type |$)|\b(ip6|icmpv6|nfproto ipv6) /.test(line))
+      .filter((line) => !/^(type |$)/.test(line) && !OF_OTHER_FAMILY[family].test(line))
       .flatMap(mapEntries).map((line) => nftRule(place, line));
     chains.set(name, rules);
     const hook = /type filter hook (\w+)/.exec(body)?.[1];

@@ -7,6 +7,7 @@ import type { PortLimit } from "../../../model/calls/session.ts";
 import { LOCAL_IPV4, type PublicSide } from "../../../model/networks/internet_addresses.ts";
 import { targetElements } from "../port_spans.ts";
 import { quoted, setOf } from "./table.ts";
+import { parseAddressSet, spanTexts, union } from "../../../base/address_set.ts";
 
 export const LIMITS_TABLE = "inet fleet-ports";
 
@@ -23,6 +24,7 @@ export function limitsScript(limits: readonly PortLimit[], side: PublicSide): st
   const rules = [
     ...dropping(closed, internetIPv4(side)),
     ...dropping(closed.filter((limit) => limit.closed === "all"), internetIPv6(side)),
+    ...blockingRules(limits),
   ];
   const table = [
     `table ${LIMITS_TABLE} {`,
@@ -59,6 +61,27 @@ const internetIPv4 = ({ hasIPv4 }: PublicSide): string[] => [
 function internetIPv6({ homeInterfaces }: PublicSide): string[] {
   const away = homeInterfaces.length > 0 ? `iifname != ${setOf(homeInterfaces.map(quoted))} ` : "";
   return [`${away}ip6 daddr ${GLOBAL_IPV6}`, `${away}ip6 saddr ${GLOBAL_IPV6}`];
+}
+
+/** Ports with the same clients share their rules. */
+function blockingRules(limits: readonly PortLimit[]): string[] {
+  const alike = Map.groupBy(
+    limits.filter(({ blocked }) => blocked),
+    ({ blocked, addresses }) => `${blocked} at ${addresses}`,
+  );
+  return [...alike.values()].flatMap((same) => {
+    const { blocked = [], addresses } = same[0]!;
+    // Another node has written these texts, so only addresses get into the script.
+    const clients = spanTexts(union(blocked.flatMap((text) => parseAddressSet([text]) ?? [])));
+    const matches = (["ip", "ip6"] as const).flatMap((family) => {
+      const isOfFamily = (text: string): boolean => text.includes(":") === (family === "ip6");
+      const from = clients.filter(isOfFamily);
+      const at = addresses?.filter(isOfFamily);
+      if (from.length === 0 || at?.length === 0) return [];
+      return `${at ? `${family} daddr ${setOf(at)} ` : ""}${family} saddr ${setOf(from)}`;
+    });
+    return dropping(same, matches);
+  });
 }
 
 function dropping(limits: readonly PortLimit[], clients: readonly string[]): string[] {

@@ -11,7 +11,7 @@ import type { Applied, Change, View } from "@/src/model/view.ts";
 import type { Reconciler } from "@/src/roles/manager/control_loop.ts";
 import type { Stack } from "../records/model/stack.ts";
 import { keepsHomes } from "./core/home.ts";
-import { putOn } from "./core/chosen_nodes.ts";
+import { homeIdOf, putOn } from "./core/chosen_nodes.ts";
 import { isBroughtByPerson } from "@/src/core/scheduler/away.ts";
 
 const allProjects = (view: View): string[] =>
@@ -55,8 +55,7 @@ function changesOfProject(view: View, name: string, nowMs: number): Change[] {
 
 /** A person who moves or restores all data of a project to a node puts the project there. */
 function withChoice(view: View, stack: Stack, { NodeID, Away }: ProjectHome): Stack {
-  const homeId = stack.Home?.Away?.HomeID ?? stack.Home?.NodeID;
-  const isPut = !Away && NodeID !== homeId && isBroughtByPerson(view, stack.ID, NodeID);
+  const isPut = !Away && NodeID !== homeIdOf(stack) && isBroughtByPerson(view, stack.ID, NodeID);
   return isPut ? { ...stack, ...putOn(view, NodeID) } : stack;
 }
 

@@ -8,6 +8,7 @@ import type { ChosenNode } from "@/src/model/ports/chosen_node.ts";
 import { chosenAs, isPublicNode } from "@/src/model/ports/exposure.ts";
 import type { Applied, View } from "@/src/model/view.ts";
 import type { Stack } from "../../records/model/stack.ts";
+import { nodesThatBlock } from "@/src/model/relations.ts";
 
 /** The field of a stack that the owner puts on this node. */
 export function putOn(view: View, nodeId: string): Pick<Stack, "Chosen"> {
@@ -15,20 +16,25 @@ export function putOn(view: View, nodeId: string): Pick<Stack, "Chosen"> {
   return node ? { Chosen: chosenAs(node) } : {};
 }
 
-/** The choice opens ports on one node, and can close them on all others. */
+/** The choice decides at which nodes ports are open, and the home's firewall for which clients. */
 export function chosenReach(view: View, change: Applied): string[] {
-  if (change.table !== "stack" || isSameJson(change.object.Chosen, change.previous?.Chosen)) {
-    return [];
-  }
+  if (change.table !== "stack") return [];
+  const { object, previous } = change;
+  const hasOtherGuard = homeIdOf(object) !== homeIdOf(previous) &&
+    [...nodesThatBlock(view)].length > 0;
+  if (!hasOtherGuard && isSameJson(object.Chosen, previous?.Chosen)) return [];
   return [...view.all("node")].map(({ ID }) => ID);
 }
+
+export const homeIdOf = (stack: Stack | undefined): string | undefined =>
+  stack?.Home?.Away?.HomeID ?? stack?.Home?.NodeID;
 
 /** The stacks come first, because the founder's record puts the rule in force. */
 export const chosenMigrations: readonly Migration[] = [{
   to: 8,
   table: "stack",
   convert(tx, stack) {
-    const home = tx.get("node", stack.Home?.Away?.HomeID ?? stack.Home?.NodeID ?? "");
+    const home = tx.get("node", homeIdOf(stack) ?? "");
     if (stack.Chosen || !home) return;
     // The scheduler may have chosen a home, and a home without a public address opens nothing.
     if (isPublicNode(home) && !wasPutOn(tx, stack.ID, home.ID)) return;
