@@ -16,7 +16,7 @@ export const verb = defineVerb({
       .value("--domain <name>", 'Also serve it under this name, on port 443 ("" removes it)')
       .value(
         "--port <uint>",
-        `Port on all addresses of each manager (default ${DASHBOARD_PORT})`,
+        `Port on each manager (default ${DASHBOARD_PORT})`,
         parseUint,
       )
       .flag("-q, --quiet", "Print the login link only")

@@ -19,8 +19,9 @@ export function statusText({ Enabled, Domain, DomainProblem, Managers }: Dashboa
   ];
   if (Domain) lines.push(`  https://${Domain} (the name must point to a manager)`);
   if (DomainProblem) lines.push(`    not ready: ${DomainProblem}`);
-  for (const { Name, URL, Fingerprint, Problem, OwnURL } of Managers) {
-    if (Enabled && Fingerprint) lines.push(`  ${Name}: ${URL}`, `    SHA-256 ${Fingerprint}`);
+  for (const { Name, URL, ClosedAt, Fingerprint, Problem, OwnURL } of Managers) {
+    const place = URL ?? `closed at its public address ${ClosedAt}; --domain serves it there`;
+    if (Enabled && Fingerprint) lines.push(`  ${Name}: ${place}`, `    SHA-256 ${Fingerprint}`);
     else if (Enabled || Problem) lines.push(`  ${Name}: ${Problem ?? "waits for its certificate"}`);
     if (OwnURL) lines.push(`  ${Name} serves ${OwnURL} because of its --ui-addr (FLEET_UI_ADDR)`);
   }

@@ -9,7 +9,7 @@ import { type Applied, clusterOf, type View } from "../../model/view.ts";
 import { addNetworks, networkOf, serviceOf, taskEndpoint } from "./network_assignments.ts";
 import { withLabelsForNode } from "./task_labels.ts";
 import { type StoredFeature, type TableName, tablesIn } from "../../model/objects.ts";
-import { serviceLimits, taskLimits } from "./port_limits.ts";
+import { dashboardLimits, serviceLimits, taskLimits } from "./port_limits.ts";
 import { isMeshed } from "../../model/services/service.ts";
 
 type Kind = Assignment["kind"];
@@ -64,6 +64,7 @@ function addLimits(
   if (!node) return;
   const services = hasMesh(set, view) ? [...meshedServices(view)] : [];
   const limits = [
+    dashboardLimits(view, node),
     ...services.map((service) => serviceLimits(view, service, node)),
     ...tasks.map((task) => taskLimits(view, task, node)),
   ];

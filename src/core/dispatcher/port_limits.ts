@@ -10,6 +10,7 @@ import type { Task } from "../../model/tasks/task.ts";
 import { isOnNode } from "../../model/tasks/task_transitions.ts";
 import type { View } from "../../model/view.ts";
 import { carriedBlocks } from "../../model/ports/guarding_nodes.ts";
+import { DASHBOARD_APP, dashboardOf } from "../../model/cluster/dashboard.ts";
 
 /** The limits of the service's ports in the mesh; undefined if there are none. */
 export function serviceLimits(view: View, service: Service, node: Node): Assignment | undefined {
@@ -34,6 +35,14 @@ export function taskLimits(view: View, task: Task, node: Node): Assignment | und
   const { Labels = {} } = view.get("service", ID)?.Spec ?? task.ServiceAnnotations ?? {};
   const Spec = { Labels, TaskTemplate: task.Spec, EndpointSpec: task.EndpointSpec ?? {} };
   return assignmentOf(task.ID, closedPorts(view, { ID, Spec }, ports, node));
+}
+
+/** A rented server that becomes a manager does not offer the dashboard's login to the internet. */
+export function dashboardLimits(view: View, node: Node): Assignment | undefined {
+  const PublishedPort = dashboardOf(view)?.Port;
+  if (!PublishedPort || node.Role !== "manager") return undefined;
+  const closed = closedPorts(view, DASHBOARD_APP, [{ PublishedPort }], node);
+  return assignmentOf(DASHBOARD_APP.ID, closed.map((limit) => ({ ...limit, isAgents: true })));
 }
 
 const assignmentOf = (id: string, ports: readonly PortLimit[]): Assignment | undefined =>

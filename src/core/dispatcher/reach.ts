@@ -24,6 +24,7 @@ import { mayHavePlainTasks, passesAddressOn } from "../../model/containers/plain
 import { hasOwnPublicIPv4, internetAddressesOf } from "../../model/networks/internet_addresses.ts";
 import { isPublicNode } from "../../model/ports/exposure.ts";
 import { portsOfTask } from "./port_limits.ts";
+import type { Cluster } from "../../model/cluster/cluster.ts";
 
 /** Learns that one part of a node's assignments may be out of date, or without `part`, any. */
 type Reached = (nodeId: string, part?: Part) => void;
@@ -186,8 +187,7 @@ class Reach {
   }
 
   #addCluster({ object, previous }: Applied<"cluster">): void {
-    const isProxyNew = object.Web?.ServiceID !== previous?.Web?.ServiceID;
-    if (isProxyNew || !sameValue(object.Founder, previous?.Founder)) {
+    if (!sameValue(openingFacts(object), openingFacts(previous))) {
       for (const { ID } of this.#view.all("node")) this.#reached(ID);
     }
     if (!sameValue(object.Web, previous?.Web)) {
@@ -216,6 +216,13 @@ function seenByNodes(service: Service): unknown {
     mayHavePlainTasks(service),
   ];
 }
+
+/** What the limits of ports read of the cluster. */
+const openingFacts = (cluster: Cluster | undefined): unknown => [
+  cluster?.Founder,
+  cluster?.Web?.ServiceID,
+  cluster?.Web?.Dashboard?.Port,
+];
 
 const blockedBy = (node: Node | undefined): boolean =>
   Boolean(node?.Description?.Overlay?.Blocked?.length);

@@ -335,6 +335,8 @@ export interface PortLimit
   readonly closed?: "all" | "ipv4";
   /** The clients that the firewall of the app's machine blocks; see `guarding_nodes.ts`. */
   readonly blocked?: readonly string[];
+  /** Set for a port at which the agent itself listens. */
+  readonly isAgents?: true;
 }
 
 /**

@@ -11,6 +11,9 @@ export const DASHBOARD_PORT = 2380;
 /** The dashboard's name as a service and as a task in the proxy. It has the form of an id. */
 export const DASHBOARD_ID = "dashboard".padEnd(25, "0");
 
+/** For `exposure.ts`: the dashboard is an app of the machine on which the cluster began. */
+export const DASHBOARD_APP = { ID: DASHBOARD_ID, Spec: {} };
+
 /** The settings of `fleet ui enable`; undefined while the dashboard is disabled. */
 export const dashboardOf = (view: View) => clusterOf(view)?.Web?.Dashboard;
 
@@ -35,6 +38,10 @@ export interface DashboardStatus {
   readonly Enabled: boolean;
   readonly Domain?: string;
   readonly DomainProblem?: string;
-  readonly Managers:
-    readonly ({ readonly Name: string; readonly URL?: string } & ServedDashboard)[];
+  readonly Managers: readonly ({
+    readonly Name: string;
+    readonly URL?: string;
+    /** Set in place of `URL` if that would be at a public address, where the port is closed. */
+    readonly ClosedAt?: string;
+  } & ServedDashboard)[];
 }

@@ -9,6 +9,7 @@ import { portFinder } from "../../core/network/port_spans.ts";
 import type { Assignments, PortLimit } from "../../model/calls/session.ts";
 import type { PublicSide } from "../../model/networks/internet_addresses.ts";
 import type { NetworkHost } from "./network_host.ts";
+import { THE_AGENT } from "../../model/networks/network_problem.ts";
 
 export type LimitsHost = Pick<
   NetworkHost,
@@ -141,7 +142,12 @@ export class PortLimits {
         ...(count && { count }),
       }));
     const asked = [...unchecked, ...this.#spared];
-    const used = asked.length > 0 ? [...(await this.#host.portUsers(asked)).keys()] : [];
+    const users = asked.length > 0 ? await this.#host.portUsers(asked) : [];
+    const ofAgent = limits.filter(({ isAgents }) => isAgents).map(({ published }) =>
+      `tcp/${published}`
+    );
+    const used = [...users].filter(([key, user]) => user !== THE_AGENT || !ofAgent.includes(key))
+      .map(([key]) => key);
     const ofTasks = used.length > 0 ? await this.#host.taskPorts?.(signal) : undefined;
     const serverAt = portFinder(this.#served.filter(({ addresses }) => !addresses));
     this.#spared = used.filter((key) => !ofTasks?.has(key)).map(parsePort)

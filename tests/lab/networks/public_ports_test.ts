@@ -128,6 +128,17 @@ async function walk(t: Deno.TestContext, lab: FleetLab): Promise<void> {
     await until("the end of its task", async () => !(await tasks()).includes("node.hostname==h1"));
   });
 
+  await step("the dashboard of a second manager is closed at its public address", async () => {
+    await lab.fleet("h1", "node", "promote", "h2");
+    await lab.fleet("h1", "ui", "enable", "--quiet");
+    await servesAtHome(2380);
+    await h2.stop("agent");
+    await h2.startAgent();
+    await servesAtHome(2380, 8082);
+    await areClosed(`${H2}/2380`);
+    await lab.fleet("h1", "node", "demote", "h2");
+  });
+
   await step("a drain opens nothing, and status says how to open the app", async () => {
     await lab.fleet("h1", "node", "drain", "--wait", "h1");
     await servesAtHome(8080, 8081, 8084);

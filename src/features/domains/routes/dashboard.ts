@@ -4,6 +4,7 @@ import { type Route, route } from "@/src/api/routes/route.ts";
 import { compareText } from "@/src/base/compare_text.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
 import {
+  DASHBOARD_APP,
   dashboardOf,
   type DashboardStatus,
   dashboardUrl,
@@ -11,10 +12,13 @@ import {
 } from "@/src/model/cluster/dashboard.ts";
 import { int, obj, opt, str } from "@/src/model/json.ts";
 import { DASHBOARD_CALLS } from "@/src/model/calls/kernel_calls.ts";
-import { nodeName } from "@/src/model/nodes/node.ts";
+import { type Node, nodeName } from "@/src/model/nodes/node.ts";
 import { dashboardDomain } from "../model/listed_domain.ts";
 import { DASHBOARD_SERVICE } from "../core/web_assignments.ts";
 import { checkConfirmed, watchAccess } from "../enforced_access.handlers.ts";
+import { isPrivateAddress } from "@/src/model/nodes/machine_address.ts";
+import { closedAddresses } from "@/src/model/ports/exposure.ts";
+import type { View } from "@/src/model/view.ts";
 
 /** The routes of `fleet ui status`, `enable` and `disable`. */
 export const dashboardRoutes: readonly Route[] = [
@@ -42,11 +46,12 @@ async function statusOf(backend: Backend, signal: AbortSignal): Promise<Dashboar
   const { value: { port, domain, managers } } = await backend.read((view) => ({
     port: dashboardOf(view)?.Port,
     domain: dashboardDomain(view, Date.now()),
-    managers: [...view.all("node")].filter(({ Role }) => Role === "manager"),
+    managers: [...view.all("node")].filter(({ Role }) => Role === "manager")
+      .map((node) => ({ node, place: placeOn(view, node) })),
   }), signal);
-  const Managers = await Promise.all(managers.map(async (node) => ({
+  const Managers = await Promise.all(managers.map(async ({ node, place }) => ({
     Name: nodeName(node),
-    ...(port ? { URL: dashboardUrl(managerHost(node), port) } : {}),
+    ...place,
     ...await callNode(
       nodeLink(backend),
       node.ID === backend.localState().nodeId ? SELF : node.ID,
@@ -62,4 +67,13 @@ async function statusOf(backend: Backend, signal: AbortSignal): Promise<Dashboar
     ...(domain?.Problem ? { DomainProblem: domain.Problem } : {}),
     Managers: Managers.sort((a, b) => compareText(a.Name, b.Name)),
   };
+}
+
+function placeOn(view: View, node: Node): Pick<DashboardStatus["Managers"][0], "URL" | "ClosedAt"> {
+  const port = dashboardOf(view)?.Port;
+  if (!port) return {};
+  const host = managerHost(node);
+  const isClosed = !isPrivateAddress(host) &&
+    closedAddresses(view, DASHBOARD_APP, node).includes(host);
+  return isClosed ? { ClosedAt: host } : { URL: dashboardUrl(host, port) };
 }
