@@ -21,8 +21,8 @@ import {
   standsAlone,
 } from "./assignments.ts";
 import { mayHavePlainTasks, passesAddressOn } from "../../model/containers/plain.ts";
-import { hasOwnPublicIPv4, internetAddressesOf } from "../../model/networks/internet_addresses.ts";
-import { isPublicNode } from "../../model/ports/exposure.ts";
+import { internetAddressesOf } from "../../model/networks/internet_addresses.ts";
+import { hasPublicIPv4, isPublicNode } from "../../model/ports/exposure.ts";
 import { portsOfTask } from "./port_limits.ts";
 import type { Cluster } from "../../model/cluster/cluster.ts";
 
@@ -99,10 +99,9 @@ class Reach {
   #addTask({ object, previous }: Applied<"task">): void {
     if (previous && !changesAssignments(previous, object)) return;
     const part: Part = { kind: "task", id: object.ID };
-    const service = this.#view.get("service", object.ServiceID ?? "");
-    if (service && blockedBy(this.#view.get("node", object.NodeID ?? ""))) {
-      this.#addPorts([service]);
-    }
+    const service = blockedBy(this.#view.get("node", object.NodeID ?? "")) &&
+      this.#view.get("service", object.ServiceID ?? "");
+    if (service) this.#addPorts([service]);
     const isProgress = previous !== undefined && hasSameNeeds(previous, object);
     for (const task of isProgress ? [object] : [object, previous]) {
       if (!task?.NodeID) continue;
@@ -182,7 +181,7 @@ class Reach {
         Spec.EndpointSpec?.Ports?.length && Spec.TaskTemplate?.Placement?.Constraints?.length
       );
     for (const node of others) {
-      if (hasConstraints || !hasOwnPublicIPv4(internetAddressesOf(node))) this.#reached(node.ID);
+      if (hasConstraints || !hasPublicIPv4(node)) this.#reached(node.ID);
     }
   }
 
@@ -237,7 +236,8 @@ function exposureFacts(node: Node | undefined): unknown {
   if (!node) return undefined;
   const { Hostname, Overlay } = node.Description ?? {};
   const { Name, Labels } = node.Spec;
-  return [Name, Labels, node.Role, Hostname, internetAddressesOf(node), Overlay?.Subnets6];
+  const addresses = [internetAddressesOf(node), Overlay?.Subnets6, Overlay?.Addr];
+  return [Name, Labels, node.Role, Hostname, ...addresses];
 }
 
 function hasSameAddress(before: Node, after: Node): boolean {

@@ -25,7 +25,7 @@ const isPublicAddress = (address: string): boolean =>
   !UNROUTED.some((range) => inRange(address, range));
 
 /** A private IPv4 address, outside the range of carrier-grade NAT and Tailscale. */
-const isLanIPv4 = (address: string): boolean =>
+export const isLanIPv4 = (address: string): boolean =>
   isIPv4(address) && isPrivateAddress(address) && !inRange(address, "100.64.0.0/10");
 
 const ipv4First = (a: string, b: string): number => Number(isIPv4(b)) - Number(isIPv4(a));

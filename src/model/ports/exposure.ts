@@ -6,7 +6,11 @@ import { inRange } from "../../base/address_range.ts";
 import { isIPv4 } from "../../base/addresses.ts";
 import { isOnHostNetwork } from "../domains/service_domains.ts";
 import { ownLabel } from "../labels/own_labels.ts";
-import { hasOwnPublicIPv4, internetAddressesOf } from "../networks/internet_addresses.ts";
+import {
+  hasOwnPublicIPv4,
+  internetAddressesOf,
+  isLanIPv4,
+} from "../networks/internet_addresses.ts";
 import { type Node, nodeName } from "../nodes/node.ts";
 import type { StoredFeature } from "../objects.ts";
 import { type Constraint, matches, parseConstraints } from "../services/constraint.ts";
@@ -28,9 +32,21 @@ export interface ChoosingFeature extends StoredFeature {
   chosenNode?(view: View, stack: string): ChosenNode | undefined;
 }
 
-export const chosenAs = (node: Node): ChosenNode => (
-  { NodeID: node.ID, IsPublic: hasOwnPublicIPv4(internetAddressesOf(node)) }
+export const chosenAs = (view: View, node: Node): ChosenNode => (
+  { NodeID: node.ID, IsPublic: isHosted(view, node) }
 );
+
+export const hasPublicIPv4 = (node: Node): boolean => hasOwnPublicIPv4(internetAddressesOf(node));
+
+/** Whether the node has a public IPv4 address, or is a backend in the private network of such a node. */
+function isHosted(view: View, node: Node): boolean {
+  if (hasPublicIPv4(node)) return true;
+  const own = node.Tunnel?.Addrs[0] ?? node.Description?.Overlay?.Addr ?? "";
+  return isLanIPv4(own) && [...view.all("node")].filter(hasPublicIPv4).some(({ Description }) => {
+    const { Subnets = [], Routes = [] } = Description?.Overlay ?? {};
+    return [...Subnets, ...Routes].some((subnet) => inRange(own, subnet));
+  });
+}
 
 export const isPublicNode = (node: Node): boolean => internetAddressesOf(node).length > 0;
 
@@ -78,11 +94,11 @@ function isPinnedTo(view: View, constraints: readonly Constraint[], node: Node):
 
 const mayRunInPublic = (view: View, constraints: readonly Constraint[]): boolean =>
   constraints.length === 0 ||
-  [...view.all("node")].some((node) => isPublicNode(node) && meetsAll(constraints, node));
+  [...view.all("node")].some((node) => meetsAll(constraints, node) && isHosted(view, node));
 
 /** Whether the node shares an IPv6 network with the chosen node, or after its removal, with any. */
 function isInLanOf(view: View, chosen: ChosenNode, node: Node): boolean {
-  if (!isPublicNode(node) || hasOwnPublicIPv4(internetAddressesOf(node))) return false;
+  if (!isPublicNode(node) || hasPublicIPv4(node)) return false;
   const machine = view.get("node", chosen.NodeID);
   const others = machine ? [machine] : [...view.all("node")].filter(({ ID }) => ID !== node.ID);
   return others.flatMap(ipv6AddressesOf).some((peer) =>

@@ -17,7 +17,7 @@ import {
   lanAddressOf,
   publicSide,
 } from "@/src/model/networks/internet_addresses.ts";
-import type { Node } from "@/src/model/nodes/node.ts";
+import type { Node, OverlaySupport } from "@/src/model/nodes/node.ts";
 import { meshOf, type PublicPorts } from "@/src/model/ports/node_mesh.ts";
 import type { PortConfig } from "@/src/model/services/service_spec.ts";
 import { TestCluster } from "../../support/test_cluster.ts";
@@ -48,7 +48,7 @@ class World extends TestCluster {
     }
     const ids = Object.keys(nodes);
     this.write((tx) => {
-      const Founder = chosenAs(tx.get("node", ids[0]!)!);
+      const Founder = chosenAs(tx, tx.get("node", ids[0]!)!);
       tx.create("cluster", { ID: "c", Spec: {}, RootCA: ROOT, Founder });
       tx.create("network", {
         ID: "mesh",
@@ -101,7 +101,7 @@ class World extends TestCluster {
   }
 
   put(stack: string, nodeId: string): void {
-    const Chosen = chosenAs(this.store.get("node", nodeId)!);
+    const Chosen = chosenAs(this.store, this.store.get("node", nodeId)!);
     this.write((tx) => tx.create("stack", { ID: stack, Rules: "compose", Data: [], Chosen }));
   }
 
@@ -252,6 +252,21 @@ Deno.test("a cluster that began in public closes only the apps that the owner ha
   assert.deepEqual(["rented", "other"].map((id) => world.closedOn(id)), ["12,13", "12,13"]);
   world.write((tx) => ["rented", "home"].forEach((id) => tx.remove("node", id)));
   assert.equal(world.closedOn("other"), "12,13");
+});
+
+Deno.test("a cluster that began in public stays open for the backends in its private network", () => {
+  const world = new World({ ...RENTED, backend: [], home: [] });
+  const describe = (Hostname: string, Overlay: OverlaySupport): void =>
+    world.updateNode(Hostname, (node) => ({ ...node, Description: { Hostname, Overlay } }));
+  describe("rented", { InternetAddrs: [PUBLIC], Subnets: ["10.1.0.0/24"] });
+  describe("backend", { InternetAddrs: [], Addr: "10.1.0.2" });
+  describe("home", { InternetAddrs: [], Addr: "192.168.1.5" });
+  for (const port of [11, 12, 13]) world.publish("backend", port);
+  world.edit(11, {}, "node.hostname==backend");
+  world.edit(12, {}, "node.hostname==home");
+  world.edit(13, SHOP);
+  world.put("shop", "backend");
+  assert.equal(world.closedOn("rented"), "12");
 });
 
 Deno.test("a home that has only IPv6, or advertises its router, is no public cluster", () => {

@@ -16,7 +16,7 @@ class Rented extends Project {
   }
 
   found(): this {
-    const Founder = chosenAs(this.store.get("node", "n1")!);
+    const Founder = chosenAs(this.store, this.store.get("node", "n1")!);
     this.write((tx) => tx.update("cluster", { ...clusterOf(tx)!, Founder }));
     return this;
   }
@@ -67,6 +67,13 @@ Deno.test("a new app is open on the machine that has its folder", async () => {
   cluster.storeStack();
   cluster.write((tx) => startProjectOn(tx, "s", "n3"));
   assert.equal(await cluster.open(), "n3");
+});
+
+Deno.test("a person who moves all data of an app puts the app there", async () => {
+  const cluster = await new Rented().found().up({ web: "volumes: [a:/d]" }, "n1");
+  cluster.perform("volume.move", { name: "s_a", from: "n1", to: "n2" });
+  await cluster.finishMoves();
+  assert.equal(await cluster.open(), "n2");
 });
 
 Deno.test("the upgrade closes a public home, unless a person has moved the app there", async () => {

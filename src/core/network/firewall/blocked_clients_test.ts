@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { intersection, parseAddressSet } from "@/src/base/address_set.ts";
+import { intersection, parseAddressSet } from "../../../base/address_set.ts";
 import { FRIEND, OWNER_RULES, STRANGER } from "@/tests/support/owner_rules.ts";
 import { blockedClients, type JudgedPort, routesOf } from "./blocked_clients.ts";
 import { ownerRules } from "./port_guard.ts";

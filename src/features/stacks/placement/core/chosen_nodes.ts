@@ -5,7 +5,7 @@ import { isSameJson } from "@/src/base/same_json.ts";
 import { timeMs } from "@/src/model/meta.ts";
 import type { Cluster } from "@/src/model/cluster/cluster.ts";
 import type { ChosenNode } from "@/src/model/ports/chosen_node.ts";
-import { chosenAs, isPublicNode } from "@/src/model/ports/exposure.ts";
+import { chosenAs, hasPublicIPv4, isPublicNode } from "@/src/model/ports/exposure.ts";
 import type { Applied, View } from "@/src/model/view.ts";
 import type { Stack } from "../../records/model/stack.ts";
 import { nodesThatBlock } from "@/src/model/relations.ts";
@@ -13,7 +13,7 @@ import { nodesThatBlock } from "@/src/model/relations.ts";
 /** The field of a stack that the owner puts on this node. */
 export function putOn(view: View, nodeId: string): Pick<Stack, "Chosen"> {
   const node = view.get("node", nodeId);
-  return node ? { Chosen: chosenAs(node) } : {};
+  return node ? { Chosen: chosenAs(view, node) } : {};
 }
 
 /** The choice decides at which nodes ports are open, and the home's firewall for which clients. */
@@ -38,7 +38,7 @@ export const chosenMigrations: readonly Migration[] = [{
     if (stack.Chosen || !home) return;
     // The scheduler may have chosen a home, and a home without a public address opens nothing.
     if (isPublicNode(home) && !wasPutOn(tx, stack.ID, home.ID)) return;
-    tx.update("stack", { ...stack, Chosen: chosenAs(home) });
+    tx.update("stack", { ...stack, Chosen: chosenAs(tx, home) });
   },
 }, {
   to: 8,
@@ -63,6 +63,6 @@ function wasPutOn(view: View, stack: string, nodeId: string): boolean {
 function founderOf(view: View, cluster: Cluster): ChosenNode {
   const nodes = [...view.all("node")];
   const first = nodes.find(({ CreatedAt }) => timeMs(CreatedAt) === timeMs(cluster.CreatedAt));
-  if (first) return chosenAs(first);
-  return { NodeID: "", IsPublic: nodes.every((node) => chosenAs(node).IsPublic) };
+  if (first) return { NodeID: first.ID, IsPublic: hasPublicIPv4(first) };
+  return { NodeID: "", IsPublic: nodes.every((node) => chosenAs(view, node).IsPublic) };
 }
