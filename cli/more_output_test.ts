@@ -159,6 +159,7 @@ const CASES: readonly (readonly string[])[] = [
   ["domain", "ls"],
   ["domain", "set", "--email", "ann@example.com", "--authority", "cluster"],
   ["domain", "retry", "photos.example.com/x", "nope"],
+  ["domain", "unprotect", "photos.example.com", "nope"],
   ["domain", "root"],
   ["domain", "certificate", "photos.example.com"],
   ["notify", "add", "ntfy", "https://ntfy.example.com/alerts"],

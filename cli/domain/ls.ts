@@ -23,10 +23,10 @@ export const verb = defineVerb({
   define: (command) =>
     addFormatFlags(command).addHelpText("after", `\n${HOW_TO_ADD}`).examples("fleet domain ls"),
   async run({ client, env, warn }, _args, flags) {
-    const domains = await client.get<ListedDomain[]>("/fleet/domains");
+    const domains = await client.get<ListedDomain[]>("/fleet/domains?unused=true");
     const rows = domains.map((domain) => ({
       Name: domain.Name,
-      Target: domain.To ?? `${domain.Service}:${domain.Port}`,
+      Target: targetText(domain),
       Certificate: certificateText(domain),
       OpenTo: openTo(domain).join(", "),
       Problem: domain.Problem ?? "",
@@ -35,6 +35,11 @@ export const verb = defineVerb({
     if (rows.length === 0 && !flags.quiet && !flags.format) warn(HOW_TO_ADD);
   },
 });
+
+function targetText({ IsUnused, To, Service, Port }: ListedDomain): string {
+  if (IsUnused) return `nothing (was ${Service})`;
+  return To ?? `${Service}:${Port}`;
+}
 
 function certificateText({ Signer, Until = "" }: ListedDomain): string {
   if (Signer === undefined) return "none";

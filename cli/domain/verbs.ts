@@ -13,7 +13,8 @@ fleet up. The label is optional: it puts a login before the service's domains.
 
 "htpasswd -nB ann" prints the login; in the file, write each $ twice.
 "photos.example.com:8000,allow=private" admits only your own networks.
-To remove a domain or a login, delete it in the file, and run fleet up.
+To remove a domain, delete it in the file, and run fleet up. A login or an
+allow= that you delete there stays until you type fleet domain unprotect NAME.
 For a service without a file: fleet service update --domain, --domain-login.`;
 
 export const DOMAIN: Entries = {
@@ -21,6 +22,10 @@ export const DOMAIN: Entries = {
     summary: "List the names under which browsers reach services",
     aliases: ["list"],
     load: () => import("./ls.ts"),
+  },
+  unprotect: {
+    summary: "End a domain's login and allowed addresses",
+    load: () => import("./unprotect.ts"),
   },
   set: {
     summary: "Change who signs certificates, and what the proxy does",

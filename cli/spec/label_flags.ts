@@ -43,7 +43,7 @@ const LIST_LABEL_OF = { domain: DOMAIN_LABEL, domainLogin: LOGINS_LABEL } as con
 /**
  * Returns `labels` updated with the flags that are stored as labels. An empty `--schedule` removes
  * all schedule labels, and an empty `--replicas-max` removes all scaling labels. Removing all
- * domains also removes the logins for the domains.
+ * domains also removes the label with their logins.
  */
 export function withLabelFlags(labels: Labels, flags: ServiceFlags): Labels {
   let next = labels;
@@ -54,6 +54,10 @@ export function withLabelFlags(labels: Labels, flags: ServiceFlags): Labels {
   for (const [flag, label] of Object.entries(LIST_LABEL_OF)) {
     const words = flags[flag as keyof typeof LIST_LABEL_OF]?.filter((word) => word !== "");
     if (words) next = withOwnLabel(next, label, words.join(" ") || undefined);
+  }
+  // A missing label would keep the logins. An empty one removes them.
+  if (flags.domainLogin?.every((login) => login === "")) {
+    next = withOwnLabel(next, LOGINS_LABEL, "");
   }
   const gone = [
     ...(flags.schedule === "" ? SCHEDULE_LABELS : []),

@@ -290,6 +290,7 @@ const ROUTES: Readonly<Record<string, unknown>> = {
   },
   "POST /fleet/domains/settings": {},
   "POST /fleet/domains/photos.example.com/retry": {},
+  "DELETE /fleet/domains/photos.example.com/protection": {},
   "GET /fleet/registries": [
     { Server: "registry.example.com", Username: "ann", CreatedAt: "2026-11-20T11:00:00Z" },
     { Server: "docker.io", Helper: "pass", CreatedAt: "2026-11-20T11:00:00Z" },

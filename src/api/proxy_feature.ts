@@ -1,6 +1,4 @@
 import type { StoredFeature } from "../model/objects.ts";
-import type { ServiceSpec } from "../model/services/service_spec.ts";
-import type { View } from "../model/view.ts";
 import type { Backend } from "./backend.ts";
 
 /** What the proxies have not confirmed of the logins and allowed addresses of some services. */
@@ -19,33 +17,13 @@ export interface AccessWatch {
   confirmAll(): Promise<Unconfirmed>;
 }
 
-interface KeptLogin {
-  readonly spec: ServiceSpec;
-  /** Sentences that tell the person what was added to the spec. */
-  readonly notes: readonly string[];
-}
-
-/** What the features that run and protect domains offer to other routes. */
+/** What the feature that runs the proxy offers to other routes. */
 export interface ProxyFeature extends StoredFeature {
-  /** Adds the login that a spec of `docker stack deploy` would drop. */
-  withLastLogin?(view: View, spec: ServiceSpec): KeptLogin;
   watchAccess?(
     backend: Backend,
     serviceNames: readonly string[],
     signal: AbortSignal,
   ): Promise<AccessWatch>;
-}
-
-export async function withLastLogin(
-  backend: Backend,
-  spec: ServiceSpec,
-  signal: AbortSignal,
-): Promise<KeptLogin> {
-  const { value } = await backend.read((view) => {
-    const features: readonly ProxyFeature[] = view.features;
-    return features.find((feature) => feature.withLastLogin)?.withLastLogin?.(view, spec);
-  }, signal);
-  return value ?? { spec, notes: [] };
 }
 
 export async function watchAccess(

@@ -11,6 +11,7 @@ import { Node } from "./nodes/node.ts";
 import { Secret } from "./files/secret.ts";
 import { Service } from "./services/service.ts";
 import { Task } from "./tasks/task.ts";
+import { Protection } from "./domains/protection.ts";
 import type { Volume } from "./data/volume.ts";
 
 /** The kernel's replicated tables, with the schemas of their objects. */
@@ -23,6 +24,7 @@ const SCHEMAS = {
   secret: Secret,
   config: Config,
   audit: Audit,
+  protection: Protection,
 } as const;
 
 /** The object type of each table. A feature adds its own with `declare module`. */
@@ -36,6 +38,7 @@ export interface Objects {
   config: Config;
   audit: Audit;
   volume: Volume;
+  protection: Protection;
 }
 export type TableName = keyof Objects;
 export type Schemas = { readonly [T in TableName]?: Parameters<typeof canonical>[0] };

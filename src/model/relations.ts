@@ -2,6 +2,7 @@
  * Finds the objects that belong together, such as the tasks on a network, without reading a whole
  * table. The store files each object under its {@link indexKeys}.
  */
+import { type Protection, protectionKeys } from "./domains/protection.ts";
 import { MANAGER_KEY, mayManage } from "./levels.ts";
 import type { Network } from "./networks/network.ts";
 import type { Node } from "./nodes/node.ts";
@@ -31,6 +32,7 @@ export function indexKeys(table: TableName, object: Objects[TableName]): readonl
   if (table === "service") return serviceKeys(object as Service);
   if (table === "network") return networkKeys(object as Network);
   if (table === "node") return nodeKeys(object as Node);
+  if (table === "protection") return protectionKeys(object as Protection);
   return NONE;
 }
 

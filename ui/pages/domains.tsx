@@ -13,12 +13,13 @@ const hostOf = ({ Name: name }: ListedDomain) => name.split("/", 1)[0]!;
 
 /**
  * The page that lists the services' domains. If `asked` is `retry`, the page shows the dialog that
- * orders a new certificate for the host `id`; `add` shows the one for a new domain.
+ * orders a new certificate for the host `id`; `add` shows the one for a new domain, and `unprotect`
+ * the one that ends the kept protection of the domain `id`.
  */
 export function Domains({ id, asked }: { readonly id: string; readonly asked: string }) {
   const loaded = useLoaded(
     asked,
-    (signal) => getJson<readonly ListedDomain[]>("/api/fleet/domains", signal),
+    (signal) => getJson<readonly ListedDomain[]>("/api/fleet/domains?unused=true", signal),
     LOOK_EVERY_MS,
   );
   return (
@@ -48,9 +49,23 @@ export function Domains({ id, asked }: { readonly id: string; readonly asked: st
       </WhenLoaded>
       {asked === "add" && mayDeploy() && loaded.kind === "there" && (
         <AddDomain
-          domains={loaded.value}
+          domains={loaded.value.filter(({ IsUnused }) => !IsUnused)}
           onClose={() => backTo(PAGE)}
         />
+      )}
+      {asked === "unprotect" && mayDeploy() && (
+        <Dialog
+          title={`Protection of ${id}`}
+          confirm="End protection"
+          onClose={() => backTo(PAGE)}
+          onConfirm={() =>
+            send("DELETE", `/api/fleet/domains/${encodeURIComponent(id)}/protection`)}
+        >
+          <p class="plan">
+            This ends the login and the allowed addresses that the domain has kept. What its compose
+            file names stays.
+          </p>
+        </Dialog>
       )}
       {asked === "retry" && isOperator() && (
         <Dialog
@@ -80,13 +95,21 @@ function List({ domains }: { readonly domains: readonly ListedDomain[] }) {
               <Name of={name} />
             </td>
             <td>
-              {To ??
+              {domain.IsUnused ? `nothing (was ${Service})` : To ??
                 (ServiceID ? <a href={`#/service/${ServiceID}`}>{Service}:{Port}</a> : Service)}
             </td>
             <td>{openTo(domain).map((who, i) => <div key={i}>{who}</div>)}</td>
             <td>{Signer && `${SIGNERS[Signer]}, until ${Until.slice(0, 10)}`}</td>
             <td>{Problem && <span class="wrong">{Problem}</span>}</td>
             <td class="actions">
+              {mayDeploy() && domain.IsKept && (
+                <button
+                  type="button"
+                  onClick={() => showPage(`${PAGE}/unprotect/${encodeURIComponent(name)}`)}
+                >
+                  End protection… <span class="hidden-text">{name}</span>
+                </button>
+              )}
               {isOperator() && Signer && Signer !== "own" && (
                 <button
                   type="button"

@@ -20,6 +20,7 @@ import type { ControlContext } from "./context.ts";
 import { makeRoom, settleFeatures } from "./feature.ts";
 import { checkPublishedPorts, endpointWithPorts } from "./published_ports.ts";
 import { withCheckedDomains } from "../../model/access/checked_labels.ts";
+import { replayedSpec } from "../../model/domains/replayed_spec.ts";
 import { isStopped, rolledBack, withStop } from "../../model/services/stopped.ts";
 import { checkNetworkSettings } from "./network_settings.ts";
 import { keepsContainers, managersKeep } from "../../model/containers/kept_containers.ts";
@@ -144,12 +145,13 @@ export function leavesRollout(service: Service, spec: ServiceSpec): boolean {
 
 /**
  * Swaps the spec with the previous one, so that a second manual rollback undoes the first.
+ * @returns warnings about the service's domains
  * @throws FleetError invalid if there is no previous spec, or if one of its ports is taken
  */
 export function rollBackService(
   { tx, nowMs, trace, newId }: SpecContext,
   service: Service,
-): void {
+): readonly string[] {
   if (!service.PreviousSpec) {
     throw new FleetError("invalid", `service ${service.ID} does not have a previous spec`);
   }
@@ -158,10 +160,16 @@ export function rollBackService(
   checkPublishedPorts(tx, service.PreviousSpec, service.ID);
   checkNetworkSettings(tx, service.PreviousSpec, service.ID);
   const { Trace: _, Domains: __, ...rest } = service;
+  const previous = replayedSpec(tx, service.PreviousSpec);
+  const { stored, warnings } = settleFeatures(
+    { tx, newId },
+    withCheckedDomains(previous, service),
+    service.ID,
+  );
   tx.update("service", {
     ...rest,
     ...(trace === undefined ? {} : { Trace: trace }),
-    Spec: rolledBack(service.PreviousSpec, service.Spec),
+    Spec: rolledBack(previous, service.Spec),
     PreviousSpec: service.Spec,
     // The rollout only counts failures of tasks with the newest spec version, so the rollback needs
     // a new version number.
@@ -171,8 +179,7 @@ export function rollBackService(
       ...service.Endpoint,
       ...endpointWithPorts(tx, service.PreviousSpec, service),
     },
-    ...settleFeatures({ tx, newId }, withCheckedDomains(service.PreviousSpec, service), service.ID)
-      .stored,
+    ...stored,
     // Skip this for a job: a job has no rollout, so it would stay in `rollback_started` forever.
     ...(isJobMode(modeOf(service.PreviousSpec)) ? {} : {
       UpdateStatus: {
@@ -182,6 +189,7 @@ export function rollBackService(
       },
     }),
   });
+  return warnings;
 }
 
 export function nextSpecVersion(service: Service): { Index: number } {

@@ -116,9 +116,10 @@ export function updateService(
   }
   checkNotHeld(service);
   if (args.rollback === "previous") {
-    rollBackService(context, service);
+    const ofDomains = rollBackService(context, service);
     return {
       warnings: [
+        ...ofDomains,
         ...startFirstWarnings(service.PreviousSpec!, ["rollback"]),
         ...stopWarnings(service.Spec),
       ],

@@ -1,5 +1,6 @@
 import { followsCompose } from "../../model/stacks/compose_labels.ts";
 import { clusterOf } from "../../model/view.ts";
+import { replayedSpec } from "../../model/domains/replayed_spec.ts";
 import { domainsIfValid, freeDomains, isOnHost } from "../../model/domains/service_domains.ts";
 import { NS_PER_MS } from "../../base/duration.ts";
 import { restartPolicyOf, updateConfigOf } from "../../model/services/defaults.ts";
@@ -193,9 +194,10 @@ function stopRollout(draft: Draft, action: string, { ID }: Task): void {
  * Starts an automatic rollback to `spec`. Clears `PreviousSpec`, so the rollback cannot itself be
  * rolled back.
  */
-function rollBack(draft: Draft, spec: Service["Spec"], message: string): void {
+function rollBack(draft: Draft, target: Service["Spec"], message: string): void {
   const { PreviousSpec: _, PreviousSpecVersion: previous, Domains: __, ...rest } = draft.service;
   const { view } = draft.situation;
+  const spec = replayedSpec(view, target);
   // A rollback does not create the cluster's proxy, so the service only gets domains if the proxy
   // exists.
   const isServed = view.get("service", clusterOf(view)?.Web?.ServiceID ?? "") !== undefined &&

@@ -12,7 +12,7 @@ import { domainRoutes } from "./routes/domains.ts";
 import { checkDomains, checkTakeOver } from "./core/rights.ts";
 import { dashboardRoutes } from "./routes/dashboard.ts";
 import { watchAccess } from "./enforced_access.handlers.ts";
-import { leftOpenMigration } from "./core/left_open.ts";
+import { protectionMigrations } from "./core/migrations.ts";
 
 export const domains: Feature<OwnProxy> = {
   name: "domains",
@@ -20,10 +20,10 @@ export const domains: Feature<OwnProxy> = {
   tables: { certificate: Certificate },
   methods,
   routes: [...domainRoutes, ...dashboardRoutes],
-  audited: { certificate: "name", web: "cluster", dashboard: "cluster" },
+  audited: { certificate: "name", domain: "name", web: "cluster", dashboard: "cluster" },
   makeRoom,
   settle: settleDomains,
-  migrations: [leftOpenMigration],
+  migrations: protectionMigrations,
   assign: addWeb,
   reach: webReach,
   open: (host) => new OwnProxy(host),

@@ -4,7 +4,6 @@ import { serveCalls } from "@/src/roles/exchange/node_calls.ts";
 import type { Feature } from "@/src/features/feature.ts";
 import { carryOverRemoved, updateCarryovers } from "./protection/core/carryovers.ts";
 import { Carryover } from "./protection/model/carryover.ts";
-import { withLastLogin } from "./protection/model/protection.ts";
 import { abandonedVersionAt } from "./versions/core/abandoned_version.ts";
 import { noteEdit } from "./versions/core/edits.ts";
 import { endJudging } from "./deploy/core/deployment_step.ts";
@@ -87,11 +86,10 @@ export const stacks: Feature<Pick<Host, "engine" | "tasks">> = {
   audited: { stack: "name" },
   // Records a person's direct change of a deployed service.
   afterEdit: noteEdit,
-  // These two keep a service's logins and allowed addresses for the next deployment, when its spec
+  // These two keep a service's guards and proxy variables for the next deployment, when its spec
   // is about to be stored or removed.
   settle: updateCarryovers,
   beforeRemoval: carryOverRemoved,
-  withLastLogin,
   // A cluster that is restored from a backup gives up the deployments that await their verdict.
   afterRestore: endJudging,
   afterClockStep: stepStackTimes,

@@ -355,7 +355,7 @@ export interface WebAssignment {
   readonly trusted?: readonly string[];
   /** The subnets of the routing mesh, if a site allows only some addresses. */
   readonly mesh?: readonly string[];
-  /** The public subnets that the nodes are on, if a site allows the local networks. */
+  /** The nodes' public addresses and their homes' IPv6 subnets, if a site allows the local networks. */
   readonly prefixes?: readonly string[];
 }
 
@@ -365,8 +365,8 @@ export interface WebSite extends Domain {
    * lists some of those networks, and these nodes still refuse other visitors.
    */
   readonly admitsLocal?: true;
-  /** A visitor whose address is hidden by a local proxy or the mesh may open it too. */
-  readonly admitsHidden?: true;
+  /** The path that tasks do not see, if the site lies within a domain with `Strip`. */
+  readonly strippedPath?: string;
   readonly serviceId: string;
   readonly service: string;
   /**

@@ -18,11 +18,6 @@ export const MAX_DOMAINS = 100;
 export const MAX_ALLOWED = 100;
 /** The level of fleet (0.3.0) from which managers store `Allow`, and nodes obey it. */
 export const ALLOW_LEVEL = 3;
-/**
- * The level of fleet (0.5.0) that knows `local` and `everybody` in `Allow`. From it on, a name of
- * the local network is by default closed to visitors from the internet.
- */
-export const LOCAL_LEVEL = 5;
 
 export { checkLogin } from "./domain_logins.ts";
 
@@ -192,3 +187,25 @@ export function withoutLastSlashes(path: string): string {
 /** The domain as users write it, without its port. */
 export const domainName = ({ Host, Path = "" }: Pick<Domain, "Host" | "Path">): string =>
   Host + Path;
+
+type Place = Pick<Domain, "Host" | "Path">;
+
+/** Whether the path of `inner` is the path of `outer`, or is below it. */
+export const covers = (outer: Place, inner: Place): boolean =>
+  `${inner.Path ?? ""}/`.startsWith(`${outer.Path ?? ""}/`);
+
+/** `*.example.com` covers `www.example.com`, but not `a.b.example.com`. */
+export const isBelowWildcard = (host: string, wildcard: string): boolean =>
+  wildcard.startsWith("*.") && !host.startsWith("*.") &&
+  host.slice(host.indexOf(".")) === wildcard.slice(1);
+
+/** The domain that gets the requests for `place`: the longest path, and a wildcard only last. */
+export function servingDomain<T extends Place>(domains: readonly T[], place: Place): T | undefined {
+  const candidates = domains.filter((domain) =>
+    (domain.Host === place.Host || isBelowWildcard(place.Host, domain.Host)) &&
+    covers(domain, place)
+  );
+  const exact = candidates.filter(({ Host }) => Host === place.Host);
+  return (exact.length > 0 ? exact : candidates)
+    .sort((a, b) => (b.Path?.length ?? 0) - (a.Path?.length ?? 0))[0];
+}

@@ -3,7 +3,6 @@ import { type Domain, domainName } from "./domain.ts";
 import { isLoopback, portAddresses } from "../ports/port_addresses.ts";
 import type { Problem } from "../problem.ts";
 import type { ServiceSpec } from "../services/service_spec.ts";
-import type { View } from "../view.ts";
 
 const WAY_OUT = "remove it from the service's ports, or publish it on 127.0.0.1";
 
@@ -27,18 +26,16 @@ function bypasses(spec: ServiceSpec, domains: readonly Domain[]): string[] {
 export const openPortWarnings = (spec: ServiceSpec, domains: readonly Domain[]): string[] =>
   bypasses(spec, domains).map((sentence) => `${sentence}: ${WAY_OUT}`);
 
-export function* openPortProblems(view: View): Iterable<Problem> {
-  for (const { Spec, Domains = [] } of view.all("service")) {
-    const sentences = bypasses(Spec, Domains);
-    if (sentences.length === 0) continue;
-    yield {
-      Kind: "domain-login-bypassed",
-      Severity: "warning",
-      Subject: `service ${Spec.Name}`,
-      Title: "An app is open without its login",
-      Sentence: sentences.join("; "),
-      WayOut: WAY_OUT,
-      Page: "#/domains",
-    };
-  }
+export function openPortProblems(spec: ServiceSpec, domains: readonly Domain[]): Problem[] {
+  const sentences = bypasses(spec, domains);
+  if (sentences.length === 0) return [];
+  return [{
+    Kind: "domain-login-bypassed",
+    Severity: "warning",
+    Subject: `service ${spec.Name}`,
+    Title: "An app is open without its login",
+    Sentence: sentences.join("; "),
+    WayOut: WAY_OUT,
+    Page: "#/domains",
+  }];
 }

@@ -1,7 +1,7 @@
 /**
  * The part of the cluster's stored state that is about the proxy, certificates and the dashboard.
  */
-import { bool, type Infer, int, list, map, obj, opt, str } from "../json.ts";
+import { type Infer, int, list, map, obj, opt, str } from "../json.ts";
 
 /** A manager's certificate for the dashboard, signed with `RootKey`. */
 const DashboardCertificate = obj({ Names: list(str), Chain: str, Key: str, RenewAt: str });
@@ -28,12 +28,6 @@ export const WebSettings = obj({
    * Addresses and subnets of proxies in front of the cluster, whose `X-Forwarded-…` headers count.
    */
   TrustedProxies: opt(list(str)),
-  /**
-   * Internal: since 0.5.0 (level 5), a name of the local network is by default closed to visitors
-   * from the internet. This lists the names that existed before, and so stay open. Each key is a
-   * domain and its app, with a space between them.
-   */
-  LeftOpen: opt(map(bool)),
   /** Present while all managers serve the dashboard. */
   Dashboard: opt(obj({
     Port: int,

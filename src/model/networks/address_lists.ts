@@ -17,7 +17,7 @@ const PRIVATE_SUBNETS = [
   "::1",
 ];
 
-/** Stands for {@link ALWAYS_LOCAL} and the subnets that the nodes are on. */
+/** Stands for {@link ALWAYS_LOCAL}, the nodes' addresses, and the IPv6 subnets of their homes. */
 export const LOCAL = "local";
 /** The private subnets and Tailscale's IPv4 range. Its IPv6 addresses are private ones. */
 export const ALWAYS_LOCAL: readonly string[] = [PRIVATE, "100.64.0.0/10"];

@@ -31,15 +31,28 @@ export const isLanIPv4 = (address: string): boolean =>
 const ipv4First = (a: string, b: string): number => Number(isIPv4(b)) - Number(isIPv4(a));
 
 /**
+ * The interfaces that are on a home network: they have a private IPv4 address and no public one.
+ * Some providers give a rented server both on one interface.
+ */
+export function homeInterfaces(own: readonly MachineAddress[]): Set<string> {
+  const names = new Set(own.filter(({ address }) => isLanIPv4(address)).map(({ name }) => name));
+  for (const { name, address } of own) {
+    if (isIPv4(address) && isPublicAddress(address)) names.delete(name);
+  }
+  return names;
+}
+
+/**
  * A machine's public addresses. Behind 1:1 NAT, its private IPv4 addresses follow, because packets
  * from the internet arrive at those.
  */
 export function internetAddresses(own: readonly MachineAddress[], advertised: string): string[] {
   const onLan = own.filter(({ address }) => isLanIPv4(address));
-  // An interface with global IPv6 and private IPv4 is on a home network, whose router admits no
-  // connections. Such an IPv6 address counts only if the node advertises it.
+  // A home's router admits no connections, so an IPv6 address there counts only if the node
+  // advertises it.
+  const atHome = homeInterfaces(own);
   const isHomeIPv6 = ({ name, address }: MachineAddress): boolean =>
-    !isIPv4(address) && onLan.some((lan) => lan.name === name);
+    !isIPv4(address) && atHome.has(name);
   const candidates = own.filter((entry) => !isHomeIPv6(entry)).map(({ address }) => address);
   const publicAddresses = [advertised, ...candidates].filter(isPublicAddress).sort(ipv4First);
   const isBehindNat = isPublicAddress(advertised) &&

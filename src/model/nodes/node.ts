@@ -52,7 +52,7 @@ export const OverlaySupport = obj({
   EncryptionProblem: opt(str),
   /** Networks that the machine itself is on, as CIDR; container networks must not overlap them. */
   Subnets: opt(list(str)),
-  /** The global IPv6 networks that the machine is on. Since 0.5.0. */
+  /** The global IPv6 subnets of the machine's home networks. Since 0.5.0. */
   Subnets6: opt(list(str)),
   /**
    * Networks that the machine reaches through a router, in CIDR notation. The default route is left

@@ -276,36 +276,37 @@ Deno.test("a domain with allowed addresses goes by the true client, and by no di
   });
 });
 
-Deno.test("a local name admits hidden visitors, and no outsider can hide behind a trusted proxy", async () => {
-  const hosts = ["default.lan", "local.lan", "private.lan"];
-  const [plain, local, strict] = accepted(
+Deno.test("a local name refuses hidden visitors, and no outsider can hide behind a trusted proxy", async () => {
+  const hosts = ["local.lan", "private.lan"];
+  const [local, strict] = accepted(
     hosts.map((host) => ({ "fleet.domain": `${host}:8000,http-only,allow=private` })),
   );
-  const sites: WebSite[] = [{ ...plain!, admitsLocal: true, admitsHidden: true }, {
-    ...local!,
-    admitsLocal: true,
-  }, strict!];
+  const sites: WebSite[] = [{ ...local!, admitsLocal: true }, strict!];
   await using proxy = await realProxy();
-  const web = { trusted: ["127.0.0.2"], mesh: ["198.18.0.0/20"], prefixes: ["2001:db8:1::/64"] };
+  const web = {
+    trusted: ["127.0.0.2"],
+    mesh: ["198.18.0.0/20", "127.0.0.8/30"],
+    prefixes: ["2001:db8:1::/64"],
+  };
   await proxy.start("t1", sites, { ...web, config, tasks: tasksAt(1) });
   await proxy.status("ready");
   const expected = {
-    "192.168.1.5": "200 200 200",
-    "100.100.0.7": "200 200 403",
-    "2001:db8:1::7": "200 200 403",
-    "2001:db8:2::7": "403 403 403",
-    "::ffff:192.0.2.7": "403 403 403",
-    "192.0.2.7:4711": "403 403 403",
-    "192.168.1.5, 192.0.2.7": "403 403 403",
-    '", 192.0.2.7': "403 403 403",
-    '192.168.1.5", 192.0.2.7': "403 403 403",
-    '192.168.1.5:1", 192.0.2.7': "403 403 403",
-    "\\, 192.0.2.7": "403 403 403",
+    "192.168.1.5": "200 200",
+    "100.100.0.7": "200 403",
+    "2001:db8:1::7": "200 403",
+    "2001:db8:2::7": "403 403",
+    "::ffff:192.0.2.7": "403 403",
+    "192.0.2.7:4711": "403 403",
+    "192.168.1.5, 192.0.2.7": "403 403",
+    '", 192.0.2.7': "403 403",
+    '192.168.1.5", 192.0.2.7': "403 403",
+    '192.168.1.5:1", 192.0.2.7': "403 403",
+    "\\, 192.0.2.7": "403 403",
     // Hidden by a proxy that is not trusted, by the mesh, and by a proxy that does not know them.
-    "192.0.2.7, 192.168.1.5": "200 403 403",
-    "192.0.2.7, 100.100.0.7": "200 403 403",
-    "198.18.0.2": "200 403 403",
-    "unknown": "200 403 403",
+    "192.0.2.7, 192.168.1.5": "403 403",
+    "192.0.2.7, 100.100.0.7": "403 403",
+    "198.18.0.2": "403 403",
+    "unknown": "403 403",
   };
   const found: Record<string, string> = {};
   for (const chain of Object.keys(expected)) {
@@ -321,6 +322,12 @@ Deno.test("a local name admits hidden visitors, and no outsider can hide behind 
     found[chain] = answers.map((answer) => answer.slice(-3)).join(" ");
   }
   assert.deepEqual(found, expected);
+  // A task can connect from the mesh's subnet. It is local, unless it forwards a visitor.
+  const fromTask = async (...flags: string[]): Promise<string> =>
+    (await proxy.curl("local.lan", "--interface", "127.0.0.9", "-w", "%{http_code}", ...flags))
+      .slice(-3);
+  assert.equal(await fromTask(), "200");
+  assert.equal(await fromTask("-H", "X-Forwarded-For: 192.0.2.7"), "403");
 });
 
 Deno.test("a sticky browser keeps its task, at every proxy, until the task stops", async () => {

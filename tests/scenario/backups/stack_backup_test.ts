@@ -1,5 +1,6 @@
 /** Backups and restores of whole stacks. `tests/lab/volumes` has them on real engines. */
 import assert from "node:assert/strict";
+import { servedDomains } from "../../support/protection.ts";
 import { generationOf } from "@/src/model/data/data_records.ts";
 import { dataOf } from "@/src/core/data/location/task_data.ts";
 import { withUse } from "@/src/core/data/location/uses.ts";
@@ -137,7 +138,7 @@ Deno.test("a restore holds the services while it replaces data, and creates thos
   assert.match((await world.ask(`${SHOP}/versions/latest`)).File, /app:1/);
 });
 
-Deno.test("a restore keeps a login that came after its backup", async () => {
+Deno.test("a restore keeps a login that came after its backup, and brings back one that no label had", async () => {
   using world = await stackDataWorld();
   const site = { image: "site", "x-domains": ["shop.example.com:80"] };
   await world.deploy(shopFile("app:1", { site }));
@@ -149,7 +150,14 @@ Deno.test("a restore keeps a login that came after its backup", async () => {
   await world.ask(`${SHOP}/restore`, {});
   const restored = world.store.byName("service", "shop_site")!;
   assert.notEqual(restored.ID, ID);
-  assert.deepEqual(restored.Domains?.[0]?.Logins, [login]);
+  assert.deepEqual(servedDomains(world.store, "shop_site")[0]?.Logins, [login]);
+
+  // The labels now lack the login, and a new cluster has only the backup.
+  await world.ask(`${SHOP}/backup`, {});
+  await world.backend.call("domain.unprotect", { name: "shop.example.com" });
+  assert.equal(servedDomains(world.store, "shop_site")[0]!.Logins, undefined);
+  await world.ask(`${SHOP}/restore`, {});
+  assert.deepEqual(servedDomains(world.store, "shop_site")[0]?.Logins, [login]);
 });
 
 Deno.test("a restore that fails before the replacement changes nothing", async () => {

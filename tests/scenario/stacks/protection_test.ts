@@ -1,17 +1,18 @@
-/** No deployment opens a protected app, unless its file or the person says so. */
+/** No deployment opens a protected app, unless somebody removes the protection by name. */
 import assert from "node:assert/strict";
 import { filterValues } from "@/src/base/records.ts";
 import { problems } from "@/src/features/domains/core/problems.ts";
 import { isProblem } from "@/src/model/problem.ts";
-import { levelsOf } from "@/src/model/levels.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
-import { FEATURES } from "@/src/wiring/features.ts";
+import { servedDomains } from "../../support/protection.ts";
 import { World } from "./world.ts";
 
 const ANN = "ann:$6$salt$0123456789abcdef";
 const BOB = "bob:$6$salt$fedcba9876543210";
 const SET_LOGIN = `service update -d --domain-login ${ANN} shop_web`;
 const HOST = "shop.example.com";
+const UNPROTECT = `domain unprotect ${HOST}`;
+const KEEPS = `${HOST} keeps its login; to end that: fleet ${UNPROTECT}`;
 
 const fileWith = (more: string, domains = `${HOST}:80`, key = "web"): string =>
   `services:\n  ${key}: {image: "app:1", x-domains: [${JSON.stringify(domains)}], ${more}}\n`;
@@ -31,7 +32,7 @@ function up(world: World, file: string, line = "up"): Promise<string> {
 }
 
 const domainsOf = (world: World, key = "web") =>
-  world.store.byName("service", `shop_${key}`)!.Domains ?? [];
+  servedDomains(world.store, `shop_${key}`).map(({ kept: _, ...domain }) => domain);
 const loginsOf = (world: World, key?: string) => domainsOf(world, key)[0]!.Logins;
 const allowedOf = (world: World) =>
   Object.fromEntries(
@@ -47,8 +48,8 @@ Deno.test("a login from service update survives every kind of deployment", async
   await up(world, FILE);
   await world.fleet(SET_LOGIN);
   const text = await world.fleet("up");
-  assert.match(text, /shop_web is unchanged/);
-  assert.match(text, /shop_web keeps its login.* fleet\.domain\.logins .*--domain-login ''/);
+  assert.equal(text.split(KEEPS).length, 2, text);
+  assert.match(await world.fleet("up"), /(?=[^]*shop_web is unchanged)[^]*keeps its login/);
   assert.doesNotMatch(text, /undoes|0123456789/);
   const deployments = [
     () => world.fleet("compose up -d"),
@@ -79,7 +80,7 @@ Deno.test("a login survives the removal of its service, until the person removes
   assert.equal(loginsOf(world), undefined);
 });
 
-Deno.test("docker stack deploy keeps a login, until its file or service update removes it", async () => {
+Deno.test("Docker's client keeps a login and allow=, until a label removes them by name", async () => {
   await using world = new World();
   const spec: ServiceSpec = {
     Name: "shop_web",
@@ -92,7 +93,7 @@ Deno.test("docker stack deploy keeps a login, until its file or service update r
   };
   await world.postAsDocker("/services/create", spec);
   await world.fleet(SET_LOGIN);
-  assert.match(await update(spec), /shop_web keeps its login/);
+  assert.match(await update(spec), /shop\.example\.com keeps its login/);
   assert.deepEqual(loginsOf(world), [ANN]);
 
   await update({ ...spec, Labels: { "com.docker.stack.namespace": "shop" } });
@@ -106,7 +107,9 @@ Deno.test("docker stack deploy keeps a login, until its file or service update r
   await update(withLabels({ "fleet.domain.logins": "" })(spec));
   assert.equal(loginsOf(world), undefined);
   await world.fleet(SET_LOGIN);
-  assert.match(await update(spec, "&registryAuthFrom=spec"), /no longer asks for a login/);
+  await world.fleet(`service update -d --domain ${HOST}:80,allow=private shop_web`);
+  assert.match(await update(spec, "&registryAuthFrom=spec"), /keeps its login and allow=private/);
+  assert.deepEqual([loginsOf(world), allowedOf(world)], [[ANN], { [HOST]: "private" }]);
 });
 
 Deno.test("up and doctor name a published port that bypasses a login", async () => {
@@ -141,16 +144,42 @@ Deno.test("a login follows its domain to another service, and waits while the do
   assert.equal(loginsOf(world, "app"), undefined);
 });
 
-Deno.test("a domain that the file lacks stays with its login, until the person removes it", async () => {
-  await using world = await running('services: {web: {image: "app:1"}}');
-  await world.fleet(`service update -d --domain ${HOST}:80 --domain-login ${ANN} shop_web`);
-  await world.fleet("down");
-  await world.fleet("up");
-  assert.deepEqual(loginsOf(world), [ANN]);
-  await world.fleet("service update -d --domain= shop_web");
-  await world.fleet("down");
-  await world.fleet("up");
-  assert.deepEqual(domainsOf(world), []);
+Deno.test("a renamed app keeps the protection of its domain", async () => {
+  await using world = await running();
+  await world.fleet(`${SET_LOGIN} --domain ${HOST}:80,allow=private`);
+  await world.fleet("stack rm --yes shop");
+  assert.match(await world.fleet("domain ls"), /nothing \(was shop_web\).* with a login/);
+  assert.match(await up(world, `name: store\n${FILE}`), /keeps its login and allow=private/);
+  const [domain] = servedDomains(world.store, "store_web");
+  assert.deepEqual([domain!.Logins, domain!.Allow], [[ANN], ["private"]]);
+  assert.equal(await world.fleet(UNPROTECT), `${HOST} is open to everybody\n`);
+  assert.doesNotMatch(await world.fleet("up"), /keeps/);
+});
+
+Deno.test("the deployer of another app neither takes, ends nor reads a protection", async () => {
+  await using world = await running(fileWith(loginKey(ANN)));
+  await world.fleet("stack rm --yes shop");
+  const asEve = { at: "shop-eu", as: "eve" };
+  for (const name of [HOST, `${HOST}/x`, "*.example.com"]) {
+    world.write({ "compose.yaml": fileWith(loginKey(""), `${name}:80`) }, "shop-eu");
+    assert.match(
+      await world.refused("up", asEve),
+      /protection of an app outside the stacks of eve/,
+    );
+  }
+  assert.match(await world.refused(UNPROTECT, asEve), /is no domain with a login/);
+  assert.match(await world.refused(UNPROTECT, { as: "vera" }), /is a viewer/);
+  const listed = await world.ask("GET", "/fleet/domains?unused=true", undefined, "eve");
+  assert.doesNotMatch(JSON.stringify(listed), /ann|salt/);
+  await world.fleet(UNPROTECT, { as: "sam" });
+  await world.fleet("up", asEve);
+});
+
+Deno.test("a path is unprotected by its name", async () => {
+  await using world = await running(fileWith("", `${HOST}:80 ${HOST}/a/b:80,allow=private`));
+  assert.match(await up(world, FILE), /fleet domain unprotect shop\.example\.com\/a\/b/);
+  await world.fleet(`${UNPROTECT}/a/b`);
+  assert.deepEqual(allowedOf(world), { [HOST]: undefined });
 });
 
 Deno.test("a login is refused for a service that has no domain in fleet's own label", async () => {
@@ -161,36 +190,48 @@ Deno.test("a login is refused for a service that has no domain in fleet's own la
   }
 });
 
-Deno.test("a file replaces a login, and removes the one that it has set", async () => {
+Deno.test("a file replaces a login, and removes one only by name", async () => {
   await using world = await running();
   await world.fleet(SET_LOGIN);
-  await up(world, fileWith(loginKey(BOB)));
+  assert.match(await up(world, fileWith(loginKey(BOB)), "up -y"), /undoes/);
   assert.deepEqual(loginsOf(world), [BOB]);
-  assert.match(await up(world, FILE), /no longer asks for a login/);
-  assert.equal(loginsOf(world), undefined);
-  await world.fleet(SET_LOGIN);
-  await up(world, fileWith(loginKey("")));
+  assert.ok((await up(world, FILE)).includes(KEEPS));
+  assert.deepEqual(loginsOf(world), [BOB]);
+  assert.match(await up(world, fileWith(loginKey(""))), /no longer asks for a login/);
   assert.equal(loginsOf(world), undefined);
 });
 
-Deno.test("a file removes its own login also after deployments that left the service out", async () => {
+Deno.test("a rollback brings back neither a replaced login nor a removal", async () => {
+  for (
+    const old of [fileWith(loginKey(ANN)), fileWith(loginKey(""), `${HOST}:80,allow=everybody`)]
+  ) {
+    await using world = await running(old);
+    await up(world, fileWith(loginKey(BOB), `${HOST}:80,allow=private`));
+    await world.fleet("stack rollback -y --to 1 shop");
+    assert.deepEqual([loginsOf(world), allowedOf(world)], [[BOB], { [HOST]: "private" }]);
+  }
+});
+
+Deno.test("a file removes its own guard also after deployments that left the service out", async () => {
   const database = '  db: {image: "app:1"}\n';
-  const profile = "profiles: [extra],";
+  const site = (labels: Record<string, string>, more = ""): string =>
+    `services:\n  web: {image: "app:1", ${more} labels: ${JSON.stringify(labels)}}\n${database}`;
+  const open = { caddy: HOST };
   const between = [
-    { file: FILE + database, line: "up db" },
-    { file: fileWith(profile) + database, line: "up" },
+    { file: site(open), line: "up db" },
+    { file: site(open, "profiles: [extra],"), line: "up" },
     { file: `services:\n${database}`, line: "up --remove-orphans" },
   ];
   for (const { file, line } of between) {
-    await using world = await running(fileWith(loginKey(ANN)) + database);
+    await using world = await running(site(GUARDED.Caddy("ann")));
     await up(world, file, line);
-    assert.doesNotMatch(await up(world, FILE + database), /keeps/, line);
-    assert.equal(loginsOf(world), undefined, line);
-    // The same login by hand is not the old file's.
-    await world.fleet(SET_LOGIN);
+    assert.doesNotMatch(await up(world, site(open)), /keeps/, line);
+    assert.deepEqual(routingOf(world), open, line);
+    // The same guard by hand is not the old file's.
+    await world.update("web", withLabels(GUARDED.Caddy("ann")), "ann");
     await world.fleet("up db");
     await world.fleet("up");
-    assert.deepEqual(loginsOf(world), [ANN], line);
+    assert.deepEqual(routingOf(world), GUARDED.Caddy("ann"), line);
   }
 });
 
@@ -208,8 +249,6 @@ Deno.test("a rollback, and files that lack an edit, keep the login of a newer fi
   await up(world, fileWith(loginKey(BOB)));
   await world.fleet("stack rollback -y --to 1 shop");
   assert.deepEqual(loginsOf(world), [BOB]);
-  await up(world, FILE, "up -y");
-  assert.equal(loginsOf(world), undefined);
 });
 
 Deno.test("allowed addresses survive, also for a path and under a new name", async () => {
@@ -217,7 +256,7 @@ Deno.test("allowed addresses survive, also for a path and under a new name", asy
   const domains = `--domain ${HOST}:80,allow=private --domain ${HOST}/admin:80,allow=10.0.0.5`;
   await world.fleet(`service update -d ${domains} shop_web`);
   await world.fleet("down");
-  assert.match(await world.fleet("up"), /keeps allow=private for shop\.example\.com/);
+  assert.match(await world.fleet("up"), /shop\.example\.com keeps allow=private/);
   assert.deepEqual(allowedOf(world), { [HOST]: "private", [`${HOST}/admin`]: "10.0.0.5" });
   assert.match(await world.fleet("up"), /is unchanged/);
   await up(world, fileWith("", "new.example.com:8000"));
@@ -230,12 +269,12 @@ Deno.test("allowed addresses survive, also for a path and under a new name", asy
   assert.equal(allowedOf(world)["new.example.com"], "everybody");
 });
 
-Deno.test("a file removes the addresses that it has set, and can add an open name", async () => {
+Deno.test("a file with allowed addresses can add an open name", async () => {
   await using world = await running(fileWith("", `${HOST}:80,allow=private`));
   await up(world, fileWith("", `${HOST}:80,allow=private open.example.com:80`));
   assert.deepEqual(allowedOf(world), { [HOST]: "private", "open.example.com": undefined });
-  assert.match(await up(world, FILE), /shop\.example\.com is now open to all addresses/);
-  assert.deepEqual(allowedOf(world), { [HOST]: undefined });
+  assert.match(await up(world, FILE), /shop\.example\.com keeps allow=private/);
+  assert.deepEqual(allowedOf(world), { [HOST]: "private" });
 });
 
 Deno.test("middlewares for Traefik and logins for Caddy survive, and harmless ones do not", async () => {
@@ -310,7 +349,7 @@ Deno.test("files that lack an edit keep its login, also after a rollback to the 
 });
 
 const RENAMED = fileWith("", "new.example.com:80", "app");
-const OPENS = /shop_web has protection that its file never had.* new\.example\.com/;
+const OPENS = /would open new\.example\.com without the protection of shop_web/;
 
 Deno.test("a renamed service gets no open domain in place of a login, unless the person agrees", async () => {
   for (const isDown of [false, true]) {
@@ -361,9 +400,10 @@ Deno.test("a renamed service gets no open site of Caddy in place of a login", as
   assert.match(await world.refused("up --remove-orphans"), OPENS);
 });
 
-Deno.test("no question comes for a file's own login, nor for a domain that was open before", async () => {
+Deno.test("the question comes for a file's own login, and not for a domain that was open before", async () => {
   await using own = await running(fileWith(loginKey(ANN)));
-  await up(own, RENAMED, "up --remove-orphans");
+  own.write({ "compose.yaml": RENAMED });
+  assert.match(await own.refused("up --remove-orphans"), OPENS);
   const blog = '  blog: {image: "app:1", x-domains: ["blog.example.com:80"]}\n';
   for (const isDown of [false, true]) {
     await using world = await running(FILE + blog);
@@ -371,21 +411,4 @@ Deno.test("no question comes for a file's own login, nor for a domain that was o
     if (isDown) await world.fleet("down");
     await up(world, `services:\n${blog}`, "up --remove-orphans");
   }
-});
-
-Deno.test("beside an older manager, down refuses to forget a login", async () => {
-  await using world = await running(fileWith(loginKey(BOB)));
-  world.change((tx) => {
-    const node = tx.get("node", "node1")!;
-    const Levels = { ...levelsOf(FEATURES), stacks: 5 };
-    tx.update("node", { ...node, Description: { ...node.Description, Levels } });
-  });
-  await world.fleet("down");
-  await up(world, FILE);
-  await world.fleet(SET_LOGIN);
-  assert.match(await world.refused("down"), /shop_web .* fleet upgrade --all/);
-  // An older manager takes the stack down itself.
-  world.change((tx) => tx.remove("service", tx.byName("service", "shop_web")!.ID));
-  assert.match(await world.refused("up"), /root has given shop_web a login/);
-  assert.equal(world.store.count("carryover"), 0);
 });

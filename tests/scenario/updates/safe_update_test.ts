@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { servedDomains } from "../../support/protection.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import { forgetJobs } from "@/src/features/updates/safe_update/core/steps.ts";
 import type { Person } from "@/src/model/access/person.ts";
@@ -280,7 +281,7 @@ Deno.test("a rollback with the data keeps a login that came after the update", a
   await world.ask(`${SHOP}/update/undo`);
   await world.pass(60, () => !world.state()!.Job);
   assert.deepEqual([await world.ended(), world.runs()], ["rolled-back", 1]);
-  assert.deepEqual(world.store.byName("service", "shop_app")!.Domains?.[0]?.Logins, [login]);
+  assert.deepEqual(servedDomains(world.store, "shop_app")[0]?.Logins, [login]);
 });
 
 Deno.test("a rollback that fails before it has replaced a file gives the app back", async () => {

@@ -1,7 +1,6 @@
 import type { Context, Hono } from "hono";
 import { FleetError } from "../../../base/errors.ts";
 import { isDirty } from "../../../core/orchestrator/dirty.ts";
-import { STACK_LABEL } from "../../../core/stack/naming.ts";
 import { withDefaults } from "../../../model/services/defaults.ts";
 import { modeOf, UPDATE_ORDERS } from "../../../model/services/service.ts";
 import { withoutStalePlatforms } from "../../../model/images/pinned_image.ts";
@@ -26,7 +25,7 @@ import {
   strictBoolean,
   versionOf,
 } from "../query.ts";
-import { watchAccess, withLastLogin } from "../../proxy_feature.ts";
+import { watchAccess } from "../../proxy_feature.ts";
 import { read } from "../read.ts";
 import { checkNoneHidden, withStoredLogins } from "../../../model/access/restored_values.ts";
 import { serviceStatus } from "../../../model/services/service_status.ts";
@@ -102,9 +101,8 @@ async function createService(c: Context, backend: Backend, engine: EngineFetch):
     lookupLogins(backend, auth, c.req.raw.signal),
   );
   await checkVersions(backend, spec);
-  const kept = await keepLogin(c, backend, spec);
-  const created = await backend.call("service.create", { spec: kept.spec }, c.req.raw.signal);
-  warnings.push(...sent.warnings, ...kept.notes, ...created.warnings);
+  const created = await backend.call("service.create", { spec }, c.req.raw.signal);
+  warnings.push(...sent.warnings, ...created.warnings);
   return c.json({
     ID: created.id,
     ...(warnings.length > 0 ? { Warnings: warnings } : {}),
@@ -133,7 +131,7 @@ async function updateService(c: Context, backend: Backend, engine: EngineFetch):
   const isDeployment = isDockerClient(c) && spec.Labels?.[STOPPED] === undefined;
   const next = isDeployment ? keepStopped(spec, service.Spec) : spec;
   if (isDeployment) warnings.push(...stopWarnings(next));
-  const { spec: whole, notes } = await keepLogin(c, backend, withStoredLogins(next, service.Spec));
+  const whole = withStoredLogins(next, service.Spec);
   if (rollback !== "previous") {
     checkNoneHidden(whole);
     await checkVersions(backend, spec);
@@ -147,7 +145,7 @@ async function updateService(c: Context, backend: Backend, engine: EngineFetch):
     ...(rollback === "previous" ? { rollback } : {}),
     ...(order ? { order } : {}),
   }, c.req.raw.signal);
-  warnings.push(...sent.warnings, ...notes, ...updated.warnings);
+  warnings.push(...sent.warnings, ...updated.warnings);
   // An error would tell Docker's clients that nothing has changed.
   const { failure, warning } = await access.confirmChanged();
   warnings.push(...[failure, warning].filter((text) => text !== undefined));
@@ -185,16 +183,6 @@ async function checkVersions(backend: Backend, spec: ServiceSpec): Promise<void>
     await backend.read((view) => checkManagersKnow(view, "kernel", "ranges of ports", 3));
   }
   if (hasNewSettings(spec)) await backend.read((view) => checkSettingsKnown(view, spec));
-}
-
-/**
- * `docker stack deploy` replaces all labels, also a login that its file never had. Unlike
- * `docker service update`, which can remove a label on purpose, it names no source of credentials.
- */
-async function keepLogin(c: Context, backend: Backend, spec: ServiceSpec) {
-  const isDeployment = isDockerClient(c) && !c.req.query("registryAuthFrom") &&
-    STACK_LABEL in (spec.Labels ?? {});
-  return isDeployment ? await withLastLogin(backend, spec, c.req.raw.signal) : { spec, notes: [] };
 }
 
 function listTasks(c: Context, view: View) {

@@ -9,7 +9,7 @@ import type { Node } from "@/src/model/nodes/node.ts";
 import { proxyOf } from "@/src/model/domains/web_ports.ts";
 import { clusterOf, type View } from "@/src/model/view.ts";
 import { DASHBOARD_SERVICE, wantedWeb } from "./web_assignments.ts";
-import { dashboardOf } from "@/src/model/cluster/dashboard.ts";
+import { domainOfDashboard, domainsOfService } from "../model/served_domains.ts";
 import { accessOf } from "../model/local_names.ts";
 import type { AccessMark } from "../model/proxy_calls.ts";
 
@@ -17,9 +17,9 @@ import type { AccessMark } from "../model/proxy_calls.ts";
 export function accessMarks({ sites, trusted }: WebAssignment): AccessMark[] {
   return [...Map.groupBy(sites, ({ service }) => service)].map(([Service, ownSites]) => {
     const rules = ownSites.map((site) => {
-      const { Host, Path, Logins, Allow, admitsLocal, admitsHidden } = site;
+      const { Host, Path, Logins, Allow, admitsLocal } = site;
       // The trusted proxies decide which address counts as the visitor's.
-      return [Host, Path, Logins, Allow, admitsLocal, admitsHidden, Allow && trusted];
+      return [Host, Path, Logins, Allow, admitsLocal, Allow && trusted];
     });
     return { Service, Mark: fnv32(JSON.stringify(rules)) };
   });
@@ -38,15 +38,16 @@ export function restrictions(view: View, serviceNames: readonly string[]): Map<s
 }
 
 function rulesOf(view: View, name: string) {
-  const { Spec: spec, Domains = [] } = view.byName("service", name) ?? {};
-  const rules = Domains.map((domain) => {
+  const service = view.byName("service", name);
+  const ofDashboard = name === DASHBOARD_SERVICE ? domainOfDashboard(view) : undefined;
+  const domains = [
+    ...service ? domainsOfService(view, service) : [],
+    ...ofDashboard ? [ofDashboard] : [],
+  ];
+  return domains.map((domain) => {
     const { Host, Path, Logins } = domain;
-    return { Host, Path, Logins, ...accessOf(view, { domain, spec: spec! }) };
+    return { Host, Path, Logins, Allow: accessOf(domain) };
   });
-  const { Domain: Host, Allow } = dashboardOf(view) ?? {};
-  if (name !== DASHBOARD_SERVICE || !Host) return rules;
-  const access = accessOf(view, { domain: { Host, ...(Allow && { Allow }) } });
-  return [...rules, { Host, Logins: undefined, ...access }];
 }
 
 /** The nodes whose proxy runs or is starting, by their last reports. */

@@ -3,7 +3,7 @@ import { ALWAYS_LOCAL, LOCAL, PRIVATE, subnetsOf } from "@/src/model/networks/ad
 import { type Domain, domainName } from "@/src/model/domains/domain.ts";
 import type { WebAssignment, WebSite } from "@/src/model/calls/session.ts";
 import { PARENT, quoted } from "./haproxy_words.ts";
-import type { Access } from "../model/local_names.ts";
+import { accessOf } from "../model/local_names.ts";
 
 const CLIENT = "var(txn.fleet_client)";
 const isMarked = (name: string): string => `{ var(txn.${name}) -m found }`;
@@ -13,10 +13,7 @@ const UNKNOWN =
   `"This page is for some addresses only, and %[${CLIENT}] hides yours. If that is your proxy: fleet domain set --trusted-proxies %[${CLIENT}]"`;
 const OUTSIDE =
   `"This name is for local networks only, and your address %[${CLIENT}] is outside. Its owner can add allow=everybody to the domain, or allow=local,allow=%[${CLIENT}]"`;
-const FORGED = `"X-Forwarded-For has a quote: send only addresses in it."`;
 const LOCAL_MARK = "var(txn.fleet_local) -m found";
-/** A visitor's open quote makes one entry of its own text and the address that a proxy appends. */
-const HAS_QUOTE = `{ req.fhdr(x-forwarded-for) -m sub '"' }`;
 
 /** Frontend rules that mark the requests from the local networks. */
 export function localClientRules({ prefixes, mesh = [] }: WebAssignment): string[] {
@@ -25,7 +22,6 @@ export function localClientRules({ prefixes, mesh = [] }: WebAssignment): string
     ...subnetsOf([...ALWAYS_LOCAL, ...mesh, ...prefixes])
       .map((subnet) => `  acl fleet-local ${CLIENT} -m ip ${subnet}`),
     "  http-request set-var(txn.fleet_local) bool(true) if fleet-local",
-    `  http-request set-var(txn.fleet_forged) bool(true) if ${HAS_QUOTE}`,
   ];
 }
 
@@ -38,37 +34,35 @@ export function unknownClientRules(sites: readonly WebSite[], mesh: readonly str
   const mark = (name: string): string => `  http-request set-var(txn.${name}) bool(true) if`;
   const isDirect = "{ var(txn.fleet_hops) -m int eq 0 }";
   const isPrivate = `{ ${CLIENT} -m ip ${subnetsOf([PRIVATE]).join(" ")} }`;
-  const marks = (name: string, isNear: string): string[] => [
+  const marks = (name: string, isNear: string, isHiddenByMesh: string): string[] => [
     `${mark(name)} ${isNear} { req.hdr_cnt(x-forwarded-for),sub(txn.fleet_hops) gt 0 }`,
     ...["forwarded", "x-real-ip", "cf-connecting-ip"]
       .map((header) => `${mark(name)} ${isNear} ${isDirect} { req.hdr_cnt(${header}) gt 0 }`),
-    ...mesh.map((subnet) => `${mark(name)} { ${CLIENT} -m ip ${subnet} }`),
+    ...mesh.map((subnet) => `${mark(name)} ${isHiddenByMesh}{ ${CLIENT} -m ip ${subnet} }`),
   ];
   return [
-    ...marks("fleet_unknown", isPrivate),
-    ...sites.some(({ admitsLocal, admitsHidden }) => admitsLocal && !admitsHidden)
-      ? marks("fleet_unknown_local", `{ ${LOCAL_MARK} }`)
+    ...marks("fleet_unknown", isPrivate, ""),
+    // A task of the cluster can connect from the mesh's subnet, and it is local.
+    ...sites.some(({ admitsLocal }) => admitsLocal)
+      ? marks("fleet_unknown_local", `{ ${LOCAL_MARK} }`, `!${isDirect} `)
       : [],
   ];
 }
 
 /** Refuses all other clients of a site, in the requests that meet one of the `conditions`. */
 export function allowRules(
-  { Allow, admitsLocal, admitsHidden }: WebSite,
+  { Allow, admitsLocal }: WebSite,
   acl = "fleet-allowed",
   conditions: readonly string[] = [""],
 ): string[] {
   if (!Allow) return [];
   const refuse = (text: string, why: string) =>
     conditions.map((condition) => `${REFUSE} ${text} if ${`${condition} ${why}`.trim()}`);
-  if (admitsHidden) {
-    return [...refuse(OUTSIDE, `!{ ${LOCAL_MARK} }`), ...refuse(FORGED, isMarked("fleet_forged"))];
-  }
   return [
     ...admitsLocal ? [`  acl ${acl} ${LOCAL_MARK}`] : [],
     ...subnetsOf(Allow).map((subnet) => `  acl ${acl} ${CLIENT} -m ip ${subnet}`),
     ...refuse(UNKNOWN, isMarked(admitsLocal ? "fleet_unknown_local" : "fleet_unknown")),
-    ...refuse(NOT_ALLOWED, `!${acl}`),
+    ...refuse(admitsLocal ? OUTSIDE : NOT_ALLOWED, `!${acl}`),
   ];
 }
 
@@ -121,20 +115,21 @@ const decoded = (path: string): string =>
   ).replace(/[/\\]+/g, "/");
 
 /** Warns of each restricted domain of a service whose pages an open one serves too. */
-export function waysAround(domains: readonly (Domain & Access)[]): string[] {
+export function waysAround(domains: readonly Domain[]): string[] {
   const served = domains.filter(({ To }) => To === undefined);
   return served.flatMap((closed) => {
     // A public name beside a plain local one is meant to be open.
-    if (!closed.Allow || closed.admitsHidden) return [];
+    if (!closed.Allow || !accessOf(closed)) return [];
     const isForLan = closed.Allow.some((entry) => entry === PRIVATE || entry === LOCAL);
-    const open = served.find((one) =>
-      (!one.Allow || one.admitsHidden && !isForLan) && undercuts(one, closed)
-    );
-    return !open
-      ? []
-      : `${domainName(closed)} allows only some addresses, but ${
-        open.Allow ? "the local networks" : "everybody"
-      } can open its pages through ${domainName(open)}: restrict that domain too`;
+    const isWider = (other: Domain): boolean => !accessOf(other) || !other.Allow && !isForLan;
+    const open = served.find((other) => isWider(other) && undercuts(other, closed));
+    if (!open) return [];
+    const visitors = accessOf(open) ? "the local networks" : "everybody";
+    return `${
+      domainName(closed)
+    } allows only some addresses, but ${visitors} can open its pages through ${
+      domainName(open)
+    }: restrict that domain too`;
   });
 }
 

@@ -12,7 +12,9 @@ import { FREE_PORTS } from "@/src/model/ports/free_ports.ts";
 import { timeMs } from "@/src/model/meta.ts";
 import { WEB_PORTS } from "@/src/model/domains/web_ports.ts";
 import type { View } from "@/src/model/view.ts";
-import { checkManagersAllow, ensureProxy } from "./domains.ts";
+import { recordProtection } from "@/src/core/control/protections.ts";
+import { dashboardClaim } from "../model/served_domains.ts";
+import { ensureProxy } from "./domains.ts";
 
 /**
  * Makes all managers serve the dashboard. Omitted settings stay; an empty domain removes it.
@@ -34,6 +36,7 @@ export function enableDashboard(
   if (domain) ensureProxy(context, {}, "");
   const cluster = findCluster(tx);
   tx.update("cluster", { ...cluster, Web: { ...cluster.Web, Dashboard } });
+  recordProtection(tx, dashboardClaim(tx));
   return null;
 }
 
@@ -60,7 +63,6 @@ function freeDomain(view: View, domain: string): { Domain: string; Allow?: reado
     );
   }
   const { Host: host, Allow } = parseDomain(domain);
-  checkManagersAllow(view, Allow);
   if (host.startsWith("*.")) {
     throw new FleetError("invalid", `the dashboard needs one name, such as fleet${host.slice(1)}`);
   }

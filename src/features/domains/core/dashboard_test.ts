@@ -79,7 +79,7 @@ Deno.test("a worker gets neither the dashboard's domain nor its key", () => {
   assert.doesNotMatch(sentTo("w"), /fleet\.lan|KEY/);
 });
 
-Deno.test("the dashboard's domain allows only some addresses, until it is given anew", () => {
+Deno.test("the dashboard's domain allows only some addresses, until it allows everybody", () => {
   const { cluster, enable } = world();
   const domain = "fleet.lan,allow=private,allow=100.64.0.0/10";
   assert.throws(() => enable({ domain: "fleet.lan,allow=home" }), /"home" is not an address/);
@@ -101,5 +101,7 @@ Deno.test("the dashboard's domain allows only some addresses, until it is given 
   };
   assert.deepEqual(allowed(), ["private", "100.64.0.0/10"]);
   enable({ domain: "fleet.lan" });
+  assert.deepEqual(allowed(), ["private", "100.64.0.0/10"]);
+  enable({ domain: "fleet.lan,allow=everybody" });
   assert.equal(allowed(), undefined);
 });

@@ -7,31 +7,28 @@ import {
 } from "@/src/model/domains/service_domains.ts";
 import { OPENS_WEB, proxyOf, publishesWeb } from "@/src/model/domains/web_ports.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
-import { clusterOf, type View } from "@/src/model/view.ts";
+import { clusterOf } from "@/src/model/view.ts";
 import type { ControlContext } from "@/src/core/control/context.ts";
 import { ensureIngress } from "@/src/core/control/networks.ts";
 import { checkPublishedPorts } from "@/src/core/control/published_ports.ts";
 import { waysAround } from "./allowed_clients.ts";
 import { proxySpec } from "./proxy_service.ts";
-import { checkManagersKnow } from "@/src/core/control/manager_versions.ts";
-import { managerBelow } from "@/src/model/levels.ts";
 import { ownLabel } from "@/src/model/labels/own_labels.ts";
 import type { Settled } from "@/src/core/control/feature.ts";
 import { PROXY_NAME } from "@/src/model/domains/proxy_folder.ts";
-import { ALLOW_LEVEL, type Domain, domainName, LOCAL_LEVEL } from "@/src/model/domains/domain.ts";
-import { EVERYBODY, LOCAL } from "@/src/model/networks/address_lists.ts";
-import { isLocalName, withAccess } from "../model/local_names.ts";
-import { openedByOlderManager } from "./left_open.ts";
+import { claimOf } from "@/src/model/domains/protected_domains.ts";
+import { recordProtection } from "@/src/core/control/protections.ts";
+import { keptWarnings } from "../model/kept_protection.ts";
+import { domainName } from "@/src/model/domains/domain.ts";
 import { openPortWarnings } from "@/src/model/domains/open_ports.ts";
 
 type Context = Pick<ControlContext, "tx" | "newId">;
 
 /**
- * Returns the domains that a new or updated service declares in its labels. Creates the proxy
- * service when the cluster gets its first domain.
+ * Returns the domains that a new or updated service declares in its labels, and records their
+ * protection. Creates the proxy service when the cluster gets its first domain.
  * @throws FleetError conflict if another service already uses a domain named in `fleet.domain`,
- * invalid if the service cannot have a domain, unavailable while a manager is too old to support
- * domains
+ * invalid if the service cannot have a domain
  */
 export function settleDomains(
   { tx, newId }: Context,
@@ -43,18 +40,10 @@ export function settleDomains(
   if (isOwn && taken.length > 0) {
     throw new FleetError("conflict", `${taken[0]}: remove it there first`);
   }
-  const around = waysAround(domains.map((domain) => withAccess(tx, domain, spec)));
-  const warnings = [...remarks, ...taken, ...around];
+  const warnings = [...remarks, ...taken];
   if (domains.length === 0) return { stored: {}, warnings };
-  const dropsSticky = domains.some(({ Sticky }) => Sticky) && managerBelow(tx, "domains", 2);
-  if (dropsSticky) {
-    if (isOwn) checkManagersKnow(tx, "domains", "sticky sessions", 2);
-    warnings.push("Traefik's sticky is ignored, because a manager is older: fleet upgrade --all");
-  }
   const hadProxy = proxyOf(tx) !== undefined;
   try {
-    checkManagersKnow(tx, "domains");
-    checkManagersAllow(tx, domains.flatMap(({ Allow = [] }) => Allow));
     if (isOnHost(tx, spec)) {
       throw new FleetError(
         "invalid",
@@ -75,33 +64,16 @@ export function settleDomains(
   if (!isOwn && !hadProxy) {
     warnings.push(`the labels for Traefik of ${spec.Name} start fleet's proxy, which ${OPENS_WEB}`);
   }
-  warnings.push(...openPortWarnings(spec, domains));
-  warnings.push(...openedByOlderManager(tx, domains, id));
-  warnings.push(...openedDomains(tx.get("service", id)?.Domains ?? [], domains));
-  const Domains = dropsSticky ? domains.map(({ Sticky: _, ...domain }) => domain) : domains;
-  return { stored: { Domains }, warnings };
-}
-
-/** One warning for each domain that loses its login or its list of addresses. */
-function openedDomains(before: readonly Domain[], after: readonly Domain[]): string[] {
-  return after.flatMap((domain) => {
-    const name = domainName(domain);
-    const old = before.find((other) => domainName(other) === name);
-    const isOpened = old?.Allow && !old.Allow.includes(EVERYBODY) && !domain.Allow &&
-      !isLocalName(domain.Host);
-    return [
-      ...old?.Logins && !domain.Logins ? [`${name} no longer asks for a login`] : [],
-      ...isOpened ? [`${name} is now open to all addresses`] : [],
-    ];
-  });
-}
-
-/** @throws FleetError unavailable if a manager would drop or misread these values of `allow=` */
-export function checkManagersAllow(view: View, allowed: readonly string[] = []): void {
-  if (allowed.length === 0) return;
-  checkManagersKnow(view, "kernel", "the allowed addresses of domains", ALLOW_LEVEL);
-  const word = allowed.find((entry) => entry === LOCAL || entry === EVERYBODY);
-  if (word) checkManagersKnow(view, "kernel", `allow=${word}`, LOCAL_LEVEL);
+  const hadLogin = domains.map(domainName).filter((name) => tx.get("protection", name)?.Logins);
+  const served = recordProtection(tx, claimOf(spec, domains));
+  const lostLogin = served.filter((one) => !one.Logins && hadLogin.includes(domainName(one)));
+  warnings.push(
+    ...waysAround(served),
+    ...openPortWarnings(spec, served),
+    ...keptWarnings(served),
+    ...lostLogin.map((domain) => `${domainName(domain)} no longer asks for a login`),
+  );
+  return { stored: { Domains: domains }, warnings };
 }
 
 /**

@@ -258,7 +258,7 @@ Deno.test("trusted proxies are addresses or subnets, and an empty list removes t
   assert.equal(trust(), undefined);
 });
 
-Deno.test("trusted proxies and sticky sessions are refused while a manager is older", () => {
+Deno.test("trusted proxies are refused while a manager is older", () => {
   const cluster = world();
   cluster.addNode("n2", { Role: "manager", Description: { Levels: { domains: 1 } } });
   const settings = { TrustedProxies: ["10.0.0.1"] };
@@ -266,18 +266,13 @@ Deno.test("trusted proxies and sticky sessions are refused while a manager is ol
     () => cluster.perform("web.update", { settings }),
     /manager n2 .* upgrade it first/,
   );
-  const sticky = spec("a", { "fleet.domain": "a.lan,sticky" });
-  assert.throws(() => cluster.perform("service.create", { spec: sticky }), /too old for sticky/);
 });
 
-Deno.test("an older manager or node never opens a restricted domain to everybody", () => {
+Deno.test("an older node never opens a restricted domain to everybody", () => {
   const cluster = world();
-  const domains = "a.lan,http-only a.lan/admin,http-only,allow=private b.lan,http-only";
+  const domains = "a.org,http-only a.org/admin,http-only,allow=private b.org,http-only";
   const create = () =>
     cluster.perform("service.create", { spec: spec("a", { "fleet.domain": domains }) });
-  const manager = { ...cluster.store.get("node", "n1")!, Role: "manager" as const };
-  cluster.write((tx) => tx.update("node", manager));
-  assert.throws(create, /too old for the allowed addresses of domains/);
   const Description = { Hostname: "n1", Levels: { domains: 2, kernel: 3 } };
   cluster.write((tx) => tx.update("node", { ...tx.get("node", "n1")!, Description }));
   cluster.addNode("old", {
@@ -355,19 +350,19 @@ Deno.test("each router that is not served is named", () => {
 
 Deno.test("a warning names the open domain that leads to the pages of a restricted one", () => {
   const cases: [domains: string, open?: string][] = [
-    ["nas.a.lan,allow=private *.a.lan", "*.a.lan"],
-    ["a.lan,allow=private b.lan", "b.lan"],
-    ["a.lan/admin,allow=private a.lan b.lan", "b.lan"],
-    ["a.lan,allow=private a.lan/open,strip", "a.lan/open"],
-    ["a.lan/admin,allow=private a.lan/open,strip", "a.lan/open"],
-    ["a.lan/admin,strip,allow=private a.lan", "a.lan"],
-    ["a.lan/admin,allow=private b.lan/admin/users", "b.lan/admin/users"],
-    ["a.lan/admin,allow=private a.lan"],
-    ["a.lan,allow=private a.lan/hook b.lan/share"],
-    ["a.lan/admin,allow=private b.lan/administration"],
-    ["a.lan:81,allow=private b.lan:82"],
-    ["a.lan,allow=private www.a.lan,to=a.lan"],
-    ["a.lan,allow=private b.lan,allow=203.0.113.7"],
+    ["nas.a.org,allow=private *.a.org", "*.a.org"],
+    ["a.org,allow=private b.org", "b.org"],
+    ["a.org/admin,allow=private a.org b.org", "b.org"],
+    ["a.org,allow=private a.org/open,strip", "a.org/open"],
+    ["a.org/admin,allow=private a.org/open,strip", "a.org/open"],
+    ["a.org/admin,strip,allow=private a.org", "a.org"],
+    ["a.org/admin,allow=private b.org/admin/users", "b.org/admin/users"],
+    ["a.org/admin,allow=private a.org"],
+    ["a.org,allow=private a.org/hook b.org/share"],
+    ["a.org/admin,allow=private b.org/administration"],
+    ["a.org:81,allow=private b.org:82"],
+    ["a.org,allow=private www.a.org,to=a.org"],
+    ["a.org,allow=private b.org,allow=203.0.113.7"],
   ];
   for (const [domains, open] of cases) {
     const cluster = world();

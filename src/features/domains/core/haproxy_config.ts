@@ -294,6 +294,7 @@ const CLOSED = '  http-request return status 503 content-type "text/html; charse
 
 function backendLines(site: WebSite, name: string, logins: string, trusts: boolean): string[] {
   const { Plain, Logins = [], Path = "", Strip, To } = site;
+  const stripped = Strip ? Path : site.strippedPath;
   const isSecure = trusts ? WAS_HTTPS : "{ ssl_fc }";
   // `redirect scheme` would keep the port of the HTTP request, so use `redirect prefix`.
   const secure = Plain ? [] : [
@@ -322,7 +323,9 @@ function backendLines(site: WebSite, name: string, logins: string, trusts: boole
     ...(Logins.length === 0 ? [] : [
       `  http-request auth realm ${quoted(site.Host)} unless { http_auth(${logins}) }`,
     ]),
-    ...(Strip ? [`  http-request replace-path ${quoted(`${literal(Path)}/?(.*)`)} '/\\1'`] : []),
+    ...(stripped
+      ? [`  http-request replace-path ${quoted(`${literal(stripped)}/?(.*)`)} '/\\1'`]
+      : []),
     unavailable(site),
     "",
   ];

@@ -1,4 +1,7 @@
-/** The subnets that `allow=local` adds to the private ones. */
+/**
+ * The addresses that `local` adds to the private ones: the nodes' own, and the IPv6 subnets of
+ * their homes. A public IPv4 subnet has strangers in it, such as a provider's other customers.
+ */
 import { parseRange } from "@/src/base/address_range.ts";
 import { isAddressOrSubnet } from "@/src/model/networks/address_lists.ts";
 import { internetAddressesOf } from "@/src/model/networks/internet_addresses.ts";
@@ -9,7 +12,7 @@ import { isIPv4 } from "@/src/base/addresses.ts";
 const MAX_OF_NODE = 16;
 const MAX_PREFIXES = 2_000;
 /** By the address's width. A wider prefix is a VPN's route or a false report, and no LAN. */
-const MIN_LENGTH: Readonly<Record<number, number>> = { 32: 16, 128: 48 };
+const MIN_LENGTH: Readonly<Record<number, number>> = { 32: 32, 128: 48 };
 
 /**
  * The public ones of a node's subnets. Private ones come and go with the engine's networks, and
@@ -30,13 +33,10 @@ const known = new WeakMap<Node, readonly string[]>();
 export function prefixesOf(node: Node | undefined): readonly string[] {
   if (!node || node.Status.State === "down") return [];
   if (!known.has(node)) {
-    const { Subnets = [], Subnets6 = [], Addr = "", PublicAddr = "" } = node.Description?.Overlay ??
-      {};
-    const own = [...new Set([Addr, PublicAddr, internetAddressesOf(node)[0] ?? ""])].filter(isIPv4)
-      .map((address) => `${address}/32`);
-    // The single addresses in `Subnets` include far hosts with a route, such as a VPN's server.
-    const onLink = Subnets.filter((text) => !text.endsWith("/32"));
-    known.set(node, [[...own, ...onLink], Subnets6].flatMap(publicPrefixes));
+    const { Subnets6 = [], Addr = "", PublicAddr = "" } = node.Description?.Overlay ?? {};
+    const own = [...new Set([Addr, PublicAddr, ...internetAddressesOf(node)])]
+      .map((address) => `${address}/${isIPv4(address) ? 32 : 128}`);
+    known.set(node, [own, Subnets6].flatMap(publicPrefixes));
   }
   return known.get(node)!;
 }

@@ -12,6 +12,7 @@ import {
   updateWeb,
 } from "./certificates.ts";
 import { recordPorts, type SeenTask } from "./seen_ports.ts";
+import { unprotect } from "./unprotect.ts";
 import { certifyDashboard, disableDashboard, enableDashboard } from "./dashboard.ts";
 
 interface Methods {
@@ -22,6 +23,11 @@ interface Methods {
   "dashboard.disable": { args: Record<never, never>; result: null };
   "dashboard.certify": {
     args: { nodeId: string; certificate: DashboardCertificate };
+    result: null;
+  };
+  /** `stacks` are the patterns of a deployer who may change only some stacks. */
+  "domain.unprotect": {
+    args: { name: string; stacks?: readonly string[] | undefined };
     result: null;
   };
   /** Changes the settings for the cluster's domains. */
@@ -83,6 +89,7 @@ export const methods: Handlers<keyof Methods> = {
   "dashboard.enable": enableDashboard,
   "dashboard.disable": disableDashboard,
   "dashboard.certify": certifyDashboard,
+  "domain.unprotect": unprotect,
   "web.update": updateWeb,
   "web.ports": recordPorts,
   "web.keep": keepWebKeys,

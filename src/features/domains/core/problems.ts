@@ -14,8 +14,8 @@ import { clusterOf, type View } from "@/src/model/view.ts";
 import { action, type Check, fine, type Problem, START_MS } from "@/src/model/problem.ts";
 import type { NextStep } from "@/src/model/app_verdict.ts";
 import { ALLOW_LEVEL } from "@/src/model/domains/domain.ts";
-import { accessOf, allDomains } from "../model/local_names.ts";
-import { leftOpenProblems } from "./left_open.ts";
+import { accessOf } from "../model/local_names.ts";
+import { domainsByService } from "../model/served_domains.ts";
 import { openPortProblems } from "@/src/model/domains/open_ports.ts";
 
 /** At most this many working domains are listed. */
@@ -37,8 +37,9 @@ export function* problems(view: View, nowMs: number): Iterable<Check> {
   }
   yield* unsentEmail(view);
   yield* olderProxies(view);
-  yield* leftOpenProblems(view);
-  yield* openPortProblems(view);
+  for (const { service, domains } of domainsByService(view)) {
+    yield* openPortProblems(service.Spec, domains);
+  }
   const told = new Set(failed.map((certificate) => certificate.Problem));
   let named = 0;
   for (
@@ -157,7 +158,7 @@ function* olderProxies(view: View): Iterable<Problem> {
     TrustedProxies && "trusted proxies",
     domains.some(({ Sticky }) => Sticky) && "sticky sessions",
   ].filter(Boolean);
-  const isRestricted = allDomains(view).some((one) => one.spec && accessOf(view, one).Allow);
+  const isRestricted = domains.some(accessOf);
   for (const { NodeID = "", Status } of view.tasksOfService(ServiceID)) {
     const node = view.get("node", NodeID);
     if (!node || Status.State !== "running") continue;

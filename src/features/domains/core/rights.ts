@@ -1,5 +1,6 @@
 import { FleetError } from "@/src/base/errors.ts";
-import { domainName } from "@/src/model/domains/domain.ts";
+import { domainName, isBelowWildcard } from "@/src/model/domains/domain.ts";
+import { isRestricted } from "@/src/model/domains/protection.ts";
 import { isSwarmCronjob } from "@/src/model/services/schedule.ts";
 import { DOMAIN_LABEL, domainsIfValid, domainsIn } from "@/src/model/domains/service_domains.ts";
 import { replacesProxy } from "@/src/model/domains/web_ports.ts";
@@ -13,7 +14,8 @@ import { coversStack, type Person } from "@/src/model/access/person.ts";
 /**
  * Refuses a new domain in `spec` whose host name already routes to a service outside the person's
  * stacks. The new domain could take requests away from that service by using a longer path, or an
- * exact name in place of a wildcard. Domains that were already in `before` are not checked.
+ * exact name in place of a wildcard. A protected name stays with its stack even without a service,
+ * because its next holder could open it. Domains that were already in `before` are not checked.
  * @throws FleetError forbidden
  */
 export function checkDomains(
@@ -37,6 +39,15 @@ export function checkDomains(
     throw new FleetError(
       "forbidden",
       `${taken.Host} leads to the service ${Spec.Name}, which does not belong to the stacks of ${person.name}: choose another name, or ask an administrator`,
+    );
+  }
+  for (const row of view.all("protection")) {
+    if (!isRestricted(row) || coversStack(person, row.Stack)) continue;
+    const taken = wanted.find(({ Host }) => overlap(Host, row.Host));
+    if (!taken) continue;
+    throw new FleetError(
+      "forbidden",
+      `${taken.Host} has the protection of an app outside the stacks of ${person.name}: choose another name, or ask an administrator for fleet domain unprotect`,
     );
   }
 }
@@ -73,13 +84,5 @@ export function checkTakeOver(
 
 /** Whether two host names overlap. Either can be a wildcard. */
 function overlap(one: string, other: string): boolean {
-  return one === other || isBelow(one, other) || isBelow(other, one);
+  return one === other || isBelowWildcard(one, other) || isBelowWildcard(other, one);
 }
-
-/**
- * Whether `name` lies directly below `wildcard`: `*.example.com` covers `www.example.com`, but not
- * `a.b.example.com`.
- */
-const isBelow = (name: string, wildcard: string): boolean =>
-  wildcard.startsWith("*.") && !name.startsWith("*.") &&
-  name.slice(name.indexOf(".")) === wildcard.slice(1);

@@ -10,10 +10,12 @@ import { DASHBOARD_ID, dashboardOf } from "@/src/model/cluster/dashboard.ts";
 import { ALLOW_LEVEL, type Domain, MAX_ALLOWED } from "@/src/model/domains/domain.ts";
 import { nodeLevel } from "@/src/model/levels.ts";
 import { subnetOf } from "@/src/model/networks/network.ts";
-import { isClosed, type Service } from "@/src/model/services/service.ts";
+import { isClosed } from "@/src/model/services/service.ts";
 import { isSameJson } from "@/src/base/same_json.ts";
 import { ALWAYS_LOCAL, LOCAL } from "@/src/model/networks/address_lists.ts";
-import { withAccess } from "../model/local_names.ts";
+import type { ProtectedDomain } from "@/src/model/domains/protected_domains.ts";
+import { accessOf } from "../model/local_names.ts";
+import { domainOfDashboard, domainsByService } from "../model/served_domains.ts";
 import { mergedPrefixes, prefixesOf } from "./local_networks.ts";
 
 /** The assignments computed from the store at the Raft index `index`. All sessions share them. */
@@ -65,7 +67,7 @@ export function wantedWeb(view: View, nodeId: string): WebAssignment | undefined
   return [...assignments.values()].find((item) => item.kind === "web")?.web;
 }
 
-/** The nodes with the proxy, if a certificate, the levels, prefixes or gateways have changed. */
+/** The nodes with the proxy, if a certificate, a protection, prefixes or gateways have changed. */
 export function webReach(view: View, change: Applied): string[] {
   const isDue = changesWeb(change) ||
     (changesGateways(change) && clusterOf(view)?.Web?.TrustedProxies);
@@ -75,18 +77,14 @@ export function webReach(view: View, change: Applied): string[] {
 
 function changesWeb({ table, object, previous }: Applied): boolean {
   if (table === "node") return !isSameJson(prefixesOf(object), prefixesOf(previous));
-  if (table === "cluster") return object.MigratingFrom !== previous?.MigratingFrom;
-  return table === "certificate";
+  return table === "certificate" || table === "protection";
 }
 
-/** Each local site lists this many of the nodes' prefixes, for nodes before 0.5.0. */
-const MAX_LISTED_PREFIXES = 8;
-
-/** Replaces `local` by addresses, which older nodes understand too. */
-function spelledOut(site: WebSite, prefixes: readonly string[]): WebSite {
+/** Replaces the word `local`, which a proxy does not read. `prefixes` has the rest of it. */
+function spelledOut(site: WebSite): WebSite {
   if (!site.Allow?.includes(LOCAL)) return site;
   const Allow = site.Allow.filter((entry) => entry !== LOCAL)
-    .concat(ALWAYS_LOCAL, prefixes.slice(0, MAX_LISTED_PREFIXES)).slice(0, MAX_ALLOWED);
+    .concat(ALWAYS_LOCAL).slice(0, MAX_ALLOWED);
   return { ...site, Allow, admitsLocal: true };
 }
 
@@ -110,7 +108,7 @@ function webAssignments(view: View, proxy: string, hasDashboard: boolean): Assig
     mergedPrefixes([...view.all("node")].map(prefixesOf));
   const web: WebAssignment = {
     proxy,
-    sites: sites.map((site) => spelledOut(site, prefixes || [])),
+    sites: sites.map(spelledOut),
     ...(prefixes && { prefixes }),
     ...(sites.some(({ Allow }) => Allow) && {
       mesh: [...view.all("network")].filter(({ Spec }) => Spec.Ingress).map(subnetOf).filter(
@@ -143,15 +141,6 @@ function webAssignments(view: View, proxy: string, hasDashboard: boolean): Assig
 const hasCertificate = (view: View, host: string): boolean =>
   (view.byName("certificate", host) ?? wildcardFor(view, host))?.Chain !== undefined;
 
-const checked = new WeakMap<Service, readonly Domain[]>();
-
-/** Older nodes give HAProxy whatever they get, so bad domains stay here. */
-function domainsOf(service: Service): readonly Domain[] {
-  if (!service.Domains) return [];
-  if (!checked.has(service)) checked.set(service, servable(service.Domains));
-  return checked.get(service)!;
-}
-
 /** An older node names a section after each site, and has a section `nothing` of its own. */
 function forOlderNode(item: Assignment): Assignment {
   const clashes = ({ Host, Path }: WebSite) => Host === "nothing" && Path === undefined;
@@ -172,12 +161,23 @@ function withoutRestricted(item: Assignment): Assignment {
   return { ...item, web: { ...item.web, sites } };
 }
 
+/** A name below a wildcard never waits for its certificate, or the wildcard would serve its pages. */
+function isReady(view: View, { Host, Plain }: Domain): boolean {
+  return Plain === true || hasCertificate(view, Host) ||
+    hasCertificate(view, Host.replace(/^[^.]+(?=\.)/, "*"));
+}
+
+/** The one place where a proxy gets the logins and allowed addresses of a domain. */
+function siteOf(domain: ProtectedDomain): Omit<WebSite, "service" | "serviceId"> {
+  const { kept: _kept, Allow: _allow, within, ...site } = domain;
+  const Allow = accessOf(domain);
+  return { ...site, ...(Allow && { Allow }), ...(within?.Strip && { strippedPath: within.Path! }) };
+}
+
 function sitesOf(view: View): WebSite[] {
-  return [...view.all("service")].sort((a, b) => a.ID < b.ID ? -1 : 1).flatMap((service) =>
-    domainsOf(service).filter(({ Host, Plain }) => Plain || hasCertificate(view, Host)).map((
-      domain,
-    ) => ({
-      ...withAccess(view, domain, service.Spec),
+  return domainsByService(view).flatMap(({ service, domains }) =>
+    servable(domains).filter((domain) => isReady(view, domain)).map((domain) => ({
+      ...siteOf(domain),
       serviceId: service.ID,
       service: service.Spec.Name ?? service.ID,
       ...(isClosed(service) && { serviceId: "none", isClosed: true as const }),
@@ -186,8 +186,12 @@ function sitesOf(view: View): WebSite[] {
 }
 
 function dashboardSites(view: View): WebSite[] {
-  const { Domain: Host, Port, Allow } = dashboardOf(view) ?? {};
-  if (!Host || !Port || !hasCertificate(view, Host)) return [];
-  const site = { Host, Port, Scheme: "https", ...(Allow && { Allow }) } as const;
-  return [{ ...withAccess(view, site), serviceId: DASHBOARD_ID, service: DASHBOARD_SERVICE }];
+  const domain = domainOfDashboard(view);
+  if (!domain || !hasCertificate(view, domain.Host)) return [];
+  return [{
+    ...siteOf(domain),
+    Scheme: "https",
+    serviceId: DASHBOARD_ID,
+    service: DASHBOARD_SERVICE,
+  }];
 }

@@ -12,6 +12,9 @@ import { clusterOf, type View } from "@/src/model/view.ts";
 import { hostProblems } from "./servable_domains.ts";
 import { dashboardOf } from "@/src/model/cluster/dashboard.ts";
 import { accessOf } from "./local_names.ts";
+import { domainOfDashboard, domainsByService } from "./served_domains.ts";
+import { isRestricted } from "@/src/model/domains/protection.ts";
+import { type Person, seesStack } from "@/src/model/access/person.ts";
 
 /** A domain as the API shows it. */
 export interface ListedDomain {
@@ -26,6 +29,10 @@ export interface ListedDomain {
   readonly Allow?: readonly string[];
   /** The proxy or the dashboard asks for a login. */
   readonly HasLogin?: true;
+  /** Some of its protection is in no label, and stays until `fleet domain unprotect` ends it. */
+  readonly IsKept?: true;
+  /** No service has the name now. `Service` had it last, and the protection waits for the next. */
+  readonly IsUnused?: true;
   /** Who signed the domain's certificate; absent without a certificate. */
   readonly Signer?: typeof SIGNERS[number];
   readonly Until?: string;
@@ -47,15 +54,16 @@ const LATE_MS = 5 * 24 * 3_600_000;
 export function listDomains(view: View, nowMs: number): ListedDomain[] {
   const { Web = {} } = clusterOf(view) ?? {};
   const silence = proxyProblem(view, Web.ServiceID ?? "");
-  const found = [...view.all("service")].flatMap((service) => {
-    const invalid = hostProblems(service.Domains ?? []);
-    return (service.Domains ?? []).map((domain): ListedDomain => {
-      const certificate = domain.Plain ? undefined : certificateFor(view, domain.Host);
+  const found = domainsByService(view).flatMap(({ service, domains }) => {
+    const invalid = hostProblems(domains);
+    return domains.map((domain): ListedDomain => {
+      const host = domain.within?.Host ?? domain.Host;
+      const certificate = domain.Plain ? undefined : certificateFor(view, host);
       const problem = plain(invalid.get(domain.Host)) ?? silence ??
         (domain.To === undefined ? portProblem(view, service, domain.Port) : undefined) ??
-        certificateProblem(view, domain.Host, { certificate, isPlain: domain.Plain, nowMs }) ??
+        certificateProblem(view, host, { certificate, isPlain: domain.Plain, nowMs }) ??
         (domain.To === undefined ? taskProblem(view, service) : undefined);
-      const { Allow } = accessOf(view, { domain, spec: service.Spec });
+      const Allow = accessOf(domain);
       return {
         Name: domainName(domain),
         ServiceID: service.ID,
@@ -64,6 +72,7 @@ export function listDomains(view: View, nowMs: number): ListedDomain[] {
         ...(domain.To === undefined ? {} : { To: domain.To }),
         ...(Allow && { Allow }),
         ...(domain.Logins && { HasLogin: true }),
+        ...(isRestricted(domain.kept) && { IsKept: true }),
         ...(certificate?.Signer ? { Signer: certificate.Signer } : {}),
         ...(certificate?.Until ? { Until: certificate.Until } : {}),
         ...problem,
@@ -73,11 +82,34 @@ export function listDomains(view: View, nowMs: number): ListedDomain[] {
   return found.concat(dashboardDomain(view, nowMs) ?? []).sort((a, b) => a.Name < b.Name ? -1 : 1);
 }
 
+/** The protected names that no service has now, of the stacks that the person sees. */
+export function unusedDomains(view: View, person: Person | undefined): ListedDomain[] {
+  const served = domainsByService(view).flatMap(({ domains }) => domains.map(domainName));
+  const inUse = new Set([...served, dashboardOf(view)?.Domain]);
+  return [...view.all("protection")]
+    .filter((row) => isRestricted(row) && !inUse.has(row.ID) && seesStack(person, row.Stack))
+    .sort((a, b) => a.ID < b.ID ? -1 : 1)
+    .map((row) => {
+      const Allow = accessOf(row);
+      return {
+        Name: row.ID,
+        ServiceID: "",
+        Service: row.Service || "dashboard",
+        Port: 0,
+        ...(Allow && { Allow }),
+        ...(row.Logins && { HasLogin: true }),
+        IsKept: true,
+        IsUnused: true,
+      };
+    });
+}
+
 export function dashboardDomain(view: View, nowMs: number): ListedDomain | undefined {
-  const { Dashboard, ServiceID: proxy = "" } = clusterOf(view)?.Web ?? {};
-  if (!Dashboard?.Domain) return undefined;
-  const { Domain: Name, Port } = Dashboard;
-  const { Allow } = accessOf(view, { domain: { ...Dashboard, Host: Name } });
+  const domain = domainOfDashboard(view);
+  if (!domain) return undefined;
+  const proxy = clusterOf(view)?.Web?.ServiceID ?? "";
+  const { Host: Name, Port } = domain;
+  const Allow = accessOf(domain);
   const certificate = certificateFor(view, Name);
   const problem = view.get("service", proxy)
     ? proxyProblem(view, proxy) ??
@@ -85,6 +117,7 @@ export function dashboardDomain(view: View, nowMs: number): ListedDomain | undef
     : plain("the cluster's proxy was removed: fleet ui enable brings it back");
   return {
     ...{ Name, ServiceID: "", Service: "dashboard", Port, HasLogin: true, ...(Allow && { Allow }) },
+    ...(isRestricted(domain.kept) && { IsKept: true }),
     ...(certificate?.Signer ? { Signer: certificate.Signer } : {}),
     ...(certificate?.Until ? { Until: certificate.Until } : {}),
     ...problem,

@@ -1,5 +1,9 @@
+import { perObject } from "@/src/base/per_object.ts";
 import { type Domain, placeProblem } from "@/src/model/domains/domain.ts";
 import { isLogin } from "@/src/model/domains/domain_logins.ts";
+
+/** Cached, because a service can have thousands of logins, and each new assignment asks again. */
+const validLogins = perObject((logins: readonly string[]) => logins.filter(isLogin));
 
 /**
  * Finds the hosts of one service that the proxy cannot serve, with the reasons. Older managers
@@ -8,7 +12,7 @@ import { isLogin } from "@/src/model/domains/domain_logins.ts";
  */
 export function hostProblems(domains: readonly Domain[]): ReadonlyMap<string, string> {
   return new Map(domains.flatMap((domain) => {
-    const problem = domain.Logins?.length && !domain.Logins.some(isLogin)
+    const problem = domain.Logins?.length && validLogins(domain.Logins).length === 0
       ? "none of its logins is valid: create them again with htpasswd -nB NAME"
       : placeProblem(domain);
     return problem === undefined ? [] : [[domain.Host, problem]];
@@ -19,5 +23,5 @@ export function hostProblems(domains: readonly Domain[]): ReadonlyMap<string, st
 export function servable<T extends Domain>(domains: readonly T[]): T[] {
   const problems = hostProblems(domains);
   return domains.filter(({ Host }) => !problems.has(Host))
-    .map((domain) => domain.Logins ? { ...domain, Logins: domain.Logins.filter(isLogin) } : domain);
+    .map((domain) => domain.Logins ? { ...domain, Logins: validLogins(domain.Logins) } : domain);
 }

@@ -3,11 +3,12 @@ import { nodeLink } from "@/src/api/node_answer.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
 import { authorityOf } from "../model/certificate.ts";
-import { hostName } from "@/src/model/domains/domain.ts";
+import { domainName, hostName, parseDomain } from "@/src/model/domains/domain.ts";
 import { list, obj, opt, str } from "@/src/model/json.ts";
-import { listDomains, type ListedDomain } from "../model/listed_domain.ts";
+import { listDomains, type ListedDomain, unusedDomains } from "../model/listed_domain.ts";
 import { clusterOf, type View } from "@/src/model/view.ts";
 import type { Backend } from "@/src/api/backend.ts";
+import { looseBoolean } from "@/src/api/routes/query.ts";
 import { read } from "@/src/api/routes/read.ts";
 import { type Route, route } from "@/src/api/routes/route.ts";
 import { PROXY_CALLS } from "../model/proxy_calls.ts";
@@ -35,7 +36,24 @@ export const domainRoutes: readonly Route[] = [
     right: "see",
     sight: "route",
     dashboard: "read-only",
-    serve: (c, { backend, person }) => read(c, backend, (view) => ownDomains(view, person)),
+    query: { unused: looseBoolean },
+    serve: (c, { backend, person, query }) =>
+      read(c, backend, (view) => [
+        ...ownDomains(view, person),
+        ...query.unused ? unusedDomains(view, person) : [],
+      ]),
+  }),
+  /** The name can have a path, with `%2F` for each slash. */
+  route("DELETE /fleet/domains/:name/protection", "End the protection that no label names", {
+    right: "deploy",
+    sight: "none",
+    dashboard: "operator",
+    async serve(c, { own, person }) {
+      const name = domainName(parseDomain(c.req.param("name")));
+      const stacks = person?.role === "administrator" ? undefined : person?.stacks;
+      await own.call("domain.unprotect", { name, stacks }, c.req.raw.signal);
+      return c.body(null, 204);
+    },
   }),
   servedRoute,
   route("GET /fleet/domains/settings", "Show the settings of domains", {

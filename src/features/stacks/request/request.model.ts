@@ -176,7 +176,7 @@ export const DeployRequest = obj({
   GoesBack: opt(bool),
   /**
    * The person's consent to new domains without a login or allowed addresses. It is needed if the
-   * deployment also ends such protection that was given by hand, as when a service is renamed.
+   * deployment also drops a service with such protection, as when both are renamed.
    */
   MayOpen: opt(bool),
   ...logFields,

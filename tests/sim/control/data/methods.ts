@@ -80,6 +80,7 @@ export const REASONS: Readonly<Record<string, readonly string[]>> = {
   ],
   "changes only the proxy's settings and certificates": [
     "web.update",
+    "domain.unprotect",
     "dashboard.enable",
     "dashboard.disable",
     "dashboard.certify",

@@ -21,6 +21,7 @@ import { metaFields } from "@/src/model/meta.ts";
 import { NetworkSpec } from "@/src/model/networks/network.ts";
 import { PastTask } from "@/src/model/tasks/past_task.ts";
 import { SecretSpec } from "@/src/model/files/secret.ts";
+import { ProtectedName } from "@/src/model/domains/protection.ts";
 import { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { Uncovered } from "@/src/model/data/uncovered.ts";
 import type { View } from "@/src/model/view.ts";
@@ -189,6 +190,8 @@ export const StackState = obj({
   Past: opt(list(PastTask)),
   /** By the names of services, the project's files that they could mount in place of copies. */
   Originals: opt(map(Originals)),
+  /** The logins and allowed addresses of its domains, which its labels may lack. */
+  Protections: opt(list(ProtectedName)),
 });
 export type StackState = Infer<typeof StackState>;
 

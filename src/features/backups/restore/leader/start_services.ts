@@ -53,7 +53,14 @@ export async function startServices(
   const written = withRestoredOriginals(state, job.Parts, project.written ?? {});
   // The "revival" is all that the leader needs to create the services again. Its `data` names the
   // volume or folder behind each mount whose source the compose file does not spell out.
-  const revival = { specs, past, written, data: state.Data, ...(version && { version }) };
+  const revival = {
+    specs,
+    past,
+    written,
+    data: state.Data,
+    protections: state.Protections ?? [],
+    ...(version && { version }),
+  };
   await perform("stack.job-ended", { name, id: job.ID, result, revival, blanks });
 }
 

@@ -10,6 +10,8 @@ import type { SecretSpec } from "@/src/model/files/secret.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { View } from "@/src/model/view.ts";
 import { storedStack, versionInUse } from "@/src/features/stacks/versions/model/stack_lookups.ts";
+import { isRestricted, withoutMeta } from "@/src/model/domains/protection.ts";
+import { rowsOfStack } from "@/src/model/domains/protection_rows.ts";
 import type { StackState } from "../../records/model/stack_backup.ts";
 import { servicesOf, stackOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
 import { networksToSave } from "./saved_networks.ts";
@@ -31,6 +33,7 @@ export function stateOf(view: View, stack: string): StackState {
   // The services' files come first, so they win over the files that the version has deployed.
   const references = [...specs.flatMap(filesUsedBy), ...version?.Parts?.Files ?? []];
   const originals = services.flatMap(originalsOf);
+  const names = rowsOfStack(view, stack).map(withoutMeta);
   return {
     Services: specs.map((spec) => withNetworkNames(view, spec)),
     Networks: networksToSave(view, stack, specs),
@@ -42,6 +45,7 @@ export function stateOf(view: View, stack: string): StackState {
     // The tasks that have ended, so that a restore does not run them again.
     Past: pastOf(view, services),
     ...(originals.length > 0 && { Originals: Object.fromEntries(originals) }),
+    ...(names.some(isRestricted) && { Protections: names }),
   };
 }
 

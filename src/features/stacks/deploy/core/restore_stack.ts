@@ -10,7 +10,8 @@ import type { Transaction } from "@/src/core/store/transaction.ts";
 import { failedIn, type PastTask } from "@/src/model/tasks/past_task.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { type ServicesToRestore, versionInUse } from "../../versions/model/stack_lookups.ts";
-import { withProtection } from "../../protection/model/protection.ts";
+import { addProtection } from "@/src/core/control/protections.ts";
+import { replayedSpecs } from "../../protection/model/stack_guards.ts";
 import { carryOverRemoved } from "../../protection/core/carryovers.ts";
 import { withOneOffs } from "../../records/core/stack_services.ts";
 import { imageOf } from "../../images/core/spec_image.ts";
@@ -84,7 +85,7 @@ function takeDown(context: ControlContext, name: string): void {
 
 function drop(tx: Transaction, name: string): void {
   for (const service of withOneOffs(tx, name)) {
-    // Remembers the service's logins and allowed addresses for its next deployment.
+    // Remembers the service's guards and proxy variables for its next deployment.
     carryOverRemoved(tx, service);
     rememberAddresses(tx, service);
     tx.remove("service", service.ID);
@@ -98,9 +99,10 @@ function revive(
   revival: ServicesToRestore,
 ): number | undefined {
   const { tx } = context;
-  const { specs, version, data, past } = revival;
+  const { specs, version, data, past, protections = [] } = revival;
+  for (const protection of protections) addProtection(tx, protection);
   // The restored services keep today's "protection": their logins and allowed addresses.
-  const writes = withProtection(tx, name, specs)
+  const writes = replayedSpecs(tx, name, specs)
     .map(({ spec }) => ({ method: "service.create", args: { spec } } as const));
   let number: number | undefined;
   if (version) {

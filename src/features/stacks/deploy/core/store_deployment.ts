@@ -46,7 +46,7 @@ export function storeDeployment(
   const services = [...names, ...call.others ?? []];
   const version = {
     ...withStorableStandby(tx, call.version),
-    ...skippedField(tx, call.others),
+    ...skippedField(call.others),
     ...causeField(tx, call),
   };
   // An idle deployment with the same files adds no version, and gets the newest one's number.

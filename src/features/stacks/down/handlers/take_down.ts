@@ -9,8 +9,6 @@ import { FleetError } from "@/src/base/errors.ts";
 import { dataOfServices } from "../../data/core/own_data.ts";
 import type { DownAnswer, DownRequest, Removal } from "../down_request.model.ts";
 import type { Deployment } from "../../records/model/stack.ts";
-import { checkProtectionLasts } from "../../protection/check_removal.handlers.ts";
-import { IN_PROCESS } from "../../request/compose_reader.handlers.ts";
 import { nextRecord } from "../../deploy/handlers/follow.ts";
 import { type OwnVolume, ownVolumes } from "./own_volumes.ts";
 import { removeVolumes } from "./remove_volumes.ts";
@@ -49,9 +47,6 @@ export async function takeDown(
     const serviceNames = keys.length > 0 ? specs.map(({ Name = "" }) => Name) : [];
     const candidates = await ownVolumes(parts, name, serviceNames, Only, signal);
     volumes = candidates.filter((volume) => !External.includes(volume.name));
-  } else {
-    // The data stays, so the services' logins and allowed addresses must not be forgotten.
-    await checkProtectionLasts({ own, reader: parts.reader ?? IN_PROCESS, signal }, name, specs);
   }
   await refreshDataRecords(own, specs, signal);
 

@@ -35,14 +35,16 @@ import { lostFile } from "../../project_files/core/kept_paths.ts";
 import { type PlacedPaths, placePaths } from "../../project_files/core/place_paths.ts";
 import { protectionField } from "../../protection/core/version_fields.ts";
 import { openedDomains } from "../../protection/core/opened_domains.ts";
-import { withProtection } from "../../protection/model/protection.ts";
+import { declaredGuards } from "../../protection/core/declaring_versions.ts";
+import { replayedSpecs, withStackGuards } from "../../protection/model/stack_guards.ts";
+import type { Protected } from "../../protection/model/routing.ts";
 import { currentVersion } from "../../versions/core/history.ts";
 import { plannedStandby } from "../../standby/core/file_standby.ts";
 
 export interface Draft extends ImageHistory {
   /** The objects that the whole file asks for. */
   readonly desired: DesiredStack;
-  /** For the new version: the file's standby, and the logins and allowed addresses that it gives. */
+  /** For the new version: the file's standby, and the guards that it declares. */
   readonly declared: Pick<Version, "Protection" | "Standby">;
   /**
    * The project's files and folders that the services mount. Each is either mounted on a node, or
@@ -62,7 +64,7 @@ export interface Draft extends ImageHistory {
   /** Warnings for the person. */
   readonly notes: readonly string[];
   /**
-   * A sentence if the deployment ends logins or allowed addresses that were given by hand, and its
+   * A sentence if the deployment ends logins or allowed addresses with a service, and its
    * new domains have none. The deployment then needs the person's consent.
    */
   readonly opening?: string | undefined;
@@ -93,7 +95,7 @@ export function draftPlan(view: View, input: PlanInput, { nowMs, mark }: DraftOp
   // is tied to a node by a label. `hereId` is the node with the project's folder.
   const hereId = request.Folder?.Node;
   const tied = withMachines(view, stack, filesPlan.services, { hereId, isAble });
-  // Second, the services keep their logins and allowed addresses.
+  // Second, the services keep their guards for Traefik and Caddy.
   const guarded = withKeptSettings(view, input, tied.services, observed);
   // Third, they keep their proxy variables, such as `HTTP_PROXY`.
   const services = withLastProxies(view, stack, guarded.map(({ spec }) => spec));
@@ -105,7 +107,7 @@ export function draftPlan(view: View, input: PlanInput, { nowMs, mark }: DraftOp
   const ran = lastImages(view, stack);
   const earlier = earlierImages(view, stack);
   const standby = plannedStandby(view, stack, { file: parsed.file, person: input.person });
-  const declared = { ...protectionField(view, asInFile.services), ...standby.field };
+  const declared = { ...protectionField(asInFile.services), ...standby.field };
   const wholeDraft = { desired, declared, paths, files, observed, whole, ran, earlier };
   if (request.Run) return oneOffDraft(stack, request.Run.Service, wholeDraft);
 
@@ -123,7 +125,6 @@ export function draftPlan(view: View, input: PlanInput, { nowMs, mark }: DraftOp
     opening: openedDomains(view, stack, {
       inFile: services,
       deployed: plan.services.map(({ spec }) => spec),
-      earlier: input.previousServices,
     }),
     renewal: volumeRenewal(input, mark),
   };
@@ -166,15 +167,15 @@ function planFiles(
 }
 
 /**
- * Adds what a file does not say: the nodes at which a service's ports are taken, and the protection
- * of its domains (logins, allowed addresses) that stays from before.
+ * Adds what a file does not say: the nodes at which a service's ports are taken, and the guards
+ * that stay from before.
  */
 function withKeptSettings(
   view: View,
-  { stack, previousServices, rollbackTo, takenPorts = new Map() }: PlanInput,
+  { stack, request, rollbackTo, takenPorts = new Map() }: PlanInput,
   specs: readonly ServiceSpec[],
   observed: ObservedStack,
-): ReturnType<typeof withProtection> {
+): Protected[] {
   const revealed = specs.map((written) => {
     const spec = withAvoided(view, written, takenPorts);
     const running = observed.services.find(({ Spec }) => Spec.Name === spec.Name);
@@ -182,8 +183,9 @@ function withKeptSettings(
     // for secret values. This puts the running service's values back.
     return running ? withStoredLogins(spec, running.Spec) : spec;
   });
-  const previousFile = { services: previousServices, isRollback: rollbackTo !== undefined };
-  return withProtection(view, stack, revealed, previousFile);
+  const declared = declaredGuards(view, stack, request.Folder?.Path);
+  if (rollbackTo) return replayedSpecs(view, stack, revealed, declared);
+  return withStackGuards(view, stack, revealed, (_, name) => declared(name));
 }
 
 /** The draft for `fleet compose run`: only the service `key`, with the files that it uses. */

@@ -20,7 +20,6 @@ import type { CheckContext } from "./check_context.ts";
 import { appliedPlan } from "./complete_plan.ts";
 import type { PlanInput } from "./plan_input.ts";
 import { vanishedFiles } from "../../project_files/core/project_folder.ts";
-import { lostLogin } from "../../protection/core/lost_login.ts";
 import { hasDeployers, untrustedFiles } from "./untrusted_files.ts";
 
 /** @param takenNames sentences about names that the stack needs and another stack has */
@@ -33,8 +32,6 @@ export function fileRefusals(
   return [
     // Without accounts, one person has written both files, and may mean the shared names.
     ...asErrors("conflict", hasDeployers(view) ? takenNames : []),
-    // A service would come back without the login that it had before its removal.
-    ...asErrors("conflict", plan.services.map(({ spec }) => lostLogin(view, spec))),
     // The "applicants" are the services and networks that need a permission of the cluster's
     // policy.
     ...asErrors("forbidden", [policyRefusal(applicantsOf(plan), clusterOf(view)?.Policy)]),

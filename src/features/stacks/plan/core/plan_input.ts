@@ -2,7 +2,6 @@
 import type { PastedProject } from "@/src/core/stack/load/pasted_project.ts";
 import type { Needs } from "@/src/core/stack/load/unread_files.ts";
 import type { Person } from "@/src/model/access/person.ts";
-import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { View } from "@/src/model/view.ts";
 import type { DeployRequest } from "../../request/request.model.ts";
 import type { Source, Version } from "../../records/model/stack.ts";
@@ -28,11 +27,6 @@ export interface PlanInput {
   readonly nodeId: string;
   /** The names of the networks that only that node's engine has. */
   readonly localNetworks: readonly string[];
-  /**
-   * The services as the stack's previous file had them. They show which logins and allowed
-   * addresses came from a file. Empty if the stack has no such protection to keep.
-   */
-  readonly previousServices: readonly ServiceSpec[];
   /** The ports at which other programs listen. Undefined until the nodes have been asked. */
   readonly takenPorts?: TakenPorts;
 }

@@ -2,6 +2,8 @@
 import { stackWarnings } from "@/src/core/stack/check/warnings.ts";
 import { rulesOf, rulesOfServices } from "@/src/core/stack/rules.ts";
 import { openPortWarnings } from "@/src/model/domains/open_ports.ts";
+import { keptWarnings } from "@/src/features/domains/model/kept_protection.ts";
+import { domainsOfService } from "@/src/features/domains/model/served_domains.ts";
 import { clusterOf } from "@/src/model/view.ts";
 import type { Loss } from "../../data/core/lost_data.ts";
 import { dataChanges } from "../../data/core/data_changes.ts";
@@ -65,6 +67,7 @@ export function warningsOf(
     ...rehearsal.warnings.filter((warning) => !deadPorts.includes(warning)),
     ...rehearsed.unplaced,
     ...portWarnings(context, rehearsed, firstNodes),
+    ...domainWarnings(rehearsed),
   ];
 }
 
@@ -90,18 +93,22 @@ function rollbackWarnings(
   ];
 }
 
-/** The ports that bypass a login, or belong to another program on their node. */
+/** The ports that belong to another program on their node. */
 function portWarnings(
   { input: { takenPorts = new Map() } }: CheckContext,
-  { plan, tried, rehearsal: { after, warnings } }: RehearsedPlan,
+  { tried }: RehearsedPlan,
   firstNodes: FirstNodes,
 ): string[] {
+  return tried.flatMap((service) => firstNodes.portWarning(service, takenPorts) ?? []);
+}
+
+/** The ports that bypass a login, and the protection that the file lacks. */
+function domainWarnings({ plan, rehearsal: { after, warnings } }: RehearsedPlan): string[] {
   const services = plan.services.flatMap(({ name }) => after.byName("service", name) ?? []);
+  const sentences = services.flatMap((service) => {
+    const domains = domainsOfService(after, service);
+    return [...openPortWarnings(service.Spec, domains), ...keptWarnings(domains)];
+  });
   // The rehearsal has warned only for the services that change.
-  const bypasses = services.flatMap(({ Spec, Domains = [] }) => openPortWarnings(Spec, Domains))
-    .filter((bypass) => !warnings.some((warning) => warning.endsWith(bypass)));
-  return [
-    ...bypasses,
-    ...tried.flatMap((service) => firstNodes.portWarning(service, takenPorts) ?? []),
-  ];
+  return sentences.filter((sentence) => !warnings.some((warning) => warning.endsWith(sentence)));
 }

@@ -11,7 +11,6 @@ import { NETWORK_LABEL } from "@/src/model/networks/network.ts";
 import { checkManagersDeploy } from "../../records/core/manager_levels.ts";
 import type { DeployRequest } from "../../request/request.model.ts";
 import type { Source } from "../../records/model/stack.ts";
-import { earlierServices, type WhichFiles } from "../../protection/earlier_file.handlers.ts";
 import { IN_PROCESS } from "../../request/compose_reader.handlers.ts";
 import { readAs } from "../../request/read_as.handlers.ts";
 import { currentVersion } from "../../versions/core/history.ts";
@@ -31,7 +30,7 @@ export async function readRequest(
   request: DeployRequest,
   signal: AbortSignal,
 ): Promise<PlanInput> {
-  const { own, person, reader = IN_PROCESS } = parts;
+  const { own, person } = parts;
   if (request.File.length > MAX_FILE_CHARS) {
     throw new FleetError("invalid", `a compose file of more than ${MAX_FILE_CHARS} characters`);
   }
@@ -42,9 +41,6 @@ export async function readRequest(
   const { source, parsed } = await readSource(parts, { stack, request, base }, signal);
   const localNetworks = await engineNetworks(parts, networkPatterns(stack, parsed.file), signal);
   const { nodeId } = own.localState();
-  const path = request.Folder?.Path;
-  const which: WhichFiles = path === undefined ? { from: "any-folder" } : { from: "folder", path };
-  const previousServices = await earlierServices({ own, reader, signal }, stack, which);
   return {
     stack,
     request,
@@ -55,7 +51,6 @@ export async function readRequest(
     rollbackTo: request.From === undefined ? undefined : base,
     nodeId,
     localNetworks,
-    previousServices,
   };
 }
 

@@ -6,13 +6,12 @@ import type { Settled } from "@/src/core/control/feature.ts";
 import { STACK_LABEL } from "@/src/core/stack/naming.ts";
 import type { Transaction } from "@/src/core/store/transaction.ts";
 import { domainName } from "@/src/model/domains/domain.ts";
-import { managerBelow } from "@/src/model/levels.ts";
 import { isOneOff } from "@/src/model/services/one_off.ts";
 import type { Service } from "@/src/model/services/service.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { View } from "@/src/model/view.ts";
-import { carriedSpec, type Carryover, CARRYOVER_LEVEL, carryoversOf } from "../model/carryover.ts";
-import { isProtected } from "../model/protection.ts";
+import { carriedSpec, type Carryover, carryoversOf } from "../model/carryover.ts";
+import { hasGuards } from "../model/kept_guards.ts";
 import { declaringVersions, deployedVersions } from "./declaring_versions.ts";
 import { defined } from "@/src/base/records.ts";
 import { proxiesOf } from "../../docker_config/proxies.model.ts";
@@ -22,7 +21,7 @@ import { containerLabels, domainsOf, hasRoutes, routingLabels } from "../model/r
 const MAX_CARRYOVERS = 1_000;
 
 /**
- * The part of a row with the labels for domains and their protection. `IsWithdrawn` is true if the
+ * The part of a row with the labels for domains and their guards. `IsWithdrawn` is true if the
  * service has lost its domains while it existed, and false if it was removed with them.
  */
 type Routes = Pick<Carryover, "Labels" | "ContainerLabels" | "IsWithdrawn">;
@@ -51,24 +50,20 @@ export function updateCarryovers(
   if (Stack && hasRoutes(spec)) {
     removeContinuedRows(tx, Stack, spec);
   } else if (Stack) {
-    // The protection waits in the row until the service has a domain again.
+    // The guards wait in the row until the service has a domain again.
     const routes = protectedRoutes(tx, tx.get("service", id)?.Spec ?? spec);
     put(tx, { ID: spec.Name!, Stack, ...routes, IsWithdrawn: true, Proxies: {} });
   }
   return { stored: {}, warnings: [] };
 }
 
-/** Whether all managers know the table. */
-export const keepsCarryovers = (view: View): boolean =>
-  !managerBelow(view, "stacks", CARRYOVER_LEVEL);
-
 /** The container of `fleet compose run` counts as part of no stack. */
 const stackOf = (spec: ServiceSpec): string | undefined =>
   isOneOff(spec) ? undefined : spec.Labels?.[STACK_LABEL];
 
 /**
- * The protection that the stack's compose files have declared for a service, as routing labels. A
- * later file may remove only such protection, and `fleet stack rm` deletes the files that tell.
+ * The guards that the stack's compose files have declared for a service, as routing labels. A
+ * later file may remove only such guards, and `fleet stack rm` deletes the files that tell.
  */
 function declaredLabels(
   view: View,
@@ -83,7 +78,7 @@ function declaredLabels(
 }
 
 /**
- * A service with domains has its protection in its spec. It needs neither its own row, nor the row
+ * A service with domains has its guards in its spec. It needs neither its own row, nor the row
  * of the service that had one of these domains before.
  */
 function removeContinuedRows(tx: Transaction, stack: string, spec: ServiceSpec): void {
@@ -95,7 +90,7 @@ function removeContinuedRows(tx: Transaction, stack: string, spec: ServiceSpec):
 }
 
 /**
- * The routing labels for the service's row, or `NO_ROUTES` if it has no protection to remember. A
+ * The routing labels for the service's row, or `NO_ROUTES` if it has no guard to remember. A
  * service that has lost its domains earlier keeps the labels that its row has.
  */
 function protectedRoutes(view: View, spec: ServiceSpec): Routes {
@@ -104,7 +99,7 @@ function protectedRoutes(view: View, spec: ServiceSpec): Routes {
     if (!row || row.Stack !== stackOf(spec)) return NO_ROUTES;
     return { Labels: row.Labels, ContainerLabels: row.ContainerLabels, IsWithdrawn: true };
   }
-  if (!isProtected(spec)) return NO_ROUTES;
+  if (!hasGuards(spec)) return NO_ROUTES;
   const ContainerLabels = routingLabels(containerLabels(spec));
   return { Labels: routingLabels(spec.Labels), ContainerLabels, IsWithdrawn: false };
 }
@@ -118,7 +113,6 @@ function put(tx: Transaction, row: Omit<Carryover, "Version" | "CreatedAt" | "Up
     if (old) tx.remove("carryover", row.ID);
     return;
   }
-  if (!keepsCarryovers(tx)) return;
   if (old) {
     tx.update("carryover", { ...old, ...row });
     return;

@@ -5,51 +5,49 @@
  */
 import { FleetError } from "@/src/base/errors.ts";
 import { domainName } from "@/src/model/domains/domain.ts";
+import { claimOf, protectedDomains } from "@/src/model/domains/protected_domains.ts";
+import { isRestricted } from "@/src/model/domains/protection.ts";
+import { rowsOfStack } from "@/src/model/domains/protection_rows.ts";
 import { LOGINS_LABEL } from "@/src/model/domains/service_domains.ts";
-import { ownLabel } from "@/src/model/labels/own_labels.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { View } from "@/src/model/view.ts";
 import { servicesOf } from "../../records/core/stack_services.ts";
 import { currentVersion } from "../../versions/core/history.ts";
 import { lastRoutes } from "../model/carryover.ts";
-import { isRestricted } from "../model/kept_domains.ts";
 import { hasGuards } from "../model/kept_guards.ts";
-import { exceedsFile, isProtected } from "../model/protection.ts";
 import { containerLabels, domainsOf, hasRoutes } from "../model/routing.ts";
 
 /** The labels in which Caddy and Traefik find the names of a site. */
 const SITE_LABEL = /^(caddy(_\d+)?|traefik\.(frontend|(http|tcp)\.routers\.[^.]+)\.rule)$/i;
 
 interface NewServices {
-  /** All services of the new file, with the protection that they keep. */
+  /** All services of the new file, with the guards that they keep. */
   readonly inFile: readonly ServiceSpec[];
   /** Those of them that the deployment writes. */
   readonly deployed: readonly ServiceSpec[];
-  /** The services as the stack's earlier files have them. */
-  readonly earlier: readonly ServiceSpec[];
 }
 
 /**
- * A sentence for the person, if the deployment ends protection that was given by hand, and also
- * opens a new domain without any. Undefined if the deployment needs no consent.
+ * A sentence for the person, if the deployment drops a protected service, and also opens a new
+ * domain without protection. Undefined if the deployment needs no consent.
  */
 export function openedDomains(
   view: View,
   stack: string,
   services: NewServices,
 ): string | undefined {
-  const ended = endedProtection(view, stack, services);
-  if (ended.length === 0) return undefined;
   const running = servicesOf(view, stack).map(({ Spec }) => Spec);
-  const openBefore = new Set([...running, ...services.earlier].flatMap(openDomainsOf));
-  const opened = services.deployed.filter((spec) => !isOpenOnPurpose(spec))
-    .flatMap(openDomainsOf)
+  const openBefore = new Set(running.flatMap(sitesOf));
+  const opened = services.deployed.flatMap((spec) => newOpenDomains(view, spec))
     .filter((name) => !openBefore.has(name));
   if (opened.length === 0) return undefined;
-  const owner = ended.join(" and ");
-  const has = ended.length === 1 ? "has protection that its" : "have protection that their";
+  const ended = protectedServices(view, stack)
+    .filter((last) => isPartOfApp(view, stack, last.name))
+    .filter((last) => !services.inFile.some((next) => continues(next, last)));
+  if (ended.length === 0) return undefined;
+  const owners = [...new Set(ended.map(({ name }) => name))].join(" and ");
   const domains = [...new Set(opened)].join(", ");
-  return `${owner} ${has} file never had, and this deployment would open ${domains} without it`;
+  return `this deployment would open ${domains} without the protection of ${owners}`;
 }
 
 /** @throws FleetError conflict if {@link openedDomains} has returned a sentence */
@@ -61,23 +59,26 @@ export function refuseOpening(sentence: string | undefined): void {
   );
 }
 
-/** The names of the services whose protection no file had, and no new service continues. */
-function endedProtection(view: View, stack: string, { inFile, earlier }: NewServices): string[] {
-  const ended: string[] = [];
-  for (const [name, { spec, isWithdrawn }] of lastRoutes(view, stack)) {
-    if (isWithdrawn || !isProtected(spec)) continue;
-    if (inFile.some((next) => continues(next, spec))) continue;
-    const declared = earlier.filter(({ Name }) => Name === name);
-    if (exceedsFile(spec, declared) && isPartOfApp(view, stack, name)) ended.push(name);
-  }
-  return ended;
+interface ProtectedService {
+  readonly name: string;
+  readonly hosts: readonly string[];
+}
+
+/** The stack's present and removed services that have logins, allowed addresses or guards. */
+function protectedServices(view: View, stack: string): ProtectedService[] {
+  const rows = rowsOfStack(view, stack).filter((row) => !row.IsFormer && isRestricted(row));
+  const byService = [...Map.groupBy(rows, ({ Service }) => Service)]
+    .map(([name, own]) => ({ name, hosts: own.map(({ Host }) => Host) }));
+  const guarded = [...lastRoutes(view, stack)]
+    .filter(([, { spec, isWithdrawn }]) => !isWithdrawn && hasGuards(spec))
+    .map(([name, { spec }]) => ({ name, hosts: domainsOf(spec).map(({ Host }) => Host) }));
+  return [...byService, ...guarded];
 }
 
 /** Whether `next` gets the protection of `last`, by its name or by a domain. */
-function continues(next: ServiceSpec, last: ServiceSpec): boolean {
-  if (next.Name === last.Name && hasRoutes(next)) return true;
-  const lastDomains = domainsOf(last).map(domainName);
-  return domainsOf(next).some((domain) => lastDomains.includes(domainName(domain)));
+function continues(next: ServiceSpec, last: ProtectedService): boolean {
+  if (next.Name === last.name && hasRoutes(next)) return true;
+  return domainsOf(next).some(({ Host }) => last.hosts.includes(Host));
 }
 
 /**
@@ -90,19 +91,23 @@ function isPartOfApp(view: View, stack: string, service: string): boolean {
   return !deployed || deployed.some(({ Name }) => Name === service);
 }
 
-/** An empty list of logins is the file's way to say that a service is open. */
-const isOpenOnPurpose = (spec: ServiceSpec): boolean => ownLabel(spec.Labels, LOGINS_LABEL) === "";
-
 /**
- * The domains at which the service has no login, no list of addresses, and no "guard": a label with
- * which Traefik or Caddy can refuse a visitor. Redirects (`To`) do not count.
+ * The new domains at which the service has no login, no list of addresses, and no "guard": a label
+ * with which Traefik or Caddy can refuse a visitor. Redirects (`To`) do not count.
  */
-function openDomainsOf(spec: ServiceSpec): string[] {
-  if (!hasRoutes(spec) || hasGuards(spec)) return [];
-  const domains = domainsOf(spec);
-  if (domains.length > 0) {
-    return domains.filter((domain) => !domain.To && !isRestricted(domain)).map(domainName);
+function newOpenDomains(view: View, spec: ServiceSpec): string[] {
+  const claim = claimOf(spec, domainsOf(spec));
+  // An empty list of logins is the file's way to say that a service is open.
+  if (!hasRoutes(spec) || hasGuards(spec) || claim.removesLogins) return [];
+  if (claim.domains.length > 0) {
+    return protectedDomains(view, claim).filter((domain) => !domain.To && !isRestricted(domain))
+      .map(domainName).filter((name) => !view.get("protection", name));
   }
+  return sitesOf(spec);
+}
+
+/** The sites in the labels for a proxy other than fleet's. */
+function sitesOf(spec: ServiceSpec): string[] {
   return Object.entries({ ...containerLabels(spec), ...spec.Labels })
     .filter(([label]) => SITE_LABEL.test(label))
     .map(([, site]) => site);

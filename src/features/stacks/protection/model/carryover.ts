@@ -5,25 +5,21 @@ import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { View } from "@/src/model/view.ts";
 import { hasRoutes } from "./routing.ts";
 
-/** The table is written only when all managers have this level of the feature `stacks`. */
-export const CARRYOVER_LEVEL = 6;
-
 /** A row's id is the service's name. */
 export const Carryover = obj({
   ...metaFields,
   Stack: str,
-  /** The labels with the domains and their protection. Empty if there was no protection. */
+  /** The labels with the domains and their guards. Empty if there was no guard. */
   Labels: labels,
   ContainerLabels: labels,
   /**
    * True if the service lost these domains while it existed, and false if it was removed with them.
-   * A deployment restores withdrawn domains only if its file names them.
    */
   IsWithdrawn: bool,
   /**
-   * The protection that the compose files in `Folder` have declared for a removed service, as one
-   * set of routing labels for each file. A later file of that folder may remove this protection,
-   * and no other. The stack's versions would tell the same, but `fleet stack rm` removes them.
+   * The guards that the compose files in `Folder` have declared for a removed service, as one
+   * set of routing labels for each file. A later file of that folder may remove these guards,
+   * and no others. The stack's versions would tell the same, but `fleet stack rm` removes them.
    */
   Declared: opt(obj({ Folder: opt(str), Labels: list(labels) })),
   /** The service's proxy variables, such as `HTTP_PROXY`, that came from Docker's `config.json`. */

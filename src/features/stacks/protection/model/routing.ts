@@ -9,7 +9,7 @@ import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 
 type Labels = Readonly<Record<string, string>>;
 
-const ROUTING_LABEL = /^((io\.)?fleet\.domain(\.logins)?$|traefik\.|caddy(_\d+)?(\.|$))/i;
+const ROUTING_LABEL = /^((io\.)?fleet\.domain$|traefik\.|caddy(_\d+)?(\.|$))/i;
 
 export const routingLabels = (labels: Labels = {}): Labels =>
   filterValues(labels, (_, name) => ROUTING_LABEL.test(name));

@@ -166,7 +166,7 @@ export const Version = obj({
    */
   Skipped: opt(list(str)),
   /**
-   * The routing labels of each service that the file itself protects, by its name. Needs level 6.
+   * The routing labels of each service that has guards in the file itself, by its name.
    */
   Protection: opt(map(map(str))),
   /** The key `x-standby` of the last file that an administrator has deployed. Needs level 6. */

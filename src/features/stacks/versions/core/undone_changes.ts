@@ -4,6 +4,7 @@ import type { StackPlan } from "@/src/core/stack/plan/plan.ts";
 import type { View } from "@/src/model/view.ts";
 import type { Version } from "../../records/model/stack.ts";
 import { servicesOf } from "../../records/core/stack_services.ts";
+import { onlyOmitsProtection } from "./omitted_protection.ts";
 import { type FieldChange, type FileEdits, isDirect, WHOLE_SERVICE } from "./edits.ts";
 
 /**
@@ -24,10 +25,16 @@ export function undoneChanges(
   const warnings = Object.entries(editsOf(plan)).flatMap(([name, fields]) =>
     (view.get("edit", name)?.Changes ?? [])
       .filter((change) => fields.includes(change.Field) && (fromFiles || isDirect(change)))
+      .filter(({ Field }) => !keepsProtection(plan, name, Field))
       .map((change) => undoWarning(view, name, change))
   );
   // Several fields can have one name, such as a port and its address.
   return [...new Set(warnings)];
+}
+
+function keepsProtection(plan: StackPlan, service: string, field: string): boolean {
+  const planned = plan.services.find(({ name }) => name === service);
+  return !!planned?.current && onlyOmitsProtection(field, planned.current.Spec, planned.spec);
 }
 
 /** The fields that a plan changes. */

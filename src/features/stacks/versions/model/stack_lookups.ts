@@ -10,6 +10,7 @@ import {
   type Stack,
   type Version,
 } from "../../records/model/stack.ts";
+import type { ProtectedName } from "@/src/model/domains/protection.ts";
 import type { Originals } from "@/src/model/project_files/originals_schema.ts";
 
 /** What a restore needs to create a stack's services again. */
@@ -23,6 +24,8 @@ export interface ServicesToRestore {
    * service may mount instead of their stored copies. The other files have only their paths here.
    */
   readonly written?: Readonly<Record<string, Originals>>;
+  /** The logins and allowed addresses that the stack's domains had. */
+  readonly protections?: readonly ProtectedName[];
   /** Becomes the newest version. Without it, the history stays as it is. */
   readonly version?: Source & Pick<Version, "Warnings" | "Output" | "Standby">;
 }

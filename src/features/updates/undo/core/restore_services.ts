@@ -23,7 +23,7 @@ import {
   withNetworkIds,
 } from "../../job/core/records.ts";
 import { restoreOriginals, wasOnlyEdits } from "./restore_originals.ts";
-import { withProtection } from "@/src/features/stacks/protection/model/protection.ts";
+import { replayedSpecs } from "@/src/features/stacks/protection/model/stack_guards.ts";
 import { pastOfCheckpoint, resumeServices } from "../../job/core/return_to_checkpoint.ts";
 import type { View } from "@/src/model/view.ts";
 
@@ -32,7 +32,7 @@ export function restoreServices(context: ControlContext, stack: string, job: Job
   const { tx } = context;
   const checkpoint = job.Before;
   // The old specs keep today's "protection": the services' logins and allowed addresses.
-  const specs = withProtection(tx, stack, checkpoint.Services).map(({ spec }) => spec);
+  const specs = replayedSpecs(tx, stack, checkpoint.Services).map(({ spec }) => spec);
   const names = specs.map(({ Name = "" }) => Name);
   // What the services had done at the checkpoint, such as the jobs that had completed.
   const past = pastOfCheckpoint(tx, job);

@@ -5,7 +5,6 @@ import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { Assignment, WebAssignment } from "@/src/model/calls/session.ts";
 import { listDomains } from "../model/listed_domain.ts";
 import { isLocalName } from "../model/local_names.ts";
-import { leftOpenProblems } from "./left_open.ts";
 import { prefixesOf } from "./local_networks.ts";
 import { addWeb, webReach } from "./web_assignments.ts";
 import { migrate } from "@/tests/support/migration.ts";
@@ -59,54 +58,14 @@ Deno.test("a new local name is closed however it is made", () => {
   cluster.perform("dashboard.enable", { domain: "fleet.lan" });
   assert.equal(listDomains(cluster.store, 0).length, 8);
   assert.deepEqual(open(cluster), ["a.org", "o.lan"]);
-  assert.deepEqual([...leftOpenProblems(cluster.store)], []);
   assert.throws(() => create(cluster, spec("b", "x,allow=everybody,allow=local")), /contradicts/);
 });
 
-Deno.test("a name from before the upgrade stays open for its app, and for no other", () => {
+Deno.test("a local name from before 0.5.0 is closed like all others", () => {
   const cluster = world(4);
-  const { id, warnings } = create(cluster, spec("a_web", "old.lan"));
-  assert.match(warnings.join(), /old.lan is open to everybody, because manager m is older/);
-  assert.deepEqual(open(cluster), ["old.lan"]);
-  assert.throws(() => create(cluster, spec("b", "b.lan,allow=local")), /too old for allow=local/);
+  create(cluster, spec("a_web", "old.lan"));
   runLevel(cluster, 5);
-  cluster.updateService(id, () => spec("a_web", "old.lan:81 old.lan/new new.lan"));
-  assert.deepEqual(open(cluster), ["old.lan"]);
-  cluster.updateService(id, () => spec("a_web", "new.lan"));
-  cluster.rollBack(id);
-  assert.deepEqual(open(cluster), ["old.lan"]);
-  cluster.perform("service.remove", { id });
-  const again = create(cluster, spec("a_renamed", "old.lan new.lan"));
-  assert.deepEqual(open(cluster), ["old.lan"]);
-  cluster.perform("service.remove", again);
-  create(cluster, spec("b_web", "old.lan"));
   assert.deepEqual(open(cluster), []);
-});
-
-Deno.test("a recovery from an older backup keeps the names of the services that it removes", () => {
-  const cluster = world(4);
-  const { id } = create(cluster, spec("a", "old.lan"));
-  runLevel(cluster, 5);
-  cluster.perform("service.remove", { id });
-  create(cluster, spec("a", "old.lan"));
-  assert.deepEqual(open(cluster), ["old.lan"]);
-});
-
-Deno.test("open local names are a problem beside a public one, until they are closed or confirmed", () => {
-  const cluster = world(4);
-  const { id } = create(cluster, spec("a", "a.lan"));
-  create(cluster, TRAEFIK);
-  // A leader of 0.4.0 has enabled the dashboard. This one does so only without older managers.
-  cluster.updateNode("m", (node) => ({ ...node, Role: "worker" }));
-  cluster.perform("dashboard.enable", { domain: "fleet.lan" });
-  runLevel(cluster, FLOOR_LEVEL);
-  const ways = () => [...leftOpenProblems(cluster.store)].map(({ WayOut }) => WayOut);
-  assert.deepEqual(ways(), []);
-  create(cluster, spec("b", "b.org"));
-  assert.match(ways().join(), /--domain fleet.lan,allow=local.*domain of a.*Traefik of t/);
-  cluster.updateService(id, () => spec("a", "a.lan,allow=everybody"));
-  cluster.perform("dashboard.enable", { domain: "fleet.lan,allow=local" });
-  assert.deepEqual([ways().length, open(cluster)], [1, ["a.lan", "b.org", "t.lan"]]);
 });
 
 Deno.test("a warning of a way around a restriction names who can take it", () => {
@@ -117,7 +76,7 @@ Deno.test("a warning of a way around a restriction names who can take it", () =>
   assert.match(warned("a.lan,allow=everybody a.org,allow=local"), /but everybody can/);
 });
 
-Deno.test("proxies follow the sound prefixes of live nodes, in a form that older ones obey", () => {
+Deno.test("proxies get the addresses and IPv6 homes of live nodes, and no public IPv4 subnet", () => {
   const cluster = world(5);
   create(cluster, spec("a", "a.lan,http-only"));
   cluster.settle();
@@ -136,9 +95,9 @@ Deno.test("proxies follow the sound prefixes of live nodes, in a form that older
     Subnets6: ["2001:db8::/64", "2000::/3", "2001:db8::/64/\n  bind :1"],
   };
   cluster.addNode("w", { Description: { Overlay } });
-  const prefixes = ["192.0.2.0/24", "2001:db8::/64", "203.0.113.5/32"];
+  const prefixes = ["2001:db8::/64", "203.0.113.5/32"];
   assert.deepEqual(web().prefixes, prefixes);
-  assert.deepEqual(web().sites[0]!.Allow, ["private", "100.64.0.0/10", ...prefixes]);
+  assert.deepEqual(web().sites[0]!.Allow, ["private", "100.64.0.0/10"]);
   cluster.setNodeState("w", "unknown");
   cluster.setNodeState("w", "down");
   assert.deepEqual([web().prefixes, reached], [[], ["m", "m"]]);
@@ -154,7 +113,10 @@ Deno.test("a list of all addresses opens a name as allow=everybody does", () => 
 
 Deno.test("a node's public address is local also if its traffic takes a tunnel", () => {
   const cluster = world(5);
-  const Overlay = { Addr: "10.8.0.2", InternetAddrs: ["203.0.113.5", "10.0.0.5"] };
+  const Overlay = { Addr: "10.8.0.2", InternetAddrs: ["203.0.113.5", "10.0.0.5", "2001:db8::5"] };
   cluster.addNode("w", { Description: { Overlay } });
-  assert.deepEqual(prefixesOf(cluster.store.get("node", "w")), ["203.0.113.5/32"]);
+  assert.deepEqual(prefixesOf(cluster.store.get("node", "w")), [
+    "203.0.113.5/32",
+    "2001:db8::5/128",
+  ]);
 });

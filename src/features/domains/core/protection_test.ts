@@ -1,0 +1,185 @@
+/** What the proxies get after each change of labels. */
+import assert from "node:assert/strict";
+import { domainName } from "@/src/model/domains/domain.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { migrate } from "@/tests/support/migration.ts";
+import { TestCluster } from "@/tests/support/test_cluster.ts";
+import { levelsFor } from "@/src/model/upgrade/levels.ts";
+import { FORMAT } from "@/src/model/upgrade/format.ts";
+import { listDomains, unusedDomains } from "../model/listed_domain.ts";
+import { wantedWeb } from "./web_assignments.ts";
+
+const ANN = "ann:$6$salt$0123456789abcdef";
+const BOB = "bob:$6$salt$fedcba9876543210";
+
+function world(): TestCluster {
+  const cluster = new TestCluster();
+  cluster.addNode("m", { Role: "manager", Description: { Levels: levelsFor(FORMAT) } });
+  const RootCA = { CACert: "", JoinTokens: { Worker: "", Manager: "" } };
+  cluster.write((tx) => tx.create("cluster", { ID: "c", Spec: {}, RootCA }));
+  return cluster;
+}
+
+function specOf(Name: string, domains: string, logins?: string): ServiceSpec {
+  const Labels = {
+    "com.docker.stack.namespace": Name.split("_")[0]!,
+    "fleet.domain": domains.split(" ").map((entry) => `${entry},http-only`).join(" "),
+    ...(logins !== undefined && { "fleet.domain.logins": logins }),
+  };
+  return { Name, Labels, TaskTemplate: { ContainerSpec: { Image: "app:1" } } };
+}
+
+const idOf = ({ store }: TestCluster, name: string): string => store.byName("service", name)!.ID;
+
+function deploy(cluster: TestCluster, name: string, domains: string, logins?: string): void {
+  const spec = specOf(name, domains, logins);
+  if (cluster.store.byName("service", name)) cluster.updateService(idOf(cluster, name), () => spec);
+  else cluster.perform("service.create", { spec });
+}
+
+function remove(cluster: TestCluster, ...names: string[]): void {
+  for (const name of names) cluster.perform("service.remove", { id: idOf(cluster, name) });
+}
+
+/** For each site of the proxy: its allowed addresses, and the names of its logins. */
+function sites(cluster: TestCluster): Record<string, string> {
+  cluster.settle();
+  return Object.fromEntries(
+    wantedWeb(cluster.store, "m")!.sites.map((site) => {
+      const users = site.Logins?.map((login) => login.split(":")[0]) ?? [];
+      return [domainName(site), [...site.Allow ?? [], ...users].join(" ")];
+    }),
+  );
+}
+
+Deno.test("labels that leave protection out open nothing, whatever names they have", () => {
+  const cases: [before: string, after: string, expected: Record<string, string>][] = [
+    ["a.org,allow=private", "a.org", { "a.org": "private" }],
+    ["a.org,allow=private", "b.org", { "b.org": "private" }],
+    ["a.org,allow=private", "a.org/x", { "a.org/x": "private" }],
+    ["a.org/x,allow=private", "a.org", { "a.org": "private", "a.org/x": "private" }],
+    ["a.org,allow=private", "a.org b.org", { "a.org": "private", "b.org": "private" }],
+    ["a.org,allow=private o.org", "b.org o.org", { "b.org": "private", "o.org": "" }],
+    ["a.org a.org/x,allow=private", "a.org", { "a.org": "", "a.org/x": "private" }],
+    ["a.org a.org/x,allow=private", "b.org", { "b.org": "", "b.org/x": "private" }],
+    ["a.org,allow=private a.org/hook", "a.org a.org/hook", {
+      "a.org": "private",
+      "a.org/hook": "",
+    }],
+    ["*.a.org x.a.org,allow=private", "*.a.org", { "*.a.org": "", "x.a.org": "private" }],
+    // These labels know of the protection, so their other names are meant to be open.
+    ["a.org,allow=private", "a.org,allow=private o.org", { "a.org": "private", "o.org": "" }],
+    ["a.org,allow=private", "b.org,allow=private o.org", { "b.org": "private", "o.org": "" }],
+    ["a.org,allow=private", "a.org,allow=everybody", { "a.org": "" }],
+  ];
+  for (const [before, after, expected] of cases) {
+    const cluster = world();
+    deploy(cluster, "a_web", before);
+    // The second deployment and the renamed app read what the one before has stored.
+    for (const name of ["a_web", "a_web", "b_app"]) {
+      if (name === "b_app") remove(cluster, "a_web");
+      deploy(cluster, name, after);
+      assert.deepEqual(sites(cluster), expected, `${before} -> ${after} as ${name}`);
+    }
+  }
+});
+
+Deno.test("services of one host keep their own protection, in any order of their return", () => {
+  const hosts: Record<string, string> = { web: "a.org", api: "a.org/api", admin: "a.org/admin" };
+  const expected = { "a.org": "ann", "a.org/api": "", "a.org/admin": "bob" };
+  for (const stack of ["a", "renamed"]) {
+    for (const order of ["web api admin", "api admin web", "admin web api"]) {
+      const cluster = world();
+      deploy(cluster, "a_web", hosts.web!, ANN);
+      deploy(cluster, "a_api", hosts.api!);
+      deploy(cluster, "a_admin", hosts.admin!, BOB);
+      remove(cluster, "a_web", "a_api", "a_admin");
+      for (const key of order.split(" ")) deploy(cluster, `${stack}_${key}`, hosts[key]!);
+      assert.deepEqual(sites(cluster), expected, `${stack}: ${order}`);
+    }
+  }
+});
+
+Deno.test("an old name comes back with the service's present login", () => {
+  const cluster = world();
+  deploy(cluster, "a_web", "open.org");
+  deploy(cluster, "a_web", "a.org", ANN);
+  deploy(cluster, "a_web", "b.org", BOB);
+  for (const host of ["a.org", "open.org"]) {
+    deploy(cluster, "a_web", host);
+    assert.deepEqual(sites(cluster), { [host]: "bob" });
+  }
+});
+
+Deno.test("a service's rollback neither ends nor replaces protection", () => {
+  for (const [domains, logins] of [["a.org,allow=everybody", ""], ["a.org,allow=private", ANN]]) {
+    const cluster = world();
+    deploy(cluster, "a_web", domains!, logins);
+    deploy(cluster, "a_web", "a.org,allow=10.0.0.5", BOB);
+    cluster.rollBack(idOf(cluster, "a_web"));
+    assert.deepEqual(sites(cluster), { "a.org": "10.0.0.5 bob" });
+    // A change of scale sends the stored spec again.
+    cluster.updateService(idOf(cluster, "a_web"), (spec) => spec);
+    assert.deepEqual(sites(cluster), { "a.org": "10.0.0.5 bob" });
+  }
+});
+
+Deno.test("a kept path inside a stripped domain reaches the app as the domain's other paths do", () => {
+  const cluster = world();
+  deploy(cluster, "a_web", "a.org/x,strip a.org/x/admin,allow=private");
+  deploy(cluster, "a_web", "a.org/x,strip");
+  cluster.settle();
+  const [, admin] = wantedWeb(cluster.store, "m")!.sites;
+  assert.deepEqual([admin!.Strip, admin!.strippedPath], [undefined, "/x"]);
+});
+
+Deno.test("unprotect ends what no label names, for one name", () => {
+  const cluster = world();
+  const unprotect = (name: string) => cluster.perform("domain.unprotect", { name });
+  deploy(cluster, "a_web", "a.org a.org/x,allow=private a.org/y,allow=private b.org", ANN);
+  assert.throws(() => unprotect("a.org"), /from the labels of a_web: .*--domain-login '' a_web/);
+  deploy(cluster, "a_web", "a.org a.org/x,allow=private b.org");
+  unprotect("a.org");
+  unprotect("a.org/y");
+  const expected = { "a.org": "", "a.org/x": "private", "b.org": "ann" };
+  assert.deepEqual(sites(cluster), expected);
+  deploy(cluster, "a_web", "a.org a.org/x,allow=private b.org");
+  assert.deepEqual(sites(cluster), expected);
+  assert.throws(() => unprotect("a.org/x"), /allow=everybody/);
+  assert.throws(() => unprotect("a.org"), /is no domain with a login/);
+  remove(cluster, "a_web");
+  unprotect("b.org");
+  assert.deepEqual(unusedDomains(cluster.store, undefined).map(({ Name }) => Name), ["a.org/x"]);
+});
+
+Deno.test("the dashboard keeps its allowed addresses under a new name, and over ui disable", () => {
+  const cluster = world();
+  const allowed = () => listDomains(cluster.store, 0).map(({ Allow }) => Allow);
+  cluster.perform("dashboard.enable", { domain: "a.org,allow=private" });
+  cluster.perform("dashboard.disable", {});
+  for (const domain of ["a.org", "b.org"]) {
+    cluster.perform("dashboard.enable", { domain });
+    assert.deepEqual(allowed(), [["private"]]);
+  }
+  cluster.perform("domain.unprotect", { name: "b.org" });
+  assert.deepEqual(allowed(), [undefined]);
+});
+
+Deno.test("the upgrade records the protection of present and of removed services", () => {
+  const cluster = world();
+  deploy(cluster, "a_web", "a.org,allow=private", ANN);
+  cluster.perform("dashboard.enable", { domain: "ui.org,allow=private" });
+  cluster.write((tx) => {
+    for (const { ID } of [...tx.all("protection")]) tx.remove("protection", ID);
+    tx.update("cluster", { ...tx.get("cluster", "c")!, Levels: levelsFor(7) });
+    const { Labels = {} } = specOf("old_web", "a.org old.org", BOB);
+    const rest = { ContainerLabels: {}, IsWithdrawn: false, Proxies: {} };
+    tx.create("carryover", { ID: "old_web", Stack: "old", Labels, ...rest });
+  });
+  migrate(cluster);
+  deploy(cluster, "a_web", "a.org");
+  deploy(cluster, "new_web", "old.org");
+  cluster.perform("dashboard.disable", {});
+  assert.deepEqual(sites(cluster), { "a.org": "private ann", "old.org": "bob" });
+  assert.deepEqual(unusedDomains(cluster.store, undefined).map(({ Name }) => Name), ["ui.org"]);
+});

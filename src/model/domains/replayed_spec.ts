@@ -1,0 +1,34 @@
+/** A rollback, an undo or a restore brings back an old spec, whose author could not know today's protection. */
+import { ownLabel, withOwnLabel } from "../labels/own_labels.ts";
+import type { ServiceSpec } from "../services/service_spec.ts";
+import type { View } from "../view.ts";
+import type { Domain } from "./domain.ts";
+import { claimOf, protectedDomains } from "./protected_domains.ts";
+import { DOMAIN_LABEL, domainsIfValid, domainsIn, LOGINS_LABEL } from "./service_domains.ts";
+
+/** The old spec without the logins and `allow=` that would replace or remove today's. */
+export function replayedSpec(view: View, spec: ServiceSpec): ServiceSpec {
+  const written = domainsIfValid(() => domainsIn(spec, { traefik: false }));
+  if (written.length === 0) return spec;
+  const bare = written.map(({ Logins: _logins, Allow: _allow, ...domain }) => domain);
+  const today = protectedDomains(view, { ...claimOf(spec, bare), removesLogins: false });
+  const differs = (kind: "Logins" | "Allow", domain: Domain, index: number): boolean => {
+    const kept = today[index]![kind];
+    return kept !== undefined && kept.join() !== domain[kind]?.join();
+  };
+  let { Labels = {} } = spec;
+  if (written.some((domain, index) => differs("Logins", domain, index))) {
+    Labels = withOwnLabel(Labels, LOGINS_LABEL);
+  }
+  const entries = ownLabel(Labels, DOMAIN_LABEL)!.split(/\s+/).filter(Boolean);
+  const replayed = entries.map((entry, index) =>
+    differs("Allow", written[index]!, index) ? withoutAllow(entry) : entry
+  );
+  if (replayed.join() !== entries.join()) {
+    Labels = withOwnLabel(Labels, DOMAIN_LABEL, replayed.join(" "));
+  }
+  return { ...spec, Labels };
+}
+
+/** An entry of the label with the domains, without its options `allow=`. */
+export const withoutAllow = (entry: string): string => entry.replace(/,allow=[^,]*/g, "");
