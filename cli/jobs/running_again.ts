@@ -9,9 +9,11 @@ import { isStopped } from "@/src/model/services/stopped.ts";
 import { dataNames } from "@/src/model/data/task_data.ts";
 import { poorHealth } from "@/src/model/tasks/task_health.ts";
 import { isUp, LONG_RUN_MS } from "@/src/model/tasks/task_restarts.ts";
-import { InterruptedError } from "../exit_codes.ts";
+import { InterruptedError, NotConvergedError } from "../exit_codes.ts";
 import type { VerbContext } from "../verb.ts";
 import { projectOf } from "@/src/model/stacks/project_home.ts";
+import type { ProblemList } from "@/src/model/problem.ts";
+import { RUNS_ON_OLDER_FILES } from "@/src/model/project_files/leaving_files.ts";
 import { followOperation } from "./operate.ts";
 import type { StackMoveAnswer } from "@/src/features/volumes/moves/stack_move.model.ts";
 
@@ -27,7 +29,7 @@ export const tasksBefore = ({ client }: VerbContext): Promise<Before> =>
  * done. Services that follow the data's project to another node count too.
  * @param done what has happened, such as `the data has moved`
  * @returns whether all of these services were seen to run
- * @throws InterruptedError
+ * @throws InterruptedError; NotConvergedError if a service has arrived with older files
  */
 export async function untilRunningAgain(
   context: VerbContext,
@@ -66,8 +68,10 @@ export async function untilRunningAgain(
     if (running.length > 0) warn(`Running again: ${running.sort().join(", ")}`);
     const failed = record.Services.filter(({ State }) => State === "failed");
     for (const { Reason } of failed) warn(`warning: ${done}, but ${Reason}`);
+    await checkNoOlderFiles(context, all.filter((one) => leftWithFiles(one, moved)), done);
     return failed.length === 0;
   } catch (error) {
+    if (error instanceof NotConvergedError) throw error;
     if (error instanceof InterruptedError) {
       warn(`No longer waiting: ${done}.`);
       throw error;
@@ -75,6 +79,28 @@ export async function untilRunningAgain(
     warn(`warning: ${done}, but it is not known whether its services run: ${messageOf(error)}`);
     return false;
   }
+}
+
+/** The files of a project travel as secrets and configs. */
+function leftWithFiles({ ID, Spec }: ApiService, moved: Before): boolean {
+  const { Secrets = [], Configs = [] } = Spec.TaskTemplate?.ContainerSpec ?? {};
+  return Secrets.length + Configs.length > 0 && moved.some(({ ServiceID }) => ServiceID === ID);
+}
+
+/** A mount can outgrow the limits after a move's last check, when the data has no way back. */
+async function checkNoOlderFiles(
+  { client }: VerbContext,
+  moved: readonly ApiService[],
+  done: string,
+): Promise<void> {
+  if (moved.length === 0) return;
+  const { Problems } = await client.get<ProblemList>("/fleet/problems");
+  const older = Problems.find(({ Title, Subject }) =>
+    Title === RUNS_ON_OLDER_FILES && moved.some(({ Spec }) => Spec.Name === Subject)
+  );
+  if (!older) return;
+  const { Subject, Sentence, WayOut } = older;
+  throw new NotConvergedError(`${done}, but not all files of ${Subject}: ${Sentence}; ${WayOut}`);
 }
 
 /** Of a task that was unhealthy, or that exits with 0 all day, only its start is expected. */

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { DEPENDS_LABEL } from "@/src/model/services/dependencies.ts";
+import { RUNS_ON_OLDER_FILES } from "@/src/model/project_files/leaving_files.ts";
 import { runCli } from "../main.ts";
 import { FakeAgent } from "../testing/fake_agent.ts";
 import { FakeEnvironment } from "../testing/fake_environment.ts";
@@ -8,7 +9,7 @@ import type { OperationRequest } from "@/src/features/stacks/operations/operatio
 const Time = "2026-01-01T00:00:00Z";
 const Mode = { Replicated: { Replicas: 1 } };
 const SERVICES = [
-  { ID: "db", Spec: { Name: "db", Mode } },
+  { ID: "db", Spec: { Name: "db", Mode, TaskTemplate: { ContainerSpec: { Secrets: [{}] } } } },
   { ID: "web", Spec: { Name: "web", Mode, Labels: { [DEPENDS_LABEL]: "db=service_healthy" } } },
   { ID: "other", Spec: { Name: "other", Mode } },
 ];
@@ -49,6 +50,7 @@ async function run(
   const tasks = (age: string) =>
     Object.entries(before).map(([ServiceID, state]) => ({
       ...{ ID: `${age}-${ServiceID}`, ServiceID, Slot: 1, DesiredState: "running", ...state },
+      NodeID: age,
       Spec: {
         ContainerSpec: { Mounts: ServiceID === "db" ? [{ Type: "volume", Source: "rows" }] : [] },
       },
@@ -68,6 +70,7 @@ async function run(
       };
     }
     if (path.endsWith("/tasks")) return tasks(looks++ === 0 ? "old" : "new");
+    if (path === "/fleet/problems") return { Problems: [], ...more };
     if (path.endsWith("/services")) return SERVICES;
     if (/\/(nodes|jobs)$/.test(path)) return [];
     return method === "GET" ? { ...JOB, ID: "rows" } : { ...JOB, ...more };
@@ -93,6 +96,16 @@ Deno.test("a service that does not come up is named, and fails only a stack's mo
     const { code, said } = await run(line, { db: WELL }, { db: "db keeps ending" });
     assert.deepEqual([code, said], [exitCode, warning]);
   }
+});
+
+Deno.test("a move ends with 3 if a service has arrived with older files", async () => {
+  const problem = { Title: RUNS_ON_OLDER_FILES, Sentence: "it runs on an older /c", WayOut: "up" };
+  const move = (Subject: string) =>
+    run("volume move rows h2", { db: WELL }, {}, { Problems: [{ ...problem, Subject }] });
+  const { code, said } = await move("db");
+  assert.equal(code, 3);
+  assert.match(said, /the data has moved, but not all files of db: it runs on an older \/c; up/);
+  assert.equal((await move("other")).code, 0);
 });
 
 Deno.test("a project's move fails unless its services without data run on the new node", async () => {

@@ -1,3 +1,6 @@
+import { FleetError } from "@/src/base/errors.ts";
+import { mayAsk } from "../confirm.ts";
+import { EXIT } from "../exit_codes.ts";
 import { parseNonNegativeDuration } from "../spec/values.ts";
 import { defineVerb } from "../verb.ts";
 import { addWaitFlags, drainOne } from "./drained.ts";
@@ -23,11 +26,18 @@ export const verb = defineVerb({
       ).examples("fleet node drain --wait h2", "fleet node drain --wait --timeout 10m h2"),
   async run(context, [reference = ""], flags) {
     const { ID } = await getNode(context.client, reference);
-    if (flags.moveVolumes) await moveVolumes(context, ID);
+    const hasFailed = flags.moveVolumes && !await moveVolumes(context, ID);
+    if (hasFailed && !flags.yes && !mayAsk(context.env, {})) {
+      throw new FleetError(
+        "conflict",
+        `${reference} is not drained, because some of its data cannot move: remove the cause, or add --yes to let those services wait`,
+      );
+    }
     await confirmDrain(context, { id: ID, name: reference }, flags.yes);
     // With `--move-volumes`, all data has left when the command returns.
     const movesApps = flags.moveVolumes &&
       drainMovesOf(await volumesForDrain(context.client, ID)).length > 0;
     await drainOne(context, reference, movesApps ? { ...flags, wait: true } : flags);
+    return hasFailed ? EXIT.failed : EXIT.ok;
   },
 });

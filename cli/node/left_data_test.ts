@@ -64,6 +64,27 @@ Deno.test("a drain moves each set once, folders of stopped services too", async 
   assert.equal(err, "");
 });
 
+Deno.test("data that cannot move holds up no other data, and the drain only without --yes", async () => {
+  for (const flags of [[], ["--yes"]]) {
+    let rows = [row("stuck"), row("wal"), row("free", { Slots: ["web.1"] })];
+    await using agent = agentWith({
+      "/fleet/volumes": () => ({ Volumes: rows }),
+      "/fleet/volumes/stuck/move": () => refusal(503, "db needs a USB stick"),
+      "/fleet/volumes/free/move": () => (rows = rows.slice(0, 2), { ID: "m", To: "h2" }),
+      "/fleet/volumes/free": () => ({ LastMove: { ID: "m" } }),
+    });
+    const args = ["node", "drain", "--move-volumes", ...flags, "h1"];
+    const { code, out, err } = await runFleet(args, { host: agent.host });
+    assert.equal(code, 1);
+    assert.match(out, /^Moved free to h2/);
+    assert.deepEqual(err.match(/.* cannot move: .*stick/g), [
+      "volume stuck cannot move: db needs a USB stick",
+    ]);
+    assert.equal(/h1 is not drained/.test(err), flags.length === 0);
+    assert.equal(agent.writes.length, 2 + flags.length);
+  }
+});
+
 Deno.test("a drain names the apps that it moves, asks nothing, and waits for them", async () => {
   const DrainMove = { Stack: "shop", State: "moves", To: "h2" } as const;
   let lists = 0;

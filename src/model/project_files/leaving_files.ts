@@ -46,3 +46,6 @@ export function unstoredFiles({ StoredEdits, Originals, Spec }: Service): Stored
 
 export const UNSTORED_WAY_OUT =
   "make it smaller, or mount it without :ro and run fleet up: it is then copied as data";
+
+/** The title of the problem of a service that has left its project's node without such a file. */
+export const RUNS_ON_OLDER_FILES = "A service runs on older files of its project";

@@ -5,7 +5,7 @@ import { Cluster } from "./standby_cluster.ts";
 
 const ARR = { arr: "volumes: [/srv/lib:/lib]" };
 const EMPTIES_PLEX =
-  /plex_server would stay on n1 and lose \/srv\/lib\/tv: mount all of \/srv\/lib in plex_server instead/;
+  /plex_server would stay on n1 and lose \/srv\/lib\/tv: mount all of \/srv\/lib in it instead/;
 
 const upPlex = (cluster: Cluster, mounts: string) =>
   cluster.up({ server: `volumes: [db:/config, ${mounts}]` }, "x:1", "plex");
@@ -13,12 +13,17 @@ const withPlex = async (mounts: string) => upPlex(await new Cluster().up(ARR), m
 const startMove = (cluster: Cluster) => cluster.perform("stack.move", { name: "s", to: "n2" });
 
 async function move(cluster: Cluster): Promise<void> {
-  for (const { ID, Names } of startMove(cluster).Moves) {
-    cluster.perform("volume.progress", { id: ID, move: { Phase: "switch" } });
-    await cluster.run();
-    for (const name of Names) cluster.put("n2", name);
-    cluster.perform("volume.moved", { id: ID, result: {} });
-  }
+  for (const started of startMove(cluster).Moves) await finish(cluster, started);
+}
+
+async function finish(
+  cluster: Cluster,
+  { ID, Names }: { readonly ID: string; readonly Names: readonly string[] },
+): Promise<void> {
+  cluster.perform("volume.progress", { id: ID, move: { Phase: "switch" } });
+  await cluster.run();
+  for (const name of Names) cluster.put("n2", name);
+  cluster.perform("volume.moved", { id: ID, result: {} });
   await cluster.run();
 }
 
@@ -46,6 +51,43 @@ Deno.test("a drain takes no folder from a reader that waits for the node", async
   const planning = { view: cluster.store, nowMs: cluster.nowMs, newId: () => "move" };
   const plan = planDrainMove(planning, "s", "n1");
   assert.match(plan.kind === "refused" ? plan.problem : plan.kind, EMPTIES_PLEX);
+});
+
+async function withGlobalReader(source: string, placement = ""): Promise<Cluster> {
+  const cluster = await new Cluster().up(ARR);
+  const server = `volumes: [${source}:/tv:ro], deploy: {mode: global, ${placement}}`;
+  return await cluster.up({ server }, "x:1", "plex");
+}
+
+Deno.test("a global service keeps the part that it reads, but holds up no drain and no return", async () => {
+  const cluster = await withGlobalReader("/srv/lib/tv");
+  assert.throws(() => startMove(cluster), EMPTIES_PLEX);
+  assert.throws(() => cluster.perform("volume.move", { name: "/srv/lib" }), EMPTIES_PLEX);
+  const planning = { view: cluster.store, nowMs: cluster.nowMs, newId: () => "move" };
+  await cluster.withStandby();
+  const plan = planDrainMove(planning, "s", "n1");
+  assert(plan.kind === "ready");
+  cluster.store.apply(cluster.store.index + 1, plan.tx.changes());
+  await finish(cluster, { ID: "move", Names: ["/srv/lib"] });
+  assert.equal(cluster.nodes(ARR), "n2");
+  assert.equal(cluster.perform("stack.move", { name: "s", to: "n1" }).Moves.length, 1);
+});
+
+Deno.test("a global service that reads all of a folder must run on the target too", async () => {
+  const pinned = await withGlobalReader("/srv/lib", "placement: {constraints: [node.id==n1]}");
+  assert.throws(() => startMove(pinned), /lose \/srv\/lib: let its constraints allow n2/);
+  const cluster = await withGlobalReader("/srv/lib");
+  await move(cluster);
+  assert.equal(cluster.nodes(ARR), "n2");
+});
+
+Deno.test("data that no node can take names the reason", async () => {
+  const arr = `${ARR.arr}, deploy: {placement: {constraints: [node.id==n1]}}`;
+  const cluster = await new Cluster().up({ arr });
+  assert.throws(
+    () => cluster.perform("volume.move", { name: "/srv/lib", isForDrain: true }),
+    /no other node can take \/srv\/lib: .*node.id==n1.* n2/,
+  );
 });
 
 Deno.test("a reader of a part holds up no failover", async () => {

@@ -4,7 +4,7 @@
  */
 import { type Node, nodeName } from "../../../model/nodes/node.ts";
 import type { View } from "../../../model/view.ts";
-import { fitOfTasks } from "../../scheduler/fit.ts";
+import { fitOfTasks, misfitText } from "../../scheduler/fit.ts";
 import { companions } from "../failover/companions.ts";
 import { usersOn } from "../location/node_tasks.ts";
 import { placeOn, slotsWithDataOn } from "../location/places.ts";
@@ -15,14 +15,35 @@ import { projectData, projectOfData } from "../location/project_data.ts";
  * replica keeps its data there under the same names.
  */
 export function moveTargets(view: View, name: string, from: string): Node[] {
+  return candidates(view, name, from).filter(({ obstacle }) => !obstacle).map(({ node }) => node);
+}
+
+/** Says why there are no {@link moveTargets}, by the example of the first node that takes data. */
+export function whyNoMoveTarget(view: View, name: string, from: string): string {
+  const [first] = candidates(view, name, from)
+    .sort((a, b) => nodeName(a.node) < nodeName(b.node) ? -1 : 1);
+  return first?.obstacle ?? "none is ready, active and able to receive data";
+}
+
+/** Another node that takes data, and why it cannot take this data. */
+interface Candidate {
+  readonly node: Node;
+  readonly obstacle: string | undefined;
+}
+
+function candidates(view: View, name: string, from: string): Candidate[] {
   // A volume moves with its companions: all data that shares a task with it.
   const names = companions(view, name, from);
   const users = usersOn(view, names, from);
-  const mayRunTasks = (node: Node) => fitOfTasks(view, users, node).fits;
-  const isFree = (node: Node) =>
-    names.every((name) => slotsWithDataOn(view.get("volume", name)!, node.ID).length === 0);
+  const obstacleOn = (node: Node): string | undefined => {
+    const [slot] = names.flatMap((name) => slotsWithDataOn(view.get("volume", name)!, node.ID));
+    if (slot) return `${nodeName(node)} has the data of ${slot} under the same name`;
+    const fit = fitOfTasks(view, users, node);
+    return fit.fits ? undefined : misfitText(fit);
+  };
   return [...view.all("node")]
-    .filter((node) => node.ID !== from && acceptsData(node) && isFree(node) && mayRunTasks(node));
+    .filter((node) => node.ID !== from && acceptsData(node))
+    .map((node) => ({ node, obstacle: obstacleOn(node) }));
 }
 
 function acceptsData({ Status, Spec, Description }: Node): boolean {

@@ -33,14 +33,45 @@ export interface Separation {
 const bytesOf = (files: readonly SharedFile[]): number =>
   files.reduce((sum, { bytes }) => sum + bytes, 0);
 
+export interface Limits {
+  readonly roomBytes: number;
+  /** What can be copied without a long wait. */
+  readonly quick: Amount;
+}
+
+/** Whether all files can be copied, and still leave the app half of the room. */
+const fitsWhole = (files: readonly SharedFile[], roomBytes: number): boolean =>
+  bytesOf(files) <= roomBytes / 2;
+
+/**
+ * Whether the `files` of last good copies are separated before any failover. That takes their room
+ * twice, which is worth it only if a failover would wait long for them.
+ */
+export function isWorthSeparatingEarly(files: readonly SharedFile[], limits: Limits): boolean {
+  const { roomBytes, quick } = limits;
+  const isQuick = bytesOf(files) <= quick.bytes && files.length <= quick.files;
+  return !isQuick && fitsWhole(files, roomBytes);
+}
+
 /**
  * Returns a separation for each of the `sharings`, of which the earlier ones are served first. The
- * databases of a last good copy need only room. All else must be `quick`, because an app waits.
+ * last good copies get all their files if those fit, however long that takes.
  */
-export function planSeparations(
-  sharings: readonly Sharing[],
-  { roomBytes, quick }: { readonly roomBytes: number; readonly quick: Amount },
-): Separation[] {
+export function planSeparations(sharings: readonly Sharing[], limits: Limits): Separation[] {
+  const lastGoodFiles = sharings.flatMap(({ files, isLastGood }) => isLastGood ? files : []);
+  if (!fitsWhole(lastGoodFiles, limits.roomBytes)) return planInPart(sharings, limits);
+  const others = sharings.map((sharing) =>
+    sharing.isLastGood ? { ...sharing, files: [] } : sharing
+  );
+  const roomBytes = limits.roomBytes - bytesOf(lastGoodFiles);
+  const plans = planInPart(others, { ...limits, roomBytes });
+  return sharings.map(({ files, isLastGood }, i) =>
+    isLastGood ? { copied: files, dropped: [] } : plans[i]!
+  );
+}
+
+/** The databases of a last good copy need only room. All else must be `quick`, because an app waits. */
+function planInPart(sharings: readonly Sharing[], { roomBytes, quick }: Limits): Separation[] {
   const left = { room: roomBytes, ...quick };
   const take = (files: readonly SharedFile[], isUrgent: boolean): boolean => {
     const bytes = bytesOf(files);

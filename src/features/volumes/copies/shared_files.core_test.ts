@@ -1,5 +1,10 @@
 import assert from "node:assert/strict";
-import { planSeparations, type SharedFile, type Sharing } from "./shared_files.core.ts";
+import {
+  isWorthSeparatingEarly,
+  planSeparations,
+  type SharedFile,
+  type Sharing,
+} from "./shared_files.core.ts";
 
 const file = (name: string, bytes: number, modifiedAt = 0): SharedFile => ({
   paths: [name],
@@ -15,12 +20,23 @@ function plan(sharings: readonly Sharing[], roomBytes = 1_000): string[] {
     .map(({ copied, dropped }) => [...names(copied), "-", ...names(dropped)].join(" "));
 }
 
-Deno.test("the newest files that are quick to copy get copied, and the others stay shared", () => {
+Deno.test("a last good copy gets all its files if they fit, and early if that takes long", () => {
+  const files = [file("film", 400), ...["a", "b", "c", "d"].map((name) => file(name, 1))];
+  const other = { files: [file("film", 400), file("e", 1)], isLastGood: false };
+  assert.deepEqual(plan([{ files, isLastGood: true }, other]), ["film a b c d -", "e -"]);
+  const isEarly = (some: readonly SharedFile[], roomBytes: number) =>
+    isWorthSeparatingEarly(some, { roomBytes, quick: { bytes: 100, files: 3 } });
+  const choices = [files.slice(0, 1), files.slice(1), files.slice(2)];
+  assert.deepEqual(choices.map((some) => isEarly(some, 1_000)), [true, true, false]);
+  assert.equal(isEarly(files, 800), false);
+});
+
+Deno.test("otherwise the newest files that are quick to copy get copied, and the rest stays shared", () => {
   const files = [file("old", 50, 1), file("film", 500, 9), file("new", 60, 5), file("tiny", 1)];
   assert.deepEqual(plan([{ files, isLastGood: true }]), ["new tiny -"]);
   assert.deepEqual(plan([{ files, isLastGood: true }], 100), ["old -"]);
   const many = ["a", "b", "c", "d"].map((name) => file(name, 1));
-  assert.deepEqual(plan([{ files: many, isLastGood: true }]), ["a b c -"]);
+  assert.deepEqual(plan([{ files: many, isLastGood: false }]), ["a b c -"]);
 });
 
 Deno.test("the database of a last good copy is copied at any size, and never in part", () => {

@@ -82,6 +82,7 @@ export class NodeVolumes {
 
   async close(): Promise<void> {
     this.listener.close();
+    await this.received.earlySeparation.stop();
     await this.#frozen.close();
   }
 
@@ -153,7 +154,9 @@ export class NodeVolumes {
       }, open);
     };
     const own = await this.engine.ownFolder(signal);
-    for (const name of quiet === "unused" ? names : []) await noteLastPass(own, name);
+    if (quiet === "unused") {
+      for (const [i, name] of names.entries()) await noteLastPass(own, name, data[i]!.folder);
+    }
     const parts = data.map(({ folder, labels }) => ({ path: folder, labels }));
     const { listener } = this;
     const ticket = await listener.admit((connection) =>

@@ -106,7 +106,9 @@ export class OwnVolumes {
     await this.volumes.expire(nowMs, signal);
     await this.#checkpoints.expire(nowMs, signal);
     const own = await this.volumes.engine.ownFolder(signal).catch(() => undefined);
-    if (own !== undefined) await this.#patches.expire(own, nowMs);
+    if (own === undefined) return;
+    void this.volumes.received.earlySeparation.maybeRun(own);
+    await this.#patches.expire(own, nowMs);
   }
 
   async close(): Promise<void> {

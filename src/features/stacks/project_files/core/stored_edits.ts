@@ -9,6 +9,7 @@ import type { FileKind } from "@/src/model/files/file_versions.ts";
 import type { Problem } from "@/src/model/problem.ts";
 import {
   lastTaskAtProject,
+  RUNS_ON_OLDER_FILES,
   UNSTORED_WAY_OUT,
   unstoredFiles,
 } from "@/src/model/project_files/leaving_files.ts";
@@ -112,7 +113,7 @@ function unstoredTexts(
   if (!lastTaskAtProject(view, service)) {
     return {
       Severity: "warning",
-      Title: "A service runs on older files of its project",
+      Title: RUNS_ON_OLDER_FILES,
       Sentence: `it runs on an older ${file} on ${node}`,
       WayOut: `bring it back to ${node}, or deploy the files that it should have with fleet up`,
     };

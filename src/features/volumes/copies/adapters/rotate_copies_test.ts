@@ -200,20 +200,33 @@ test("a move separates the set-aside copy too", async (standby) => {
   );
 });
 
-/** Lets the current and the set-aside copy share more bytes than a failover copies. */
+/** Lets the current and the set-aside copy share more bytes than are quick to copy. */
 async function shareFilm(standby: Standby): Promise<void> {
   const film = `${standby.directory("main")}/current/film`;
   await standby.sh(`fallocate -l 1025M ${film}; ln ${film} ${standby.aside("main")[0]!.path}`);
 }
 
-test("a failover does not wait for a large copy, which stays whole", async (standby) => {
+test("a large last good copy gets its own files before any failover, and a small one does not", async (standby) => {
+  const linkCounts = async (...files: string[]) => {
+    await standby.node.received.earlySeparation.maybeRun(standby.own);
+    return files.map((file) => Deno.statSync(`${standby.aside("main")[0]!.path}/${file}`).nlink);
+  };
+  await standby.copy("seq 9000 >main/photo; echo old >main/notes");
+  await standby.copy("rm main/photo");
+  assert.deepEqual(await linkCounts("notes"), [2]);
+  await shareFilm(standby);
+  assert.deepEqual(await linkCounts("notes", "film"), [1, 1]);
+});
+
+test("no write after a failover reaches a large last good copy", async (standby) => {
   await standby.copy(`seq 9000 >main/photo; echo old >main/notes; ${SQLITE}`);
   await standby.copy("rm main/photo");
   await shareFilm(standby);
   await standby.failOver();
   const live = standby.name("main");
   const { path, id } = standby.aside("main")[0]!;
-  await standby.sh(`echo new >>${live}/notes; echo new >>${live}/app.db; rm ${live}/film`);
+  await standby.sh(`echo new >>${live}/notes; echo new >>${live}/app.db; : >${live}/film`);
+  assert.equal(Deno.statSync(`${path}/film`).size, 1025 * 1024 ** 2);
   await standby.sh(`cmp main/notes ${path}/notes; cmp main/app.db ${path}/app.db`);
   assert.deepEqual(namesIn(path).sort(), ["app.db", "film", "notes", "photo"]);
   assert.ok(leftoverSource(standby.own, new Map([[live, id]])).origins.has(live));

@@ -6,18 +6,27 @@ import { basename, dirname } from "node:path";
 import { FleetError } from "@/src/base/errors.ts";
 import { type BytePath, bytePath, isWithin } from "../../disks/adapters/byte_paths.ts";
 import { FileCalls } from "../../disks/adapters/file_calls.ts";
-import { discardTree, flush, removeTree } from "../../disks/adapters/folders.ts";
+import { discardTree, flush, namesIn, removeTree } from "../../disks/adapters/folders.ts";
 import { find, walk } from "../../disks/adapters/walk.ts";
+import { keyOf } from "../../disks/adapters/own_folder.ts";
 import { roomAt } from "../../disks/adapters/path_facts.ts";
 import { amendNote, type Aside, listAside, timeOfAside } from "../../set_aside/adapters/entries.ts";
 import { copyPaths } from "../../disks/adapters/copy_paths.ts";
 import { clonesIn } from "../../disks/adapters/clone_trial.ts";
 import { DATABASE_FILE, MAYBE_DATABASE } from "../../inventory/adapters/data_traits.ts";
-import { planSeparations, type SharedFile, type Sharing } from "../shared_files.core.ts";
-import type { NotedLoss } from "./kept_copies.ts";
+import {
+  isWorthSeparatingEarly,
+  type Limits,
+  planSeparations,
+  type SharedFile,
+  type Sharing,
+} from "../shared_files.core.ts";
+import { currentCopy, type NotedLoss, openLosses } from "./kept_copies.ts";
 
 /** An app waits for the separation. An ordinary disk copies this much in about 20 s. */
 const QUICK = { bytes: 1024 ** 3, files: 20_000 };
+/** An interrupted early separation keeps the batches that it has finished. */
+const BATCH_FILES = 1_000;
 
 interface Request {
   /** The trees that are about to become the data of volumes and folders. */
@@ -39,7 +48,7 @@ export async function separateAside(
 ): Promise<void> {
   const copies = listAside(ownFolder).filter(({ kind }) => kind === "copy");
   if (copies.length === 0) return;
-  const isLastGood = ({ id }: Aside) => losses.some(({ aside }) => id.endsWith(timeOfAside(aside)));
+  const isLastGood = (aside: Aside) => precedesLoss(aside, losses);
   // The standby copy, whose note has kept these from the limit on set-aside copies, is used up now.
   for (const aside of copies.filter(isLastGood)) amendNote(aside, { isLastGood: true });
   if (trees.length === 0) return;
@@ -68,10 +77,38 @@ export async function separateAside(
   await flush(ownFolder);
 }
 
+/**
+ * Separates large last good copies from the current copies while no app waits, so that a failover
+ * has little left to do.
+ */
+export async function separateEarly(ownFolder: string, signal: AbortSignal): Promise<void> {
+  const scratch = `${ownFolder}/separating`;
+  await removeTree(scratch);
+  const directories = namesIn(`${ownFolder}/copies`).map((key) => `${ownFolder}/copies/${key}`);
+  const losses = directories.flatMap(openLosses);
+  if (losses.length === 0) return;
+  const lastGood = listAside(ownFolder)
+    .filter((aside) => aside.kind === "copy" && precedesLoss(aside, losses));
+  const trees = lastGood
+    .flatMap(({ name }) => currentCopy(`${ownFolder}/copies/${keyOf(ownFolder, name)}`) ?? []);
+  if (trees.length === 0) return;
+  const inodes = await linkedInodes(trees, signal);
+  let files: SharedFile[] = [];
+  for (const aside of lastGood) files = files.concat(await sharedFiles(aside, inodes, signal));
+  if (!isWorthSeparatingEarly(files, await limitsIn(ownFolder))) return;
+  for (let first = 0; first < files.length; first += BATCH_FILES) {
+    await replaceByCopies(pathsOf(files.slice(first, first + BATCH_FILES)), scratch, signal);
+  }
+}
+
+/** Whether the copy is of the last moment before one of the losses. */
+const precedesLoss = ({ id }: Aside, losses: readonly NotedLoss[]): boolean =>
+  losses.some(({ aside }) => id.endsWith(timeOfAside(aside)));
+
 const pathsOf = (files: readonly SharedFile[]): BytePath[] => files.flatMap(({ paths }) => paths);
 
 /** Clones take no room, and their time does not depend on their size. */
-async function limitsIn(ownFolder: string) {
+async function limitsIn(ownFolder: string): Promise<Limits> {
   if (!await clonesIn(ownFolder)) return { roomBytes: roomAt(ownFolder).usable, quick: QUICK };
   const unlimited = Number.MAX_SAFE_INTEGER;
   return { roomBytes: unlimited, quick: { ...QUICK, bytes: unlimited } };

@@ -1,4 +1,5 @@
 /** Lookups and small changes in the table `volume` that several control methods share. */
+import { readsEverywhere } from "@/src/core/data/location/readers.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import { printableSentence } from "@/src/base/printable.ts";
 import { timeText } from "@/src/model/meta.ts";
@@ -111,7 +112,10 @@ export function choosePlace(
 
 /** The places that running tasks use, or else those that slots used last, or else all places. */
 function likeliestPlaces(view: View, volume: Volume, places: VolumePlace[]): VolumePlace[] {
-  const inUse = places.filter(({ NodeID }) => runningUsers(view, NodeID).has(volume.ID));
+  const inUse = places.filter(({ NodeID }) =>
+    runningUsers(view, NodeID).get(volume.ID)
+      ?.some((task) => !readsEverywhere(view, task, volume.ID))
+  );
   if (inUse.length > 0) return inUse;
   const withSlots = places.filter(({ NodeID }) => slotsWithDataOn(volume, NodeID).length > 0);
   return withSlots.length > 0 ? withSlots : places;

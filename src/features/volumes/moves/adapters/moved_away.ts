@@ -10,10 +10,10 @@ import type { Swaps } from "../../replace/adapters/swaps.ts";
 import { movedNote } from "../../set_aside/adapters/entries.ts";
 import {
   forgetSent,
-  hasChangedSinceSent,
   lastSent,
   noteSent,
   type Sent,
+  stateSinceSent,
 } from "../../set_aside/adapters/sent_notes.ts";
 import { isFolder } from "@/src/model/data/task_data.ts";
 import { maybeLeave, staysInProject } from "../../set_aside/adapters/left_files.ts";
@@ -73,7 +73,7 @@ export async function leave(
 }
 
 /**
- * Sets the sent data aside until it expires. Its folder stays behind empty.
+ * Sets the sent data aside. Its folder stays behind empty. Only provably unchanged data expires.
  * Returns false if the data has changed, and so stays.
  */
 async function setMovedAside(
@@ -83,7 +83,8 @@ async function setMovedAside(
   { checkUnused, signal }: { checkUnused: () => Promise<void>; signal: AbortSignal },
 ): Promise<boolean> {
   const ownFolder = await swaps.ownFolderAfterRecovery(signal);
-  if (await hasChangedSinceSent(ownFolder, name, path)) return false;
+  const state = await stateSinceSent(ownFolder, name, path);
+  if (state === "changed") return false;
   // `setAside` runs this check before it takes the data away.
   const check = async () => {
     await checkUnused();
@@ -91,6 +92,7 @@ async function setMovedAside(
       throw new FleetError("conflict", "the data has moved back");
     }
   };
-  await swaps.setAside({ name, path, at, note: { ...movedNote(), labels }, check }, signal);
+  const note = state === "unchanged" ? { ...movedNote(), labels } : { labels };
+  await swaps.setAside({ name, path, at, note, check }, signal);
   return true;
 }

@@ -10,6 +10,7 @@ import { needing } from "@/tests/support/needs.ts";
 import { landingOf } from "../../copies/adapters/kept_copies.ts";
 import type { Quiet } from "../../freeze/adapters/consistent_reads.ts";
 import { keepMovedData } from "../../set_aside/adapters/entries.ts";
+import { noteLastPass } from "../../set_aside/adapters/sent_notes.ts";
 import { leave, noteAllSent } from "./moved_away.ts";
 
 const withMounts = needing("mount rights", "rsync", "python3");
@@ -287,6 +288,7 @@ Deno.test("data that is unchanged since a move has sent it is no obstacle, and e
     const { root, data: name, target } = world;
     const send = async () => {
       await later(root);
+      await noteLastPass(world.own, name, name);
       await noteAllSent(target, [name], { move: "m", at: AT }, signal);
       await later(root);
     };
@@ -315,6 +317,28 @@ withMounts.test("a file that arrives on the source during the last pass stays in
     await leave(source, data, "m", signal);
     assert.deepEqual(namesIn(data).sort(), ["f", "late.jpg"]);
   }));
+
+needing("mount rights", "mkfs.ext4").test(
+  "sent data never expires if its disk was mounted anew, because a write can have lost its time",
+  () =>
+    withNodes(async ({ root, data, source }) => {
+      const name = `${data}/db`;
+      const mount = `mount -o loop ${root}/image ${data}`;
+      await sh(`truncate -s 32M ${root}/image; mkfs.ext4 -q ${root}/image; ${mount}`);
+      await sh(`mkdir ${name}; printf rows >${name}/f`);
+      await later(root);
+      await source.offerAll([name], "unused", signal);
+      await noteAllSent(source, [name], { move: "m", at: AT }, signal);
+      const stateNow = async () =>
+        (await source.received.presentData([{ name, sentAs: "m" }], signal))[0]!.state;
+      assert.equal(await stateNow(), "spare");
+      await sh(`umount ${data}; ${mount}`);
+      assert.equal(await stateNow(), "unique");
+      await leave(source, name, "m", signal);
+      await source.expireMoved(Date.now() + 2 * MOVED_KEPT_MS, [], signal);
+      assert.deepEqual([await stateNow(), await kindsAside(source)], ["none", ["unique"]]);
+    }),
+);
 
 Deno.test("a node describes folders, and refuses its own and the machine's", () =>
   withNodes(async ({ root, data, source }) => {

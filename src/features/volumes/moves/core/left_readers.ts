@@ -10,33 +10,74 @@ import { isOutsideReader } from "@/src/core/data/location/readers.ts";
 import { liesIn } from "@/src/core/data/location/real_paths.ts";
 import { dataOf, nextTaskOf, serviceOfSlot } from "@/src/core/data/location/task_data.ts";
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
-import { lastNode } from "@/src/core/scheduler/project_home.ts";
-import { dataNames, isInside } from "@/src/model/data/task_data.ts";
+import { projectOfData } from "@/src/core/data/location/project_data.ts";
+import type { VolumeMove } from "@/src/model/data/volume.ts";
+import { isAllowedOn, lastNode } from "@/src/core/scheduler/project_home.ts";
+import { dataNames, isFolder, isInside } from "@/src/model/data/task_data.ts";
 import type { Service } from "@/src/model/services/service.ts";
-import { nodeOfProject, projectOf } from "@/src/model/stacks/project_home.ts";
+import { nodeOfProject, projectOf, recordOfProject } from "@/src/model/stacks/project_home.ts";
 import { slotName, type Task } from "@/src/model/tasks/task.ts";
 import type { View } from "@/src/model/view.ts";
 
+type Route = Pick<VolumeMove, "From" | "To"> & { readonly Cause?: VolumeMove["Cause"] };
+
+/** A folder that a task reads, and the moving data that has it. Both can be the same. */
+interface ReadPart {
+  readonly part: string;
+  readonly whole: string;
+}
+
 /**
- * Throws if a service that stays on the node `from`, running or not, reads a folder inside another
+ * Throws if a service that stays on the source, running or not, reads a folder inside another
  * stack's `moving` data. The move would empty that folder.
  */
-export function checkNoReaderLeft(view: View, moving: readonly string[], from: string): void {
+export function checkNoReaderLeft(view: View, moving: readonly string[], route: Route): void {
+  const { From: from } = route;
   for (const task of [...tasksOn(view, from), ...nextTasksOn(view, from)]) {
-    const follows = dataOf(view, task).some(({ name }) => moving.includes(name));
-    // A global service has a task on the target too.
-    if (follows || task.Slot === undefined) continue;
-    for (const part of dataNames(task).filter((name) => !moving.includes(name))) {
-      const whole = moving.find((name) => goesWith(view, part, name, from));
-      if (whole === undefined || !isOutsideReader(view, task, whole, from)) continue;
+    const isGlobal = task.Slot === undefined;
+    const follows = !isGlobal && dataOf(view, task).some(({ name }) => moving.includes(name));
+    if (follows) continue;
+    for (const read of readParts(view, task, moving, from)) {
+      const wayOut = isGlobal ? wayOutOfGlobal(view, task, read, route) : wayOutOfReplica(read);
+      if (wayOut === undefined) continue;
       const service = serviceOfSlot(slotName(task));
-      const node = nameOfNode(view, from);
-      throw new FleetError(
-        "conflict",
-        `${service} would stay on ${node} and lose ${part}: mount all of ${whole} in ${service} instead, so that it moves too`,
-      );
+      const loss = `${service} would stay on ${nameOfNode(view, from)} and lose ${read.part}`;
+      throw new FleetError("conflict", `${loss}: ${wayOut}`);
     }
   }
+}
+
+function readParts(view: View, task: Task, moving: readonly string[], from: string): ReadPart[] {
+  return dataNames(task).filter(isFolder).flatMap((part) => {
+    const whole = moving.includes(part)
+      ? part
+      : moving.find((name) => goesWith(view, part, name, from));
+    return whole !== undefined && isOutsideReader(view, task, whole, from) ? { part, whole } : [];
+  });
+}
+
+/** A service that mounts the moving data itself is no obstacle, because it is placed by that data. */
+function wayOutOfReplica({ part, whole }: ReadPart): string | undefined {
+  return part === whole ? undefined : `mount all of ${whole} in it instead, so that it moves too`;
+}
+
+/**
+ * Undefined if the global service keeps the files through its task on the target. With a part of
+ * the data, that suffices only for a drain and for the way home, which ends the app's absence.
+ */
+function wayOutOfGlobal(
+  view: View,
+  task: Task,
+  { part, whole }: ReadPart,
+  { From, To, Cause }: Route,
+): string | undefined {
+  const service = view.get("service", task.ServiceID ?? "");
+  const target = view.get("node", To);
+  if (!service || !target) return undefined;
+  if (!isAllowedOn(service, target)) return `let its constraints allow ${nameOfNode(view, To)}`;
+  const homeId = recordOfProject(view, projectOfData(view, whole, From) ?? "")?.Away?.HomeID;
+  if (part === whole || Cause === "drain" || To === homeId) return undefined;
+  return `mount all of ${whole} in it instead, so that it reads the files wherever they are`;
 }
 
 /** The next task of each service that belongs on the node. A stopped one may have no task there. */

@@ -122,7 +122,7 @@ function tryVolumeMove(
     // A service that uses its machine's paths, devices or network is bound to the project's node.
     // It is no obstacle if the whole project moves.
     maybeMoveHome(attempt, stack, to);
-    const { id } = moveVolume({ ...context, tx: attempt }, { name, to });
+    const { id } = moveVolume({ ...context, tx: attempt }, { name, to }, request.leaderMove?.cause);
     // Only the moves are taken from the attempt. The project's node changes when the data has arrived.
     for (const { ID, Move } of [...attempt.all("volume")]) {
       if (Move?.ID === id) tx.update("volume", { ...tx.get("volume", ID)!, Move });

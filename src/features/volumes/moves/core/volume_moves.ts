@@ -8,9 +8,9 @@ import { type Node, nodeName } from "@/src/model/nodes/node.ts";
 import { keepsAway } from "@/src/model/stacks/project_home.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
-import type { VolumeMove } from "@/src/model/data/volume.ts";
+import type { MoveCause, VolumeMove } from "@/src/model/data/volume.ts";
 import { companions } from "@/src/core/data/failover/companions.ts";
-import { moveTarget } from "@/src/core/data/jobs/move_targets.ts";
+import { moveTarget, whyNoMoveTarget } from "@/src/core/data/jobs/move_targets.ts";
 import { nameOfNode, nameOfPlace } from "@/src/core/data/waits/phrases.ts";
 import type { MoveContext } from "./move_context.ts";
 import type { ControlArgs } from "@/src/core/control/methods.ts";
@@ -21,11 +21,13 @@ import { checkedNode, checkMove, checkSource, checkStillData } from "./move_chec
 /**
  * Starts moving a volume's data to another node, together with the other volumes that the same
  * tasks use. If `to` is omitted, picks the node that has the fewest volumes and can run the tasks.
+ * @param cause why the data moves, unless a person has asked for that
  * @throws FleetError not-found, conflict, invalid, unavailable
  */
 export function moveVolume(
   context: MoveContext,
   { name, from, to, isForDrain }: ControlArgs<"volume.move">,
+  cause: MoveCause | undefined = isForDrain ? "drain" : undefined,
 ): { id: string; to: string } {
   const { tx, nowMs, newId } = context;
   const volume = findVolume(tx, name);
@@ -46,7 +48,7 @@ export function moveVolume(
   // Companions are the volumes and folders that must be of one moment, so they move together.
   const names = companions(tx, name, place.NodeID);
   for (const companion of names) checkSource(tx, companion, place.NodeID, names);
-  checkNoReaderLeft(tx, names, place.NodeID);
+  checkNoReaderLeft(tx, names, { From: place.NodeID, To: target.ID, Cause: cause });
   const isChosen = from !== undefined && to !== undefined;
   const id = newId();
   for (const companion of names) {
@@ -84,5 +86,6 @@ function joinRunningMove(
 function bestTarget(view: View, name: string, from: string): Node {
   const best = moveTarget(view, name, from);
   if (best) return best;
-  throw new FleetError("unavailable", `no other node can take ${dataTitle(name)} and its tasks`);
+  const reason = whyNoMoveTarget(view, name, from);
+  throw new FleetError("unavailable", `no other node can take ${dataTitle(name)}: ${reason}`);
 }

@@ -209,7 +209,9 @@ export async function switchToTarget(running: RunningMove): Promise<number> {
   const { bytes, labels } = await whenSourceIsUnused(() => sendPass(running, names, "unused"));
   checkStillData(running.work.options.store, running.names, from);
   // A reader can have been deployed during the copy.
-  checkNoReaderLeft(running.work.options.store, running.names, from);
+  checkNoReaderLeft(running.work.options.store, running.names, running.move);
+  // A mount can have outgrown the limits while the tasks stopped.
+  await refuseOlderFiles(running);
   // The source notes what it has sent, so that it can later set exactly that data aside.
   // `inProject` has the paths inside a compose project's folder, where text files stay.
   const inProject = inProjectOn(running.work.options.store, from, names);

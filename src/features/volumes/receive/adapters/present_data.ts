@@ -5,7 +5,7 @@ import { find, IS_WORK, literal } from "../../disks/adapters/walk.ts";
 import type { ArrivingPart, PresentData } from "../../jobs/data_calls.model.ts";
 import { type Area, areasOf } from "../../replace/adapters/areas.ts";
 import { readEdit, staysInProject } from "../../set_aside/adapters/left_files.ts";
-import { hasChangedSinceSent, lastSent } from "../../set_aside/adapters/sent_notes.ts";
+import { lastSent, stateSinceSent } from "../../set_aside/adapters/sent_notes.ts";
 
 export async function judgePresentData(
   ownFolder: string,
@@ -19,7 +19,8 @@ export async function judgePresentData(
   // No move changes a read-only area.
   if (!await hasFile(areas.filter(({ isReadOnly }) => !isReadOnly), signal)) return "none";
   const wasSent = sentAs !== undefined && lastSent(ownFolder, name)?.move === sentAs;
-  return wasSent && !await hasChangedSinceSent(ownFolder, name, path) ? "spare" : "unique";
+  if (!wasSent) return "unique";
+  return await stateSinceSent(ownFolder, name, path) === "unchanged" ? "spare" : "unique";
 }
 
 /** Folders alone are no data: mount points stay behind. An unreadable folder may have files. */

@@ -8,6 +8,7 @@ import { DataFetcher } from "./incoming_data.ts";
 import { Stores } from "./incoming_stores.ts";
 import type { EngineVolumes, LocalVolume } from "../../inventory/adapters/engine_volumes.ts";
 import { exists } from "../../disks/adapters/folders.ts";
+import { EarlySeparation } from "../../copies/adapters/early_separation.ts";
 import { copyState } from "../../copies/adapters/copy_state.ts";
 import {
   type ArrivingPart,
@@ -38,6 +39,7 @@ import { deleteLeftovers, type ListedAside, measureLeftovers } from "./leftover_
 export class ReceivedData {
   readonly replacer: Replacer;
   readonly fetcher: DataFetcher;
+  readonly earlySeparation = new EarlySeparation();
   readonly #faults: Faults | undefined;
   readonly #stores: Stores;
 
@@ -64,7 +66,8 @@ export class ReceivedData {
     }
     const run = (signal: AbortSignal) => this.replacer.run(step, job, signal);
     if (step === "plan") return await run(caller);
-    return await this.#stores.withLocks(job.names, store, caller, run);
+    return await this.earlySeparation
+      .whilePaused(() => this.#stores.withLocks(job.names, store, caller, run));
   }
 
   /**

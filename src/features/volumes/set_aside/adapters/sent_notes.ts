@@ -4,13 +4,17 @@
  */
 import { MeasuredCommand } from "@/src/adapters/host/progress.ts";
 import { exists } from "../../disks/adapters/folders.ts";
+import { mountingOf } from "../../disks/adapters/mountings.ts";
 import { keyOf, readNote, writeNote } from "../../disks/adapters/own_folder.ts";
 import { WORK_PATTERNS } from "../../disks/adapters/work_folder_names.ts";
 
 const sentNotePath = (ownFolder: string, name: string): string =>
   `${ownFolder}/sent/${keyOf(ownFolder, name)}`;
 
-/** The file whose mtime is the moment before the data was read for the last time. */
+/**
+ * The file whose mtime is the moment before the data was read for the last time. Its text is the
+ * data's mounting at that moment.
+ */
 const stampPath = (ownFolder: string, name: string): string =>
   `${sentNotePath(ownFolder, name)}@began`;
 
@@ -27,9 +31,9 @@ export interface Sent {
 }
 
 /** Marks the beginning of the last pass, which can miss a later write by a program of the host. */
-export async function noteLastPass(ownFolder: string, name: string): Promise<void> {
+export async function noteLastPass(ownFolder: string, name: string, path: string): Promise<void> {
   await forgetSent(ownFolder, name);
-  writeNote(stampPath(ownFolder, name), true);
+  writeNote(stampPath(ownFolder, name), mountingOf(path));
 }
 
 /** Records that the last pass sends all of the data. */
@@ -45,13 +49,22 @@ export async function forgetSent(ownFolder: string, name: string): Promise<void>
   }
 }
 
-/** Whether anything of the data at `path` has changed since it was sent. True if `find` fails. */
-export async function hasChangedSinceSent(
+/**
+ * Says whether anything of the data at `path` has changed since it was sent. The result is
+ * `unproven` if no time shows a change, but a power cut can have taken the time of a write.
+ */
+export async function stateSinceSent(
   ownFolder: string,
   name: string,
   path: string,
-): Promise<boolean> {
+): Promise<"unchanged" | "unproven" | "changed"> {
   const stamp = [stampPath(ownFolder, name)].find(exists) ?? sentNotePath(ownFolder, name);
+  if (await hasNewerEntry(path, stamp)) return "changed";
+  return readNote(stamp) === mountingOf(path) ? "unchanged" : "unproven";
+}
+
+/** Whether an entry of the tree has changed after the mtime of `stamp`. True if `find` fails. */
+async function hasNewerEntry(path: string, stamp: string): Promise<boolean> {
   const skipWorkFolders = WORK_PATTERNS.flatMap((pattern) => ["-name", pattern, "-prune", "-o"]);
   // A file's ctime also changes when another of its hard links is set aside. So a file with several
   // links counts only if its mtime is newer too.
