@@ -3,16 +3,12 @@ import { nameOf } from "@/src/core/stack/naming.ts";
 import { NO_NEEDS } from "@/src/core/stack/load/unread_files.ts";
 import type { KeptData } from "@/src/features/stacks/data/model/kept_data.ts";
 import { readCompose } from "@/src/features/stacks/read/client/read_compose.ts";
-import { isAnonymous } from "@/src/model/data/volume.ts";
-import { stackService } from "@/src/model/stacks/compose_labels.ts";
 import type { VerbContext } from "../verb.ts";
 import { composeFlags, type ProjectFlags } from "./project_flags.ts";
 
 interface FileVolumes {
   readonly own: readonly string[];
   readonly external: readonly string[];
-  /** The names that fleet gives to the anonymous volumes of a service begin with one of these. */
-  readonly anonymousPrefixes: readonly string[];
 }
 
 /** The files may have changed since the last deployment. Undefined if there are none. */
@@ -32,17 +28,11 @@ export async function volumesOfFile(
   const namesOf = (isExternal: boolean) =>
     Object.entries(read.file.volumes).filter(([, entry]) => Boolean(entry?.external) === isExternal)
       .map(([key, entry]) => nameOf(stack, key, entry));
-  return {
-    own: namesOf(false),
-    external: namesOf(true),
-    anonymousPrefixes: Object.keys(read.file.services).map((key) => `${stackService(stack, key)}.`),
-  };
+  return { own: namesOf(false), external: namesOf(true) };
 }
 
-/** The data of a removed stack that the file shows to be its own. `only` limits the named volumes. */
+/** A removed stack's anonymous volumes, and the named ones of its file. `only` limits the latter. */
 export function ownAmong(used: readonly KeptData[], file: FileVolumes, only = file.own): string[] {
-  return used.map(({ Name }) => Name).filter((name) =>
-    only.includes(name) || isAnonymous(name) ||
-    file.anonymousPrefixes.some((prefix) => name.startsWith(prefix))
-  );
+  return used.filter(({ Name, IsAnonymous }) => IsAnonymous || only.includes(Name))
+    .map(({ Name }) => Name);
 }

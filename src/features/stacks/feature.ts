@@ -51,6 +51,7 @@ import { finishSharing } from "./networks/finish_sharing.leader.ts";
 import { shareRoutes } from "./networks/share.routes.ts";
 import { sight } from "./sight.core.ts";
 import { stepStackTimes } from "./deploy/core/clock_step.ts";
+import { keepLooseVolumes } from "./data/keep_volumes.leader.ts";
 import { ownersMigration } from "./data/core/owners_migration.ts";
 import { versionsMigration } from "./versions/core/migration.ts";
 import { chosenMigrations, chosenReach } from "./placement/core/chosen_nodes.ts";
@@ -157,6 +158,7 @@ export const stacks: Feature<Pick<Host, "engine" | "tasks">> = {
   lead(leader) {
     leader.group.go("files of projects", (signal) => watchFiles(leader, signal));
     leader.group.go("edits of projects", (signal) => storeEdits(leader, signal));
+    leader.group.go("loose volumes", (signal) => keepLooseVolumes(leader, signal));
     leader.group.go("shared networks", (signal) => finishSharing(leader, signal));
     new StandbyNodes(leader).start(leader.group.signal);
   },

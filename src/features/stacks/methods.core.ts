@@ -23,6 +23,7 @@ import type { DeployCall, DeploymentOrder } from "./plan/deploy_arguments.model.
 import { beginOperation } from "./operations/core/records.ts";
 import type { NewOperation, Operation } from "./operations/operation.model.ts";
 import { applyWrites, type WritesCall } from "./deploy/core/apply_writes.ts";
+import { keepVolumes, type KeepVolumesCall } from "./data/core/keep_volumes.ts";
 import { checkManagersStore } from "./records/core/manager_levels.ts";
 import { storeDeployment } from "./deploy/core/store_deployment.ts";
 import { type RemovalCall, storeRemoval } from "./deploy/core/store_removal.ts";
@@ -64,6 +65,8 @@ interface Methods {
   "stack.attach": { args: { name: string; id: string; client: string }; result: OneOffService };
   /** Renews or ends the lease of a one-off container's client, or starts or removes it. */
   "stack.one-off": { args: { id: string; step: Step }; result: null };
+  /** Restarts a service on the anonymous volumes of its container, which its spec then names. */
+  "stack.keep-volumes": { args: KeepVolumesCall; result: boolean };
   /** Begins an ordered stop, start or restart of services. */
   "stack.operate": { args: NewOperation; result: Operation };
   /** Removes services, and their networks once the tasks have stopped. */
@@ -95,6 +98,7 @@ export const methods: Handlers<keyof Methods> = {
   "stack.deploy": storeDeployment,
   "stack.deploy-safely": (context, args) => safeUpdatesOf(context.tx)!.begin(context, args),
   "stack.write": applyWrites,
+  "stack.keep-volumes": keepVolumes,
   "stack.run"(context, args, asker) {
     const { tx } = context;
     applyWrites(context, args, asker);

@@ -32,6 +32,8 @@ export const VolumeUser = obj({
   Dropped: opt(bool),
   /** Set if the stack's file declares the volume as its own, and not as `external`. */
   Owns: opt(bool),
+  /** Set if the file gives the volume no name, so that fleet or the engine has chosen one. */
+  Unnamed: opt(bool),
   /** How many replicas the service had when the slot began to use this data. */
   Replicas: opt(int),
   /** Set if the service then had more replicas than nodes, so that some had to share data. */

@@ -1,9 +1,13 @@
 /** A push to Git keeps the data in anonymous volumes, under both sets of rules. */
 import assert from "node:assert/strict";
 import { FleetError } from "@/src/base/errors.ts";
-import { answerConnection } from "@/src/base/http/answer.ts";
+import { answerConnection, readAnswer } from "@/src/base/http/answer.ts";
 import { newTask } from "@/src/core/orchestrator/new_task.ts";
 import { followsCompose } from "@/src/model/stacks/compose_labels.ts";
+import { silentLogger } from "@/src/base/log.ts";
+import { LooseVolumeCheck } from "@/src/features/stacks/data/keep_volumes.leader.ts";
+import { REPO_LABEL } from "@/src/model/stacks/repo_names.ts";
+import { ManualClock } from "../../support/manual_clock.ts";
 import { World } from "./world.ts";
 
 const PG = "/var/lib/pg";
@@ -64,3 +68,62 @@ Deno.test("a change to Compose's rules keeps that volume, and waits for its node
   await world.fleet("up");
   assert.equal(world.mount("db", PG)?.Source, RANDOM_NAME);
 });
+
+Deno.test("an app that Git has deployed earlier keeps its volume without a commit", async () => {
+  await using world = await withLooseVolume();
+  const { signal } = new AbortController();
+  const check = new LooseVolumeCheck({
+    store: world.store,
+    clock: new ManualClock(),
+    logger: silentLogger,
+    perform: (method, args) => world.backend.call(method, args),
+    askTask: async (taskId, path) =>
+      readAnswer(await world.backend.exchange({ taskId, path } as never, signal), signal),
+  }, signal);
+  const sourceAfterCheck = () => check.run().then(() => world.mount("db", PG)?.Source);
+  assert.equal(await sourceAfterCheck(), undefined);
+  world.change((tx) => {
+    const service = tx.byName("service", "shop_db")!;
+    const Labels = { ...service.Spec.Labels, [REPO_LABEL]: "home" };
+    tx.update("service", { ...service, Spec: { ...service.Spec, Labels } });
+  });
+  world.isSilent = true;
+  assert.equal(await sourceAfterCheck(), undefined);
+  world.isSilent = false;
+  assert.equal(await sourceAfterCheck(), RANDOM_NAME);
+  assert.equal(world.store.count("edit"), 0);
+  world.change((tx) => tx.remove("task", "task1"));
+  await world.commit(project(2));
+  assert.equal(world.mount("db", PG)?.Source, RANDOM_NAME);
+});
+
+for (const deploy of ["replicas: 2", "mode: global"]) {
+  const several = (value: number) => ({
+    "compose.yaml": `services:
+  db: {image: "postgres:17", environment: {A: "${value}"}, volumes: [/own], deploy: {${deploy}}}`,
+  });
+  const sources = (world: World) => [PG, "/own"].map((path) => world.mount("db", path)?.Source);
+
+  Deno.test(`a service with ${deploy} keeps its anonymous volumes, from its next containers on`, async () => {
+    await using world = new World();
+    const names = ["shop_db.var.lib.pg", "shop_db.own"];
+    world.write(several(1));
+    await world.fleet("up");
+    assert.deepEqual(sources(world), names);
+    // The service is as 0.7.0 has left it.
+    world.change((tx) => {
+      const service = tx.byName("service", "shop_db")!;
+      const { Spec } = service;
+      const { ContainerSpec } = Spec.TaskTemplate!;
+      const Mounts = [{ Type: "volume", Target: "/own" } as const];
+      const TaskTemplate = { ...Spec.TaskTemplate, ContainerSpec: { ...ContainerSpec, Mounts } };
+      tx.update("service", { ...service, Spec: { ...Spec, TaskTemplate } });
+      tx.update("stack", { ...tx.get("stack", "shop")!, Data: [] });
+    });
+    await world.fleet("up");
+    assert.deepEqual(sources(world), [undefined, undefined]);
+    world.write(several(2));
+    await world.fleet("up");
+    assert.deepEqual(sources(world), names);
+  });
+}

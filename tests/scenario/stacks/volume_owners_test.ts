@@ -36,6 +36,31 @@ Deno.test("the copy of a project does not get the original's volume, also while 
   await world.fleet("up");
 });
 
+Deno.test("of two first deployments at once, only one gets the volume", async () => {
+  await using world = new World({ hasDisk: true });
+  for (const at of ["shop", "copy"]) world.write(project("name: rows"), at);
+  world.beforeCall = async (method) => {
+    if (method !== "stack.deploy") return;
+    world.beforeCall = () => {};
+    await world.fleet("up");
+  };
+  const { code, text } = await world.run("up", { at: "copy" });
+  assert.equal(code, 1);
+  assert.match(text, /the stack shop has the volume rows/);
+  assert.equal(world.store.byName("service", "copy_db"), undefined);
+});
+
+Deno.test("after stack rm, down --volumes knows an anonymous volume by its record, not its name", async () => {
+  await using world = new World({ hasDisk: true });
+  world.write(project("", "/d"));
+  await world.fleet("up");
+  const borrowed = ["shop_db.saved", "ab".repeat(32)];
+  for (const name of borrowed) addUse(world, name, { Slot: "shop_db.1", Stack: "shop" });
+  await world.fleet("stack rm --yes shop");
+  await world.fleet("down -v");
+  assert.deepEqual([...world.disk.keys()], borrowed);
+});
+
 Deno.test("external: true shares a volume, and its owner comes back to it", async () => {
   await using world = await withShop();
   world.write(project("name: rows, external: true", "rows:/d:ro"), "viewer");

@@ -18,6 +18,7 @@ import { advance } from "@/src/features/stacks/deploy/core/deployment_step.ts";
 import { historyOf } from "@/src/features/stacks/versions/core/history.ts";
 import type { DeployAnswer, DeployRequest } from "@/src/features/stacks/request/request.model.ts";
 import type { DetachedMount } from "@/src/features/stacks/project_files/model/stale_files.ts";
+import { namesByFleet } from "@/src/model/data/replica_volumes.ts";
 import { declaresVolume } from "@/src/model/data/declared_volumes.ts";
 import type { Stranger } from "@/src/model/data/stranger.ts";
 import { DATA_LEVEL, type NodeData } from "@/src/model/data/volume.ts";
@@ -378,6 +379,7 @@ function settle(tx: Transaction): string[] {
         Stack,
         Lasting: followsCompose(Spec.Labels),
         Owns: declaresVolume(Spec.TaskTemplate, Stack, ID),
+        ...(namesByFleet(Spec.TaskTemplate).includes(ID) && { Unnamed: true }),
       }];
       tx.create("volume", { ID, Places: [{ NodeID: "node1", UsedAt: At, Filled: true, Users }] });
       made.push(ID);

@@ -14,6 +14,7 @@ import { whyRuledOut } from "./ruled_out.ts";
 import { STACK_LABEL, type TaskData } from "./task_data.ts";
 import { isOneOff } from "../../../model/services/one_off.ts";
 import { formerFolder } from "./former_folder.ts";
+import { namesByFleet } from "../../../model/data/replica_volumes.ts";
 import { declaresVolume } from "../../../model/data/declared_volumes.ts";
 
 /** Slots with a higher number are not recorded, so that a volume's record stays small. */
@@ -50,7 +51,8 @@ function withRepeatedUse(view: View, volume: Volume, place: VolumePlace, task: T
   const service = view.get("service", task.ServiceID ?? "");
   if (!service) return volume;
   const user = place.Users!.find(({ Slot }) => Slot === slotName(task))!;
-  const { Lasting: _lasting, Owns: _owns, Dropped: _dropped, ...unmarked } = user;
+  const { Lasting: _lasting, Owns: _owns, Unnamed: _unnamed, Dropped: _dropped, ...unmarked } =
+    user;
   const current = { ...unmarked, ...marksOf(view, task, volume.ID) };
   const Users = place.Users!.map((other) => other === user ? current : other);
   const marked = hasSameMarks(user, current) ? volume : withPlace(volume, { ...place, Users });
@@ -104,18 +106,20 @@ function marksOf(
   view: View,
   task: Task,
   name: string,
-): Pick<VolumeUser, "Stack" | "Lasting" | "Owns"> {
+): Pick<VolumeUser, "Stack" | "Lasting" | "Owns" | "Unnamed"> {
   const service = view.get("service", task.ServiceID ?? "");
   const stack = task.ServiceAnnotations?.Labels?.[STACK_LABEL];
   return {
     ...(stack && { Stack: stack }),
     ...(hasLastingData(view, service) && { Lasting: true }),
     ...(declaresVolume(task.Spec, stack, name) && { Owns: true }),
+    ...(namesByFleet(task.Spec).includes(name) && { Unnamed: true }),
   };
 }
 
 const hasSameMarks = (a: VolumeUser, b: VolumeUser): boolean =>
-  a.Stack === b.Stack && a.Lasting === b.Lasting && a.Owns === b.Owns && a.Dropped === b.Dropped;
+  a.Stack === b.Stack && a.Lasting === b.Lasting && a.Owns === b.Owns && a.Unnamed === b.Unnamed &&
+  a.Dropped === b.Dropped;
 
 /** Records the slot's first use of `place`, or its return to it from another node. */
 function withNewPlace(view: View, volume: Volume, place: VolumePlace, use: Use): Volume {

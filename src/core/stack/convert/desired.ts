@@ -5,7 +5,7 @@
 import { BALANCED_LABEL, RULES_LABEL, stackService } from "../../../model/stacks/compose_labels.ts";
 import { withBridgeLinks } from "./bridge_links.ts";
 import { rulesOf } from "../rules.ts";
-import { withVolumeNames } from "./unnamed_volumes.ts";
+import { hasOneReplica, withVolumeNames } from "./unnamed_volumes.ts";
 import type { ServiceSpec } from "../../../model/services/service_spec.ts";
 import type { FileRequest } from "./convert_files.ts";
 import { externalVolumesOf } from "./convert_mounts.ts";
@@ -159,7 +159,8 @@ function underCompose(spec: ServiceSpec): ServiceSpec {
   // The API fills in `vip` as a default, so only a label shows that the file has asked for it.
   if (spec.EndpointSpec?.Mode === "vip") Labels[BALANCED_LABEL] = "true";
   Labels[RULES_LABEL] = "compose";
-  return withVolumeNames({ ...spec, Labels });
+  // The plan decides when the volumes of several containers get their names.
+  return hasOneReplica(spec) ? withVolumeNames({ ...spec, Labels }) : { ...spec, Labels };
 }
 
 /** Service names in dependency order. Validation has already rejected cycles. */

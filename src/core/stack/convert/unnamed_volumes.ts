@@ -65,15 +65,15 @@ export function withVolumes(spec: ServiceSpec, volumes: VolumesByPath): ServiceS
   return { ...spec, TaskTemplate: { ...task, ContainerSpec: { ...task?.ContainerSpec, Mounts } } };
 }
 
-/**
- * Names the service's anonymous volumes, and those that its image declares at `imagePaths`. A
- * service that begins with several replicas gets no names, so that they can run on any node.
- */
+/** A job's container ends by itself, so it has nothing to keep. */
+export const runsForever = ({ Mode }: ServiceSpec): boolean =>
+  Mode?.Replicated !== undefined || Mode?.Global !== undefined;
+
+/** Names the service's anonymous volumes, and those that its image declares at `imagePaths`. */
 export function withVolumeNames(
   spec: ServiceSpec,
   imagePaths: readonly string[] = [],
 ): ServiceSpec {
-  if (!hasOneReplica(spec)) return spec;
   const paths = [...mountsOf(spec).filter(isUnnamed).map(pathOf), ...imagePaths.map(cleanPath)];
   const names = Object.fromEntries(paths.map((path) => [path, volumeName(spec, path)]));
   // A volume that already has a name keeps it, and with it its data.

@@ -51,6 +51,9 @@ export interface ServicePlan {
   readonly newData?: string | undefined;
 }
 
+export const getsNewContainers = ({ current, changes }: ServicePlan): boolean =>
+  !current || changes.some(({ replaces }) => replaces);
+
 export interface StackPlan {
   /** For each new network, the subnet that it takes over from Docker Compose, if there is one. */
   readonly keptSubnets?: ReadonlyMap<string, string | undefined>;

@@ -9,17 +9,15 @@ import { textOf } from "@/src/base/http/answer.ts";
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
 import type { VolumesByPath } from "@/src/core/stack/convert/unnamed_volumes.ts";
 import type { ServicePlan } from "@/src/core/stack/plan/plan.ts";
-import { cleanPath } from "@/src/model/data/task_data.ts";
-import { isAnonymous } from "@/src/model/data/volume.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
-import { taskWithLooseVolumes } from "./core/loose_volumes.ts";
+import {
+  type Inspection,
+  looseVolumes,
+  MAX_INSPECTION_BYTES,
+  taskWithLooseVolumes,
+} from "./core/loose_volumes.ts";
 
 const TIMEOUT_MS = 10_000;
-const MAX_INSPECTION_BYTES = 4 * 1024 * 1024;
-
-interface Inspection {
-  readonly Mounts?: readonly { Name?: string; Destination: string }[] | null;
-}
 
 /**
  * By service, the anonymous volumes that its container has, and its spec does not name.
@@ -64,10 +62,4 @@ async function inspect(backend: Backend, task: Task, signal: AbortSignal): Promi
     if (kindOf(error) === "not-found") return {};
     throw error;
   }
-}
-
-function looseVolumes({ Spec }: Task, { Mounts }: Inspection): VolumesByPath {
-  const inSpec = new Set(Spec.ContainerSpec?.Mounts?.map(({ Source }) => Source));
-  const loose = (Mounts ?? []).filter(({ Name = "" }) => isAnonymous(Name) && !inSpec.has(Name));
-  return Object.fromEntries(loose.map(({ Destination, Name }) => [cleanPath(Destination), Name!]));
 }

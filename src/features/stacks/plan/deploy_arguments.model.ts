@@ -78,6 +78,10 @@ export type DeploymentOrder = Infer<typeof DeploymentOrder>;
 
 /**
  * The arguments of a deployment. `home` is given for a project that has no services yet: it is the
- * id of the node on which the project's services will run together.
+ * id of the node on which the project's services will run together. With `claimsVolumes`, the leader
+ * refuses the call if another app has taken one of the services' volumes since the plan.
  */
-export type DeployCall = DeploymentOrder & { readonly home?: string };
+export type DeployCall = DeploymentOrder & {
+  readonly home?: string;
+  readonly claimsVolumes?: boolean;
+};

@@ -3,11 +3,17 @@
  * includes the volumes that an image declares.
  */
 import { mapValues } from "@/src/base/records.ts";
-import type { ObservedStack, ServicePlan } from "@/src/core/stack/plan/plan.ts";
 import {
+  getsNewContainers,
+  type ObservedStack,
+  type ServicePlan,
+} from "@/src/core/stack/plan/plan.ts";
+import {
+  hasOneReplica,
   keepsAnonymousVolumes,
   mountsOf,
   pathOf,
+  runsForever,
   unnamedVolumes,
   volumeName,
   type VolumesByPath,
@@ -40,14 +46,23 @@ export interface VolumeNaming {
   readonly renewal?: Renewal | undefined;
 }
 
-/** Gives the anonymous volumes of a replicated service their earlier names, or new ones. */
+/** Gives the anonymous volumes of a service their earlier names, or new ones. */
 export function withNamedVolumes(service: ServicePlan, options: VolumeNaming): ServiceSpec {
   const { name, spec } = service;
-  if (!spec.Mode?.Replicated) return spec;
+  if (!runsForever(spec)) return spec;
   const kept = withEarlierVolumes(service, options);
   const imagePaths = options.imagePaths.get(name);
-  const named = keepsAnonymousVolumes(spec) ? withVolumeNames(kept, imagePaths) : kept;
+  const named = getsNames(service) ? withVolumeNames(kept, imagePaths) : kept;
   return maybeRenewed(name, named, options.renewal);
+}
+
+/**
+ * A spec cannot name the present volumes of several containers. So such a service gets new names only
+ * together with new containers, and no deployment replaces a volume just to name it.
+ */
+function getsNames(service: ServicePlan): boolean {
+  if (!keepsAnonymousVolumes(service.spec)) return false;
+  return hasOneReplica(service.spec) || getsNewContainers(service);
 }
 
 /**

@@ -14,6 +14,7 @@ import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { View } from "@/src/model/view.ts";
 import { stackOf } from "../../records/core/stack_services.ts";
 import { versionInUse } from "../../versions/model/stack_lookups.ts";
+import type { DeployRequest } from "../../request/request.model.ts";
 import { wasUsedBy } from "./own_data.ts";
 
 /** An app that has a volume now, also if it is down. */
@@ -23,6 +24,9 @@ interface Holder {
   /** Whether it declares the volume as its own. */
   readonly owns: boolean;
 }
+
+/** A project that is taken over claims nothing: it has run on its volumes under Docker Compose. */
+export const claimsVolumes = ({ Takeover }: DeployRequest): boolean => !Takeover?.Containers.length;
 
 /**
  * By the volume's name, a refusal for each volume that the services would take from another app.

@@ -3,7 +3,7 @@
  * volumes under their lasting names, and its folders at their present paths.
  */
 import { withOwnersVolumes } from "@/src/core/stack/convert/owners_volumes.ts";
-import { type ServicePlan, withSpec } from "@/src/core/stack/plan/plan.ts";
+import { getsNewContainers, type ServicePlan, withSpec } from "@/src/core/stack/plan/plan.ts";
 import { mountsOf } from "@/src/core/stack/convert/unnamed_volumes.ts";
 import {
   FOLDERS_LABEL,
@@ -49,8 +49,7 @@ function withUncheckedFolders(
   { observed, data }: Options,
 ): ServicePlan {
   const planned = withSpec(service, withPresentFolders(spec, data), observed);
-  const startsTasks = !planned.current || planned.changes.some(({ replaces }) => replaces);
-  if (!startsTasks) return planned;
+  if (!getsNewContainers(planned)) return planned;
   return withSpec(planned, withoutCreatingUsedFolders(view, planned.spec), observed);
 }
 

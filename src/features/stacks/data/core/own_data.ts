@@ -71,9 +71,15 @@ export function dataOfStack(view: View, stack: string): KeptData[] {
       .filter((place) => !isFormerFolder(view, volume, place))
       .map((place) => keptData(view, volume, place))
   );
-  return used.sort(byNameAndNode)
-    .map((data) => ({ ...data, ...defined({ OtherApp: otherApp(view, stack, data.Name) }) }));
+  return used.sort(byNameAndNode).map((data) => ({
+    ...data,
+    ...defined({ OtherApp: otherApp(view, stack, data.Name) }),
+    ...(wasAnonymousIn(view, stack, data.Name) && { IsAnonymous: true }),
+  }));
 }
+
+const wasAnonymousIn = (view: View, stack: string, name: string): boolean =>
+  usesOf(view.get("volume", name)).some(({ Stack, Unnamed }) => Stack === stack && Unnamed);
 
 const keptData = (view: View, volume: Volume, place: VolumePlace): KeptData => ({
   Name: volume.ID,

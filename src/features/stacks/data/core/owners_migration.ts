@@ -29,8 +29,8 @@ function withOwner(view: View, name: string, place: VolumePlace, use: VolumeUser
   if (Stack === undefined || use.Owns) return use;
   const isDeclared = declaresVolume(taskOfSlot(view, use.Slot)?.Spec, Stack, name);
   const isAnonymous = view.get("stack", Stack)?.Data.some(({ Source }) => Source === name);
-  const owns = isDeclared || place.Project === Stack || (isAnonymous && !isFolder(name));
-  if (owns) return { ...use, Stack, Owns: true };
+  if (isAnonymous && !isFolder(name)) return { ...use, Stack, Owns: true, Unnamed: true };
+  if (isDeclared || place.Project === Stack) return { ...use, Stack, Owns: true };
   return use.Stack === Stack ? use : { ...use, Stack };
 }
 

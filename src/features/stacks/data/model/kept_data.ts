@@ -8,4 +8,6 @@ export interface KeptData {
   readonly IsMissing?: boolean;
   /** In a stack's `UsedData`: another stack or service that uses the data, even if it is down. */
   readonly OtherApp?: string;
+  /** In a stack's `UsedData`: set for an anonymous volume of one of its services. */
+  readonly IsAnonymous?: boolean;
 }

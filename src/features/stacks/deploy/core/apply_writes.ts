@@ -10,21 +10,22 @@ import { storeStack } from "../../records/core/data_list.ts";
 import { withOneOffs } from "../../records/core/stack_services.ts";
 import { startProjectOn } from "../../placement/core/home.ts";
 import type { DeployCall } from "../../plan/deploy_arguments.model.ts";
-import { withCurrentIds } from "../../writes/core/writes.ts";
+import { specsOf, withCurrentIds } from "../../writes/core/writes.ts";
+import { foreignVolumes } from "../../data/core/foreign_volumes.ts";
 import { storeOriginals } from "../../project_files/core/store_originals.ts";
 import { currentVersion } from "../../versions/core/history.ts";
 import { checkManagersStore } from "../../records/core/manager_levels.ts";
 
 export type WritesCall = Pick<
   DeployCall,
-  "name" | "writes" | "freed" | "basedOn" | "home" | "originals"
+  "name" | "writes" | "freed" | "basedOn" | "home" | "originals" | "claimsVolumes"
 >;
 
 /**
  * Performs the writes in their order.
  * @param asker the person whom the audit log names
  * @throws FleetError out-of-sequence if the stack has changed since the plan; unavailable while a
- * safe update or a restore works on the stack
+ * safe update or a restore works on the stack; conflict if another app has taken a volume
  */
 export function applyWrites(context: ControlContext, call: WritesCall, asker?: Asker): null {
   const { tx } = context;
@@ -35,6 +36,10 @@ export function applyWrites(context: ControlContext, call: WritesCall, asker?: A
   // `basedOn` is the number of the stack's version at the time of the plan.
   if (basedOn !== undefined && basedOn !== (currentVersion(tx, name)?.Number ?? 0)) {
     throw new FleetError("out-of-sequence", `${name} was deployed meanwhile: deploy it again`);
+  }
+  if (call.claimsVolumes) {
+    const [refusal] = foreignVolumes(tx, name, specsOf({ writes }), new Map()).values();
+    if (refusal !== undefined) throw new FleetError("conflict", refusal);
   }
   // These subnets are free again, although their nodes' last reports still list them.
   for (const { nodeId, subnet } of freed) withoutSubnets(tx, nodeId, [subnet]);

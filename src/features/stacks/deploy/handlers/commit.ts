@@ -29,14 +29,14 @@ export async function commit(
   args: DeployArguments,
   signal: AbortSignal,
 ): Promise<{ number: number; deployment: Deployment }> {
-  const { name, writes = [], freed = [], basedOn = 0, home } = args;
+  const { name, writes = [], freed = [], basedOn = 0, home, claimsVolumes = false } = args;
   const excessBytes = entryBytes(args) - ROOM_BYTES;
   signal.throwIfAborted();
   if (excessBytes <= 0) return await backend.call("stack.deploy", args);
   try {
     const batches = batchesAhead(writes, excessBytes);
     for (const batch of batches) {
-      const ahead = { name, writes: batch, freed, basedOn, ...(home && { home }) };
+      const ahead = { name, writes: batch, freed, basedOn, claimsVolumes, ...(home && { home }) };
       await backend.call("stack.write", ahead);
     }
     const done = new Set(batches.flat());
@@ -87,7 +87,7 @@ async function recordPartial(
  */
 export async function beginSafeUpdate(
   backend: Backend,
-  { home: _home, ...args }: DeployArguments,
+  { home: _home, claimsVolumes: _claims, ...args }: DeployArguments,
   signal: AbortSignal,
 ): Promise<string> {
   const { name, writes = [], basedOn = 0 } = args;
@@ -106,7 +106,7 @@ export async function beginSafeUpdate(
  */
 export async function commitOneOff(
   { own: backend, person, actor }: RouteParts,
-  { name, writes = [], freed = [], services, givenUp = [], home }: DeployArguments,
+  { name, writes = [], freed = [], services, givenUp = [], home, claimsVolumes }: DeployArguments,
   run: RunRequest & { readonly replicas: number },
   signal: AbortSignal,
 ): Promise<DeployAnswer["Services"][number]> {
@@ -127,6 +127,7 @@ export async function commitOneOff(
       Replicas: run.replicas,
     },
     givenUp,
+    ...(claimsVolumes && { claimsVolumes }),
     ...(home && { home }),
   });
   return { ID: id, Name: service, Changed: true };

@@ -1,9 +1,10 @@
 /** Reads what a service's image declares that matters for a plan: its volumes and its health check. */
-import type { ServicePlan } from "@/src/core/stack/plan/plan.ts";
+import { getsNewContainers, type ServicePlan } from "@/src/core/stack/plan/plan.ts";
 import {
   hasOneReplica,
   keepsAnonymousVolumes,
   mountedPaths,
+  runsForever,
 } from "@/src/core/stack/convert/unnamed_volumes.ts";
 import { clusterImage } from "@/src/model/images/cluster_image.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
@@ -51,8 +52,11 @@ async function inspectOrPull(
   }
   const pulled = await sources.pull(image, service.spec);
   if (!pulled.found) {
+    const result = hasOneReplica(service.spec)
+      ? "it restarts once if the image declares volumes"
+      : "only the volumes in the file outlive a task";
     work.warnings.add(
-      `service ${service.name}: ${tag} cannot be read on this node (${pulled.failure?.message}), so only the volumes in the file outlive a task`,
+      `service ${service.name}: ${tag} cannot be read on this node (${pulled.failure?.message}), so ${result}`,
     );
   }
   return pulled.found;
@@ -80,8 +84,11 @@ export function mayPull({ request }: ImageWork, { spec }: ServicePlan): boolean 
 /**
  * Whether an earlier deployment has read the same image, and no removed mount uncovers a volume.
  */
-function hasNoNewVolumes({ spec, current }: ServicePlan): boolean {
+function hasNoNewVolumes(service: ServicePlan): boolean {
+  const { spec, current } = service;
   if (!current || imageOf(spec) !== imageOf(current.Spec)) return false;
+  // The volumes of several containers may still lack their names.
+  if (!hasOneReplica(current.Spec) && getsNewContainers(service)) return false;
   if (hasComposeRules(current.Spec) !== hasComposeRules(spec)) return false;
   const isForced = spec.TaskTemplate?.ForceUpdate !== (current.Spec.TaskTemplate?.ForceUpdate ?? 0);
   if (isForced) return false;
@@ -94,5 +101,5 @@ function hasNoNewVolumes({ spec, current }: ServicePlan): boolean {
  * volume of its own would hide the other service's volume at the same path.
  */
 const keepsVolumes = (spec: ServiceSpec): boolean =>
-  hasOneReplica(spec) &&
+  runsForever(spec) &&
   !sharesOf(spec.TaskTemplate?.ContainerSpec).some(({ key }) => key === "volumes_from");

@@ -12,6 +12,7 @@ import type { CheckedPlan } from "./check_plan.ts";
 import { appliedPlan } from "./complete_plan.ts";
 import type { Draft } from "./draft_plan.ts";
 import type { PlanInput } from "./plan_input.ts";
+import { claimsVolumes } from "../../data/core/foreign_volumes.ts";
 import { withOrigin } from "../../project_files/core/project_folder.ts";
 import { baseOf } from "../../versions/core/files_origin.ts";
 import { runsTheSame } from "../../versions/core/same_versions.ts";
@@ -126,6 +127,7 @@ export function deployArguments(
     data: draft.paths.data,
     givenUp: checked.givenUp,
     ...(home && { home }),
+    ...(claimsVolumes(request) && { claimsVolumes: true }),
     ...(Object.keys(originals).length > 0 && { originals }),
     // The leader refuses the call if another version was deployed since. 0 means that none has run.
     basedOn: draft.current?.Number ?? 0,

@@ -9,7 +9,7 @@ import { missingFlags } from "@/src/model/access/host_access.ts";
 import { clusterOf, type View } from "@/src/model/view.ts";
 import { dataOnTwoNodesRefusals } from "../../data/core/data_on_two_nodes.ts";
 import { duplicateServiceRefusals } from "../../data/core/duplicate_services.ts";
-import { foreignVolumes } from "../../data/core/foreign_volumes.ts";
+import { claimsVolumes, foreignVolumes } from "../../data/core/foreign_volumes.ts";
 import { secondWriters } from "../../data/core/second_writers.ts";
 import type { DeployRequest } from "../../request/request.model.ts";
 import type { CheckContext } from "./check_context.ts";
@@ -51,8 +51,7 @@ function clusterConflicts(context: CheckContext, rehearsed: RehearsedPlan): stri
   const { view, input: { stack, request, base, nodeId }, facts } = context;
   // `after` is the cluster after the writes.
   const { plan, rehearsal: { after } } = rehearsed;
-  // A project that is taken over has run on its volumes under Docker Compose.
-  const newSpecs = request.Takeover?.Containers.length ? [] : plan.services.map(({ spec }) => spec);
+  const newSpecs = claimsVolumes(request) ? plan.services.map(({ spec }) => spec) : [];
   const foreign = foreignVolumes(view, stack, newSpecs, facts.strangers);
   // `written` is the other data to which new tasks would write.
   const written = rehearsed.written.filter(({ name }) => !foreign.has(name));
