@@ -41,10 +41,11 @@ export function cliEnvironment(build: BuildInfo): CliEnvironment {
       }),
     exists: async (path) =>
       !(await nodePath()).isAbsolute(path) || await Deno.stat(path).then(() => true, () => false),
-    examinePath: async (path, packs) =>
+    examinePath: async (path, packs, hollow) =>
       (await import("../adapters/host/project_files.ts")).examinePath(
         path,
         packs ? Deno.readFile : undefined,
+        hollow,
       ),
     accessOf: async (path) => (await import("../adapters/host/project_files.ts")).accessOf(path),
     createFolder: (path) => Deno.mkdir(path, { recursive: true }),

@@ -16,7 +16,12 @@ const PLACEHOLDER = /(^|\/)\.(gitkeep|keep|gitignore|DS_Store)$/;
 const DATABASE_FILE = /(^|\/)(PG_VERSION|ibdata1|WiredTiger|MANIFEST-\d+)$|\.(rdb|aof)$|-wal$/;
 const SQLITE = "SQLite format 3";
 
-type Listed = { readonly path: string; readonly info: Deno.FileInfo };
+interface Listed {
+  readonly path: string;
+  readonly info: Deno.FileInfo;
+  /** Set for a folder that only the archive has. Its `info` is that of the folder around it. */
+  readonly isMissing?: boolean;
+}
 
 /** The disks of a NAS can take 15 s to wake up. */
 const STAT_MS = 20_000;
@@ -49,11 +54,13 @@ export async function accessOf(
 /**
  * Examines a file or folder, and packs it with `read` if that is given. Links inside a folder stay
  * links, as in a bind mount, so nothing outside the folder is read.
+ * @param hollow the relative paths of folders that are packed as empty ones, even if they are missing
  * @throws FleetError from `read`
  */
 export async function examinePath(
   root: string,
   read?: (path: string) => Promise<Uint8Array>,
+  hollow: readonly string[] = [],
 ): Promise<FoundPath> {
   const stuck = (obstacle: string): FoundPath => ({ state: "filled", obstacle });
   const listed: Listed[] = [];
@@ -61,7 +68,7 @@ export async function examinePath(
     const info = await statInTime(root);
     if (!read) return { state: "filled" };
     let size = 0;
-    for (const one of walk(root, { path: "", info })) {
+    for (const one of walk(root, { path: "", info }, hollow)) {
       const { isFile, isDirectory, isSymlink } = one.info;
       if (!isFile && !isDirectory && !isSymlink) return stuck("has a socket, pipe or device");
       if (isFile) size += one.info.size;
@@ -98,18 +105,27 @@ function lastChangeMs({ ctime, mtime }: Deno.FileInfo): number {
   return writtenMs > changedMs && writtenMs < changedMs + 1_000 ? writtenMs : changedMs;
 }
 
-function* walk(root: string, one: Listed): Generator<Listed, undefined> {
+function* walk(root: string, one: Listed, hollow: readonly string[]): Generator<Listed, undefined> {
   yield one;
-  if (!one.info.isDirectory) return;
-  const names = Iterator.from(Deno.readDirSync(`${root}/${one.path}`)).map(({ name }) => name)
-    .filter((name) => ![".git", CHECKOUT_FILE, REPLACED_FOLDER].includes(name)).take(
-      MAX_PACKED_ENTRIES,
-    ).toArray()
-    .sort();
-  for (const name of names) {
-    const path = one.path === "" ? name : `${one.path}/${name}`;
-    yield* walk(root, { path, info: Deno.lstatSync(`${root}/${path}`) });
+  if (!one.info.isDirectory || hollow.includes(one.path)) return;
+  const prefix = one.path === "" ? "" : `${one.path}/`;
+  const present = one.isMissing ? [] : namesToPack(`${root}/${one.path}`);
+  const needed = hollow.filter((path) => path.startsWith(prefix))
+    .map((path) => path.slice(prefix.length).split("/")[0]!);
+  for (const name of [...new Set([...present, ...needed])].sort()) {
+    const path = prefix + name;
+    const inner = present.includes(name)
+      ? { path, info: Deno.lstatSync(`${root}/${path}`) }
+      : { path, info: one.info, isMissing: true };
+    yield* walk(root, inner, hollow);
   }
+}
+
+function namesToPack(folder: string): string[] {
+  return Iterator.from(Deno.readDirSync(folder)).map(({ name }) => name)
+    .filter((name) => ![".git", CHECKOUT_FILE, REPLACED_FOLDER].includes(name))
+    .take(MAX_PACKED_ENTRIES)
+    .toArray();
 }
 
 async function entryOf(

@@ -178,7 +178,7 @@ export class OwnBackups {
       // Reads a piece of the record that describes a stack's backup.
       "backup-recall": ({ access, snapshot, piece }, { signal }) =>
         backups.records.read(access, snapshot, piece.offset, signal),
-      "project-edited": ({ path, digest }) => isEdited(path, digest),
+      "project-edited": ({ path, digest, hollow }) => isEdited(path, digest, hollow),
       "project-write": async (piece) => {
         const answer = await this.#projects.receive(piece);
         // In a recovery, the app starts on copies of its files, which is reported as a fault. The

@@ -1,5 +1,6 @@
 /** Mounts and takeovers mean the same, whichever way the stack is deployed next. */
 import assert from "node:assert/strict";
+import { entriesOfCopy, packedMounts } from "@/src/model/project_files/packed_files.ts";
 import { World } from "./world.ts";
 
 const app = (mount: string) => ({
@@ -78,4 +79,59 @@ Deno.test("a file that the editor has added to a project can be changed there ag
     });
     assert.ok(Services[0]!.Changed, Value);
   }
+});
+
+const PHP = {
+  "compose.yaml": `services:
+  php: {image: "app:1", volumes: ["./src:/src:ro", "./src/var/up:/src/var/up"]}
+  web: {image: "app:1", volumes: ["./src:/www:ro"]}`,
+  "src/index.php": "code",
+};
+
+/** The paths in the service's copy at `target`. */
+function copied(world: World, key: string, target: string): string[] {
+  const ids = packedMounts(world.container(key)).get(target) ?? [];
+  const data = ids.map((id) => world.store.get("secret", id)!.Spec.Data).join("");
+  return data ? entriesOfCopy(data, true).map(({ path }) => path) : [];
+}
+
+for (const place of [{}, REMOTE]) {
+  Deno.test(`a read-only folder travels without the data inside, ${JSON.stringify(place)}`, async () => {
+    await using world = new World();
+    world.write(PHP);
+    await world.fleet("up", place);
+    const { Source, ReadOnly } = world.mount("php", "/src/var/up")!;
+    const reader = world.mount("web", "/www/var/up");
+    assert.deepEqual([Boolean(ReadOnly), reader?.Source, reader?.ReadOnly], [false, Source, true]);
+    assert.deepEqual(copied(world, "web", "/www"), ["", "index.php", "var", "var/up"]);
+    assert.equal(world.mount("php", "/src"), undefined);
+    assert.deepEqual((await world.deploy(await world.editor())).Plan.Changes, []);
+    if (place === REMOTE) return;
+    const before = world.services();
+    world.write({ "src/var/up/film": "x".repeat(5_000_000) });
+    await world.fleet("up");
+    assert.deepEqual(world.services(), before);
+  });
+}
+
+Deno.test("a read-only folder stays in place around a writable file", async () => {
+  await using world = new World();
+  world.write({ ...PHP, "src/var/up": "a file" });
+  await world.fleet("up");
+  assert.equal(world.mount("web", "/www")?.Source, `${world.root}/shop/src`);
+});
+
+Deno.test("an absolute path in the project travels if it is read-only, and the project is on a node", async () => {
+  const travels = async (mode: string, place = {}) => {
+    await using world = new World();
+    world.write({ ...app(`${world.root}/shop/html:/html${mode}`), "html/a": "page" });
+    await world.fleet("up", place);
+    assert.deepEqual((await world.deploy(await world.editor())).Plan.Changes, []);
+    return copied(world, "app", "/html").includes("a");
+  };
+  assert.deepEqual([await travels(":ro"), await travels(""), await travels(":ro", REMOTE)], [
+    true,
+    false,
+    false,
+  ]);
 });

@@ -76,8 +76,8 @@ class InFolder extends FakeEnvironment {
     });
   override replaceFile = (path: string, bytes: Uint8Array) => Deno.writeFile(path, bytes);
   override exists = (path: string) => Deno.stat(path).then(() => true, () => false);
-  examinePath = (path: string, packs: boolean) =>
-    examinePath(path, packs ? Deno.readFile : undefined);
+  examinePath = (path: string, packs: boolean, hollow?: readonly string[]) =>
+    examinePath(path, packs ? Deno.readFile : undefined, hollow);
   override newEntries = () => import("@/src/adapters/host/new_entries.ts");
   accessOf = accessOf;
   createFolder = (path: string) => Deno.mkdir(path, { recursive: true });

@@ -124,3 +124,32 @@ Deno.test("data moves alone out of a read-only mount that all nodes have", async
   assert.deepEqual(cluster.places("s_php"), ["n2"]);
   assert.equal(cluster.store.get("volume", "/srv/src")?.LastMove, undefined);
 });
+
+/** `web` reads a part of the folder of `app`. The label is that of `fleet up`. */
+function withPartReader(mounts = "", placement = ""): Promise<Cluster> {
+  const folders = JSON.stringify({ "/srv/d/static": "n1", "/srv/films": "n1" });
+  const deploy = `deploy: {labels: {io.fleet.folders: '${folders}'}, ${placement}}`;
+  const web = `volumes: [/srv/d/static:/s:ro, ${mounts}], ${deploy}`;
+  return new Cluster().up({ app: "volumes: [/srv/d:/d]", web });
+}
+
+Deno.test("a service that reads a part of its app's folder stops for the move, and follows", async () => {
+  for (const mounts of ["", "logs:/logs"]) {
+    const cluster = await withPartReader(mounts);
+    const { id: ID } = cluster.perform("volume.move", { name: "/srv/d", to: "n2" });
+    const Names = [...cluster.store.all("volume")].flatMap(({ ID, Move }) => Move ? ID : []).sort();
+    assert.deepEqual(Names, mounts ? ["/srv/d", "s_logs"] : ["/srv/d"]);
+    cluster.perform("volume.progress", { id: ID, move: { Phase: "switch" } });
+    await cluster.run();
+    assert.notDeepEqual(cluster.places("s_web"), ["n1"]);
+    await finish(cluster, { ID, Names });
+    assert.equal(cluster.nodes({ app: "", web: "" }), "n2");
+  }
+});
+
+Deno.test("a folder stays while a reader in its own app could not follow", async () => {
+  const pinned = await withPartReader("", "placement: {constraints: [node.id==n1]}");
+  assert.throws(() => startMove(pinned), /s_web reads a part of \/srv\/d: let its constraints/);
+  const tied = await withPartReader("/srv/films:/f:ro");
+  assert.throws(() => startMove(tied), /and needs \/srv\/films on n1/);
+});

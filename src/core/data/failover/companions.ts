@@ -7,6 +7,7 @@ import type { Task } from "../../../model/tasks/task.ts";
 import { isFolder } from "../../../model/data/task_data.ts";
 import { clusterOf, type View } from "../../../model/view.ts";
 import { isLeft, placeOn } from "../location/places.ts";
+import { foldersReadInPart } from "../location/project_folders.ts";
 import { isOutsideReader } from "../location/readers.ts";
 import { linkedOut } from "../location/real_paths.ts";
 import { dataOf, nextTaskOf, serviceOfSlot, STACK_LABEL } from "../location/task_data.ts";
@@ -91,7 +92,8 @@ function setsInUse(view: View, name: string, nodeId: string, isBackup: boolean):
       !isBackup || data.writes || !isOutsideReader(view, task, data.name, nodeId)
     );
     // A mount inside another one is data of its own if a symbolic link leads out of the outer one.
-    return [...own.map((data) => data.name), ...linkedOut(view, task.Spec, nodeId)];
+    const names = [...own.map((data) => data.name), ...linkedOut(view, task.Spec, nodeId)];
+    return isBackup ? names : [...names, ...foldersReadInPart(view, task)];
   };
   const tasks = tasksOn(view, nodeId);
   const stacks = Map.groupBy(tasks, (task) => task.ServiceAnnotations?.Labels?.[STACK_LABEL]);

@@ -8,6 +8,7 @@ import type { View } from "../../../model/view.ts";
 import type { Volume } from "../../../model/data/volume.ts";
 import { isStopped } from "./backup_state.ts";
 import { placeOfSlot, placeOn } from "../location/places.ts";
+import { foldersReadInPart } from "../location/project_folders.ts";
 import { isOutsideReader } from "../location/readers.ts";
 import { reservationOf } from "./reservation.ts";
 import { dataOf } from "../location/task_data.ts";
@@ -24,7 +25,8 @@ export function volumeOffLimits(view: View, task: Task): Volume | undefined {
     if (isFailingOver(view, volume, task)) return volume;
     if (isStopped(volume, task) && !mayKeepReading(view, volume, task)) return volume;
   }
-  return undefined;
+  return foldersReadInPart(view, task).map((name) => view.get("volume", name)!)
+    .find((volume) => volume.Move && isStopped(volume, task));
 }
 
 /**

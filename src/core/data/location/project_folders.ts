@@ -6,7 +6,7 @@ import { FOLDERS_LABEL, labelEntries } from "../../../model/containers/bind_sett
 import { matches, parseConstraints } from "../../../model/services/constraint.ts";
 import type { Mount } from "../../../model/containers/container_spec.ts";
 import { slotName, type Task } from "../../../model/tasks/task.ts";
-import { dataNames, overlaps } from "../../../model/data/task_data.ts";
+import { dataMounts, dataNames, overlaps } from "../../../model/data/task_data.ts";
 import type { View } from "../../../model/view.ts";
 import type { Volume } from "../../../model/data/volume.ts";
 import { placeOfSlot, placeOn } from "./places.ts";
@@ -82,6 +82,24 @@ function nodeOfUnusedFolder(
   // A new folder needs no tie: it is created beside the data that the task has already.
   const hasData = dataNames(task).some((name) => isUsedBySlot(view.get("volume", name), task));
   return mount.BindOptions?.CreateMountpoint && hasData ? undefined : firstId;
+}
+
+/**
+ * The folders of the task's own app of which the task only reads a part, as with `./data/static:ro`
+ * beside another service's `./data`. The tie to that part makes the task follow such a folder.
+ */
+export function foldersReadInPart(view: View, task: Task): string[] {
+  const stack = task.ServiceAnnotations?.Labels?.[STACK_LABEL];
+  const isOfApp = ({ Places }: Volume): boolean =>
+    Places.some(({ Users = [] }) =>
+      Users.some(({ Stack, Dropped }) => Stack === stack && !Dropped)
+    );
+  const isRead = (path: string): boolean =>
+    dataMounts(task).some(({ name, writes }) => name === path && !writes);
+  return folderTies(view, task).filter(({ name }) => isRead(name)).flatMap(({ name }) =>
+    recordsAround(view, name).filter((outer) => outer.ID !== name && isOfApp(outer))
+      .map(({ ID }) => ID)
+  );
 }
 
 /** The records of a folder and of the folders that contain it, from the inside out. */

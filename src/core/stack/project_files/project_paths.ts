@@ -28,6 +28,8 @@ export interface ProjectPath extends FoundPath {
   readonly source: string;
   /** `./data` or `../data`; absent for a path that does not belong to the project. */
   readonly relative?: string;
+  /** Set if the file names a read-only path of the project by its absolute path. */
+  readonly isAbsolute?: boolean;
   /** Whether the short syntax names the path, which creates a missing folder. */
   readonly isShort: boolean;
 }

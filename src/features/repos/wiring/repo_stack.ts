@@ -62,7 +62,8 @@ async function read({ root, stack, ageKey, rules }: RepoStackPlace): Promise<Rea
     readFile: async (path) => await withoutSops(path, await files.read(path), ageKey),
     exists: async (path) => !isAbsolute(path) || await files.has(path),
     checkout: root,
-    examinePath: async (path) => await examinePath(await files.inside(path), env.readFile),
+    examinePath: async (path, _packs, hollow) =>
+      await examinePath(await files.inside(path), env.readFile, hollow),
   };
   const input = await readStackInput({ env, warn: () => {} }, stack.name, { rules });
   const { file, lookup, request } = input;

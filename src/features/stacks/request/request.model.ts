@@ -9,6 +9,7 @@ import { RunRequest } from "./run_request.model.ts";
 const FoundPath = obj({
   source: str,
   relative: opt(str),
+  isAbsolute: opt(bool),
   isShort: bool,
   state: PathState,
   packed: opt(str),

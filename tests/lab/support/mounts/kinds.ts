@@ -61,6 +61,10 @@ const KINDS = {
     mounts: [writable("./outer"), writable("./outer/db", { service: "db" })],
     fill: rowsIn("outer", "outer/db"),
   },
+  "part-read-only": {
+    mounts: [writable("./web"), { service: "db", source: "./web/static", isReadOnly: true }],
+    fill: rowsIn("web", "web/static"),
+  },
   "mount-point": { mounts: [writable("./disk")], disk: "disk", fill: rowsIn("disk") },
   "mount-inside": {
     mounts: [writable("./pool")],
@@ -73,8 +77,15 @@ const KINDS = {
   },
   "project": { mounts: [writable(".")] },
   "pwd": { mounts: [writable("$PWD/state")], fill: rowsIn("state") },
-  // fleet sees an absolute path, and those do not travel.
-  "pwd-read-only": { mounts: [readOnly("$PWD/html")], fill: rowsIn("html"), staysHome: true },
+  "pwd-read-only": { mounts: [readOnly("$PWD/html")], fill: rowsIn("html") },
+  "data-in-read-only": {
+    mounts: [
+      readOnly("./src"),
+      writable("./src/uploads", { below: "/uploads" }),
+      { service: "db", source: "./src", isReadOnly: true },
+    ],
+    fill: `${rowsIn("src", "src/uploads")}; seq 800000 >src/uploads/video`,
+  },
   "small-read-only": { mounts: [readOnly("./conf")], fill: rowsIn("conf") },
   "large-read-only": {
     mounts: [readOnly("./site")],

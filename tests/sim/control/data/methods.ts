@@ -102,6 +102,7 @@ export const REASONS: Readonly<Record<string, readonly string[]>> = {
   ],
   "changes services with their own methods; tests/sim/control/stacks simulates the rest": [
     "stack.write",
+    "stack.keep-volumes",
     "stack.cancel",
     "stack.conclude",
     "stack.standby-node",

@@ -1,6 +1,7 @@
 /** Reads a project's file or folder on this node for the leader, which stores its edits. */
 import { examinePath } from "@/src/adapters/host/project_files.ts";
 import { digestOf } from "@/src/base/digest.ts";
+import { overlaps } from "@/src/model/data/task_data.ts";
 import { PART_CHARS, unpack } from "@/src/model/project_files/packed_files.ts";
 import type { FileContent } from "../model/file_content.ts";
 
@@ -11,6 +12,8 @@ interface ContentRequest {
   readonly path: string;
   /** True for the archive of a mounted file or folder, and false for a plain secret or config. */
   readonly isPacked: boolean;
+  /** The relative paths of the folders whose files are left out. */
+  readonly hollow: readonly string[];
   /** The digests of the contents that the cluster has. */
   readonly known: readonly string[];
   readonly piece: number;
@@ -18,12 +21,14 @@ interface ContentRequest {
 
 /** Reads the path anew for each piece, so it also finds a file that an editor has replaced. */
 export async function readContent(request: ContentRequest): Promise<FileContent> {
-  const { path, isPacked, known, piece } = request;
-  const { state, packed, obstacle = "is not readable" } = await examinePath(path, Deno.readFile);
+  const { path, isPacked, hollow, known, piece } = request;
+  const found = await examinePath(path, Deno.readFile, hollow);
+  const { state, packed, obstacle = "is not readable" } = found;
   if (state === "missing") return { State: "absent" };
   if (packed === undefined) return { State: "unfit", Obstacle: obstacle };
   const [root, ...inside] = unpack(Uint8Array.fromBase64(packed));
-  if (root!.kind === "folder" && inside.length === 0) return { State: "absent" };
+  const isEmpty = inside.every((entry) => hollow.some((path) => overlaps(path, entry.path)));
+  if (root!.kind === "folder" && isEmpty) return { State: "absent" };
   if (!isPacked && root!.kind === "folder") return { State: "unfit", Obstacle: "is a folder" };
   if (!isPacked && root!.bytes.length > MAX_PLAIN_KIB * 1024) {
     return { State: "unfit", Obstacle: `has more than ${MAX_PLAIN_KIB} KiB` };

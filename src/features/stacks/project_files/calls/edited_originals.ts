@@ -3,6 +3,7 @@
  * once, but the backup has only the copies that were last deployed.
  */
 import { callNode } from "@/src/model/calls/call_node.ts";
+import { hollowFolders } from "@/src/model/project_files/hollow_folders.ts";
 import { matchingOriginals } from "@/src/model/project_files/originals.ts";
 import {
   contentDigest,
@@ -27,6 +28,7 @@ interface SavedCopy {
   readonly pieces: readonly string[];
   /** True for the archive of a mounted file or folder, and false for a plain secret or config. */
   readonly isPacked: boolean;
+  readonly hollow: readonly string[];
 }
 
 /**
@@ -37,9 +39,9 @@ export async function editedOriginals(link: JobLink, state: StackState): Promise
   const copies = state.Services.flatMap((spec) => savedCopies(link.store, state, spec));
   const edited: string[] = [];
   try {
-    for (const { nodeId, path, pieces, isPacked } of copies.slice(0, MAX_PATHS)) {
+    for (const { nodeId, path, pieces, isPacked, hollow } of copies.slice(0, MAX_PATHS)) {
       const digest = await contentDigest(entriesOfCopy(pieces.join(""), isPacked));
-      const isEdited = await callNode(link, nodeId, EDITED, { path, digest }, link);
+      const isEdited = await callNode(link, nodeId, EDITED, { path, digest, hollow }, link);
       if (isEdited) edited.push(path);
     }
   } catch {
@@ -57,6 +59,7 @@ function savedCopies(view: View, state: StackState, spec: ServiceSpec): SavedCop
     const ids = packed.get(Target) ?? [CopyID];
     const pieces = ids.map((id) => state.Files.find((file) => file.ID === id)?.Spec?.Data);
     if (!pieces.every((piece) => piece !== undefined)) return [];
-    return { nodeId: originals.NodeID, path: Source, pieces, isPacked: packed.has(Target) };
+    const hollow = hollowFolders(container, { Source, Target });
+    return { nodeId: originals.NodeID, path: Source, pieces, isPacked: packed.has(Target), hollow };
   });
 }

@@ -17,13 +17,13 @@ export type FetchedContent =
 /** @param known the digests of the contents that the cluster has */
 export async function fetchContent(
   link: NodeLink,
-  { nodeId, Source: path, isPacked }: SeenFile,
+  { nodeId, Source: path, isPacked, hollow }: SeenFile,
   known: readonly string[],
   signal: AbortSignal,
 ): Promise<FetchedContent> {
   const pieces: string[] = [];
   for (let piece = 0; piece < (isPacked ? MAX_PIECES : 1); piece++) {
-    const args = { path, isPacked, known, piece };
+    const args = { path, isPacked, hollow, known, piece };
     const answer = await callNode(link, nodeId, FILE_CALLS["project-content"], args, { signal });
     if (answer.State !== "new") return answer;
     pieces.push(answer.Piece);

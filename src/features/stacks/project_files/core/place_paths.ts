@@ -59,7 +59,9 @@ export function placePaths(
 ): PlacedPaths {
   const pathsOfBase = base ? pathsOfVersion(view, base, project.file) : [];
   // The new version records the paths of the client's folder, or else those of `base` again.
-  const pathsToRecord = Folder?.Paths?.map(withoutForeignContent) ?? pathsOfBase;
+  const isOnNode = view.get("node", Folder?.Node ?? "") !== undefined;
+  const sent = Folder?.Paths?.map((path) => asMeant(path, isOnNode)).map(withoutForeignContent);
+  const pathsToRecord = sent ?? pathsOfBase;
   const paths = [...pathsToRecord, ...project.paths];
   if (paths.length === 0) {
     return { file: project.file, binds: [], packed: [], kept: [], data: [], notes: [] };
@@ -84,6 +86,17 @@ export function placePaths(
     data: binds.flatMap((bind) => dataEntry(stack, bind) ?? []),
     notes,
   };
+}
+
+/**
+ * An absolute path counts as the project's only if it can travel, and if the project is on a node.
+ * Otherwise it means a path on the service's node.
+ */
+function asMeant({ isAbsolute, ...path }: ProjectPath, isOnNode: boolean): ProjectPath {
+  const canTravel = path.state === "filled" && path.packed !== undefined;
+  if (!isAbsolute || (isOnNode && canTravel)) return path;
+  const { source, isShort, state } = path;
+  return { source, isShort, state: state === "missing" ? state : "filled" };
 }
 
 /**

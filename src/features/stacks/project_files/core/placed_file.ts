@@ -32,7 +32,9 @@ function placedService(
   binds: readonly PlannedBind[],
   secretNames: SecretNames,
 ): ServiceEntry {
-  const volumes = (entry.volumes ?? []).flatMap((use) => placedMount(use, binds) ?? []);
+  // The plan adds the mounts of hollow folders.
+  const uses = new Set([...entry.volumes ?? [], ...binds.map(({ use }) => use)]);
+  const volumes = [...uses].flatMap((use) => placedMount(use, binds) ?? []);
   const secrets = binds.filter((bind) => bind.travels).flatMap(({ path, use }) =>
     secretNames.get(path.source)!.map((source, part) => ({
       source,

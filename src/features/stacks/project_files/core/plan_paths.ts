@@ -8,10 +8,10 @@ import {
   type ProjectPath,
 } from "@/src/core/stack/project_files/project_paths.ts";
 import type { StackFile } from "@/src/core/stack/stack_file.ts";
-import { isDataName, overlaps } from "@/src/model/data/task_data.ts";
+import { cleanPath, isDataName, isInside, overlaps } from "@/src/model/data/task_data.ts";
 import type { Surroundings } from "./surroundings.ts";
 import type { PlannedBind } from "./planned_bind.ts";
-import { getsCopy } from "./gets_copy.ts";
+import { getsCopy, writtenPathsAt } from "./gets_copy.ts";
 import { createsFolder, planGroup } from "./plan_folder.ts";
 
 /**
@@ -26,12 +26,28 @@ export function planPaths(
   const binds = bindsOf(file, paths.filter((path) => !isSystemPath(path)));
   const copied = binds.filter((bind) => getsCopy(bind, binds, around));
   const staying = binds.filter((bind) => !copied.includes(bind))
+    .concat(copied.flatMap((bind) => bindsInsideCopy(bind, binds)))
     .sort((a, b) => a.path.source.length - b.path.source.length);
   return [
     ...systemBinds.map((bind) => planSystemPath(bind, around)),
     ...copied.map((bind) => ({ ...bind, travels: true })),
     ...nestedGroups(staying).flatMap((group) => planGroup(group, staying, around)),
   ];
+}
+
+/**
+ * The read-only mounts that show a service the hollow folders of its copy. A folder needs none if
+ * the file mounts something at its place, or around it.
+ */
+function bindsInsideCopy(copy: Bind, binds: readonly Bind[]): Bind[] {
+  const copyTarget = cleanPath(copy.use.target ?? "");
+  const innerTargets = (copy.entry.volumes ?? []).map(({ target = "" }) => cleanPath(target))
+    .filter((target) => isInside(target, copyTarget));
+  return writtenPathsAt(binds, copy.path.source).flatMap((path) => {
+    const target = copyTarget + path.source.slice(copy.path.source.length);
+    if (innerTargets.some((other) => other === target || isInside(target, other))) return [];
+    return { ...copy, path, use: { ...copy.use, source: path.source, target } };
+  });
 }
 
 /** Whether the path belongs to the host's system, and so holds no data of the project. */

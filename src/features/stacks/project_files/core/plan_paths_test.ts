@@ -7,13 +7,15 @@ import { placedFile } from "./placed_file.ts";
 import { planPaths } from "./plan_paths.ts";
 import type { Surroundings } from "./surroundings.ts";
 import type { FoundPath } from "@/src/core/stack/project_files/project_paths.ts";
+import { pack } from "@/src/model/project_files/packed_files.ts";
 import { load, readPasted, web } from "@/src/core/stack/test_support.ts";
 
 const nodes = ["h1", "h2"].map((ID) =>
   ({ ID, Spec: {}, Status: { State: "ready" }, Description: { Hostname: ID } }) as Node
 );
 const [ON_NODE, LAPTOP] = [{ here: nodes[0] }, { here: undefined }];
-const SMALL: FoundPath = { state: "filled", packed: "eA==" };
+const FILE = { path: "", kind: "file", mode: 0, uid: 0, gid: 0, bytes: Uint8Array.of(1) } as const;
+const SMALL: FoundPath = { state: "filled", packed: pack([FILE]).toBase64() };
 const BIG: FoundPath = { state: "filled", obstacle: "has more than 4 MiB" };
 const MISSING: FoundPath = { state: "missing" };
 const OWN = "/var/lib/fleet-stacks/shop/d";

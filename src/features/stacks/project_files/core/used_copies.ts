@@ -3,6 +3,7 @@
  * its file. The leader has these compared, to find containers that run on outdated content.
  */
 import { mountsOf, pathOf } from "@/src/core/stack/convert/unnamed_volumes.ts";
+import { hollowFolders } from "@/src/model/project_files/hollow_folders.ts";
 import { copyIds, originalsOn } from "@/src/model/project_files/originals.ts";
 import { PACKED_LABEL, packedMounts } from "@/src/model/project_files/packed_files.ts";
 import { editsInUse } from "@/src/model/project_files/stored_edits.ts";
@@ -22,6 +23,7 @@ export interface UsedCopy {
   readonly ids: readonly string[];
   /** True for the archive of a mounted file or folder, and false for a plain secret or config. */
   readonly isPacked: boolean;
+  readonly hollow: readonly string[];
 }
 
 /**
@@ -48,7 +50,9 @@ export function usedCopies(
       const source = projectPathOf(view, service, version, target, id);
       if (!source) continue;
       const ids = edits.find(({ Target }) => Target === target)?.IDs ?? packed.get(target) ?? [id];
-      copies.set(`${ids[0]} ${source}`, { nodeId, source, ids, isPacked: packed.has(target) });
+      const hollow = hollowFolders(task.Spec.ContainerSpec, { Source: source, Target: target });
+      const isPacked = packed.has(target);
+      copies.set(`${ids[0]} ${source}`, { nodeId, source, ids, isPacked, hollow });
     }
   }
   return [...copies.values()];

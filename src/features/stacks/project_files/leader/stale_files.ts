@@ -143,13 +143,13 @@ export class FileCheck {
    * old.
    */
   async #differs(copy: UsedCopy): Promise<boolean | undefined> {
-    const { nodeId, source: path } = copy;
+    const { nodeId, source: path, hollow } = copy;
     const node = this.#leader.store.get("node", nodeId);
     const digest = await this.#digestOf(copy);
     if (!digest || !knowsCall(node, EDITED)) return false;
     if (node!.Status.State !== "ready" || this.#silent.has(nodeId)) return undefined;
     try {
-      return await callNode(this.#leader, nodeId, EDITED, { path, digest }, {
+      return await callNode(this.#leader, nodeId, EDITED, { path, digest, hollow }, {
         signal: this.#signal,
       });
     } catch (error) {

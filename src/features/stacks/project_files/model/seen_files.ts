@@ -1,4 +1,5 @@
 /** The project's own files that a container has in place, and the cluster's room for their edits. */
+import { hollowFolders } from "@/src/model/project_files/hollow_folders.ts";
 import { matchingOriginals, originalsOn } from "@/src/model/project_files/originals.ts";
 import {
   MAX_CLUSTER_PACKED_MIB,
@@ -20,6 +21,7 @@ export interface SeenFile extends Pick<StoredEdit, "Source" | "Target" | "CopyID
   readonly editIds: readonly string[] | undefined;
   /** True for the archive of a mounted file or folder, and false for a plain secret or config. */
   readonly isPacked: boolean;
+  readonly hollow: readonly string[];
 }
 
 /** The files whose edits the task sees, and that the service's next task needs. */
@@ -38,6 +40,7 @@ export function seenFiles(view: View, service: Service, task: Task): SeenFile[] 
       copyIds: packed.get(Target) ?? [CopyID],
       editIds: edits.find((edit) => edit.Target === Target)?.IDs,
       isPacked: packed.has(Target),
+      hollow: hollowFolders(container, { Source, Target }),
     }));
 }
 

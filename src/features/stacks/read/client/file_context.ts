@@ -17,8 +17,12 @@ export interface FileEnvironment {
    * Whether a file or folder exists. Always true for a path that is not absolute, such as a URL.
    */
   exists(path: string): Promise<boolean>;
-  /** Examines the source of a bind mount, and packs its content if asked to. */
-  readonly examinePath?: (path: string, packs: boolean) => Promise<FoundPath>;
+  /** Examines the source of a bind mount, and packs its content if asked to, without that of `hollow`. */
+  readonly examinePath?: (
+    path: string,
+    packs: boolean,
+    hollow?: readonly string[],
+  ) => Promise<FoundPath>;
   /**
    * The owner and mode. Undefined for a link to a file, a pipe, and a path that cannot be examined.
    */

@@ -7,6 +7,8 @@ import type { Remarks } from "@/src/core/stack/yaml/cursor.ts";
 import { isSpecialPath, type ProjectPath } from "@/src/core/stack/project_files/project_paths.ts";
 import { rulesOf } from "@/src/core/stack/rules.ts";
 import type { StackFile } from "@/src/core/stack/stack_file.ts";
+import { isDataName, isInside } from "@/src/model/data/task_data.ts";
+import { pathsBelow } from "@/src/model/project_files/hollow_folders.ts";
 import type { FileEnvironment } from "./file_context.ts";
 
 /**
@@ -22,8 +24,15 @@ export async function readPaths(
   if (!examinePath) return [];
   const isCompose = rulesOf(file) === "compose";
   const isCheckout = checkout !== undefined;
-  const sources = Object.values(file.services).flatMap(({ volumes = [] }) => volumes)
-    .flatMap(({ type, source }) => type === "bind" && source ? [source] : []);
+  const uses = Object.values(file.services).flatMap(({ volumes = [] }) => volumes)
+    .filter(({ type, source }) => type === "bind" && source);
+  const sources = uses.map(({ source }) => source!);
+  const written = uses.filter((use) => !use.read_only).map(({ source }) => source!);
+  const isWritten = (source: string): boolean =>
+    written.some((other) => other === source || isInside(source, other));
+  // The writable folders inside a read-only one are data, and no part of its copy.
+  const hollowIn = (source: string): string[] =>
+    isWritten(source) ? [] : pathsBelow(source, written);
   const paths: ProjectPath[] = [];
   for (const source of new Set(sources)) {
     const { isRelative = false, isShort = false } = remarks.binds?.get(source) ?? {};
@@ -36,8 +45,12 @@ export async function readPaths(
     if (isInProject) {
       // By Swarm's rules, a mount means a path on the nodes, so its files need no archive.
       const packsContent = isCompose || isCheckout;
-      const found = await examinePath(source, packsContent);
+      const found = await examinePath(source, packsContent, hollowIn(source));
       paths.push({ ...found, source, isShort, relative: relativeTo(folder, source) });
+    } else if (isCompose && !isCheckout && isOwnFile(source, folder) && !isWritten(source)) {
+      const found = await examinePath(source, true, hollowIn(source));
+      const relative = relativeTo(folder, source);
+      paths.push({ ...found, source, isShort, relative, isAbsolute: true });
     } else if (isCompose && !isSpecialPath(source)) {
       // A deployment from Git must not look at the manager's other files.
       const found = isCheckout ? { state: "missing" } as const : await examinePath(source, false);
@@ -46,6 +59,10 @@ export async function readPaths(
   }
   return paths;
 }
+
+/** Whether an absolute path, such as `$PWD/html`, leads to ordinary files in the project's folder. */
+const isOwnFile = (source: string, folder: string): boolean =>
+  (source === folder || isInside(source, folder)) && isDataName(source) && !isSpecialPath(source);
 
 /** `path` relative to `folder`, beginning with `.` or `..`. */
 function relativeTo(folder: string, path: string): string {

@@ -76,7 +76,7 @@ function wayOutOfGlobal(
   if (!service || !target) return undefined;
   if (!isAllowedOn(service, target)) return `let its constraints allow ${nameOfNode(view, To)}`;
   const homeId = recordOfProject(view, projectOfData(view, whole, From) ?? "")?.Away?.HomeID;
-  if (part === whole || Cause === "drain" || To === homeId) return undefined;
+  if (part === whole || Cause !== undefined || To === homeId) return undefined;
   return `mount all of ${whole} in it instead, so that it reads the files wherever they are`;
 }
 

@@ -17,13 +17,16 @@ import type { View } from "@/src/model/view.ts";
 import { runsAtMostOnce } from "@/src/model/tasks/task_endings.ts";
 import { placeOfSlot, placeOn, slotsWithDataOn, twinsOf } from "@/src/core/data/location/places.ts";
 import { fitOfTasks, misfitText } from "@/src/core/scheduler/fit.ts";
-import { usersOn } from "@/src/core/data/location/node_tasks.ts";
+import { tasksOn } from "@/src/core/data/location/node_tasks.ts";
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
 import { dataOf, nextTaskOf, serviceOfSlot } from "@/src/core/data/location/task_data.ts";
 import { find } from "@/src/core/control/lookup.ts";
 import { findVolume, runningUsers } from "../../inventory/core/volume_records.ts";
 import { isOutsideReader, readsEverywhere } from "@/src/core/data/location/readers.ts";
-import { linkedOut } from "@/src/core/data/location/real_paths.ts";
+import { liesIn, linkedOut } from "@/src/core/data/location/real_paths.ts";
+import { foldersReadInPart, folderTies } from "@/src/core/data/location/project_folders.ts";
+import { isAllowedOn } from "@/src/core/scheduler/project_home.ts";
+import { usersToFit } from "@/src/core/data/jobs/move_targets.ts";
 import { isOneOff } from "@/src/model/services/one_off.ts";
 import { checkIdle } from "@/src/core/data/jobs/reservation.ts";
 import type { Volume, VolumePlace } from "@/src/model/data/volume.ts";
@@ -114,9 +117,43 @@ function checkNoOverlap(view: View, name: string, from: string, moving: readonly
     // A link would arrive without its target, so the paths of links count here too.
     const overlapping = [...dataNames(task), ...linkedOut(view, task.Spec, from)]
       .filter((other) => !moving.includes(other) && overlaps(other, name))
+      .filter((other) => !isPartThatFollows(view, task, other, name))
       .find((other) => !isProvidedAround(view, task, other, name));
     if (overlapping === undefined) continue;
     throw new FleetError("conflict", overlapText(task, name, overlapping));
+  }
+}
+
+/** Whether the task only reads this part of its app's folder `whole`, and so moves with that. */
+function isPartThatFollows(view: View, task: Task, part: string, whole: string): boolean {
+  const writes = dataMounts(task).some((mount) => mount.name === part && mount.writes);
+  return !writes && liesIn(view, part, whole, task.NodeID!) &&
+    foldersReadInPart(view, task).includes(whole);
+}
+
+/** Throws if a task that reads a part of its app's `moving` folders could not follow them. */
+export function checkPartReadersFollow(
+  view: View,
+  moving: readonly string[],
+  { from, to }: { readonly from: string; readonly to: Node },
+): void {
+  const stays = (path: string): boolean => !moving.some((name) => liesIn(view, path, name, from));
+  for (const task of tasksOn(view, from)) {
+    const whole = foldersReadInPart(view, task).find((name) => moving.includes(name));
+    const service = view.get("service", task.ServiceID ?? "");
+    if (whole === undefined || !service) continue;
+    const reader = `${service.Spec.Name} reads a part of ${whole}`;
+    if (!isAllowedOn(service, to)) {
+      throw new FleetError("conflict", `${reader}: let its constraints allow ${nodeName(to)}`);
+    }
+    const tie = folderTies(view, task).find(({ name }) => stays(name));
+    if (!tie) continue;
+    throw new FleetError(
+      "conflict",
+      `${reader}, and needs ${tie.name} on ${
+        nameOfNode(view, tie.nodeId)
+      }: make that mount writable, so that it moves too`,
+    );
   }
 }
 
@@ -173,7 +210,7 @@ export function checkMove(
       `${target} has the data of ${sibling}, and two replicas would write to ${title}: choose another node`,
     );
   }
-  const fit = fitOfTasks(view, usersOn(view, [name], from), to);
+  const fit = fitOfTasks(view, usersToFit(view, [name], from), to);
   if (!fit.fits) throw new FleetError("conflict", misfitText(fit));
 }
 

@@ -15,6 +15,7 @@ import { moveVolume } from "./volume_moves.ts";
 import { maybeMoveHome } from "./project_moves.ts";
 import type { Node } from "@/src/model/nodes/node.ts";
 import type { MoveCause, Volume, VolumeMove } from "@/src/model/data/volume.ts";
+import { recordOfProject } from "@/src/model/stacks/project_home.ts";
 import type { View } from "@/src/model/view.ts";
 
 /** A move that the leader starts by itself takes only the data of the node `from`. */
@@ -122,7 +123,7 @@ function tryVolumeMove(
     // A service that uses its machine's paths, devices or network is bound to the project's node.
     // It is no obstacle if the whole project moves.
     maybeMoveHome(attempt, stack, to);
-    const { id } = moveVolume({ ...context, tx: attempt }, { name, to }, request.leaderMove?.cause);
+    const { id } = moveVolume({ ...context, tx: attempt }, { name, to }, causeOf(tx, request));
     // Only the moves are taken from the attempt. The project's node changes when the data has arrived.
     for (const { ID, Move } of [...attempt.all("volume")]) {
       if (Move?.ID === id) tx.update("volume", { ...tx.get("volume", ID)!, Move });
@@ -132,6 +133,12 @@ function tryVolumeMove(
     if (!(error instanceof FleetError)) throw error;
     return messageOf(error);
   }
+}
+
+/** A person's move of an app that is away to its home is a return too. */
+function causeOf(view: View, { stack, to, leaderMove }: StackMove): MoveCause | undefined {
+  if (leaderMove) return leaderMove.cause;
+  return recordOfProject(view, stack)?.Away?.HomeID === to ? "return" : undefined;
 }
 
 /** Makes the stack's moves from one node a single move, which switches all of its data or none. */

@@ -16,12 +16,18 @@ import type { MoveContext } from "./move_context.ts";
 import type { ControlArgs } from "@/src/core/control/methods.ts";
 import { choosePlace, findVolume } from "../../inventory/core/volume_records.ts";
 import { checkNoReaderLeft } from "./left_readers.ts";
-import { checkedNode, checkMove, checkSource, checkStillData } from "./move_checks.ts";
+import {
+  checkedNode,
+  checkMove,
+  checkPartReadersFollow,
+  checkSource,
+  checkStillData,
+} from "./move_checks.ts";
 
 /**
  * Starts moving a volume's data to another node, together with the other volumes that the same
  * tasks use. If `to` is omitted, picks the node that has the fewest volumes and can run the tasks.
- * @param cause why the data moves, unless a person has asked for that
+ * @param cause given for the move of a drain, and for an app's return to its home
  * @throws FleetError not-found, conflict, invalid, unavailable
  */
 export function moveVolume(
@@ -49,6 +55,7 @@ export function moveVolume(
   const names = companions(tx, name, place.NodeID);
   for (const companion of names) checkSource(tx, companion, place.NodeID, names);
   checkNoReaderLeft(tx, names, { From: place.NodeID, To: target.ID, Cause: cause });
+  checkPartReadersFollow(tx, names, { from: place.NodeID, to: target });
   const isChosen = from !== undefined && to !== undefined;
   const id = newId();
   for (const companion of names) {
