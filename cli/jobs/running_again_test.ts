@@ -90,11 +90,11 @@ Deno.test("work on data ends when its services and their dependents are stable",
   }
 });
 
-Deno.test("a service that does not come up is named, and fails only a stack's move", async () => {
-  const warning = "warning: the data has moved, but db keeps ending\n";
-  for (const [line, exitCode] of [["stack move shop h2", 1], ["volume move rows h2", 0]] as const) {
+Deno.test("a service that does not come up is named, and fails the command", async () => {
+  for (const line of ["stack move shop h2", "volume move rows h2", "volume use-copy -y rows"]) {
     const { code, said } = await run(line, { db: WELL }, { db: "db keeps ending" });
-    assert.deepEqual([code, said], [exitCode, warning]);
+    assert.equal(code, 1, line);
+    assert.match(said, /^warning: the (data has moved|copy is in place), but db keeps ending\n$/);
   }
 });
 

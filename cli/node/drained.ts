@@ -94,8 +94,9 @@ export async function waitUntilDrained(
     return await addressesLeft(context, nodeId, signal);
   });
   // This node may be the leader, which the moved apps need until they have started.
-  if (held) {
-    await untilRunningAgain(context, leaving, leaving.flatMap(dataNames), "the data has moved");
+  const names = leaving.flatMap(dataNames);
+  if (held && !await untilRunningAgain(context, leaving, names, "the data has moved")) {
+    throw new NotConvergedError("the node is drained, but not all of its apps run again");
   }
   print(held ? await lastWord(client, nodeId, held) : "Draining continues in the background.");
 }

@@ -55,7 +55,7 @@ export const verb = defineVerb({
     if (detach) return;
     // The person may have given another name of the data, such as a link.
     const { ID } = await context.client.get<Volume>(path).catch(() => ({ ID: name }));
-    await untilRunningAgain(context, before, [ID, ...others], "the data has moved");
+    return await untilRunningAgain(context, before, [ID, ...others], "the data has moved") ? 0 : 1;
   },
 });
 

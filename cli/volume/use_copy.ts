@@ -32,6 +32,6 @@ export const verb = defineVerb({
     const { At } = await client.post<{ At: string }>(`${path}/use-copy`);
     print(`${name}: tasks start from the copy of ${timeText(At)}`);
     for (const warning of after) warn(`WARNING: ${warning}`);
-    await untilRunningAgain(context, tasks, [ID], "the copy is in place");
+    return await untilRunningAgain(context, tasks, [ID], "the copy is in place") ? 0 : 1;
   },
 });

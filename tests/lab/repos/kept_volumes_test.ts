@@ -23,6 +23,8 @@ Deno.test("an app keeps its own volumes", async (t) => {
       return stdout;
     };
     const inside = (slot: string, line: string) => sh(`fleet exec ${slot} -- sh -c '${line}'`);
+    const inGlobal = (line: string) =>
+      sh(`docker exec $(docker ps -qf name=all.db) sh -c '${line}'`);
     const server = await GitServer.start(lab.host("h1").address, async (command) => {
       const { code, stderr } = await lab.host("h1").exec(command, { timeoutMs: 60_000 });
       assert.equal(code, 0, stderr);
@@ -38,23 +40,44 @@ Deno.test("an app keeps its own volumes", async (t) => {
         await Deno.writeTextFile(`${folder}/token`, server.token);
         await sh(`fleet stack deploy -c ${folder}/old.yaml old`);
         await inside("old_db.1", "echo old >/v/rows");
+        // 0.7.0 has left an app from Git like this. A later step checks it.
+        await sh(`fleet stack deploy -c ${folder}/old.yaml older`);
+        await inside("older_db.1", "echo older >/v/rows");
+        await sh("fleet service update --label-add io.fleet.repo=gone older_db");
         const push = (version: number) =>
           server.push({
             "old/compose.yaml": withImageVolume(version, ON_H2),
             "new/compose.yaml": withImageVolume(version),
+            "two/compose.yaml": withImageVolume(version, "deploy: {replicas: 2}"),
+            "all/compose.yaml": withImageVolume(version, "deploy: {mode: global}"),
           });
         await push(2);
         await sh(`fleet repo add --token-file ${folder}/token ${server.http}`);
         await inside("new_db.1", "echo new >/v/rows");
+        for (const slot of [1, 2]) await inside(`two_db.${slot}`, `echo ${slot} >/v/rows`);
+        await inGlobal("echo all >/v/rows");
         await push(3);
         await sh("fleet repo sync home");
         assert.equal(await inside("new_db.1", "echo $VERSION $(cat /v/rows)"), "3 new\n");
         assert.equal(await inside("old_db.1", "echo $VERSION $(cat /v/rows)"), "3 old\n");
+        for (const slot of [1, 2]) {
+          const seen = await inside(`two_db.${slot}`, "echo $VERSION $(cat /v/rows)");
+          assert.equal(seen, `3 ${slot}\n`);
+        }
+        assert.equal(await inGlobal("echo $VERSION $(cat /v/rows)"), "3 all\n");
         await sh("fleet down -p old");
         await sh("docker container prune -f; docker volume prune -f", "h2");
         await sh("fleet repo sync home");
         assert.equal(await inside("old_db.1", "echo $VERSION $(cat /v/rows)"), "3 old\n");
-        await sh("fleet repo rm home; fleet stack rm --yes old new");
+        await sh("fleet repo rm home; fleet stack rm --yes old new two all");
+      });
+
+      await t.step("an app from Git keeps its volume without a commit", async () => {
+        const isKept = async () => /[0-9a-f]{64} +h2 .*older_db/.test(await sh("fleet volume ls"));
+        await until("the volume is the app's data", isKept, 90_000, 1_000);
+        await sh("fleet service update --force older_db");
+        assert.equal(await inside("older_db.1", "cat /v/rows"), "older\n");
+        await sh("fleet stack rm --yes older");
       });
 
       const checkReplicas = async (): Promise<void> => {

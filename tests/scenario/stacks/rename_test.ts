@@ -176,14 +176,21 @@ Deno.test("a project under a new name is told once where its data is", async () 
   assert.doesNotMatch(await world.fleet("up"), HINT);
 });
 
-Deno.test("a project in a renamed folder is told where its data is, and a copy is not", async () => {
+Deno.test("a project in a renamed folder does not start empty by accident, and a copy does", async () => {
   await using world = await shop();
   world.write(file(), "copy");
   assert.doesNotMatch(await world.fleet("up --dry-run", { at: "copy" }), HINT);
   await Deno.rename(`${world.root}/shop`, `${world.root}/store`);
-  assert.match(await world.fleet("up", { at: "store" }), /as shop is in shop_logs, shop_rows/);
+  const store = { at: "store" };
+  assert.match(
+    await world.refused("up", store),
+    /as shop is in shop_logs, shop_rows: .*name: shop/,
+  );
+  assert.match(await world.fleet("up --dry-run -p chosen", store), HINT);
   world.write({ "compose.yaml": file()["compose.yaml"].replace("busybox:1", "nginx:1") }, "other");
   assert.doesNotMatch(await world.fleet("up", { at: "other" }), HINT);
+  await world.fleet("stack rm --yes shop", store);
+  await world.fleet("up", store);
 });
 
 Deno.test("nothing is said of volumes that are kept, or of another machine's folder", async () => {

@@ -5,7 +5,12 @@
 import { nameOfPlace } from "@/src/core/data/waits/phrases.ts";
 import { waitsForData } from "@/src/core/data/waits/reasons.ts";
 import { isLabelledAnywhere } from "@/src/core/data/location/task_data.ts";
-import { type ObservedStack, type ServicePlan, withSpec } from "@/src/core/stack/plan/plan.ts";
+import {
+  getsNewContainers,
+  type ObservedStack,
+  type ServicePlan,
+  withSpec,
+} from "@/src/core/stack/plan/plan.ts";
 import type { Mount } from "@/src/model/containers/container_spec.ts";
 import type { VolumePlace } from "@/src/model/data/volume.ts";
 import { dataTitle, isFolder, isScratch } from "@/src/model/data/task_data.ts";
@@ -108,9 +113,8 @@ export function startingEmpty(
   if (ownLosses.length === 0) return service;
   const spec = withMounts(service.spec, (mount) => creatingIfLost(mount, ownLosses));
   const planned = withSpec(service, spec, observed);
-  const getsNewTasks = !planned.current || planned.changes.some(({ replaces }) => replaces);
   // `forced` changes the spec as `service update --force` does, which replaces all tasks.
-  return getsNewTasks ? planned : withSpec(service, forced(spec), observed);
+  return getsNewContainers(planned) ? planned : withSpec(service, forced(spec), observed);
 }
 
 /** Lets the node create the source of a bind mount, if that is a missing folder or inside one. */

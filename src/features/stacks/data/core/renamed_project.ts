@@ -1,5 +1,6 @@
 /** Notices that a new stack is a project that was deployed under another name. */
 import { mountsOf } from "@/src/core/stack/convert/unnamed_volumes.ts";
+import { normalName } from "@/src/core/stack/naming.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { View } from "@/src/model/view.ts";
 import type { DeployRequest } from "../../request/request.model.ts";
@@ -18,27 +19,45 @@ export function otherProjectFolders(view: View, stack: string): string[] {
   return [...new Set(versionsBesideNew(view, stack).flatMap(({ Folder }) => Folder?.Path ?? []))];
 }
 
-/** One sentence for the first `fleet up` under a new name, if it leaves filled volumes behind. */
-export function renameWarning(
+/** The first `fleet up` under a new name, which leaves filled volumes behind. */
+export interface Rename {
+  /** Refused if the new name is only the result of a renamed folder. A chosen name gets a warning. */
+  readonly kind: "refusal" | "warning";
+  readonly sentence: string;
+}
+
+export function findRename(
   view: View,
   stack: string,
   request: DeployRequest,
   specs: readonly ServiceSpec[],
-): string | undefined {
+): Rename | undefined {
   const isUp = request.Selection !== undefined && !request.Run && !request.Takeover;
   if (!isUp) return undefined;
   const earlier = versionsBesideNew(view, stack)
     .filter((version) => isSameProject(version, request))
     // With several names, the first one is the likeliest to have the real data.
     .sort((a, b) => storedSince(view, a) < storedSince(view, b) ? -1 : 1);
-  for (const { Stack: former } of earlier) {
+  for (const { Stack: former, Folder } of earlier) {
     const names = new Set(specs.flatMap((spec) => volumesLeft(view, spec, stack, former)));
     if (names.size === 0) continue;
     const volumes = [...names].sort().join(", ");
-    return `${stack} starts with empty volumes, and the data from this project's deployment as ${former} is in ${volumes}: to use it, remove ${stack} and deploy with "name: ${former}" in the compose file`;
+    const data = `the data from this project's deployment as ${former} is in ${volumes}`;
+    const path = request.Folder!.Path;
+    if (path !== Folder!.Path && isNameOfFolder(stack, path)) {
+      const ways =
+        `to use it, write "name: ${former}" into the compose file; to start empty, first run "fleet stack rm ${former}", which keeps that data`;
+      const sentence = `${stack} would start with empty volumes, and ${data}: ${ways}`;
+      return { kind: "refusal", sentence };
+    }
+    const way = `to use it, remove ${stack} and deploy with "name: ${former}" in the compose file`;
+    return { kind: "warning", sentence: `${stack} starts with empty volumes, and ${data}: ${way}` };
   }
   return undefined;
 }
+
+const isNameOfFolder = (stack: string, path: string): boolean =>
+  normalName(path.slice(path.lastIndexOf("/") + 1)) === stack;
 
 const storedSince = (view: View, { Stack }: Version): string =>
   view.get("stack", Stack)?.CreatedAt ?? "";

@@ -10,6 +10,7 @@ import { clusterOf, type View } from "@/src/model/view.ts";
 import { dataOnTwoNodesRefusals } from "../../data/core/data_on_two_nodes.ts";
 import { duplicateServiceRefusals } from "../../data/core/duplicate_services.ts";
 import { claimsVolumes, foreignVolumes } from "../../data/core/foreign_volumes.ts";
+import { findRename } from "../../data/core/renamed_project.ts";
 import { secondWriters } from "../../data/core/second_writers.ts";
 import type { DeployRequest } from "../../request/request.model.ts";
 import type { CheckContext } from "./check_context.ts";
@@ -44,7 +45,7 @@ function missingRights(view: View, { plan, forbidden }: RehearsedPlan): string[]
 }
 
 /**
- * Volumes of other apps, data that is spread over nodes, tasks without a node, and other writers to
+ * Data under an earlier name, volumes of other apps, data that is spread over nodes, tasks without a node, and other writers to
  * the services' data.
  */
 function clusterConflicts(context: CheckContext, rehearsed: RehearsedPlan): string[] {
@@ -58,7 +59,9 @@ function clusterConflicts(context: CheckContext, rehearsed: RehearsedPlan): stri
   const folder = (request.Folder ?? base?.Folder)?.Path;
   const takenOverOn = request.Takeover ? nodeId : undefined;
   const triedNames = rehearsed.tried.map(({ name }) => name);
+  const rename = findRename(view, stack, request, newSpecs);
   return [
+    ...rename?.kind === "refusal" ? [rename.sentence] : [],
     ...foreign.values(),
     ...request.Run ? [] : dataOnTwoNodesRefusals(view, after, triedNames, context.nowMs),
     ...placementRefusals(request, rehearsed),

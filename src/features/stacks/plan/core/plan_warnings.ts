@@ -7,7 +7,7 @@ import { domainsOfService } from "@/src/features/domains/model/served_domains.ts
 import { clusterOf } from "@/src/model/view.ts";
 import type { Loss } from "../../data/core/lost_data.ts";
 import { dataChanges } from "../../data/core/data_changes.ts";
-import { renameWarning } from "../../data/core/renamed_project.ts";
+import { findRename } from "../../data/core/renamed_project.ts";
 import { startWithout } from "../../data/model/lost_data.ts";
 import type { FirstNodes } from "../../placement/core/first_nodes.ts";
 import { changedNetworks } from "./changed_networks.ts";
@@ -43,7 +43,7 @@ export function warningsOf(
 ): string[] {
   const { view, input: { stack, request }, draft } = context;
   const { plan, rehearsal } = rehearsed;
-  const renamed = renameWarning(view, stack, request, plan.services.map(({ spec }) => spec));
+  const rename = findRename(view, stack, request, plan.services.map(({ spec }) => spec));
   return [
     ...changeOfRules(context),
     ...draft.notes,
@@ -62,7 +62,7 @@ export function warningsOf(
     ...undoes,
     ...rehearsed.proxyWarnings,
     ...plan.services.flatMap(dataChanges),
-    ...renamed ? [renamed] : [],
+    ...rename?.kind === "warning" ? [rename.sentence] : [],
     ...givenUp.map((loss) => `${loss.Problem}: its services ${startWithout([loss])}`),
     ...rehearsal.warnings.filter((warning) => !deadPorts.includes(warning)),
     ...rehearsed.unplaced,
