@@ -67,6 +67,6 @@ Deno.test("a manager of 0.5.0 gets no deployment, and no removal that needs an o
 Deno.test("after a move, a manager of 0.5.0 cannot say whether the services run again", async () => {
   await using agent = oldManager();
   const { code, err } = await runFleet(["volume", "move", "rows", "h2"], { host: agent.host });
-  assert.equal(code, 0, err);
+  assert.equal(code, 1, err);
   assert.match(err, /has moved, but it is not known whether its services run: the manager has/);
 });

@@ -123,7 +123,8 @@ function tryVolumeMove(
     // A service that uses its machine's paths, devices or network is bound to the project's node.
     // It is no obstacle if the whole project moves.
     maybeMoveHome(attempt, stack, to);
-    const { id } = moveVolume({ ...context, tx: attempt }, { name, to }, causeOf(tx, request));
+    const cause = causeOf(tx, request);
+    const { id } = moveVolume({ ...context, tx: attempt }, { name, to, cause });
     // Only the moves are taken from the attempt. The project's node changes when the data has arrived.
     for (const { ID, Move } of [...attempt.all("volume")]) {
       if (Move?.ID === id) tx.update("volume", { ...tx.get("volume", ID)!, Move });

@@ -24,16 +24,19 @@ import {
   checkStillData,
 } from "./move_checks.ts";
 
+type MoveRequest = ControlArgs<"volume.move"> & {
+  /** Given for the move of a drain, and for an app's return to its home. */
+  readonly cause?: MoveCause | undefined;
+};
+
 /**
  * Starts moving a volume's data to another node, together with the other volumes that the same
  * tasks use. If `to` is omitted, picks the node that has the fewest volumes and can run the tasks.
- * @param cause given for the move of a drain, and for an app's return to its home
  * @throws FleetError not-found, conflict, invalid, unavailable
  */
 export function moveVolume(
   context: MoveContext,
-  { name, from, to, isForDrain }: ControlArgs<"volume.move">,
-  cause: MoveCause | undefined = isForDrain ? "drain" : undefined,
+  { name, from, to, isForDrain, cause = isForDrain ? "drain" : undefined }: MoveRequest,
 ): { id: string; to: string } {
   const { tx, nowMs, newId } = context;
   const volume = findVolume(tx, name);

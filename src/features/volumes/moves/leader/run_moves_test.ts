@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { controlContext } from "@/tests/support/control_context.ts";
 import { ManualClock } from "@/tests/support/manual_clock.ts";
 import { storeWith, task } from "@/tests/support/problem_state.ts";
+import { until } from "@/tests/support/until.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import { resultLines } from "@/src/base/http/result_lines.ts";
 import { silentLogger } from "@/src/base/log.ts";
@@ -144,6 +145,35 @@ Deno.test("a move fails before any copy if the target cannot get a task's image"
   assert.deepEqual(volume()?.Places.map(({ NodeID }) => NodeID), ["node1"]);
   assert(!asked.includes("data-offer"));
   stop();
+});
+
+Deno.test("a move fails before the target changes if a mount outgrows the limits in the pause", async () => {
+  const asked: string[] = [];
+  const { lead, volume, beginMove, store, clock } = world((_, what) => {
+    asked.push(what);
+    if (what !== "project-content") return Promise.resolve();
+    const hasGrown = volume()?.Move?.Phase === "switch";
+    return Promise.resolve(
+      hasGrown ? { State: "unfit", Obstacle: "is too large" } : { State: "known", Digest: "" },
+    );
+  });
+  const Originals = { NodeID: "node1", Files: [{ Source: "/p/c", Target: "/c", CopyID: "c" }] };
+  const TaskTemplate = { ContainerSpec: { Configs: [{ ConfigID: "c", File: { Name: "/c" } }] } };
+  const Places = [{ NodeID: "node1", Users: [{ Slot: "web.1", At: "2026-01-01T00:00:00Z" }] }];
+  storeWith({
+    service: [{ ID: "web", Spec: { Name: "web", TaskTemplate }, Originals }],
+    task: [task("shutdown", {}, { ServiceID: "web", NodeID: "node1", Originals })],
+  }, store);
+  const tx = new Transaction(store, clock.now());
+  tx.update("volume", { ...volume()!, Places });
+  store.apply(store.index + 1, tx.changes());
+  const stop = lead();
+  await beginMove("node2");
+  // The digests of the files take real time.
+  await until("the move ends", () => clock.advance(100).then(() => !volume()?.Move));
+  stop();
+  assert.match(volume()!.LastMove!.Problem ?? "", /^web would get an older \/p\/c, because it is/);
+  assert.deepEqual([asked.includes("data-offer"), asked.includes("data-replace")], [true, false]);
 });
 
 Deno.test("a move goes on after its end could not be stored", async () => {
