@@ -26,7 +26,9 @@ async function deployed(): Promise<World> {
   const world = new World({ hasDisk: true });
   const app = { image: "nginx:1", volumes: MOUNTS, secrets: ["key"] };
   const file = JSON.stringify({ services: { app }, secrets: { key: { file: "key" } } });
-  world.write({ "compose.yaml": file, "conf/a": "old", key: "hush", page: "<p>" });
+  // The page is too large to travel, so the cluster has no copy of it.
+  const page = "<p>".repeat(1_500_000);
+  world.write({ "compose.yaml": file, "conf/a": "old", key: "hush", page });
   world.write({ a: "film" }, "films");
   Deno.mkdirSync(`${world.root}/shop/empty`);
   await world.fleet("up", { variables: { PWD: `${world.root}/shop` } });

@@ -48,6 +48,12 @@ Deno.test("a checkout has the project's files, and none of its data", async () =
 const PROJECTS: Record<string, Files> = {
   "every kind of file": SHOP,
   "paths from the shell": { "compose.yaml": app('volumes: ["~/a:/a", "$PWD/b:/b", "$HOME/c:/c"]') },
+  "a read-only $PWD": { "compose.yaml": app('volumes: ["$PWD/html:/h:ro"]'), "html/a": "page" },
+  "data in a read-only folder": {
+    "compose.yaml": app('volumes: ["./src:/s:ro", "./src/up:/s/up"]'),
+    "src/a": "code",
+    "src/up/b": "photo",
+  },
   "its whole folder mounted": {
     "compose.yaml": app('volumes: [".:/app:ro"]', "name: shop"),
     a: "",

@@ -228,7 +228,7 @@ export const BACKUP_CALLS = callTable("volumes", {
   "project-edited": {
     level: PROJECT_LEVEL,
     timeoutMs: 30_000,
-    args: obj({ path: str, digest: str, hollow: list(str) }),
+    args: obj({ path: str, digest: str, hollow: maybe(list(str), []) }),
     answer: bool,
   },
   /** Writes a project's files. A `ProjectOrder` arrives in pieces; only the last answer counts. */

@@ -59,8 +59,8 @@ export function placePaths(
 ): PlacedPaths {
   const pathsOfBase = base ? pathsOfVersion(view, base, project.file) : [];
   // The new version records the paths of the client's folder, or else those of `base` again.
-  const isOnNode = view.get("node", Folder?.Node ?? "") !== undefined;
-  const sent = Folder?.Paths?.map((path) => asMeant(path, isOnNode)).map(withoutForeignContent);
+  const isFromLaptop = !view.get("node", Folder?.Node ?? "") && Folder?.CheckedOut === undefined;
+  const sent = Folder?.Paths?.map((path) => asMeant(path, isFromLaptop)).map(withoutForeignContent);
   const pathsToRecord = sent ?? pathsOfBase;
   const paths = [...pathsToRecord, ...project.paths];
   if (paths.length === 0) {
@@ -88,15 +88,10 @@ export function placePaths(
   };
 }
 
-/**
- * An absolute path counts as the project's only if it can travel, and if the project is on a node.
- * Otherwise it means a path on the service's node.
- */
-function asMeant({ isAbsolute, ...path }: ProjectPath, isOnNode: boolean): ProjectPath {
-  const canTravel = path.state === "filled" && path.packed !== undefined;
-  if (!isAbsolute || (isOnNode && canTravel)) return path;
+/** From a laptop, an absolute path in the project means a path on the service's node. */
+function asMeant({ isAbsolute, ...path }: ProjectPath, isFromLaptop: boolean): ProjectPath {
   const { source, isShort, state } = path;
-  return { source, isShort, state: state === "missing" ? state : "filled" };
+  return isAbsolute && isFromLaptop ? { source, isShort, state } : path;
 }
 
 /**

@@ -19,7 +19,13 @@ export const FILE_CALLS = callTable("stacks", {
   "project-content": {
     level: STORED_EDITS_LEVEL,
     timeoutMs: 30_000,
-    args: obj({ path: str, isPacked: bool, hollow: list(str), known: list(str), piece: uint }),
+    args: obj({
+      path: str,
+      isPacked: bool,
+      hollow: maybe(list(str), []),
+      known: list(str),
+      piece: uint,
+    }),
     answer: FileContent,
   },
 });

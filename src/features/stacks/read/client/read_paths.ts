@@ -15,11 +15,13 @@ import type { FileEnvironment } from "./file_context.ts";
  * Examines the sources of bind mounts. Paths outside the project count only under Compose's rules,
  * and never if they are sockets or devices. `checkout` is set for a deployment from Git, and
  * `remarks` has the parser's notes on how each source was written.
+ * @param formerFolder the path that `$PWD` means in a folder of `fleet stack checkout`
  */
 export async function readPaths(
   { examinePath, checkout }: FileEnvironment,
   file: StackFile,
   { folder, remarks }: { readonly folder: string; readonly remarks: Remarks },
+  formerFolder: string = folder,
 ): Promise<ProjectPath[]> {
   if (!examinePath) return [];
   const isCompose = rulesOf(file) === "compose";
@@ -47,11 +49,15 @@ export async function readPaths(
       const packsContent = isCompose || isCheckout;
       const found = await examinePath(source, packsContent, hollowIn(source));
       paths.push({ ...found, source, isShort, relative: relativeTo(folder, source) });
-    } else if (isCompose && !isCheckout && isOwnFile(source, folder) && !isWritten(source)) {
-      const found = await examinePath(source, true, hollowIn(source));
-      const relative = relativeTo(folder, source);
-      paths.push({ ...found, source, isShort, relative, isAbsolute: true });
     } else if (isCompose && !isSpecialPath(source)) {
+      const mayTravel = !isCheckout && isOwnFile(source, formerFolder) && !isWritten(source);
+      const inFolder = folder + source.slice(formerFolder.length);
+      const own = mayTravel ? await examinePath(inFolder, true, hollowIn(source)) : undefined;
+      if (own?.state === "filled" && own.packed !== undefined) {
+        const relative = relativeTo(formerFolder, source);
+        paths.push({ ...own, source, isShort, relative, isAbsolute: true });
+        continue;
+      }
       // A deployment from Git must not look at the manager's other files.
       const found = isCheckout ? { state: "missing" } as const : await examinePath(source, false);
       paths.push({ ...found, source, isShort });

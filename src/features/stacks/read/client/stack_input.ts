@@ -116,7 +116,7 @@ export async function readUncheckedInput(
     stack,
     read.lookup,
   );
-  const mounted = await readPaths(context.env, file, read);
+  const mounted = await readPaths(context.env, file, read, mark?.Variables["PWD"]);
   const { checkout } = context.env;
   // By Swarm's rules, a mount means a path on the nodes, unless the files come from Git.
   const sendsPaths = checkout !== undefined || rulesOf(file) === "compose";
