@@ -19,7 +19,7 @@ import { sayOfNode } from "./filter.ts";
 import { filtersOfNeeds } from "./filters.ts";
 import { NodeInfo } from "./node_info.ts";
 import { versionFilter } from "./platform_filters.ts";
-import { folderTies, recordsAround } from "../data/location/project_folders.ts";
+import { fixedTies, folderTies, recordsAround } from "../data/location/project_folders.ts";
 
 export type Fit = { readonly fits: true } | Misfit;
 
@@ -82,7 +82,7 @@ function followsItsProject(view: View, task: Task): boolean {
 
 function ruledOut(view: View, tasks: readonly Task[], node: Node): Misfit | undefined {
   for (const task of tasks) {
-    const reason = whyRuledOut(view, task, node);
+    const reason = whyRuledOut(view, task, node, fixedTies);
     if (reason === undefined) continue;
     const problem = `${reason}, so it cannot run on ${nodeName(node)}`;
     return { fits: false, slot: slotName(task), cause: "constraints", problem, command: undefined };

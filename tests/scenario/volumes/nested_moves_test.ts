@@ -153,3 +153,25 @@ Deno.test("a folder stays while a reader in its own app could not follow", async
   const tied = await withPartReader("/srv/films:/f:ro");
   assert.throws(() => startMove(tied), /and needs \/srv\/films on n1/);
 });
+
+Deno.test("an app with a reader of a part of its folder has a standby, and fails over whole", async () => {
+  for (const mounts of ["", "logs:/logs"]) {
+    const cluster = await (await withPartReader(mounts)).withStandby();
+    assert.equal(cluster.state()["State"], "ready");
+    await cluster.cutPower();
+    assert.equal(cluster.nodes({ app: "", web: "" }), "n2");
+  }
+});
+
+Deno.test("a reader of a part waits until a failover has put the folder in place", async () => {
+  const cluster = await (await withPartReader()).withStandby();
+  cluster.lose("n1");
+  await cluster.run();
+  cluster.perform("volume.take-over", { name: "/srv/d", nodeId: "n2" });
+  await cluster.run();
+  assert.match(cluster.places("s_web")[0]!, /^waits/);
+  cluster.put("n2", "/srv/d");
+  cluster.perform("volume.taken-over", { names: ["/srv/d"], nodeId: "n2" });
+  await cluster.run();
+  assert.deepEqual(cluster.places("s_web"), ["n2"]);
+});

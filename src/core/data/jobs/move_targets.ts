@@ -3,8 +3,6 @@
  * qualifies if all tasks that use the data could run there.
  */
 import { type Node, nodeName } from "../../../model/nodes/node.ts";
-import type { Task } from "../../../model/tasks/task.ts";
-import { foldersReadInPart } from "../location/project_folders.ts";
 import type { View } from "../../../model/view.ts";
 import { fitOfTasks, misfitText } from "../../scheduler/fit.ts";
 import { companions } from "../failover/companions.ts";
@@ -36,7 +34,7 @@ interface Candidate {
 function candidates(view: View, name: string, from: string): Candidate[] {
   // A volume moves with its companions: all data that shares a task with it.
   const names = companions(view, name, from);
-  const users = usersToFit(view, names, from);
+  const users = usersOn(view, names, from);
   const obstacleOn = (node: Node): string | undefined => {
     const [slot] = names.flatMap((name) => slotsWithDataOn(view.get("volume", name)!, node.ID));
     if (slot) return `${nodeName(node)} has the data of ${slot} under the same name`;
@@ -47,13 +45,6 @@ function candidates(view: View, name: string, from: string): Candidate[] {
     .filter((node) => node.ID !== from && acceptsData(node))
     .map((node) => ({ node, obstacle: obstacleOn(node) }));
 }
-
-/**
- * The tasks with this data that must fit the target. A task that reads a part of its app's folder is
- * left out, because it stays tied to the source until that folder has arrived.
- */
-export const usersToFit = (view: View, names: readonly string[], from: string): Task[] =>
-  usersOn(view, names, from).filter((task) => foldersReadInPart(view, task).length === 0);
 
 function acceptsData({ Status, Spec, Description }: Node): boolean {
   if (Status.State !== "ready" || (Spec.Availability ?? "active") !== "active") return false;

@@ -26,7 +26,9 @@ export function volumeOffLimits(view: View, task: Task): Volume | undefined {
     if (isStopped(volume, task) && !mayKeepReading(view, volume, task)) return volume;
   }
   return foldersReadInPart(view, task).map((name) => view.get("volume", name)!)
-    .find((volume) => volume.Move && isStopped(volume, task));
+    .find((volume) =>
+      isFailingOver(view, volume, task) || (volume.Move && isStopped(volume, task))
+    );
 }
 
 /**

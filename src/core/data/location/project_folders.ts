@@ -88,18 +88,23 @@ function nodeOfUnusedFolder(
  * The folders of the task's own app of which the task only reads a part, as with `./data/static:ro`
  * beside another service's `./data`. The tie to that part makes the task follow such a folder.
  */
-export function foldersReadInPart(view: View, task: Task): string[] {
+export const foldersReadInPart = (view: View, task: Task): string[] =>
+  folderTies(view, task).flatMap(({ name }) => appFoldersAround(view, task, name));
+
+/** The ties that stay with their node when the data of the task's app goes to another one. */
+export const fixedTies = (view: View, task: Task): FolderTie[] =>
+  folderTies(view, task).filter(({ name }) => appFoldersAround(view, task, name).length === 0);
+
+/** The app's data around a path that the task only reads. Empty for any other path. */
+function appFoldersAround(view: View, task: Task, path: string): string[] {
+  if (!dataMounts(task).some(({ name, writes }) => name === path && !writes)) return [];
   const stack = task.ServiceAnnotations?.Labels?.[STACK_LABEL];
   const isOfApp = ({ Places }: Volume): boolean =>
     Places.some(({ Users = [] }) =>
       Users.some(({ Stack, Dropped }) => Stack === stack && !Dropped)
     );
-  const isRead = (path: string): boolean =>
-    dataMounts(task).some(({ name, writes }) => name === path && !writes);
-  return folderTies(view, task).filter(({ name }) => isRead(name)).flatMap(({ name }) =>
-    recordsAround(view, name).filter((outer) => outer.ID !== name && isOfApp(outer))
-      .map(({ ID }) => ID)
-  );
+  return recordsAround(view, path).filter((outer) => outer.ID !== path && isOfApp(outer))
+    .map(({ ID }) => ID);
 }
 
 /** The records of a folder and of the folders that contain it, from the inside out. */

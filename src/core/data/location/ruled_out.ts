@@ -14,8 +14,14 @@ import { folderTies } from "./project_folders.ts";
 /**
  * Says why the node `to` is ruled out; undefined if it is not. The service's current constraints
  * count, because a task is not always replaced when they change.
+ * @param tiesOf finds the ties to folders that count
  */
-export function whyRuledOut(view: View, task: Task, to: Node): string | undefined {
+export function whyRuledOut(
+  view: View,
+  task: Task,
+  to: Node,
+  tiesOf: typeof folderTies = folderTies,
+): string | undefined {
   const service = view.get("service", task.ServiceID ?? "");
   const spec = service ? service.Spec.TaskTemplate : task.Spec;
   const unmet = parseConstraints(spec?.Placement?.Constraints ?? [])
@@ -24,7 +30,7 @@ export function whyRuledOut(view: View, task: Task, to: Node): string | undefine
     const operator = unmet.equal ? "==" : "!=";
     return `${slotName(task)} needs a node with ${unmet.key}${operator}${unmet.value}`;
   }
-  const tie = folderTies(view, task).find(({ nodeId }) => nodeId !== to.ID);
+  const tie = tiesOf(view, task).find(({ nodeId }) => nodeId !== to.ID);
   if (tie) {
     return `${slotName(task)} needs ${tie.name} on ${nodeName(view.get("node", tie.nodeId)!)}`;
   }

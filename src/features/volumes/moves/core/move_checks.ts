@@ -17,7 +17,7 @@ import type { View } from "@/src/model/view.ts";
 import { runsAtMostOnce } from "@/src/model/tasks/task_endings.ts";
 import { placeOfSlot, placeOn, slotsWithDataOn, twinsOf } from "@/src/core/data/location/places.ts";
 import { fitOfTasks, misfitText } from "@/src/core/scheduler/fit.ts";
-import { tasksOn } from "@/src/core/data/location/node_tasks.ts";
+import { tasksOn, usersOn } from "@/src/core/data/location/node_tasks.ts";
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
 import { dataOf, nextTaskOf, serviceOfSlot } from "@/src/core/data/location/task_data.ts";
 import { find } from "@/src/core/control/lookup.ts";
@@ -26,7 +26,6 @@ import { isOutsideReader, readsEverywhere } from "@/src/core/data/location/reade
 import { liesIn, linkedOut } from "@/src/core/data/location/real_paths.ts";
 import { foldersReadInPart, folderTies } from "@/src/core/data/location/project_folders.ts";
 import { isAllowedOn } from "@/src/core/scheduler/project_home.ts";
-import { usersToFit } from "@/src/core/data/jobs/move_targets.ts";
 import { isOneOff } from "@/src/model/services/one_off.ts";
 import { checkIdle } from "@/src/core/data/jobs/reservation.ts";
 import type { Volume, VolumePlace } from "@/src/model/data/volume.ts";
@@ -210,7 +209,7 @@ export function checkMove(
       `${target} has the data of ${sibling}, and two replicas would write to ${title}: choose another node`,
     );
   }
-  const fit = fitOfTasks(view, usersToFit(view, [name], from), to);
+  const fit = fitOfTasks(view, usersOn(view, [name], from), to);
   if (!fit.fits) throw new FleetError("conflict", misfitText(fit));
 }
 
