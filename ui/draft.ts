@@ -1,4 +1,5 @@
 import type { StackProject } from "@/src/model/stacks/stack_project.ts";
+import { DRAFT_PREFIX } from "./draft_owner.ts";
 import { withoutTypedSecrets } from "./editor/entries.ts";
 
 /** A compose file that the user has edited but not yet deployed. */
@@ -12,7 +13,7 @@ export interface Draft {
 
 type Storage = Pick<globalThis.Storage, "getItem" | "setItem" | "removeItem">;
 
-export const draftKeyOf = (stack: string, version: string) => `fleet draft ${stack} ${version}`;
+export const draftKeyOf = (stack: string, version: string) => `${DRAFT_PREFIX}${stack} ${version}`;
 const projectKey = (key: string) => `${key} project`;
 const versionKey = (key: string) => `${key} after`;
 

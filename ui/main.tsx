@@ -19,7 +19,9 @@ import {
   isReadOnly,
   onOtherTab,
   openSession,
+  type Session,
 } from "./api.ts";
+import { dropForeignDrafts, noteLogOut } from "./draft_owner.ts";
 import { keepLinks, MOVE_AFTER_MS, moveOn, othersKnown } from "./elsewhere.ts";
 import { useLoaded, useNow, useRoute, useStore } from "./hooks.ts";
 import type { ProblemList } from "@/src/model/problem.ts";
@@ -258,6 +260,8 @@ function focusMain(event: Event): void {
 
 async function logOut(): Promise<void> {
   store.stop();
+  render(null, root);
+  noteLogOut();
   await closeSession().catch(() => {});
   location.assign("/");
   location.reload();
@@ -299,8 +303,8 @@ function LoggedOut({ message }: { message: string }) {
 }
 
 const root = document.getElementById("app")!;
-/** The agent's version when this page opened its first session. */
-let firstVersion: string | undefined;
+/** The session whose data this page has loaded. */
+let firstSession: Session | undefined;
 
 /**
  * Resumes the stored session, or logs in with the credentials in the URL. Then shows the dashboard
@@ -309,18 +313,25 @@ let firstVersion: string | undefined;
 async function open(): Promise<void> {
   try {
     const session = await openSession();
-    firstVersion ??= session?.version;
-    // Reload the page if the agent was upgraded. This page loads some scripts on demand, and the
-    // upgraded agent no longer serves the old version's scripts.
-    if (session && session.version !== firstVersion) return location.reload();
-    // The key forces a remount for each session, which discards the previous session's state.
-    const page = session
-      ? <Shell key={session.csrf} />
-      : <LoggedOut message="You are not logged in." />;
+    dropForeignDrafts(session);
+    firstSession ??= session;
+    if (session && !isFirstSession(session)) {
+      render(null, root);
+      return location.reload();
+    }
+    const page = session ? <Shell /> : <LoggedOut message="You are not logged in." />;
     render(page, root);
   } catch (error) {
     render(<LoggedOut message={error instanceof Error ? error.message : String(error)} />, root);
   }
+}
+
+/**
+ * Any other session needs a reload. Only that drops all that the page knows of the former person's
+ * apps, and an upgraded agent no longer serves the scripts that this page loads on demand.
+ */
+function isFirstSession({ csrf, version }: Session): boolean {
+  return csrf === firstSession?.csrf && version === firstSession.version;
 }
 
 onOtherTab(() => void open());

@@ -7,8 +7,20 @@ type Entries = readonly ProjectEntry[];
 const SECRET_NAME = /pass(word|wd|phrase)?$|secret|token$|key$|salt$|(^|_)pwd?$|\.(env|pem)$/i;
 
 /** A first guess, which the person can change. */
-export const looksSecret = ({ Name, Value = "" }: ProjectEntry): boolean =>
+const looksSecret = ({ Name, Value = "" }: ProjectEntry): boolean =>
   SECRET_NAME.test(Name) || /:\/\/[^\s/:]*:[^\s/@]+@|PRIVATE KEY/.test(Value);
+
+/** Entries whose mark is only a guess by the part of the name that is typed so far. */
+const guessed = new WeakSet<ProjectEntry>();
+
+/** A name can mark an entry as secret, and takes back only the mark that it has given itself. */
+export function renamed(entry: ProjectEntry, Name: string): ProjectEntry {
+  if (entry.Secret && !guessed.has(entry)) return { ...entry, Name };
+  const wasUnmarkedByHand = !entry.Secret && looksSecret({ Name: entry.Name });
+  const next = { ...entry, Name, Secret: !wasUnmarkedByHand && looksSecret({ Name }) };
+  guessed.add(next);
+  return next;
+}
 
 /** Adds entries, and replaces those of the same name. A secret entry stays secret. */
 export function withEntries(before: Entries, added: Entries): Entries {

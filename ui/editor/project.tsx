@@ -6,7 +6,7 @@ import {
 } from "@/src/model/stacks/stack_project.ts";
 import { Dialog, Failure, forgetFile, unreadable, VERBATIM } from "../parts/basics.tsx";
 import { Check, Field } from "../parts/field.tsx";
-import { looksSecret, withDotEnv, withEntries } from "./entries.ts";
+import { renamed, withDotEnv, withEntries } from "./entries.ts";
 
 const NEW = { Name: "", Value: "" };
 
@@ -131,8 +131,7 @@ function Row(
     onInput: (event: { currentTarget: { value: string } }) =>
       onChange({ ...entry, Value: event.currentTarget.value }),
   };
-  const rename = (Name: string) =>
-    onChange({ ...entry, Name, Secret: Value ? Secret : looksSecret({ Name }) });
+  const rename = (Name: string) => onChange(renamed(entry, Name));
   return (
     <div class="entry" role="group" aria-label={Name || `New ${kind}`}>
       <input
