@@ -6,14 +6,15 @@ import type { ShownUser, UserChange } from "@/src/features/accounts/model/user.t
  */
 export function changedRights(
   user: Pick<ShownUser, keyof UserChange>,
-  { Role, Stacks, HideOthers, SignOn, Disabled }: Required<UserChange>,
+  { Role, Stacks, SignOn, Disabled }: Required<Omit<UserChange, "HideOthers">>,
 ): UserChange {
   return {
     // When the role changes, always send the stack list too. A maintainer without a stack list
     // would be allowed to change every stack.
     ...(Role === user.Role ? {} : { Role, Stacks }),
     ...(Stacks.join() === (user.Stacks ?? []).join() ? {} : { Stacks }),
-    ...(HideOthers === (user.HideOthers ?? false) ? {} : { HideOthers, Stacks }),
+    // `--hide-others` needs stacks, and the form has no field for it.
+    ...(user.HideOthers && Stacks.length === 0 ? { HideOthers: false } : {}),
     ...(SignOn === (user.SignOn ?? "") ? {} : { SignOn }),
     ...(Disabled === user.Disabled ? {} : { Disabled }),
   };

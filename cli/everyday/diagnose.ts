@@ -11,7 +11,7 @@ import { renderTasks } from "../render/tasks.ts";
 import { parseUint } from "../spec/values.ts";
 import { fetchNames } from "../tasks.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
-import { masked } from "./list.ts";
+import { withoutValue } from "@/src/model/access/hidden_values.ts";
 import { chosenServices } from "./services.ts";
 import { portTexts } from "@/src/model/ports/port_texts.ts";
 import { addJsonFlag, printJson } from "../json_flag.ts";
@@ -42,7 +42,7 @@ export const verb = defineVerb({
       .addHelpText(
         "after",
         "\nShows for each service the tasks and why they ended, the last health check, the\n" +
-          "environment with secrets masked, ports, and the end of the log.",
+          "names of the variables, ports, and the end of the log.",
       )
       .examples("fleet diagnose shop", "fleet diagnose shop_web", "fleet diagnose"),
   async run(context, [reference], { lines = DEFAULT_LINES, format }) {
@@ -92,7 +92,7 @@ async function diagnose(
       Image: Spec.TaskTemplate?.ContainerSpec?.Image,
       Update: service.UpdateStatus?.Message,
       Ports: ports,
-      Environment: (Spec.TaskTemplate?.ContainerSpec?.Env ?? []).map(masked),
+      Environment: (Spec.TaskTemplate?.ContainerSpec?.Env ?? []).map(withoutValue),
       Tasks: tasks.map(({ ID, Slot, NodeID = "", DesiredState, Status }) => ({
         ID,
         Slot,
@@ -110,7 +110,9 @@ async function diagnose(
     .line("Update", service.UpdateStatus?.Message)
     .line("Ports", ports.join(", "))
     .block("Environment", (block) => {
-      for (const entry of Spec.TaskTemplate?.ContainerSpec?.Env ?? []) block.text(masked(entry));
+      for (const entry of Spec.TaskTemplate?.ContainerSpec?.Env ?? []) {
+        block.text(withoutValue(entry));
+      }
     });
   env.stdout.write(`${summary}\nTasks\n`);
   show(env, renderTasks(tasks, names, env.now(), { noTrunc: false }));

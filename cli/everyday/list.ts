@@ -14,6 +14,7 @@ import { poorHealth } from "@/src/model/tasks/task_health.ts";
 import { errorWithRestarts, shownState } from "@/src/model/tasks/task_restarts.ts";
 import { portTexts } from "@/src/model/ports/port_texts.ts";
 import { sharesOf } from "@/src/model/services/sharing.ts";
+import { hideSecretVariables, withoutValue } from "@/src/model/access/hidden_values.ts";
 import { show } from "../show.ts";
 
 const SHAPE = {
@@ -83,7 +84,7 @@ function rowOf(
   services: ReadonlyMap<string, ApiService>,
   nodes: ReadonlyMap<string, ApiNode>,
   nowMs: number,
-  flags: ListFlags,
+  flags: EnvFlags,
 ) {
   const service = services.get(task.ServiceID ?? "");
   const node = nodes.get(task.NodeID ?? "");
@@ -100,7 +101,7 @@ function rowOf(
     Health: healthOf(task, state),
     State: `${title(state)} ${ago(task.Status?.Timestamp, nowMs)}`.trimEnd(),
     Ports: portsOf(task, service),
-    Env: (task.Spec?.ContainerSpec?.Env ?? []).map(masked).join(" "),
+    Env: variablesOf(task, flags).join(" "),
     Error: (task.Status && errorWithRestarts(task.Status)) || (waits ? message : ""),
   };
 }
@@ -132,6 +133,14 @@ function portsOf(task: ApiTask, service: ApiService | undefined): string {
   const host = task.Status?.PortStatus?.Ports ?? [];
   const mesh = (service?.Endpoint?.Ports ?? []).filter(({ PublishMode }) => PublishMode !== "host");
   return portTexts([...host, ...mesh], service?.Spec).join(",");
+}
+
+type EnvFlags = ListFlags & { readonly env?: boolean };
+
+/** JSON has every field, so the values need `--env`, or a template that names the field. */
+function variablesOf({ Spec }: ApiTask, { env, format = "" }: EnvFlags): string[] {
+  const variables = hideSecretVariables(Spec ?? {}).ContainerSpec?.Env ?? [];
+  return variables.map(env || format.includes(".Env") ? masked : withoutValue);
 }
 
 const SECRET_NAME = /pass|secret|token|key|credential|auth|private/i;

@@ -35,7 +35,7 @@ export const verb = defineVerb({
       )
       .value(
         "--viewer-env <word>",
-        "What viewers and read-only sessions see of environment variables: values or names",
+        "Has no effect: viewers always see only the names of variables",
         choice("values", "names"),
       )
       .flag("--privileged", "Allow privileged containers in services")

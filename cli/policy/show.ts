@@ -25,7 +25,6 @@ export async function showPolicy(
       .line("Privileged containers", allowed(policy.Privileged))
       .line("Devices of hosts", allowed(policy.Devices))
       .line("Host access", `for ${policy.HostAccess}`)
-      .line("Viewers see", `${policy.ViewerEnv ?? "values"} of environment variables`)
       .line(
         "Volumes",
         policy.Volumes === "stay"

@@ -16,6 +16,7 @@ import { addProjectFlags, composeFlags } from "./project_flags.ts";
 import { providing } from "./providers.ts";
 import { type Selection, unknownService } from "@/src/features/stacks/request/request.model.ts";
 import { SAFE } from "../stack/follow_update.ts";
+import { SHOW_VALUES } from "../stack/show_values.ts";
 
 /** When the manager asks the registry for a digest, for each value of `--pull`. */
 export const RESOLVE = {
@@ -53,6 +54,7 @@ export const addUpFlags = <F>(command: FleetCommand<F>) =>
     .flag("--remove-orphans", "Remove services that are no longer in the file")
     .flag(...SAFE)
     .list("--scale <service=number>", "Run this number of replicas", parseScale)
+    .flag(...SHOW_VALUES)
     .list(...START_EMPTY)
     .list(...ACCEPT_DATA)
     .value(

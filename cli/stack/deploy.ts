@@ -43,6 +43,7 @@ import { thisMachine } from "./machine.ts";
 import { managersStack } from "./stack_details.ts";
 import { SAFE, showUpdate } from "./follow_update.ts";
 import { doneLines } from "./deploy_result.ts";
+import { SHOW_VALUES } from "./show_values.ts";
 import { DeploySender } from "./deploy_sender.ts";
 import { ZONE_LABEL } from "@/src/model/services/schedule.ts";
 import { tellNextJob } from "../next_run.ts";
@@ -59,6 +60,7 @@ export interface DeployFlags extends ComposeFlags, BuildFlags {
   readonly prune?: boolean;
   readonly resolveImage?: ResolveImage;
   readonly safe?: boolean;
+  readonly showValues?: boolean;
   readonly acceptData?: readonly string[];
   readonly startEmpty?: readonly string[];
   readonly timeout?: number;
@@ -85,6 +87,7 @@ export const verb = defineVerb({
         choice("always", "changed", "never"),
       )
       .flag(...SAFE)
+      .flag(...SHOW_VALUES)
       .list(...START_EMPTY)
       .list(...ACCEPT_DATA)
       .value("--timeout <duration>", "Time to wait for the services (default 10m)", parseDuration)
@@ -218,6 +221,7 @@ function requestOptions(flags: DeployFlags): Omit<DeployRequest, "File" | "Folde
     Goal: flags.until ?? "stable",
     ...(flags.timeout && { TimeoutMs: Math.ceil(flags.timeout / 1e6) }),
     ...(flags.safe !== undefined && { Safe: flags.safe }),
+    ...(flags.showValues && { ShowValues: true }),
   };
 }
 

@@ -2,6 +2,7 @@ import { choice } from "../spec/values.ts";
 import { defineVerb } from "../verb.ts";
 import { deployFiles, readByItsRules } from "./deploy.ts";
 import { addComposeFlags } from "./compose_flags.ts";
+import { SHOW_VALUES } from "./show_values.ts";
 import { addJsonFlag, printJson } from "../json_flag.ts";
 import type { ShownPlan } from "@/src/features/stacks/request/request.model.ts";
 
@@ -19,6 +20,7 @@ export const verb = defineVerb({
         "When to ask the registry for image digests: always, changed or never (default always)",
         choice("always", "changed", "never"),
       )
+      .flag(...SHOW_VALUES)
       .examples("fleet stack diff -c compose.yaml shop"),
   async run(given, [name], { format, ...flags }) {
     const context = format === "json" ? { ...given, print: given.warn } : given;

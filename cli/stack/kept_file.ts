@@ -15,6 +15,7 @@ import type {
 import { followDeployment } from "./follow.ts";
 import { ACCEPT_DATA, START_EMPTY, submitter } from "./lost_data.ts";
 import { offerSafe, SAFE, showUpdate, unsafeNote } from "./follow_update.ts";
+import { SHOW_VALUES } from "./show_values.ts";
 
 type Plan =
   & Record<"Lines" | "Notes" | "Missing", string[]>
@@ -29,6 +30,7 @@ export function addKeptFlags<F>(command: FleetCommand<F>) {
     .flag("--prune", "Remove services that are no longer in the file")
     .flag("-q, --quiet", "Print problems only")
     .flag(...SAFE)
+    .flag(...SHOW_VALUES)
     .list(...START_EMPTY)
     .list(...ACCEPT_DATA)
     .value("--timeout <duration>", "Time to wait for the services (default 10m)", parseDuration)
@@ -70,6 +72,7 @@ export async function deployKept(
     After: details.Versions[0]?.Version ?? 0,
     ...{ File: text, Prune: flags.prune === true, ...(from && { From: from }) },
     ...(flags.safe !== undefined && { Safe: flags.safe }),
+    ...(flags.showValues && { ShowValues: true }),
     ...(flags.timeout && { TimeoutMs: Math.ceil(flags.timeout / 1e6) }),
   };
   const plan = await client.post<Plan>(

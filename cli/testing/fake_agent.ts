@@ -18,12 +18,12 @@ export type Answer = (request: SeenRequest) => Response | unknown;
 export class FakeAgent implements AsyncDisposable {
   readonly requests: SeenRequest[] = [];
   readonly host: string;
-  readonly #folder: string;
+  readonly #folder: string | undefined;
   readonly #server: Deno.HttpServer<Deno.UnixAddr>;
 
   /** Listens on the path `socket`, or by default on a socket in a new temporary folder. */
   constructor(answer: Answer, socket?: string) {
-    this.#folder = Deno.makeTempDirSync({ prefix: "fleet-cli-" });
+    this.#folder = socket ? undefined : Deno.makeTempDirSync({ prefix: "fleet-cli-" });
     const path = socket ?? `${this.#folder}/agent.sock`;
     this.host = `unix://${path}`;
     this.#server = Deno.serve({ path, onListen: () => {} }, async (request) => {
@@ -53,7 +53,7 @@ export class FakeAgent implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#server.shutdown();
-    await Deno.remove(this.#folder, { recursive: true });
+    if (this.#folder) await Deno.remove(this.#folder, { recursive: true });
   }
 }
 

@@ -1,4 +1,4 @@
-import type { ShownUser } from "@/src/features/accounts/model/user.ts";
+import { isLimited, type ShownUser } from "@/src/features/accounts/model/user.ts";
 import { addFormatFlags } from "../list_flags.ts";
 import { type ListShape, renderList } from "../render/list.ts";
 import { ago } from "../render/text.ts";
@@ -26,7 +26,7 @@ export const verb = defineVerb({
     const rows = users.map((user) => ({
       Name: user.Name,
       Role: user.Role,
-      Stacks: `${user.Stacks?.join(", ") ?? "all"}${user.HideOthers ? " (sees no others)" : ""}`,
+      Stacks: `${user.Stacks?.join(", ") ?? "all"}${isLimited(user) ? " (sees no others)" : ""}`,
       Login: loginOf(user),
       Sessions: String(user.Sessions.length),
       Tokens: String(user.Tokens.length),

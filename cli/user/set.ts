@@ -1,6 +1,6 @@
 import { FleetError } from "@/src/base/errors.ts";
 import { defineVerb } from "../verb.ts";
-import { addRightsFlags, rightsIn, userPath } from "./shared.ts";
+import { addRightsFlags, explainSight, rightsIn, userPath, usersNamed } from "./shared.ts";
 
 export const verb = defineVerb({
   define: (command) =>
@@ -8,12 +8,12 @@ export const verb = defineVerb({
       .flag("--disabled", "Refuse logins, tokens and certificates; --disabled=false allows them")
       .addHelpText(
         "after",
-        "\nThe person's sessions end. --stack replaces all patterns, and --hide-others=false shows all apps again.",
+        "\nThe person's sessions end. --stack replaces all patterns, and --stack '*' gives all apps.",
       )
       .examples(
         "fleet user set --role maintainer ann",
         "fleet user set --role deployer --stack 'shop-*' bob",
-        "fleet user set --stack minecraft --hide-others tom",
+        "fleet user set --stack minecraft tom",
         "fleet user set --disabled eve",
       ),
   async run(context, [name = ""], flags) {
@@ -24,10 +24,13 @@ export const verb = defineVerb({
     const { disabled } = flags;
     await client.post(`${userPath(name)}/update`, {
       body: {
-        ...await rightsIn(context, flags),
+        ...rightsIn(flags),
         ...(disabled === undefined ? {} : { Disabled: disabled }),
       },
     });
     print(name);
+    if (flags.hideOthers !== false) return;
+    // The person may expect the flag to show all apps, which only a viewer's account does.
+    for (const user of await usersNamed(context, [name])) explainSight(context, user);
   },
 });

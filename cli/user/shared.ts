@@ -4,10 +4,10 @@ import { segment } from "@/src/client/query.ts";
 import type { FlagsOf, FleetCommand } from "../fleet_command.ts";
 import { choice } from "../spec/values.ts";
 import type { VerbContext } from "../verb.ts";
-import { isOlder } from "@/src/base/versions.ts";
-import type { FleetInfo } from "@/src/client/api_types.ts";
-import { tooOldSentence } from "@/src/model/cluster/floor.ts";
-import { LIMITED_ACCOUNTS, type ShownUser } from "@/src/features/accounts/model/user.ts";
+import { shellWord } from "@/src/base/shell_words.ts";
+import { sightSentence } from "@/src/features/accounts/model/sight_words.ts";
+import { isLimited, type ShownUser, type UserSpec } from "@/src/features/accounts/model/user.ts";
+import { linesText, wrapped } from "../render/lines.ts";
 
 export const userPath = (name: string): string => `/fleet/users/${segment(name)}`;
 
@@ -21,26 +21,26 @@ export function addRightsFlags<F>(command: FleetCommand<F>, preset: string) {
       `viewer, maintainer, deployer or administrator${preset}`,
       choice(...ROLES),
     )
-    .list("--stack <pattern>", "Stack of the person, such as 'shop-*'")
-    .flag("--hide-others", "Show the person only these stacks, and nothing of other apps")
+    .list("--stack <pattern>", "Stack of the person, such as 'shop-*'; all others are hidden")
+    .flag("--hide-others", "Give no access to hosts, even if the policy lets deployers have it")
     .value("--sign-on <login>", "Mail address or subject at the single sign-on provider");
 }
 
-/** @throws FleetError unavailable if the manager would ignore `--hide-others`, and show all apps */
-export async function rightsIn(
-  { client }: VerbContext,
-  { role, stack, hideOthers, signOn }: RightsFlags,
-) {
-  const info = hideOthers ? await client.get<FleetInfo>("/fleet/info") : undefined;
-  if (info && isOlder(info.Version ?? "0", "0.7.0-0")) {
-    throw new FleetError("unavailable", tooOldSentence("the manager", LIMITED_ACCOUNTS));
-  }
+export function rightsIn({ role, stack, hideOthers, signOn }: RightsFlags) {
   return {
     ...(hideOthers === undefined ? {} : { HideOthers: hideOthers }),
     ...(role === undefined ? {} : { Role: role }),
     ...(stack === undefined ? {} : { Stacks: stack }),
     ...(signOn === undefined ? {} : { SignOn: signOn }),
   };
+}
+
+/** Writes to standard error, because scripts read the name and the password. */
+export function explainSight({ env, warn }: VerbContext, user: UserSpec): void {
+  const width = env.stderr.isTTY ? env.stderr.columns() : Infinity;
+  warn(linesText(wrapped(sightSentence(user), width, ""), false).trimEnd());
+  if (isLimited(user) || user.Role === "administrator") return;
+  warn(`To hide other apps: fleet user set --stack APP ${shellWord(user.Name)}`);
 }
 
 /**

@@ -21,30 +21,23 @@ Deno.test("an empty file is refused as a password, because the account would hav
 });
 
 Deno.test("user add says what the account can read", async () => {
-  const policy = { ViewerEnv: "values" };
-  await using agent = new FakeAgent(({ path }) =>
-    path === "/fleet/policy" ? policy : { Version: "0.7.0", Password: "x" }
-  );
+  await using agent = new FakeAgent(() => ({ Password: "x" }));
   const add = (words: string) => runFleet(`user add ${words}`.split(" "), { host: agent.host });
   const { out, err } = await add("ann");
   assert.equal(out, "ann\nPassword: x\n");
   assert.equal(
     err,
-    "ann can read the logs and the environment of every app, with the passwords in them.\n" +
-      "To hide other apps: fleet user set --stack APP --hide-others ann\n",
+    "ann can read the logs, but no variables, of every app.\n" +
+      "To hide other apps: fleet user set --stack APP ann\n",
   );
-  policy.ViewerEnv = "names";
   assert.equal(
-    (await add("--stack blog --hide-others tom")).err,
-    "tom can read the logs and the settings of blog, and sees no other app.\n",
+    (await add("--role deployer --stack blog tom")).err,
+    "tom can read the logs, files and variables of blog, and sees no other app.\n",
   );
 });
 
-Deno.test("a manager of 0.6.0, which would ignore --hide-others, gets no such request", async () => {
-  await using agent = new FakeAgent(() => ({ Version: "0.6.0" }));
-  for (const verb of ["add", "set"]) {
-    const words = `user ${verb} --role deployer --stack blog --hide-others tom`.split(" ");
-    assert.match((await runFleet(words, { host: agent.host })).err, /too old for accounts/);
-  }
-  assert.deepEqual(agent.writes, []);
+Deno.test("--hide-others=false says that a deployer still sees no other app", async () => {
+  await using agent = new FakeAgent(() => [{ Name: "tom", Role: "deployer", Stacks: ["blog"] }]);
+  const words = ["user", "set", "--hide-others=false", "tom"];
+  assert.match((await runFleet(words, { host: agent.host })).err, /of blog, and sees no other app/);
 });

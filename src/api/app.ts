@@ -28,7 +28,6 @@ import { EngineWords } from "./engine_words.ts";
 import { inManagersWords } from "./manager_words.ts";
 import { malformedPath } from "./front/front_request.ts";
 import { withoutFolder } from "./folder_segment.ts";
-import { VIEWER_HEADER, withinSight } from "./sight/hide.ts";
 import type { SharedParts } from "./routes/parts.ts";
 import type { Route } from "./routes/route.ts";
 import { accessOf } from "./access/actions.ts";
@@ -66,11 +65,7 @@ export function createApp(
     } catch (error) {
       return words.sign(errorResponse(error));
     }
-    const response = await serve(request);
-    const role = request.headers.has(VIEWER_HEADER) ? "viewer" : person?.role;
-    if (role === undefined || request.method !== "GET") return words.sign(response);
-    const asked = { backend: node, role, path: routePath(request) };
-    return words.sign(await withinSight(response, asked).catch(errorResponse));
+    return words.sign(await serve(request));
   };
 }
 
@@ -97,7 +92,7 @@ export function createRoutes(
   });
   app.notFound((c) => c.json({ message: "page not found" }, 404));
   if (person) guardRoutes(routes, app, { backend, own, person });
-  systemRoutes(app, backend, engine, words);
+  systemRoutes(app, backend, engine, words, person);
   const networkIds = new NetworkIds(engine);
   eventRoutes(app, { history, engine, ids: networkIds, backend: node, person });
   attachmentRoutes(app, backend, engine);
@@ -111,9 +106,9 @@ export function createRoutes(
   remoteContainerRoutes(app, backend, engine, networkIds);
   containerListRoutes(app, engine, networkIds);
   nodeRoutes(app, backend);
-  serviceRoutes(app, backend, engine);
-  fileObjectRoutes(app, backend, "secret");
-  fileObjectRoutes(app, backend, "config");
+  serviceRoutes(app, backend, engine, person);
+  fileObjectRoutes(app, backend, "secret", person);
+  fileObjectRoutes(app, backend, "config", person);
   const shared = { ...options, app, engine };
   const whole = { ...shared, backend: wholeBackend, own, unaudited: node, ownEngine: anyEngine };
   const narrowed = {

@@ -146,32 +146,106 @@ Deno.test("people log in at an OpenID Connect provider", async () => {
   }
 });
 
-Deno.test("a read-only session gets no hashes, and no values if the policy says so", async () => {
-  const world = await pageWorld();
-  await using _ = { [Symbol.asyncDispose]: world.close };
-  world.write((tx) => {
-    const [cluster] = tx.all("cluster");
-    tx.update("cluster", { ...cluster!, Policy: { ...cluster!.Policy, ViewerEnv: "names" } });
-  });
-  await world.send("POST", "/services/create", {
-    Name: "guarded",
-    Labels: { "traefik.http.middlewares.who.basicauth.users": "ann:unseen" },
-    TaskTemplate: { ContainerSpec: { Image: "nginx:1", Env: ["KEY=unseen"] } },
-  });
-  const login = await fetch(`${world.url}/session`, {
-    method: "POST",
-    headers: { origin: world.url },
-    body: JSON.stringify({ link: world.link("read-only").split("#link=")[1] }),
-  });
-  const cookie = login.headers.get("set-cookie")!.split(";")[0]!;
-  const headers = { cookie, "x-fleet-csrf": (await login.json()).csrf };
-  for (const path of ["/api/services", "/api/tasks", "/live/snapshot"]) {
-    const text = await (await fetch(world.url + path, { headers })).text();
-    assert.deepEqual(
-      [text.includes("(hidden)"), text.includes("unseen")],
-      [true, false],
-      path,
+Deno.test("a marked variable stays hidden, and the next person in a tab gets nothing", async (t) => {
+  const [browser, world] = [await launchBrowser(), await pageWorld()];
+  try {
+    const Password = "four random words";
+    for (const [Name, stack] of [["ann", "bank"], ["tom", "blog"]]) {
+      await world.send("POST", "/fleet/users", {
+        Name,
+        Password,
+        Role: "deployer",
+        Stacks: [stack],
+      });
+    }
+    const { page, context, complaints } = await visitor(browser, 1440);
+    await page.goto(world.link());
+    await page.waitForSelector("[data-link=live]");
+    const enter = async (name: string) => {
+      await page.fill("input[name=name]", name);
+      await page.fill("input[name=password]", Password);
+      await page.click("button:text-is('Log in')");
+      await page.waitForSelector(`a:text-is('${name}')`);
+    };
+    const typeDraft = async () => {
+      await openPage(page, world, "#/stacks/new");
+      await page.fill(".cm-content", "services: {} # unsent");
+    };
+    const hasDraft = () => page.evaluate(() => JSON.stringify(sessionStorage).includes("unsent"));
+
+    await t.step("a variable keeps its mark while its name is typed", async () => {
+      await openPage(page, world, "#/stacks/new");
+      await page.fill("input[placeholder=shop]", "bank");
+      const web = "{image: 'nginx:1', command: [plain-word], environment: [PIN, MODE=fast]}";
+      await page.fill(".cm-content", `services: {web: ${web}}`);
+      await page.click("text=Add a variable");
+      await page.getByLabel("Secret").check();
+      await page.getByLabel("Name of the variable").pressSequentially("PIN");
+      assert.ok(await page.getByLabel("Secret").isChecked());
+      await page.getByLabel("Value of PIN").fill("marked-value");
+      await page.waitForSelector("[data-plan]:has-text('bank_web')");
+      await page.click("button:text-is('Deploy')");
+      await page.waitForSelector("h1:has-text('bank')");
+    });
+
+    await t.step("Show values shows all but the marked variable", async () => {
+      const { ID, Spec } = world.store.byName("service", "bank_web")!;
+      assert.ok(Spec.TaskTemplate?.ContainerSpec?.Env?.includes("PIN=marked-value"));
+      await openPage(page, world, `#/service/${ID}`);
+      await page.waitForSelector("li:has-text('MODE=(hidden)')");
+      assert.doesNotMatch(await page.content(), /plain-word/);
+      await page.click("text=Show values");
+      await page.waitForSelector("li:has-text('MODE=fast')");
+      assert.match(await page.innerText("main"), /plain-word[^]*PIN=\(hidden\)/);
+    });
+
+    await t.step("a log-out in any tab ends the draft", async () => {
+      await typeDraft();
+      assert.ok(await hasDraft());
+      const other = await context.newPage();
+      await other.goto(world.url);
+      await other.click("button:has-text('Log out')");
+      await page.waitForSelector("text=You are not logged in");
+      assert.ok(!await hasDraft());
+      await enter("ann");
+      await typeDraft();
+      await page.click("button:has-text('Log out')");
+      await page.waitForSelector("text=You are not logged in");
+      assert.ok(!await hasDraft());
+    });
+
+    await t.step(
+      "after a session's end, only its person gets the draft and the tables",
+      async () => {
+        const endSession = async () => {
+          await world.send("DELETE", "/fleet/users/ann/sessions", undefined);
+          await page.waitForSelector("text=Your session has ended");
+        };
+        await enter("ann");
+        await typeDraft();
+        await endSession();
+        await enter("ann");
+        await page.waitForSelector(".cm-content:has-text('unsent')");
+        await openPage(page, world, "#/services");
+        await page.waitForSelector("tr:has-text('bank_web')");
+        await endSession();
+        // Until the snapshot arrives, the page shows what it has in its memory.
+        const snapshot = Promise.withResolvers<void>();
+        await page.route(
+          "**/live/snapshot",
+          (route) => snapshot.promise.then(() => route.continue()),
+        );
+        await enter("tom");
+        assert.doesNotMatch(await page.content(), /bank_web/);
+        assert.ok(!await hasDraft());
+        snapshot.resolve();
+        await page.waitForSelector("[data-link=live]");
+      },
     );
+    assert.deepEqual(complaints, []);
+  } finally {
+    await browser.close();
+    await world.close();
   }
 });
 

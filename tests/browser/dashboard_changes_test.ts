@@ -154,6 +154,11 @@ Deno.test("the dashboard can change stacks, services, nodes, secrets, networks a
       await page.fill("dialog input >> nth=3", "");
       await confirm(page);
       assert.equal(service("shop_web")?.Spec.Labels?.["team"], "web");
+      const servicePage = new URL(page.url()).hash;
+      await openPage(page, world, "#/topology?filter=label:team=web");
+      await page.waitForSelector(".columns :text('shop_web')");
+      assert.doesNotMatch(await page.innerText(".columns"), /shop_cache/);
+      await openPage(page, world, servicePage);
     });
 
     await t.step("a service is stopped, started as before, and removed", async () => {

@@ -30,6 +30,8 @@ interface Options {
   /** The engine's own networks. */
   readonly networks?: readonly unknown[];
   readonly backend?: Partial<Backend>;
+  /** The path of the manager's socket; by default a new one. */
+  readonly socket?: string;
   /** The error with which all tasks fail. Without it, they run. */
   readonly taskError?: string;
 }
@@ -41,6 +43,8 @@ interface Options {
 export class CliCluster implements AsyncDisposable {
   readonly api: ReturnType<typeof api>;
   readonly agent: FakeAgent;
+  /** Answers the commands' requests. A test can replace it by the API of an account. */
+  app: (request: Request) => Promise<Response>;
   /** The changes that deployments have made, in their order. */
   readonly writes: Write[] = [];
   readonly #options: Options;
@@ -69,8 +73,10 @@ export class CliCluster implements AsyncDisposable {
       Platform: { Architecture: "x86_64", OS: "linux" },
       Resources: { NanoCPUs: 8e9, MemoryBytes: 2 ** 34 },
     });
-    this.agent = new FakeAgent(async (request) =>
-      await options.answer?.(request) ?? this.#serve(request)
+    this.app = this.api.app;
+    this.agent = new FakeAgent(
+      async (request) => await options.answer?.(request) ?? this.#serve(request),
+      options.socket,
     );
   }
 
@@ -90,6 +96,11 @@ export class CliCluster implements AsyncDisposable {
   ): ReturnType<typeof runFleet> {
     const words = typeof command === "string" ? command.split(" ").filter(Boolean) : command;
     return runFleet(words, { ...options, host: this.agent.host });
+  }
+
+  /** Lets time pass until the deployment of this version has ended. */
+  finish(stack: string, version: number): void {
+    this.#work(stack, String(version), Infinity);
   }
 
   service(name: string): Service | undefined {
@@ -119,7 +130,7 @@ export class CliCluster implements AsyncDisposable {
     const isOld = () =>
       this.api.store.get("operation", id!)!.Version.Index <= Number(query["after"]);
     while (id && isOld()) this.#pass();
-    return await this.api.app(
+    return await this.app(
       new Request(`http://fleet${path}?${new URLSearchParams(query)}`, {
         ...{ method, headers, signal: this.#closed.signal },
         body: body === undefined || typeof body === "string" ? body ?? null : JSON.stringify(body),

@@ -1,6 +1,6 @@
 import { useState } from "preact/hooks";
 import { type Role, ROLES } from "@/src/model/access/roles.ts";
-import type { ShownUser } from "@/src/features/accounts/model/user.ts";
+import { isLimited, type ShownUser } from "@/src/features/accounts/model/user.ts";
 import { getJson, send } from "../api.ts";
 import { changedRights } from "../changed_rights.ts";
 import { backTo, showPage, useLoaded } from "../hooks.ts";
@@ -96,7 +96,7 @@ function All({ users }: { users: readonly ShownUser[] }) {
           <td>{user.Role}</td>
           <td>
             {user.Stacks?.join(", ") ?? "all"}{" "}
-            {user.HideOthers && <span class="soft">sees no others</span>}
+            {isLimited(user) && <span class="soft">sees no others</span>}
           </td>
           <td class="number">{user.Sessions.length}</td>
           <td class="number">{user.Tokens.length}</td>
@@ -125,10 +125,8 @@ function Edit({ user, onClose }: { user?: ShownUser; onClose: () => void }) {
   const [signOn, setSignOn] = useState(user?.SignOn ?? "");
   const [disabled, setDisabled] = useState(user?.Disabled ?? false);
   const [password, setPassword] = useState("");
-  const [hidesOthers, setHidesOthers] = useState(user?.HideOthers ?? false);
-  const isLimited = hidesOthers && role !== "administrator";
-  const hasStacks = role === "maintainer" || role === "deployer" || isLimited;
-  const needsStacks = role === "deployer" || isLimited;
+  const hasStacks = role !== "administrator";
+  const needsStacks = role === "deployer";
   const patterns = hasStacks ? stacks.split(/[\s,]+/).filter(Boolean) : [];
   if (password !== "") {
     return (
@@ -138,7 +136,7 @@ function Edit({ user, onClose }: { user?: ShownUser; onClose: () => void }) {
     );
   }
   const save = async () => {
-    const rights = { Role: role, Stacks: patterns, HideOthers: isLimited, SignOn: signOn.trim() };
+    const rights = { Role: role, Stacks: patterns, SignOn: signOn.trim() };
     if (user) {
       const change = changedRights(user, { ...rights, Disabled: disabled });
       await send("POST", `${PATH}/${user.ID}/update`, change);
@@ -174,23 +172,16 @@ function Edit({ user, onClose }: { user?: ShownUser; onClose: () => void }) {
           {ROLES.map((one) => <option key={one} value={one}>{one}: {WHAT[one]}</option>)}
         </select>
       </label>
-      {role !== "administrator" && (
-        <>
-          <Check label="Hide all other apps" value={hidesOthers} onChange={setHidesOthers} />
-          <p class="soft">
-            {hidesOthers
-              ? "The person sees only the apps below."
-              : "The person can read the logs and settings of every app, which often have passwords."}
-          </p>
-        </>
-      )}
       {hasStacks && (
-        <Field
-          label={`Apps, with * for any text${needsStacks ? "" : "; leave empty for all apps"}`}
-          value={stacks}
-          example="shop-* blog"
-          onChange={setStacks}
-        />
+        <>
+          <Field
+            label={`Apps, with * for any text${needsStacks ? "" : "; leave empty for all apps"}`}
+            value={stacks}
+            example="shop-* blog"
+            onChange={setStacks}
+          />
+          <p class="soft">The person sees only these apps. Only deployers read their variables.</p>
+        </>
       )}
       <Field
         label="Mail address at the single sign-on provider, if there is one"

@@ -8,7 +8,7 @@ import { DayCharts } from "../parts/day_charts.tsx";
 import { TaskTable } from "../parts/task_table.tsx";
 import { NewerImage } from "../parts/updates.tsx";
 import { useUsage } from "../parts/usage.tsx";
-import { Variables } from "../parts/variables.tsx";
+import { hiddenSpec, useValuesShown } from "../parts/values.tsx";
 import { store } from "../store.ts";
 import { survivalFacts, useStatuses } from "../parts/app_status.tsx";
 import { Addresses } from "../parts/app_facts.tsx";
@@ -112,7 +112,7 @@ export function Service({ id, asked }: { id: string; asked: string }) {
         <section class="card">
           <h2>Environment and mounts</h2>
           <WhenLoaded of={full} rows={3}>
-            {({ Spec }) => <Container spec={Spec} />}
+            {({ Spec }) => <Container key={id} spec={Spec} />}
           </WhenLoaded>
         </section>
       </div>
@@ -207,7 +207,6 @@ function SpecFacts({ service }: { service: ServiceRow }) {
           "Networks": names("network", service.networks),
           "Secrets": names("secret", service.secrets),
           "Configs": names("config", service.configs),
-          "Labels": <Labels of={service.labels} />,
           "Version": String(service.v),
         }}
       />
@@ -307,30 +306,44 @@ function UpdateProgress({ service }: { service: ServiceRow }) {
 }
 
 function Container({ spec }: { spec: ServiceSpec }) {
-  const container = spec.TaskTemplate?.ContainerSpec;
+  const { isShown, button } = useValuesShown(spec);
+  const shown = isShown ? spec : hiddenSpec(spec);
+  const container = shown.TaskTemplate?.ContainerSpec;
   const command = [...container?.Command ?? [], ...container?.Args ?? []].join(" ");
   const mounts = container?.Mounts ?? [];
   return (
-    <Facts
-      rows={{
-        "Command": command ? <code>{command}</code> : "the image's default",
-        "Environment": container?.Env?.length
-          ? <Variables key={spec.Name} of={container.Env} />
-          : "",
-        "Mounts": mounts.length > 0
-          ? (
-            <ul class="plain">
-              {mounts.map((mount) => (
-                <li key={mount.Target}>
-                  <code>{mount.Source ?? mount.Type} → {mount.Target}</code>
-                  {mount.ReadOnly ? " (read-only)" : ""}
-                </li>
-              ))}
-            </ul>
-          )
-          : "",
-        "Constraints": (spec.TaskTemplate?.Placement?.Constraints ?? []).join(", "),
-      }}
-    />
+    <>
+      <Facts
+        rows={{
+          "Command": command ? <code>{command}</code> : "the image's default",
+          "Environment": container?.Env?.length
+            ? (
+              <ul class="plain">
+                {container.Env.map((line, i) => (
+                  <li key={i}>
+                    <code>{line}</code>
+                  </li>
+                ))}
+              </ul>
+            )
+            : "",
+          "Labels": <Labels of={shown.Labels ?? {}} />,
+          "Mounts": mounts.length > 0
+            ? (
+              <ul class="plain">
+                {mounts.map((mount) => (
+                  <li key={mount.Target}>
+                    <code>{mount.Source ?? mount.Type} → {mount.Target}</code>
+                    {mount.ReadOnly ? " (read-only)" : ""}
+                  </li>
+                ))}
+              </ul>
+            )
+            : "",
+          "Constraints": (spec.TaskTemplate?.Placement?.Constraints ?? []).join(", "),
+        }}
+      />
+      {button}
+    </>
   );
 }

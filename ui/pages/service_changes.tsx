@@ -12,8 +12,7 @@ import { currentFile } from "../stack_rows.ts";
 import { mergedLines } from "../merged_lines.ts";
 import { Dialog, VERBATIM, Warnings } from "../parts/basics.tsx";
 import { SpecDifference } from "../parts/spec_difference.tsx";
-import { useValuesShown } from "../parts/variables.tsx";
-import { withoutValue } from "@/src/model/access/hidden_values.ts";
+import { hiddenSpec, useValuesShown } from "../parts/values.tsx";
 import { fieldsOf, type SpecFields, withFields } from "../spec_fields.ts";
 import { restartsInPlace } from "@/src/model/containers/kept_containers.ts";
 import { operate } from "../operate.ts";
@@ -293,7 +292,7 @@ function Change(props: Props) {
           ? draftImages(service.stack, file, [[service.name, image!]])
           : update(props, next, `&registryAuthFrom=spec${isNewImage ? "&resolveImage=true" : ""}`)}
     >
-      <Form newest={newest} typed={typed} setTyped={setTyped} />
+      <Form spec={full.Spec} newest={newest} typed={typed} setTyped={setTyped} />
       {isNewImage && file && (
         <Check
           label="Safe update: write the image into the app's file, and make a checkpoint first"
@@ -342,24 +341,25 @@ function replacesTasks(before: ServiceSpec, after: ServiceSpec): boolean {
 }
 
 function Form(
-  { newest, typed, setTyped }: {
+  { spec, newest, typed, setTyped }: {
+    spec: ServiceSpec;
     newest: SpecFields;
     typed: TypedFields;
     setTyped: (typed: TypedFields) => void;
   },
 ) {
-  const [isShown, showValues] = useValuesShown();
-  const hidesEnv = !isShown && newest.env !== "" && !typed.env;
+  const { isShown, button } = useValuesShown(spec);
+  const hidden = fieldsOf(hiddenSpec(spec));
   return (
     <div class="form">
       {FIELDS.map(([name, label, example, rows]) => {
-        if (name === "env" && hidesEnv) {
-          const names = newest.env.split("\n").map(withoutValue).join("\n");
+        if (!isShown && hidden[name] !== newest[name] && !typed[name]) {
+          const [title = ""] = label.split(",", 1);
           return (
             <div class="field whole" key={name}>
-              Environment: show its values to change it
-              <textarea aria-label="Environment" rows={rows} readOnly value={names} />
-              <div>{showValues}</div>
+              {title}: show the values to change them
+              <textarea aria-label={title} rows={rows} readOnly value={hidden[name]} />
+              <div>{button}</div>
             </div>
           );
         }

@@ -1,6 +1,8 @@
 import { useLayoutEffect, useMemo } from "preact/hooks";
 import type { NodeRow, TaskRow } from "@/src/api/ui/rows.ts";
-import { useParameter, useStore } from "../hooks.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { getJson } from "../api.ts";
+import { useLoaded, useParameter, useStore } from "../hooks.ts";
 import { Empty } from "../parts/basics.tsx";
 import { drawSome } from "../parts/later.ts";
 import { NodeColumn } from "../parts/node_column.tsx";
@@ -51,7 +53,7 @@ interface Filter {
  * `service:web` and `state:failed` match one field; `label:zone=a` matches labels of nodes and
  * services. Older links have `stack:` and `node:`.
  */
-function makeFilter(text: string, store: Store): Filter {
+function makeFilter(text: string, store: Store, labels: ServiceLabels): Filter {
   const words = text.toLowerCase().split(/\s+/).filter(Boolean);
   const has = (value: string, part: string) => value.toLowerCase().includes(part);
   const hasLabel = (labels: Readonly<Record<string, string>>, part: string) =>
@@ -65,7 +67,8 @@ function makeFilter(text: string, store: Store): Filter {
     if (key === "machine" || key === "node") return has(node?.name ?? "", value!);
     if (key === "state") return has(task.state, value!);
     if (key === "label") {
-      return hasLabel(service?.labels ?? {}, value!) || hasLabel(node?.labels ?? {}, value!);
+      const ofService = labels.get(task.service) ?? service?.labels;
+      return hasLabel(ofService ?? {}, value!) || hasLabel(node?.labels ?? {}, value!);
     }
     return has(task.serviceName, word) || has(node?.name ?? "", word);
   };
@@ -77,10 +80,26 @@ function makeFilter(text: string, store: Store): Filter {
   };
 }
 
+/** By the service's id. */
+type ServiceLabels = ReadonlyMap<string, ServiceSpec["Labels"]>;
+const NO_LABELS: ServiceLabels = new Map();
+
+/** All sessions share the feed, so only the API has the values of labels. */
+function useServiceLabels(store: Store, isNeeded: boolean): ServiceLabels {
+  const versions = isNeeded ? store.list("service").map(({ spec }) => spec).join() : "";
+  const loaded = useLoaded<ServiceLabels>(`${isNeeded} ${versions}`, async (signal) => {
+    if (!isNeeded) return NO_LABELS;
+    const services = await getJson<{ ID: string; Spec: ServiceSpec }[]>("/api/services", signal);
+    return new Map(services.map(({ ID, Spec }) => [ID, Spec.Labels]));
+  });
+  return loaded.kind === "there" ? loaded.value : NO_LABELS;
+}
+
 export function Topology() {
   const store = useStore();
   const [text, setText] = useParameter("filter");
-  const filter = useMemo(() => makeFilter(text, store), [text]);
+  const labels = useServiceLabels(store, /\blabel:/i.test(text));
+  const filter = useMemo(() => makeFilter(text, store, labels), [text, labels]);
   const nodes = store.list("node").filter(filter.nodes);
   const small = store.tables.task.size > MANY_TASKS;
   const members = new Map(store.cluster?.managers.map((m) => [m.node, m.reachable]));

@@ -1,24 +1,26 @@
-import { HIDDEN } from "@/src/model/access/hidden_values.ts";
-import { useValuesShown } from "./variables.tsx";
+import { maskedSpecs } from "@/src/model/access/masked_specs.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { useValuesShown } from "./values.tsx";
 
 /** Maximum number of differences shown; a completely new spec would have too many. */
 const MAX_LINES = 40;
 
 /** Shows the fields in which two specs differ, one per line. */
-export function SpecDifference({ from, to }: { from: unknown; to: unknown }) {
-  const [isShown, button] = useValuesShown();
-  const isEnv = (path: string) => path.endsWith(".ContainerSpec.Env");
-  const shown = (path: string, text: string) => isEnv(path) && !isShown ? HIDDEN : text;
-  const lines = [...differences(from, to, "")].slice(0, MAX_LINES);
-  if (lines.length === 0) return <p>Nothing changes.</p>;
+export function SpecDifference({ from, to }: { from: ServiceSpec; to: ServiceSpec }) {
+  const { isShown, button, lacksSome } = useValuesShown(from, to);
+  const [old, next] = isShown ? [from, to] : maskedSpecs(from, to, "none");
+  const lines = [...differences(old, next, "")].slice(0, MAX_LINES);
+  if (lines.length === 0 && !lacksSome) return <p>Nothing changes.</p>;
   return (
     <ul class="plain diff">
       {lines.map(({ path, before, after }) => (
         <li key={path}>
-          <code>{path}</code>: {before !== undefined && <del>{shown(path, before)}</del>}{" "}
-          {after !== undefined && <ins>{shown(path, after)}</ins>} {isEnv(path) && button}
+          <code>{path}</code>: {before !== undefined && <del>{before}</del>}{" "}
+          {after !== undefined && <ins>{after}</ins>}
         </li>
       ))}
+      {lacksSome && <li>Values that this page does not get can change.</li>}
+      {button && <li>{button}</li>}
     </ul>
   );
 }

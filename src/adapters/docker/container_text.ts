@@ -1,7 +1,7 @@
 /** The one way from a container's output into a message. */
 import { MAX_HOOK_OUTPUT } from "../../model/calls/bounded_reports.ts";
 import type { Hook } from "../../model/containers/container_settings.ts";
-import { secretValues, shownText } from "../../model/containers/container_text.ts";
+import { secretValues, secretWords, shownText } from "../../model/containers/container_text.ts";
 import type { Inspection } from "./inspection.ts";
 import { LABEL } from "./labels.ts";
 import { labelEntries } from "../../model/containers/bind_settings.ts";
@@ -46,6 +46,11 @@ function secretTexts({ Config: { Labels }, Mounts }: Inspection): string[] {
   });
 }
 
+function secretsOf({ Env, Labels, Entrypoint, Cmd, Healthcheck }: Inspection["Config"]): string[] {
+  const commands = [...Entrypoint ?? [], ...Cmd ?? [], ...Healthcheck?.Test ?? []];
+  return [...secretValues(Env ?? [], Labels ?? undefined), ...secretWords(commands)];
+}
+
 /** @param more further secret values */
 export function textFrom(
   container: Inspection,
@@ -57,9 +62,8 @@ export function textFrom(
   } = {},
 ): string {
   try {
-    const { Env, Labels } = container.Config;
     const files = secretTexts(container);
-    const secrets = [...secretValues(Env ?? [], Labels ?? undefined), ...files, ...more];
+    const secrets = [...secretsOf(container.Config), ...files, ...more];
     return shownText(output.trim(), secrets, { maxChars, hasLines });
   } catch {
     // Without the secrets, no part of the output is known to be harmless.
@@ -90,11 +94,8 @@ export function unhealthySentence(container: Inspection): string {
  * An error of the engine can quote the container's command, variables and options. It cannot quote
  * the files of secrets, which the engine only mounts.
  */
-export const engineSentence = (
-  { Env, Labels }: Inspection["Config"],
-  error: string,
-): string =>
-  shownText(error.replace(RUNTIME_LAYERS, ""), secretValues(Env ?? [], Labels ?? undefined), {
+export const engineSentence = (config: Inspection["Config"], error: string): string =>
+  shownText(error.replace(RUNTIME_LAYERS, ""), secretsOf(config), {
     maxChars: MAX_ERROR_CHARS,
   }) ||
   "the engine's error is hidden, because the container has too many secret variables";

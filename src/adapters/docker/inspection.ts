@@ -9,11 +9,15 @@ export interface Inspection {
   readonly Mounts?: readonly ListedMount[] | null;
   readonly Config: {
     readonly Env?: readonly string[] | null;
+    readonly Entrypoint?: readonly string[] | null;
+    readonly Cmd?: readonly string[] | null;
     readonly Labels?: Readonly<Record<string, string>> | null;
     readonly Tty?: boolean;
     /** A name or a number, such as `SIGTERM`; absent for the engine's default. */
     readonly StopSignal?: string;
-    readonly Healthcheck?: { readonly Retries?: number } | null;
+    readonly Healthcheck?:
+      | { readonly Retries?: number; readonly Test?: readonly string[] | null }
+      | null;
   };
   readonly State: {
     /** created, running, paused, restarting, removing, exited or dead. */

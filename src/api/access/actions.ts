@@ -83,8 +83,8 @@ export const ACTIONS: readonly Action[] = [
   },
   {
     name: "files",
-    what: "Read configs, compose files, and what registries say about images",
-    reach: { viewer: "none", maintainer: "none", deployer: "all" },
+    what: "Read variables, configs, compose files, and what registries say about images",
+    reach: { viewer: "none", maintainer: "none", deployer: "stacks" },
     routes: [
       "GET /configs",
       "GET /configs/:id",

@@ -63,7 +63,8 @@ export async function isStanding(
   try {
     const { person: now } = await again();
     return now?.id === before?.id && now?.role === before?.role &&
-      now?.stacks?.join() === before?.stacks?.join() && now?.hideOthers === before?.hideOthers;
+      now?.stacks?.join() === before?.stacks?.join() && now?.hideOthers === before?.hideOthers &&
+      now?.keptFromHosts === before?.keptFromHosts;
   } catch (error) {
     return kindOf(error) === "unavailable";
   }

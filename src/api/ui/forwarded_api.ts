@@ -13,7 +13,8 @@ import { checkForwarded } from "./rights.ts";
 import type { Variables } from "./session_routes.ts";
 import type { UiSession } from "./sessions.ts";
 import { withoutFolder } from "../folder_segment.ts";
-import { VIEWER_HEADER } from "../sight/hide.ts";
+import { OUTPUT_LIMITS, type ShownValues } from "../../model/access/shown_values.ts";
+import { VALUES_HEADER } from "../sight/values.ts";
 import { malformedPath } from "../front/front_request.ts";
 import { MAX_BODY_BYTES, maxBodyBytes } from "../body_limits.ts";
 import type { UiOptions } from "./ui_options.ts";
@@ -69,7 +70,7 @@ async function apiRequest(c: Context<Variables>, url: string, path: string): Pro
   const login = c.req.header(REGISTRY_LOGIN);
   const sent = {
     ...(login === undefined ? {} : { [REGISTRY_LOGIN]: login }),
-    ...(session.person || session.role === "operator" ? {} : { [VIEWER_HEADER]: "1" }),
+    [VALUES_HEADER]: valuesLimitOf(session),
   };
   return new Request(url, {
     method: c.req.method,
@@ -79,6 +80,12 @@ async function apiRequest(c: Context<Variables>, url: string, path: string): Pro
       headers: { ...sent, "content-type": "application/json" },
     }),
   });
+}
+
+/** A token belongs to a program, and not to a page. */
+function valuesLimitOf({ person, role }: UiSession): ShownValues {
+  if (person?.byToken) return "all";
+  return person || role === "operator" ? OUTPUT_LIMITS.page : OUTPUT_LIMITS.readOnlyPage;
 }
 
 function browserResponse(c: Context<Variables>, clock: Clock, response: Response): Response {

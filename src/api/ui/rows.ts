@@ -6,7 +6,7 @@ import { restartWait } from "../../model/tasks/restart_wait.ts";
 import { isJobMode, modeOf, replicasOf, type Service } from "../../model/services/service.ts";
 import { DATA_MOVES, type Task } from "../../model/tasks/task.ts";
 import { startFirstWarnings } from "../../model/data/data_warnings.ts";
-import { withoutLogins } from "../../model/access/hidden_values.ts";
+import { hideLabelValues } from "../../model/access/hidden_values.ts";
 import { isLocalPort } from "../../model/ports/port_source.ts";
 import { lanAddressOf } from "../../model/networks/internet_addresses.ts";
 import { portAddresses } from "../../model/ports/port_addresses.ts";
@@ -157,7 +157,7 @@ function serviceRow(service: Service) {
   const { Spec: spec, UpdateStatus: update } = service;
   const template = spec.TaskTemplate;
   // All sessions get the same rows.
-  const labels = withoutLogins(spec.Labels ?? {});
+  const labels = hideLabelValues(spec.Labels ?? {});
   const [updateWarning] = startFirstWarnings(spec);
   const [rollbackWarning] = startFirstWarnings(service.PreviousSpec ?? {}, ["rollback"]);
   const hostOf = portHosts(spec);

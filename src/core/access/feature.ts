@@ -22,7 +22,8 @@ export interface AccessFeature extends StoredFeature {
   readonly ownMethods?: readonly ControlMethod[];
   /** With `stack`, other stacks' builds do not count. */
   imageDigest?(view: View, name: string, reference: string, stack?: string): string | undefined;
-  hasLimitedAccounts?(view: View): boolean;
+  /** Whether any account is exempt from the policy that gives deployers access to hosts. */
+  keepsSomeFromHosts?(view: View): boolean;
   hasTokens?(view: View): boolean;
 }
 

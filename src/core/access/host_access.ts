@@ -30,9 +30,9 @@ interface HostAccess {
   readonly isEngines?: boolean;
 }
 
-/** The policy does not cover a limited account, which could read all apps on a host. */
+/** The policy does not cover an account with `--hide-others`, which could read all apps on a host. */
 export const deployersReachHosts = (view: View, person?: Person): boolean =>
-  !person?.hideOthers && clusterOf(view)?.Policy?.HostAccess === "deployers";
+  !person?.keptFromHosts && clusterOf(view)?.Policy?.HostAccess === "deployers";
 
 /** Describes a setting that lets the service's program become root on its hosts, if there is any. */
 export function hostAccessOf(view: View, spec: ServiceSpec): string | undefined {

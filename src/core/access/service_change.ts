@@ -55,7 +55,7 @@ function refuseAccess(person: Person, spec: ServiceSpec, access: string | undefi
   if (access === undefined) return;
   const name = spec.Name ?? "the service";
   const refusal = `${name} has ${access}, which amounts to root: only administrators may deploy it`;
-  if (person.hideOthers) throw new FleetError("forbidden", refusal);
+  if (person.keptFromHosts) throw new FleetError("forbidden", refusal);
   throw new HostAccessError(
     "forbidden",
     `${refusal}, unless they run fleet policy set --host-access deployers`,

@@ -29,6 +29,12 @@ export function updatePolicy(
   if (percent !== undefined && percent !== 0 && (percent < MIN_PERCENT || percent > 99)) {
     throw new FleetError("invalid", `ImageCleanup: a number from ${MIN_PERCENT} to 99, or 0`);
   }
+  if (policy.ViewerEnv === "values") {
+    throw new FleetError(
+      "invalid",
+      "viewers never see values: make the person a deployer of the app, with fleet user set --role deployer --stack APP",
+    );
+  }
   checkFloor(tx, "changes of the policy");
   const cluster = findCluster(tx);
   tx.update("cluster", { ...cluster, Policy: { ...cluster.Policy, ...policy } });

@@ -39,7 +39,7 @@ export const accounts: Feature<Accounts> = {
     "user.remove-token",
     "user.end-sessions",
   ],
-  hasLimitedAccounts: (view) => [...view.all("user")].some(({ Spec }) => Spec.HideOthers),
+  keepsSomeFromHosts: (view) => [...view.all("user")].some(({ Spec }) => Spec.HideOthers),
   hasTokens: (view) => [...view.all("user")].some(({ Tokens }) => Tokens.length > 0),
   recordTokenUse: (backend, use) => backend.call("user.token-used", use),
 };

@@ -4,6 +4,7 @@ import { methods } from "./core/methods.ts";
 import { OwnRepos } from "./wiring/tools.ts";
 import { startRepos } from "./leader/leader_repos.ts";
 import { figures, problems } from "./core/problems.ts";
+import { planValuesMigration } from "./core/plan_values.ts";
 import { repoEvent } from "./core/repo_event.ts";
 import { repoRoutes } from "./repos.routes.ts";
 import { sight } from "./core/sight.ts";
@@ -13,6 +14,7 @@ export const repos: Feature<OwnRepos> = {
   problems,
   figures,
   tables: { repo: Repo },
+  migrations: [planValuesMigration],
   methods,
   sight,
   routes: repoRoutes,

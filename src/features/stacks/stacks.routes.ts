@@ -5,7 +5,9 @@
  */
 import { stackIn } from "@/src/api/routes/lookup.ts";
 import type { Context } from "hono";
-import { checkStack } from "@/src/core/access/changes.ts";
+import { refusal } from "@/src/core/access/changes.ts";
+import type { Person } from "@/src/model/access/person.ts";
+import { shownValues } from "@/src/model/access/shown_values.ts";
 import { CreateRequest } from "@/src/model/networks/create_request.ts";
 import type { RouteParts } from "@/src/api/routes/parts.ts";
 import { looseBoolean } from "@/src/api/routes/query.ts";
@@ -68,6 +70,13 @@ const versionIn = (c: Context) => c.req.param("version") === "latest" ? undefine
 const queryNumber = (c: Context, name: string): number | undefined =>
   /^\d{1,15}$/.test(c.req.query(name) ?? "") ? Number(c.req.query(name)) : undefined;
 
+/** The stack of a request for its files. @throws FleetError forbidden */
+function stackWithValues(c: Context, person: Person | undefined): string {
+  const stack = stackIn(c);
+  if (!person || shownValues({ person }, stack) !== "none") return stack;
+  throw refusal(person, `read the files of the stack ${stack}: ask one of its deployers`);
+}
+
 /** People are told how to delete the data of a removed stack, so all its users must be known. */
 async function withDownStacks(
   parts: RouteParts,
@@ -89,7 +98,7 @@ async function withDownStacks(
 /** The parts of a plan that a person sees before a deployment. */
 function planAnswer(plan: Omit<Planned, "args">) {
   // The person can agree to start without lost data, so `Lost` reports that refusal instead.
-  const refusals = plan.refusals.filter((refusal) => refusal !== plan.unconsented);
+  const refusals = plan.refusals.filter((error) => error !== plan.unconsented);
   return {
     Lines: plan.answer.Plan.Lines,
     Notes: plan.answer.Warnings,
@@ -342,22 +351,23 @@ export const stackRoutes: readonly Route[] = [
     right: "files",
     sight: "view",
     dashboard: "operator",
-    serve: (c, { backend }) => read(c, backend, (view) => recordOf(view, stackIn(c), versionIn(c))),
+    serve(c, { backend, person }) {
+      const stack = stackWithValues(c, person);
+      return read(c, backend, (view) => recordOf(view, stack, versionIn(c)));
+    },
   }),
   route("GET /fleet/stacks/:stack/versions/:version/project", "Read variables and files", {
     right: "deploy",
     sight: "view",
     dashboard: "operator",
     serve(c, { backend, person }) {
-      const stack = stackIn(c);
+      const stack = stackWithValues(c, person);
       const wanted = versionIn(c);
-      if (person) checkStack(person, stack);
-      return read(c, backend, (view) =>
-        shownProject(
-          wanted === undefined
-            ? currentVersion(view, stack)
-            : findVersion(view, stack, wanted).version,
-        ));
+      return read(c, backend, (view) => {
+        const current = currentVersion(view, stack);
+        const version = wanted === undefined ? current : findVersion(view, stack, wanted).version;
+        return shownProject(version, current);
+      });
     },
   }),
   route(
@@ -367,9 +377,10 @@ export const stackRoutes: readonly Route[] = [
       right: "files",
       sight: "view",
       dashboard: "operator",
-      async serve(c, { backend }) {
+      async serve(c, { backend, person }) {
+        const stack = stackWithValues(c, person);
         const { fileOf } = await import("./versions/core/written_file.ts");
-        return await read(c, backend, (view) => ({ File: fileOf(view, stackIn(c), versionIn(c)) }));
+        return await read(c, backend, (view) => ({ File: fileOf(view, stack, versionIn(c)) }));
       },
     },
   ),

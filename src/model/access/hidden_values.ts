@@ -1,33 +1,21 @@
-/**
- * Hides the labels and environment variables that can contain passwords, before a spec is shown to
- * a person who may not see them.
- */
-import { mapValues } from "../../base/records.ts";
+/** Puts placeholders in place of the values that a reader does not get; see `shown_values.ts`. */
 import { perObject } from "../../base/per_object.ts";
+import type { TaskSpec } from "../services/service_spec.ts";
+import { changeLabelValues, changeTaskValues, type Value } from "./spec_values.ts";
 
 type Labels = Readonly<Record<string, string>>;
 
 /** Stands for a value that is not shown. */
 export const HIDDEN = "(hidden)";
 
-/** The names of labels with hashes of passwords: fleet's, Traefik's and Caddy's. */
-const LOGINS =
-  /^(io\.)?fleet\.domain\.logins$|(basic|digest)auth\.users(\[\d+\])?$|\.auth\.(basic|digest)(\.users)?$|^caddy.*basic_?auth\./i;
+export const isPlaceholder = (value: Value): boolean => String(value) === HIDDEN;
 
-/**
- * The labels with a compose file's hooks, such as `post_start`. A hook has environment variables of
- * its own, which can be passwords.
- */
-const HOOKS = /^io\.fleet\.setting\.(pre_start|post_start|pre_stop)$/;
+export const hideLabelValues = (labels: Labels): Labels => changeLabelValues(labels, () => HIDDEN);
 
-/** Whether the value of a label with this name can contain a password or its hash. */
-export const holdsLogins = (label: string): boolean => LOGINS.test(label) || HOOKS.test(label);
-
-/** The labels with {@link HIDDEN} in place of each value that can contain a password. */
-export function withoutLogins(labels: Labels): Labels {
-  if (!Object.keys(labels).some(holdsLogins)) return labels;
-  return mapValues(labels, (value, name) => holdsLogins(name) ? HIDDEN : value);
-}
+/** Cached, because thousands of tasks share one spec. */
+export const hideTaskValues: (task: TaskSpec) => TaskSpec = perObject((task: TaskSpec) =>
+  changeTaskValues(task, () => HIDDEN)
+);
 
 /** Hides the value in `NAME=value`. */
 export const withoutValue = (variable: string): string => variable.replace(/=[^]*/, `=${HIDDEN}`);
@@ -45,12 +33,26 @@ const secretNames = perObject((labels: Labels) => new Set(labels[SECRET_ENV_LABE
 export const isSecretVariable = (labels: Labels | undefined, variable: string): boolean =>
   !!labels && secretNames(labels).has(variable.split("=", 1)[0]!);
 
-/** A container's spec without the values of its secret variables. */
-export function withoutSecretVariables<T extends { Labels?: Labels; Env?: readonly string[] }>(
-  container: T,
-): T {
-  const Env = container.Env?.map((variable) =>
-    isSecretVariable(container.Labels, variable) ? withoutValue(variable) : variable
-  );
-  return Env ? { ...container, Env } : container;
+/**
+ * A task's spec without the values of its secret variables.
+ * @param newer the labels of the service's present container. A variable that was marked later has
+ *   its value in older specs too.
+ */
+export function hideSecretVariables(task: TaskSpec, newer?: Labels): TaskSpec {
+  const container = task.ContainerSpec;
+  const hasMarks = container?.Labels?.[SECRET_ENV_LABEL] || newer?.[SECRET_ENV_LABEL];
+  if (!container?.Env || !hasMarks) return task;
+  return withoutMarked(newer ?? NO_LABELS)(task);
 }
+
+const NO_LABELS: Labels = {};
+
+const withoutMarked = perObject((newer: Labels) =>
+  perObject((task: TaskSpec): TaskSpec => {
+    const container = task.ContainerSpec!;
+    const isSecret = (variable: string) =>
+      isSecretVariable(container.Labels, variable) || isSecretVariable(newer, variable);
+    const Env = container.Env!.map((entry) => isSecret(entry) ? withoutValue(entry) : entry);
+    return { ...task, ContainerSpec: { ...container, Env } };
+  })
+);

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { SECRET_ENV_LABEL, withoutSecretVariables } from "./hidden_values.ts";
+import { hideSecretVariables, SECRET_ENV_LABEL } from "./hidden_values.ts";
 import process from "node:process";
 
 Deno.test("the names of secret variables are not searched once for each variable", () => {
@@ -9,7 +9,7 @@ Deno.test("the names of secret variables are not searched once for each variable
     Env: [...names.map((name) => `${name}=x`), "V=x"],
   };
   const before = process.cpuUsage();
-  const { Env } = withoutSecretVariables(container);
+  const { Env = [] } = hideSecretVariables({ ContainerSpec: container }).ContainerSpec!;
   // A search for each variable takes a minute.
   assert.ok(process.cpuUsage(before).user < 5e6);
   assert.deepEqual(Env.slice(-2), ["V99999=(hidden)", "V=x"]);

@@ -12,6 +12,8 @@ export interface Person {
   readonly stacks?: readonly string[];
   /** Set for a limited account, which sees only its `stacks`. */
   readonly hideOthers?: true;
+  /** Set if no policy gives the person access to hosts, where all apps can be read. */
+  readonly keptFromHosts?: true;
   /** The person's current dashboard session. */
   readonly session?: string;
   /** Set if the request was authenticated with one of the person's tokens. */

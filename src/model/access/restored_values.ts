@@ -1,60 +1,44 @@
+/** Deals with the placeholders in a spec that a client has read, and sends back. */
 import { FleetError } from "../../base/errors.ts";
-import {
-  HIDDEN,
-  holdsLogins,
-  isSecretVariable,
-  SECRET_ENV_LABEL,
-  withoutValue,
-} from "./hidden_values.ts";
 import type { ServiceSpec } from "../services/service_spec.ts";
-
-type Labelled = Pick<ServiceSpec, "Labels">;
+import { HIDDEN, isPlaceholder, isSecretVariable, SECRET_ENV_LABEL } from "./hidden_values.ts";
+import { changeSpecValues, valuesOf } from "./spec_values.ts";
 
 /**
- * Puts the stored logins and secret variables back in place of hidden ones. To scale or restart a
- * service, a client sends the spec as it has read it.
+ * Puts the stored values back in place of hidden ones. To scale or restart a service, a client sends
+ * the spec as it has read it.
  */
-export function withStoredLogins(given: ServiceSpec, stored: ServiceSpec): ServiceSpec {
-  const spec = restored(given, stored);
+export function withStoredValues(given: ServiceSpec, stored: ServiceSpec): ServiceSpec {
+  const storedValues = valuesOf(stored);
+  const storedLabels = stored.TaskTemplate?.ContainerSpec?.Labels;
+  const secrets: string[] = [];
+  const spec = changeSpecValues(given, (value, { name, variable }) => {
+    const storedValue = storedValues.get(name);
+    if (!isPlaceholder(value) || storedValue === undefined) return value;
+    if (variable !== undefined && isSecretVariable(storedLabels, variable)) secrets.push(variable);
+    return storedValue;
+  });
+  return withSecretMarks(spec, secrets);
+}
+
+/** A value that comes back stays secret, even if the client has dropped the label. */
+function withSecretMarks(spec: ServiceSpec, secrets: readonly string[]): ServiceSpec {
   const container = spec.TaskTemplate?.ContainerSpec;
-  if (!container) return spec;
-  const before = stored.TaskTemplate?.ContainerSpec;
-  const secrets = new Map(
-    before?.Env?.filter((variable) => isSecretVariable(before.Labels, variable))
-      .map((variable) => [withoutValue(variable), variable]),
-  );
-  const Env = container.Env?.map((variable) => secrets.get(variable) ?? variable);
-  // A value that comes back stays secret, even if the client has dropped the label.
-  const unmarked = (container.Env ?? [])
-    .filter((variable) => secrets.has(variable) && !isSecretVariable(container.Labels, variable))
-    .map(nameOf);
-  const names = unmarked.concat(container.Labels?.[SECRET_ENV_LABEL] ?? []).join(",");
-  const marked = unmarked.length > 0
-    ? { ...container, Labels: { ...container.Labels, [SECRET_ENV_LABEL]: names } }
-    : container;
-  const ContainerSpec = { ...restored(marked, before), ...(Env && { Env }) };
+  const unmarked = secrets.filter((name) => !isSecretVariable(container?.Labels, name));
+  if (unmarked.length === 0) return spec;
+  const names = unmarked.concat(container?.Labels?.[SECRET_ENV_LABEL] ?? []).join(",");
+  const Labels = { ...container?.Labels, [SECRET_ENV_LABEL]: names };
+  const ContainerSpec = { ...container, Labels };
   return { ...spec, TaskTemplate: { ...spec.TaskTemplate, ContainerSpec } };
 }
 
-const nameOf = (variable: string): string => variable.split("=", 1)[0]!;
-
 /** An exported file must not make the placeholder a password. @throws FleetError invalid */
-export function checkNoneHidden({ Name, TaskTemplate }: ServiceSpec): void {
-  const { Env, Labels } = TaskTemplate?.ContainerSpec ?? {};
-  const name = Env?.filter((variable) => variable === `${nameOf(variable)}=${HIDDEN}`)
-    .map(nameOf).find((name) => isSecretVariable(Labels, name));
-  if (name === undefined) return;
+export function checkNoneHidden(spec: ServiceSpec): void {
+  const [place] = [...valuesOf(spec)].find(([, value]) => isPlaceholder(value)) ?? [];
+  if (place === undefined) return;
+  const service = spec.Name ?? "the service";
   throw new FleetError(
     "invalid",
-    `the secret variable ${name} of ${
-      Name ?? "the service"
-    } was copied as ${HIDDEN}: give its real value`,
+    `the ${place} of ${service} was copied as ${HIDDEN}: give its real value`,
   );
-}
-
-function restored<T extends Labelled>(given: T, stored: Labelled | undefined): T {
-  const kept = Object.entries(stored?.Labels ?? {})
-    .filter(([name]) => given.Labels?.[name] === HIDDEN && holdsLogins(name));
-  if (kept.length === 0) return given;
-  return { ...given, Labels: { ...given.Labels, ...Object.fromEntries(kept) } };
 }

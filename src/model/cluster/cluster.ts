@@ -103,7 +103,7 @@ export const Policy = obj({
   Volumes: opt(oneOf(["anywhere", "stay"])),
   /** Who may create services with host access: only administrators, or deployers as well. */
   HostAccess: opt(oneOf(["administrators", "deployers"])),
-  /** What viewers see of environment variables; their values by default. */
+  /** Has no effect: viewers see only the names of variables. A change to `values` is refused. */
   ViewerEnv: opt(oneOf(["values", "names"])),
 });
 export type Policy = Infer<typeof Policy>;

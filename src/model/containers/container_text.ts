@@ -14,6 +14,9 @@ const SEARCHED_CHARS = 4_096;
 /** With more than this, the search would hold up the agent, so nothing is shown. */
 const MAX_SECRET_CHARS = 600_000;
 const SECRET_NAME = /pass|pwd|pw$|secret|token|keys?(_|$)|credential|auth(_|$)|salt|dsn|webhook/i;
+/** A generated key, whatever its variable is called: a long word with letters and digits. */
+const GENERATED = /^(?!\/)(?=.*\d)(?=.*[a-z])[\w+/=-]{16,}$/i;
+const SECRET_FLAG = /^-[\w-]{0,64}(pass(word|wd)?|secret|token|key)$/i;
 const BOOLEAN = /^(true|false)$/i;
 /** Passwords in `scheme://user:…@host`, in `user:…@tcp(host)`, in `password=…` and in JSON. */
 const PASSWORDS = [
@@ -31,7 +34,8 @@ const LAST_FIELD = /[\s:/]([^\s:/]{8,256})$/;
 
 /**
  * The texts to hide, from a container's environment. These are the whole values of variables that
- * are marked as secret or have a name like `DB_PASSWORD`, and the passwords inside other values.
+ * are marked as secret, have a name like `DB_PASSWORD` or look generated, and the passwords inside
+ * other values. Hiding `postgres` or `/data` too would leave nothing of most errors.
  */
 export const secretValues = (
   env: readonly string[],
@@ -42,8 +46,17 @@ export const secretValues = (
     const name = variable.slice(0, equalsAt);
     const value = variable.slice(equalsAt + 1);
     const isSecret = equalsAt > 0 && (SECRET_NAME.test(name) || isSecretVariable(labels, variable));
-    return isSecret && !BOOLEAN.test(value) ? [value] : passwordsIn(value);
+    const isWhole = (isSecret && !BOOLEAN.test(value)) || GENERATED.test(value);
+    return isWhole ? [value] : passwordsIn(value);
   });
+
+/** The texts to hide from a command, such as the word after `--requirepass`. */
+export function secretWords(command: readonly string[]): string[] {
+  const words = command.flatMap((word) => word.split(/[\s"']+|(?<=(?:^|\s)-[\w-]{1,64})=/));
+  const isSecret = (word: string, index: number) =>
+    GENERATED.test(word) || (SECRET_FLAG.test(words[index - 1] ?? "") && !/^[-/]/.test(word));
+  return [...words.filter(isSecret), ...command.flatMap(passwordsIn)];
+}
 
 const passwordsIn = (text: string): string[] => matchesIn(text).map((found) => found[1]!);
 

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { secretValues, shownText } from "./container_text.ts";
+import { secretValues, secretWords, shownText } from "./container_text.ts";
 import { SECRET_ENV_LABEL } from "../access/hidden_values.ts";
 
 const END = { maxChars: 200 } as const;
@@ -80,4 +80,15 @@ Deno.test("a secret is hidden in a log of JSON", () => {
   for (const form of ['a&b\\"c%', 'a\\u0026b\\"c%']) {
     assert.equal(shownText(`{"got":"${form}"}`, ['a&b"c%'], END), '{"got":"(hidden)"}');
   }
+});
+
+Deno.test("a generated value and a password in a command are hidden under any name", () => {
+  const secrets = [
+    ...secretValues(["DB_ROOT=k3x9ab7Qw2mZ81pLd", "DATA=/var/lib/postgresql16"], undefined),
+    ...secretWords(["sh", "-c", "serve --requirepass 'swordfish' --api-key=sesame --key /a/key"]),
+  ];
+  assert.equal(
+    shownText("k3x9ab7Qw2mZ81pLd swordfish sesame /a/key /var/lib/postgresql16", secrets, END),
+    "(hidden) (hidden) (hidden) /a/key /var/lib/postgresql16",
+  );
 });

@@ -87,7 +87,7 @@ export async function everyAction(browser: Browser, world: PageWorld, width: num
   await bob.page.waitForSelector("[data-link=live]");
   assert.equal(await bob.page.locator("#menu >> text=Settings").count(), 0);
   await openPage(bob.page, world, `#/service/${blog}`);
-  assert.equal(await bob.page.locator("button:has-text('Restart…')").count(), 0);
+  await bob.page.waitForSelector("text=No such service");
   await openPage(bob.page, world, `#/service/${shop}`);
   await bob.page.click("text=Change…");
   await bob.page.fill("dialog textarea >> nth=2", "/:/host");
@@ -122,7 +122,7 @@ export async function everyAction(browser: Browser, world: PageWorld, width: num
   const answer = await fetch(`${world.url}/api/services`, {
     headers: { authorization: `Bearer ${token}` },
   });
-  assert.equal((await answer.json()).length, 3);
+  assert.equal((await answer.json()).length, 2);
   const phone = await visitor(browser, 390);
   await logIn(phone.page, world, "bob", first);
   await phone.page.waitForSelector("[data-link=live]");

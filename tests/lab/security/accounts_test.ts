@@ -166,9 +166,9 @@ Deno.test("accounts have the same rights over TCP, on workers and on all manager
         assert.deepEqual(failures, []);
         const deploy = ["stack", "deploy", "-c", `${folder}/shop.yaml`];
         assert.match(await fleet("dora", ...deploy, "shop"), /^0 /);
-        assert.match(await fleet("dora", ...deploy, "blog"), /may only change the stacks shop/);
+        assert.match(await fleet("dora", ...deploy, "blog"), /dora sees only shop/);
         assert.match(await fleet("dora", "restart", "shop_web"), /^0 /);
-        assert.match(await fleet("dora", "restart", "s1"), /may only change the stacks shop/);
+        assert.match(await fleet("dora", "restart", "s1"), /^1 .*s1/);
         assert.match(await fleet("dora", "node", "drain", "h1"), /dora is a deployer and may not/);
         const up = async (mount: string) => {
           const more = `  site: {image: busybox, command: sleep 1000, volumes: ["${mount}"]}\n`;
@@ -184,11 +184,11 @@ Deno.test("accounts have the same rights over TCP, on workers and on all manager
         const FLEET_TOKEN = (await lab.fleet("h1", "user", "token", "create", "dora")).trim();
         const env = { FLEET_CERT_PATH: paths["nobody"]!, FLEET_TOKEN };
         assert.match(await fleetWith(env, "restart", "shop_web"), /^0 /);
-        assert.match(await fleetWith(env, "restart", "s1"), /may only change the stacks shop/);
+        assert.match(await fleetWith(env, "restart", "s1"), /^1 .*s1/);
       });
 
       await t.step("a limited account works with its app, and sees no other", async () => {
-        const rights = ["--role", "deployer", "--stack", "game", "--hide-others"];
+        const rights = ["--role", "deployer", "--stack", "game"];
         await lab.fleet("h1", "user", "add", "-q", ...rights, "tom");
         await Deno.writeTextFile(`${folder}/game.yaml`, GAME);
         const fleet = async (args: string[]) => {

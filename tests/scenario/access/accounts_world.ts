@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { STACK_LABEL } from "@/src/core/stack/naming.ts";
+import type { Person } from "@/src/model/access/person.ts";
 import { type Role, ROLES } from "@/src/model/access/roles.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { personOf } from "@/src/features/accounts/model/user.ts";
@@ -42,11 +43,20 @@ export async function world(options?: Parameters<typeof api>[0]) {
     const Stacks = Role === "deployer" ? { Stacks: ["shop*"] } : {};
     await root("POST", "/fleet/users", { Name: Role, Role, ...Stacks });
   }
-  const as = (name: string, person = personOf(made.store.byName("user", name)!)) => {
+  /**
+   * The account `deployer` sees all apps here, so that tests reach the checks of its rights, which
+   * must hold by themselves. `limited_accounts_test.ts` has the accounts as they are.
+   */
+  const personNamed = (name: string): Person => {
+    const person = personOf(made.store.byName("user", name)!);
+    const { hideOthers: _, ...unlimited } = person;
+    return name === "deployer" ? unlimited : person;
+  };
+  const as = (name: string, person = personNamed(name)) => {
     const app = made.appOf(name, person);
     return (method: string, path: string, body?: unknown) => send(app, method, path, body);
   };
-  const appFor = (name: string) => made.appOf(name, personOf(made.store.byName("user", name)!));
+  const appFor = (name: string) => made.appOf(name, personNamed(name));
   const service = (name: string) => made.store.byName("service", name)!;
   /** Reads a service and sends its changed spec back, as clients do. */
   const update = async (

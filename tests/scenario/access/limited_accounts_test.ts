@@ -1,4 +1,4 @@
-/** Tests that an account with `HideOthers` sees its own app, and nothing of any other. */
+/** Tests that an account with stacks sees its own app, and nothing of any other. */
 import assert from "node:assert/strict";
 import { accessOf } from "@/src/api/access/actions.ts";
 import { admit } from "@/src/api/access/admit.ts";
@@ -7,6 +7,7 @@ import { fleetRoutes } from "@/src/api/routes/fleet_routes.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import { STACK_LABEL } from "@/src/core/stack/naming.ts";
 import { personOf } from "@/src/features/accounts/model/user.ts";
+import type { Person } from "@/src/model/access/person.ts";
 import { FEATURES } from "@/src/wiring/features.ts";
 import { specOf } from "./accounts_world.ts";
 import { BLOG, MARK, twoApps } from "./two_apps.ts";
@@ -160,7 +161,7 @@ Deno.test("a hidden object gets the answer of one that does not exist", async ()
 Deno.test("a limited account sees all of its own app", async () => {
   using made = await twoApps();
   const shown = {
-    "/services": "OWN=blog-value",
+    "/services": "OWN=(hidden)",
     "/services/blog_web/logs": "own-log",
     "/tasks": "its port is in use by (hidden)",
     "/networks": '"Name":"proxy"',
@@ -188,6 +189,8 @@ Deno.test("a limited account sees all of its own app", async () => {
 
 Deno.test("a limited deployer's clashes are refused, and name no other app", async () => {
   using made = await twoApps();
+  const limited = personOf(made.store.byName("user", "dee")!);
+  const { hideOthers: _, ...unlimited } = limited;
   const files = [
     BLOG.replace("8080:80", "5432:80"),
     BLOG.replace("blog.example.com", '"*.example.com"'),
@@ -197,8 +200,10 @@ Deno.test("a limited deployer's clashes are refused, and name no other app", asy
   for (const File of files) {
     for (const step of ["plan", "deploy"]) {
       const typed = /zq\w+/.exec(File)?.[0];
-      const ask = (name: string) => made.as(name)("POST", `/fleet/stacks/blog/${step}`, { File });
-      const [whole, narrowed] = [await ask("all"), await ask("dee")];
+      const ask = (person: Person) =>
+        made.as("dee", person)("POST", `/fleet/stacks/blog/${step}`, { File });
+      const whole = await ask(unlimited);
+      const narrowed = await ask(limited);
       assert.ok(tells(whole.text, typed), whole.text);
       assert.ok(!tells(narrowed.text, typed), narrowed.text);
       assert.equal(narrowed.status, whole.status);
@@ -217,12 +222,14 @@ Deno.test("a limited deployer's clashes are refused, and name no other app", asy
   assert.equal((await made.as("max")("GET", "/networks/zq-lone-net")).status, 404);
 });
 
-Deno.test("no policy gives a limited deployer the hosts, where the other apps are", async () => {
+Deno.test("no policy gives a deployer with --hide-others the hosts, where the other apps are", async () => {
   using made = await twoApps();
   await made.root("POST", "/fleet/policy", { HostAccess: "deployers" });
   const spec = specOf("blog_x", "blog", { Mounts: [{ Type: "bind", Source: "/", Target: "/h" }] });
+  await made.root("POST", "/fleet/users/dee/update", { HideOthers: true });
   assert.equal((await made.as("dee")("POST", "/services/create", spec)).status, 403);
-  assert.equal((await made.as("all")("POST", "/services/create", spec)).status, 201);
+  await made.root("POST", "/fleet/users/dee/update", { HideOthers: false });
+  assert.equal((await made.as("dee")("POST", "/services/create", spec)).status, 201);
 });
 
 Deno.test("the live feed of a limited account follows what comes into its sight and leaves it", async () => {
@@ -281,35 +288,20 @@ Deno.test("on TCP, no request of a limited account reaches the engine itself, al
   }
 });
 
-Deno.test("no account is limited while a manager would show it everything", async () => {
+Deno.test("a limit stays through changes of the role, until other stacks are named", async () => {
   using made = await twoApps();
-  made.write((tx) => {
-    const node = tx.get("node", "node1")!;
-    const Levels = { ...node.Description!.Levels, accounts: 2 };
-    tx.update("node", { ...node, Description: { ...node.Description, Levels } });
-  });
-  // A leader of 0.6.0 makes no check, so the manager with the request must not ask it.
-  made.backend.call = () => assert.fail("the leader was asked");
-  const ask = made.as("administrator");
-  const rights = { Stacks: ["blog"], HideOthers: true };
-  const refusal = /manager h1 .* too old for accounts that see only their stacks/;
-  assert.match((await ask("POST", "/fleet/users", { Name: "new", ...rights })).text, refusal);
-  assert.match((await ask("POST", "/fleet/users/all/update", rights)).text, refusal);
-});
-
-Deno.test("a limit stays through changes of the role, until it is lifted", async () => {
-  using made = await twoApps();
-  const set = async (change: object) => {
+  const seesBank = async (change: object) => {
     const { text } = await made.as("administrator")("POST", "/fleet/users/dee/update", change);
-    const { Name: _, ...spec } = made.store.byName("user", "dee")!.Spec;
-    return text || spec;
+    return text || (await made.as("dee")("GET", "/services")).text.includes("zqbank");
   };
-  const limit = { Stacks: ["blog"], HideOthers: true };
-  assert.deepEqual(await set({ Role: "viewer" }), { Role: "viewer", ...limit });
-  assert.match(String(await set({ Stacks: [] })), /--hide-others needs stacks/);
-  assert.deepEqual(await set({ HideOthers: false }), { Role: "viewer" });
-  assert.match(String(await set({ Stacks: ["blog"] })), /add --hide-others/);
-  assert.deepEqual(await set({ Role: "maintainer", ...limit }), { Role: "maintainer", ...limit });
-  assert.match(String(await set({ Role: "administrator", ...limit })), /has all stacks/);
-  assert.deepEqual(await set({ Role: "administrator" }), { Role: "administrator" });
+  assert.equal(await seesBank({ HideOthers: false }), false);
+  assert.equal(await seesBank({ Role: "viewer" }), false);
+  assert.equal(await seesBank({ HideOthers: false }), true);
+  assert.equal(await seesBank({ Stacks: ["blog"] }), false);
+  assert.equal(await seesBank({ Role: "deployer", Stacks: ["*"] }), true);
+  assert.equal(await seesBank({ HideOthers: true }), true);
+  assert.doesNotMatch((await made.as("dee")("GET", "/services")).text, /zqlone/);
+  assert.match(String(await seesBank({ Stacks: [] })), /--hide-others needs stacks/);
+  assert.match(String(await seesBank({ Role: "administrator", Stacks: ["blog"] })), /all stacks/);
+  assert.equal(await seesBank({ Role: "administrator" }), true);
 });

@@ -156,10 +156,9 @@ Deno.test("a refused login gives its reason, and the subject that links the acco
 });
 
 Deno.test("a rule without stacks changes the role of a limited account, and keeps its limit", async () => {
-  const { logIn, post, set } = await world();
-  const { Name } = await logIn({ sub: "1", groups: ["web"] });
-  await post(`/fleet/users/${Name}/update`, { HideOthers: true });
+  const { logIn, set } = await world();
+  await logIn({ sub: "1", groups: ["web"] });
   await set([{ Value: "web", Role: "viewer" }]);
-  const { Role, Stacks, HideOthers } = await logIn({ sub: "1", groups: ["web"] });
-  assert.deepEqual([Role, Stacks, HideOthers], ["viewer", ["shop-*"], true]);
+  const { Role, Stacks } = await logIn({ sub: "1", groups: ["web"] });
+  assert.deepEqual([Role, Stacks], ["viewer", ["shop-*"]]);
 });

@@ -139,14 +139,14 @@ export async function twoApps() {
   await root("POST", "/fleet/stacks/blog/deploy", { File: BLOG });
   for (const plant of [addTasks, addData, addRecords, mentionOthers]) write(plant);
   for (const [Name, Role] of [["vic", "viewer"], ["max", "maintainer"], ["dee", "deployer"]]) {
-    const rights = { Role, Stacks: ["blog"], HideOthers: true };
+    const rights = { Role, Stacks: ["blog"] };
     await root("POST", "/fleet/users", { Name, Password: PASSWORD, ...rights });
   }
   await root("POST", "/fleet/users", {
     Name: "all",
     Password: PASSWORD,
     Role: "deployer",
-    Stacks: ["blog"],
+    Stacks: ["*"],
   });
   const ui = createUi({
     features: FEATURES,

@@ -41,13 +41,12 @@ Deno.test("a body with too many values is refused before it is parsed", async ()
 
 Deno.test("a long list arrives whole, and without the values that a viewer may not see", async () => {
   const { root, as } = await world();
-  await root("POST", "/fleet/policy", { ViewerEnv: "names" });
   const Env = [`A=${"é".repeat(100_000)}`];
   for (let i = 0; i < 7; i++) await root("POST", "/services/create", specOf(`s${i}`, "", { Env }));
   const envOf = async (role: string) =>
     JSON.parse((await as(role)("GET", "/services")).text).map(({ Spec }: Service) =>
       Spec.TaskTemplate?.ContainerSpec?.Env
     );
-  assert.deepEqual(await envOf("deployer"), Array(7).fill(Env));
+  assert.deepEqual(await envOf("administrator"), Array(7).fill(Env));
   assert.deepEqual(await envOf("viewer"), Array(7).fill([`A=${HIDDEN}`]));
 });

@@ -1,13 +1,16 @@
 import assert from "node:assert/strict";
+import { migrate } from "../../support/migration.ts";
 import { world } from "../access/accounts_world.ts";
 
 const LOGIN = "ann:$2y$05$ixIVoBtEsTqwVjw2d6jfauwm1jOnXSOTPbd5HK3vNf9lzpGfCW9xe";
 
-Deno.test("a repository's waiting and manual changes hide the same values", async () => {
-  const { root, as, store } = await world();
+Deno.test("the plans that 0.7.0 has stored for a repository lose their values", async () => {
+  const { as, store, write } = await world();
   const lines = [
     "    image: web:1 -> web:2",
     "    Env: PASSWORD=old -> PASSWORD=hunter2\nhunter2",
+    "    command: --pass hunter2 -> --pass hunter3",
+    "    healthcheck.test: ping -a hunter2",
     `    Labels.fleet.domain.logins: ${LOGIN}`,
     '    ContainerSpec.Labels: …users":"ann:ixIVo"}',
   ];
@@ -18,14 +21,12 @@ Deno.test("a repository's waiting and manual changes hide the same values", asyn
     Stacks: [{ Name: "shop", Waiting: lines, Changed: lines }],
   };
   store.apply(store.index + 1, [{ op: "create", table: "repo", object }]);
-  await root("POST", "/fleet/policy", { ViewerEnv: "names" });
-  for (const path of ["/fleet/repos", "/fleet/repos/home"]) {
-    const seenBy = async (role: string) => {
-      const { text } = await as(role)("GET", path);
-      return ["web:2", "hunter2", "ixIVo"].filter((value) => text.includes(value));
-    };
-    assert.deepEqual(await seenBy("viewer"), ["web:2"]);
-    assert.deepEqual(await seenBy("maintainer"), ["web:2", "hunter2"]);
-    assert.deepEqual(await seenBy("administrator"), ["web:2", "hunter2", "ixIVo"]);
-  }
+  write((tx) => {
+    const cluster = tx.get("cluster", "cluster1")!;
+    tx.update("cluster", { ...cluster, Levels: { kernel: 7, repos: 7 } });
+  });
+  migrate({ store, write });
+  const { text } = await as("viewer")("GET", "/fleet/repos/home");
+  assert.match(text, /web:2.*Env: \(hidden\)/);
+  assert.doesNotMatch(text, /hunter|ixIVo/);
 });

@@ -211,15 +211,16 @@ for (const [name, files] of Object.entries(PRIVATE)) {
   });
 }
 
-Deno.test("only the stack's own deployers read its variables", async () => {
+Deno.test("only the stack's own deployers read its file and variables", async () => {
   await using world = new World();
   world.write({ "compose.yaml": text(USES), ...ENV });
   await world.fleet("up");
   await world.fleet("up -p blog");
   assert.equal((await world.editor(1, "dora")).Project.Variables[0]?.Value, "hunter2");
   const path = "/fleet/stacks/blog/versions/1";
-  assert.doesNotMatch((await world.ask("GET", path, undefined, "dora")).File, /hunter2/);
-  await assert.rejects(world.ask("GET", `${path}/project`, undefined, "dora"), /may only change/);
+  for (const end of ["", "/project", "/record"]) {
+    await assert.rejects(world.ask("GET", path + end, undefined, "dora"), /may not read the files/);
+  }
 });
 
 const SECRET = "secrets: {s: {environment: TOKEN}}";

@@ -46,8 +46,11 @@ Deno.test("secret values reach the tasks, and no answer to another role", async 
     "PW=tulip1",
     "URL=pg://app:tulip1@db",
   ]);
-  const plan = await deployer("POST", `${SHOP}/plan`, withPassword("tulip2"));
-  assert.match(plan.text, /PW=\(hidden\) \(new\)/);
+  const plan = await deployer("POST", `${SHOP}/plan`, {
+    ...withPassword("tulip2"),
+    ShowValues: true,
+  });
+  assert.match(plan.text, /PW changes, URL changes/);
   const unmarked = request(File, [{ Name: "PW", Secret: false }], [{ Name: "db.env" }]);
   answers.push(scaled, plan, await deployer("POST", `${SHOP}/deploy`, unmarked));
   for (const end of ["", "/project", "/record"]) {
@@ -181,6 +184,15 @@ Deno.test("a copy of a service never gets the word (hidden) as its password", as
   const copy = await as("deployer")("POST", "/services/create", { ...Spec, Name: "shop_copy" });
   await deploy(request(web("")));
   for (const { text } of [copy, await update("deployer", "shop_web", () => Spec)]) {
-    assert.match(text, /secret variable KEY .*real value/);
+    assert.match(text, /variable KEY .*real value/);
   }
+});
+
+Deno.test("a variable that was marked later is hidden in older versions too", async () => {
+  const { deploy, root } = await cluster();
+  for (const entry of [open, secret]) {
+    await deploy(request(web("environment: [PW]"), [entry("PW", "tulip")]));
+  }
+  const { Variables } = await root("GET", `${SHOP}/versions/1/project`);
+  assert.deepEqual(Variables, [{ Name: "PW", Secret: true }]);
 });

@@ -4,7 +4,7 @@ import { clusterOf } from "@/src/model/view.ts";
 import { currentDeployment } from "@/src/features/stacks/versions/model/stack_lookups.ts";
 import { resultText } from "@/src/features/updates/job/model/update_texts.ts";
 import { shopFile, withShop } from "./update_world.ts";
-import { VIEWER_HEADER } from "@/src/api/sight/hide.ts";
+import { VALUES_HEADER } from "@/src/api/sight/values.ts";
 import { historyEntriesOfUpdate } from "@/src/features/updates/core/events.ts";
 import { originalsOn } from "@/src/model/project_files/originals.ts";
 import type { Person } from "@/src/model/access/person.ts";
@@ -78,7 +78,7 @@ Deno.test("only people who may read the data see the names of the files that an 
   assert.equal(await namesFor({ role: "deployer", stacks: ["blog"] }), 0);
   assert.equal(await namesFor({ role: "maintainer" }), 0);
   assert.equal(await namesFor({ role: "viewer" }), 0);
-  assert.equal(await namesFor(undefined, { [VIEWER_HEADER]: "1" }), 0);
+  assert.equal(await namesFor(undefined, { [VALUES_HEADER]: "none" }), 0);
 });
 
 Deno.test("the dry run of a safe update warns if its checkpoint lacks room", async () => {

@@ -5,6 +5,7 @@ import { filtersOf, passes, plainNumber } from "../query.ts";
 import { read } from "../read.ts";
 import { type Route, route } from "../route.ts";
 import { nameOfNode } from "../../../core/data/waits/phrases.ts";
+import { withoutValues } from "../../../core/stack/yaml/without_values.ts";
 
 /**
  * Serves `GET /fleet/audit`, which lists up to `limit` audit entries, newest first. `since` and
@@ -65,6 +66,12 @@ function auditJson(view: View, entry: Audit) {
     ...(entry.From === undefined ? {} : { From: entry.From }),
     ...(entry.Refusal === undefined ? { To: entry.Version.Index } : {}),
     ...(entry.Changes === undefined ? {} : { Changes: entry.Changes }),
-    Result: entry.Refusal ?? "done",
+    Result: resultOf(entry),
   };
+}
+
+/** The refusal of a spec or a compose file can quote one of its values. */
+function resultOf({ Refusal, ObjectType }: Audit): string {
+  if (Refusal === undefined) return "done";
+  return ["service", "stack", "update"].includes(ObjectType) ? withoutValues(Refusal) : Refusal;
 }

@@ -9,6 +9,7 @@ import type { NetworkIds } from "../containers/network_ids.ts";
 import type { Person } from "../../../model/access/person.ts";
 import type { Backend } from "../../backend.ts";
 import { isOwnEngineEvent, ownClusterEvents } from "../../sight/own_events.ts";
+import { audienceOf, engineEventFor } from "../../sight/values.ts";
 
 interface EventSources {
   readonly history: EventHistory;
@@ -47,7 +48,11 @@ export function eventRoutes(app: Hono, sources: EventSources): void {
     const listed = ids.list().catch(() => {});
     const merged = mergeEvents({
       engine: response.body,
-      shown: (line) => listed.then(() => isHidden(line) ? undefined : shownEvent(line, query, ids)),
+      async shown(line) {
+        await listed;
+        const event = isHidden(line) ? undefined : await shownEvent(line, query, ids);
+        return event && engineEventFor(audienceOf(c, person), event, query);
+      },
       past: history.past(query, show),
       follow: (listener) => history.follow(query, listener, show),
       abort: () => controller.abort(),

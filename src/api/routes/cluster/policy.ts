@@ -63,8 +63,8 @@ function settings(view: View): Required<Policy> {
     ImageCleanup: clusterOf(view)?.DefaultImageCleanup ?? 0,
     Volumes: "anywhere",
     HostAccess: "administrators",
-    ViewerEnv: "values",
     ...clusterOf(view)?.Policy,
+    ViewerEnv: "names",
   };
 }
 

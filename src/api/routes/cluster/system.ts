@@ -11,6 +11,8 @@ import { clusterInfoJson } from "../../../core/projection/cluster.ts";
 import { managerCounts } from "../../../model/cluster/tolerance.ts";
 import { type Route, route } from "../route.ts";
 import type { Person } from "../../../model/access/person.ts";
+import type { Audience } from "../../../model/access/shown_values.ts";
+import { audienceOf, clusterFor } from "../../sight/values.ts";
 
 /** The `Swarm` header of `/_ping`; clients use it to show or hide the cluster's commands. */
 function swarmHeader(backend: Backend): string {
@@ -23,6 +25,7 @@ export function systemRoutes(
   backend: Backend,
   engine: EngineFetch,
   words: EngineWords,
+  person: Person | undefined,
 ): void {
   const warnings = clusterWarnings();
   app.on(["GET", "HEAD"], "/_ping", async (c) => {
@@ -41,7 +44,8 @@ export function systemRoutes(
     const response = await engine(new URL(c.req.url).pathname, { method: "GET" });
     const info = await response.json() as Record<string, unknown>;
     if (!response.ok) return c.json(info, response.status as 500);
-    return c.json(infoWithWarnings(info, await swarmStanza(backend, warnings, c.req.raw.signal)));
+    const swarm = await swarmStanza(backend, warnings, audienceOf(c, person), c.req.raw.signal);
+    return c.json(infoWithWarnings(info, swarm));
   });
 }
 
@@ -80,6 +84,7 @@ export function infoWithWarnings(
 async function swarmStanza(
   backend: Backend,
   warnings: Warnings,
+  audience: Audience,
   signal: AbortSignal,
 ): Promise<Record<string, unknown>> {
   const local = backend.localState();
@@ -105,7 +110,7 @@ async function swarmStanza(
     Nodes: value.nodes,
     Managers: managers.length,
     ...(value.warnings.length > 0 ? { Warnings: value.warnings } : {}),
-    ...(value.cluster ? { Cluster: clusterInfoJson(value.cluster) } : {}),
+    ...(value.cluster ? { Cluster: clusterInfoJson(clusterFor(audience, value.cluster)) } : {}),
   };
 }
 

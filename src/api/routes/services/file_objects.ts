@@ -14,6 +14,9 @@ import { bodyOf, filtersOf, labelMatches, passes, versionOf } from "../query.ts"
 import { read } from "../read.ts";
 import { type Route, route } from "../route.ts";
 import { metaOf } from "../../../model/meta.ts";
+import type { Person } from "../../../model/access/person.ts";
+import type { View } from "../../../model/view.ts";
+import { configFor } from "../../sight/values.ts";
 
 type Kind = "secret" | "config";
 const SCHEMA = { secret: SecretSpec, config: ConfigSpec } as const;
@@ -50,7 +53,14 @@ export function withPlainData<T extends { readonly Data?: string | undefined }>(
 }
 
 /** Routes for secrets or for configs, depending on `kind`. */
-export function fileObjectRoutes(app: Hono, backend: Backend, kind: Kind): void {
+export function fileObjectRoutes(
+  app: Hono,
+  backend: Backend,
+  kind: Kind,
+  person: Person | undefined,
+): void {
+  const shownIn = (view: View, object: Objects[Kind]) =>
+    shown(kind, kind === "config" ? configFor(person, view, object) : object);
   const base = `/${kind}s`;
   app.get(base, (c) =>
     read(c, backend, (view) => {
@@ -65,7 +75,7 @@ export function fileObjectRoutes(app: Hono, backend: Backend, kind: Kind): void 
           names: (o, value) => o.Spec.Name === value,
           label: (o, value) => labelMatches(o.Spec.Labels, value),
         })
-      ).map((object) => shown(kind, object));
+      ).map((object) => shownIn(view, object));
     }));
   app.post(`${base}/create`, async (c) => {
     const spec = withPlainData(await bodyOf(c, SCHEMA[kind], `${kind} spec`));
@@ -74,7 +84,7 @@ export function fileObjectRoutes(app: Hono, backend: Backend, kind: Kind): void 
   });
   app.get(
     `${base}/:id`,
-    (c) => read(c, backend, (view) => shown(kind, lookUp(view, kind, c.req.param("id")))),
+    (c) => read(c, backend, (view) => shownIn(view, lookUp(view, kind, c.req.param("id")))),
   );
   app.post(`${base}/:id/update`, async (c) => {
     const version = versionOf(c, kind);

@@ -27,7 +27,7 @@ import {
 } from "../query.ts";
 import { watchAccess } from "../../proxy_feature.ts";
 import { read } from "../read.ts";
-import { checkNoneHidden, withStoredLogins } from "../../../model/access/restored_values.ts";
+import { checkNoneHidden, withStoredValues } from "../../../model/access/restored_values.ts";
 import { serviceStatus } from "../../../model/services/service_status.ts";
 import { keepStopped, STOPPED, stopWarnings } from "../../../model/services/stopped.ts";
 import { checkManagersKnow, checkSettingsKnown } from "../../../core/control/manager_versions.ts";
@@ -41,6 +41,9 @@ import {
 } from "../../../model/ports/port_ranges.ts";
 import { shownDesiredState } from "../../../model/containers/kept_containers.ts";
 import { withAuth } from "../../../model/images/pull_auth.ts";
+import type { Person } from "../../../model/access/person.ts";
+import type { Audience } from "../../../model/access/shown_values.ts";
+import { audienceOf, serviceFor, taskFor } from "../../sight/values.ts";
 
 /** The first API version whose service lists include task counts. */
 const STATUS_VERSION = "1.41";
@@ -48,12 +51,20 @@ const STATUS_VERSION = "1.41";
 const isDockerClient = (c: Context): boolean =>
   c.req.header("user-agent")?.startsWith("Docker-Client/") ?? false;
 
-export function serviceRoutes(app: Hono, backend: Backend, engine: EngineFetch): void {
-  app.get("/services", (c) => read(c, backend, (view) => listServices(c, view)));
+export function serviceRoutes(
+  app: Hono,
+  backend: Backend,
+  engine: EngineFetch,
+  person: Person | undefined,
+): void {
+  app.get(
+    "/services",
+    (c) => read(c, backend, (view) => listServices(c, view, audienceOf(c, person))),
+  );
   app.post("/services/create", (c) => createService(c, backend, engine));
   app.get("/services/:id", (c) =>
     read(c, backend, (view) => {
-      const service = lookUp(view, "service", c.req.param("id"));
+      const service = serviceFor(audienceOf(c, person), lookUp(view, "service", c.req.param("id")));
       const shown = strictBoolean(c, "insertDefaults")
         ? { ...service, Spec: withDefaults(service.Spec) }
         : service;
@@ -65,26 +76,28 @@ export function serviceRoutes(app: Hono, backend: Backend, engine: EngineFetch):
     await backend.call("service.remove", { id: service.ID }, c.req.raw.signal);
     return c.body(null, 200);
   });
-  app.get("/tasks", (c) => read(c, backend, (view) => listTasks(c, view)));
-  app.get(
-    "/tasks/:id",
-    (c) => read(c, backend, (view) => taskJson(view, lookUp(view, "task", c.req.param("id")))),
-  );
+  app.get("/tasks", (c) => read(c, backend, (view) => listTasks(c, view, audienceOf(c, person))));
+  app.get("/tasks/:id", (c) =>
+    read(c, backend, (view) => {
+      const task = lookUp(view, "task", c.req.param("id"));
+      return taskJson(view, taskFor(audienceOf(c, person), view, task));
+    }));
 }
 
-function listServices(c: Context, view: View) {
+/** Filters see only the values that the audience gets, because a match would confirm a guess. */
+function listServices(c: Context, view: View, audience: Audience) {
   const filters = filtersOf(c, ["id", "name", "label", "mode", "runtime"]);
   const withStatus = strictBoolean(c, "status") && isAtLeast(c, STATUS_VERSION);
   return [...view.all("service")].filter((service) =>
     passes(service, filters, {
       id: (s, value) => s.ID.startsWith(value),
       name: (s, value) => (s.Spec.Name ?? "").startsWith(value),
-      label: (s, value) => labelMatches(s.Spec.Labels, value),
+      label: (s, value) => labelMatches(serviceFor(audience, s).Spec.Labels, value),
       mode: (s, value) => modeOf(s.Spec) === value,
       runtime: (s, value) => (s.Spec.TaskTemplate?.Runtime || "container") === value,
     })
   ).map((service) => ({
-    ...serviceJson(service, portForm(c)),
+    ...serviceJson(serviceFor(audience, service), portForm(c)),
     ...(withStatus ? { ServiceStatus: serviceStatus(view, service) } : {}),
   }));
 }
@@ -131,7 +144,7 @@ async function updateService(c: Context, backend: Backend, engine: EngineFetch):
   const isDeployment = isDockerClient(c) && spec.Labels?.[STOPPED] === undefined;
   const next = isDeployment ? keepStopped(spec, service.Spec) : spec;
   if (isDeployment) warnings.push(...stopWarnings(next));
-  const whole = withStoredLogins(next, service.Spec);
+  const whole = withStoredValues(next, service.Spec);
   if (rollback !== "previous") {
     checkNoneHidden(whole);
     await checkVersions(backend, spec);
@@ -185,7 +198,7 @@ async function checkVersions(backend: Backend, spec: ServiceSpec): Promise<void>
   if (hasNewSettings(spec)) await backend.read((view) => checkSettingsKnown(view, spec));
 }
 
-function listTasks(c: Context, view: View) {
+function listTasks(c: Context, view: View, audience: Audience) {
   const filters = filtersOf(c, [
     "id",
     "name",
@@ -211,13 +224,14 @@ function listTasks(c: Context, view: View) {
     runtimes.includes(task.Spec.Runtime || "container") && passes(task, filters, {
       id: (t, value) => t.ID.startsWith(value),
       name: (t, value) => slotName(t).startsWith(value),
-      label: (t, value) => labelMatches(t.ServiceAnnotations?.Labels, value),
+      label: (t, value) =>
+        labelMatches(taskFor(audience, view, t).ServiceAnnotations?.Labels, value),
       service: (t) => services.has(t.ServiceID ?? ""),
       node: (t) => nodes.has(t.NodeID ?? ""),
       "desired-state": (t, value) => shownDesiredState(view, t) === value,
       "_up-to-date": (t, value) => isUpToDate(view, t) === (value !== "false"),
     })
-  ).map((task) => taskJson(view, task));
+  ).map((task) => taskJson(view, taskFor(audience, view, task)));
 }
 
 /**

@@ -27,8 +27,20 @@ export class BuildLog {
 
   text(): string {
     // Hide first: a cut through a secret would leave a half that nothing matches.
-    const shown = [...this.#hidden].sort((a, b) => b.length - a.length)
-      .reduce((text, secret) => text.replaceAll(secret, "…"), this.#text);
-    return withoutMiddle(shown.replace(LOGIN_IN_URL, "://…@"), MAX_OUTPUT_CHARS);
+    return withoutMiddle(this.#withoutValues(this.#text), MAX_OUTPUT_CHARS);
+  }
+
+  /** Removes the whole lines from the text, and returns them. A value can span two pieces. */
+  takeLines(): string {
+    const end = this.#text.lastIndexOf("\n") + 1;
+    const lines = this.#text.slice(0, end);
+    this.#text = this.#text.slice(end);
+    return this.#withoutValues(lines);
+  }
+
+  #withoutValues(output: string): string {
+    return [...this.#hidden].sort((a, b) => b.length - a.length)
+      .reduce((text, secret) => text.replaceAll(secret, "…"), output)
+      .replace(LOGIN_IN_URL, "://…@");
   }
 }

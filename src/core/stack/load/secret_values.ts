@@ -63,7 +63,7 @@ export function withContents(
     if (!source.Value) throw invalid(`${kind} ${key}: ${source.Name} is empty: give it a value`);
     if (kind === "config" && source.Secret) {
       throw invalid(
-        `config ${key}: ${source.Name} is secret, and all deployers can read configs: list it under secrets`,
+        `config ${key}: ${source.Name} is secret, and deployers can read configs: list it under secrets`,
       );
     }
     return { ...rest, content: source.Value };

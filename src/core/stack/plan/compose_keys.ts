@@ -1,10 +1,7 @@
-/**
- * Names the API's fields by the keys of a compose file, for plans and warnings. `Env` and the
- * labels keep the API's names, because older managers hide their values from viewers by these names
- * in the stored plans of a Git repository.
- */
+/** Names the API's fields by the keys of a compose file, for plans and warnings. */
 import { formatDuration } from "../../../base/duration.ts";
 import { shellWord } from "../../../base/shell_words.ts";
+import { HIDDEN } from "../../../model/access/hidden_values.ts";
 import { RELABEL_LABEL } from "../../../model/containers/bind_settings.ts";
 import { SETTING_PREFIX } from "../../../model/containers/container_settings.ts";
 import type { ContainerSpec } from "../../../model/containers/container_spec.ts";
@@ -26,6 +23,7 @@ import {
   sizeValue,
   ulimitEntries,
 } from "./compose_values.ts";
+import { NEW_VALUE } from "../../../model/access/masked_specs.ts";
 
 /** A list, or a text. An absent value is undefined or empty. */
 type Value = string | readonly string[] | undefined;
@@ -49,7 +47,8 @@ const reservedOf = (spec: ServiceSpec) => spec.TaskTemplate?.Resources?.Reservat
 const duration = (ns = 0): string => ns === 0 ? "" : formatDuration(ns);
 const count = (value = 0): string => value === 0 ? "" : String(value);
 const cpus = (nanoCpus = 0): string => count(nanoCpus / NANO_CPUS);
-const commandLine = (words: readonly string[] = []): string => words.map(shellWord).join(" ");
+const commandLine = (words: readonly string[] = []): string =>
+  words.map((word) => word === HIDDEN || word === NEW_VALUE ? word : shellWord(word)).join(" ");
 
 /** Files for Compose use the key `restart`, and files for Swarm `deploy.restart_policy`. */
 const usesRestartKey = (spec: ServiceSpec): boolean => spec.Labels?.[RULES_LABEL] === "compose";

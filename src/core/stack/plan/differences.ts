@@ -1,14 +1,16 @@
 /**
  * Compares two specs of a service field by field, and describes each difference in a short text for
- * the plan of a deployment. Secret values are never shown.
+ * the plan of a deployment. The texts have values only in `withValues`, and never secret ones.
  */
 import { shownSpec } from "../../../model/services/defaults.ts";
 import { modeOf, replicasOf } from "../../../model/services/service.ts";
 import type { ServiceSpec } from "../../../model/services/service_spec.ts";
 import { endpointText, significant, trimmed } from "../../../model/services/significant_spec.ts";
-import { isSecretVariable, withoutValue } from "../../../model/access/hidden_values.ts";
+import { OUTPUT_LIMITS } from "../../../model/access/shown_values.ts";
 import { inRanges, withPorts } from "../../../model/ports/port_ranges.ts";
 import { composeKeysIn } from "./compose_keys.ts";
+import { HIDDEN } from "../../../model/access/hidden_values.ts";
+import { maskedSpecs, NEW_VALUE } from "../../../model/access/masked_specs.ts";
 
 /**
  * One field that a deployment would change. `before` and `after` are abbreviated values, or "" if
@@ -25,11 +27,15 @@ export interface FieldChange extends ChangeText {
   readonly replaces: boolean;
   /** The same change with the keys and values of a compose file, if they can show it. */
   readonly inFile?: readonly ChangeText[];
+  /** The same change for a person who has asked for the values, if it has any. */
+  readonly withValues?: FieldChange;
 }
 
 const MAX_TEXT = 80;
 /** Maximum number of list entries to show. */
 const MAX_ENTRIES = 10;
+/** Variables without their values are short, so a plan names more of them. */
+const MAX_NAMES = 50;
 
 /**
  * Lists the differences between the running spec and a new one, with the API's field names.
@@ -37,11 +43,25 @@ const MAX_ENTRIES = 10;
  * same way, by name or by id.
  */
 export function specDifferences(before: ServiceSpec, after: ServiceSpec): FieldChange[] {
+  const changes = changedFields(...maskedSpecs(before, after, OUTPUT_LIMITS.plan));
+  if (changes.length === 0) return [];
+  const onRequest = changedFields(...maskedSpecs(before, after, OUTPUT_LIMITS.planOnRequest));
+  const byField = new Map(onRequest.map((change) => [change.field, change]));
+  return changes.map((change) => {
+    const withValues = byField.get(change.field) ?? change;
+    return JSON.stringify(withValues) === JSON.stringify(change)
+      ? change
+      : { ...change, withValues };
+  });
+}
+
+function changedFields(before: ServiceSpec, after: ServiceSpec): FieldChange[] {
   // `shownSpec` fills in the API's default values, which compose files omit. `inRanges` joins
   // consecutive ports.
   const old = withPorts(shownSpec(before), inRanges);
   const next = withPorts(shownSpec(after), inRanges);
-  const [oldTask, nextTask] = withoutSecrets(old.TaskTemplate ?? {}, next.TaskTemplate ?? {});
+  const oldTask = old.TaskTemplate ?? {};
+  const nextTask = next.TaskTemplate ?? {};
 
   const changes: FieldChange[] = [];
   const replacing = (field: string, from: unknown, to: unknown) =>
@@ -83,23 +103,6 @@ const isSameValue = (a: unknown, b: unknown): boolean =>
   JSON.stringify(trimmed({ value: a })) === JSON.stringify(trimmed({ value: b }));
 
 type Template = NonNullable<ServiceSpec["TaskTemplate"]>;
-
-/** Hides the values that are secret on either side. A changed value still differs. */
-function withoutSecrets(before: Template, after: Template): [Template, Template] {
-  const old = new Set(before.ContainerSpec?.Env);
-  const shown = (variable: string): string => {
-    const isSecret = isSecretVariable(before.ContainerSpec?.Labels, variable) ||
-      isSecretVariable(after.ContainerSpec?.Labels, variable);
-    if (!isSecret) return variable;
-    return withoutValue(variable) + (old.has(variable) ? "" : " (new)");
-  };
-  const hide = (task: Template): Template => {
-    const container = task.ContainerSpec;
-    if (!container?.Env) return task;
-    return { ...task, ContainerSpec: { ...container, Env: container.Env.map(shown) } };
-  };
-  return [hide(before), hide(after)];
-}
 
 function withoutPlatforms(task: Template): Template {
   const { Platforms: _, ...Placement } = task.Placement ?? {};
@@ -164,10 +167,28 @@ function listChange(
   if (gone.length === 0 && added.length === 0) {
     return { before: "", after: `another order: ${joined(after.map(fullText))}` };
   }
+  if ([...gone, ...added].every(isHiddenVariable)) {
+    return { before: "", after: joined(variableChanges(gone, added), MAX_NAMES) };
+  }
   if (gone.length === 0) return { before: "", after: joined(added.map((entry) => `+ ${entry}`)) };
   if (added.length === 0) return { before: "", after: joined(gone.map((entry) => `- ${entry}`)) };
   if (gone.length === 1 && added.length === 1) return valueChange(gone[0], added[0]);
   return { before: joined(gone), after: joined(added) };
+}
+
+const isHiddenVariable = (entry: string): boolean =>
+  entry.endsWith(`=${HIDDEN}`) || entry.endsWith(`=${NEW_VALUE}`);
+
+/** Names the variables, as in `TOKEN changes, + PORT, - DEBUG`. */
+function variableChanges(gone: readonly string[], added: readonly string[]): string[] {
+  const namesIn = (entries: readonly string[]) =>
+    new Set(entries.map((entry) => entry.slice(0, entry.indexOf("="))));
+  const oldNames = namesIn(gone);
+  const newNames = namesIn(added);
+  return [
+    ...[...newNames].map((name) => oldNames.has(name) ? `${name} changes` : `+ ${name}`),
+    ...[...oldNames.difference(newNames)].map((name) => `- ${name}`),
+  ];
 }
 
 /**
@@ -179,9 +200,9 @@ function without(list: readonly unknown[], other: readonly unknown[]): string[] 
   return list.map(fullText).filter((item) => left.get(item)?.pop() === undefined);
 }
 
-function joined(items: readonly string[]): string {
-  const more = items.length - MAX_ENTRIES;
-  const shown = items.slice(0, MAX_ENTRIES).map((item) => shortened(item, 0)).join(", ");
+function joined(items: readonly string[], max = MAX_ENTRIES): string {
+  const more = items.length - max;
+  const shown = items.slice(0, max).map((item) => shortened(item, 0)).join(", ");
   return more > 0 ? `${shown} and ${more} more` : shown;
 }
 

@@ -14,3 +14,11 @@ Deno.test("the platforms that come with a new image are no change of their own",
   assert.deepEqual(fields(spec("a:1", "amd64"), spec("a:2")), ["Image"]);
   assert.deepEqual(fields(spec("a:1", "amd64"), spec("a:1", "arm64")), ["Placement.Platforms"]);
 });
+
+Deno.test("a change names its variables, and has their values only on request", () => {
+  const withEnv = (...Env: string[]) => ({ TaskTemplate: { ContainerSpec: { Env } } });
+  const [change] = specDifferences(withEnv("A=1", "B=2", "C=3"), withEnv("A=1", "B=4", "D=5"));
+  assert.deepEqual([change?.before, change?.after], ["", "B changes, + D, - C"]);
+  const { before, after } = change!.withValues!;
+  assert.deepEqual([before, after], ["B=2, C=3", "B=4, D=5"]);
+});

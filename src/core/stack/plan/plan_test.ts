@@ -57,6 +57,7 @@ const BASE = `services:
   db: {image: postgres}
 `;
 
+/** The plan with its values, as `--show-values` prints it. */
 async function lines(
   before: string,
   after: string,
@@ -64,7 +65,11 @@ async function lines(
 ): Promise<string[]> {
   const observed = deployed((await desired(before)).services, options.files);
   const plan = planStack(await desired(after), observed, options.resolve ?? "never");
-  return planLines(plan, options.prune === true);
+  const services = plan.services.map((service) => ({
+    ...service,
+    changes: service.changes.map((change) => change.withValues ?? change),
+  }));
+  return planLines({ ...plan, services }, options.prune === true);
 }
 
 Deno.test("the plan shows only the changed entries of a list, and only the changed part of a long text", async () => {

@@ -6,8 +6,6 @@ import {
   changedUserSpec,
   dayOf,
   isCurrent,
-  LIMITED_ACCOUNTS,
-  LIMITED_LEVEL,
   type User,
   type UserChange,
   type UserSpec,
@@ -16,7 +14,6 @@ import { clusterOf, type View } from "@/src/model/view.ts";
 import type { ControlContext } from "@/src/core/control/context.ts";
 import { find } from "@/src/core/control/lookup.ts";
 import type { ControlArgs } from "@/src/core/control/methods.ts";
-import { checkManagersKnow } from "@/src/core/control/manager_versions.ts";
 import { rememberAccounts } from "./find_person.ts";
 
 const MAX_USERS = 500;
@@ -74,7 +71,6 @@ function checkUser(view: View, spec: UserSpec, id?: string): void {
     );
   }
   checkRights(spec);
-  checkMayLimit(view, spec);
   if (SignOn === undefined) return;
   const issuer = clusterOf(view)?.SignOn?.Issuer;
   const other = [...view.all("user")].find((user) =>
@@ -83,12 +79,6 @@ function checkUser(view: View, spec: UserSpec, id?: string): void {
   if (other) {
     throw new FleetError("conflict", `user ${other.Spec.Name} logs in as ${SignOn} already`);
   }
-}
-
-/** @throws FleetError unavailable while a manager would show a limited account all apps */
-export function checkMayLimit(view: View, { HideOthers }: Pick<UserSpec, "HideOthers">): void {
-  if (!HideOthers) return;
-  checkManagersKnow(view, "accounts", LIMITED_ACCOUNTS, LIMITED_LEVEL);
 }
 
 /** Checks that the list of stacks is valid for the role. @throws FleetError invalid */
@@ -105,12 +95,6 @@ export function checkRights(
     throw new FleetError(
       "invalid",
       `a deployer needs stacks: name them with --stack, or '*' for all`,
-    );
-  }
-  if (Stacks !== undefined && Role === "viewer" && !HideOthers) {
-    throw new FleetError(
-      "invalid",
-      "a viewer changes no stacks: add --hide-others to show only these, or choose another role",
     );
   }
   if ((Stacks?.length ?? 0) > MAX_PATTERNS) {

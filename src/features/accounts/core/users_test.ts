@@ -76,10 +76,7 @@ Deno.test("users: names are unique whatever their case, and roles need fitting s
     deepEqual(findPerson(context.tx, { name: Name }, 0)?.person.role, "viewer");
   }
   throws(() => create({ Name: "bob", Role: "deployer" }), /a deployer needs stacks/);
-  throws(
-    () => create({ Name: "bob", Role: "viewer", Stacks: ["a"] }),
-    /a viewer changes no stacks/,
-  );
+  throws(() => create({ Name: "bob", Role: "administrator", Stacks: ["a"] }), /has all stacks/);
   throws(() => create({ Name: "bob", Role: "deployer", Stacks: ["a b"] }), /is not a stack name/);
   create({ Name: "eve@example.com", Role: "maintainer", SignOn: "eve@example.com" });
   throws(() => create({ Name: "bob", Role: "viewer", SignOn: "eve@example.com" }), /logs in as/);

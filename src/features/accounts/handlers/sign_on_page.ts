@@ -2,7 +2,7 @@ import type { Clock } from "@/src/base/clock.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import { shellWord } from "@/src/base/shell_words.ts";
 import { isUserName, updateArgs } from "../core/users.ts";
-import type { User, UserSpec } from "../model/user.ts";
+import { isLimited, type User, type UserSpec } from "../model/user.ts";
 import { clusterOf, type View } from "@/src/model/view.ts";
 import type { Backend } from "@/src/api/backend.ts";
 import type { SignOn, SignOnRule } from "@/src/model/access/sign_on.ts";
@@ -121,7 +121,7 @@ export class SignOns<Begun> {
     }
     if (!rule) throw new FleetError("forbidden", noAccount(name, signOn, claims));
     // A limited account keeps its stacks under a rule that names none.
-    const staysLimited = user?.Spec.HideOthers && rule.Role !== "administrator";
+    const staysLimited = user && isLimited(user.Spec) && rule.Role !== "administrator";
     const stacks = rule.Stacks ?? (staysLimited ? user.Spec.Stacks : undefined);
     const spec: UserSpec = {
       Name: user?.Spec.Name ?? newName(signOn, claims),

@@ -6,14 +6,13 @@ import type { View } from "@/src/model/view.ts";
 
 /** The level of `accounts` that limited accounts need. An older node would show them all apps. */
 export const LIMITED_LEVEL = 7;
-export const LIMITED_ACCOUNTS = "accounts that see only their stacks";
 
 export const UserSpec = obj({
   Name: str,
   Role: oneOf(ROLES),
-  /** Patterns for the names of the stacks that the person may change; absent means all stacks. */
+  /** Patterns for the names of the stacks that the person sees and may change; absent means all. */
   Stacks: opt(list(str)),
-  /** Set for a limited account, which also sees only its `Stacks`. Needs level 7. */
+  /** Set if neither the pattern `*` nor the policy `HostAccess` opens other apps to the person. */
   HideOthers: opt(bool),
   /**
    * The person's identity at the single sign-on provider: the `sub` claim, or a verified e-mail
@@ -40,18 +39,26 @@ export type UserChange = Infer<typeof UserChange>;
 /** Applies `change` to the spec and drops the fields that are then empty. */
 export function changedUserSpec(spec: UserSpec, change: UserChange): UserSpec {
   const role = change.Role ?? spec.Role;
-  const isLimited = change.HideOthers ?? (role !== "administrator" && spec.HideOthers);
-  // Administrators, and viewers who see everything, have no list of stacks.
-  const needsNoStacks = role === "administrator" || (role === "viewer" && !isLimited);
+  const hidesOthers = change.HideOthers ?? (role !== "administrator" && spec.HideOthers);
+  // A viewer's stacks only say what the person sees, so they end with that limit.
+  const needsNoStacks = role === "administrator" ||
+    (role === "viewer" && change.HideOthers === false);
   const old = needsNoStacks ? { ...spec, Stacks: [] } : spec;
   const { Stacks = [], SignOn = "", Disabled, HideOthers: _, ...rest } = { ...old, ...change };
   return {
     ...rest,
     ...(Stacks.length > 0 ? { Stacks } : {}),
-    ...(isLimited ? { HideOthers: true } : {}),
+    ...(hidesOthers ? { HideOthers: true } : {}),
     ...(SignOn === "" ? {} : { SignOn }),
     ...(Disabled ? { Disabled } : {}),
   };
+}
+
+/** Whether the person sees only `Stacks`. The pattern `*` also shows what is outside all stacks. */
+export function isLimited(
+  { Stacks, HideOthers }: Pick<UserSpec, "Stacks" | "HideOthers">,
+): boolean {
+  return HideOthers === true || (Stacks !== undefined && !Stacks.includes("*"));
 }
 
 /** An API token for use by programs. The cluster stores only a hash of the token. */
@@ -123,7 +130,6 @@ export interface ShownUser {
   readonly Name: string;
   readonly Role: Role;
   readonly Stacks?: readonly string[];
-  /** Set if the person sees only `Stacks`. */
   readonly HideOthers?: boolean;
   readonly SignOn?: string;
   readonly Disabled: boolean;
@@ -135,13 +141,15 @@ export interface ShownUser {
   readonly Sessions: readonly (UserSession & { readonly Current?: true })[];
 }
 
-export function personOf({ ID, Spec: { Name, Role, Stacks, HideOthers } }: User): Person {
+export function personOf({ ID, Spec }: User): Person {
+  const { Name, Role, Stacks, HideOthers } = Spec;
   return {
     id: ID,
     name: Name,
     role: Role,
     ...(Stacks === undefined ? {} : { stacks: Stacks }),
-    ...(HideOthers ? { hideOthers: true } : {}),
+    ...(isLimited(Spec) ? { hideOthers: true } : {}),
+    ...(HideOthers ? { keptFromHosts: true } : {}),
   };
 }
 

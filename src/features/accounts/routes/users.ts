@@ -1,7 +1,7 @@
 import type { Context } from "hono";
 import { NS_PER_MS } from "@/src/base/duration.ts";
 import { FleetError } from "@/src/base/errors.ts";
-import { checkMayLimit, updateArgs } from "../core/users.ts";
+import { updateArgs } from "../core/users.ts";
 import { bool, type Infer, int, list, obj, oneOf, opt, str } from "@/src/model/json.ts";
 import { ROLES } from "@/src/model/access/roles.ts";
 import {
@@ -22,7 +22,7 @@ const CreateBody = obj({
   Name: str,
   Role: opt(oneOf(ROLES)),
   Stacks: opt(list(str)),
-  /** Whether the person sees only `Stacks`. A manager before 0.7.0 ignores this. */
+  /** Whether other apps stay hidden even with the pattern `*` or the policy `HostAccess`. */
   HideOthers: opt(bool),
   SignOn: opt(str),
   /**
@@ -61,8 +61,6 @@ export const userRoutes: readonly Route[] = [
     body: [CreateBody, "user"],
     async serve(c, { backend, passwords, body: { Name, Password, ...given } }) {
       const spec = changedUserSpec({ Name, Role: "viewer" }, given);
-      // An older leader would drop the field.
-      await backend.read((view) => checkMayLimit(view, spec));
       const made = Password ?? newPassword();
       const { id } = await backend.call("user.create", {
         spec,
@@ -75,7 +73,6 @@ export const userRoutes: readonly Route[] = [
     dashboard: "operator",
     body: [UserChange, "user"],
     async serve(c, { backend, body: change }) {
-      await backend.read((view) => checkMayLimit(view, change));
       await backend.call(
         "user.update",
         updateArgs(await userOf(backend, c), change),

@@ -128,6 +128,8 @@ export const DeployRequest = obj({
   /** The version whose configs and image digests a rollback restores. */
   From: opt(int),
   DryRun: opt(bool),
+  /** Whether the plan shows the values that change. It never shows those of secret variables. */
+  ShowValues: opt(bool),
   /**
    * With `false`, the answer names the images that this node would pull, and nothing is deployed.
    */

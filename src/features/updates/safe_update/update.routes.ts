@@ -27,6 +27,8 @@ import { checkpointShares } from "../job/core/checkpoint_shares.ts";
 import { changeText, type ServiceUpdates, updateText } from "../newer_images/model/outdated.ts";
 import { type UpdateAnswer, UpdateSettings, type UpdateStatus } from "../job/model/update.ts";
 import { checkOwnData } from "@/src/core/access/feature.ts";
+import { audienceOf } from "@/src/api/sight/values.ts";
+import type { Audience } from "@/src/model/access/shown_values.ts";
 import { withFileLines } from "../newer_images/image_places.handlers.ts";
 import { allowedSpec, allowedWrites, checkMaySchedule, visibleStatus } from "./core/rights.ts";
 
@@ -40,7 +42,8 @@ export const updateRoutes: readonly Route[] = [
     right: "see",
     sight: "view",
     dashboard: "read-only",
-    serve: (c, { backend, person }) => read(c, backend, (view) => listStatuses(view, person)),
+    serve: (c, { backend, person }) =>
+      read(c, backend, (view) => listStatuses(view, audienceOf(c, person))),
   }),
   route("POST /fleet/stacks/:stack/update", "Take the newer images of a stack's tags, safely", {
     right: "deploy",
@@ -91,9 +94,9 @@ async function readConfirmed<T>(
   throw new FleetError("unavailable", "no majority of managers answers: try again");
 }
 
-function listStatuses(view: View, person: Person | undefined): UpdateStatus[] {
+function listStatuses(view: View, audience: Audience): UpdateStatus[] {
   return [...view.all("update")].map((record) =>
-    visibleStatus(view, person, statusOf(view, record))
+    visibleStatus(view, audience, statusOf(view, record))
   );
 }
 

@@ -8,7 +8,7 @@ import type { FileEnvironment } from "../../read/client/file_context.ts";
 /** The part of a machine that builds images. */
 export interface BuildEnvironment extends Pick<FileEnvironment, "variable" | "readFile"> {
   /** Receives the output of `docker build`. */
-  readonly stderr: { write(text: string): void };
+  readonly stderr: { write(text: string): void; readonly isTTY?: boolean };
   /** Runs a program. Returns its standard output, or undefined when it failed. */
   runHelper(command: string, args: readonly string[], input: string): Promise<string | undefined>;
   /**

@@ -5,7 +5,7 @@
 import { FleetError } from "@/src/base/errors.ts";
 import { requireProgram } from "@/src/base/installed.ts";
 import { BuildError } from "@/src/core/stack/build/build_error.ts";
-import type { BuildLog } from "@/src/core/stack/build/build_log.ts";
+import { BuildLog } from "@/src/core/stack/build/build_log.ts";
 import { childConfig } from "../../docker_config/child_config.client.ts";
 import { buildArguments, type BuildJob } from "./build_arguments.ts";
 import type { BuildContext } from "./build_context.ts";
@@ -121,14 +121,37 @@ export async function runDocker(
     variables[environment] = lookup(name) ?? "";
   }
   const args = buildArguments({ ...job, file: { ...file, secrets } });
+  const printer = await outputPrinter(context, job);
   const code = await env.runProgram("docker", args, {
     output(text) {
       log?.add(text);
-      if (!flags.quiet) env.stderr.write(text);
+      if (!flags.quiet) printer.print(text);
     },
     variables,
     ...(build.dockerfile_inline === undefined ? {} : { input: build.dockerfile_inline }),
   });
+  printer.end();
   if (code && flags.quiet && log) env.stderr.write(log.text());
   return code;
+}
+
+/**
+ * BuildKit prints each step with the values of its arguments. Without a terminal, the output ends up
+ * in a log such as a CI job's, so the values are left out.
+ */
+async function outputPrinter(
+  context: BuildContext,
+  job: BuildJob,
+): Promise<{ print(text: string): void; end(): void }> {
+  const { stderr } = context.env;
+  if (stderr.isTTY) return { print: (text) => stderr.write(text), end() {} };
+  const unprinted = new BuildLog();
+  await hideValues(context, unprinted, job);
+  return {
+    print(text) {
+      unprinted.add(text);
+      stderr.write(unprinted.takeLines());
+    },
+    end: () => stderr.write(unprinted.text()),
+  };
 }

@@ -2,7 +2,7 @@
  * The first half of a plan: converts the parsed compose file into specs, and compares them with the
  * cluster. It asks no registry and no node, so the images are not resolved yet.
  */
-import { withStoredLogins } from "@/src/model/access/restored_values.ts";
+import { withStoredValues } from "@/src/model/access/restored_values.ts";
 import { type DesiredStack, desiredStack } from "@/src/core/stack/convert/desired.ts";
 import { type ObservedStack, planStack, type StackPlan } from "@/src/core/stack/plan/plan.ts";
 import { usedFiles } from "@/src/core/stack/plan/references.ts";
@@ -181,7 +181,7 @@ function withKeptSettings(
     const running = observed.services.find(({ Spec }) => Spec.Name === spec.Name);
     // A stack without a version gets a file that is written from its services, with placeholders
     // for secret values. This puts the running service's values back.
-    return running ? withStoredLogins(spec, running.Spec) : spec;
+    return running ? withStoredValues(spec, running.Spec) : spec;
   });
   const declared = declaredGuards(view, stack, request.Folder?.Path);
   if (rollbackTo) return replayedSpecs(view, stack, revealed, declared);

@@ -2,13 +2,16 @@
 import type { ServicePlan, StackPlan } from "@/src/core/stack/plan/plan.ts";
 import { planLines } from "@/src/core/stack/plan/plan_text.ts";
 import { mountsOf, pathOf } from "@/src/core/stack/convert/unnamed_volumes.ts";
-import type { ShownPlan } from "../../request/request.model.ts";
+import type { DeployRequest, ShownPlan } from "../../request/request.model.ts";
 
 /**
  * A plan as the API shows it. It has no whole specs, and no data of secrets and configs.
- * @param prune whether the services that are no longer in the file (`gone`) are removed
  */
-export function shownPlan(plan: StackPlan, prune: boolean): ShownPlan {
+export function shownPlan(
+  planned: StackPlan,
+  { Prune: prune = false, ShowValues }: Pick<DeployRequest, "Prune" | "ShowValues">,
+): ShownPlan {
+  const plan = ShowValues ? { ...planned, services: planned.services.map(withValues) } : planned;
   const { createNetworks, files, services, gone } = plan;
   const changed = services.filter(({ step }) => step !== "none");
   const stepOfGone = prune ? "remove" : "stay";
@@ -24,6 +27,10 @@ export function shownPlan(plan: StackPlan, prune: boolean): ShownPlan {
     Lines: planLines(plan, prune),
     Changes: planLines({ ...plan, services: changed, gone: prune ? gone : [] }, prune),
   };
+}
+
+function withValues(service: ServicePlan): ServicePlan {
+  return { ...service, changes: service.changes.map((change) => change.withValues ?? change) };
 }
 
 function shownService(

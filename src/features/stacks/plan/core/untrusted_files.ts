@@ -22,8 +22,8 @@ export function untrustedFiles(
 ): string[] {
   if (!base?.Parts || step === "none") return [];
   // There is nothing to protect if the cluster has no deployers, or lets all of them reach the hosts.
-  const hasLimited = accessFeatures(view).some((feature) => feature.hasLimitedAccounts?.(view));
-  if (!hasDeployers(view) || (deployersReachHosts(view) && !hasLimited)) return [];
+  const keepsSome = accessFeatures(view).some((feature) => feature.keepsSomeFromHosts?.(view));
+  if (!hasDeployers(view) || (deployersReachHosts(view) && !keepsSome)) return [];
   // The words for the service's access to its host. Undefined if it has none.
   const access = hostAccessOf(view, spec);
   if (access === undefined) return [];

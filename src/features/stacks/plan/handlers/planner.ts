@@ -138,7 +138,7 @@ function answerOf(
   { safeUpdate, offeredFor }: UpdateSafety,
   warnings: readonly string[],
 ): DeployAnswer {
-  const shown = shownPlan(plan, input.request.Prune === true);
+  const shown = shownPlan(plan, input.request);
   return {
     Version: 0,
     Services: [],

@@ -63,8 +63,8 @@ async function readSource(
   const { reader = IN_PROCESS } = parts;
   const sent = sourceOf(request, base);
   const parsed = await parseSource(reader, stack, sent, request);
-  if (request.Folder?.CheckedOut === undefined || !sent.Project) return { source: sent, parsed };
-  // Files cannot say that a variable is secret, so a checkout has lost those marks.
+  if (!request.Folder || !sent.Project) return { source: sent, parsed };
+  // Files cannot say that a variable is secret, so the marks last until the editor removes them.
   const current = await readAs(parts, (view) => currentVersion(view, stack), signal);
   const Project = withSecretMarks(sent.Project, current);
   if (!Project) return { source: sent, parsed };

@@ -8,7 +8,7 @@ import { FleetError } from "@/src/base/errors.ts";
 import { configText } from "@/src/core/stack/write/config_text.ts";
 import { runningFile } from "@/src/core/stack/write/running_file.ts";
 import type { ShownNetwork } from "@/src/model/networks/network.ts";
-import { withoutSecretVariables } from "@/src/model/access/hidden_values.ts";
+import { hideSecretVariables } from "@/src/model/access/hidden_values.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { View } from "@/src/model/view.ts";
 import { servicesOf, stackOf } from "../../records/core/stack_services.ts";
@@ -44,13 +44,8 @@ export function writtenFile(view: View, stack: string, configs = [...view.all("c
   return configText(runningFile(stack, { services, networks, configs: ownConfigs }));
 }
 
-/**
- * Hides secret variables, because all deployers can read the file and its next deployment keeps it.
- */
+/** Hides secret variables, because deployers can read the file and its next deployment keeps it. */
 function shownSpec(stored: ServiceSpec): ServiceSpec {
-  const spec = serviceSpecJson(stored) as ServiceSpec;
-  const container = spec.TaskTemplate?.ContainerSpec;
-  if (!container) return spec;
-  const ContainerSpec = withoutSecretVariables(container);
-  return { ...spec, TaskTemplate: { ...spec.TaskTemplate, ContainerSpec } };
+  const TaskTemplate = hideSecretVariables(stored.TaskTemplate ?? {});
+  return serviceSpecJson({ ...stored, TaskTemplate }) as ServiceSpec;
 }

@@ -28,9 +28,16 @@ function keptProject(version: Version | undefined): StackProject | undefined {
   );
 }
 
-/** A version's project without its secret values. @throws FleetError not-found */
-export function shownProject(version: Version | undefined): StackProject {
-  const { Variables = [], Files = [] } = keptProject(version) ?? {};
+/**
+ * A version's project without its secret values, and without those that `current` has marked since.
+ * @throws FleetError not-found
+ */
+export function shownProject(
+  version: Version | undefined,
+  current: Version | undefined,
+): StackProject {
+  const project = keptProject(version) ?? { Variables: [], Files: [] };
+  const { Variables, Files } = withSecretMarks(project, current) ?? project;
   const shown = (entry: ProjectEntry) => entry.Secret ? { Name: entry.Name, Secret: true } : entry;
   return { Variables: Variables.map(shown), Files: Files.map(shown) };
 }

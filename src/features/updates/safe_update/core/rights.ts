@@ -4,7 +4,8 @@
  * all rights.
  */
 import { authorised } from "@/src/core/access/changes.ts";
-import { coversStack, type Person } from "@/src/model/access/person.ts";
+import type { Person } from "@/src/model/access/person.ts";
+import { type Audience, shownValues } from "@/src/model/access/shown_values.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { View } from "@/src/model/view.ts";
 import { planUpdate } from "./plan.ts";
@@ -61,19 +62,22 @@ export function checkMaySchedule(view: View, person: Person | undefined, stack: 
  */
 export function visibleStatus(
   view: View,
-  person: Person | undefined,
+  audience: Audience,
   status: UpdateStatus,
 ): UpdateStatus {
   const { Stack, Last } = status;
-  if (!Last?.NewFiles || !person || person.role === "administrator") return status;
-  const NewFiles = Last.NewFiles.filter(({ Data }) => mayReadData(view, person, Stack, Data));
+  if (!Last?.NewFiles) return status;
+  const getsValues = shownValues(audience, Stack) !== "none";
+  const NewFiles = Last.NewFiles
+    .filter(({ Data }) => getsValues && mayReadData(view, audience.person, Stack, Data));
   return { ...status, Last: { ...Last, NewFiles } };
 }
 
-function mayReadData(view: View, person: Person, stack: string, data: string): boolean {
+function mayReadData(view: View, person: Person | undefined, stack: string, data: string): boolean {
+  if (!person || person.role === "administrator") return true;
   try {
     checkOwnData(view, person, stack, [data]);
-    return person.role === "deployer" && coversStack(person, stack);
+    return true;
   } catch {
     return false;
   }
