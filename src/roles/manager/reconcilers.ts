@@ -25,6 +25,8 @@ import { holdOf, type Task } from "../../model/tasks/task.ts";
 import type { Volume, VolumePlace } from "../../model/data/volume.ts";
 import { switchSubnet } from "../../core/orchestrator/next_subnet.ts";
 import { reservationOf } from "../../core/data/jobs/reservation.ts";
+import { hasUnknownPorts } from "../../model/ports/exposure.ts";
+import { isSameJson } from "../../base/same_json.ts";
 
 /** The tables that {@link serviceKeys} looks at. */
 const SERVICE_TABLES = ["service", "task", "node", "cluster"] as const;
@@ -108,7 +110,7 @@ export function reaperReconciler(random: Random): Reconciler {
 export function enforcerReconciler(random: Random): Reconciler {
   return {
     name: "constraint enforcer",
-    tables: ["volume", "task", "node"],
+    tables: ["volume", "task", "node", "service", "cluster"],
     allKeys: (view) => [...view.all("node")].map(({ ID }) => ID).sort(),
     *keysOf(change, view) {
       const job = change.table === "volume" ? reservationOf(change.object) : undefined;
@@ -123,11 +125,22 @@ export function enforcerReconciler(random: Random): Reconciler {
       if (change.table === "task" && change.object.Status.State === "assigned") {
         if (mustLeaveData(view, change.object)) yield change.object.NodeID!;
       }
+      yield* nodesThatMayClose(change, view);
       if (change.table !== "node" || change.op === "remove") return;
       if (concernsEnforcer(change.object, change.previous)) yield change.object.ID;
     },
     reconcile: (view, key, nowMs) => enforce({ view, nowMs, newId: () => newId(random) }, key),
   };
+}
+
+/** The nodes on which a service may no longer be open: after a new label, and after the migration. */
+function nodesThatMayClose({ table, object, previous }: Applied, view: View): string[] {
+  if (table === "cluster" && object.Founder && !previous?.Founder) {
+    return [...view.all("node")].map(({ ID }) => ID);
+  }
+  if (table !== "service" || !previous || !hasUnknownPorts(view, object)) return [];
+  if (isSameJson(object.Spec.Labels, previous.Spec.Labels)) return [];
+  return [...view.tasksOfService(object.ID)].flatMap(({ NodeID }) => NodeID ?? []);
 }
 
 /** Whether data is lost or being replaced, or a slot has got data on another node. */

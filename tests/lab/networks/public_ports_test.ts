@@ -80,6 +80,8 @@ async function walk(t: Deno.TestContext, lab: FleetLab): Promise<void> {
     await stranger(`echo >/dev/udp/${H2}/5353`);
     return (await h2.exec(["conntrack", "-L", "-p", "udp", "--dport", "5353"])).stdout !== "";
   };
+  const succeeds = async (...args: string[]): Promise<boolean> =>
+    (await lab.try("h1", ...args)).code === 0;
   const file = `${h1.layout.folder}/shop/compose.yaml`;
   const up = async (label = ""): Promise<string> => {
     await Deno.writeTextFile(file, fileWith(label));
@@ -93,7 +95,14 @@ async function walk(t: Deno.TestContext, lab: FleetLab): Promise<void> {
   const create = (host: string, name: string, ...flags: string[]): Promise<string> =>
     lab.fleet(
       ...[host, "service", "create", "-d", "--no-resolve-image", "--name", name] as const,
-      ...[...flags, "--stop-signal=KILL", "busybox:latest", "sh", "-c", SERVE],
+      ...[
+        ...flags,
+        "--stop-signal=KILL",
+        "busybox:latest",
+        "sh",
+        "-c",
+        name === "bare" ? SERVE.replace("80", "8087") : SERVE,
+      ],
     );
 
   await Deno.mkdir(`${h1.layout.folder}/shop`);
@@ -130,13 +139,15 @@ async function walk(t: Deno.TestContext, lab: FleetLab): Promise<void> {
 
   await step("the dashboard of a second manager is closed at its public address", async () => {
     await lab.fleet("h1", "node", "promote", "h2");
-    await lab.fleet("h1", "ui", "enable", "--quiet");
+    await until("the dashboard", () => succeeds("ui", "enable", "--quiet"));
     await servesAtHome(2380);
     await h2.stop("agent");
     await h2.startAgent();
     await servesAtHome(2380, 8082);
     await areClosed(`${H2}/2380`);
-    await lab.fleet("h1", "node", "demote", "h2");
+    await until("a quorum", () => succeeds("node", "demote", "h2"));
+    const managers = () => lab.fleet("h1", "node", "ls", "--format", "{{.ManagerStatus}}");
+    await until("one manager", async () => (await managers().catch(() => "")).trim() === "Leader");
   });
 
   await step("a drain opens nothing, and status says how to open the app", async () => {
@@ -155,6 +166,10 @@ async function walk(t: Deno.TestContext, lab: FleetLab): Promise<void> {
     const reason = /the internet would reach its ports on h2.*fleet.open=h2 bare/;
     const tasks = () => lab.fleet("h1", "service", "ps", "--no-trunc", "bare");
     await until("the reason", async () => reason.test(await tasks()));
+    await lab.fleet("h1", "service", "update", "-d", "--label-add", "fleet.open=h2", "bare");
+    await opens(`${H2}/8087`);
+    await lab.fleet("h1", "service", "update", "-d", "--label-rm", "fleet.open", "bare");
+    await until("the end of its task", async () => !await isOpen(`${H2}/8087`));
     await lab.fleet("h1", "service", "rm", "bare");
   });
 
@@ -186,11 +201,12 @@ async function walk(t: Deno.TestContext, lab: FleetLab): Promise<void> {
 
   await step("a cluster that began on a public machine opens all ports everywhere", async () => {
     for (const name of ["h2", "h1"]) await lab.fleet(name, "leave", "--force", "--yes");
-    assert.doesNotMatch((await h2.exec(["nft", "list", "tables"])).stdout, /fleet-ports/);
+    const tables = async () => (await h2.exec(["nft", "list", "tables"])).stdout;
+    await until("the end of the rules", async () => !(await tables()).includes("fleet-ports"));
     await addAddress(h1, H1);
     await lab.fleet("h2", "init", "--advertise-addr", h2.address);
     assert.equal((await join("h1", h2, h2.address)).code, 0);
-    await create("h2", "site", "-p", "8080:80");
-    await opens(`${H1}/8080`, `${H2}/8080`);
+    await create("h2", "site", "-p", "8095:80");
+    await opens(`${H1}/8095`, `${H2}/8095`);
   });
 }
