@@ -6,9 +6,10 @@
 import { basename, dirname } from "node:path";
 import { isWorkName } from "../../disks/adapters/work_folder_names.ts";
 import { type BytePath, bytePath, isBelow, outermost } from "../../disks/adapters/byte_paths.ts";
-import { flushAll, mountsOf } from "../../disks/adapters/file_systems.ts";
+import { flushAll, mountsOf, notifies, provesByTime } from "../../disks/adapters/file_systems.ts";
 import { Inotify, type Notice } from "./inotify.ts";
 import { type Entry, walk } from "../../disks/adapters/walk.ts";
+import { NewestStamps } from "./silent_rollbacks.ts";
 import { stampedFile, WriteBarrier } from "./write_barrier.ts";
 
 export const MAX_CHANGES = 100_000;
@@ -35,6 +36,8 @@ export class ChangeRecorder {
   };
   /** The inodes in each watched folder. They show which folders have a name of a given file. */
   readonly #inodes = new Map<BytePath, number[]>();
+  /** Only kept for a file system of ZFS's kind, whose files can go back without a notice. */
+  readonly #newest: NewestStamps | undefined;
   readonly #timer: ReturnType<typeof setInterval>;
   #began = { wallMs: Date.now(), monotonicMs: performance.now() };
   /** Knows the files that were open at the start. */
@@ -44,6 +47,8 @@ export class ChangeRecorder {
     this.paths = paths;
     this.roots = outermost(new Set(paths.map(bytePath)));
     this.#identity = identityOf(paths);
+    const mayRollBack = paths.some((path) => notifies(path) && !provesByTime(path));
+    this.#newest = mayRollBack ? new NewestStamps() : undefined;
     // These come last, because nobody could close them if a step above throws.
     this.#inotify = new Inotify();
     this.#timer = setInterval(() => this.drain(), DRAIN_MS);
@@ -66,7 +71,9 @@ export class ChangeRecorder {
   }
 
   /** Records an entry's inode. An entry that cannot be watched counts as changed. */
-  #register({ path, type, id, names }: Entry, mounted: ReadonlySet<BytePath>): void {
+  #register(entry: Entry, mounted: ReadonlySet<BytePath>): void {
+    const { path, type, id, names } = entry;
+    this.#newest?.add(entry);
     if (type === "d") {
       if (!this.#inodes.has(path)) this.note("changed", path);
       return;
@@ -91,6 +98,18 @@ export class ChangeRecorder {
   /** Closes the recorder if a path now leads to another inode, or has other mounts. */
   closeIfReplaced(): void {
     if (identityOf(this.paths) !== this.#identity) this.close();
+  }
+
+  /** Notes what a `zfs rollback` has changed since the start. */
+  async noteRolledBack(signal: AbortSignal): Promise<void> {
+    await this.#newest?.noteRolledBack(this, signal);
+  }
+
+  /** Returns a test of whether one of these folders, or an entry in one, was there at the start. */
+  presenceAtStart(folders: readonly BytePath[]): (entry: Entry) => boolean {
+    const inodes = new Map(folders.map((folder) => [folder, new Set(this.#inodes.get(folder))]));
+    return ({ path, type, id }) =>
+      type === "d" ? this.#inodes.has(path) : !!inodes.get(dirname(path))?.has(inodeOf(id));
   }
 
   /** Whether a change at or above the path is known so far. */

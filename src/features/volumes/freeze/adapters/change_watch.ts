@@ -79,6 +79,7 @@ export class Watch {
   async changes(signal: AbortSignal, { trustsTimes = false } = {}): Promise<Changes | undefined> {
     if (!this.isOpen) return undefined;
     await noteUnreportedWrites(this.#recorder, trustsTimes, signal);
+    await this.#recorder.noteRolledBack(signal);
     // This is a copy, because a later notice must not add a top. That top would lack its entries,
     // and so seem to be gone.
     const changed = new Set(this.#recorder.pathsWith("changed"));

@@ -5,6 +5,7 @@ import { withoutMargin } from "@/tests/support/patch_pair.ts";
 import { until } from "@/tests/support/until.ts";
 import { MARGIN_MS } from "../../disks/adapters/file_systems.ts";
 import { Watch } from "./change_watch.ts";
+import { Inotify } from "./inotify.ts";
 
 const { test } = needing("mount rights", "python3");
 const { signal } = new AbortController();
@@ -28,5 +29,38 @@ test("a watch finds writes to pages that were dirty, and leaves out a file that 
     await mapper.write("end");
     assert.deepEqual(await tops(), [`${root}/b/db/mapped`, `${root}/b/db/unmapped`]);
     await sh("mv b c; mkdir b");
+    assert.equal(await tops(), undefined);
+  }));
+
+/** Changes files as `zfs rollback` does. A watch treats tmpfs like ZFS. */
+async function withoutNotices(change: () => Promise<unknown>, watch: Watch): Promise<void> {
+  const { drain } = Inotify.prototype;
+  Inotify.prototype.drain = function () {
+    drain.call(this, () => {});
+  };
+  try {
+    await change();
+    await watch.changes(signal);
+  } finally {
+    Inotify.prototype.drain = drain;
+  }
+}
+
+test("a watch finds what a rollback has changed, removed, renamed and brought back", () =>
+  withFolder(async (root, sh) => {
+    const data = `${root}/data`;
+    await sh(`mkdir data; mount -t tmpfs none data; cd data; mkdir old dir
+      for i in $(seq 2100); do : >old/$i; done`);
+    const filledMs = Date.now();
+    await until("the next files are newer", () => Date.now() > filledMs + 50);
+    await sh("cd data/dir; echo 2 >written; : >added; : >renamed");
+    const watch = (await Watch.maybeStart([data], signal, true))!;
+    const tops = async () => (await watch.changes(signal))?.tops.toSorted();
+    assert.deepEqual(await tops(), []);
+    const rollback = "cd data/dir; echo 1 >written; : >removed; rm added; mv renamed first";
+    await withoutNotices(() => sh(rollback), watch);
+    const names = ["added", "first", "removed", "renamed", "written"];
+    assert.deepEqual(await tops(), names.map((name) => `${data}/dir/${name}`));
+    await withoutNotices(() => sh("find data -exec touch {} +"), watch);
     assert.equal(await tops(), undefined);
   }));
