@@ -14,7 +14,7 @@ import type { Entries, LedgerStorage } from "./node/ledger.ts";
 import { silentMounts } from "../disks/adapters/silent_mounts.ts";
 import { onNetwork, readMounts } from "../disks/adapters/mounts.ts";
 import { traitsOf } from "../inventory/adapters/data_traits.ts";
-import { remainsOf, traitsOfFolder } from "./adapters/bare_folders.ts";
+import { missingBootMounts, remainsOf, traitsOfFolder } from "./adapters/bare_folders.ts";
 import { onFailedDisks } from "../disks/adapters/failed_disks.ts";
 import { ensureBlank } from "./adapters/blank_folders.ts";
 
@@ -68,7 +68,7 @@ export function openDataGuard(engine: EngineApi, volumes: NodeVolumes, logger: L
     onFailedDisks,
     mountPoints: () => readMounts().map(({ path }) => path),
     onNetwork,
-    folders: { traitsOf: traitsOfFolder, remainsOf },
+    folders: { traitsOf: traitsOfFolder, remainsOf, missingBootMounts },
     ensureFolder,
     async ensureBlank(blank, signal) {
       const data = await volumes.data.locate(blank.Name, withTimeout(signal));

@@ -2,11 +2,12 @@
  * Examines a folder whose disk or network share may not be mounted. `../core/late_mounts.ts`
  * decides from these facts whether a task must wait for the mount.
  */
+import { matchesGlob } from "node:path";
 import { textOrEmpty } from "@/src/adapters/host/maybe_file.ts";
-import { cleanPath } from "@/src/model/data/task_data.ts";
+import { cleanPath, isInside } from "@/src/model/data/task_data.ts";
 import type { DataTraits } from "@/src/model/data/volume.ts";
 import { localMark } from "../core/data_refusals.ts";
-import type { Remains } from "../core/late_mounts.ts";
+import type { MissingMounts, Remains } from "../core/late_mounts.ts";
 import { traitsOf } from "../../inventory/adapters/data_traits.ts";
 import { isDataEntry } from "../../disks/adapters/folders.ts";
 import {
@@ -37,29 +38,59 @@ export function remainsOf(path: string, point: string, fstab = "/etc/fstab"): Pr
   return withMountTimeout(path, async () => ({
     changedMs: await lastChangeMs(path),
     hasMountPoint: await isThere(point),
-    isInFstab: bootMounts(textOrEmpty(fstab)).includes(point),
+    isInFstab: bootLines(textOrEmpty(fstab)).some((line) => line.point === point),
     isMarked: await isThere(localMark(path)) || await isThere(localMark(point)),
   }));
 }
 
+/** The mounts of `/etc/fstab` that hold the path, and that the machine lacks. */
+export function missingBootMounts(path: string, fstab = "/etc/fstab"): MissingMounts {
+  const lines = bootLines(textOrEmpty(fstab));
+  const around = lines.filter(({ point }) => isInside(`${path}/`, point));
+  if (around.length === 0) return { around: [], ofPool: [] };
+  const branches = around.flatMap(branchesOf);
+  const ofPool = lines.filter(({ point }) => branches.some((branch) => mayHold(point, branch)));
+  const mounted = readMounts().map((mount) => mount.path);
+  const missing = (wanted: readonly FstabLine[]): string[] =>
+    wanted.map(({ point }) => point).filter((point) => !mounted.includes(point));
+  return { around: missing(around), ofPool: missing(ofPool) };
+}
+
+/** The folders of a mergerfs pool, from a source such as `/mnt/ssd=RW:/mnt/disk*`. */
+function branchesOf({ source, type }: FstabLine): string[] {
+  if (!type.endsWith("mergerfs")) return [];
+  return source.split(":").map((branch) => cleanPath(branch.replace(/=.*/, "")));
+}
+
+/** Whether a folder that fits the pattern `branch` lies at or below the mount point. */
+function mayHold(point: string, branch: string): boolean {
+  const start = branch.split("/").slice(0, point.split("/").length).join("/");
+  return matchesGlob(point, start);
+}
+
 const isThere = (path: string): Promise<boolean> => Deno.lstat(path).then(() => true, () => false);
 
-/** The mount points that the text of `/etc/fstab` mounts at every boot. */
-function bootMounts(fstab: string): string[] {
-  return fstab.split("\n").map(parseFstabLine).filter(isMountedAtBoot)
-    .map(({ point }) => cleanPath(unescapePath(point)));
+/** What the text of `/etc/fstab` mounts at every boot. */
+function bootLines(fstab: string): FstabLine[] {
+  return fstab.split("\n").map(parseFstabLine).filter(isMountedAtBoot);
 }
 
 interface FstabLine {
   readonly source: string;
   readonly point: string;
+  readonly type: string;
   readonly options: readonly string[];
 }
 
 /** Parses a line such as `/dev/sdb1 /mnt/disk ext4 defaults,noauto 0 2`. */
 function parseFstabLine(line: string): FstabLine {
-  const [source = "", point = "", _type, options = ""] = line.trim().split(/\s+/);
-  return { source, point, options: options.split(",") };
+  const [source = "", point = "", type = "", options = ""] = line.trim().split(/\s+/);
+  return {
+    source: unescapePath(source),
+    point: cleanPath(unescapePath(point)),
+    type,
+    options: options.split(","),
+  };
 }
 
 function isMountedAtBoot({ source, options }: FstabLine): boolean {

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { remainsOf } from "./bare_folders.ts";
+import { missingBootMounts, remainsOf } from "./bare_folders.ts";
 
 Deno.test("a bare mount point shows its files, its line in fstab and a person's mark", async () => {
   const top = await Deno.makeTempDir();
@@ -30,6 +30,17 @@ Deno.test("a bare mount point shows its files, its line in fstab and a person's 
     assert.equal((await look()).isInFstab, false);
     await Deno.writeTextFile(fstab, `${line} ro,nofail 0 0\n`);
     assert.equal((await look()).isInFstab, true);
+    assert.deepEqual(missingBootMounts(films, fstab).around, [point]);
+    assert.deepEqual(missingBootMounts(`${point}-other`, fstab).around, []);
+    await Deno.writeTextFile(fstab, "proc /proc proc defaults\n/dev/a / ext4 defaults\n");
+    assert.deepEqual(missingBootMounts("/proc/self", fstab).around, []);
+    const disks = ["disk1", "disk2", "ssd", "parity"].map((name) => `${top}/${name}`);
+    const pool = `${top}/ssd/data=RW:${top}/disk* ${top}/pool fuse.mergerfs defaults`;
+    await Deno.writeTextFile(
+      fstab,
+      [...disks.map((disk) => `/dev/a ${disk} xfs nofail`), pool].join("\n"),
+    );
+    assert.deepEqual(missingBootMounts(`${top}/pool/films`, fstab).ofPool, disks.slice(0, 3));
 
     await Deno.writeTextFile(`${point}/.fleet-local`, "");
     assert.equal((await look()).isMarked, true);

@@ -25,6 +25,14 @@ export interface Remains {
   readonly isMarked: boolean;
 }
 
+/** The mount points that `/etc/fstab` lists for a folder, and on which nothing is mounted. */
+export interface MissingMounts {
+  /** Those at or above the folder. */
+  readonly around: readonly string[];
+  /** The disks of a mergerfs pool that holds the folder. The pool is mounted without them too. */
+  readonly ofPool: readonly string[];
+}
+
 /**
  * The bind-mounted folders whose disks a task waits for. Caches and temporary folders are left out,
  * and so is every folder of a service that may start anywhere without its data.

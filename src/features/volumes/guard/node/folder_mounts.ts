@@ -6,7 +6,13 @@ import type { Clock } from "@/src/base/clock.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import type { DataTraits } from "@/src/model/data/volume.ts";
 import type { Wait } from "@/src/model/tasks/wait.ts";
-import { awaitedFolders, isAwaited, type Remains, waitsForLateMount } from "../core/late_mounts.ts";
+import {
+  awaitedFolders,
+  isAwaited,
+  type MissingMounts,
+  type Remains,
+  waitsForLateMount,
+} from "../core/late_mounts.ts";
 import {
   bareMounts,
   type FolderRecord,
@@ -15,7 +21,7 @@ import {
 } from "../core/folder_record.ts";
 import type { Ledger } from "./ledger.ts";
 
-/** Both calls throw a FleetError if a file system does not answer. */
+/** A call throws a FleetError if a file system does not answer. */
 export interface FolderPorts {
   /** The folder's real path, and its mounts now. The folder need not exist. */
   traitsOf(folder: string): Promise<DataTraits>;
@@ -24,6 +30,7 @@ export interface FolderPorts {
    * @param path the folder without symbolic links
    */
   remainsOf(path: string, point: string): Promise<Remains>;
+  missingBootMounts(path: string): MissingMounts;
 }
 
 /** The ledger must be open. */
@@ -58,13 +65,26 @@ export class FolderMounts {
 
   /** The first mount point of the folder that the task must wait for. */
   async #awaitedMount(task: Task, folder: string, now: DataTraits): Promise<string | undefined> {
+    const { around, ofPool } = this.#ports.missingBootMounts(now.Path);
+    for (const point of ofPool) {
+      if (!(await this.#ports.remainsOf(now.Path, point)).isMarked) return point;
+    }
     const record = this.#ledger.folder(folder);
-    if (!record) return undefined;
+    if (!record) return await this.#awaitedAtFirstUse(now.Path, around);
     if (this.#isLossAccepted(task, folder, record)) return undefined;
     const unmountedPoints = bareMounts(record, now);
     for (const point of unmountedPoints) {
       const remains = await this.#ports.remainsOf(now.Path, point);
       if (isAwaited(record, point, remains)) return point;
+    }
+    return undefined;
+  }
+
+  /** The disk would later hide what the task writes. A folder that has files there is in use. */
+  async #awaitedAtFirstUse(path: string, missing: readonly string[]): Promise<string | undefined> {
+    for (const point of missing) {
+      const { isMarked, changedMs } = await this.#ports.remainsOf(path, point);
+      if (!isMarked && changedMs === undefined) return point;
     }
     return undefined;
   }

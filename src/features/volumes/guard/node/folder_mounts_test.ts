@@ -10,7 +10,7 @@ import type { Mount } from "@/src/model/containers/container_spec.ts";
 import type { DataRecord } from "@/src/model/data/data_records.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import type { DataTraits } from "@/src/model/data/volume.ts";
-import type { Remains } from "../core/late_mounts.ts";
+import type { MissingMounts, Remains } from "../core/late_mounts.ts";
 import { DataGuard } from "./data_guard.ts";
 import type { Entries } from "./ledger.ts";
 
@@ -30,6 +30,7 @@ class Machine {
   readonly clock = new ManualClock();
   readonly executor = new FakeExecutor();
   mounts = [SHARE];
+  missing: MissingMounts = { around: [], ofPool: [] };
   remains = BARE;
   answers = true;
   /** The ledger on the disk. */
@@ -65,6 +66,7 @@ class Machine {
           return this.#traitsOf(folder);
         },
         remainsOf: async () => this.remains,
+        missingBootMounts: () => this.missing,
       },
     });
   }
@@ -108,6 +110,28 @@ Deno.test("a reader waits for its late share at every kind of start, until the s
   machine.mounts = [SHARE];
   await task.start(never);
   assert.deepEqual(machine.executor.running(), ["player"]);
+});
+
+Deno.test("the first start on an empty folder waits for a disk of fstab", async () => {
+  const unmounted = (remains: Partial<Remains>) =>
+    Object.assign(new Machine(), {
+      mounts: [],
+      missing: { around: [SHARE], ofPool: [] },
+      remains: { ...BARE, ...remains },
+    });
+  await assert.rejects(unmounted({}).task(WRITTEN).prepare(never), isHeld);
+  await unmounted({ isMarked: true }).task(WRITTEN).prepare(never);
+  await unmounted({ changedMs: 1 }).task(WRITTEN).prepare(never);
+});
+
+Deno.test("a start waits for each disk of its pool, also if the pool has files", async () => {
+  const machine = new Machine();
+  await machine.task(READ).prepare(never);
+  machine.missing = { around: [], ofPool: [`${SHARE}-disk2`] };
+  machine.remains = { ...BARE, changedMs: 1 };
+  await assert.rejects(machine.task(READ).prepare(never), isHeld);
+  machine.remains = { ...BARE, isMarked: true };
+  await machine.task(READ).prepare(never);
 });
 
 Deno.test("a writer misses its disk although the power failed before the first look at its data", async () => {
