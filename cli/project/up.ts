@@ -2,7 +2,7 @@
 import { parseDuration } from "@/src/base/duration.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import { choice } from "../spec/values.ts";
-import { deployFiles, type DeployFlags } from "../stack/deploy.ts";
+import { deployFiles, type DeployFlags, imageCheck } from "../stack/deploy.ts";
 import { ACCEPT_DATA, START_EMPTY } from "../stack/lost_data.ts";
 import {
   readUncheckedInput,
@@ -99,7 +99,10 @@ export async function up(
   given: UpFlags,
 ): Promise<number | void> {
   const flags = deployFlags(context, services, given);
-  const input = await readUncheckedInput(context, given.projectName, flags);
+  const input = await readUncheckedInput(context, given.projectName, {
+    ...flags,
+    hasImage: imageCheck(context),
+  });
   const { name: stack, services: specs } = input.desired;
   if (specs.length === 0) {
     throw new FleetError(

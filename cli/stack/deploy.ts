@@ -4,6 +4,7 @@
  * deployment is a takeover, which replaces those containers and keeps their data.
  */
 import { parseDuration } from "@/src/base/duration.ts";
+import { storedImage } from "@/src/features/stacks/build/client/stored_image.ts";
 import { FleetError, kindOf } from "@/src/base/errors.ts";
 import { BuildLog } from "@/src/core/stack/build/build_log.ts";
 import {
@@ -111,8 +112,16 @@ export function readByItsRules(
 ): Promise<StackInput> {
   const remembered = (stack: string) =>
     managersStack(context.client, stack).then(({ Rules }) => Rules, () => "swarm" as const);
-  return readUncheckedInput(warningOnce(context), name, { ...flags, remembered });
+  return readUncheckedInput(warningOnce(context), name, {
+    ...flags,
+    remembered,
+    hasImage: imageCheck(context),
+  });
 }
+
+/** Tells the reader of a project whether a service without build sources has an image to keep. */
+export const imageCheck = ({ client }: VerbContext) => async (image: string): Promise<boolean> =>
+  await storedImage(client, image) !== undefined;
 
 interface DeployOptions {
   /** The services and options of `fleet up`. */

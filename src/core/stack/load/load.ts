@@ -26,6 +26,7 @@ import {
 } from "./load_context.ts";
 import { withoutUnusedFiles } from "./merge_compose.ts";
 import { neededServices } from "./unread_files.ts";
+import { type InactiveMounts, inactiveMounts } from "./inactive_mounts.ts";
 
 export type { ComposeText, LoadOptions };
 
@@ -33,6 +34,7 @@ export interface LoadedStack {
   readonly file: StackFile;
   /** The services that are left out because of their profiles. */
   readonly inactive?: readonly string[];
+  readonly inactiveMounts?: InactiveMounts;
   /** For each service with a file that could not be read, that file's path. It must not start. */
   readonly unread: ReadonlyMap<string, string>;
   /** Notes for the user, such as the keys that have no effect. */
@@ -69,9 +71,13 @@ async function loadWith(context: LoadContext, texts: readonly ComposeText[]): Pr
   for (const name of neededServices(file, options.needs)) state.unread.get(name)?.fail();
   checkStack(file, context);
   noteUnsetVariables(state);
+  const inactive = Object.keys(merged.services).filter((name) =>
+    !Object.hasOwn(file.services, name)
+  );
   return {
     file: state.rules === "compose" ? withoutUnusedFiles(file) : file,
-    inactive: Object.keys(merged.services).filter((name) => !Object.hasOwn(file.services, name)),
+    inactive,
+    ...(inactive.length > 0 && { inactiveMounts: inactiveMounts(merged, inactive) }),
     unread: new Map([...state.unread].map(([name, { path }]) => [name, path])),
     remarks: state.remarks,
     variables: state.variables,

@@ -46,6 +46,8 @@ const Folder = obj({
   CheckedOut: opt(uint),
   /** The sources of the bind mounts. If absent, the sources are plain paths on the nodes. */
   Paths: opt(list(FoundPath)),
+  /** The project's volumes and paths that the services of inactive profiles mount. */
+  InactiveMounts: opt(list(str)),
   /** The stack's earlier folders that are now missing or empty, and missing `OtherProjects`. */
   Gone: opt(list(str)),
   /** The names of the compose files that are merged over the first one. */

@@ -43,6 +43,7 @@ function originOfFolder(sent: SentFolder, { rules, IsTrusted }: Request): Folder
     ...(sent.File && { File: sent.File }),
     // `OnDisk` has the owners and modes of the files, with which a restore writes them to the host.
     ...(sent.OnDisk && IsTrusted && { OnDisk: sent.OnDisk }),
+    ...(sent.InactiveMounts && IsTrusted && { InactiveMounts: sent.InactiveMounts }),
     IsTrusted,
   };
 }

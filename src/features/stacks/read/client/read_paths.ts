@@ -5,11 +5,13 @@
  */
 import type { Remarks } from "@/src/core/stack/yaml/cursor.ts";
 import { isSpecialPath, type ProjectPath } from "@/src/core/stack/project_files/project_paths.ts";
+import { nameOf } from "@/src/core/stack/naming.ts";
 import { rulesOf } from "@/src/core/stack/rules.ts";
 import type { StackFile } from "@/src/core/stack/stack_file.ts";
-import { isDataName, isInside } from "@/src/model/data/task_data.ts";
+import { cleanPath, isDataName, isInside } from "@/src/model/data/task_data.ts";
 import { pathsBelow } from "@/src/model/project_files/hollow_folders.ts";
 import type { FileEnvironment } from "./file_context.ts";
+import type { ReadStack } from "./read_compose.ts";
 
 /**
  * Examines the sources of bind mounts. Paths outside the project count only under Compose's rules,
@@ -69,6 +71,27 @@ export async function readPaths(
 /** Whether an absolute path, such as `$PWD/html`, leads to ordinary files in the project's folder. */
 const isOwnFile = (source: string, folder: string): boolean =>
   (source === folder || isInside(source, folder)) && isDataName(source) && !isSpecialPath(source);
+
+/**
+ * The names of what inactive profiles mount: the project's own volumes, and the paths in its folder
+ * that have files. A path elsewhere may be another app's, as that of a backup tool is.
+ */
+export async function readInactiveMounts(
+  { examinePath, checkout }: FileEnvironment,
+  stack: string,
+  { folder, inactiveMounts }: Pick<ReadStack, "folder" | "inactiveMounts">,
+): Promise<string[]> {
+  if (!inactiveMounts || !examinePath || checkout !== undefined) return [];
+  const names = Object.entries(inactiveMounts.volumes).map(([key, volume]) =>
+    nameOf(stack, key, volume)
+  );
+  for (const path of inactiveMounts.paths.map(cleanPath)) {
+    if (!isInside(path, folder)) continue;
+    const { state } = await examinePath(path, false);
+    if (state === "filled") names.push(path);
+  }
+  return names;
+}
 
 /** `path` relative to `folder`, beginning with `.` or `..`. */
 function relativeTo(folder: string, path: string): string {

@@ -5,19 +5,20 @@
 import { FleetError } from "@/src/base/errors.ts";
 import { type DesiredStack, desiredStack } from "@/src/core/stack/convert/desired.ts";
 import type { Lookup } from "@/src/core/stack/variables/interpolate.ts";
-import { checkStackName } from "@/src/core/stack/naming.ts";
+import { builtImage, checkStackName } from "@/src/core/stack/naming.ts";
 import { wholeText } from "@/src/core/stack/load/pasted.ts";
 import { absolutePath } from "@/src/core/stack/paths.ts";
 import type { ProjectPath } from "@/src/core/stack/project_files/project_paths.ts";
 import { rulesOf } from "@/src/core/stack/rules.ts";
 import type { StackFile } from "@/src/core/stack/stack_file.ts";
+import { taggedImage } from "@/src/model/images/tagged_image.ts";
 import type { DeployRequest } from "../../request/request.model.ts";
 import { withoutSources, withSources } from "./build_sources.ts";
 import type { FileContext, FileEnvironment } from "./file_context.ts";
 import { readCheckoutMark, withFormerPlaces } from "./checkout_mark.ts";
 import { readCompose, type ReadStack } from "./read_compose.ts";
 import type { ComposeFlags } from "./find_compose.ts";
-import { readPaths } from "./read_paths.ts";
+import { readInactiveMounts, readPaths } from "./read_paths.ts";
 import {
   hasSameMeaning,
   meaningOf,
@@ -40,7 +41,7 @@ export interface StackInput {
   readonly lookup: Lookup;
   /** The services that are left out because of their profiles. */
   readonly inactive: readonly string[];
-  /** In a checkout, the services whose build sources are missing. They keep their images. */
+  /** The services that keep their images, because their build sources are missing. */
   readonly unbuilt: readonly string[];
   /** Whether the folder is a checkout elsewhere than at the project's own path. */
   readonly isCheckoutElsewhere: boolean;
@@ -61,7 +62,11 @@ export interface StackInput {
   readAgain(env: FileEnvironment): Promise<StackInput>;
 }
 
-type InputFlags = ComposeFlags & { readonly build?: boolean };
+type InputFlags = ComposeFlags & {
+  readonly build?: boolean;
+  /** Whether the cluster stores this image. */
+  readonly hasImage?: (image: string) => Promise<boolean>;
+};
 
 /**
  * Reads a stack's files, without a request to the cluster. The result is checked already, so even a
@@ -100,7 +105,8 @@ export async function readUncheckedInput(
       { stack: name },
     )
     : asHere;
-  const unbuilt = mark ? await withoutSources(context, read.file) : [];
+  const sourceless = mark || flags.build !== false ? await withoutSources(context, read.file) : [];
+  const unbuilt = mark ? sourceless : await withBuiltImages(stack, read.file, sourceless, flags);
   const warn = (line: string): void => {
     read.warnings.push(line);
     context.warn(line);
@@ -117,6 +123,7 @@ export async function readUncheckedInput(
     read.lookup,
   );
   const mounted = await readPaths(context.env, file, read, mark?.Variables["PWD"]);
+  const InactiveMounts = await readInactiveMounts(context.env, stack, read);
   const { checkout } = context.env;
   // By Swarm's rules, a mount means a path on the nodes, unless the files come from Git.
   const sendsPaths = checkout !== undefined || rulesOf(file) === "compose";
@@ -129,6 +136,7 @@ export async function readUncheckedInput(
     Contents,
     File: firstFileName(project, flags),
     ...(sendsPaths && { Paths: mounted }),
+    ...(InactiveMounts.length > 0 && { InactiveMounts }),
     ...(checkout && { Checkout: checkout }),
     ...(mark && { CheckedOut: mark.Version }),
   };
@@ -184,6 +192,20 @@ async function withSourceForm(
     request: { ...asWritten.request, Meaning: await meaningOf(project) },
     checked: () => result ??= check(),
   };
+}
+
+/** No backup has the sources of builds, so the image of such a service is all that comes back. */
+async function withBuiltImages(
+  stack: string,
+  file: StackFile,
+  keys: readonly string[],
+  { hasImage }: InputFlags,
+): Promise<string[]> {
+  const built: string[] = [];
+  for (const key of keys) {
+    if (await hasImage?.(taggedImage(builtImage(stack, key, file.services[key]!)))) built.push(key);
+  }
+  return built;
 }
 
 function stackName(given: string | undefined, { project, file, lookup }: ReadStack): string {

@@ -104,6 +104,8 @@ const FolderOrigin = obj({
    */
   HasOtherFiles: opt(bool),
   OnDisk: opt(OnDisk),
+  /** The project's volumes and paths that the services of inactive profiles mount. */
+  InactiveMounts: opt(list(str)),
 });
 export type FolderOrigin = Infer<typeof FolderOrigin>;
 
