@@ -5,6 +5,8 @@ import type {
   RecoveredProject,
   RecoveryPlan,
 } from "@/src/features/backups/recovery/recovery.model.ts";
+import { unrestoredText } from "@/src/features/backups/records/model/unrestored.ts";
+import type { JobResult } from "@/src/model/data/volume_backup.ts";
 import { followRestores, leavable, type Restores } from "../jobs/follow.ts";
 import { addStackRestore, restoredText, startStackRestore } from "../stack/restore_job.ts";
 import { settledNodes } from "../node/settled.ts";
@@ -29,6 +31,16 @@ interface Progress {
   readonly jobs: Restores;
   readonly flags: Flags;
   readonly notes: Set<string>;
+  /** What finished restores have left as it was. */
+  readonly unrestored: string[];
+}
+
+function noteResult(
+  { notes, unrestored }: Progress,
+  { Note, Unrestored = [] }: Pick<JobResult, "Note" | "Unrestored">,
+): void {
+  if (Note) notes.add(Note);
+  unrestored.push(...Unrestored);
 }
 
 const planNow = ({ client }: VerbContext) => client.get<RecoveryPlan>("/fleet/repository/recovery");
@@ -45,9 +57,10 @@ export async function restoreAwaited(context: VerbContext, recovery: Recovery): 
     () => settledNodes({ ...context, warn: () => {} }).then(() => planNow(context)),
   );
   const notes = new Set(recovery.notes);
+  const unrestored: string[] = [];
   const failures = await followRestores(
     context,
-    (jobs) => runRestores({ context, jobs, flags, notes }, first),
+    (jobs) => runRestores({ context, jobs, flags, notes, unrestored }, first),
   );
   // The data comes first, because it brings the owners of the folders above it.
   const projects = await leavable(context, farewell, () => restoreProjects(context));
@@ -70,7 +83,8 @@ export async function restoreAwaited(context: VerbContext, recovery: Recovery): 
     print(`\nSome data is not restored, and its tasks wait. To try again: ${again}`);
   }
   if (unwritten > 0) print(`\nSome projects lack their files. To try again: ${again}`);
-  if (failures + unwritten + Lost.length + Waiting.length > 0) return 1;
+  if (unrestored.length > 0) context.warn(`error: ${unrestoredText(unrestored)}`);
+  if (failures + unwritten + unrestored.length + Lost.length + Waiting.length > 0) return 1;
   print(lastLine({ isIdle, isFirst: recovery.notes !== undefined, hasNotes: notes.size > 0 }));
   return 0;
 }
@@ -94,7 +108,12 @@ async function runRestores(progress: Progress, first: RecoveryPlan): Promise<num
       ? addRestore(context, jobs, Name, ID)
       : addStackRestore(context, jobs, Stack, ID)
   );
-  for (const ended of earlier) await ended().catch((error) => warnOfFailure(context, error));
+  for (const ended of earlier) {
+    await ended().then(
+      (result) => noteResult(progress, result),
+      (error) => warnOfFailure(context, error),
+    );
+  }
   const plan = earlier.length > 0 ? await planNow(context) : first;
   const failures = plan.Running.length + await runRound(progress, plan);
   if (failures > 0 || plan.Stacks.length === 0) return failures;
@@ -122,7 +141,7 @@ async function runRound(progress: Progress, plan: RecoveryPlan): Promise<number>
     stacks.push(...await allowed.catch(refused));
   }
   let failures = plan.Restores.length + plan.Stacks.length - volumes.length - stacks.length;
-  failures += await restoreAll(context, jobs, volumes, (note) => notes.add(note));
+  failures += await restoreAll(context, jobs, volumes, (result) => noteResult(progress, result));
   // One stack follows the other, because their folders can lie inside each other.
   for (const { stack, consent } of stacks) failures += await restoreWhole(progress, stack, consent);
   return failures;
@@ -130,10 +149,11 @@ async function runRound(progress: Progress, plan: RecoveryPlan): Promise<number>
 
 /** Restores a stack with the version of its backup. Returns 1 after a failure, and else 0. */
 async function restoreWhole(
-  { context, jobs, notes }: Progress,
+  progress: Progress,
   { Backup: { ID, Stack, Time, Version }, Runs }: PlannedStackRestore,
   consent: object,
 ): Promise<number> {
+  const { context, jobs } = progress;
   if (jobs.isGivenUp()) return 1;
   try {
     const result = await startStackRestore(context, jobs, Stack, { Backup: ID, ...consent });
@@ -141,7 +161,7 @@ async function restoreWhole(
     context.print(
       `${Stack}: runs version ${Version}, which wrote that data; for its last version: fleet stack rollback --to ${Runs} ${Stack}`,
     );
-    if (result.Note) notes.add(result.Note);
+    noteResult(progress, result);
     if (result.ProjectNote) context.print(`${Stack}: ${result.ProjectNote}`);
     return 0;
   } catch (error) {

@@ -30,6 +30,8 @@ const ANSWERS: Readonly<Record<string, unknown>> = {
   "blog/data": { ...STATUS, Name: "blog", Plan: { Schedule: "@daily" }, IsCommon: false },
   "wiki/data": { Job: { ID: "job", Phase: "stop", Problem: "h2: the disk is full" } },
   "wiki/restore": RESTORE,
+  "site/data": { ...STATUS, LastRestore: { ...DONE, Unrestored: ["/srv/site/conf"] } },
+  "site/restore": RESTORE,
   "wiki/move": { ...PLAN, Problems: ["volume wiki_db cannot move: node h2 is down"], Moves: [] },
 };
 const CASES: readonly string[] = [
@@ -38,6 +40,7 @@ const CASES: readonly string[] = [
   ...["backup --all --schedule @daily", "backups shop", "restore --dry-run shop", "restore shop"],
   "backup --schedule @daily blog",
   ...["restore --yes --backup 4f2a shop", "restore --yes wiki", "restore --cancel shop"],
+  "restore --yes site",
   ...["move shop", "move shop h1", "move -d --yes shop h1", "move wiki h1", "move --cancel shop"],
 ];
 

@@ -34,7 +34,7 @@ export const verb = defineVerb({
         "\nBrings back the data and the version of a backup. The data arrives while the services run. Then they are\n" +
           "removed, and the services of the backup start with its data. Data that was there before is set aside:\n" +
           "fleet volume ls shows it, fleet volume prune removes it. Ctrl-C cancels the restore.\n" +
-          "The project's folder gets its missing files back, and none is overwritten.\n\n" +
+          "The project's folder gets its mounted and its missing files back. If a part is not restored, the exit code is 1.\n\n" +
           "One file or folder: --path takes it as in the project (./data/a.pdf), with a\n" +
           "volume's name (uploads/a.pdf), or as in a container (web:/var/www/a.pdf).\n" +
           "It comes from the newest backup that has it. Replaced files are set aside, and\n" +

@@ -3,6 +3,7 @@ import type {
   StackRestoreAnswer,
   StackResult,
 } from "@/src/features/backups/records/model/stack_backup.ts";
+import { unrestoredText } from "@/src/features/backups/records/model/unrestored.ts";
 import { stackJob } from "../jobs/data_jobs.ts";
 import type { Restores } from "../jobs/follow.ts";
 import { bytesText, timeText } from "../render/text.ts";
@@ -51,7 +52,11 @@ export async function reportRestore(
     result;
   print(`${restoredText(stack, time, result)}; ${Note}`);
   if (ProjectNote) print(`${stack}: ${ProjectNote}`);
-  if (!StackVersion) return 0;
   const path = `${stackPath(stack)}/deployments/${StackVersion}`;
-  return await followDeployment(context, await client.get<Deployment>(path), {});
+  const code = StackVersion
+    ? await followDeployment(context, await client.get<Deployment>(path), {})
+    : 0;
+  if (!result.Unrestored) return code;
+  context.warn(`error: ${unrestoredText(result.Unrestored)}`);
+  return code || 1;
 }

@@ -1,5 +1,5 @@
 import { FleetError } from "@/src/base/errors.ts";
-import { isReplica } from "@/src/model/data/volume_backup.ts";
+import { isReplica, type JobResult } from "@/src/model/data/volume_backup.ts";
 import type { PlannedRestore, Snapshot } from "@/src/features/backups/records/model/snapshot.ts";
 import { confirm } from "../confirm.ts";
 import { nodeReference } from "@/src/client/nodes.ts";
@@ -12,6 +12,7 @@ import { tasksBefore, untilRunningAgain } from "../jobs/running_again.ts";
 import { OVERWRITE, overwriteConsent } from "./overwrite.ts";
 import { overlaps } from "@/src/model/data/task_data.ts";
 import type { RestoreToUndo } from "@/src/features/backups/records/model/former_state.ts";
+import { unrestoredText } from "@/src/features/backups/records/model/unrestored.ts";
 import { undoRestore } from "../stack/undo_restore.ts";
 
 const MAX_NAMED_SLOTS = 4;
@@ -88,12 +89,15 @@ export const verb = defineVerb({
     const names = [...new Set(Restores.flatMap(namesOf))];
     await confirm(env, `Replace the data of ${names.join(", ")}?`, flags.yes);
     const before = await tasksBefore(context);
+    const unrestored: string[] = [];
     const failures = await followRestores(
       context,
-      (jobs) => restoreAll(context, jobs, allowed),
+      (jobs) =>
+        restoreAll(context, jobs, allowed, (result) => unrestored.push(...result.Unrestored ?? [])),
     );
     if (failures === 0) await untilRunningAgain(context, before, names, "the data is restored");
-    return failures + Problems.length > 0 ? 1 : 0;
+    if (unrestored.length > 0) warn(`error: ${unrestoredText(unrestored)}`);
+    return failures + Problems.length + unrestored.length > 0 ? 1 : 0;
   },
 });
 
@@ -145,13 +149,13 @@ async function planOf(
 /**
  * Runs the restores, and returns how many failed. They run at once, except that a volume has only
  * one job at a time. A folder also waits for the folder around it.
- * @param onNote gets the note of each restore that was not as usual
+ * @param onResult gets the result of each restore that has not failed
  */
 export async function restoreAll(
   context: VerbContext,
   jobs: Restores,
   restores: readonly Allowed[],
-  onNote: (note: string) => void = () => {},
+  onResult: (result: JobResult) => void,
 ): Promise<number> {
   const { client, print } = context;
   let failures = 0;
@@ -193,8 +197,9 @@ export async function restoreAll(
         moments.size > 1 ? `${time} (${parts.map(({ Name }) => Name).join(", ")})` : time
       ).join(" and ");
       await ended().then(
-        ({ Bytes = 0, Note }) => {
-          if (Note) onNote(Note);
+        (result) => {
+          onResult(result);
+          const { Bytes = 0, Note } = result;
           print(
             `Restored ${titleOf(restore)}: ${bytesText(Bytes)}, as of ${times}${
               Note ? `; ${Note}` : ""

@@ -78,6 +78,8 @@ const RELEASE_TESTS: readonly string[] = [
   "home/lost_images",
   // CI has the same cases in tests/scenario, and a node that is down in volumes/stack_backup.
   "home/partial_backup",
+  // It saves 2 GiB. Scenario tests and the adapters' tests have its rules in CI.
+  "home/whole_backup",
   // CI has these days in tests/scenario/backups/repository_checks_test.ts, and damage in inspect_test.ts.
   "home/nightly_checks",
   // CI has a failover, a shutdown and a drain in the tests of volumes, and the rules in tests/scenario.

@@ -12,6 +12,8 @@ import type {
   ReplaceRequest,
   ReplaceStep,
 } from "@/src/features/volumes/replace/model/replacement.ts";
+import { REPLACE_CALLS } from "@/src/features/volumes/replace/model/replace_calls.ts";
+import { decode } from "@/src/model/json.ts";
 import { emptyRepository } from "./backup_node.ts";
 import { printTrees } from "./tree_print.ts";
 import { openBackup } from "@/src/features/backups/restore/adapters/snapshot_source.ts";
@@ -67,7 +69,12 @@ export async function replacingNode(setUp: string) {
     restart: () => void (agent = boot()),
     print: (...paths: string[]) => sh(printTrees(paths)),
     aside: () => listAside(own).filter(({ kind }) => kind !== "checkpoint"),
-    step: (step: ReplaceStep, request: ReplaceRequest) => replaceStep(agent, step, request, signal),
+    step(step: ReplaceStep, request: ReplaceRequest) {
+      // A field that the call's schema lacks never reaches a node.
+      const { parts } = REPLACE_CALLS["data-replace"].args.entries.request.entries;
+      const received = { ...request, parts: decode(parts, request.parts, "parts") };
+      return replaceStep(agent, step, received, signal);
+    },
     /** This and `checkpoint` save the data, and return the request that brings it back. */
     async repository(...names: string[]): Promise<ReplaceRequest> {
       const access = await emptyRepository(`${root}/repository`);

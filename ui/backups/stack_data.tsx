@@ -113,6 +113,9 @@ function Card({ status, damaged }: { status: StackDataStatus; damaged: number })
               }${LastRestore.Note ? `; ${LastRestore.Note}` : ""}`
               : <span class="wrong">failed: {LastRestore.Problem}</span>,
           }),
+          ...(LastRestore?.Unrestored && {
+            "Not restored": <span class="wrong">{LastRestore.Unrestored.join(", ")}</span>,
+          }),
         }}
       />
       <div class="buttons">

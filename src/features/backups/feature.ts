@@ -31,6 +31,7 @@ import { backupSupport, OwnBackups } from "./own_backups.wiring.ts";
 import { historyEntriesOfJobs } from "./core/history_entries.ts";
 import { lookups } from "./core/lookups.ts";
 import { volumeFigures, volumeProblems } from "./schedules/core/volume_backup_problems.ts";
+import { noteUnsavedData } from "./schedules/core/unsaved_of_removed.ts";
 import { leadBackups } from "./leader/leader_backups.ts";
 import { FormerState } from "./records/model/former_state.ts";
 import { isFileOfFormerState } from "./restore/core/former_states.ts";
@@ -64,6 +65,7 @@ export const backups: Feature<OwnBackups> = {
     ...fileRoutes,
   ],
   keeps: isFileOfFormerState,
+  beforeRemoval: noteUnsavedData,
   settle: refuseDuringRestore,
   // A cluster that has come from a backup cannot trust its records of jobs and saved data.
   afterRestore(tx) {

@@ -26,6 +26,7 @@ import { STACKS_FOLDER } from "@/src/model/containers/bind_settings.ts";
 import { overlaps } from "@/src/model/data/task_data.ts";
 import { fileCalls } from "./files/own_files.wiring.ts";
 import { isEdited } from "./restore/adapters/edited_file.ts";
+import { realPaths } from "./restore/adapters/real_paths.ts";
 import { ProjectFolders } from "./restore/adapters/write_project.ts";
 import { openBackup } from "./restore/adapters/snapshot_source.ts";
 import type { OwnVolumes } from "@/src/features/volumes/wiring/volumes.ts";
@@ -178,6 +179,7 @@ export class OwnBackups {
       // Reads a piece of the record that describes a stack's backup.
       "backup-recall": ({ access, snapshot, piece }, { signal }) =>
         backups.records.read(access, snapshot, piece.offset, signal),
+      "real-paths": ({ paths }) => realPaths(paths),
       "project-edited": ({ path, digest, hollow }) => isEdited(path, digest, hollow),
       "project-write": async (piece) => {
         const answer = await this.#projects.receive(piece);

@@ -11,6 +11,12 @@ import { pathsThatStay } from "./replace/adapters/inner_folders.ts";
 import { isWithin } from "./disks/adapters/byte_paths.ts";
 import { leftoverSource } from "./receive/adapters/leftover_source.ts";
 import type { NodeVolumes } from "./node_volumes/node_volumes.adapters.ts";
+import {
+  asSaved,
+  checkLinks,
+  newerParts,
+  withPresentNames,
+} from "./replace/adapters/requested_parts.ts";
 import type { Source } from "./replace/adapters/source.ts";
 
 export interface Sources {
@@ -25,6 +31,28 @@ export interface Sources {
  * @throws FleetError invalid without room or consent; conflict while the data is in use; not-found
  */
 export async function replaceStep(
+  sources: Sources,
+  step: ReplaceStep,
+  request: ReplaceRequest,
+  caller: AbortSignal,
+): Promise<PartResult[]> {
+  const pathOf = (name: string) => sources.volumes.received.replacer.pathOf(name, caller);
+  const newer = step === "drop" ? [] : await newerParts(request.parts, pathOf, caller);
+  if (newer.length === 0) return await replaceParts(sources, step, request, caller);
+  const parts = request.parts.filter(({ name }) => !newer.includes(name));
+  const replaced = parts.length > 0
+    ? await replaceParts(sources, step, { ...request, parts }, caller)
+    : [];
+  const staying = newer.map((name): PartResult => ({
+    name,
+    bytes: 0,
+    kept: "whole",
+    isNewer: true,
+  }));
+  return [...replaced, ...staying];
+}
+
+async function replaceParts(
   sources: Sources,
   step: ReplaceStep,
   request: ReplaceRequest,
@@ -50,17 +78,17 @@ export async function replaceStep(
     const writes = await volumes.hostWrites(names, caller);
     refuseHostWrites(writes.filter(({ path }) => !ofOtherApps.some((top) => isWithin(path, top))));
   }
+  const saved = { ...request, parts: asSaved(parts) };
   const openSource = (signal: AbortSignal) =>
-    kind === "aside"
-      ? openSetAsideData(volumes, request, signal)
-      : sources.openBackup(request, signal);
+    kind === "aside" ? openSetAsideData(volumes, saved, signal) : sources.openBackup(saved, signal);
   return await volumes.received.restore(step, {
     at,
     names,
     mayOverwrite,
     repository,
     pathsOfOtherApps: ofOtherApps,
-    source: openSource,
+    checkLinks: () => checkLinks(parts, pathOf),
+    source: async (signal) => withPresentNames(await openSource(signal), parts),
     labelsOf: (name) => parts.find((part) => part.name === name)?.labels,
     // Files that equal the restored ones stay in place.
     compares: true,

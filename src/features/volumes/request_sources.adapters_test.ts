@@ -3,7 +3,7 @@ import { needing } from "@/tests/support/needs.ts";
 import { replacingNode } from "@/tests/support/replacing_node.ts";
 import { addOddities, damageOddities } from "@/tests/support/tree_print.ts";
 import { tagsOf } from "@/src/features/backups/repository/adapters/write_tags.ts";
-import { keptNote, roomPlan } from "./replace/model/old_data_words.ts";
+import { keptNote, roomPlan, unrestoredNames } from "./replace/model/old_data_words.ts";
 import type { PartResult } from "./replace/model/replacement.ts";
 import { keyOf, writeNote } from "./disks/adapters/own_folder.ts";
 import { marker } from "./receive/adapters/receive_requests.ts";
@@ -108,7 +108,9 @@ for (const source of SOURCES) {
       for f in a locked z db/f films/f; do echo newer >$f; done
       mount -o remount,ro db; chattr +i locked`);
     const { Warnings } = roomPlan(await node.step("plan", request));
-    const { Note } = keptNote(await node.step("replace", request));
+    const results = await node.step("replace", request);
+    const { Note } = keptNote(results);
+    assert.equal(unrestoredNames(results).length, 3);
     assert.equal(
       await node.sh("cd data; echo $(cat a z locked db/f films/f)"),
       "saved saved newer newer newer\n",

@@ -206,6 +206,8 @@ export const JobResult = obj({
    * snapshots. After a restore, it says which old data could not be set aside completely.
    */
   Note: opt(str),
+  /** The volumes, folders and paths inside them that a restore has not brought back. */
+  Unrestored: opt(list(str)),
   /**
    * Set for a `Problem` or `Note` that has its own advice. Since 0.3.0.
    * - `unread`: a check could not read the snapshot.

@@ -1,6 +1,9 @@
 /** No restore leaves an app on other folders than those of its project. */
 import assert from "node:assert/strict";
+import { perform } from "@/src/core/control/perform.ts";
+import { rehearsal } from "@/src/features/volumes/jobs/core/rehearsal.ts";
 import type { StackRecord } from "@/src/features/backups/records/model/stack_backup.ts";
+import { restoreShares } from "@/src/features/backups/restore/core/restore_shares.ts";
 import { rehearseRestore } from "@/src/features/backups/restore/core/stack_rehearsal.ts";
 import { planUndo } from "@/src/features/backups/restore/core/undo_plan.ts";
 import { stateOf } from "@/src/features/backups/save/core/stack_state.ts";
@@ -8,54 +11,93 @@ import { backupCover } from "@/src/features/backups/schedules/core/covered_data.
 import type { FormerState } from "@/src/features/backups/records/model/former_state.ts";
 import { World } from "../stacks/world.ts";
 
-const REFUSAL = /shop has moved from \S+\/shop to \S+\/shop2 since then: run fleet down, move/;
+const MOUNTS = ["./files:/files", "$PWD/db:/db", "./conf:/conf:ro", "bound:/bound"];
+const PARTS = ["bound", "conf", "db", "files"];
 
-/** `shop` was backed up, and then runs in the folder `shop2`. */
-async function movedShop() {
+/** `shop` was backed up in the folder `shop`. */
+async function savedShop() {
   const world = new World({ hasDisk: true });
-  const app = { image: "nginx:1", volumes: ["./files:/files"] };
-  const file = JSON.stringify({ name: "shop", services: { app } });
-  world.write({ "compose.yaml": file, "files/a": "photo" });
-  await world.fleet("up");
+  const bound = { driver_opts: { type: "none", o: "bind", device: "$PWD/bound" } };
+  const services = { app: { image: "nginx:1", volumes: MOUNTS } };
+  const file = JSON.stringify({ name: "shop", services, volumes: { bound } });
+  world.write({ "compose.yaml": file, "files/a": "1", "db/a": "2", "conf/a": "3", "bound/a": "4" });
+  const up = async (at: string) => {
+    await world.fleet("up", { at, variables: { PWD: `${world.root}/${at}` } });
+    const Users = [{ Slot: "shop_app.1", At: "2026", Stack: "shop" }];
+    const ID = `${world.root}/${at}/bound`;
+    world.change((tx) => tx.create("volume", { ID, Places: [{ NodeID: "node1", Users }] }));
+  };
+  await up("shop");
   const State = stateOf(world.store, "shop");
   const { parts } = backupCover(world.store, "shop");
   const Parts = parts.map(({ Name, Slots }) => ({ Name, Slots, Node: "h1", Snapshot: "aaaaaaaa" }));
   const record: StackRecord = { Stack: "shop", State, Parts, LeftOut: [] };
-  const move = async (from: string, to: string) => {
-    await world.fleet("down", { at: from });
-    const [old, name] = [`${world.root}/${from}/files`, `${world.root}/${to}/files`];
-    Deno.renameSync(`${world.root}/${from}`, `${world.root}/${to}`);
-    world.disk.set(name, { ...world.disk.get(old)!, name });
-    world.disk.delete(old);
-  };
-  await move("shop", "shop2");
-  await world.fleet("up", { at: "shop2" });
   const backup = { ID: "bbbbbbbb", Time: "" };
   const request = { name: "shop", backup, record, person: undefined, nowMs: 0 };
-  const former = { Stack: "shop", At: "", State, Parts: parts, StackVersion: 1 } as FormerState;
   return {
     world,
-    move,
-    problems: () => rehearseRestore(world.store, request).plan.Problems.join(),
-    problemsOfUndo: () => planUndo(world.store, former, new Map(), 0).plan.Problems.join(),
+    former: { Stack: "shop", At: "", State, Parts: parts, StackVersion: 1 } as FormerState,
+    pathsIn: (folder: string) => PARTS.map((name) => `${world.root}/${folder}/${name}`),
+    async move() {
+      await world.fleet("down");
+      Deno.renameSync(`${world.root}/shop`, `${world.root}/shop2`);
+      for (const [old, data] of [...world.disk]) {
+        const name = old.replace("/shop/", "/shop2/");
+        world.disk.delete(old);
+        world.disk.set(name, { ...data, name });
+      }
+      await up("shop2");
+    },
+    rehearse: () => rehearseRestore(world.store, request),
     [Symbol.asyncDispose]: () => world[Symbol.asyncDispose](),
   };
 }
 
-Deno.test("a restore and an undo are refused until the project's folder is back", async () => {
-  await using shop = await movedShop();
-  assert.match(shop.problems(), REFUSAL);
-  assert.match(shop.problemsOfUndo(), REFUSAL);
-  await shop.move("shop2", "shop");
-  await shop.world.fleet("up");
-  assert.equal(shop.problems(), "");
-  assert.doesNotMatch(shop.problemsOfUndo(), REFUSAL);
+const namesOf = (parts: readonly { Name: string }[]) => parts.map(({ Name }) => Name).sort();
+
+Deno.test("a restore after a move fills today's folders from the old names", async () => {
+  await using shop = await savedShop();
+  await shop.move();
+  const { args, plan, record } = shop.rehearse();
+  assert.deepEqual([plan.Problems, plan.Warnings], [[], []]);
+  assert.deepEqual(namesOf(args.parts), shop.pathsIn("shop2"));
+  assert.deepEqual(
+    record.State.Services[0]!.TaskTemplate!.ContainerSpec,
+    shop.world.container("app"),
+  );
+  assert.deepEqual(record.State.Version!.Folder, shop.world.versions().at(-1)!.Folder);
+
+  const context = rehearsal(shop.world.store, 0);
+  perform(context, "repository.set", { url: "/nas", password: "a long password", env: {} });
+  perform(context, "stack.restore", args);
+  const job = context.tx.get("backup", "shop")!.Job!;
+  const [{ request }] = restoreShares(context.tx, job.Parts, job, "shop") as [Share];
+  assert.deepEqual(request.parts.map(({ savedAs }) => savedAs).sort(), shop.pathsIn("shop"));
+});
+
+type Share = ReturnType<typeof restoreShares>[number];
+
+Deno.test("an undo after a move uses today's folders, and names what it cannot put back", async () => {
+  await using shop = await savedShop();
+  await shop.move();
+  const aside = new Map([["node1", { whole: shop.pathsIn("shop").slice(1), empty: [] }]]);
+  const { args, plan } = planUndo(shop.world.store, shop.former, { aside }, 0);
+  const [bound, ...others] = shop.pathsIn("shop2");
+  assert.deepEqual([plan.Problems, namesOf(args.parts), args.unrestored], [[], others, [bound]]);
 });
 
 Deno.test("a moved app that was removed comes back from the backup alone", async () => {
-  await using shop = await movedShop();
-  await shop.move("shop2", "shop");
-  assert.match(shop.problems(), REFUSAL);
+  await using shop = await savedShop();
+  await shop.move();
   await shop.world.fleet("stack rm shop");
-  assert.equal(shop.problems(), "");
+  assert.deepEqual(namesOf(shop.rehearse().args.parts), shop.pathsIn("shop"));
+});
+
+Deno.test("a restore writes to no folder that an untrusted person has named", async () => {
+  await using shop = await savedShop();
+  const version = shop.world.versions().at(-1)!;
+  const Folder = { ...version.Folder!, Path: "/etc/cron.d", Origin: { IsTrusted: false } };
+  shop.world.change((tx) => tx.update("version", { ...version, Folder }));
+  const { args } = shop.rehearse();
+  assert.deepEqual([args.moved, args.unrestored], [[], [`${shop.world.root}/shop/conf`]]);
 });

@@ -87,21 +87,80 @@ Deno.test("only an administrator restores the files, and the service mounts them
   assert.throws(() => rehearse(sam), /of a host: ask an administrator/);
 });
 
-Deno.test("a restore follows no link to a project's file, and rewinds no whole project", () => {
-  const why = (path: string, facts?: object, folderFacts = {}) => {
-    const on = (name: string, more: object) =>
-      [name, { name, isShared: false, isEmpty: false, ...more }] as const;
-    const found = new Map([on("/p", folderFacts), ...facts ? [on(path, facts)] : []]);
-    return whyFileStays(found, path, "/p");
+Deno.test("a restore follows no new link to a project's file, and rewinds no whole project", () => {
+  const data = { isShared: false, isEmpty: false };
+  const why = (name: string, realPath: string, more = {}, realFolder = "/p") =>
+    whyFileStays({ name, realPath, data, ...more }, realFolder);
+  assert.equal(why("/p/conf", "/p/conf", { data: undefined }), undefined);
+  assert.equal(why("/p/conf", "/p/conf"), undefined);
+  assert.equal(why("/p/conf", "/disk/p/conf", {}, "/disk/p"), undefined);
+  assert.equal(why("/by-link/conf", "/p/conf"), undefined);
+  assert.equal(why("/p/conf", "/p/prod", { savedPath: "/old/prod" }), undefined);
+  assert.match(why("/p/conf", "/etc/conf")!, /a link leads from there to \/etc\/conf/);
+  assert.match(why("/p/conf/a", "/etc/a", { data: undefined })!, /a link leads/);
+  assert.match(why("/p/live/c", "/p/archive/c3", { savedPath: "/p/archive/c2" })!, /a link leads/);
+  assert.match(why("/p/conf", "")!, /broken link/);
+  assert.match(why("/p", "/p")!, /whole folder/);
+  assert.equal(why("/p", "/p", { data: { ...data, isEmpty: true } }), undefined);
+});
+
+Deno.test("a restore's job has the checked paths, and the names of the files that stay", async () => {
+  await using world = await deployed();
+  const Parts = partsOf(world).map(({ Name, Slots }) => ({
+    Name,
+    Slots,
+    Node: "h1",
+    Snapshot: "aaaaaaaa",
+  }));
+  const record = { Stack: "shop", State: stateOf(world.store, "shop"), Parts, LeftOut: [] };
+  const [conf, empty] = Parts.map(({ Name }) => Name) as [string, string];
+  const found = { staying: new Map([[conf, "of a link"]]), realPaths: new Map([[empty, "/real"]]) };
+  const request = {
+    name: "shop",
+    backup: { ID: "b", Time: "" },
+    record,
+    person: undefined,
+    nowMs: 0,
   };
-  assert.equal(why("/p/conf"), undefined);
-  assert.equal(why("/p/conf", {}), undefined);
-  assert.equal(why("/p/conf", { path: "/disk/p/conf" }, { path: "/disk/p" }), undefined);
-  assert.equal(why("/by-link/conf", { path: "/p/conf" }), undefined);
-  assert.match(why("/p/conf", { path: "/etc/conf" })!, /a link leads from there to \/etc\/conf/);
-  assert.match(why("/p/live/c", { path: "/p/archive/c3" })!, /a link leads/);
-  assert.match(why("/p", {})!, /whole folder/);
-  assert.equal(why("/p", { isEmpty: true }), undefined);
+  const { args, plan } = rehearseRestore(world.store, request, found);
+  assert.deepEqual([args.unrestored, args.parts[0]!.RealPath], [[conf], "/real"]);
+  assert.match(plan.Warnings.join(), /conf stays as it is, because of a link/);
+});
+
+Deno.test("a backup has the data of an inactive profile, and none that may be another app's", async () => {
+  await using world = new World({ hasDisk: true });
+  const mounts = ["./dumps:/d", "./none:/n", "../other:/o", ".:/p", "rows:/r", "theirs:/t"];
+  const services = {
+    app: { image: "nginx:1" },
+    tool: { image: "nginx:1", profiles: ["tools"], volumes: mounts },
+  };
+  const file = JSON.stringify({ services, volumes: { rows: {}, theirs: { external: true } } });
+  world.write({ "compose.yaml": file, "dumps/a": "dump", "../other/a": "x" });
+  await world.fleet("up");
+  world.change((tx) => {
+    for (const ID of ["shop_rows", "theirs"]) {
+      tx.create("volume", { ID, Places: [{ NodeID: "node1", Filled: true }] });
+    }
+  });
+  assert.deepEqual(short(world, partsOf(world)), ["dumps", "shop_rows"]);
+});
+
+Deno.test("data that no backup can save still counts as missing while its app is down", async () => {
+  await using world = new World({ hasDisk: true });
+  const nas = { driver_opts: { type: "nfs", o: "addr=nas", device: ":/a" } };
+  const up = (...volumes: string[]) => {
+    const services = { app: { image: "nginx:1", volumes } };
+    world.write({ "compose.yaml": JSON.stringify({ services, volumes: { nas, db: {} } }) });
+    return world.fleet("up --yes");
+  };
+  const lacked = () => backupCover(world.store, "shop").uncovered;
+  await up("db:/db", "nas:/nas");
+  await world.fleet("down");
+  assert.deepEqual(lacked(), [{ Name: "shop_nas", Reason: "driver" }]);
+  await up("db:/db");
+  assert.deepEqual(lacked(), []);
+  await world.fleet("down");
+  assert.deepEqual(lacked(), []);
 });
 
 Deno.test("a recovery awaits a file unless its copy is newer, and mounts it where it returns", async () => {

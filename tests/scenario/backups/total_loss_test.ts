@@ -122,6 +122,23 @@ Deno.test("a global service waits on each node with an old name, and gets that n
   assert.deepEqual(await cluster.recover(), []);
 });
 
+Deno.test("an app with more paths than one job takes comes back, and starts with the last", async () => {
+  const cluster = new Cluster();
+  const names = Array.from({ length: 130 }, (_, i) => `/srv/${"long".repeat(20)}/${i}`);
+  cluster.create("app", names, { where: "==n1" });
+  await cluster.run();
+  for (const name of names) cluster.backUp(name, "n1");
+  await cluster.loseAll();
+  const [first] = cluster.plan().Restores;
+  const job = cluster.begin(first!);
+  for (const { Name } of first!.Parts) cluster.put("n1", Name);
+  cluster.perform("volume.job-ended", { ...job, result: {} });
+  await cluster.run();
+  assert.equal(cluster.made().length, first!.Parts.length);
+  await cluster.recover();
+  assert.deepEqual([cluster.made(), cluster.places("app")], [names.toSorted(), ["n1"]]);
+});
+
 Deno.test("a repeated recovery follows a running restore, and keeps each restored replica", async () => {
   const cluster = new Cluster();
   cluster.create("db", ["data"], { Mode: { Replicated: { Replicas: 2 } } });

@@ -76,7 +76,7 @@ Deno.test("an undo names the data that it cannot bring back, and needs its nodes
   world.setAside([{ name: "shop_db" }, { name: "shop_files", kind: "changes" }]);
   assert.match(
     (await world.undo(true)).Warnings.join(),
-    /shop_files on h2 has no whole set-aside data, and stays as it is.*shop_media/,
+    /shop_files on h2 stays as it is, because it has no whole set-aside data.*shop_media/,
   );
   world.fail("h2 volume-sizes");
   await assert.rejects(world.undo(), /shop_files on h2 cannot be reached/);
@@ -93,7 +93,10 @@ Deno.test("an undo empties the data that was empty, unless no old files are left
   world.answers.set("volume-sizes", () => ({ Aside, Empty }));
   const { Lines, Warnings } = await world.undo();
   assert.match(Lines.join(), /shop_files on h2: emptied, as it was/);
-  assert.match(Warnings.join(), /^volume shop_media on \w+ has no whole set-aside data/);
+  assert.match(
+    Warnings.join(),
+    /^volume shop_media on \w+ stays as it is, because it has no whole set-aside data/,
+  );
   assert.deepEqual(world.state().LastRestore!.Names, ["shop_db", "shop_files"]);
 });
 
@@ -108,4 +111,15 @@ Deno.test("the last ten former states stay, with their secrets", async () => {
   assert(isKept());
   await world.restore();
   assert.deepEqual([world.store.count("former"), isKept()], [10, false]);
+});
+
+Deno.test("a result names what the plan has left out, and what a node has", async () => {
+  using world = await restoredShop();
+  const unrestored = () => world.store.get("backup", "shop")!.LastRestore!.Unrestored;
+  assert.equal(unrestored(), undefined);
+  world.setAside([{ name: "shop_db" }, { name: "shop_files" }]);
+  const spared = [{ path: "/disk/locked", why: "read-only" }];
+  world.answers.set("replace", () => [{ name: "shop_db", bytes: 1, kept: "whole", spared }]);
+  await world.undo();
+  assert.deepEqual(unrestored(), ["shop_media", "/disk/locked"]);
 });

@@ -152,7 +152,13 @@ interface Methods {
       backup?: string;
       /** Replaces `backup` in an undo: the start of the restore that has set the data aside. */
       aside?: string;
-      parts: readonly StackPart[];
+      /** When the backup was made. */
+      backupAt?: string;
+      parts: StackJob["Parts"];
+      /** The folders that have moved since. */
+      moved?: NonNullable<StackJob["Moved"]>;
+      /** The names that the plan leaves as they are. */
+      unrestored?: readonly string[];
       /** Set if a deployer restores: for each service, the volumes that must have no options. */
       plain?: NonNullable<StackJob["Plain"]>;
       /** Allows the restore to delete the old data if the disk has no room to keep it. */
@@ -170,7 +176,9 @@ interface Methods {
     args: {
       name: string;
       id: string;
-      job: Partial<Pick<StackJob, "Phase" | "Bytes" | "Problem" | "Replacing" | "Note">>;
+      job: Partial<
+        Pick<StackJob, "Phase" | "Bytes" | "Problem" | "Replacing" | "Note" | "Unrestored">
+      >;
       stopped?: readonly StackPart[];
       /** What a backup has read of the excluded data. */
       blanks?: readonly Blank[];

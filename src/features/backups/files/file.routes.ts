@@ -10,7 +10,7 @@ import { readTar, type TarItem, writeTar } from "@/src/base/tar_stream.ts";
 import { bool, obj, opt, str } from "@/src/model/json.ts";
 import { timeMs } from "@/src/model/meta.ts";
 import { askAnyNode } from "../repository/handlers/read_repository.ts";
-import { pathOfPart } from "./core/backup_paths.ts";
+import { pathOfPart, savedName } from "./core/backup_paths.ts";
 import { FILE_CALLS } from "./model/file_calls.ts";
 import { findPath, type FoundPath, isBelow, type PathRequest } from "./handlers/find_path.ts";
 import { olderFiles } from "./handlers/older_files.ts";
@@ -54,7 +54,7 @@ async function archiveOf(
     return writeTar(projectArchive(ownFiles.tree, meaning.path, timeMs(Backup.Time)));
   }
   const { part, inner } = meaning;
-  const args = { snapshot: part.Snapshot, name: part.Name, inner, as: Entry.Name };
+  const args = { snapshot: part.Snapshot, name: savedName(part), inner, as: Entry.Name };
   return await askAnyNode(own, FILE_CALLS["backup-archive"], args, signal);
 }
 

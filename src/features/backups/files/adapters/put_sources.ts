@@ -25,11 +25,13 @@ import { savedSpelling } from "./saved_names.ts";
 
 type Common = Pick<PutJob, "stack" | "folders" | "spared" | "isDryRun">;
 
+type SavedPut = SavedPath & Common & { readonly savedAs?: string | undefined };
+
 /** Restores a path in a volume or folder. Another job that replaces this data cancels it. */
 export function putSaved(
   volumes: NodeVolumes,
   restic: Restic,
-  request: SavedPath & Common,
+  request: SavedPut,
   caller: AbortSignal,
 ): Promise<PutResult> {
   const { received } = volumes;
@@ -43,15 +45,15 @@ export function putSaved(
 async function savedJob(
   volumes: NodeVolumes,
   restic: Restic,
-  request: SavedPath & Common,
+  request: SavedPut,
   signal: AbortSignal,
 ): Promise<PutJob> {
-  const { snapshot, name, inner, folders } = request;
+  const { snapshot, name, savedAs = name, inner, folders } = request;
   // If this process may not set setuid and setgid bits, restic silently restores wrong modes.
   if (isSetIdForbidden()) throw new FleetError("unavailable", SET_ID_FORBIDDEN);
   const data = await volumes.data.find(name, signal);
   const root = realPath(data.folder);
-  const from = await savedRoot(restic, request, signal);
+  const from = await savedRoot(restic, { ...request, name: savedAs }, signal);
   if (root !== from) checkNoPlantedLink(name, root, folders);
   // A container with a folder around the data counts only if it is the app, and not a file manager.
   const findUsers = folders.some((folder) => isInside(name, folder)) ? "writers" : "users";

@@ -15,6 +15,9 @@ import type { BackupFile } from "../model/backup_files.ts";
 
 export type SavedPart = StackRecord["Parts"][number];
 
+/** The part's name in its snapshot. Its folder may have moved since. */
+export const savedName = ({ Name, SavedAs = Name }: SavedPart): string => SavedAs;
+
 /** `inner` is the path below the part: empty, or such as `/a/b.txt`. */
 export interface InData {
   readonly kind: "data";

@@ -19,6 +19,8 @@ import { chosenBackup, readRecord } from "../../restore/handlers/restore_request
 import { backupsOf } from "../../restore/handlers/list_backups.ts";
 import type { StackBackup, StackRecord } from "../../records/model/stack_backup.ts";
 import { askAnyNode } from "../../repository/handlers/read_repository.ts";
+import { earlierPaths, movesSince } from "../../restore/core/moved_project.ts";
+import { movedRecord } from "../../restore/core/moved_record.ts";
 import { checkOwnData } from "../../restore/core/restore_rights.ts";
 import { checkSound, isRestricted } from "../../restore/core/stack_rehearsal.ts";
 import { nodesForBackups } from "../../repository/core/repository_access.ts";
@@ -32,6 +34,7 @@ import {
   projectFolder,
   projectPath,
   resolvePath,
+  savedName,
   type SavedPart,
   severalMeanings,
 } from "../core/backup_paths.ts";
@@ -139,7 +142,7 @@ async function checkNoLinkAbove(
   for (let steps = 0; steps < MAX_PARENTS; steps++) {
     parent = parent.slice(0, parent.lastIndexOf("/"));
     if (parent === "") return;
-    const args = { snapshot: part.Snapshot, name: part.Name, inner: parent };
+    const args = { snapshot: part.Snapshot, name: savedName(part), inner: parent };
     const { Entry } = await askAnyNode(own, FILE_CALLS["backup-files"], args, signal);
     if (!Entry) continue;
     if (Entry.Type !== "link") return;
@@ -178,7 +181,7 @@ async function search(
 }
 
 async function narrowed(
-  { own, signal }: PathRequest,
+  { own, stack, signal }: PathRequest,
   candidates: readonly StackBackup[],
   { backup, lookup: { data } }: Miss,
 ): Promise<readonly StackBackup[]> {
@@ -188,17 +191,27 @@ async function narrowed(
     const shapeOf = ({ Version, Names, Nodes }: StackBackup) => [Version, Names, Nodes].join();
     return candidates.filter((other) => shapeOf(other) !== shapeOf(backup));
   }
-  const { part: { Name: name, Slots: slots }, inner } = data;
-  const args = { backups: candidates.map(({ ID }) => ID), name, inner, slots };
+  const { part, inner } = data;
+  const name = savedName(part);
+  const args = { backups: candidates.map(({ ID }) => ID), name, inner, slots: part.Slots };
   const { Backup } = await askAnyNode(own, FILE_CALLS["backup-find"], args, signal);
   const index = candidates.findIndex(({ ID }) => ID === Backup);
-  return index < 0 ? [] : candidates.slice(index);
+  if (index >= 0) return candidates.slice(index);
+  // A backup from before a move has the folder under another name.
+  const { value: earlier } = await own.read((view) => earlierPaths(view, stack, part.Name), signal);
+  return candidates.filter(({ Names }) =>
+    !Names.includes(name) && earlier.some((path) => Names.includes(path))
+  );
 }
 
 export async function lookUp(request: PathRequest, backup: StackBackup): Promise<Lookup> {
   const { own, stack, recordSeal, signal } = request;
-  const record = await readRecord(own, backup, recordSeal, signal);
-  checkSound({ name: stack, backup, record });
+  const asSaved = await readRecord(own, backup, recordSeal, signal);
+  checkSound({ name: stack, backup, record: asSaved });
+  const { value: record } = await own.read(
+    (view) => movedRecord(view, asSaved, movesSince(view, asSaved)),
+    signal,
+  );
   const top: Meaning = { kind: "host", path: projectFolder(record).Path };
   const meaning = request.path === "" ? top : resolvePath(record, request.path);
   if (meaning?.kind === "data") return await lookUpData(request, backup, record, meaning);
@@ -250,7 +263,7 @@ async function lookUpData(
   if (isRestricted(person)) {
     await own.read((view) => checkOwnData(view, person, stack, part.Name), signal);
   }
-  const args = { snapshot: part.Snapshot, name: part.Name, inner, pattern };
+  const args = { snapshot: part.Snapshot, name: savedName(part), inner, pattern };
   const { Entry, Entries, Total } = await askAnyNode(own, FILE_CALLS["backup-files"], args, signal);
   if (!Entry) return { kind: "missing", record, data };
   const Path = pathOfPart(record, part) + inner;

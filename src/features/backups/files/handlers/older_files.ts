@@ -3,7 +3,7 @@ import { FleetError } from "@/src/base/errors.ts";
 import { backupsOf } from "../../restore/handlers/list_backups.ts";
 import type { StackBackup } from "../../records/model/stack_backup.ts";
 import { askAnyNode } from "../../repository/handlers/read_repository.ts";
-import type { InData } from "../core/backup_paths.ts";
+import { type InData, savedName } from "../core/backup_paths.ts";
 import { MAX_LISTED, type OlderFile, type OlderFiles } from "../model/backup_files.ts";
 import { FILE_CALLS } from "../model/file_calls.ts";
 import { type FoundPath, lookUp, MAX_OPENED, MAX_SEARCHED, type PathRequest } from "./find_path.ts";
@@ -41,7 +41,7 @@ async function olderData(
   const isFolder = Entry.Type === "folder";
   const { Versions, IsCut } = await askAnyNode(own, FILE_CALLS["backup-versions"], {
     backups: [Backup, ...older.slice(0, MAX_SEARCHED)].map(({ ID }) => ID),
-    name: part.Name,
+    name: savedName(part),
     slots: part.Slots,
     inner,
     pattern: isFolder ? pattern : undefined,

@@ -11,7 +11,7 @@ import { repositoryInPlace } from "../../repository/handlers/read_repository.ts"
 import { sendInPieces } from "../../restore/write_project.calls.ts";
 import { innerDataWarnings } from "../../restore/core/inner_data.ts";
 import { isOnNoNode } from "../../records/model/project_folder.ts";
-import type { InData } from "../core/backup_paths.ts";
+import { type InData, savedName } from "../core/backup_paths.ts";
 import {
   checkNoJob,
   checkNotReplaced,
@@ -97,7 +97,13 @@ async function dataPut({ own, stack, signal }: PathRequest, path: InData): Promi
   const { value: others } = await own.read((view) => foldersToSpare(view, { stack, nodeId }, path));
   const { repository, cluster } = await repositoryInPlace(own, signal);
   const access = accessOf(repository, cluster);
-  const saved = { access, snapshot: part.Snapshot, name: part.Name, inner };
+  const saved = {
+    access,
+    snapshot: part.Snapshot,
+    name: part.Name,
+    savedAs: savedName(part),
+    inner,
+  };
   const spared = others.map((folder) => folder.inner);
   return {
     nodeId,

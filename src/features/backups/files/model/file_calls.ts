@@ -59,10 +59,13 @@ export const FILE_CALLS = callTable("volumes", {
     args: obj({ ...saved, as: str }),
     answer: "bytes",
   },
-  /** Puts a path back into data that containers may be using. The `spared` paths in it stay. */
+  /**
+   * Puts a path back into data that containers may be using. The `spared` paths in it stay.
+   * `savedAs` is the data's name in the snapshot.
+   */
   "backup-put": {
     ...common,
-    args: obj({ ...saved, ...putting, spared: opt(list(inner)) }),
+    args: obj({ ...saved, ...putting, savedAs: opt(DataName), spared: opt(list(inner)) }),
     answer: PutResult,
   },
   /** The same for the project's own file or folder `path`. The files arrive in pieces. */

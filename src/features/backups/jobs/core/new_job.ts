@@ -8,8 +8,8 @@ import type { VolumeJob } from "@/src/model/data/volume_backup.ts";
 import type { ControlContext } from "@/src/core/control/context.ts";
 import type { ControlArgs } from "@/src/core/control/methods.ts";
 
-/** The maximum number of volumes and folders in one job. */
-const MAX_NAMES = 100;
+/** The maximum number of volumes and folders in one job. Each of their records lists them all. */
+export const MAX_NAMES = 100;
 
 export type JobRequest = ControlArgs<"volume.start-job">;
 
@@ -22,7 +22,7 @@ export function namesField(names: readonly string[]): Pick<VolumeJob, "Names"> {
   const [first] = names;
   throw new FleetError(
     "invalid",
-    `${first} belongs to more than ${MAX_NAMES} volumes and folders: let its services share fewer`,
+    `${first} belongs to more than ${MAX_NAMES} volumes and folders: use fleet stack backup and fleet stack restore, which take the app as a whole`,
   );
 }
 

@@ -22,6 +22,8 @@ import { volumeToFill } from "./new_job.ts";
 import { reservationOf } from "@/src/core/data/jobs/reservation.ts";
 import { resetVolume } from "@/src/features/volumes/inventory/core/start_without_data.ts";
 import { startsBlank } from "../../records/core/blanks.ts";
+import { saveVolume } from "@/src/core/control/volume_places.ts";
+import { withoutAwaited } from "@/src/core/data/waits/awaited_after_loss.ts";
 import { dataParts } from "../../records/model/project_parts.ts";
 
 type JobEnd = ControlArgs<"stack.job-ended">;
@@ -40,10 +42,22 @@ export function endStackJob(context: ControlContext, end: JobEnd): null {
   for (const part of finishedParts(job, result, saved)) {
     recordPart(context, name, job, part, result.At);
   }
+  if (result.Problem === undefined) endWaitAtOldPaths(tx, job);
   release(tx, id);
   if (job.Kind === "restore") putStackBackups(tx, name, { LastRestore: result });
   else recordBackup(tx, name, result, saved);
   return null;
+}
+
+/** A recovery awaits a moved folder under its old path too, because the backup has that name. */
+function endWaitAtOldPaths(tx: Transaction, { Moved = [], Parts }: StackJob): void {
+  for (const { From, To } of Moved) {
+    const old = tx.get("volume", From);
+    if (From === To || !old?.Awaited) continue;
+    // Another app may have its data at the old path now.
+    const slots = Parts.filter(({ Name }) => Name === To).flatMap(({ Slots }) => Slots);
+    saveVolume(tx, withoutAwaited(old, ({ Slots }) => Slots.every((slot) => slots.includes(slot))));
+  }
 }
 
 /** Gives up excluded data that is lost, so that its tasks start on an empty folder. */

@@ -2,8 +2,8 @@
 import { type Infer, int, list, obj, opt, str } from "@/src/model/json.ts";
 import { metaFields, timeMs } from "@/src/model/meta.ts";
 import type { View } from "@/src/model/view.ts";
-import { type StackDataPlan, StackPart } from "@/src/features/volumes/jobs/stack_data.model.ts";
-import { StackState } from "./stack_backup.ts";
+import type { StackDataPlan } from "@/src/features/volumes/jobs/stack_data.model.ts";
+import { JobPart, StackState } from "./stack_backup.ts";
 
 const { Version: _version, ...stateFields } = StackState.entries;
 
@@ -17,7 +17,7 @@ export const FormerState = obj({
   /** The version that ran, by its number in the stack's history. */
   StackVersion: opt(int),
   /** The data that the restore has replaced. */
-  Parts: list(StackPart),
+  Parts: list(JobPart),
 });
 export type FormerState = Infer<typeof FormerState>;
 

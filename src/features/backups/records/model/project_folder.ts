@@ -72,7 +72,7 @@ function lackText({ Kind, Name }: Lack): string {
     merged: `the compose and env files of ${Name} (a restore writes one merged file)`,
     build: `the build sources of ${Name}`,
     image: `the image ${Name} (no registry has it, and no machine could save it)`,
-    profile: `any files and variables of ${Name} (its profile is off)`,
+    profile: `any variables, env files and outside folders of ${Name} (its profile is off)`,
   };
   return texts[Kind];
 }

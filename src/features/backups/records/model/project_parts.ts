@@ -1,7 +1,7 @@
 /**
  * A "project part" of a stack's backup is a file or folder of the project that containers only
- * read. It is saved and replaced like data. But it has no slots and no record in the table
- * `volume`, so it ties no service to a node.
+ * read, or data of an inactive profile that no task has used. It is saved and replaced like data.
+ * But it has no slots, so it ties no service to a node.
  */
 
 interface Part {

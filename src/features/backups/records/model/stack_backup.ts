@@ -23,7 +23,7 @@ import { PastTask } from "@/src/model/tasks/past_task.ts";
 import { SecretSpec } from "@/src/model/files/secret.ts";
 import { ProtectedName } from "@/src/model/domains/protection.ts";
 import { ServiceSpec } from "@/src/model/services/service_spec.ts";
-import type { Uncovered } from "@/src/model/data/uncovered.ts";
+import { Uncovered } from "@/src/model/data/uncovered.ts";
 import type { View } from "@/src/model/view.ts";
 import {
   type BackupCheck,
@@ -47,6 +47,14 @@ export const ALL_STACKS = "*";
 /** A stack with this as its schedule is skipped by the schedule for all stacks. */
 export const NEVER = "never";
 
+/** A path of a backup, and the path that takes its place in a restore. */
+const PathMove = obj({ From: str, To: str });
+export type PathMove = Infer<typeof PathMove>;
+
+/** For a project part, `RealPath` is where its links led when a node was asked. */
+export const JobPart = obj({ ...StackPart.entries, RealPath: opt(str) });
+export type JobPart = Infer<typeof JobPart>;
+
 /** A backup or a restore of a stack. Its volumes are reserved meanwhile. */
 export const StackJob = obj({
   ID: str,
@@ -58,7 +66,7 @@ export const StackJob = obj({
    * the job. `start`: all data is restored, and only the services are missing.
    */
   Phase: oneOf(["wait", "run", "stop", "start"]),
-  Parts: list(StackPart),
+  Parts: list(JobPart),
   Scheduled: opt(bool),
   /** The names that a backup leaves out. */
   LeftOut: opt(list(str)),
@@ -68,6 +76,12 @@ export const StackJob = obj({
   Missing: opt(list(MissingPart)),
   /** The backup that a restore brings back. */
   Backup: opt(str),
+  /** When that backup was made. */
+  BackupAt: opt(str),
+  /** The folders that have moved since the restored state. `Parts` has their present names. */
+  Moved: opt(list(PathMove)),
+  /** What a restore does not bring back, for the job's result. */
+  Unrestored: opt(list(str)),
   /** Set instead of `Backup` for an undo: the start of the restore that has set the data aside. */
   Aside: opt(str),
   /**
@@ -123,6 +137,8 @@ export const StackResult = obj({
   Lacks: opt(list(Lack)),
   /** What a restore has done about the project's folder. Since 0.5.0. */
   ProjectNote: opt(str),
+  /** The volumes, folders and paths inside them that a restore has not brought back. */
+  Unrestored: opt(list(str)),
   /** The size of the data. */
   Bytes: opt(int),
   /** The bytes that a backup has added to the repository. */
@@ -140,6 +156,8 @@ export const StackBackups = obj({
   Exclude: opt(list(str)),
   /** What the last backup has noted of that data. */
   Blanks: opt(list(Blank)),
+  /** The data that removed services wrote to, and that no backup can save. */
+  Unsaved: opt(list(obj({ ...Uncovered.entries, Service: str }))),
   /** When the last backup began or was refused. */
   TriedAt: opt(str),
   Job: opt(StackJob),
@@ -199,7 +217,16 @@ export type StackState = Infer<typeof StackState>;
 export const StackRecord = obj({
   Stack: str,
   State: StackState,
-  Parts: list(obj({ Name: str, Node: str, Slots: list(str), Snapshot: str })),
+  Parts: list(obj({
+    Name: str,
+    Node: str,
+    Slots: list(str),
+    Snapshot: str,
+    /** Where the links of a project part led. */
+    RealPath: opt(str),
+    /** Set only by `movedRecord`: the part's name in its snapshot. */
+    SavedAs: opt(str),
+  })),
   LeftOut: list(str),
   /** The images that no registry serves. Each is a snapshot of its own. */
   Images: opt(list(SavedImage)),

@@ -4,6 +4,7 @@
  */
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
 import { type AwaitedData, isReplica } from "@/src/model/data/volume_backup.ts";
+import { isFolder } from "@/src/model/data/task_data.ts";
 import { timeMs } from "@/src/model/meta.ts";
 import { matchingOriginals } from "@/src/model/project_files/originals.ts";
 import type { Service } from "@/src/model/services/service.ts";
@@ -33,7 +34,8 @@ export function lostProjectFiles(
     const services = servicesOf(view, stack);
     for (const part of backupCover(view, stack).parts.filter(isProjectPart)) {
       const snapshot = snapshots.find(({ Volume }) => Volume === part.Name);
-      if (!snapshot) continue;
+      // A volume has a record of its own, and is awaited like data.
+      if (!snapshot || !isFolder(part.Name)) continue;
       const savedMs = timeMs(snapshot.Time) + ROUNDING_MS;
       if (services.some((service) => copiedAtMs(view, service, part.Name) > savedMs)) continue;
       lost.set(part.Name, {

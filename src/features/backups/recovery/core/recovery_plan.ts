@@ -6,7 +6,7 @@ import { isFilledBy } from "@/src/core/data/waits/awaited_after_loss.ts";
 import type { View } from "@/src/model/view.ts";
 import type { AwaitedData } from "@/src/model/data/volume_backup.ts";
 import type { RecoveryPlan } from "../recovery.model.ts";
-import type { PlannedRestore, Snapshot } from "../../records/model/snapshot.ts";
+import type { PlannedRestore, RestorePart, Snapshot } from "../../records/model/snapshot.ts";
 import { planRestores } from "../../restore/core/restore_plan.ts";
 import { isBeingRestored, reservationOf } from "@/src/core/data/jobs/reservation.ts";
 import {
@@ -15,8 +15,12 @@ import {
   type LostData,
   missingNodes,
 } from "./recovery_obstacles.ts";
+import { MAX_NAMES } from "../../jobs/core/new_job.ts";
 import { backupNotes } from "./recovery_notes.ts";
 import { withReaders } from "./lost_project_files.ts";
+
+/** The records of a job's parts each list all its names, and must fit in one entry of the Raft log. */
+const MAX_LISTED_CHARS = 250_000;
 
 /**
  * Plans the restores of awaited data. Data that is back is never restored again.
@@ -34,7 +38,7 @@ export function planRecovery(
   // Data that is back is planned too, so that each round chooses the same backup of a stack.
   // The empty request asks for everything. `Foreign` marks the snapshots of other clusters.
   const usable = withReaders(view, snapshots.filter(({ Foreign }) => !Foreign));
-  const Restores = awaitedParts(planRestores(view, usable, {}).restores, awaited);
+  const Restores = awaitedParts(planRestores(view, usable, {}).restores, awaited).flatMap(inJobs);
   const taken = Restores.flatMap(({ Parts }) => Parts).flatMap(({ Name, Snapshot }) =>
     usable.find(({ ID, Volume }) => ID === Snapshot && Volume === Name) ?? []
   );
@@ -70,6 +74,27 @@ function awaitedParts(all: readonly PlannedRestore[], awaited: AwaitedByName): P
     );
     return Parts.length > 0 ? [{ ...restore, Parts }] : [];
   });
+}
+
+/**
+ * Splits a restore that is too large for one job. Its tasks wait for all their data, so they notice
+ * no difference.
+ */
+function inJobs(restore: PlannedRestore): PlannedRestore[] {
+  const jobs: RestorePart[][] = [[]];
+  let chars = 0;
+  for (const part of restore.Parts) {
+    const job = jobs.at(-1)!;
+    chars += part.Name.length;
+    const isFull = job.length >= MAX_NAMES || job.length * chars > MAX_LISTED_CHARS;
+    if (isFull) {
+      jobs.push([part]);
+      chars = part.Name.length;
+    } else {
+      job.push(part);
+    }
+  }
+  return jobs.map((Parts) => ({ ...restore, Parts }));
 }
 
 const bringsBack = ({ Node, Parts }: PlannedRestore, { name, data }: LostData): boolean =>

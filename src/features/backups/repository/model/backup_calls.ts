@@ -224,6 +224,8 @@ export const BACKUP_CALLS = callTable("volumes", {
     args: obj({ access, stack: opt(str) }),
     answer: list(StackBackup),
   },
+  /** Where each path leads, also a missing one. Empty for a link that leads to nothing. */
+  "real-paths": { level: 8, timeoutMs: 30_000, args: obj({ paths: list(str) }), answer: list(str) },
   /** Whether a project's file or folder differs from the cluster's copy, which has `digest`. */
   "project-edited": {
     level: PROJECT_LEVEL,

@@ -11,7 +11,6 @@ import { timeMs } from "@/src/model/meta.ts";
 import type { View } from "@/src/model/view.ts";
 import { storedVersion } from "@/src/features/stacks/versions/model/stack_lookups.ts";
 import { servicesOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
-import type { StackPart } from "@/src/features/volumes/jobs/stack_data.model.ts";
 import { progressStackJob, runningJob } from "../../jobs/core/stack_job_progress.ts";
 import {
   type FormerState,
@@ -19,7 +18,12 @@ import {
   type RestoreToUndo,
 } from "../../records/model/former_state.ts";
 import { SET_ASIDE_ID } from "../../records/model/snapshot.ts";
-import type { StackJob, StackRecord, StackState } from "../../records/model/stack_backup.ts";
+import type {
+  JobPart,
+  StackJob,
+  StackRecord,
+  StackState,
+} from "../../records/model/stack_backup.ts";
 import { savedFiles, stateOf } from "../../save/core/stack_state.ts";
 
 /** How many of a stack's restores can be undone together with their version. */
@@ -71,7 +75,7 @@ function keep(
     .sort((a, b) => timeMs(b.At) - timeMs(a.At))
     .slice(MAX_FORMER_STATES - 1);
   for (const state of surplus) tx.remove("former", state.ID);
-  const Parts = job.Parts.map(({ Name, NodeID, Slots }) => ({ Name, NodeID, Slots }));
+  const Parts = job.Parts.map(({ Snapshot: _snapshot, ...part }) => part);
   const At = job.StartedAt;
   tx.create("former", { ID, Stack, At, State, Parts, ...(StackVersion && { StackVersion }) });
 }
@@ -100,14 +104,14 @@ export function findFormerState(view: View, restore: RestoreToUndo): FormerState
 export function recordOfFormerState(
   view: View,
   { Stack, State, StackVersion = 0 }: FormerState,
-  parts: readonly StackPart[],
+  parts: readonly JobPart[],
 ): StackRecord {
   const Version = storedVersion(view, Stack, StackVersion);
   return {
     Stack,
     State: { ...State, Files: savedFiles(view, Stack, State.Files), ...(Version && { Version }) },
-    Parts: parts.map(({ Name, NodeID, Slots }) => (
-      { Name, Slots, Node: nameOfNode(view, NodeID), Snapshot: SET_ASIDE_ID }
+    Parts: parts.map(({ NodeID, ...part }) => (
+      { ...part, Node: nameOfNode(view, NodeID), Snapshot: SET_ASIDE_ID }
     )),
     LeftOut: [],
   };

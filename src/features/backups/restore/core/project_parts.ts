@@ -8,15 +8,35 @@ import { versionInUse } from "@/src/features/stacks/versions/model/stack_lookups
 import { namesOf, othersMounting } from "@/src/features/volumes/inventory/core/stack_data.ts";
 import type { StackPart } from "@/src/features/volumes/jobs/stack_data.model.ts";
 import { isProjectPart } from "../../records/model/project_parts.ts";
-import type { StackRecord, StackState } from "../../records/model/stack_backup.ts";
+import type { JobPart, StackRecord, StackState } from "../../records/model/stack_backup.ts";
 import { nodesForBackups } from "../../repository/core/repository_access.ts";
 
 type SavedPart = StackRecord["Parts"][number];
 
 interface PlacedFiles {
-  readonly Parts: readonly StackPart[];
+  readonly Parts: readonly JobPart[];
   readonly Lines: readonly string[];
   readonly Warnings: readonly string[];
+}
+
+/** What the nodes have said of the project parts, by their names. */
+export interface FoundFiles {
+  /** Why a part must stay as it is. */
+  readonly staying: ReadonlyMap<string, string>;
+  /** Where each other part leads. The node checks that again before it replaces the part. */
+  readonly realPaths: ReadonlyMap<string, string>;
+}
+
+/** For a plan that is made before the nodes are asked. */
+export const NOTHING_FOUND: FoundFiles = { staying: new Map(), realPaths: new Map() };
+
+/** The part with the path at which the node may replace it. */
+export function withRealPath(
+  { RealPath: _saved, ...part }: JobPart,
+  { realPaths }: FoundFiles,
+): JobPart {
+  const RealPath = realPaths.get(part.Name);
+  return RealPath === undefined ? part : { ...part, RealPath };
 }
 
 /** @param data the backup's data, with the nodes that will get it */
@@ -24,14 +44,17 @@ export function placeProjectParts(
   view: View,
   record: StackRecord,
   data: readonly StackPart[],
+  found: FoundFiles,
 ): PlacedFiles {
-  const Parts: StackPart[] = [];
+  const Parts: JobPart[] = [];
   const Warnings: string[] = [];
   for (const part of record.Parts.filter(isProjectPart)) {
     const NodeID = nodeFor(view, part, data);
-    const obstacle = obstacleTo(view, record, part.Name);
+    const obstacle = obstacleTo(view, record, part.Name) ?? found.staying.get(part.Name);
     if (NodeID !== undefined && obstacle === undefined) {
-      Parts.push({ Name: part.Name, NodeID, Slots: [], Snapshot: part.Snapshot });
+      Parts.push(
+        withRealPath({ Name: part.Name, NodeID, Slots: [], Snapshot: part.Snapshot }, found),
+      );
     } else {
       Warnings.push(`${part.Name} stays as it is, because ${obstacle ?? "no node is ready"}`);
     }
@@ -55,6 +78,7 @@ function obstacleTo(view: View, { Stack, State }: StackRecord, path: string): st
     .find(({ Spec }) => writtenSources(Spec.TaskTemplate).includes(path));
   if (writer) return `${writer.Spec.Name} keeps its data there`;
   const folder = versionInUse(view, Stack)?.Folder?.Path;
+  // The record has today's folder, unless that is on no node or may not be written to.
   const hasMoved = folder !== undefined && folder !== State.Version?.Folder?.Path;
   // A service can run on its copy of an original, but has no copy of a plain mount.
   const isNeeded = State.Services.flatMap(({ TaskTemplate }) => commonMounts(TaskTemplate))

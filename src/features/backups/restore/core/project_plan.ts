@@ -110,7 +110,7 @@ export function outsideData(
   // Data is what services write to, and what a recovery still has to bring back (`Awaited`).
   const dataNames = [
     ...state.Services.flatMap(({ TaskTemplate }) => writtenSources(TaskTemplate)),
-    ...state.Data.map(({ Source }) => Source).filter((name) => view.get("volume", name)?.Awaited),
+    ...[...view.all("volume")].filter(({ Awaited }) => Awaited).map(({ ID }) => ID),
   ];
   return items.filter(({ path }) => !dataNames.some((name) => isWithin(path, name)));
 }

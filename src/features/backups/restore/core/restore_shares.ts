@@ -1,18 +1,18 @@
 /** Builds the requests that a restore sends to the nodes. */
 import type { View } from "@/src/model/view.ts";
-import { type NodeShare, nodeShares } from "@/src/features/volumes/replace/model/replacement.ts";
-import type { StackJob } from "../../records/model/stack_backup.ts";
-import type { StackPart } from "@/src/features/volumes/jobs/stack_data.model.ts";
+import type { NodeShare, RequestedPart } from "@/src/features/volumes/replace/model/replacement.ts";
+import type { JobPart, StackJob } from "../../records/model/stack_backup.ts";
+import { isProjectPart } from "../../records/model/project_parts.ts";
 import { repositoryAccess } from "../../repository/core/repository_access.ts";
 import { foldersOfOtherApps } from "./inner_data.ts";
 
 /** A part comes from a snapshot, or from old data that its node has set aside at `Time`. */
-export interface RestoredPart extends Pick<StackPart, "Name" | "NodeID" | "Slots"> {
+export interface RestoredPart extends Pick<JobPart, "Name" | "NodeID" | "Slots" | "RealPath"> {
   readonly Snapshot?: string | undefined;
   readonly Time?: string | undefined;
 }
 
-type Job = Pick<StackJob, "StartedAt" | "Overwrite">;
+export type RestoreJob = Pick<StackJob, "StartedAt" | "Overwrite" | "Moved" | "BackupAt">;
 
 /**
  * The request for each node. A dry run sends the same requests as the restore.
@@ -21,7 +21,7 @@ type Job = Pick<StackJob, "StartedAt" | "Overwrite">;
 export function restoreShares(
   view: View,
   parts: readonly RestoredPart[],
-  job: Job,
+  job: RestoreJob,
   stack?: string,
 ): NodeShare[] {
   const others = foldersOfOtherApps(view, parts, stack);
@@ -32,23 +32,44 @@ export function restoreShares(
   });
 }
 
-function sharesOf(view: View, parts: readonly RestoredPart[], job: Job): NodeShare[] {
-  // A part's `version` tells the node what to fetch: a snapshot's id, or the time of set-aside
-  // data.
-  const versioned = parts.map((part) => ({ ...part, version: part.Snapshot ?? part.Time! }));
+function sharesOf(view: View, parts: readonly RestoredPart[], job: RestoreJob): NodeShare[] {
   // `Awaited` marks data that a recovery still has to bring back, after the loss of all machines.
   const isNewMachine = parts.some(({ Name }) => view.get("volume", Name)?.Awaited);
+  const source = parts.some(({ Snapshot }) => Snapshot)
+    ? { source: "repository", access: repositoryAccess(view) } as const
+    : { source: "aside" } as const;
   const common = {
+    ...source,
     at: job.StartedAt,
     mayOverwrite: job.Overwrite ?? false,
     ...(isNewMachine && { isNewMachine }),
   };
-  if (parts.some(({ Snapshot }) => Snapshot)) {
-    return nodeShares(versioned, {
-      ...common,
-      source: "repository",
-      access: repositoryAccess(view),
-    });
-  }
-  return nodeShares(versioned, { ...common, source: "aside" });
+  const requested = (part: RestoredPart): RequestedPart => {
+    const isRecovered = isNewMachine && part.Snapshot !== undefined;
+    const savedAt = isRecovered ? timeOfProjectFile(view, part, job) : undefined;
+    return { ...requestedPart(part, job), ...(savedAt && { staysIfNewerThan: savedAt }) };
+  };
+  return [...Map.groupBy(parts, ({ NodeID }) => NodeID)]
+    .map(([nodeId, onNode]) => ({ nodeId, request: { ...common, parts: onNode.map(requested) } }));
+}
+
+function requestedPart(part: RestoredPart, { Moved = [] }: RestoreJob): RequestedPart {
+  const { Name: name, RealPath: realPath } = part;
+  const savedAs = Moved.find(({ To }) => To === name)?.From ?? name;
+  return {
+    name,
+    // This tells the node what to fetch: a snapshot's id, or the time of set-aside data.
+    version: part.Snapshot ?? part.Time!,
+    ...(savedAs !== name && { savedAs }),
+    ...(realPath && { realPath }),
+  };
+}
+
+/**
+ * When a project's file was saved; undefined for data. Data that has survived is not awaited, but
+ * a project's file has no record that could tell.
+ */
+function timeOfProjectFile(view: View, part: RestoredPart, job: RestoreJob): string | undefined {
+  if (job.BackupAt !== undefined) return isProjectPart(part) ? job.BackupAt : undefined;
+  return view.get("volume", part.Name)?.Awaited?.find((data) => data.IsProjectFile)?.BackupAt;
 }

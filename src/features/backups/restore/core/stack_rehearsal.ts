@@ -19,10 +19,12 @@ import type { View } from "@/src/model/view.ts";
 import { servicesOf, stackOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
 import { planStackRestore } from "./stack_restore_plan.ts";
 import { fileWrites, specsToCreate, type Write } from "./state_writes.ts";
-import type { StackBackup, StackRecord } from "../../records/model/stack_backup.ts";
+import type { JobPart, StackBackup, StackRecord } from "../../records/model/stack_backup.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { lostImages } from "./lost_images.ts";
-import { movedProjectProblems } from "./moved_project.ts";
+import { movesSince } from "./moved_project.ts";
+import { movedRecord } from "./moved_record.ts";
+import { type FoundFiles, NOTHING_FOUND } from "./project_parts.ts";
 import { checkOwnData } from "./restore_rights.ts";
 import type { StackDataPlan } from "@/src/features/volumes/jobs/stack_data.model.ts";
 import { rehearsal } from "@/src/features/volumes/jobs/core/rehearsal.ts";
@@ -43,13 +45,17 @@ export const isRestricted = (person: Person | undefined): person is Person =>
   person !== undefined && person.role !== "administrator";
 
 /**
- * Returns the arguments that start the restore, and the plan that the person reads first.
+ * Returns the arguments that start the restore, the plan that the person reads first, and the
+ * record with today's paths.
  * @throws FleetError forbidden, or the error with which the cluster refuses a service of the backup
  */
 export function rehearseRestore(
   view: View,
-  request: StackRestoreRequest,
-): { args: ControlArgs<"stack.restore">; plan: StackDataPlan } {
+  asSaved: StackRestoreRequest,
+  found: FoundFiles = NOTHING_FOUND,
+): { args: ControlArgs<"stack.restore">; plan: StackDataPlan; record: StackRecord } {
+  const moved = movesSince(view, asSaved.record);
+  const request = { ...asSaved, record: movedRecord(view, asSaved.record, moved) };
   const { name, backup, person } = request;
   const { record, warnings } = allowedParts(view, request);
   checkRecord(view, { ...request, record });
@@ -59,7 +65,12 @@ export function rehearseRestore(
   const isPastGuessed = !record.State.Past;
   const Past = record.State.Past ??
     guessedPast(view, specs, timeMs(backup.Time), view.get("backup", name)?.Job?.Past);
-  const plan = planStackRestore(view, after, { ...record, State: { ...record.State, Past } });
+  const plan = planStackRestore(
+    view,
+    after,
+    { ...record, State: { ...record.State, Past } },
+    found,
+  );
   const repeatWarnings = isPastGuessed ? warnOfRepeats(view, specs, Past) : [];
   const Warnings = [...plan.Warnings, ...warnings, ...repeatWarnings];
   // For each service, the volumes that must have no driver options if the person is restricted.
@@ -67,19 +78,24 @@ export function rehearseRestore(
   const args = {
     name,
     backup: backup.ID,
+    backupAt: backup.Time,
     parts: plan.Parts,
+    moved,
+    unrestored: request.record.Parts.filter((saved) => !isAmong(plan.Parts, saved)).map((
+      { Name },
+    ) => Name),
     ...(isPastGuessed && { guessedPast: Past }),
     ...(isRestricted(person) && { plain }),
   };
   // Rehearse the start of the job too, which throws if the cluster would refuse it.
   if (plan.Problems.length === 0) perform(rehearsal(view, request.nowMs), "stack.restore", args);
-  const Problems = [
-    ...plan.Problems,
-    ...lostImages(view, record),
-    ...movedProjectProblems(view, record),
-  ];
-  return { args, plan: { Lines: plan.Lines, Warnings, Problems } };
+  const Problems = [...plan.Problems, ...lostImages(view, record)];
+  return { args, plan: { Lines: plan.Lines, Warnings, Problems }, record };
 }
+
+/** A global service has parts of one name on several nodes, each in a snapshot of its own. */
+const isAmong = (parts: readonly JobPart[], saved: StackRecord["Parts"][number]): boolean =>
+  parts.some(({ Name, Snapshot }) => Name === saved.Name && Snapshot === saved.Snapshot);
 
 /** Takes the project's files out of the record, if the person must not write to a host's folders. */
 function allowedParts(

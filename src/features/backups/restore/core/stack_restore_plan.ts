@@ -8,7 +8,7 @@ import { dataTitle } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
 import { isReplica } from "@/src/model/data/volume_backup.ts";
 import { linkedBySlots } from "../../records/model/snapshot.ts";
-import type { StackRecord } from "../../records/model/stack_backup.ts";
+import type { JobPart, StackRecord } from "../../records/model/stack_backup.ts";
 import type { Dataset } from "@/src/features/volumes/inventory/core/data_owners.ts";
 import { restoreNodes } from "./restore_nodes.ts";
 import type { Group } from "./restore_groups.ts";
@@ -19,24 +19,29 @@ import type { VolumePlace } from "@/src/model/data/volume.ts";
 import { isReady } from "@/src/core/data/location/reach.ts";
 import type { StackDataPlan, StackPart } from "@/src/features/volumes/jobs/stack_data.model.ts";
 import { dataParts } from "../../records/model/project_parts.ts";
-import { placeProjectParts } from "./project_parts.ts";
+import { type FoundFiles, placeProjectParts } from "./project_parts.ts";
 
 export interface StackRestorePlan extends StackDataPlan {
-  readonly Parts: readonly StackPart[];
+  readonly Parts: readonly JobPart[];
 }
 
 /**
  * @param now the cluster as it is
  * @param after the cluster with the backup's services, whose constraints decide about the nodes
  */
-export function planStackRestore(now: View, after: View, record: StackRecord): StackRestorePlan {
+export function planStackRestore(
+  now: View,
+  after: View,
+  record: StackRecord,
+  found: FoundFiles,
+): StackRestorePlan {
   const data = placeData(now, after, { ...record, Parts: dataParts(record.Parts) });
-  const files = placeProjectParts(now, record, data.Parts);
+  const files = placeProjectParts(now, record, data.Parts, found);
   const Parts = [...data.Parts, ...files.Parts];
   const isEmpty = Parts.length + data.Problems.length === 0;
   return {
     Parts,
-    Problems: isEmpty ? ["no ready node can take any of the data"] : data.Problems,
+    Problems: isEmpty ? [nothingToRestore(files.Warnings)] : data.Problems,
     Lines: [...data.Lines, ...files.Lines, ...serviceLines(now, record)],
     Warnings: [
       ...data.Warnings,
@@ -47,6 +52,9 @@ export function planStackRestore(now: View, after: View, record: StackRecord): S
     ],
   };
 }
+
+const nothingToRestore = ([reason]: readonly string[]): string =>
+  reason === undefined ? "no ready node can take any of the data" : `nothing to restore: ${reason}`;
 
 function warnIfDown({ Stack, State }: StackRecord): string[] {
   if (State.Services.length > 0) return [];

@@ -11,6 +11,7 @@ import { checkIdle } from "@/src/core/data/jobs/reservation.ts";
 import { checkStackFree } from "@/src/core/control/jobs.ts";
 import { release } from "@/src/features/volumes/jobs/core/reservations.ts";
 import { putStackBackups, restorerOf, storeStackJob } from "../../records/core/stack_records.ts";
+import { unrestoredField } from "../../records/model/unrestored.ts";
 import { inheritFormerState } from "./former_states.ts";
 
 /**
@@ -47,6 +48,9 @@ export function startStackRestore(
     Parts,
     ...(Backup !== undefined && { Backup }),
     ...(Aside !== undefined && { Aside }),
+    ...(request.backupAt && { BackupAt: request.backupAt }),
+    ...(request.moved?.length && { Moved: request.moved }),
+    ...unrestoredField(request.unrestored ?? []),
     // `StackJob` explains these fields. `Past` and `GuessedPast` say what the tasks were doing.
     ...(plain && { Plain: plain }),
     ...(overwrite && { Overwrite: true }),

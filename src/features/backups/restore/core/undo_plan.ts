@@ -8,10 +8,13 @@ import type { View } from "@/src/model/view.ts";
 import { rehearsal } from "@/src/features/volumes/jobs/core/rehearsal.ts";
 import type { StackPart } from "@/src/features/volumes/jobs/stack_data.model.ts";
 import type { FormerState, UndoAnswer } from "../../records/model/former_state.ts";
+import type { StackRecord } from "../../records/model/stack_backup.ts";
 import { recordOfFormerState } from "./former_states.ts";
 import { foldersOfOtherApps, innerDataWarnings } from "./inner_data.ts";
 import { isLostImage } from "./lost_images.ts";
-import { movedProjectProblems } from "./moved_project.ts";
+import { movedPath, movesSince } from "./moved_project.ts";
+import { movedRecord } from "./moved_record.ts";
+import { type FoundFiles, NOTHING_FOUND, withRealPath } from "./project_parts.ts";
 import { rehearseServices } from "./stack_rehearsal.ts";
 import { fileWarnings, serviceLines } from "./stack_restore_changes.ts";
 
@@ -26,24 +29,40 @@ export interface OldNames {
 /** The old data of each node that has answered. */
 export type AsideNames = ReadonlyMap<string, OldNames>;
 
-/** @throws FleetError if the cluster would refuse the former services, or the job */
+interface OnNodes {
+  readonly aside: AsideNames;
+  readonly found?: FoundFiles;
+}
+
+/**
+ * Also returns the former state as a record with today's paths.
+ * @throws FleetError if the cluster would refuse the former services, or the job
+ */
 export function planUndo(
   view: View,
   former: FormerState,
-  aside: AsideNames,
+  { aside, found = NOTHING_FOUND }: OnNodes,
   nowMs: number,
-): { args: ControlArgs<"stack.restore">; plan: UndoAnswer } {
+): { args: ControlArgs<"stack.restore">; plan: UndoAnswer; record: StackRecord } {
   const { Stack: name, At, StackVersion } = former;
+  const asSaved = recordOfFormerState(view, former, former.Parts);
+  const moved = movesSince(view, asSaved);
+  const record = movedRecord(view, asSaved, moved);
+  const presentName = ({ Name }: StackPart) => movedPath(moved, Name);
   // A folder inside another one has no entry of its own.
   const isAmong = (kind: keyof OldNames, { Name, NodeID }: StackPart) =>
     aside.get(NodeID)?.[kind].some((outer) => liesIn(view, Name, outer, NodeID));
   const hasFiles = (part: StackPart) => isAmong("whole", part);
-  const isSetAside = (part: StackPart) => hasFiles(part) || isAmong("empty", part);
-  const parts = former.Parts.filter(isSetAside);
-  const record = recordOfFormerState(view, former, parts);
+  const whyStays = (part: StackPart): string | undefined =>
+    hasFiles(part) || isAmong("empty", part)
+      ? found.staying.get(presentName(part))
+      : "it has no whole set-aside data";
+  const returning = former.Parts.filter((part) => !whyStays(part));
+  const staying = former.Parts.filter(whyStays);
+  const parts = returning.map((part) => withRealPath({ ...part, Name: presentName(part) }, found));
   rehearseServices(view, { name, record, person: undefined, nowMs });
-  const titleOf = ({ Name, NodeID }: StackPart) =>
-    `${dataTitle(Name)} on ${nameOfNode(view, NodeID)}`;
+  const titleOf = (part: StackPart) =>
+    `${dataTitle(presentName(part))} on ${nameOfNode(view, part.NodeID)}`;
   const dataOnly = "after fleet down, this command brings back only the data";
   const Problems = [
     ...former.Parts.filter(({ NodeID }) => !aside.has(NodeID) && view.get("node", NodeID))
@@ -53,27 +72,26 @@ export function planUndo(
     ...record.State.Services.map(({ TaskTemplate }) => TaskTemplate?.ContainerSpec?.Image ?? "")
       .filter((image) => isLostImage(view, image))
       .map((image) => `the cluster no longer has ${image}: push it again; ${dataOnly}`),
-    ...parts.some(hasFiles)
+    ...returning.some(hasFiles)
       ? []
       : [`no node has all the old files of ${name}: see fleet volume ls`],
-    ...movedProjectProblems(view, record),
   ];
-  const args = { name, aside: At, parts };
+  const args = { name, aside: At, parts, moved, unrestored: staying.map(presentName) };
   if (Problems.length === 0) perform(rehearsal(view, nowMs), "stack.restore", args);
   const Lines = [
-    ...parts.map((part) =>
+    ...returning.map((part) =>
       `${titleOf(part)}: ${hasFiles(part) ? "put back" : "emptied, as it was"}`
     ),
     ...serviceLines(view, record),
   ];
   const Warnings = [
-    ...former.Parts.filter((part) => !isSetAside(part))
-      .map((part) => `${titleOf(part)} has no whole set-aside data, and stays as it is`),
+    ...staying.map((part) => `${titleOf(part)} stays as it is, because ${whyStays(part)}`),
     ...innerDataWarnings(foldersOfOtherApps(view, parts, name)),
     ...fileWarnings(view, record.State),
   ];
   return {
     args,
+    record,
     plan: { Lines, Warnings, Problems, ...(StackVersion && { Version: StackVersion }) },
   };
 }

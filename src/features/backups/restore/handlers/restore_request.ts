@@ -22,7 +22,7 @@ import {
 } from "../../records/model/missing_parts.ts";
 import { askAnyNode } from "../../repository/handlers/read_repository.ts";
 import { roomForRestore } from "./room_in_plans.ts";
-import { stayingFiles } from "./staying_files.ts";
+import { examineFiles } from "./staying_files.ts";
 import { rehearseRestore } from "../core/stack_rehearsal.ts";
 import { clusterOf } from "@/src/model/view.ts";
 import { damagedChoiceText, damagedWarning } from "../../records/model/damage_words.ts";
@@ -55,23 +55,14 @@ export async function planStackRestore(
 ): Promise<PlannedRestore<StackRestoreAnswer> & { readonly record: StackRecord }> {
   const backup = chosenBackup(backups, name, wanted);
   const saved = await readRecord(own, backup, recordSeal, signal);
-  const rehearse = (record: StackRecord) =>
-    own.read(
-      (view) => rehearseRestore(view, { name, backup, record, person, nowMs: Date.now() }),
-      signal,
-    );
-  const whole = await rehearse(saved);
-  const folder = saved.State.Version?.Folder?.Path;
-  const staying = await stayingFiles(own, whole.value.args.parts, folder, signal);
-  const record = { ...saved, Parts: saved.Parts.filter(({ Name }) => !staying.has(Name)) };
-  const { value: { args, plan: rehearsed }, stale } = staying.size > 0
-    ? await rehearse(record)
-    : whole;
-  const Warnings = [
-    ...rehearsed.Warnings,
-    ...[...staying].map(([path, reason]) => `${path} stays as it is, because ${reason}`),
-    ...backup.Damaged ? [damagedWarning(backup.ID)] : [],
-  ];
+  const request = { name, backup, record: saved, person, nowMs: Date.now() };
+  const { value: draft } = await own.read((view) => rehearseRestore(view, request), signal);
+  const found = await examineFiles(own, draft.args.parts, draft.record, signal);
+  const { value: { args, plan: rehearsed, record }, stale } = await own.read(
+    (view) => rehearseRestore(view, request, found),
+    signal,
+  );
+  const Warnings = [...rehearsed.Warnings, ...backup.Damaged ? [damagedWarning(backup.ID)] : []];
   const isChosen = wanted !== "";
   const plan = withLosses({ ...rehearsed, Warnings }, backup, isChosen);
   const answer = { Backup: backup, ...withMissing(plan, backup, isChosen ? [] : backups) };

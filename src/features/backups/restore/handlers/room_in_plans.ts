@@ -7,23 +7,30 @@ import { nodeLink, SELF } from "@/src/api/node_answer.ts";
 import { messageOf } from "@/src/base/errors.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
 import { timeText } from "@/src/model/meta.ts";
-import { type RestoredPart, restoreShares } from "../core/restore_shares.ts";
+import { type RestoredPart, type RestoreJob, restoreShares } from "../core/restore_shares.ts";
 import type { RepositoryAccess } from "../../repository/model/backup_repository.ts";
 import { roomPlan } from "@/src/features/volumes/replace/model/old_data_words.ts";
 import { planRoom } from "@/src/features/volumes/replace/calls/plan_room.ts";
 import type { PlannedRestore, Snapshot } from "../../records/model/snapshot.ts";
 import { REPLACE_CALLS } from "@/src/features/volumes/replace/model/replace_calls.ts";
 
+interface Restore {
+  readonly parts: readonly RestoredPart[];
+  readonly name?: string;
+  readonly moved?: RestoreJob["Moved"];
+}
+
 /** The warnings and problems about room for the restore of these parts, or of the stack `name`. */
 export async function roomForRestore(
   backend: Backend,
-  { parts, name: stack }: { readonly parts: readonly RestoredPart[]; readonly name?: string },
+  { parts, name: stack, moved: Moved = [] }: Restore,
   signal: AbortSignal,
 ) {
   // A dry run needs a start time, but stores none.
+  const job = { StartedAt: timeText(Date.now()), Moved };
   const { value: shares } = await backend.read(
     (view) =>
-      restoreShares(view, parts, { StartedAt: timeText(Date.now()) }, stack).map((share) => ({
+      restoreShares(view, parts, job, stack).map((share) => ({
         ...share,
         node: view.get("node", share.nodeId),
       })),

@@ -5,6 +5,7 @@ import { findFormerState } from "../core/former_states.ts";
 import { planUndo } from "../core/undo_plan.ts";
 import { wholeAsideNames } from "./find_aside.ts";
 import { previewRestore, startRestore } from "./restore_request.ts";
+import { examineFiles } from "./staying_files.ts";
 
 interface UndoRequest extends RestoreToUndo {
   readonly DryRun?: boolean | undefined;
@@ -20,8 +21,13 @@ export async function undoRestore(
   const { value: former } = await backend.read((view) => findFormerState(view, request), signal);
   const nodeIds = [...new Set(former.Parts.map(({ NodeID }) => NodeID))];
   const aside = await wholeAsideNames(backend, nodeIds, former.At, signal);
+  const { value: draft } = await backend.read(
+    (view) => planUndo(view, former, { aside }, Date.now()),
+    signal,
+  );
+  const found = await examineFiles(backend, draft.args.parts, draft.record, signal);
   const { value: { args, plan: answer }, stale } = await backend.read(
-    (view) => planUndo(view, former, aside, Date.now()),
+    (view) => planUndo(view, former, { aside, found }, Date.now()),
     signal,
   );
   const undo = { answer, args, stale };

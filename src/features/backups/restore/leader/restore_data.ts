@@ -6,16 +6,17 @@
 import { sleep } from "@/src/base/clock.ts";
 import { FleetError, messageOf } from "@/src/base/errors.ts";
 import type { JobResult } from "@/src/model/data/volume_backup.ts";
-import { type RestoredPart, restoreShares } from "../core/restore_shares.ts";
+import { type RestoredPart, type RestoreJob, restoreShares } from "../core/restore_shares.ts";
 import {
   FinalSteps,
   isUntouchedOnNodes,
 } from "@/src/features/volumes/replace/calls/final_steps.ts";
 import { onAllNodes, whenStackStopped } from "@/src/features/volumes/jobs/job_link.calls.ts";
-import { keptNote } from "@/src/features/volumes/replace/model/old_data_words.ts";
+import { keptNote, unrestoredNames } from "@/src/features/volumes/replace/model/old_data_words.ts";
 import type { NodeShare, PartResult } from "@/src/features/volumes/replace/model/replacement.ts";
 import { dropStaged, replaceOnNodes } from "@/src/features/volumes/replace/calls/replace_steps.ts";
 import type { StackJob } from "../../records/model/stack_backup.ts";
+import { unrestoredField } from "../../records/model/unrestored.ts";
 import type { JobRun } from "../../jobs/job_run.leader.ts";
 import { refuseOtherNames } from "@/src/features/volumes/inventory/leader/other_names.ts";
 
@@ -23,10 +24,9 @@ import { refuseOtherNames } from "@/src/features/volumes/inventory/leader/other_
 const STUCK_RETRY_MS = 15_000;
 
 /** The job's progress in the store. `Bytes` is absent until the nodes have fetched the data. */
-type StoredJob = Pick<
-  StackJob,
-  "ID" | "Phase" | "Bytes" | "Replacing" | "Problem" | "StartedAt" | "Overwrite"
->;
+type StoredJob =
+  & RestoreJob
+  & Pick<StackJob, "ID" | "Phase" | "Bytes" | "Replacing" | "Problem" | "Unrestored">;
 
 /** What differs between the restores of volumes and of stacks. */
 export interface Restoring {
@@ -46,7 +46,7 @@ export interface Restoring {
    */
   mayFail?(isUntouched: boolean): boolean;
   /** Starts the tasks again, and ends the job. */
-  finish(result: Pick<JobResult, "Bytes" | "Note">): Promise<unknown>;
+  finish(result: Pick<JobResult, "Bytes" | "Note" | "Unrestored">): Promise<unknown>;
 }
 
 /**
@@ -104,8 +104,10 @@ class Restore {
     if (!hasFetched) await this.#fetchAndStopTasks();
     // A stack's job can be in the later phase `start`, in which the data is in place already.
     const results = this.#job().Phase === "stop" ? await this.#replaceData() : [];
+    const { Bytes = 0, Unrestored: leftByPlan = [] } = this.#job();
+    const unrestored = unrestoredField([...leftByPlan, ...unrestoredNames(results)]);
     // `keptNote` adds a note if some data was not restored, or some old files were not kept.
-    await this.#restoring.finish({ Bytes: this.#job().Bytes ?? 0, ...keptNote(results) });
+    await this.#restoring.finish({ Bytes, ...keptNote(results), ...unrestored });
   }
 
   /** The nodes fetch the data while the tasks run. Storing the phase `stop` then ends the tasks. */

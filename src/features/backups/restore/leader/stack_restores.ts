@@ -10,6 +10,7 @@ import { FleetError, kindOf, messageOf } from "@/src/base/errors.ts";
 import type { ControlArgs } from "@/src/core/control/methods.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { findFormerState, recordOfFormerState } from "../core/former_states.ts";
+import { movedRecord } from "../core/moved_record.ts";
 import { imagePull } from "@/src/features/updates/job/model/image_pull.ts";
 import { UPDATE_CALLS } from "@/src/features/updates/job/model/update_calls.ts";
 import { nodesForBackups, repositoryAccess } from "../../repository/core/repository_access.ts";
@@ -34,9 +35,7 @@ export function restoreStack(run: JobRun, name: string, job: StackJob): Promise<
     readJob,
     storeProgress,
     async prepare() {
-      record ??= job.Aside === undefined
-        ? await readRecord(run, job)
-        : formerRecord(run, name, job.Aside);
+      record ??= await recordToRestore(run, name, job);
       const hasFetchedData = readJob()?.Bytes !== undefined;
       if (hasFetchedData) return;
       await bringImages(run, repositoryNode(run.store, job), record);
@@ -51,6 +50,13 @@ export function restoreStack(run: JobRun, name: string, job: StackJob): Promise<
       await startServices(run, name, { ...result, ...current }, record!);
     },
   });
+}
+
+async function recordToRestore(run: JobRun, name: string, job: StackJob): Promise<StackRecord> {
+  const saved = job.Aside === undefined
+    ? await readRecord(run, job)
+    : formerRecord(run, name, job.Aside);
+  return movedRecord(run.store, saved, job.Moved);
 }
 
 /** The node that reads the backup's record and images, if possible one that gets data. */

@@ -132,6 +132,7 @@ function resultOf({ store, clock }: JobRun, job: StackJob, { note }: ReturnedPro
   return {
     Bytes: job.Bytes ?? 0,
     ...(job.Note && { Note: job.Note }),
+    ...(job.Unrestored && { Unrestored: job.Unrestored }),
     // Older managers do not know this field.
     ...(note && !managerBelowFloor(store) && { ProjectNote: storedSentence(note) }),
     PauseMs: Math.max(0, clock.now() - timeMs(job.StoppedAt)),

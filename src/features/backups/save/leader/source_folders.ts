@@ -15,8 +15,8 @@ export interface SourceFolder {
 }
 
 /**
- * The folders with files that only builds and the services of inactive profiles read. A deployment
- * does not store those files, so no backup has them.
+ * The folders with the sources of builds, and with the variables and env files of inactive profiles.
+ * A deployment does not store those, so no backup has them.
  */
 export async function sourceFolders(
   run: JobRun,

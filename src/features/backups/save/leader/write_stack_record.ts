@@ -95,7 +95,11 @@ function recordOf(view: View, stack: string, job: StackJob, saved: SavedStack): 
     Images: saved.images,
     LeftOut: [...job.LeftOut ?? [], ...savedNowhere],
     Blanks: blanksOfStack(view, stack).filter(({ Name }) => job.LeftOut?.includes(Name)),
-    Parts: saved.parts.map(({ NodeID, ...part }) => ({ ...part, Node: nameOfNode(view, NodeID) })),
+    Parts: saved.parts.map(({ Name, NodeID, Slots, Snapshot }) => {
+      const RealPath = job.Parts.find((part) => part.Name === Name)?.RealPath;
+      const Node = nameOfNode(view, NodeID);
+      return { Name, Node, Slots, Snapshot, ...(RealPath && { RealPath }) };
+    }),
   };
 }
 

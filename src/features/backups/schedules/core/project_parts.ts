@@ -1,9 +1,16 @@
 /** Finds the files and folders of a project that a stack's backup saves besides the data. */
-import { commonMounts, isDataName, isInside, writtenSources } from "@/src/model/data/task_data.ts";
+import {
+  commonMounts,
+  isDataName,
+  isFolder,
+  isInside,
+  writtenSources,
+} from "@/src/model/data/task_data.ts";
 import { matchingOriginals } from "@/src/model/project_files/originals.ts";
 import { servicesMounting } from "@/src/model/relations.ts";
 import type { Service } from "@/src/model/services/service.ts";
 import type { View } from "@/src/model/view.ts";
+import { placeOn } from "@/src/core/data/location/places.ts";
 import { isReady } from "@/src/core/data/location/reach.ts";
 import type { Version } from "@/src/features/stacks/records/model/stack.ts";
 import { versionInUse } from "@/src/features/stacks/versions/model/stack_lookups.ts";
@@ -13,7 +20,8 @@ import type { StackPart } from "@/src/features/volumes/jobs/stack_data.model.ts"
 import { isOnNoNode } from "../../records/model/project_folder.ts";
 
 /**
- * The paths in the project's folder that the stack only reads, each on one node, and sorted.
+ * The paths in the project's folder that the stack only reads, and the data of inactive profiles
+ * that no task has used. Each is on one node, and they are sorted.
  * @param data the names of the stack's data, which covers the paths inside it
  */
 export function projectParts(view: View, stack: string, data: readonly string[]): StackPart[] {
@@ -27,8 +35,10 @@ export function projectParts(view: View, stack: string, data: readonly string[])
   const written = [...data, ...services.flatMap(({ Spec }) => writtenSources(Spec.TaskTemplate))];
   // `$PWD` can name the folder through a link.
   const pwd = version.Project?.Variables.find(({ Name }) => Name === "PWD")?.Value || folder;
-  const files = mounted
-    .filter(({ Name }) => isDataName(Name) && (isWithin(Name, folder) || isWithin(Name, pwd)))
+  const isOfProject = (name: string) =>
+    !isFolder(name) || isWithin(name, folder) || isWithin(name, pwd);
+  const files = [...mounted.filter(({ Name }) => isFolder(Name)), ...inactiveMounts(view, version)]
+    .filter(({ Name }) => isDataName(Name) && isOfProject(Name))
     .filter(({ Name }) => !written.some((name) => isWithin(Name, name)) && !hasWriter(view, Name));
   return [...Map.groupBy(files, ({ Name }) => Name).values()]
     .map(([first]) => ({ ...first!, Slots: [] }))
@@ -66,6 +76,18 @@ function pathsOfService(view: View, version: Version, service: Service): Locatio
     ...readOnlyMounts(service).map((Name) => ({ Name, NodeID: mountNode })),
     ...hasOriginals ? originalPaths(service).map((Name) => ({ Name, NodeID: originalNode })) : [],
   ].filter(({ NodeID }) => view.get("node", NodeID));
+}
+
+/** What a task has used has a record, which says whose data it is. */
+function inactiveMounts(view: View, { Folder }: Version): Location[] {
+  const { InactiveMounts = [], Node: NodeID = "", IsTrusted } = Folder!.Origin ?? {};
+  if (!IsTrusted || !isReady(view, NodeID)) return [];
+  return InactiveMounts.filter((name) => {
+    const volume = view.get("volume", name);
+    if (volume?.Places.some(({ Users }) => Users?.length)) return false;
+    const place = placeOn(volume, NodeID);
+    return isFolder(name) || (place?.Filled && !place.GoneAt && !place.Shared);
+  }).map((Name) => ({ Name, NodeID }));
 }
 
 /** A stack that is down has no specs. Its version names the paths, if its author may mount them. */

@@ -104,10 +104,14 @@ export async function checkUnused(
   signal.throwIfAborted();
 }
 
-/** Fetching can take long. Meanwhile the job may have been cancelled, and a task started. */
-function checkStillUnused({ node, job, layout, signal }: LastStep): Promise<void> {
+/**
+ * Fetching can take long. Meanwhile a link may have changed, the job may have been cancelled, and a
+ * task started.
+ */
+async function checkStillUnused({ node, job, layout, signal }: LastStep): Promise<void> {
+  await job.checkLinks?.();
   const names = [...job.names, ...Object.values(layout.newLinks)];
-  return checkUnused(node.data, { ...job, names }, signal);
+  await checkUnused(node.data, { ...job, names }, signal);
 }
 
 /** For an undo, copies the old files without room to the engine's disk. Deletes nothing yet. */

@@ -29,6 +29,8 @@ export interface Replacement {
   readonly stamps?: readonly HashSet[];
   /** Set for a restore, whose unchanged files stay in place too. See `compare_with_fetched.ts`. */
   readonly compares?: boolean;
+  /** Throws if a name must not be replaced where its links lead now. */
+  checkLinks?(): Promise<void>;
   /** Opens the new data. */
   source(signal: AbortSignal): Source | Promise<Source>;
   /** The labels for a volume that the engine lacks, and that the job must create. */

@@ -165,6 +165,7 @@ export class Replacer {
   }
 
   async #readLayout(job: Replacement, source: Source, signal: AbortSignal): Promise<Layout> {
+    await job.checkLinks?.();
     const targets = await findTargets(job.names, source, (name) => this.pathOf(name, signal));
     const protectedPaths = [...await repositoryFiles(job.repository), ...job.spared ?? []];
     return {

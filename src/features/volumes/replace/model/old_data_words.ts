@@ -3,6 +3,7 @@
  * or an undo, and the note in its result.
  */
 import { FleetError } from "@/src/base/errors.ts";
+import { shellWord } from "@/src/base/shell_words.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";
 import type { PartResult, Spared } from "./replacement.ts";
 import { roomText } from "../../disks/room_text.model.ts";
@@ -13,8 +14,13 @@ export interface RoomPlan {
   readonly Overwrites?: string;
 }
 
-/** How much of a part's old data is kept, or `left` if the part is not replaced at all. */
-type Fate = PartResult["kept"] | "left";
+/** How much of a part's old data is kept, or why the part is not replaced at all. */
+type Fate = PartResult["kept"] | "left" | "newer";
+
+function fateOf({ kept, isLeft, isNewer }: PartResult): Fate {
+  if (isNewer) return "newer";
+  return isLeft ? "left" : kept;
+}
 
 /** One sentence for each disk with parts of this fate. */
 function sentencesAbout(
@@ -22,7 +28,7 @@ function sentencesAbout(
   fate: Fate,
   sentence: (titles: string, room: string) => string,
 ): string[] {
-  const parts = results.filter(({ kept, isLeft }) => (isLeft ? "left" : kept) === fate);
+  const parts = results.filter((result) => fateOf(result) === fate);
   const byRoom = Map.groupBy(parts, ({ room }) => room ? roomText(room) : "");
   return [...byRoom].map(([room, group]) => {
     const titles = new Set(group.map((part) => dataTitle(part.name)));
@@ -76,6 +82,13 @@ export function keptNote(results: readonly PartResult[]): { readonly Note?: stri
       (titles) => `nothing was saved of ${titles}, which was not restored`,
     ),
     ...aboutSpared(results, "was not restored"),
+    ...results.filter(({ isNewer }) => isNewer).map(({ name }) =>
+      `${
+        dataTitle(name)
+      } has newer files than its backup, and stays as it is (fleet volume restore ${
+        shellWord(name)
+      } replaces it)`
+    ),
     ...sentencesAbout(
       results,
       "nothing",
@@ -93,6 +106,13 @@ export function keptNote(results: readonly PartResult[]): { readonly Note?: stri
     (titles) => `the old data of ${titles} is set aside`,
   );
   return unusual.length === 0 ? {} : { Note: [...unusual, ...rest].join("; ") };
+}
+
+/** The parts, and the paths inside parts, that the job should have replaced and has not. */
+export function unrestoredNames(results: readonly PartResult[]): string[] {
+  return results.flatMap(({ name, isLeft, spared = [] }) =>
+    isLeft ? [name] : spared.map(({ path }) => path)
+  );
 }
 
 const MAX_NAME_CHARS = 50;

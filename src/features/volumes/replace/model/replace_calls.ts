@@ -1,8 +1,14 @@
 /** The calls with which the leader has a node replace data, whatever its source. */
 import { callTable, textThat, UNLIMITED } from "@/src/model/calls/node_call.ts";
-import { bool, labels, list, obj, oneOf, opt } from "@/src/model/json.ts";
+import { bool, list, obj, oneOf, opt } from "@/src/model/json.ts";
 import { DataName, Time } from "../../jobs/data_calls.model.ts";
-import { PartResult, REPLACE_LEVEL, REPLACE_STEPS, ReplaceRequest } from "./replacement.ts";
+import {
+  PartResult,
+  REPLACE_LEVEL,
+  REPLACE_STEPS,
+  ReplaceRequest,
+  RequestedPart,
+} from "./replacement.ts";
 import { access } from "./repository_access.ts";
 
 /** A snapshot's id or a time. It is checked, because it goes into a path or to restic. */
@@ -18,7 +24,14 @@ export const REPLACE_CALLS = callTable("volumes", {
       request: obj({
         ...ReplaceRequest.entries,
         at: Time,
-        parts: list(obj({ name: DataName, version: opt(version), labels: opt(labels) })),
+        parts: list(
+          obj({
+            ...RequestedPart.entries,
+            name: DataName,
+            version: opt(version),
+            savedAs: opt(DataName),
+          }),
+        ),
         access: opt(access),
       }),
     }),

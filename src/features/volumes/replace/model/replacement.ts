@@ -23,17 +23,30 @@ export type ReplaceStep = typeof REPLACE_STEPS[number];
 export const InnerFolder = obj({ name: str, inner: str, isLost: opt(bool) });
 export type InnerFolder = Infer<typeof InnerFolder>;
 
+export const RequestedPart = obj({
+  name: str,
+  /** A snapshot's id, or the time of set-aside data or of a checkpoint. */
+  version: opt(str),
+  /** The labels for a new volume. */
+  labels: opt(labels),
+  /** That of a move's `ArrivingPart`. */
+  sentAs: opt(str),
+  /** The name under which a restore's source has the data, if its folder has moved since. */
+  savedAs: opt(str),
+  /** Where the name led in a restore's plan. The restore fails if it leads elsewhere now. */
+  realPath: opt(str),
+  /** A restore leaves the part as it is if one of its files was written after this time. */
+  staysIfNewerThan: opt(str),
+});
+export type RequestedPart = Infer<typeof RequestedPart>;
+
 export const ReplaceRequest = obj({
   /** The job's start time. It identifies the job, and the old data is set aside as `NAME@at`. */
   at: str,
   /** Where the new data is. `incoming` has the data of a move, and `copies` the standby copies. */
   source: oneOf(["repository", "aside", "checkpoint", "incoming", "copies"]),
-  /**
-   * All of the job's volumes and folders on the node, also those inside others. `version` is a
-   * snapshot's id, or the time of set-aside data or of a checkpoint. A new volume gets `labels`.
-   * `sentAs` is that of a move's `ArrivingPart`.
-   */
-  parts: list(obj({ name: str, version: opt(str), labels: opt(labels), sentAs: opt(str) })),
+  /** All of the job's volumes and folders on the node, also those inside others. */
+  parts: list(RequestedPart),
   /** Set if a move must fail rather than set data aside that may exist nowhere else. */
   sparesUnique: opt(bool),
   /** How to open the backup repository, if that is the source. */
@@ -77,6 +90,8 @@ export const PartResult = obj({
   room: opt(obj({ needed: uint, free: uint, aside: opt(uint) })),
   /** Set if the source lacks the part, so that it stays as it is. */
   isLeft: opt(bool),
+  /** Set if the part stays as it is, because it has newer files than the source. */
+  isNewer: opt(bool),
   spared: opt(list(Spared)),
   /**
    * Set after the return to a checkpoint, for the files that were made since: their number, the
