@@ -116,9 +116,9 @@ async function showResult(
   const { warn } = context;
   const { result, code } = await withWayBack(context, stack, first);
   const print = quiet ? () => {} : context.print;
-  const { Outcome, HadData, Findings } = result;
+  const { Outcome, HadData, Findings, IsPartial } = result;
   const isGood = Outcome === "updated" || Outcome === "rolled-back";
-  (isGood ? print : warn)(printableLine(`${stack}: ${resultText(result)}`));
+  (isGood && !IsPartial ? print : warn)(printableLine(`${stack}: ${resultText(result)}`));
   for (const one of isGood ? withResult(Findings, "works") : []) {
     print(printableLine(`  ${findingText(one)}`));
   }
@@ -134,7 +134,8 @@ async function showResult(
   if (Outcome === "undone" && HadData) {
     warn("fleet volume ls shows what is set aside of the failed version's data");
   }
-  return isGood ? code : EXIT.notConverged;
+  if (!isGood) return EXIT.notConverged;
+  return IsPartial && code === EXIT.ok ? EXIT.failed : code;
 }
 
 /** Waits for the old version, so that the result can say whether it is back. */

@@ -9,6 +9,7 @@ export class FakeDisk {
   /** The backup repository that the last request has named. */
   repository: string | undefined;
   added: PartResult["added"];
+  spared: PartResult["spared"];
   /** The job and name of each part between the steps `complete` and `replace`. */
   readonly #untouched = new Set<string>();
 
@@ -19,7 +20,7 @@ export class FakeDisk {
 
   answer(query: URLSearchParams, node = ""): PartResult[] {
     const { step, request } = decodeArgs(REPLACE_CALLS["data-replace"], query);
-    const { kept, added } = this;
+    const { kept, added, spared } = this;
     this.repository = request.repository;
     if (step === "drop") return [];
     if (kept === "nothing" && step !== "plan" && !request.mayOverwrite) {
@@ -36,6 +37,7 @@ export class FakeDisk {
       kept,
       ...room,
       ...(added && { added }),
+      ...(spared && { spared }),
     }));
   }
 }

@@ -60,7 +60,11 @@ export async function replacingNode(setUp: string) {
     names: string[],
     version: string,
   ): ReplaceRequest => (
-    { at: now(), source, parts: names.map((name) => ({ name: `${disk}/${name}`, version })) }
+    {
+      at: now(),
+      source,
+      parts: names.map((name) => ({ name: `${disk}/${name}`, ...(version && { version }) })),
+    }
   );
   return {
     ...{ disk, own, sh, from, [Symbol.asyncDispose]: end },

@@ -141,6 +141,14 @@ Deno.test("a rollback that has replaced nothing leaves the app and its checkpoin
   assert.deepEqual([await world.ended(), world.runs()], ["rolled-back", 1]);
 });
 
+Deno.test("a rollback that leaves a read-only disk as it is counts as partial", async () => {
+  using world = await updatedTo(2);
+  await world.ended();
+  world.disk.spared = [{ path: "/data/locked", why: "read-only" }];
+  await world.ask(UNDO);
+  assert.deepEqual([await world.ended(), world.state()!.Last!.IsPartial], ["rolled-back", true]);
+});
+
 Deno.test("a rollback that is stuck for room goes on with consent", async () => {
   using world = await updatedTo(2);
   await world.ended();

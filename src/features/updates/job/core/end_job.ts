@@ -21,7 +21,7 @@ import { openEntrances } from "./open_entrances.ts";
 
 type Ending = Pick<
   StoredResult,
-  "Findings" | "Note" | "NewFiles" | "Outcome" | "Failure" | "Cancelled"
+  "Findings" | "Note" | "NewFiles" | "IsPartial" | "Outcome" | "Failure" | "Cancelled"
 >;
 
 /** Opens the entrances, and replaces the job with its result. */
@@ -74,6 +74,7 @@ function resultOf(
     ...(Cancelled && { Cancelled }),
     ...(Note && { Note: shortSentence(Note) }),
     ...(NewFiles && { NewFiles }),
+    ...(ending.IsPartial && { IsPartial: true }),
     ...(Findings && { Findings }),
     ...(job.Before.Services.length === 0 && { WasDown: true }),
     ...(StackVersion && { StackVersion }),

@@ -154,6 +154,8 @@ const UpdateResult = obj({
    * read the data see them. Since 0.5.0.
    */
   NewFiles: opt(list(obj({ Data: str, Names: str }))),
+  /** Set if the way back has left some of the checkpoint's data as it was. `Note` names it. */
+  IsPartial: opt(bool),
   /** What the step `judge` found out about each changed or failed service. Since 0.4.0. */
   Findings: opt(list(Finding)),
 });

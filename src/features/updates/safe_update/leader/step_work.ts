@@ -7,7 +7,11 @@ import { sleep } from "@/src/base/clock.ts";
 import { kindOf, messageOf } from "@/src/base/errors.ts";
 import { isUntouchedOnNodes } from "@/src/features/volumes/replace/calls/final_steps.ts";
 import { whenStackStopped } from "@/src/features/volumes/jobs/job_link.calls.ts";
-import { keptNote, undoneNote } from "@/src/features/volumes/replace/model/old_data_words.ts";
+import {
+  keptNote,
+  undoneNote,
+  unrestoredNames,
+} from "@/src/features/volumes/replace/model/old_data_words.ts";
 import { replaceOnNodes } from "@/src/features/volumes/replace/calls/replace_steps.ts";
 import { nextToStop } from "../core/steps.ts";
 import { hasData, hasFailedOver, servicesOf } from "../../job/core/records.ts";
@@ -116,7 +120,8 @@ async function undoStep(run: Run): Promise<void> {
   if (!results) return await report(run, { kind: "interrupted" });
   // The note tells the person what has become of the data that was replaced.
   const note = IsRollback ? keptNote(results) : undoneNote(results);
-  await report(run, { kind: "restored", ...note });
+  const IsPartial = unrestoredNames(results).length > 0;
+  await report(run, { kind: "restored", ...note, IsPartial });
 }
 
 /** The standby copy has the data from before the job, so a rollback has changed nothing. */

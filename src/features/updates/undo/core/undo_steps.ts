@@ -43,7 +43,7 @@ export function finishUndo(
   context: ControlContext,
   stack: string,
   job: Job,
-  { Note, NewFiles }: UndoneNote,
+  { Note, NewFiles, IsPartial }: UndoneNote,
 ): void {
   const { tx } = context;
   restoreServices(context, stack, job);
@@ -51,6 +51,7 @@ export function finishUndo(
     ...job,
     ...noteFields(tx, job, Note),
     ...(NewFiles && !managerBelowFloor(tx) && { NewFiles }),
+    ...(IsPartial && { IsPartial }),
     Outcome: job.IsRollback ? "rolled-back" : "undone",
   });
 }

@@ -119,6 +119,8 @@ const MAX_NAME_CHARS = 50;
 
 export interface UndoneNote {
   readonly Note?: string;
+  /** Set if the note names data that was not restored. */
+  readonly IsPartial?: boolean;
   /** File names are kept out of the note, because viewers and notifications get the note. */
   readonly NewFiles?: readonly { readonly Data: string; readonly Names: string }[];
 }
