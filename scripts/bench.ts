@@ -49,6 +49,7 @@ const BENCHES: Readonly<Record<string, () => Promise<{ run(): Promise<void> }>>>
   },
   network: () => import("@/tests/bench/network.ts"),
   wireguard: () => import("@/tests/bench/wireguard.ts"),
+  encryption: () => import("@/tests/bench/encryption.ts"),
   resolvable: () => import("@/tests/bench/resolvable.ts"),
   proxy: () => import("@/tests/bench/proxy.ts"),
   mesh: () => import("@/tests/bench/mesh.ts"),

@@ -119,6 +119,8 @@ const RELEASE_TESTS: readonly string[] = [
   // CI upgrades from the last release, and opens a backup of the first in tests/scenario. The
   // refusals of older versions are in manager_versions_test.ts and going_back_test.ts.
   "packages/releases",
+  // CI has the grace of upgraded nodes in tests/scenario/networks/encryption_test.ts.
+  "packages/encrypted_upgrade",
   // CI upgrades two managers and a worker in packages/upgrade, and has the gate in tests/scenario.
   "packages/three_managers",
   // CI finishes the journals and the half-done restores of 0.3.0 in request_sources_test.ts.

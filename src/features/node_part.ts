@@ -1,3 +1,4 @@
+import type { RecordKeys } from "../adapters/crypto/record_keys.ts";
 import type { Engine } from "../adapters/docker/engine.ts";
 import type { DockerExecutor, DockerExecutorOptions } from "../adapters/docker/executor.ts";
 import type { TaskFolders } from "../adapters/docker/task_files.ts";
@@ -6,6 +7,7 @@ import type { Duplex } from "../base/duplex.ts";
 import type { Logger } from "../base/log.ts";
 import type { SilentPeers } from "../core/network/peers/detector.ts";
 import type { AgentOptions } from "../model/cluster/agent_options.ts";
+import type { ReceiverStatus } from "../model/nodes/node.ts";
 import type { RouteTable } from "../model/calls/rpc.ts";
 import type { Agent } from "../roles/agent/agent.ts";
 import type {
@@ -63,13 +65,27 @@ export interface Ports extends
   readonly listVolumes?: ListVolumes;
   readonly data?: AgentData;
   readonly witnessDoor?: () => WitnessDoor;
-  readonly beginProxy?: (taskFolder: string) => {
-    readonly proxy: AgentProxy & {
-      readonly problems: ReadonlyMap<string, string>;
-      avoid(silent: SilentPeers): void;
-    };
-    readonly folders: TaskFolders;
-  };
+  readonly beginProxy?: (place: ProxyPlace) => NodeProxy;
+}
+
+/** What the proxy and the receiver need from a node that begins to run tasks. */
+export interface ProxyPlace {
+  readonly nodeId: string;
+  readonly taskFolder: string;
+  /** Makes sure that `taskFolder` is on a tmpfs. */
+  readonly ensureInMemory: () => Promise<void>;
+  readonly dataKeys: RecordKeys;
+  readonly describeAgain: () => void;
+}
+
+export interface NodeProxy {
+  readonly proxy: AgentProxy;
+  readonly folders: TaskFolders;
+  problems(): ReadonlyMap<string, string>;
+  avoid(silent: SilentPeers): void;
+  receiverStatus(): ReceiverStatus;
+  /** Removes the receiver and its key, when the node leaves the cluster. */
+  remove(signal: AbortSignal): Promise<void>;
 }
 
 /** What `open` has returned for another feature, which must be listed earlier. */

@@ -3,6 +3,7 @@ import { accounts } from "@/src/features/accounts/feature.ts";
 import { backups } from "@/src/features/backups/feature.ts";
 import { checkups } from "@/src/features/checkups/feature.ts";
 import { domains } from "@/src/features/domains/feature.ts";
+import { encryption } from "@/src/features/encryption/feature.ts";
 import { floating } from "@/src/features/floating/feature.ts";
 import { history } from "@/src/features/history/feature.ts";
 import { images } from "@/src/features/images/feature.ts";
@@ -22,6 +23,7 @@ export const FEATURES: readonly Feature[] = [
   stacks,
   repos,
   domains,
+  encryption,
   accounts,
   floating,
   schedules,

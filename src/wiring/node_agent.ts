@@ -46,7 +46,7 @@ export async function startAgent(
 ): Promise<RunningAgent> {
   // The worker's own parts are made first, and ask it only once it runs.
   const worker = (): Worker => agent.worker;
-  const stores = await openStores(host, parts, databases, worker);
+  const stores = await openStores(host, parts, databases, worker, () => agent.describeAgain());
   const networks = openNetworks(host, parts, stores);
   const containers = openContainers(host, parts, { stores, networks, worker });
   const leaseFiles = new LeaseFiles(parts.options.dataDir, host.nodeId);
@@ -94,12 +94,19 @@ async function openStores(
   { options, engine, features, logger, local }: NodeParts,
   databases: DataKeys,
   worker: () => Worker,
+  describeAgain: () => void,
 ) {
   const path = workerPath(options.dataDir);
   const store = await WorkerTaskStore.openOrRebuild(path, databases.keys(), logger);
   const folder = `${dirname(options.socket)}/fleet-tasks-${host.nodeId}`;
   const { ports } = features();
-  const { proxy, folders } = ports.beginProxy?.(folder) ?? {};
+  const web = ports.beginProxy?.({
+    nodeId: host.nodeId,
+    taskFolder: folder,
+    ensureInMemory: (): Promise<void> => files.ensureInMemory(),
+    dataKeys: databases.keys(),
+    describeAgain,
+  });
   const sockets = new TaskSockets({
     // The path of a socket has at most 107 bytes.
     folder: `${dirname(options.socket)}/api-${host.nodeId.slice(0, 6)}`,
@@ -108,13 +115,13 @@ async function openStores(
     logger,
   });
   await sockets.resume();
-  const files = new TaskFiles(
+  const files: TaskFiles = new TaskFiles(
     folder,
     {
       secret: (id) => worker().secret(id),
       config: (id) => worker().config(id),
     },
-    folders,
+    web?.folders,
     [new ProjectMounts(options.dataDir, logger), sockets],
   );
   const storage = new AssignmentFiles({
@@ -130,16 +137,16 @@ async function openStores(
     },
     reseal: () => storage.reseal().then(() => store.reseal()),
   });
-  return { path, store, proxy, sockets, files, storage };
+  return { path, store, web, sockets, files, storage };
 }
 
 function openNetworks(
   host: AgentHost,
   { options, engine, logger, local }: NodeParts,
-  { proxy }: Adapters["stores"],
+  { web }: Adapters["stores"],
 ): Adapters["networks"] {
-  const networks = overlayNetworks(host, options, engine, logger, () => proxy?.problems);
-  networks.sync.onSilence((silent) => proxy?.avoid(silent));
+  const networks = overlayNetworks(host, options, engine, logger, () => web?.problems());
+  networks.sync.onSilence((silent) => web?.avoid(silent));
   local.networks = networks.sync;
   local.figures.agent = networks.facts;
   local.support = networks.support;
@@ -175,6 +182,7 @@ function openContainers(
     aliases,
     overlaySupport: networks.recentSupport,
     webPortUser: (signal) => webPorts.user(signal),
+    receiverStatus: stores.web?.receiverStatus,
     levels: levelsOf(FEATURES),
     savedLogs,
     sqliteLogs: new EndedLogs(engine, options.dataDir, logger),
@@ -215,7 +223,7 @@ function newAgent(
   onSession: () => void,
 ): Agent {
   const { ports } = features();
-  const { store, storage, proxy } = stores;
+  const { store, storage, web } = stores;
   const agent: Agent = new Agent({
     transport,
     askAwaited: async () => {
@@ -236,7 +244,7 @@ function newAgent(
     random: realRandom,
     logger: logger.with({ node: host.nodeId }),
     networks: networks.sync,
-    proxy,
+    proxy: web?.proxy,
     attached: (signal) => containers.watch(() => agent.describeAgain(), signal),
     dialEngine: () => engine.dial(),
     connections: { inbound: inboundConnections, remembered: networks.remembered },
@@ -324,11 +332,11 @@ async function removeAll(
   { savedLogs }: NodeParts,
   { stores, networks, containers: { executor }, leaseFiles, watchdog }: Adapters,
 ): Promise<void> {
-  const { storage, files, path } = stores;
+  const { storage, files, path, web } = stores;
   const signal = AbortSignal.timeout(30_000);
   try {
     try {
-      await executor.removeAll(signal);
+      await Promise.all([executor.removeAll(signal), web?.remove(signal)]);
     } finally {
       await networks.sync.removeAll(signal);
     }

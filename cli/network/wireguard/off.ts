@@ -18,7 +18,7 @@ export const verb = defineVerb({
     await checkManagersMeet(client);
     await confirm(
       env,
-      "Turn WireGuard off? Containers on nodes behind NAT lose the other nodes.",
+      "Turn WireGuard off? Containers lose the other nodes across NAT or a public network, and on the networks of your own HTTPS proxy.",
       yes,
     );
     await client.request("DELETE", "/fleet/wireguard");

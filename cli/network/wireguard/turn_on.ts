@@ -20,6 +20,8 @@ export async function turnWireguardOn(
     readonly Mtu?: number | undefined;
   } = {},
 ): Promise<void> {
+  // A trial that fleet has begun by itself must outlast this one.
+  const isOwnTrial = !await tunnelSettings(client);
   await client.request("POST", "/fleet/wireguard", { body });
   const { Carries, Port, Mtu = 0 } = await tunnelSettings(client) ?? {};
   if (body.Mtu !== undefined && body.Mtu !== Mtu) {
@@ -39,7 +41,7 @@ export async function turnWireguardOn(
     const why = broken ? `${broken.name}: ${broken.Problem}` : obstacle(ends);
     if (!why) return;
     if (broken || polls * POLL_MS >= TRIAL_MS + ends.length * TRIAL_MS_PER_NODE) {
-      await client.request("DELETE", "/fleet/wireguard");
+      if (isOwnTrial) await client.request("DELETE", "/fleet/wireguard");
       throw new FleetError(
         "unavailable",
         `WireGuard stays off: ${why}; then run fleet network wireguard on`,

@@ -88,6 +88,18 @@ export function signHost(
   return { chain, key: keyPem, untilMs };
 }
 
+/**
+ * Creates a self-signed certificate for both ends of TLS. It is trusted for as long as its peers
+ * list it, so it does not depend on their clocks.
+ */
+export function createPeerCertificate(name: string): { certPem: string; keyPem: string } {
+  return selfSigned(name, {
+    notBeforeMs: 0,
+    notAfterMs: Date.UTC(9999, 0),
+    extensions: [extension(BASIC_CONSTRAINTS, true, sequence()), alternativeName(name)],
+  });
+}
+
 /** Creates a key and a signing request (DER) that asks a public CA to certify `host`. */
 export function requestHost(host: string): { readonly key: string; readonly csr: Uint8Array } {
   const { key, keyPem, publicKeyDer } = newKey();

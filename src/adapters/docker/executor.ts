@@ -6,6 +6,7 @@ import type {
   ImageSupport,
   NodeDescription,
   OverlaySupport,
+  ReceiverStatus,
   VolumeSupport,
 } from "../../model/nodes/node.ts";
 import type { TemplateNode } from "../../model/tasks/task_template.ts";
@@ -74,6 +75,7 @@ export interface DockerExecutorOptions {
   readonly backupSupport?: () => Pick<VolumeSupport, "BackupProblem">;
   /** Names the user of port 80 or 443 outside the cluster, for the node's description. */
   readonly webPortUser?: (signal: AbortSignal) => Promise<string | undefined>;
+  readonly receiverStatus?: (() => ReceiverStatus) | undefined;
   /** Without it, all containers keep the names of their tasks. */
   readonly names?: ContainerNames;
   readonly levels?: Levels;
@@ -182,8 +184,10 @@ export class DockerExecutor implements Executor {
     const images = this.#options.imageSupport?.();
     const volumes = this.#options.volumeSupport?.();
     const WebPortUser = await this.#options.webPortUser?.(signal);
+    const Receiver = this.#options.receiverStatus?.();
     return {
       ...description,
+      ...(Receiver ? { Receiver } : {}),
       ...(WebPortUser ? { WebPortUser } : {}),
       ...(overlay ? { Overlay: overlay } : {}),
       ...(images ? { Images: images } : {}),

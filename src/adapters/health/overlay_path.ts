@@ -40,6 +40,7 @@ async function testNetwork(
   return {
     Name: network.name,
     Encrypted: network.encryption !== undefined,
+    ...(peer.isCut ? { IsCut: true } : {}),
     Mtu: network.mtu,
     Overhead: overhead,
     Answers,

@@ -48,7 +48,7 @@ const TOO_MANY =
  * @throws FleetError invalid, conflict, unavailable
  */
 export function enableTunnel({ tx }: Context, wanted: Partial<TunnelSettings>): null {
-  const cluster = findCluster(tx);
+  const { TunnelOff: _, ...cluster } = findCluster(tx);
   const before = cluster.Tunnel;
   const { Mtu, ...Tunnel } = { ...TUNNEL_DEFAULTS, Carries: false, ...before, ...wanted };
   if (wanted.Mtu) checkMtu(tx, wanted.Mtu);
@@ -66,6 +66,24 @@ export function enableTunnel({ tx }: Context, wanted: Partial<TunnelSettings>): 
   return null;
 }
 
+/**
+ * Begins the trial of a tunnel that the cluster needs. Nodes that are down join it later.
+ * @throws FleetError invalid, conflict
+ */
+export function beginTunnel({ tx }: Context): void {
+  const cluster = findCluster(tx);
+  if (cluster.Tunnel || cluster.TunnelOff) return;
+  checkDefaultTunnel(tx, cluster);
+  tx.update("cluster", { ...cluster, Tunnel: { ...TUNNEL_DEFAULTS, Carries: false } });
+}
+
+/** @throws FleetError invalid or conflict if the cluster cannot have a tunnel with the defaults */
+export function checkDefaultTunnel(view: View, cluster: Cluster): void {
+  if (view.count("node") > MAX_TUNNEL_NODES) throw new FleetError("invalid", TOO_MANY);
+  checkSubnet(view, TUNNEL_DEFAULTS.Subnet);
+  checkPort(view, cluster, TUNNEL_DEFAULTS.Port);
+}
+
 function checkMtu(view: View, mtu: number): void {
   checkFloor(view, "WireGuard's MTU");
   if (mtu >= MIN_TUNNEL_MTU && mtu <= MAX_TUNNEL_MTU) return;
@@ -77,7 +95,7 @@ function checkMtu(view: View, mtu: number): void {
 
 export function disableTunnel({ tx }: Context): null {
   const { Tunnel, ...cluster } = findCluster(tx);
-  if (Tunnel) tx.update("cluster", cluster);
+  if (Tunnel) tx.update("cluster", { ...cluster, TunnelOff: { Subnet: Tunnel.Subnet } });
   for (const { Tunnel: seat, ...node } of [...tx.all("node")]) if (seat) tx.update("node", node);
   return null;
 }

@@ -13,6 +13,7 @@ import {
   subnetOf,
   withoutLength,
 } from "../../model/networks/network.ts";
+import { isCut, ownProxyOn } from "../../model/networks/clear_paths.ts";
 import { addressBetween, dataPathOf } from "../../model/networks/data_path.ts";
 import type {
   Assignment,
@@ -239,7 +240,9 @@ function networkAssignment(view: View, network: Network, nodeId: string): Networ
     return engineRange ? { engineRange } : {};
   };
   const encrypted = isEncrypted(network);
-  const own = dataPathOf(view.get("node", nodeId));
+  const node = view.get("node", nodeId);
+  const own = dataPathOf(node);
+  const hasOwnProxy = ownProxyOn(view, network) !== undefined;
   return {
     name: network.Spec.Name ?? network.ID,
     vni: network.VNI ?? 0,
@@ -253,9 +256,13 @@ function networkAssignment(view: View, network: Network, nodeId: string): Networ
     ...(mtu === undefined ? {} : { mtu: Number(mtu) }),
     ...(encrypted ? { encryption: encryptionOf(cluster?.NetworkKeys ?? []) } : {}),
     peers: Object.entries(network.Gateways ?? {}).flatMap(([id, address]) => {
-      const path = id === nodeId ? undefined : dataPathOf(view.get("node", id));
+      const peer = id === nodeId ? undefined : view.get("node", id);
+      const path = dataPathOf(peer);
       const addr = path && addressBetween(own, path);
-      return addr ? [{ nodeId: id, addr, gateway: address, ...rangeOf(id) }] : [];
+      if (!peer || !addr) return [];
+      const told = { nodeId: id, addr, gateway: address, ...rangeOf(id) };
+      const mayPass = encrypted || !node || !isCut(view, node, peer, hasOwnProxy);
+      return [mayPass ? told : { ...told, isCut: true as const }];
     }),
   };
 }

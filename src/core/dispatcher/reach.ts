@@ -1,3 +1,5 @@
+import type { Cluster } from "../../model/cluster/cluster.ts";
+import { takesHttps, webContainerOf } from "../../model/networks/clear_paths.ts";
 import { isEncrypted } from "../../model/networks/network.ts";
 import type { Node } from "../../model/nodes/node.ts";
 import {
@@ -6,6 +8,7 @@ import {
   networksOfService,
   networksOfTask,
   networksWithGateway,
+  servicesOnNetwork,
   tasksOnNetwork,
 } from "../../model/relations.ts";
 import { isClosed, isMeshed, type Service } from "../../model/services/service.ts";
@@ -126,11 +129,22 @@ class Reach {
       this.#addPart([...networksOfService(service), ...(mesh ? [mesh.ID] : [])], part);
       if (service.Domains) this.#addProxy();
     }
+    this.#addOwnProxy(object, previous);
     if (!previous?.Spec.EndpointSpec?.Ports?.length) return;
     // A label can open or close the ports that the engine publishes for a task.
     for (const task of this.#view.tasksOfService(object.ID)) {
       const hasPorts = task.NodeID && portsOfTask(task).length > 0;
       if (hasPorts) this.#reached(task.NodeID!, { kind: "task", id: task.ID });
+    }
+  }
+
+  /** A network's peers are cut while a service on it takes HTTPS, and is not alone there. */
+  #addOwnProxy(service: Service, previous: Service | undefined): void {
+    const versions = previous ? [service, previous] : [service];
+    for (const id of versions.flatMap(networksOfService)) {
+      const isConcerned = versions.some(takesHttps) ||
+        [...servicesOnNetwork(this.#view, id)].some(takesHttps);
+      if (isConcerned) this.#addPart([id], { kind: "network", id });
     }
   }
 
@@ -156,7 +170,7 @@ class Reach {
     ) {
       this.#addPorts(meshedServices(this.#view));
     }
-    if (!previous || !hasSameAddress(previous, object)) {
+    if (!previous || !hasSameAddress(previous, object) || !hasSameCuts(previous, object)) {
       for (const { ID: id } of networksWithGateway(this.#view, object.ID)) {
         this.#addPart([id], { kind: "network", id });
       }
@@ -193,9 +207,12 @@ class Reach {
       this.#addProxy(object);
       this.#addProxy(previous);
     }
-    if (sameValue(object.NetworkKeys, previous?.NetworkKeys)) return;
+    const hasNewKeys = !sameValue(object.NetworkKeys, previous?.NetworkKeys);
+    const hasNewCuts = !sameValue(decidesCuts(object), previous && decidesCuts(previous));
+    if (!hasNewKeys && !hasNewCuts) return;
     for (const network of this.#view.all("network")) {
-      if (isEncrypted(network)) this.#addPart([network.ID], { kind: "network", id: network.ID });
+      const isConcerned = isEncrypted(network) ? hasNewKeys : hasNewCuts;
+      if (isConcerned) this.#addPart([network.ID], { kind: "network", id: network.ID });
     }
   }
 }
@@ -244,6 +261,15 @@ function hasSameAddress(before: Node, after: Node): boolean {
   return before.Status.Addr === after.Status.Addr &&
     before.Description?.Overlay?.PublicAddr === after.Description?.Overlay?.PublicAddr &&
     before.Description?.Overlay?.Addr === after.Description?.Overlay?.Addr;
+}
+
+function hasSameCuts(before: Node, after: Node): boolean {
+  return before.MayUseClear === after.MayUseClear && before.Tunnel?.Addr === after.Tunnel?.Addr &&
+    webContainerOf(before) === webContainerOf(after);
+}
+
+function decidesCuts({ Tunnel, TunnelOff, Levels, MigratingFrom }: Cluster): unknown {
+  return [Tunnel?.Subnet, TunnelOff?.Subnet, Levels, MigratingFrom];
 }
 
 /** The nodes whose assignments include the network: those with an address or a container on it. */

@@ -34,10 +34,20 @@ export function applyToDeclared(
 export const hasProxy = (declared: DeclaredPorts | undefined): boolean =>
   declared?.keys().some((key) => key.startsWith("web/")) ?? false;
 
+/** Whether the node's proxy serves a domain of this service. */
+export const isProxied = (declared: DeclaredPorts | undefined, id: string | undefined): boolean =>
+  [...declared ?? []].some(([key, ports]) =>
+    key.startsWith("web/") && ports.some(({ serviceId }) => serviceId === id)
+  );
+
 function portsOf(item: Assignment): DeclaredPort[] {
   if (item.kind === "web") {
     return item.web.sites.filter(({ To }) => To === undefined)
       .map(({ serviceId, Port }) => ({ serviceId, protocol: "tcp", target: Port }));
+  }
+  if (item.kind === "receiver") {
+    return item.receiver.ports
+      .map(({ serviceId, port }) => ({ serviceId, protocol: "tcp", target: port }));
   }
   if (item.kind !== "task") return [];
   const { ServiceID: serviceId = "", EndpointSpec } = item.task;

@@ -115,13 +115,13 @@ export function desiredState(told: Picture, facts: NodeFacts): DesiredState {
 }
 
 /**
- * Leaves out peers whose reported address is not usable from this node. The address becomes part of
- * the kernel's rules, and one invalid rule makes the kernel reject them all.
+ * Leaves out the peers that are cut, and those whose reported address is not usable from this node.
+ * The address becomes part of the kernel's rules, and one invalid rule makes it reject them all.
  */
 function withUsablePeers(networks: Picture["networks"], facts: NodeFacts): Picture["networks"] {
   return new Map([...networks].map(([id, network]) => {
-    const peers = network.peers.filter(({ addr }) =>
-      isMachineAddress(addr) && isSameFamily(addr, facts.dataPathAddr)
+    const peers = network.peers.filter(({ addr, isCut }) =>
+      !isCut && isMachineAddress(addr) && isSameFamily(addr, facts.dataPathAddr)
     );
     return [id, peers.length === network.peers.length ? network : { ...network, peers }];
   }));

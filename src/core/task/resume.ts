@@ -21,6 +21,7 @@ const KEPT: Record<Assignment["kind"], "never" | "memory" | "disk"> = {
   endpoint: "disk",
   service: "disk",
   web: "disk",
+  receiver: "disk",
   anchor: "disk",
   // The node keeps this beside its volumes.
   data: "never",

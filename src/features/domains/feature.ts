@@ -3,6 +3,7 @@ import { Certificate } from "./model/certificate.ts";
 import { methods } from "./core/methods.ts";
 import { makeRoom, settleDomains } from "./core/domains.ts";
 import { addWeb, webReach } from "./core/web_assignments.ts";
+import { addReceiver, receiverReach } from "./core/receiver_assignments.ts";
 import { OwnProxy } from "./proxy.wiring.ts";
 import { domainTools } from "./tools.wiring.ts";
 import { startDomains } from "./leader/leader_domains.ts";
@@ -24,10 +25,13 @@ export const domains: Feature<OwnProxy> = {
   makeRoom,
   settle: settleDomains,
   migrations: protectionMigrations,
-  assign: addWeb,
-  reach: webReach,
+  assign: (set, view, tasks) => {
+    addWeb(set, view, tasks);
+    addReceiver(set, view);
+  },
+  reach: (view, change) => [...webReach(view, change), ...receiverReach(view, change)],
   open: (host) => new OwnProxy(host),
-  ports: (own) => ({ beginProxy: (taskFolder) => own.begin(taskFolder) }),
+  ports: (own) => ({ beginProxy: (place) => own.begin(place) }),
   nodeCalls: (own) => own.calls(),
   lead: (leader) => {
     startDomains(leader.group, { ...leader, tools: domainTools });

@@ -6,7 +6,11 @@ import { readTaskPorts } from "./adapters/task_ports.ts";
 import { PROXY_FOLDER, readsProxyFolder } from "@/src/model/domains/proxy_folder.ts";
 import { PROXY_CALLS } from "./model/proxy_calls.ts";
 import { WebProxy } from "./web_proxy.node.ts";
-import type { Host } from "@/src/features/node_part.ts";
+import { Receiver } from "./receiver.node.ts";
+import { NodeCertificates } from "./adapters/node_certificates.ts";
+import { ReceiverContainers } from "./adapters/receiver_containers.ts";
+import { abortable } from "@/src/base/abortable.ts";
+import type { Host, NodeProxy, ProxyPlace } from "@/src/features/node_part.ts";
 import { realClock } from "@/src/adapters/host/real_clock.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import { portUsers } from "@/src/adapters/host/port_users.ts";
@@ -14,7 +18,7 @@ import { WEB_PORTS } from "@/src/model/domains/web_ports.ts";
 import { textOrEmpty } from "@/src/adapters/host/maybe_file.ts";
 import { ipv6Subnets } from "@/src/adapters/network/ipv6_subnets.ts";
 
-/** How long an answer about a task's ports waits for the node's rules. The call ends after 5 s. */
+/** How long an answer about a task's ports waits for the rules and the receiver. The call has 5 s. */
 const RULES_MS = 3_000;
 
 const PREPARE_TIMEOUT_MS = 30_000;
@@ -41,14 +45,34 @@ function proxyHost(engine: Engine, taskFolder: string): Haproxy {
 export class OwnProxy {
   readonly #host: Host;
   #proxy: WebProxy | undefined;
+  #receiver: Receiver | undefined;
 
   constructor(host: Host) {
     this.#host = host;
   }
 
-  begin(taskFolder: string): { proxy: WebProxy; folders: TaskFolders } {
-    const { engine, logger, tasks } = this.#host;
+  begin(place: ProxyPlace): NodeProxy {
+    const { engine, logger, tasks, options: { dataDir } } = this.#host;
+    const { nodeId, taskFolder, dataKeys } = place;
+    const certificates = new NodeCertificates({ nodeId, dataDir, dataKeys, logger });
+    const containers = new ReceiverContainers({
+      engine,
+      nodeId,
+      // A name with a dot is no task's.
+      folder: `${taskFolder}/.receivers`,
+      ensureInMemory: place.ensureInMemory,
+      fetchImage: (...args) => tasks()!.fetchImage(...args),
+    });
+    const receiver = this.#receiver = new Receiver({
+      host: containers,
+      onStatus: place.describeAgain,
+      clock: realClock,
+      logger,
+    });
     const proxy = this.#proxy = new WebProxy({
+      nodeId,
+      keysFor: (nodes) => certificates.keysFor(nodes),
+      onReceiver: (state) => receiver.set(state),
       host: proxyHost(engine, taskFolder),
       tasks: () => tasks()?.worker.localTasks() ?? [],
       portUsers: () => portUsers(WEB_PORTS.map((port) => ({ protocol: "tcp", port }))),
@@ -63,7 +87,21 @@ export class OwnProxy {
         return { source: `${inside}/${FOLDER}`, target: PROXY_FOLDER, isWritable: true };
       },
     };
-    return { proxy, folders };
+    return {
+      proxy: {
+        apply: (assignments) => proxy.apply(assignments),
+        settled: () => proxy.settled(),
+        run: async (signal) => void await Promise.all([proxy.run(signal), receiver.run(signal)]),
+      },
+      folders,
+      problems: () => proxy.problems,
+      avoid: (silent) => proxy.avoid(silent),
+      receiverStatus: () => ({ Certificate: certificates.certificate, ...receiver.status }),
+      remove: async (signal) => {
+        certificates.remove();
+        await containers.ensure(() => undefined, signal);
+      },
+    };
   }
 
   calls(): NodeCalls {
@@ -75,9 +113,11 @@ export class OwnProxy {
           .find(({ taskId }) => taskId === task) ?? {};
         if (!containerId) throw new FleetError("not-found", "the task does not run on this node");
         // A port that is called served must lead to the task.
+        const limit = AbortSignal.timeout(RULES_MS);
         const [ports] = await Promise.all([
           readTaskPorts(this.#host.engine, containerId, signal),
-          this.#host.tasks()?.applied(AbortSignal.timeout(RULES_MS)).catch(() => {}),
+          this.#host.tasks()?.applied(limit).catch(() => {}),
+          this.#receiver && abortable(this.#receiver.started(), limit).catch(() => {}),
         ]);
         return ports;
       },

@@ -5,11 +5,16 @@ import { NO_SILENT_PEERS, type SilentPeers } from "@/src/core/network/peers/dete
 import { applyToPicture, EMPTY_PICTURE, type Picture } from "@/src/core/network/picture.ts";
 import { StartError, TemporaryError } from "@/src/core/task/controller.ts";
 import { THE_AGENT } from "@/src/model/networks/network_problem.ts";
-import type { ProxyTask, WebServer, WebState } from "./core/state.ts";
-import type { Assignments, WebAssignment } from "@/src/model/calls/session.ts";
+import { clearNodes, meshOf, ownTaskAddresses, webServers } from "./core/web_servers.ts";
+import type { NodeKeys, ProxyTask, ReceiverState, WebState } from "./core/state.ts";
+import type {
+  Assignments,
+  ReceiverAssignment,
+  ReceiverNode,
+  WebAssignment,
+} from "@/src/model/calls/session.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import type { LocalTask } from "@/src/roles/agent/worker.ts";
-import { DASHBOARD_ID } from "@/src/model/cluster/dashboard.ts";
 import type { Runtime } from "@/src/roles/runtime.ts";
 import { mergedPrefixes, publicPrefixes } from "./core/local_networks.ts";
 import { accessMarks } from "./core/access_marks.ts";
@@ -33,7 +38,11 @@ export interface ProxyHost {
 }
 
 export interface WebProxyOptions extends Runtime {
+  readonly nodeId: string;
   readonly host: ProxyHost;
+  readonly keysFor: (nodes: readonly ReceiverNode[]) => NodeKeys;
+  /** Gets the desired state of the node's receiver; undefined if the node needs none. */
+  readonly onReceiver: (state: ReceiverState | undefined) => void;
   readonly tasks: () => readonly LocalTask[];
   /** The subnets that can change while no manager is there to tell of it. */
   readonly ownSubnets?: () => readonly string[];
@@ -59,6 +68,8 @@ export class WebProxy {
   #picture: Picture = EMPTY_PICTURE;
   #silent = NO_SILENT_PEERS;
   #web: WebAssignment | undefined;
+  /** Absent beside `#web` only under a leader of 0.7.0, whose nodes have no receivers. */
+  #receiver: ReceiverAssignment | undefined;
   #certificates = new Map<string, string>();
   #isTold = false;
   /**
@@ -93,20 +104,24 @@ export class WebProxy {
     if (kind === "complete") {
       this.#isTold = true;
       this.#web = undefined;
+      this.#receiver = undefined;
       this.#certificates = new Map();
       isNew = true;
     }
     for (const item of update) {
       if (item.kind === "web") this.#web = item.web;
+      else if (item.kind === "receiver") this.#receiver = item.receiver;
       else if (item.kind === "certificate") this.#certificates.set(item.id, item.pem);
       else continue;
       isNew = true;
     }
     for (const { kind: what, id } of remove) {
       if (what === "web") this.#web = undefined;
+      else if (what === "receiver") this.#receiver = undefined;
       else if (what === "certificate") this.#certificates.delete(id);
     }
     if (isNew) this.#noteChange();
+    if (this.#isTold) this.#options.onReceiver(this.#receiverState());
   }
 
   /** Sends new requests past these nodes and tasks. */
@@ -261,22 +276,31 @@ export class WebProxy {
 
   #state(): WebState | undefined {
     if (!this.#web) return undefined;
-    const mesh = [...this.#picture.networks].find(([, { ingress }]) => ingress)?.[0];
-    // Includes services without a site, because the proxy can still be serving their last one.
-    const servers = new Map<string, WebServer[]>();
-    servers.set(DASHBOARD_ID, [{ name: DASHBOARD_ID, address: "127.0.0.1", drains: false }]);
-    for (const [name, endpoint] of avoiding(this.#picture, this.#silent).endpoints) {
-      const { serviceId = "", addresses, serving, draining } = endpoint;
-      const address = addresses.find(({ networkId }) => networkId === mesh)?.address;
-      if (!serviceId || address === undefined || !(serving || draining)) continue;
-      const of = servers.get(serviceId) ?? [];
-      of.push({ name, address, drains: !serving });
-      servers.set(serviceId, of);
-    }
+    const { nodeId } = this.#options;
+    const clear = this.#receiver && clearNodes(this.#receiver, nodeId);
+    const servers = webServers(
+      avoiding(this.#picture, this.#silent),
+      (id) => id !== nodeId && clear !== undefined && !clear.includes(id),
+    );
     const prefixes = this.#web.prefixes &&
       mergedPrefixes([this.#web.prefixes, publicPrefixes(this.#options.ownSubnets?.() ?? [])]);
     const web = { ...this.#web, ...(prefixes && { prefixes }) };
     // A copy, or a configuration could name a certificate that came after the files were written.
-    return { web, certificates: new Map(this.#certificates), servers };
+    const certificates = new Map(this.#certificates);
+    return { web, certificates, servers, keys: this.#keys(), clearNodes: clear };
+  }
+
+  #keys(): NodeKeys | undefined {
+    const nodes = this.#receiver?.nodes ?? [];
+    return nodes.length > 1 ? this.#options.keysFor(nodes) : undefined;
+  }
+
+  #receiverState(): ReceiverState | undefined {
+    const keys = this.#keys();
+    const gateway = keys && meshOf(this.#picture)?.[1].gateway;
+    if (!this.#receiver || !keys || !gateway) return undefined;
+    const { image, auth } = this.#receiver;
+    const tasks = ownTaskAddresses(this.#picture, this.#options.nodeId);
+    return { image, auth, gateway, keys, tasks };
   }
 }

@@ -23,7 +23,16 @@ function world(apply: ProxyHost["apply"], more: Partial<ProxyHost> = {}) {
   };
   const tasks = () =>
     [{ taskId: "t", serviceId: "p", containerId: "c", state: "running" }] as const;
-  return { clock, proxy: new WebProxy({ host, tasks, clock, logger: silentLogger }) };
+  const proxy = new WebProxy({
+    nodeId: "n1",
+    host,
+    tasks,
+    keysFor: () => ({ own: "own", trusted: "all" }),
+    onReceiver: () => {},
+    clock,
+    logger: silentLogger,
+  });
+  return { clock, proxy };
 }
 
 Deno.test("a node from which the proxy has moved away reports no problem of the proxy", async () => {

@@ -53,16 +53,17 @@ function boundedOverlay(overlay: OverlaySupport): OverlaySupport {
 }
 
 /** The fields that are never left out of a description. All of them are short. */
-const NEEDED = /^(Addr|PublicAddr|Problem|Level|EngineVersion|NanoCPUs|MemoryBytes)$/;
+const NEEDED = /^(Addr|PublicAddr|Certificate|Problem|Level|EngineVersion|NanoCPUs|MemoryBytes)$/;
 
 /** The description within its limits. */
 export function boundedDescription(given: NodeDescription): NodeDescription {
-  const { Engine, Overlay, Images, Volumes } = given;
+  const { Engine, Overlay, Images, Volumes, Receiver } = given;
   const description: Writable<NodeDescription> = withShortTexts(given, MAX_PROBLEM);
   if (Overlay) description.Overlay = boundedOverlay(Overlay);
   if (Engine) description.Engine = withShortTexts(Engine, MAX_PROBLEM);
   if (Images) description.Images = withShortTexts(Images, MAX_PROBLEM);
   if (Volumes) description.Volumes = withShortTexts(Volumes, MAX_PROBLEM);
+  if (Receiver) description.Receiver = withShortTexts(Receiver, MAX_PROBLEM);
   const excess = sizeOf(description) - MAX_DESCRIPTION;
   return excess <= 0 ? description : withoutLongestFields(description, excess + NOTE_CHARS);
 }

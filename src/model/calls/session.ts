@@ -163,6 +163,8 @@ export type Assignment =
   | { readonly kind: "closed"; readonly id: string; readonly app: ClosedApp }
   /** Ports that some clients must not reach on this node. Its id is a service's or a task's. */
   | { readonly kind: "limits"; readonly id: string; readonly ports: readonly PortLimit[] }
+  /** Every node gets one while the cluster has a proxy. Its id is empty. */
+  | { readonly kind: "receiver"; readonly id: string; readonly receiver: ReceiverAssignment }
   | { readonly kind: "web"; readonly id: string; readonly web: WebAssignment }
   | { readonly kind: "certificate"; readonly id: string; readonly pem: string };
 
@@ -226,6 +228,8 @@ export interface NetworkPeer {
   readonly addr: string;
   readonly gateway: string;
   readonly engineRange?: string;
+  /** Traffic with this peer must be encrypted and would not be, so no frame may pass. */
+  readonly isCut?: true;
 }
 
 /**
@@ -357,6 +361,25 @@ export interface WebAssignment {
   readonly mesh?: readonly string[];
   /** The nodes' public addresses and their homes' IPv6 subnets, if a site allows the local networks. */
   readonly prefixes?: readonly string[];
+}
+
+/** A node's receiver takes requests from other nodes' proxies over TLS, for the node's own tasks. */
+export interface ReceiverAssignment {
+  /** The proxy's image, and the login for its registry. */
+  readonly image: string;
+  readonly auth?: string;
+  /** The ports behind the domains of all services. */
+  readonly ports: readonly { readonly serviceId: string; readonly port: number }[];
+  /** All nodes of the cluster, sorted. */
+  readonly nodes: readonly ReceiverNode[];
+}
+
+export interface ReceiverNode {
+  readonly nodeId: string;
+  /** As the node has reported it, unchecked. */
+  readonly certificate?: string;
+  /** See `Node.MayUseClear`. */
+  readonly mayUseClear?: true;
 }
 
 export interface WebSite extends Domain {

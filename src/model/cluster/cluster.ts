@@ -184,6 +184,8 @@ export const Cluster = obj({
   Tunnel: opt(TunnelSettings),
   /** Internal: the machine on which the cluster began. Since format 8. */
   Founder: opt(ChosenNode),
+  /** Internal: a person has turned off the tunnel with this subnet, so fleet does not turn it on. */
+  TunnelOff: opt(obj({ Subnet: str })),
   UnlockKey: opt(str),
   /** Removed nodes by id, with the time (RFC 3339) by which all their certificates have expired. */
   BlockedNodes: opt(map(str)),

@@ -20,7 +20,7 @@ const UNROUTED = ["169.254.0.0/16", "192.0.0.0/24", "198.18.0.0/15"];
 /** The IPv4 addresses that the internet does not route. */
 export const LOCAL_IPV4 = [...PRIVATE_IPV4, ...UNROUTED, "127.0.0.0/8"];
 
-const isPublicAddress = (address: string): boolean =>
+export const isPublicAddress = (address: string): boolean =>
   isMachineAddress(address) && !isPrivateAddress(address) &&
   !UNROUTED.some((range) => inRange(address, range));
 

@@ -145,3 +145,5 @@ export interface ShownNetwork {
 
 /** The port of the name server's sockets. IANA assigns it to nobody, and only root can take it. */
 export const NAME_SOCKET_PORT = 253;
+/** The port of the receiver's socket, at the node's address on the mesh's network. */
+export const RECEIVER_SOCKET_PORT = 254;

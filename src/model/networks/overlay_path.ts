@@ -7,6 +7,8 @@
 export interface NetworkPath {
   readonly Name: string;
   readonly Encrypted: boolean;
+  /** Set if fleet blocks the path, because its traffic must be encrypted and would not be. */
+  readonly IsCut?: boolean;
   readonly Mtu: number;
   /** Bytes that each packet grows by between the nodes. */
   readonly Overhead: number;

@@ -119,6 +119,16 @@ export const VolumeSupport = obj({
 });
 export type VolumeSupport = Infer<typeof VolumeSupport>;
 
+/** The node's end of the TLS connections between proxies and the tasks of other nodes. */
+export const ReceiverStatus = obj({
+  /** The self-signed certificate of the node's proxy and receiver: DER in base64. */
+  Certificate: opt(str),
+  Runs: opt(bool),
+  /** Why the receiver does not work. */
+  Problem: opt(str),
+});
+export type ReceiverStatus = Infer<typeof ReceiverStatus>;
+
 /** The node's description of itself. */
 export const NodeDescription = obj({
   /**
@@ -141,6 +151,8 @@ export const NodeDescription = obj({
   Images: opt(ImageSupport),
   /** Internal: whether the node moves and copies volumes. */
   Volumes: opt(VolumeSupport),
+  /** Internal: how other nodes' proxies reach the node's tasks. */
+  Receiver: opt(ReceiverStatus),
   /** Internal: the node's devices and runtimes. */
   Equipment: opt(Equipment),
   /** Internal: a plain container or a program with port 80 or 443, such as `container traefik`. */
@@ -167,6 +179,8 @@ export const Node = obj({
   Role,
   /** Internal: the node's key and address, while the cluster uses WireGuard. */
   Tunnel: opt(TunnelSeat),
+  /** Internal: the node was in the cluster before 0.8.0, and has yet to set up its encryption. */
+  MayUseClear: opt(bool),
   /** Internal: address of a manager's raft listener (`host:port`). */
   ManagerAddr: opt(str),
   /**

@@ -1,6 +1,7 @@
 /** Resets the TCP connections to the tasks of a dead machine, once other tasks have replaced them. */
 import { Rest, sleep } from "../../base/clock.ts";
 import { messageOf } from "../../base/errors.ts";
+import { isProxied } from "../../core/network/declared_ports.ts";
 import { EMPTY_PICTURE, type Picture } from "../../core/network/picture.ts";
 import {
   fatesIn,
@@ -120,7 +121,7 @@ export class ConnectionResets {
       if (fate.kind !== "replaced") continue;
       passedOn.push(...fate.passedOn);
       const rest = { ...task, endpoint: { ...task.endpoint, addresses: fate.abandoned } };
-      if (fate.abandoned.length === 0) this.#lost.delete(task.id);
+      if (fate.abandoned.length === 0 && !this.#isProxied(task)) this.#lost.delete(task.id);
       else {
         this.#lost.set(task.id, rest);
         replaced.push(rest);
@@ -134,7 +135,20 @@ export class ConnectionResets {
       const isOver = dead.includes(task) || !this.#noted.endpoints.has(task.id);
       if (isOver && this.#lost.get(task.id) === task) this.#lost.delete(task.id);
     }
-    if (dead.length > 0) await this.#resetAbandoned(dead, signal);
+    if (dead.length === 0) return;
+    await this.#resetProxied(dead, signal);
+    await this.#resetAbandoned(dead, signal);
+  }
+
+  #isProxied({ endpoint }: LostTask): boolean {
+    return isProxied(this.#noted.declared, endpoint.serviceId);
+  }
+
+  /** The proxy's connections to a task end at the receiver, which has its node's own address. */
+  async #resetProxied(tasks: readonly LostTask[], signal: AbortSignal): Promise<void> {
+    const gateways = tasks.filter((task) => this.#isProxied(task)).flatMap((task) => task.gateways);
+    if (gateways.length === 0) return;
+    await this.#options.host.abort({ addresses: [...new Set(gateways)], networks: [] }, signal);
   }
 
   /** A node that has only lost its manager, or has stopped a task, answers the probes. */

@@ -16,6 +16,7 @@ class Node implements AsyncDisposable {
   /** What was done to the connections. */
   readonly done = new Set<string>();
   peerAnswers = true;
+  hasDomain = false;
   readonly #stop = new AbortController();
   readonly #resets = new ConnectionResets({
     nodeId: "n1",
@@ -50,6 +51,7 @@ class Node implements AsyncDisposable {
       }]]),
       services: new Map([["web", { networks: [] }]]),
       endpoints: new Map(endpoints),
+      declared: new Map(this.hasDomain ? [["web/proxy", [{ serviceId: "web" }]]] : []),
     } as unknown as Picture;
     await this.#resets.note(picture, this.#stop.signal);
     this.#resets.setInForce(picture);
@@ -103,4 +105,12 @@ Deno.test("connections to an address that has a new task are only tickled", asyn
   node.peerAnswers = false;
   assert.deepEqual(await node.hears({ next: ["n3", OLD, "idle"] }), []);
   assert.deepEqual(await node.hears({ next: ["n3", OLD, "serving"] }), [`tickle ${OLD}`]);
+});
+
+Deno.test("the proxy's connections to a dead node's receiver end, also if the task's address is passed on", async () => {
+  await using node = new Node();
+  node.hasDomain = true;
+  node.peerAnswers = false;
+  await node.hears({ old: ["n2", OLD, "serving"] });
+  assert.ok((await node.hears({ next: ["n3", OLD, "serving"] })).includes("abort 10.0.1.102"));
 });

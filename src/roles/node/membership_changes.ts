@@ -39,7 +39,7 @@ import { halt } from "./running.ts";
 import { LOCKED } from "./sentences.ts";
 import { storedMembership } from "./stored_membership.ts";
 import { levelsOf } from "../../model/levels.ts";
-import { hiddenManagerWarnings, natWarnings } from "./tunnel/nat_warning.ts";
+import { expectsTunnel, hiddenManagerWarnings, natWarnings } from "./tunnel/nat_warning.ts";
 import { hidingRefusals } from "../../model/networks/hidden_routes.ts";
 import type { IssueReply } from "../manager/certificate_authority.ts";
 import { isOwnable } from "./address_choice.ts";
@@ -337,7 +337,8 @@ export async function join(
   await registered(options, life);
   // Only the first session tells a worker the manager's own address.
   const { running } = life;
-  if (warnings.length === 0 && !request.DataPathAddr && running && !running.tunnel.state()) {
+  if (running && expectsTunnel(running.identity)) warnings.length = 0;
+  else if (warnings.length === 0 && !request.DataPathAddr && running && !running.tunnel.state()) {
     warnings.push(...await hiddenManagerWarnings(running.identity, interfaces));
   }
   warnings.push(...hidingRefusals(subnets ?? {}, await interfaces.routes?.() ?? {}));

@@ -6,15 +6,16 @@ import { loadProxyImage } from "../support/proxy_image.ts";
 
 const UPLOAD_BYTES = 2 ** 31 + 1;
 
-Deno.test("gRPC, server-sent events and uploads of gigabytes pass the proxy", async (t) => {
-  await withFleetLab("traffic", 1, async (lab) => {
+Deno.test("gRPC, server-sent events and uploads of gigabytes reach another node's task", async (t) => {
+  await withFleetLab("traffic", 2, async (lab) => {
     const host = lab.host("h1");
-    await loadProxyImage([host]);
-    await lab.fleet("h1", "init", "--advertise-addr", host.address);
+    await loadProxyImage(lab.lab.hosts);
+    await lab.form();
     const server = ["chroot", "/host", Deno.execPath(), "run", "-A", "--no-config"];
     await lab.fleet(
       "h1",
       ...["run", "-d", "-r", "traffic", "--mount", "type=bind,source=/,target=/host"],
+      ...["--constraint", "node.hostname==h2"],
       ...["--domain", "rpc.lan:50051,h2c", "--domain", "web.lan:8000", "busybox:latest"],
       ...[...server, fromRoot("tests/lab/support/web_traffic.ts")],
     );

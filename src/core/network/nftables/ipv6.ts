@@ -2,6 +2,7 @@ import type { DesiredState } from "../desired.ts";
 import { isIPv4 } from "../../../base/addresses.ts";
 import { bridgeSet, chainsByBridge } from "./network_sets.ts";
 import { baseChain, type Chain, lookUp, type Rule, rule, type Table, tableOf } from "./table.ts";
+import { foreignFrames } from "./foreign_frames.ts";
 import { closingChains } from "./engine_ports.ts";
 
 /** Isolates networks with IPv6 as `ruleset.ts` does for IPv4. */
@@ -28,7 +29,8 @@ export function nftIpv6Rules(state: DesiredState): Table {
 }
 
 /** Accepts VXLAN over IPv6 only from other nodes, and keeps containers from the managers' port. */
-function dataPathChains({ networks, peers, facts }: DesiredState): Chain[] {
+function dataPathChains(state: DesiredState): Chain[] {
+  const { networks, peers, facts } = state;
   const set = (items: readonly (string | number)[]) => `{ ${[...new Set(items)].join(", ")} }`;
   const bridges = bridgeSet(networks);
   const frames = `udp dport ${set(networks.map(({ port }) => port))}`;
@@ -44,7 +46,7 @@ function dataPathChains({ networks, peers, facts }: DesiredState): Chain[] {
     ...chain("input", [
       rule`iifname ${bridges} tcp dport ${facts.apiPort}`,
       rule`iifname ${bridges} ${frames}`,
-      peers.length > 0 ? `${frames} ip6 saddr != ${set(peers)}` : frames,
+      ...foreignFrames(state, "ip6"),
     ]),
     // A masqueraded frame of a container would seem to come from this node.
     ...(peers.length > 0

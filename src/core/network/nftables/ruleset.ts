@@ -3,6 +3,7 @@ import type { DesiredState } from "../desired.ts";
 import { isIPv4 } from "../../../base/addresses.ts";
 import { TUNNEL_DEVICE } from "../../../model/networks/tunnel.ts";
 import { balancingChains } from "./balancing.ts";
+import { foreignFrames } from "./foreign_frames.ts";
 import { namePortChains } from "./name_port.ts";
 import { bridgeSet, chainsByBridge, subnetSet } from "./network_sets.ts";
 import { declaredChain } from "./separation.ts";
@@ -92,9 +93,7 @@ function filterChains(state: DesiredState): Chain[] {
       // Only other nodes may send VXLAN frames. A container could forge a node's address, so all
       // frames from containers are dropped.
       rule`iifname ${bridges} udp dport ${ports} drop`,
-      peers.length > 0
-        ? `udp dport ${ports} ip saddr != ${setOf(peers)} drop`
-        : `udp dport ${ports} drop`,
+      ...foreignFrames(state, "ip").map((match) => `${match} drop`),
       ...lookUp(
         "iifname . ip daddr",
         namedSet("idle", "ifname . ipv4_addr", idle),

@@ -81,6 +81,7 @@ export function hubVerdict({ pair, path }: Tested, all: readonly Tested[]): Chec
   const { from, to, dataPort } = pair;
   const passes = (path?: OverlayPath) => path?.Networks.some(({ Answers }) => Answers);
   if (!path?.Route || passes(path) || from.Tunnel || addressFault(pair)) return;
+  if (path.Networks.some(({ IsCut }) => IsCut)) return;
   const { Device = "", Gateway = "" } = path.Route;
   const towards = ({ id }: End) => all.filter((one) => one.pair.to.id === id && passes(one.path));
   const between = towards(from).flatMap(({ pair: { from: hub }, path }) => {
@@ -127,6 +128,9 @@ export function tunnelVerdict(one: Tested, all: readonly Tested[]): Check | unde
 export function overlayVerdict(pair: Pair, { Networks, Route }: OverlayPath): Check {
   const { from, to } = pair;
   const dead = Networks.filter(({ Answers }) => !Answers);
+  if (dead.some(({ IsCut }) => IsCut)) {
+    return broken(pair, "fleet blocks this path, because it must be encrypted", WIREGUARD);
+  }
   if (dead.length > 0) return silence(pair, dead.every(({ Encrypted }) => Encrypted), Route);
   const narrow = narrowOf(pair, Networks);
   if (narrow) {

@@ -1,16 +1,15 @@
 import { createHash } from "node:crypto";
-import { pause } from "@/src/base/abortable.ts";
 import { FleetError, messageOf } from "@/src/base/errors.ts";
 import { type ProxyFiles, proxyFiles, STRUCTURE } from "../core/haproxy_config.ts";
-import { requestsByService, structureIn } from "../core/running.ts";
+import { requestsByService } from "../core/running.ts";
 import { SiteFilter } from "../core/site_filter.ts";
 import { Starts } from "../core/starts.ts";
 import type { WebAssignment } from "@/src/model/calls/session.ts";
-import { PROXY_FOLDER, PROXY_SOCKETS } from "@/src/model/domains/proxy_folder.ts";
+import { PROXY_FOLDER } from "@/src/model/domains/proxy_folder.ts";
 import type { ProxyTask, WebState } from "../core/state.ts";
 import type { EngineApi } from "@/src/adapters/docker/engine.ts";
 import { runInContainer } from "@/src/adapters/docker/run_in_container.ts";
-import { replaceFile } from "@/src/adapters/host/replace_file.ts";
+import { reload, runningStructure, writeIfNew, writeKeys } from "./haproxy_folder.ts";
 import { RunningServers } from "./running_servers.ts";
 import { ask } from "./runtime_socket.ts";
 
@@ -19,8 +18,6 @@ import { ask } from "./runtime_socket.ts";
  * time.
  */
 const MAX_TASKS = 16;
-const RELOAD_TIMEOUT_MS = 20_000;
-const RELOAD_LOOK_MS = 100;
 
 export interface HaproxyOptions {
   readonly engine: EngineApi;
@@ -67,6 +64,7 @@ export class Haproxy {
     const folder = this.#options.folderOf(task.taskId);
     await Deno.mkdir(folder, { recursive: true, mode: 0o700 });
     const runs = await runningStructure(folder);
+    if (state.keys) await writeKeys(folder, state.keys);
     await this.#certificates(folder, state.certificates, runs !== undefined);
     if (runs === undefined) return await this.#prepare(folder, task, state);
     // A new task can have another version of HAProxy.
@@ -152,8 +150,12 @@ export class Haproxy {
   /** Makes HAProxy run a configuration that it has accepted. */
   async #use(folder: string, files: Named, signal: AbortSignal): Promise<void> {
     await write(folder, files, "haproxy.cfg");
-    if (await runningStructure(folder) !== files.name) {
-      await this.#reload(folder, files.name, signal);
+    const runs = await runningStructure(folder) === files.name;
+    if (!runs && !await reload(folder, files.name, signal)) {
+      throw new FleetError(
+        "timeout",
+        "the proxy did not take its new configuration: fleet service logs fleet-proxy says why",
+      );
     }
     this.#noteInUse(files);
   }
@@ -196,11 +198,13 @@ export class Haproxy {
     return requestsByService(this.#files(state).backends, shown);
   }
 
-  #files({ web: told, certificates }: WebState, isTrial = false): Named {
+  #files({ web: told, certificates, keys, clearNodes }: WebState, isTrial = false): Named {
     const web = { ...told, sites: this.#filter.served(told.sites) };
     const files = proxyFiles({
       isTrial,
       web,
+      keys,
+      clearNodes,
       servers: this.#servers,
       certificates: [...certificates.keys()].sort().map((id) => ({ file: fileOf(id) })),
       folder: PROXY_FOLDER,
@@ -254,19 +258,6 @@ export class Haproxy {
       `the proxy's configuration could not be checked: code ${code} ${output}`.trimEnd(),
     );
   }
-
-  async #reload(folder: string, name: string, signal: AbortSignal): Promise<void> {
-    await ask(folder, "reload", PROXY_SOCKETS.master);
-    for (let left = RELOAD_TIMEOUT_MS; left > 0; left -= RELOAD_LOOK_MS) {
-      await pause(RELOAD_LOOK_MS, signal);
-      signal.throwIfAborted();
-      if (await runningStructure(folder) === name) return;
-    }
-    throw new FleetError(
-      "timeout",
-      "the proxy did not take its new configuration: fleet service logs fleet-proxy says why",
-    );
-  }
 }
 
 /** @throws FleetError unavailable */
@@ -291,31 +282,6 @@ interface Named extends ProxyFiles {
 const fileOf = (id: string): string => `certificate-${id}.pem`;
 
 /**
- * Whether the error means that no process listens on the socket, or that the process has just
- * exited.
- */
-const isNobody = (error: unknown): boolean =>
-  error instanceof Deno.errors.NotFound || error instanceof Deno.errors.ConnectionRefused ||
-  error instanceof Deno.errors.ConnectionReset || error instanceof Deno.errors.BrokenPipe;
-
-/**
- * Returns the hash ({@link Named.name}) of the configuration that HAProxy is running; undefined if
- * HAProxy is not running.
- * @throws FleetError timeout
- */
-async function runningStructure(folder: string): Promise<string | undefined> {
-  try {
-    return structureIn(await ask(folder, "show info"));
-  } catch (error) {
-    // Only a missing or closed socket proves that HAProxy is not running, so rethrow all other
-    // errors. A wrong `undefined` would make the caller write the configuration without validating
-    // it.
-    if (isNobody(error)) return undefined;
-    throw error;
-  }
-}
-
-/**
  * Writes a configuration and its files. The files go into a folder named after {@link Named.name},
  * so that a new configuration does not change the files of the one in use.
  */
@@ -328,11 +294,6 @@ async function write(folder: string, files: Named, config: string): Promise<void
   await writeIfNew(`${folder}/${config}`, files.config);
 }
 
-async function writeIfNew(path: string, text: string): Promise<void> {
-  if (await Deno.readTextFile(path).catch(() => undefined) === text) return;
-  await replaceFile(path, text);
-}
-
 /** Removes the files of earlier configurations and of removed certificates. */
 async function tidy(folder: string, isKept: (file: string) => boolean): Promise<void> {
   for await (const { name: file } of Deno.readDir(folder)) {
@@ -342,7 +303,7 @@ async function tidy(folder: string, isKept: (file: string) => boolean): Promise<
 }
 
 /** Extracts the reason from HAProxy's first alert by stripping the alert's prefix. */
-function reasonIn(output: string): string {
+export function reasonIn(output: string): string {
   const alert = output.split("\n").find((line) => line.includes("[ALERT]")) ?? output;
   return messageOf(
     alert.replace(/^.*?\[ALERT\]\s*/, "").replace(/^\(\d+\)\s*:\s*(config\s*:\s*)?/, "")

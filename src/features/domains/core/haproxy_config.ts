@@ -1,10 +1,11 @@
 import { compareText } from "@/src/base/compare_text.ts";
-import { fnv32 } from "@/src/base/fnv.ts";
 import { domainName } from "@/src/model/domains/domain.ts";
 import { PROXY_SOCKETS } from "@/src/model/domains/proxy_folder.ts";
 import type { WebAssignment, WebSite } from "@/src/model/calls/session.ts";
 import { withAdditions } from "./additions.ts";
-import type { WebServer } from "./state.ts";
+import type { WebServer, WebState } from "./state.ts";
+import { KEY_LOADER, REFUSAL_RULES, RETRY_REFUSED, throughReceiver } from "./receiver_config.ts";
+import { stickyLines } from "./sticky.ts";
 import { backendNames, loginListNames } from "./section_names.ts";
 import { CLAIMS_HTTPS, forwardingRules } from "./trusted_proxies.ts";
 import {
@@ -20,7 +21,7 @@ export interface WebCertificate {
   readonly file: string;
 }
 
-export interface ProxyState {
+export interface ProxyState extends Pick<WebState, "keys" | "clearNodes"> {
   readonly web: WebAssignment;
   readonly certificates: readonly WebCertificate[];
   /** The tasks of each service, by the service's id. */
@@ -49,7 +50,6 @@ export interface Backend {
   readonly name: string;
   readonly serviceId: string;
   readonly servers: readonly BackendServer[];
-  readonly isSticky?: true;
 }
 
 export interface BackendServer extends WebServer {
@@ -91,17 +91,20 @@ export function proxyFiles(state: ProxyState): ProxyFiles {
   const text = withAdditions(
     [
       ...globals(folder),
+      ...(state.keys ? [RETRY_REFUSED, "", ...KEY_LOADER] : [""]),
       ...frontends({ ...state, folder: own }, names),
       ...backends.flatMap(({ site, name }) => [
         ...(lists.get(site) === `logins-${name}` ? loginLines(site, lists.get(site)!) : []),
         ...backendLines(site, name, lists.get(site)!, trusted.length > 0),
+        ...(state.keys && site.To === undefined ? REFUSAL_RULES : []),
+        "",
       ]),
     ].join("\n") + "\n",
     config,
     state.isTrial,
   );
   return {
-    structure: [text, hosts, wildcards, list].join("\n--\n"),
+    structure: [text, hosts, wildcards, list, ...betweenNodes(state)].join("\n--\n"),
     config: withServers(text, new Map(backends.map(({ name, servers }) => [name, servers]))),
     hosts,
     wildcards,
@@ -109,11 +112,14 @@ export function proxyFiles(state: ProxyState): ProxyFiles {
     backends: backends.map(({ name, site, servers }) => ({
       name,
       serviceId: site.serviceId,
-      ...(site.Sticky ? { isSticky: true } : {}),
       servers,
     })),
   };
 }
+
+/** A running HAProxy takes neither other key files nor another line for a server that it has. */
+const betweenNodes = ({ keys, clearNodes = [] }: ProxyState): string[] =>
+  keys ? [keys.trusted, clearNodes.join()] : [];
 
 function globals(folder: string): string[] {
   return [
@@ -142,7 +148,6 @@ function globals(folder: string): string[] {
     "  timeout server 1h",
     "  timeout tunnel 24h",
     "  timeout client-fin 30s",
-    "",
   ];
 }
 
@@ -275,18 +280,6 @@ const WAS_HTTPS = "{ var(txn.fleet_scheme) -m str https }";
 const UNTRUSTED =
   "This cluster does not trust the proxy in front of it: fleet domain set --trusted-proxies %[src]";
 
-/**
- * The cookie's value is a hash of the task's address, so all nodes understand it. Its name differs
- * between the services and ports of one host.
- */
-function stickyLines({ serviceId, Port, Plain }: WebSite): string[] {
-  const name = `fleet-${fnv32(`${serviceId}:${Port}`).toString(36)}`;
-  return [
-    `  cookie ${name} insert indirect nocache httponly${Plain ? "" : " secure"} dynamic`,
-    `  dynamic-cookie-key ${quoted(serviceId)}`,
-  ];
-}
-
 const CLOSED_PAGE = "<!doctype html><meta name=viewport content=width=device-width>" +
   "<title>Back soon</title><h1>Back soon</h1><p>This app is being updated. Try again in a minute.";
 const CLOSED = '  http-request return status 503 content-type "text/html; charset=utf-8" ' +
@@ -309,7 +302,6 @@ function backendLines(site: WebSite, name: string, logins: string, trusts: boole
         ? [`  http-request redirect prefix https://${To} code 308 if ${WAS_HTTPS}`]
         : []),
       `  http-request redirect prefix ${Plain ? "http" : "https"}://${To} code 308`,
-      "",
     ];
   }
   return [
@@ -327,7 +319,6 @@ function backendLines(site: WebSite, name: string, logins: string, trusts: boole
       ? [`  http-request replace-path ${quoted(`${literal(stripped)}/?(.*)`)} '/\\1'`]
       : []),
     unavailable(site),
-    "",
   ];
 }
 
@@ -341,14 +332,17 @@ function unavailable({ service, Port }: WebSite): string {
   return `  http-error status 503 content-type text/plain hdr Retry-After 5 lf-string ${text}`;
 }
 
-function serversOf(site: WebSite, { servers }: ProxyState): BackendServer[] {
-  const options = site.Scheme === "https"
-    ? " ssl verify none"
-    : site.Scheme === "h2c"
-    ? " proto h2"
-    : "";
-  return [...servers.get(site.serviceId) ?? []].sort((a, b) => compareText(a.name, b.name))
-    .map((server) => ({ ...server, line: `${server.address}:${site.Port}${options}` }));
+function serversOf(site: WebSite, { servers, keys }: ProxyState): BackendServer[] {
+  return [...servers.get(site.serviceId) ?? []]
+    .filter(({ receiver }) => keys || !receiver || site.Scheme === "https")
+    .sort((a, b) => compareText(a.name, b.name))
+    .map((server) => ({ ...server, line: serverLine(site, server) }));
+}
+
+function serverLine({ Port, Scheme }: WebSite, { address, receiver }: WebServer): string {
+  if (Scheme === "https") return `${address}:${Port} ssl verify none`;
+  const way = receiver ? throughReceiver(address, Port, receiver) : `${address}:${Port}`;
+  return Scheme === "h2c" ? `${way} proto h2` : way;
 }
 
 /**

@@ -16,6 +16,7 @@ import type { NextStep } from "@/src/model/app_verdict.ts";
 import { ALLOW_LEVEL } from "@/src/model/domains/domain.ts";
 import { accessOf } from "../model/local_names.ts";
 import { domainsByService } from "../model/served_domains.ts";
+import { receiverProblems } from "./receiver_problems.ts";
 import { openPortProblems } from "@/src/model/domains/open_ports.ts";
 
 /** At most this many working domains are listed. */
@@ -37,6 +38,7 @@ export function* problems(view: View, nowMs: number): Iterable<Check> {
   }
   yield* unsentEmail(view);
   yield* olderProxies(view);
+  yield* receiverProblems(view);
   for (const { service, domains } of domainsByService(view)) {
     yield* openPortProblems(service.Spec, domains);
   }

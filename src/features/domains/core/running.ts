@@ -28,7 +28,7 @@ export function serverCommands(backends: readonly Backend[], shown: string): str
   const commands: string[] = [];
   // These come last, because a request between two commands must find a server.
   const removals: string[] = [];
-  for (const { name: backend, servers, isSticky } of backends) {
+  for (const { name: backend, servers } of backends) {
     for (const { name, line, drains } of servers) {
       const key = `${backend}/${name}`;
       const now = running.get(key);
@@ -40,8 +40,6 @@ export function serverCommands(backends: readonly Backend[], shown: string): str
         if (!now.isReady && !drains) commands.push(`set server ${key} state ready`);
       } else if (!drains) {
         commands.push(`add server ${key} ${line} ${POOL}`);
-        // A server that is added at run time has no cookie until this command computes it.
-        if (isSticky) commands.push(`enable dynamic-cookie backend ${backend}`);
         commands.push(`enable server ${key}`);
       }
     }

@@ -1,5 +1,7 @@
 import type { JoinRequest } from "../../../api/backend.ts";
 import { isMachineIPv4 } from "../../../base/cidr.ts";
+import { isPublicAddress } from "../../../model/networks/internet_addresses.ts";
+import { hostOf } from "../addresses.ts";
 import type { IssueReply } from "../../manager/certificate_authority.ts";
 import type { Identity } from "../identity.ts";
 import type { Interfaces } from "../ports.ts";
@@ -32,4 +34,9 @@ export async function hiddenManagerWarnings(
   return [
     `the manager seems to be behind NAT (it answers at ${joined.via}, but not at its own address ${joined.addr}), so containers on this node cannot reach it: on that manager, run ${WIREGUARD}`,
   ];
+}
+
+/** Whether the leader will turn WireGuard on by itself, which also cures NAT. */
+export function expectsTunnel({ managers, dataPathAddr }: Identity): boolean {
+  return [dataPathAddr, ...managers.map(({ addr }) => hostOf(addr))].some(isPublicAddress);
 }
