@@ -61,8 +61,8 @@ function wayOut(view: View): string {
   const { Tunnel, TunnelOff } = cluster;
   if (TunnelOff) return TURN_ON;
   if (Tunnel) {
-    return `open UDP port ${Tunnel.Port} between the nodes, and install wireguard-tools on each; ` +
-      "fleet network wireguard status shows what is missing";
+    return `open UDP port ${Tunnel.Port} between the nodes, and install wireguard-tools on each, ` +
+      "with wireguard-go if its kernel lacks WireGuard; fleet network wireguard status shows what is missing";
   }
   try {
     checkDefaultTunnel(view, cluster);
