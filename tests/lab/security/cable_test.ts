@@ -44,7 +44,7 @@ const untilProblem = (lab: FleetLab, kind: string, text: RegExp): Promise<unknow
   until(`${text}`, async () => text.test(await problem(lab, kind) ?? ""), 60_000, 250);
 
 async function receiversOn(lab: FleetLab, host: string): Promise<string[]> {
-  const { stdout } = await lab.host(host).docker(["ps", "-aqf", "label=io.fleet.receiver"]);
+  const { stdout } = await lab.host(host).docker(["ps", "-aqf", "name=fleet-receiver-"]);
   return stdout.split("\n").filter(Boolean);
 }
 

@@ -16,7 +16,7 @@ import { reasonIn } from "./haproxy.ts";
 import { reload, runningStructure, writeIfNew, writeKeys } from "./haproxy_folder.ts";
 import { ask } from "./runtime_socket.ts";
 
-const RECEIVER_LABEL = "io.fleet.receiver";
+const NAME_PREFIX = "fleet-receiver-";
 const START_TIMEOUT_MS = 15_000;
 const START_POLL_MS = 100;
 /** A replaced receiver serves its open connections for this long. */
@@ -70,7 +70,7 @@ export class ReceiverContainers {
     const wanted = state();
     if (!wanted) return await this.#removeOthers("", signal);
     const { nodeId, folder, ensureInMemory } = this.#options;
-    const name = `fleet-receiver-${hashOf(nodeId, folder, wanted.image)}`;
+    const name = NAME_PREFIX + hashOf(nodeId, folder, wanted.image);
     if (await runningStructure(`${folder}/${name}`) === undefined) {
       this.#only = undefined;
       await ensureInMemory();
@@ -127,7 +127,7 @@ export class ReceiverContainers {
       StopSignal,
       // The log is then plain text.
       Tty: true,
-      Labels: { ...NO_UPDATES, [LABEL.owner]: nodeId, [RECEIVER_LABEL]: "" },
+      Labels: { ...NO_UPDATES, [LABEL.owner]: nodeId },
       HostConfig: {
         NetworkMode: "host",
         UsernsMode: "host",
@@ -149,8 +149,10 @@ export class ReceiverContainers {
 
   async #names(signal: AbortSignal): Promise<string[]> {
     const { engine, nodeId } = this.#options;
-    const filters = { label: [RECEIVER_LABEL, `${LABEL.owner}=${nodeId}`] };
-    return (await listContainers(engine, { all: true, filters }, signal)).map(nameOf);
+    const filters = { name: [NAME_PREFIX], label: [`${LABEL.owner}=${nodeId}`] };
+    const found = await listContainers(engine, { all: true, filters }, signal);
+    // A task's container can have such a name too.
+    return found.filter(({ Labels }) => !Labels?.[LABEL.taskId]).map(nameOf);
   }
 
   async #removeOthers(kept: string, signal: AbortSignal): Promise<void> {

@@ -66,6 +66,8 @@ export function receiverConfig({ name, gateway, structure }: ReceiverSettings): 
   stats socket ${PROXY_FOLDER}/${PROXY_SOCKETS.worker} mode 600 level admin expose-fd listeners
   hard-stop-after 1h
   mworker-max-reloads 100
+  # HAProxy reserves memory for every descriptor that the engine allows.
+  fd-hard-limit 131072
   uid 99
   gid 99
 
