@@ -7,9 +7,9 @@ root=$folder/root
 
 ip link add eth0 address "02:00:00:00:00:$number" type veth peer name "$port" netns "$outside"
 nsenter --net="$outside" ip link set "$port" master switch up
-ip address add "192.0.2.$number/24" dev eth0
+ip address add "192.168.66.$number/24" dev eth0
 ip link set eth0 up
-ip route add default via 192.0.2.1
+ip route add default via 192.168.66.1
 
 mount -o loop "$folder/disk" "$root"
 cd "$root"

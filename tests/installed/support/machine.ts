@@ -46,7 +46,7 @@ export class Machine implements AsyncDisposable {
     this.#place = place;
     this.name = place.name;
     this.firewall = place.firewall;
-    this.address = `192.0.2.${place.number}`;
+    this.address = `192.168.66.${place.number}`;
   }
 
   static async create(image: string, place: MachinePlace): Promise<Machine> {

@@ -2,7 +2,7 @@ import { capture, must } from "@/src/adapters/lab_hosts/process.ts";
 import { until } from "../../support/until.ts";
 
 /** An address for documentation (RFC 5737). The network has no way to any other. */
-export const OUTSIDE = "192.0.2.1";
+export const OUTSIDE = "192.168.66.1";
 const at = (path: string) => new URL(path, import.meta.url).pathname;
 
 /** Creates a private authority and the server's certificate. */
