@@ -29,7 +29,15 @@ Deno.test("an upgrade encrypts the traffic of a running app, and loses no reques
       "203.0.113.1",
     );
     const place = ["--constraint", "node.hostname==h2", "--domain", "vault.lan:80"];
-    await lab.fleet("h1", "service", "create", "-q", "--no-resolve-image", ...place, ...SERVER);
+    await lab.fleet(
+      "h1",
+      "service",
+      "create",
+      "--detach",
+      "--no-resolve-image",
+      ...place,
+      ...SERVER,
+    );
     const curl = ["curl", "-sk", "--noproxy", "*", "-m", "20", "-b", `session=${MARKER}`];
     const get = async (): Promise<string> =>
       (await h1.exec([...curl, "--connect-to", "::127.0.0.1:", "https://vault.lan/"])).stdout;

@@ -13,10 +13,11 @@ const SERVER = ["busybox:latest", "sh", "-c", "hostname >/index.html; exec httpd
 const SILENT = ["busybox:latest", "sleep", "100000"];
 const BLOCKED = ["INPUT", "-p", "udp", "--dport", "4788", "-j", "DROP"];
 
-function create(lab: FleetLab, name: string, host: string, ...more: string[]): Promise<string> {
-  const flags = ["--quiet", "--no-resolve-image", "--stop-signal", "SIGKILL", "--name", name];
+async function create(lab: FleetLab, name: string, host: string, ...more: string[]): Promise<void> {
+  const flags = ["--detach", "--no-resolve-image", "--stop-signal", "SIGKILL", "--name", name];
   const place = ["--constraint", `node.hostname==${host}`];
-  return lab.fleet("h1", "service", "create", ...flags, ...place, ...more);
+  await lab.fleet("h1", "service", "create", ...flags, ...place, ...more);
+  await lab.converged(name, more.includes("--replicas") ? 2 : 1);
 }
 
 async function curl(lab: FleetLab, url: string, ...more: string[]): Promise<string> {
@@ -49,8 +50,6 @@ async function receiversOn(lab: FleetLab, host: string): Promise<string[]> {
 }
 
 Deno.test("nothing that must be encrypted crosses a cable in clear", async (t) => {
-  const step = async (name: string, run: () => Promise<void>): Promise<void> =>
-    assert.ok(await t.step(name, run));
   await withFleetLab("cable", 3, async (lab) => {
     const h1 = lab.host("h1");
     const h2 = lab.host("h2");
@@ -66,13 +65,13 @@ Deno.test("nothing that must be encrypted crosses a cable in clear", async (t) =
     const onlyHere = ["--constraint-add", "node.hostname==h1"];
     await lab.fleet("h1", "service", "update", "--quiet", ...onlyHere, "fleet-proxy");
 
-    await step("a request over HTTPS stays encrypted, through a firewall", async () => {
+    await t.step("a request over HTTPS stays encrypted, through a firewall", async () => {
       await untilAnswers(lab, "https://vault.lan/");
       assert.equal(await leaks(lab, "h2", "https://vault.lan/"), 0);
       assert.ok(await leaks(lab, "h2", "http://h1:8080/") > 0, "the counter sees plain HTTP");
     });
 
-    await step("a browser keeps its task, and a closed port is named", async () => {
+    await t.step("a browser keeps its task, and a closed port is named", async () => {
       const first = await curl(lab, "https://vault.lan/", "-i");
       const [, cookie = ""] = /set-cookie: (fleet-\w+=\w+)/i.exec(first) ?? [];
       for (let i = 0; i < 4; i++) {
@@ -82,7 +81,7 @@ Deno.test("nothing that must be encrypted crosses a cable in clear", async (t) =
       assert.match(await curl(lab, "https://closed.lan/"), /^Nothing answers on port 81 /);
     });
 
-    await step("without a receiver the domain fails, until the agent is back", async () => {
+    await t.step("without a receiver the domain fails, until the agent is back", async () => {
       await h2.stop("agent");
       assert.ok(await answers(lab, "https://vault.lan/"), "the receiver needs no agent");
       await h2.docker(["rm", "-f", ...await receiversOn(lab, "h2")]);
@@ -92,7 +91,7 @@ Deno.test("nothing that must be encrypted crosses a cable in clear", async (t) =
       await untilAnswers(lab, "https://vault.lan/");
     });
 
-    await step("a rented server without WireGuard's port gets and sends no frame", async () => {
+    await t.step("a rented server without WireGuard's port gets and sends no frame", async () => {
       await h3.exec(["ip", "addr", "add", `${RENTED}/32`, "dev", "eth0"]);
       for (const host of [h1, h2]) await host.exec(["ip", "route", "add", RENTED, "dev", "eth0"]);
       await h3.exec(["iptables", "-I", ...BLOCKED]);
@@ -106,19 +105,20 @@ Deno.test("nothing that must be encrypted crosses a cable in clear", async (t) =
       assert.ok(await answers(lab, "https://vault.lan/"), "the machines at home keep their path");
     });
 
-    await step("nor does it accept a frame in clear", async () => {
+    await t.step("nor does it accept a frame in clear", async () => {
       const delivered = async (): Promise<string> =>
         (await h3.exec(["sh", "-c", "cat /sys/class/net/flx-*/statistics/rx_packets"])).stdout;
       const before = await delivered();
       const send = `device=$(ls /sys/class/net | grep flx-)
         ip neigh add 10.0.0.250 lladdr 02:42:0a:00:00:fa dev fl-\${device#flx-}
         bridge fdb add 02:42:0a:00:00:fa dev $device dst ${RENTED} self
+        bridge fdb add 02:42:0a:00:00:fa dev $device master static
         busybox ping -c1 -W1 -I fl-\${device#flx-} 10.0.0.250`;
       assert.ok(await packetsOnCable(h3, PLAIN_VXLAN, () => h1.exec(["sh", "-c", send])) > 0);
       assert.equal(await delivered(), before);
     });
 
-    await step("once the port is open, WireGuard carries all traffic by itself", async () => {
+    await t.step("once the port is open, WireGuard carries all traffic by itself", async () => {
       const frames = await packetsOnCable(h3, PLAIN_VXLAN, async () => {
         await h3.exec(["iptables", "-D", ...BLOCKED]);
         await untilAnswers(lab, "https://shop.lan/");
@@ -129,7 +129,7 @@ Deno.test("nothing that must be encrypted crosses a cable in clear", async (t) =
       assert.equal(await problem(lab, "path-unencrypted"), undefined);
     });
 
-    await step("turning it off blocks the public path again", async () => {
+    await t.step("turning it off blocks the public path again", async () => {
       const frames = await packetsOnCable(h3, PLAIN_VXLAN, async () => {
         await lab.fleet("h1", "network", "wireguard", "off", "--yes");
         await untilProblem(lab, "path-unencrypted", /^h3: .* -> fleet network wireguard on$/);
@@ -139,7 +139,7 @@ Deno.test("nothing that must be encrypted crosses a cable in clear", async (t) =
       assert.equal(frames, 0);
     });
 
-    await step("a node that leaves keeps no receiver", async () => {
+    await t.step("a node that leaves keeps no receiver", async () => {
       assert.equal((await receiversOn(lab, "h3")).length, 1);
       await lab.fleet("h1", "service", "rm", "shop");
       await lab.fleet("h3", "leave");
@@ -147,19 +147,25 @@ Deno.test("nothing that must be encrypted crosses a cable in clear", async (t) =
       assert.deepEqual(await receiversOn(lab, "h3"), []);
     });
 
-    await step("the owner's own proxy reaches another machine only through WireGuard", async () => {
-      await lab.fleet("h1", "network", "create", "--driver", "overlay", "front");
-      await create(lab, "wiki", "h2", "--network", "front", ...SERVER);
-      await create(lab, "caddy", "h1", "--network", "front", "-p", "8443:443", ...SILENT);
-      const [proxy] = await lab.containers("caddy");
-      const request = `printf 'GET /?${MARKER} HTTP/1.0\\r\\n\\r\\n' | timeout 2 nc $0 80`;
-      const [task] = await lab.containers("wiki");
-      const format = "{{.NetworkSettings.Networks.front.IPAddress}}";
-      const address = (await h2.docker(["inspect", "-f", format, task!.id])).stdout.trim();
-      const passes = async (): Promise<boolean> =>
-        /200 OK/.test((await h1.docker(["exec", proxy!.id, "sh", "-c", request, address])).stdout);
-      const waiting = () => until("the app answers its proxy", passes, 90_000, 250);
-      assert.equal(await packetsOnCable(h2, withText(MARKER), waiting), 0);
-    });
+    await t.step(
+      "the owner's own proxy reaches another machine only through WireGuard",
+      async () => {
+        await lab.fleet("h1", "network", "create", "--driver", "overlay", "front");
+        await create(lab, "wiki", "h2", "--network", "front", ...SERVER);
+        await create(lab, "caddy", "h1", "--network", "front", "-p", "8443:443", ...SILENT);
+        const [proxy] = await lab.containers("caddy");
+        const request =
+          `printf 'GET /?${MARKER} HTTP/1.0\\r\\n\\r\\n' | busybox timeout 2 busybox nc $0 80`;
+        const [task] = await lab.containers("wiki");
+        const format = "{{.NetworkSettings.Networks.front.IPAddress}}";
+        const address = (await h2.docker(["inspect", "-f", format, task!.id])).stdout.trim();
+        const passes = async (): Promise<boolean> =>
+          /200 OK/.test(
+            (await h1.docker(["exec", proxy!.id, "sh", "-c", request, address])).stdout,
+          );
+        const waiting = () => until("the app answers its proxy", passes, 90_000, 250);
+        assert.equal(await packetsOnCable(h2, withText(MARKER), waiting), 0);
+      },
+    );
   });
 });
