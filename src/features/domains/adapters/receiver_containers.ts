@@ -8,6 +8,7 @@ import { type EngineApi, engineCall, tolerateGone } from "@/src/adapters/docker/
 import { LABEL, NO_UPDATES } from "@/src/adapters/docker/labels.ts";
 import { nameOf } from "@/src/adapters/docker/strays.ts";
 import { namesIn, removeTree } from "@/src/adapters/docker/task_files.ts";
+import { exists } from "@/src/adapters/host/maybe_file.ts";
 import { PROXY_FOLDER } from "@/src/model/domains/proxy_folder.ts";
 import { proxySpec } from "../core/proxy_service.ts";
 import { receiverConfig, SHOW_TASKS, taskCommands, TASKS_FILE } from "../core/receiver_config.ts";
@@ -71,7 +72,7 @@ export class ReceiverContainers {
     if (!wanted) return await this.#removeOthers("", signal);
     const { nodeId, folder, ensureInMemory } = this.#options;
     const name = NAME_PREFIX + hashOf(nodeId, folder, wanted.image);
-    if (await runningStructure(`${folder}/${name}`) === undefined) {
+    if (!await this.#answers(name)) {
       this.#only = undefined;
       await ensureInMemory();
       await Deno.mkdir(`${folder}/${name}`, { recursive: true, mode: 0o700 });
@@ -80,6 +81,11 @@ export class ReceiverContainers {
       await this.configure(state, signal);
     }
     await this.#removeOthers(name, signal);
+  }
+
+  async #answers(name: string): Promise<boolean> {
+    const folder = `${this.#options.folder}/${name}`;
+    return exists(folder) && await runningStructure(folder) !== undefined;
   }
 
   async #configure(name: string, state: ReceiverState, signal: AbortSignal): Promise<void> {
@@ -99,14 +105,14 @@ export class ReceiverContainers {
   }
 
   async #start(name: string, { image, auth }: ReceiverState, signal: AbortSignal): Promise<void> {
-    const { engine, folder, fetchImage } = this.#options;
+    const { engine, fetchImage } = this.#options;
     if (!(await this.#names(signal)).includes(name)) {
       const body = this.#request(name, await fetchImage(image, auth, signal));
       await engineCall(engine, "POST", `/containers/create?name=${name}`, { body, signal });
     }
     await engineCall(engine, "POST", `/containers/${name}/start`, { signal });
     for (let left = START_TIMEOUT_MS; left > 0; left -= START_POLL_MS) {
-      if (await runningStructure(`${folder}/${name}`) !== undefined) return;
+      if (await this.#answers(name)) return;
       await pause(START_POLL_MS, signal);
       signal.throwIfAborted();
     }
