@@ -102,10 +102,10 @@ Deno.test("no frame in clear goes to or comes from a public address", () => {
   const world = new World({ home: HOME, nas: NAS, rented: RENTED });
   assert.deepEqual(world.sendsTo("home"), [NAS.Addr]);
   assert.deepEqual(world.sendsTo("rented"), []);
-  assert.deepEqual(foreignFrames(world.desired("rented"), "ip"), ["udp dport 4789"]);
+  assert.deepEqual(foreignFrames(world.desired("rented"), "ip"), ["udp dport { 4789 }"]);
   assert.deepEqual(foreignFrames(world.desired("home"), "ip"), [
-    `udp dport 4789 ip saddr != { ${NAS.Addr} }`,
-    `udp dport 4789 ip daddr != ${HOME.Addr}`,
+    `udp dport { 4789 } ip saddr != { ${NAS.Addr} }`,
+    `udp dport { 4789 } ip daddr != ${HOME.Addr}`,
   ]);
 });
 

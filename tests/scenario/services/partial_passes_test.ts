@@ -7,6 +7,8 @@ import { FleetError } from "@/src/base/errors.ts";
 import { SeededRandom } from "@/src/base/random.ts";
 import { Allocator } from "@/src/core/allocator/allocator.ts";
 import { assignmentsOf, diffAssignments } from "@/src/core/dispatcher/assignments.ts";
+import { FORMAT } from "@/src/model/upgrade/format.ts";
+import { levelsFor } from "@/src/model/upgrade/levels.ts";
 import { findReach } from "@/src/core/dispatcher/reach.ts";
 import type { Assignment, FromDispatcher } from "@/src/model/calls/session.ts";
 import { AgentSession } from "@/src/roles/manager/agent_session.ts";
@@ -42,7 +44,8 @@ class History {
 
   run(check: () => void = () => {}): void {
     const RootCA = { CACert: "", JoinTokens: { Worker: "", Manager: "" } };
-    this.cluster.write((tx) => tx.create("cluster", { ID: "cluster", Spec: {}, RootCA }));
+    const Levels = levelsFor(FORMAT);
+    this.cluster.write((tx) => tx.create("cluster", { ID: "cluster", Spec: {}, RootCA, Levels }));
     for (const id of NODES) this.cluster.addNode(id);
     for (const name of Object.keys(SUBNETS)) this.#toggleNetwork(name);
     this.cluster.perform("secret.create", { spec: { Name: "key", Data: "eA==" } }, () => "key");
@@ -103,6 +106,7 @@ class History {
         {},
         { Mode: "dnsrr" },
         { Ports: [{ TargetPort: 80 }] },
+        { Ports: [{ TargetPort: 443 }] },
       ]),
     };
     const id = cluster.store.byName("service", Name)?.ID;
@@ -114,7 +118,7 @@ class History {
   #changeNode(id: string): void {
     const { cluster } = this;
     if (!cluster.store.get("node", id)) return cluster.addNode(id);
-    const Addr = this.pick(["10.1.0.2", "10.1.0.3"]);
+    const Addr = this.pick(["10.1.0.2", "10.1.0.3", "203.0.113.1"]);
     const Availability = this.pick(["active", "active", "drain"] as const);
     this.pick([
       () => cluster.setNodeState(id, "ready"),
@@ -226,7 +230,7 @@ Deno.test("nodes that only get what has reached them have their whole assignment
   }
   deepStrictEqual(
     kinds,
-    new Set(["task", "secret", "network", "endpoint", "service", "web", "certificate"]),
+    new Set(["task", "secret", "network", "endpoint", "service", "web", "certificate", "receiver"]),
   );
 });
 

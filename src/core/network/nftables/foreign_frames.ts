@@ -9,7 +9,7 @@ import { setOf } from "./table.ts";
 export function foreignFrames({ networks, facts }: DesiredState, family: "ip" | "ip6"): string[] {
   const isDataPath = facts.dataPathAddr.includes(":") === (family === "ip6");
   return [...Map.groupBy(networks, ({ port }) => port)].flatMap(([port, own]) => {
-    const frames = `udp dport ${port}`;
+    const frames = `udp dport ${setOf([port])}`;
     const peers = [...new Set(own.flatMap((network) => network.peers))].sort();
     if (!isDataPath || peers.length === 0) return [frames];
     return [

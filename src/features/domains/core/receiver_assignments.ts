@@ -68,13 +68,11 @@ function changesReceivers(view: View, change: Applied): boolean {
   if (proxyId === undefined) return false;
   if (change.table === "node") {
     const { object, previous } = change;
-    if (change.op !== "update" || !previous) return true;
+    if (!previous) return true;
     return !isSameJson(receiverNode(view, object), receiverNode(view, previous));
   }
   if (change.table !== "service") return false;
-  const before = change.op === "update" ? change.previous : undefined;
-  if (change.object.ID === proxyId) {
-    return !before || !isSameJson(imageOf(change.object), imageOf(before));
-  }
-  return !isSameJson(portsOf(change.object), portsOf(before));
+  const { object, previous } = change;
+  if (!isSameJson(portsOf(object), portsOf(previous))) return true;
+  return object.ID === proxyId && (!previous || !isSameJson(imageOf(object), imageOf(previous)));
 }
