@@ -18,7 +18,7 @@ export interface FleetRoutes {
   /** Send UDP probes from a node. */
   "GET /fleet/self/probe": { input: { query?: { address?: string; mtu?: string; local?: string } }; answer: ReadonlyArray<{ bytes: number; changed: boolean; ok: boolean; why: string }> };
   /** Test the overlay networks from a node to another. */
-  "GET /fleet/self/overlay": { input: { query?: { peer?: string } }; answer: { Networks: ReadonlyArray<{ Answers: boolean; Encrypted: boolean; Largest: number; Mtu: number; Name: string; Names: boolean; Overhead: number }>; Route?: { Device?: string; Gateway?: string; To: string } } };
+  "GET /fleet/self/overlay": { input: { query?: { peer?: string } }; answer: { Networks: ReadonlyArray<{ Answers: boolean; Encrypted: boolean; IsCut?: boolean; Largest: number; Mtu: number; Name: string; Names: boolean; Overhead: number }>; Route?: { Device?: string; Gateway?: string; To: string } } };
   /** Upgrade a node. */
   "POST /fleet/self/upgrade": { input: { query?: { source?: string; version?: string; channel?: string; force?: string; unsigned?: string; allowDowngrade?: string; rehearse?: string; check?: string } }; answer: { From: string; To: string; Warning?: string } };
   /** Tell this node its new address, or a manager's. */
@@ -38,7 +38,7 @@ export interface FleetRoutes {
   /** Send UDP probes from a node. */
   "GET /fleet/nodes/{id}/probe": { input: { params: { id: string }; query?: { address?: string; mtu?: string; local?: string } }; answer: ReadonlyArray<{ bytes: number; changed: boolean; ok: boolean; why: string }> };
   /** Test the overlay networks from a node to another. */
-  "GET /fleet/nodes/{id}/overlay": { input: { params: { id: string }; query?: { peer?: string } }; answer: { Networks: ReadonlyArray<{ Answers: boolean; Encrypted: boolean; Largest: number; Mtu: number; Name: string; Names: boolean; Overhead: number }>; Route?: { Device?: string; Gateway?: string; To: string } } };
+  "GET /fleet/nodes/{id}/overlay": { input: { params: { id: string }; query?: { peer?: string } }; answer: { Networks: ReadonlyArray<{ Answers: boolean; Encrypted: boolean; IsCut?: boolean; Largest: number; Mtu: number; Name: string; Names: boolean; Overhead: number }>; Route?: { Device?: string; Gateway?: string; To: string } } };
   /** Upgrade a node. */
   "POST /fleet/nodes/{id}/upgrade": { input: { params: { id: string }; query?: { source?: string; version?: string; channel?: string; force?: string; unsigned?: string; allowDowngrade?: string; rehearse?: string; check?: string } }; answer: { From: string; To: string; Warning?: string } };
   /** Check that the agent answers. */
