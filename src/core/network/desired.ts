@@ -87,9 +87,7 @@ export function desiredState(told: Picture, facts: NodeFacts): DesiredState {
       mtu: mtuOf(network, facts),
       internal: network.internal,
       ingress: network.ingress ?? false,
-      ...(network.ingress
-        ? { nodes: [network.gateway, ...network.peers.map(({ gateway }) => gateway)].sort() }
-        : {}),
+      ...(network.ingress ? { nodes: nodeAddresses(network.gateway, told.networks.get(id)!) } : {}),
       local: facts.dataPathAddr,
       ...(network.encryption ? { encryption: network.encryption } : {}),
       peers: network.peers.map(({ addr }) => addr).sort(),
@@ -112,6 +110,11 @@ export function desiredState(told: Picture, facts: NodeFacts): DesiredState {
     ...(told.avoided ? { avoided: told.avoided } : {}),
     facts,
   };
+}
+
+/** Includes cut peers. The node itself would otherwise refuse a probe, which counts as an answer. */
+function nodeAddresses(own: string, { peers }: NetworkAssignment): string[] {
+  return [own, ...peers.map(({ gateway }) => gateway)].sort();
 }
 
 /**
