@@ -1,4 +1,3 @@
-import type { Cluster } from "../../model/cluster/cluster.ts";
 import { takesHttps, webContainerOf } from "../../model/networks/clear_paths.ts";
 import { isEncrypted } from "../../model/networks/network.ts";
 import type { Node } from "../../model/nodes/node.ts";
