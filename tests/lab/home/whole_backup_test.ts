@@ -97,6 +97,7 @@ Deno.test("apps come back whole", (t) =>
         await shop.run("rm -r data dumps built site site.prod; echo newer >conf/f");
         const said = await shop.run(`fleet restore --yes ${access}`);
         assert.match(said, /conf has newer files than its backup/);
+        assert.doesNotMatch(said, /no backup of|different moments/);
         await shop.run("test ! -e ../shop; test ! -e ../blog; fleet up");
         assert.match(await movedBlog.run("cat posts/f; fleet up"), /^post\n/);
         assert.equal(await read(), "1 newer 1 ");

@@ -3,6 +3,9 @@ import assert from "node:assert/strict";
 import { perform } from "@/src/core/control/perform.ts";
 import { rehearsal } from "@/src/features/volumes/jobs/core/rehearsal.ts";
 import type { StackRecord } from "@/src/features/backups/records/model/stack_backup.ts";
+import { previewRecovery } from "@/src/features/backups/recovery/core/recovery_preview.ts";
+import { beginAfterLoss } from "@/src/features/backups/recovery/core/total_loss.ts";
+import { snapshotsForAll } from "@/src/features/backups/restore/core/restore_plan.ts";
 import { restoreShares } from "@/src/features/backups/restore/core/restore_shares.ts";
 import { rehearseRestore } from "@/src/features/backups/restore/core/stack_rehearsal.ts";
 import { planUndo } from "@/src/features/backups/restore/core/undo_plan.ts";
@@ -84,6 +87,29 @@ Deno.test("an undo after a move uses today's folders, and names what it cannot p
   const { args, plan } = planUndo(shop.world.store, shop.former, { aside }, 0);
   const [bound, ...others] = shop.pathsIn("shop2");
   assert.deepEqual([plan.Problems, namesOf(args.parts), args.unrestored], [[], others, [bound]]);
+});
+
+Deno.test("a recovery takes a folder's old path only while the new one has no backup", async () => {
+  await using shop = await savedShop();
+  await shop.move();
+  const { store, root } = shop.world;
+  const snapshotOf = (folder: string, ID: string, Time: string) => (
+    {
+      ID,
+      Moment: ID,
+      Stack: "shop",
+      Volume: `${root}/${folder}/files`,
+      Slots: ["shop_app.1"],
+      Time,
+    }
+  );
+  const old = snapshotOf("shop", "aaaaaaaa", "2027-01-01T00:00:00Z");
+  const newer = snapshotOf("shop2", "bbbbbbbb", "2027-01-02T00:00:00Z");
+  assert.deepEqual(snapshotsForAll(store, [newer, old]), [newer]);
+  assert.deepEqual(snapshotsForAll(store, [old]), [old]);
+  assert.ok(!previewRecovery(store, [old]).Apps[0]!.Unsaved.includes(newer.Volume));
+  shop.world.change((tx) => beginAfterLoss(tx, "node1", { snapshots: [newer, old], files: [] }));
+  assert.equal(store.get("volume", old.Volume)?.Awaited, undefined);
 });
 
 Deno.test("a moved app that was removed comes back from the backup alone", async () => {

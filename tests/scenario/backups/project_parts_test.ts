@@ -183,6 +183,18 @@ Deno.test("a recovery awaits a file unless its copy is newer, and mounts it wher
   assert.equal(world.store.byName("service", "shop_app")!.Originals!.NodeID, "node2");
 });
 
+Deno.test("a recovery awaits the files of an app that is down, although no node is ready yet", async () => {
+  await using world = await deployed();
+  await world.fleet("down");
+  const Time = timeText(Date.UTC(2027));
+  const snapshots = partsOf(world).map(({ Name }) => ({ ID: "a", Volume: Name, Time }));
+  world.change((tx) =>
+    tx.update("node", { ...tx.get("node", "node1")!, Status: { State: "unknown" } })
+  );
+  const paths = [...lostProjectFiles(world.store, snapshots).keys()];
+  assert.deepEqual(short(world, paths.map((Name) => ({ Name }))), FILES);
+});
+
 Deno.test("the record has the edits that an app sees away from its project's node", async () => {
   await using world = await deployed();
   const { ID: ServiceID, Spec, Originals } = world.store.byName("service", "shop_app")!;

@@ -10,8 +10,6 @@ import { type AwaitedData, isReplica } from "@/src/model/data/volume_backup.ts";
 import type { Snapshot } from "../../records/model/snapshot.ts";
 import { isWanted, ownPlaces } from "@/src/features/volumes/inventory/core/data_owners.ts";
 import { isSnapshotOf } from "../../restore/core/snapshot_owners.ts";
-import { isFormerFolder } from "@/src/features/stacks/data/model/former_folders.ts";
-import { lastBackupLacks } from "../../records/model/stack_backup.ts";
 import type { Blank } from "@/src/model/data/blank_data.ts";
 import { blanksOfStack, isOnlyOfStack } from "../../records/core/blanks.ts";
 
@@ -78,7 +76,6 @@ function unlistedData(view: View, volume: Volume, listed: readonly AwaitedData[]
   const current = ownPlaces(volume)
     // `isLeft` is true for outdated data: all its replicas have moved to other nodes.
     .filter((record) => !isLeft(volume, record.NodeID))
-    .filter((record) => !isSavedAtNewPath(view, volume, record))
     .map((record) => ({
       nodeName: nameOfPlace(view, record),
       replicas: slotsWithDataOn(volume, record.NodeID),
@@ -88,12 +85,6 @@ function unlistedData(view: View, volume: Volume, listed: readonly AwaitedData[]
   // Data that no replica has ever used matters only if the volume has no other data.
   const used = current.filter(({ record }) => record.Users?.length);
   return used.length > 0 || listed.length > 0 ? used : current;
-}
-
-/** Whether this is the old path of a moved folder, and its apps have a backup from after the move. */
-function isSavedAtNewPath(view: View, volume: Volume, record: VolumePlace): boolean {
-  return isFormerFolder(view, volume, record) &&
-    record.Users!.every(({ Stack = "" }) => lastBackupLacks(view, Stack, volume.ID));
 }
 
 /** `Birth` is the creation time of the data's folder, by which fleet recognizes the data. */

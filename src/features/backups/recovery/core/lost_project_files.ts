@@ -30,9 +30,12 @@ export function lostProjectFiles(
   snapshots: readonly Snapshot[],
 ): Map<string, AwaitedData> {
   const lost = new Map<string, AwaitedData>();
+  // The restored cluster's own node is not ready yet, and the backups decide what comes back.
+  const isKnown = (nodeId: string) => view.get("node", nodeId) !== undefined;
   for (const stack of stackNames(view)) {
     const services = servicesOf(view, stack);
-    for (const part of backupCover(view, stack).parts.filter(isProjectPart)) {
+    const { parts } = backupCover(view, stack, undefined, isKnown);
+    for (const part of parts.filter(isProjectPart)) {
       const snapshot = snapshots.find(({ Volume }) => Volume === part.Name);
       // A volume has a record of its own, and is awaited like data.
       if (!snapshot || !isFolder(part.Name)) continue;

@@ -4,6 +4,7 @@ import { dataTitle } from "@/src/model/data/task_data.ts";
 import { timeMs } from "@/src/model/meta.ts";
 import { stackOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
 import { backupIdOf, type Snapshot } from "../../records/model/snapshot.ts";
+import { earlierPaths } from "../../restore/core/moved_project.ts";
 import { snapshotsForAll } from "../../restore/core/restore_plan.ts";
 import type { AppPreview, RecoveryPreview } from "../recovery.model.ts";
 import { backupNotes } from "./recovery_notes.ts";
@@ -27,7 +28,8 @@ export function previewRecovery(view: View, snapshots: readonly Snapshot[]): Rec
       appsOf(volume, entry.Slots).map((app): AppData => ({
         app,
         name: volume.ID,
-        snapshot,
+        snapshot: snapshot ??
+          earlierPaths(view, app, volume.ID).flatMap((path) => byName.get(path) ?? [])[0],
         startsEmpty: !snapshot && !waits && volume.Places.some(({ Filled }) => Filled),
       }))
     )

@@ -20,6 +20,8 @@ import { blankAfterLoss, lostData } from "./lost_data.ts";
 import { moveStandIns } from "../../save/core/saved_networks.ts";
 import { shownUrl } from "@/src/features/volumes/replace/model/repository_access.ts";
 import type { Blank } from "@/src/model/data/blank_data.ts";
+import { withoutOldPaths } from "../../restore/core/moved_project.ts";
+import { snapshotsForAll } from "../../restore/core/restore_plan.ts";
 import { lostProjectFiles } from "./lost_project_files.ts";
 
 /** What the recovery has found in the backup repository besides the saved store. */
@@ -36,7 +38,7 @@ export interface Salvage {
  */
 export function beginAfterLoss(tx: Transaction, nodeId: string, salvage: Salvage): void {
   noteNewestBackups(tx, salvage.snapshots);
-  const byName = Map.groupBy(salvage.snapshots, ({ Volume }) => Volume);
+  const byName = Map.groupBy(withoutPassedOver(tx, salvage.snapshots), ({ Volume }) => Volume);
   // This needs the old nodes and tasks, so it comes before their removal.
   const awaited = new Map<string, AwaitedData[]>();
   const blanks = new Map<string, Blank | undefined>();
@@ -60,6 +62,13 @@ export function beginAfterLoss(tx: Transaction, nodeId: string, salvage: Salvage
   // Each feature corrects its own records, such as those of the images that the registry has.
   const files = new Set(salvage.files);
   for (const feature of controlFeatures(tx)) feature.afterLoss?.(tx, nodeId, files);
+}
+
+/** The old path of a moved folder is awaited only if the recovery takes a snapshot of it. */
+function withoutPassedOver(tx: Transaction, snapshots: readonly Snapshot[]): Snapshot[] {
+  const taken = [...withoutOldPaths(tx, snapshots), ...snapshotsForAll(tx, snapshots)];
+  const names = new Set(taken.map(({ Volume }) => Volume));
+  return snapshots.filter(({ Volume }) => names.has(Volume));
 }
 
 /**

@@ -4,12 +4,14 @@
  */
 import { isReady } from "@/src/core/data/location/reach.ts";
 import { commonMounts, innerMounts, isFolder, isInside } from "@/src/model/data/task_data.ts";
+import { servicesMounting } from "@/src/model/relations.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { View } from "@/src/model/view.ts";
 import type { Version } from "@/src/features/stacks/records/model/stack.ts";
 import { storedStack, versionInUse } from "@/src/features/stacks/versions/model/stack_lookups.ts";
 import { servicesOf, stackDatasets } from "@/src/features/volumes/inventory/core/stack_data.ts";
 import { isOnNoNode } from "../../records/model/project_folder.ts";
+import type { Snapshot } from "../../records/model/snapshot.ts";
 import type { PathMove, StackRecord } from "../../records/model/stack_backup.ts";
 
 /** The path after the innermost of the `moves` that covers it. */
@@ -54,6 +56,16 @@ export function movesSince(view: View, record: StackRecord): PathMove[] {
 export function earlierPaths(view: View, stack: string, folder: string): string[] {
   return (storedStack(view, stack)?.Data ?? [])
     .flatMap(({ Source, Earlier = [] }) => Source === folder ? Earlier : []);
+}
+
+/** Leaves out the snapshots of a folder's old path, if others have that folder at its present path. */
+export function withoutOldPaths(view: View, snapshots: readonly Snapshot[]): Snapshot[] {
+  const saved = new Set(snapshots.map(({ Volume }) => Volume));
+  return snapshots.filter(({ Stack = "", Volume }) => {
+    const data = storedStack(view, Stack)?.Data ?? [];
+    if (servicesMounting(view, Volume).length > 0) return true;
+    return !data.some(({ Source, Earlier }) => Earlier?.includes(Volume) && saved.has(Source));
+  });
 }
 
 /** A client names the folder, so it counts only if that person may write to the hosts. */

@@ -23,6 +23,7 @@ import {
 import { rivalsText } from "../../records/model/backup_origin.ts";
 import { servicesMounting } from "@/src/model/relations.ts";
 import { shellWord } from "@/src/base/shell_words.ts";
+import { withoutOldPaths } from "./moved_project.ts";
 import { withoutBadBackups } from "./last_good.ts";
 import type { RestoreToUndo } from "../../records/model/former_state.ts";
 
@@ -49,7 +50,7 @@ export interface RestorePlan {
  */
 export function snapshotsForAll(view: View, snapshots: readonly Snapshot[]): Snapshot[] {
   const ranked = snapshots.filter(({ Rival }) => !Rival).sort(byRank);
-  return oneBackupPerStack(withoutBadBackups(view, ranked));
+  return withoutOldPaths(view, oneBackupPerStack(withoutBadBackups(view, ranked)));
 }
 
 /** Plans one job for each group. A group that cannot be restored gives a problem instead. */

@@ -1,4 +1,5 @@
 /** Decides which data a backup saves, and why it lacks the rest. */
+import { isReady } from "@/src/core/data/location/reach.ts";
 import { servicesMounting } from "@/src/model/relations.ts";
 import { isInside, writtenSources } from "@/src/model/data/task_data.ts";
 import type { Uncovered } from "@/src/model/data/uncovered.ts";
@@ -8,18 +9,19 @@ import { type Cover, partsOf } from "@/src/features/volumes/inventory/core/cover
 import { applyExclusions } from "@/src/features/volumes/inventory/core/exclusions.ts";
 import { lackedByBackup } from "./lacked_data.ts";
 import { unsavedOfRemoved } from "./unsaved_of_removed.ts";
-import { projectParts } from "./project_parts.ts";
+import { type IsReachable, projectParts } from "./project_parts.ts";
 
 /** What a stack's backup saves and lacks. By default, it leaves out what a person has excluded. */
 export function backupCover(
   view: View,
   stack: string,
   excluded: readonly string[] = view.get("backup", stack)?.Exclude ?? [],
+  isReachable: IsReachable = (nodeId) => isReady(view, nodeId),
 ): Cover {
   const data = partsOf(view, stack);
   const specs = servicesOf(view, stack).map((service) => service.Spec);
   // A project's folder must not bring excluded data back into the backup.
-  const files = projectParts(view, stack, namesOf(data))
+  const files = projectParts(view, stack, namesOf(data), isReachable)
     .filter(({ Name }) => !excluded.some((name) => isInside(name, Name)));
   const uncovered = [...unsavedOfRemoved(view, stack, data), ...lackedByBackup(view, specs, data)];
   const cover = { parts: [...data, ...files], uncovered };

@@ -19,25 +19,36 @@ import { servicesOf } from "@/src/features/volumes/inventory/core/stack_data.ts"
 import type { StackPart } from "@/src/features/volumes/jobs/stack_data.model.ts";
 import { isOnNoNode } from "../../records/model/project_folder.ts";
 
+/** Whether the node's files count now. */
+export type IsReachable = (nodeId: string) => boolean;
+
 /**
  * The paths in the project's folder that the stack only reads, and the data of inactive profiles
  * that no task has used. Each is on one node, and they are sorted.
  * @param data the names of the stack's data, which covers the paths inside it
  */
-export function projectParts(view: View, stack: string, data: readonly string[]): StackPart[] {
+export function projectParts(
+  view: View,
+  stack: string,
+  data: readonly string[],
+  isReachable: IsReachable,
+): StackPart[] {
   const version = versionInUse(view, stack);
   const folder = version?.Folder?.Path ?? "";
   if (!version || isOnNoNode(version) || !isDataName(folder)) return [];
   const services = servicesOf(view, stack);
   const mounted = services.length === 0
-    ? deployedPaths(view, version)
-    : services.flatMap((service) => pathsOfService(view, version, service));
+    ? deployedPaths(version, isReachable)
+    : services.flatMap((service) => pathsOfService(view, version, service, isReachable));
   const written = [...data, ...services.flatMap(({ Spec }) => writtenSources(Spec.TaskTemplate))];
   // `$PWD` can name the folder through a link.
   const pwd = version.Project?.Variables.find(({ Name }) => Name === "PWD")?.Value || folder;
   const isOfProject = (name: string) =>
     !isFolder(name) || isWithin(name, folder) || isWithin(name, pwd);
-  const files = [...mounted.filter(({ Name }) => isFolder(Name)), ...inactiveMounts(view, version)]
+  const files = [
+    ...mounted.filter(({ Name }) => isFolder(Name)),
+    ...inactiveMounts(view, version, isReachable),
+  ]
     .filter(({ Name }) => isDataName(Name) && isOfProject(Name))
     .filter(({ Name }) => !written.some((name) => isWithin(Name, name)) && !hasWriter(view, Name));
   return [...Map.groupBy(files, ({ Name }) => Name).values()]
@@ -62,7 +73,12 @@ const isWithin = (path: string, folder: string): boolean => isInside(`${path}/`,
 const hasWriter = (view: View, path: string): boolean =>
   servicesMounting(view, path).some(({ Spec }) => writtenSources(Spec.TaskTemplate).includes(path));
 
-function pathsOfService(view: View, version: Version, service: Service): Location[] {
+function pathsOfService(
+  view: View,
+  version: Version,
+  service: Service,
+  isReachable: IsReachable,
+): Location[] {
   const taskNodes = [...view.tasksOfService(service.ID)]
     .filter(({ DesiredState }) => DesiredState === "running")
     .flatMap(({ NodeID }) => NodeID || []);
@@ -71,7 +87,9 @@ function pathsOfService(view: View, version: Version, service: Service): Locatio
   const mountNode = hasLeft ? taskNodes[0]! : projectNode;
   // A service that has left a silent node runs on copies, which the backup's record has.
   const originalNode = service.Originals?.NodeID ?? "";
-  const hasOriginals = taskNodes.includes(originalNode) || isReady(view, originalNode);
+  const hasOriginals = taskNodes.length === 0
+    ? isReachable(originalNode)
+    : taskNodes.includes(originalNode) || isReady(view, originalNode);
   return [
     ...readOnlyMounts(service).map((Name) => ({ Name, NodeID: mountNode })),
     ...hasOriginals ? originalPaths(service).map((Name) => ({ Name, NodeID: originalNode })) : [],
@@ -79,9 +97,9 @@ function pathsOfService(view: View, version: Version, service: Service): Locatio
 }
 
 /** What a task has used has a record, which says whose data it is. */
-function inactiveMounts(view: View, { Folder }: Version): Location[] {
+function inactiveMounts(view: View, { Folder }: Version, isReachable: IsReachable): Location[] {
   const { InactiveMounts = [], Node: NodeID = "", IsTrusted } = Folder!.Origin ?? {};
-  if (!IsTrusted || !isReady(view, NodeID)) return [];
+  if (!IsTrusted || !isReachable(NodeID)) return [];
   return InactiveMounts.filter((name) => {
     const volume = view.get("volume", name);
     if (volume?.Places.some(({ Users }) => Users?.length)) return false;
@@ -91,10 +109,10 @@ function inactiveMounts(view: View, { Folder }: Version): Location[] {
 }
 
 /** A stack that is down has no specs. Its version names the paths, if its author may mount them. */
-function deployedPaths(view: View, version: Version): Location[] {
+function deployedPaths(version: Version, isReachable: IsReachable): Location[] {
   const { Paths = [], Origin } = version.Folder!;
   const NodeID = Origin?.Node ?? "";
-  if (!Origin?.IsTrusted || !isReady(view, NodeID)) return [];
+  if (!Origin?.IsTrusted || !isReachable(NodeID)) return [];
   return [...Paths.map(({ Source }) => Source), ...secretAndConfigFiles(version)]
     .map((Name) => ({ Name, NodeID }));
 }

@@ -82,13 +82,6 @@ export function keptNote(results: readonly PartResult[]): { readonly Note?: stri
       (titles) => `nothing was saved of ${titles}, which was not restored`,
     ),
     ...aboutSpared(results, "was not restored"),
-    ...results.filter(({ isNewer }) => isNewer).map(({ name }) =>
-      `${
-        dataTitle(name)
-      } has newer files than its backup, and stays as it is (fleet volume restore ${
-        shellWord(name)
-      } replaces it)`
-    ),
     ...sentencesAbout(
       results,
       "nothing",
@@ -105,7 +98,16 @@ export function keptNote(results: readonly PartResult[]): { readonly Note?: stri
     "whole",
     (titles) => `the old data of ${titles} is set aside`,
   );
-  return unusual.length === 0 ? {} : { Note: [...unusual, ...rest].join("; ") };
+  const newer = results.filter(({ isNewer }) => isNewer).map(aboutNewer);
+  const sentences = unusual.length === 0 ? newer : [...newer, ...unusual, ...rest];
+  return sentences.length === 0 ? {} : { Note: sentences.join("; ") };
+}
+
+function aboutNewer({ name }: PartResult): string {
+  const command = `fleet volume restore ${shellWord(name)}`;
+  return `${
+    dataTitle(name)
+  } has newer files than its backup, and stays as it is (${command} replaces it)`;
 }
 
 /** The parts, and the paths inside parts, that the job should have replaced and has not. */
