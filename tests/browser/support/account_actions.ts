@@ -86,7 +86,7 @@ export async function everyAction(browser: Browser, world: PageWorld, width: num
   await logIn(bob.page, world, "bob", first);
   await bob.page.waitForSelector("[data-link=live]");
   assert.equal(await bob.page.locator("#menu >> text=Settings").count(), 0);
-  await openPage(bob.page, world, `#/service/${blog}`);
+  await bob.page.goto(`${world.url}/#/service/${blog}`);
   await bob.page.waitForSelector("text=No such service");
   await openPage(bob.page, world, `#/service/${shop}`);
   await bob.page.click("text=Change…");

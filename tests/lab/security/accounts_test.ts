@@ -262,7 +262,7 @@ Deno.test("accounts have the same rights over TCP, on workers and on all manager
         );
         assert.match(
           await docker("nobody", "h1", ["service", "rm", "s1"], `${folder}/config`),
-          /may only/,
+          /s1 not found/,
         );
         assert.match(await docker("nobody", "h1", rm, `${folder}/config`), /^0 /);
         await lab.fleet("h1", "user", "token", "rm", "dora", "ci");
