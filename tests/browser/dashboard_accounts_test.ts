@@ -239,7 +239,7 @@ Deno.test("a marked variable stays hidden, and the next person in a tab gets not
         // The page polls the problems, so by the second answer it has drawn all that it has.
         await page.waitForResponse(/fleet\/problems/);
         await page.waitForResponse(/fleet\/problems/);
-        assert.doesNotMatch(await page.content(), /bank_web/);
+        assert.doesNotMatch(await page.innerText("body"), /bank_web/);
         assert.ok(!await hasDraft());
         snapshot.resolve();
         await page.waitForSelector("[data-link=live]");

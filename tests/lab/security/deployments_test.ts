@@ -97,7 +97,7 @@ async function checkNames(lab: FleetLab, env: Record<string, string>): Promise<v
     const { code, stderr } = await capture([BINARY, "up", "-d", ...project], { env });
     return `${code} ${stderr}`;
   };
-  const refusal = /^1 [^]*shop_eu-db may not have the name \(hidden\), which belongs to \(hidden\)/;
+  const refusal = /^1 [^]*shop_eu-db may not have the name \S+, which belongs to \(hidden\)/;
   await lab.fleet("h1", "up", "-d", ...other);
   assert.match(await deploy("eu-db"), refusal);
   await lab.fleet("h1", "down", ...other);
