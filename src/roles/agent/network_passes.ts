@@ -34,6 +34,8 @@ import { closedPorts, engineTasks } from "../../core/network/engine_ports.ts";
 import { serverKey } from "../../core/network/port_spans.ts";
 import type { PortLimits } from "./port_limits.ts";
 import { judgedPorts } from "../../core/network/firewall/blocked_clients.ts";
+import { sleep } from "../../base/clock.ts";
+import { isSameJson } from "../../base/same_json.ts";
 
 export interface PassOptions extends Runtime {
   readonly nodeId: string;
@@ -61,6 +63,8 @@ interface Loop {
   wanted(): Picture;
   /** Called during a pass, as soon as the kernel is set up for `picture`. */
   onInForce(picture: Picture): void;
+  /** Called as soon as the owner's firewall is found to block other clients than before. */
+  onBlocked(): void;
   /** Called when the next pass must start at once. */
   onWorkLeft(): void;
 }
@@ -98,6 +102,8 @@ interface Portion {
 type Failures = Awaited<ReturnType<NetworkHost["execute"]>>;
 
 const TASK_PORTS_TIMEOUT_MS = 5_000;
+/** A new node reaches no task here for this long, in which it learns of a new rule of the owner. */
+const REPORT_MS = 3_000;
 
 /** Maximum number of repairs listed in one log message. Further repairs are only counted. */
 const MAX_NAMED = 5;
@@ -153,6 +159,8 @@ export class NetworkPasses {
   #portClashes: ReadonlyMap<string, NetworkProblem> = new Map();
   /** The `serverKey` of each port of the engine that the kernel's rules keep closed. */
   #closed: ReadonlySet<string> = new Set();
+  /** The ids of the mesh's other nodes when the firewall was last read. */
+  #guardedPeers: readonly string[] = [];
   #mtuKnown: number | undefined;
   #areEngineRulesGone = false;
   /** The arguments of the last `openMesh`; undefined if it must run again. */
@@ -467,7 +475,7 @@ export class NetworkPasses {
     this.#looking = paths.look(probed, signal).finally(() => this.#looking = undefined);
   }
 
-  #guard(
+  async #guard(
     state: Pick<DesiredState, "published" | "networks">,
     { ipvs }: ObservedState,
     audit: boolean,
@@ -476,7 +484,16 @@ export class NetworkPasses {
     const picture = this.#loop.wanted();
     const ports = nodePorts(state, picture, ipvs ? "ipvs" : "nftables");
     const judged = judgedPorts(picture, this.#options.nodeId);
-    return this.#guards.ensure({ ...ports, judged }, audit, signal);
+    const mesh = picture.networks.values().find(({ ingress }) => ingress);
+    const peers = mesh?.peers.map(({ nodeId }) => nodeId).sort() ?? [];
+    const hasNewPeer = peers.some((id) => !this.#guardedPeers.includes(id));
+    const before = this.#guards.blocked;
+    const forwarded = await this.#guards.ensure({ ...ports, judged, peers }, audit, signal);
+    this.#guardedPeers = peers;
+    if (!before || isSameJson(before, this.#guards.blocked)) return forwarded;
+    this.#loop.onBlocked();
+    if (hasNewPeer) await sleep(this.#options.clock, REPORT_MS, signal);
+    return forwarded;
   }
 
   async #openMesh(

@@ -34,3 +34,25 @@ Deno.test("a port is guarded before it opens, and a refused guard is a problem",
   deepStrictEqual(sync.state().problems, {});
   await end();
 });
+
+Deno.test("a rule since the last audit is reported before a new node reaches the mesh", async () => {
+  const { sync, clock, host, done, end } = setUp();
+  const alone = publishing({ name: "web", published: 8080, since: "1" });
+  sync.apply(alone);
+  await clock.settle();
+  const blocked = [{ Ports: ["tcp/8080"], Clients: ["192.0.2.7"] }];
+  host.guardPorts = () => Promise.resolve({ forwarded: [], blocked });
+  const reports: unknown[] = [];
+  sync.onPortNews(() => reports.push(sync.blocked().Blocked));
+  const peers = [{ nodeId: "n2", addr: "192.168.1.2", gateway: "10.0.0.3" }];
+  const update = alone.update.map((item) =>
+    item.kind === "network" ? { ...item, network: { ...item.network, peers } } : item
+  );
+  const admitsPeer = (): boolean => JSON.stringify(done).includes("192.168.1.2");
+  sync.apply({ ...alone, update });
+  await clock.settle();
+  deepStrictEqual([reports, admitsPeer()], [[blocked], false]);
+  await clock.advance(3_000);
+  strictEqual(admitsPeer(), true);
+  await end();
+});

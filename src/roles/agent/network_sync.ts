@@ -136,6 +136,7 @@ export class NetworkSync {
         this.#tellPortNews();
         this.#tellDone();
       },
+      onBlocked: () => this.#tellPortNews(),
       onWorkLeft: () => this.#changed = true,
     });
     this.#waiters = new NetworkWaiters(options.clock, () => ({

@@ -17,6 +17,8 @@ export interface NodePorts extends Omit<Surroundings, "addresses"> {
   readonly passesVips?: boolean;
   /** The ports whose blocked clients the other nodes must know. */
   readonly judged?: readonly JudgedPort[];
+  /** The ids of those nodes. A new one makes the agent read the firewall at once. */
+  readonly peers?: readonly string[];
 }
 
 export function nodePorts(
