@@ -108,6 +108,8 @@ Deno.test("a recovery takes a folder's old path only while the new one has no ba
   assert.deepEqual(snapshotsForAll(store, [newer, old]), [newer]);
   assert.deepEqual(snapshotsForAll(store, [old]), [old]);
   assert.ok(!previewRecovery(store, [old]).Apps[0]!.Unsaved.includes(newer.Volume));
+  const { Apps, Emptied } = previewRecovery(store, [newer, old]);
+  assert.doesNotMatch([...Apps[0]!.Unsaved, ...Emptied].join(), /shop\/files/);
   shop.world.change((tx) => beginAfterLoss(tx, "node1", { snapshots: [newer, old], files: [] }));
   assert.equal(store.get("volume", old.Volume)?.Awaited, undefined);
 });

@@ -4,7 +4,7 @@ import { dataTitle } from "@/src/model/data/task_data.ts";
 import { timeMs } from "@/src/model/meta.ts";
 import { stackOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
 import { backupIdOf, type Snapshot } from "../../records/model/snapshot.ts";
-import { earlierPaths } from "../../restore/core/moved_project.ts";
+import { earlierPaths, laterPaths } from "../../restore/core/moved_project.ts";
 import { snapshotsForAll } from "../../restore/core/restore_plan.ts";
 import type { AppPreview, RecoveryPreview } from "../recovery.model.ts";
 import { backupNotes } from "./recovery_notes.ts";
@@ -33,7 +33,7 @@ export function previewRecovery(view: View, snapshots: readonly Snapshot[]): Rec
         startsEmpty: !snapshot && !waits && volume.Places.some(({ Filled }) => Filled),
       }))
     )
-  );
+  ).filter(({ app, name }) => laterPaths(view, app, name).length === 0);
   const running = [...view.all("service")].map((service) => stackOf(service) || service.Spec.Name!);
   const apps = new Set([
     ...running,

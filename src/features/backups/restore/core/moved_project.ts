@@ -61,11 +61,16 @@ export function earlierPaths(view: View, stack: string, folder: string): string[
 /** Leaves out the snapshots of a folder's old path, if others have that folder at its present path. */
 export function withoutOldPaths(view: View, snapshots: readonly Snapshot[]): Snapshot[] {
   const saved = new Set(snapshots.map(({ Volume }) => Volume));
-  return snapshots.filter(({ Stack = "", Volume }) => {
-    const data = storedStack(view, Stack)?.Data ?? [];
-    if (servicesMounting(view, Volume).length > 0) return true;
-    return !data.some(({ Source, Earlier }) => Earlier?.includes(Volume) && saved.has(Source));
-  });
+  return snapshots.filter(({ Stack = "", Volume }) =>
+    !laterPaths(view, Stack, Volume).some((path) => saved.has(path))
+  );
+}
+
+/** Where the stack's folder has moved from this path. Empty while a service mounts the path. */
+export function laterPaths(view: View, stack: string, folder: string): string[] {
+  if (servicesMounting(view, folder).length > 0) return [];
+  return (storedStack(view, stack)?.Data ?? [])
+    .flatMap(({ Source, Earlier }) => Earlier?.includes(folder) ? [Source] : []);
 }
 
 /** A client names the folder, so it counts only if that person may write to the hosts. */
