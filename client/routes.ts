@@ -290,7 +290,7 @@ export interface FleetRoutes {
   /** Remove a Git repository. */
   "DELETE /fleet/repos/{name}": { input: { params: { name: string } }; answer: undefined };
   /** List domains. */
-  "GET /fleet/domains": { input: { query?: { unused?: boolean } }; answer: ReadonlyArray<{ Allow?: ReadonlyArray<string>; HasLogin?: true; IsKept?: true; IsUnused?: true; Name: string; Port: number; Problem?: string; Reason?: "certificate-pending" | "closed-port" | "no-proxy" | "no-task"; Service: string; ServiceID: string; Signer?: "cluster" | "own" | "public"; To?: string; Until?: string }> };
+  "GET /fleet/domains": { input: { query?: { unused?: boolean } }; answer: ReadonlyArray<{ Allow?: ReadonlyArray<string>; HasLogin?: true; IsKept?: true; IsUnused?: true; LocalAt?: ReadonlyArray<string>; Name: string; Port: number; Problem?: string; Reason?: "certificate-pending" | "closed-port" | "no-proxy" | "no-task"; Service: string; ServiceID: string; Signer?: "cluster" | "own" | "public"; To?: string; Until?: string }> };
   /** End the protection that no label names. */
   "DELETE /fleet/domains/{name}/protection": { input: { params: { name: string } }; answer: undefined };
   /** Check which ports and domains of a service are served now. */

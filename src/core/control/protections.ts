@@ -1,5 +1,6 @@
 /** Writes the table `protection`. */
 import { FleetError } from "../../base/errors.ts";
+import { defined } from "../../base/records.ts";
 import { isSameJson } from "../../base/same_json.ts";
 import { domainName, MAX_DOMAINS, servingDomain } from "../../model/domains/domain.ts";
 import {
@@ -49,8 +50,10 @@ export function recordProtection(tx: Transaction, claim: Claim): ProtectedDomain
 /** Adds protection from a backup or an older record. Today's protection and holder win. */
 export function addProtection(tx: Transaction, earlier: ProtectedName): void {
   const row = tx.get("protection", domainName(earlier));
-  if (!row) putProtection(tx, earlier);
-  else if (row.Stack === earlier.Stack) putProtection(tx, { ...earlier, ...withoutMeta(row) });
+  if (!row) return putProtection(tx, earlier);
+  if (row.Stack !== earlier.Stack) return;
+  const { Logins, Allow } = earlier;
+  putProtection(tx, { ...defined({ Logins, Allow }), ...withoutMeta(row) });
 }
 
 export function putProtection(tx: Transaction, name: ProtectedName): void {

@@ -25,9 +25,9 @@ interface Methods {
     args: { nodeId: string; certificate: DashboardCertificate };
     result: null;
   };
-  /** `stacks` are the patterns of a deployer who may change only some stacks. */
+  /** `deployer` is absent for an administrator. */
   "domain.unprotect": {
-    args: { name: string; stacks?: readonly string[] | undefined };
+    args: { name: string; deployer?: { readonly stacks?: readonly string[] } | undefined };
     result: null;
   };
   /** Changes the settings for the cluster's domains. */

@@ -6,6 +6,7 @@ import { migrate } from "@/tests/support/migration.ts";
 import { TestCluster } from "@/tests/support/test_cluster.ts";
 import { levelsFor } from "@/src/model/upgrade/levels.ts";
 import { FORMAT } from "@/src/model/upgrade/format.ts";
+import { openTo } from "../model/open_to.ts";
 import { listDomains, unusedDomains } from "../model/listed_domain.ts";
 import { wantedWeb } from "./web_assignments.ts";
 
@@ -42,10 +43,10 @@ function remove(cluster: TestCluster, ...names: string[]): void {
 }
 
 /** For each site of the proxy: its allowed addresses, and the names of its logins. */
-function sites(cluster: TestCluster): Record<string, string> {
+function sites(cluster: TestCluster, nodeId = "m"): Record<string, string> {
   cluster.settle();
   return Object.fromEntries(
-    wantedWeb(cluster.store, "m")!.sites.map((site) => {
+    wantedWeb(cluster.store, nodeId)!.sites.map((site) => {
       const users = site.Logins?.map((login) => login.split(":")[0]) ?? [];
       return [domainName(site), [...site.Allow ?? [], ...users].join(" ")];
     }),
@@ -161,8 +162,39 @@ Deno.test("the dashboard keeps its allowed addresses under a new name, and over 
     cluster.perform("dashboard.enable", { domain });
     assert.deepEqual(allowed(), [["private"]]);
   }
+  const asDeployer = () => cluster.perform("domain.unprotect", { name: "b.org", deployer: {} });
+  assert.throws(asDeployer, /no domain with a login or allow= in your stacks/);
   cluster.perform("domain.unprotect", { name: "b.org" });
   assert.deepEqual(allowed(), [undefined]);
+});
+
+Deno.test("a rented server offers a public name of an app at home only if the owner has opened it", () => {
+  const cluster = world();
+  cluster.write((tx) => {
+    const Founder = { NodeID: "m", IsPublic: false };
+    tx.update("cluster", { ...tx.get("cluster", "c")!, Founder });
+  });
+  const Overlay = { InternetAddrs: ["203.0.113.5"] };
+  cluster.addNode("r", { Description: { Hostname: "r", Levels: levelsFor(FORMAT), Overlay } });
+  deploy(cluster, "a_web", "home.org open.org,allow=everybody signed.org");
+  const certificate = { signer: "public", chain: "C", key: "K", until: "" } as const;
+  cluster.perform("certificate.put", { name: "signed.org", ...certificate });
+  const closedAt = (nodeId: string): string[] =>
+    Object.entries(sites(cluster, nodeId)).filter(([, allowed]) => allowed).map(([name]) => name);
+  assert.deepEqual([closedAt("m"), closedAt("r")], [[], ["home.org"]]);
+  assert.deepEqual(openTo(listDomains(cluster.store, 0)[0]!), [
+    "everybody",
+    "at r only local networks",
+  ]);
+
+  // With a DNS hook, an authority signs names that the internet does not reach.
+  cluster.perform("web.update", { settings: { DnsHook: "/bin/hook" } });
+  assert.deepEqual(closedAt("r"), ["home.org", "signed.org"]);
+  cluster.updateService(
+    idOf(cluster, "a_web"),
+    (spec) => ({ ...spec, Labels: { ...spec.Labels, "fleet.open": "r" } }),
+  );
+  assert.deepEqual(closedAt("r"), []);
 });
 
 Deno.test("the upgrade records the protection of present and of removed services", () => {

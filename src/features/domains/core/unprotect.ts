@@ -28,11 +28,13 @@ import { dashboardClaim } from "../model/served_domains.ts";
  */
 export function unprotect(
   { tx }: ControlContext,
-  { name, stacks }: ControlArgs<"domain.unprotect">,
+  { name, deployer }: ControlArgs<"domain.unprotect">,
 ): null {
   const row = tx.get("protection", name);
-  if (!row || !isRestricted(row) || !coversStack(stacks ? { stacks } : {}, row.Stack)) {
-    const whose = stacks ? ` in ${stacks.join(", ")}` : "";
+  // The dashboard's name is for administrators.
+  const isPermitted = !deployer || row?.Service && coversStack(deployer, row.Stack);
+  if (!row || !isRestricted(row) || !isPermitted) {
+    const whose = deployer ? " in your stacks" : "";
     throw new FleetError(
       "not-found",
       `${name} is no domain with a login or allow=${whose}: see fleet domain ls`,

@@ -6,7 +6,7 @@ import { wildcardFor } from "../model/listed_domain.ts";
 import { authorityOf } from "../model/certificate.ts";
 import { servable } from "../model/servable_domains.ts";
 import { DATA_LEVEL } from "@/src/model/data/volume.ts";
-import { DASHBOARD_ID, dashboardOf } from "@/src/model/cluster/dashboard.ts";
+import { DASHBOARD_APP, DASHBOARD_ID, dashboardOf } from "@/src/model/cluster/dashboard.ts";
 import { ALLOW_LEVEL, type Domain, MAX_ALLOWED } from "@/src/model/domains/domain.ts";
 import { nodeLevel } from "@/src/model/levels.ts";
 import { subnetOf } from "@/src/model/networks/network.ts";
@@ -14,6 +14,9 @@ import { isClosed } from "@/src/model/services/service.ts";
 import { isSameJson } from "@/src/base/same_json.ts";
 import { ALWAYS_LOCAL, LOCAL } from "@/src/model/networks/address_lists.ts";
 import type { ProtectedDomain } from "@/src/model/domains/protected_domains.ts";
+import type { Node } from "@/src/model/nodes/node.ts";
+import { type ExposedService, isPublicNode } from "@/src/model/ports/exposure.ts";
+import { isLocalAt } from "../model/public_nodes.ts";
 import { accessOf } from "../model/local_names.ts";
 import { domainOfDashboard, domainsByService } from "../model/served_domains.ts";
 import { mergedPrefixes, prefixesOf } from "./local_networks.ts";
@@ -21,8 +24,15 @@ import { mergedPrefixes, prefixesOf } from "./local_networks.ts";
 /** The assignments computed from the store at the Raft index `index`. All sessions share them. */
 interface Shared {
   readonly index: number;
-  /** By whether they include the dashboard. */
-  readonly assignments: Map<boolean, readonly Assignment[]>;
+  /** By their {@link Audience}. */
+  readonly assignments: Map<string, readonly Assignment[]>;
+}
+
+/** What makes the assignments of one node differ from those of another. */
+interface Audience {
+  readonly hasDashboard: boolean;
+  /** The node, if it has a public address. */
+  readonly publicNode: Node | undefined;
 }
 
 /** Stands for a service's name in the dashboard's site. */
@@ -51,9 +61,11 @@ export function addWeb(
   const level = node?.Description?.Volumes?.Level ?? 0;
   // A worker that served the dashboard could read the passwords of administrators.
   const hasDashboard = node?.Role === "manager" && dashboardOf(view)?.Domain !== undefined;
-  const assignments = known.assignments.get(hasDashboard) ??
-    webAssignments(view, proxy, hasDashboard);
-  known.assignments.set(hasDashboard, assignments);
+  const publicNode = node && isPublicNode(node) ? node : undefined;
+  const key = `${hasDashboard} ${publicNode?.ID}`;
+  const assignments = known.assignments.get(key) ??
+    webAssignments(view, proxy, { hasDashboard, publicNode });
+  known.assignments.set(key, assignments);
   for (const item of assignments) {
     const safe = node && nodeLevel(node, "kernel") >= ALLOW_LEVEL ? item : withoutRestricted(item);
     set.set(`${item.kind}/${item.id}`, level < DATA_LEVEL ? forOlderNode(safe) : safe);
@@ -100,10 +112,14 @@ function engineGateways(view: View): string[] {
 const changesGateways = ({ table, object, previous }: Applied): boolean =>
   table === "network" || (table === "task" && !object.Publishing !== !previous?.Publishing);
 
-function webAssignments(view: View, proxy: string, hasDashboard: boolean): Assignment[] {
+function webAssignments(view: View, proxy: string, audience: Audience): Assignment[] {
+  const { hasDashboard } = audience;
   const { Web = {} } = clusterOf(view) ?? {};
   const account = Web.Accounts?.find(({ Authority }) => Authority === authorityOf(Web));
-  const sites = [...sitesOf(view), ...(hasDashboard ? dashboardSites(view) : [])];
+  const sites = [
+    ...sitesOf(view, audience),
+    ...(hasDashboard ? dashboardSites(view, audience) : []),
+  ];
   const prefixes = sites.some(({ Allow }) => Allow?.includes(LOCAL)) &&
     mergedPrefixes([...view.all("node")].map(prefixesOf));
   const web: WebAssignment = {
@@ -168,16 +184,22 @@ function isReady(view: View, { Host, Plain }: Domain): boolean {
 }
 
 /** The one place where a proxy gets the logins and allowed addresses of a domain. */
-function siteOf(domain: ProtectedDomain): Omit<WebSite, "service" | "serviceId"> {
+function siteOf(
+  view: View,
+  { publicNode }: Audience,
+  owner: ExposedService,
+  domain: ProtectedDomain,
+): Omit<WebSite, "service" | "serviceId"> {
   const { kept: _kept, Allow: _allow, within, ...site } = domain;
-  const Allow = accessOf(domain);
+  const isLocalHere = publicNode && isLocalAt(view, publicNode, owner, domain);
+  const Allow = isLocalHere ? [LOCAL] : accessOf(domain);
   return { ...site, ...(Allow && { Allow }), ...(within?.Strip && { strippedPath: within.Path! }) };
 }
 
-function sitesOf(view: View): WebSite[] {
+function sitesOf(view: View, audience: Audience): WebSite[] {
   return domainsByService(view).flatMap(({ service, domains }) =>
     servable(domains).filter((domain) => isReady(view, domain)).map((domain) => ({
-      ...siteOf(domain),
+      ...siteOf(view, audience, service, domain),
       serviceId: service.ID,
       service: service.Spec.Name ?? service.ID,
       ...(isClosed(service) && { serviceId: "none", isClosed: true as const }),
@@ -185,11 +207,11 @@ function sitesOf(view: View): WebSite[] {
   );
 }
 
-function dashboardSites(view: View): WebSite[] {
+function dashboardSites(view: View, audience: Audience): WebSite[] {
   const domain = domainOfDashboard(view);
   if (!domain || !hasCertificate(view, domain.Host)) return [];
   return [{
-    ...siteOf(domain),
+    ...siteOf(view, audience, DASHBOARD_APP, domain),
     Scheme: "https",
     serviceId: DASHBOARD_ID,
     service: DASHBOARD_SERVICE,

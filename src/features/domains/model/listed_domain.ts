@@ -5,12 +5,15 @@ import {
   NO_AUTHORITY,
   type SIGNERS,
 } from "./certificate.ts";
-import { domainName } from "@/src/model/domains/domain.ts";
+import { type Domain, domainName } from "@/src/model/domains/domain.ts";
 import { timeMs } from "@/src/model/meta.ts";
 import type { Service } from "@/src/model/services/service.ts";
 import { clusterOf, type View } from "@/src/model/view.ts";
 import { hostProblems } from "./servable_domains.ts";
-import { dashboardOf } from "@/src/model/cluster/dashboard.ts";
+import { DASHBOARD_APP, dashboardOf } from "@/src/model/cluster/dashboard.ts";
+import { type Node, nodeName } from "@/src/model/nodes/node.ts";
+import { type ExposedService, isPublicNode } from "@/src/model/ports/exposure.ts";
+import { isLocalAt } from "./public_nodes.ts";
 import { accessOf } from "./local_names.ts";
 import { domainOfDashboard, domainsByService } from "./served_domains.ts";
 import { isRestricted } from "@/src/model/domains/protection.ts";
@@ -27,6 +30,8 @@ export interface ListedDomain {
   readonly To?: string;
   /** The addresses that may open it, also `private` and `local`; absent if all may. */
   readonly Allow?: readonly string[];
+  /** The public nodes that serve it only to the local networks, by their names. */
+  readonly LocalAt?: readonly string[];
   /** The proxy or the dashboard asks for a login. */
   readonly HasLogin?: true;
   /** Some of its protection is in no label, and stays until `fleet domain unprotect` ends it. */
@@ -54,6 +59,7 @@ const LATE_MS = 5 * 24 * 3_600_000;
 export function listDomains(view: View, nowMs: number): ListedDomain[] {
   const { Web = {} } = clusterOf(view) ?? {};
   const silence = proxyProblem(view, Web.ServiceID ?? "");
+  const publicNodes = publicNodesOf(view);
   const found = domainsByService(view).flatMap(({ service, domains }) => {
     const invalid = hostProblems(domains);
     return domains.map((domain): ListedDomain => {
@@ -71,6 +77,7 @@ export function listDomains(view: View, nowMs: number): ListedDomain[] {
         Port: domain.Port,
         ...(domain.To === undefined ? {} : { To: domain.To }),
         ...(Allow && { Allow }),
+        ...localAt(view, publicNodes, service, domain),
         ...(domain.Logins && { HasLogin: true }),
         ...(isRestricted(domain.kept) && { IsKept: true }),
         ...(certificate?.Signer ? { Signer: certificate.Signer } : {}),
@@ -80,6 +87,18 @@ export function listDomains(view: View, nowMs: number): ListedDomain[] {
     });
   });
   return found.concat(dashboardDomain(view, nowMs) ?? []).sort((a, b) => a.Name < b.Name ? -1 : 1);
+}
+
+const publicNodesOf = (view: View): Node[] => [...view.all("node")].filter(isPublicNode);
+
+function localAt(
+  view: View,
+  nodes: readonly Node[],
+  owner: ExposedService,
+  domain: Domain,
+): Pick<ListedDomain, "LocalAt"> {
+  const names = nodes.filter((node) => isLocalAt(view, node, owner, domain)).map(nodeName);
+  return names.length > 0 ? { LocalAt: names.sort() } : {};
 }
 
 /** The protected names that no service has now, of the stacks that the person sees. */
@@ -117,6 +136,7 @@ export function dashboardDomain(view: View, nowMs: number): ListedDomain | undef
     : plain("the cluster's proxy was removed: fleet ui enable brings it back");
   return {
     ...{ Name, ServiceID: "", Service: "dashboard", Port, HasLogin: true, ...(Allow && { Allow }) },
+    ...localAt(view, publicNodesOf(view), DASHBOARD_APP, domain),
     ...(isRestricted(domain.kept) && { IsKept: true }),
     ...(certificate?.Signer ? { Signer: certificate.Signer } : {}),
     ...(certificate?.Until ? { Until: certificate.Until } : {}),

@@ -7,7 +7,8 @@ const WORDS: Readonly<Record<string, string>> = {
 };
 
 /** Who can open a domain, as the items of a list. */
-export const openTo = ({ Allow = [EVERYBODY], HasLogin }: ListedDomain): string[] => [
+export const openTo = ({ Allow = [EVERYBODY], LocalAt, HasLogin }: ListedDomain): string[] => [
   ...Allow.map((entry) => WORDS[entry] ?? entry),
+  ...LocalAt ? [`at ${LocalAt.join(" and ")} only local networks`] : [],
   ...HasLogin ? ["with a login"] : [],
 ];

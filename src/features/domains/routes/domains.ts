@@ -1,6 +1,7 @@
 import type { Context } from "hono";
 import { nodeLink } from "@/src/api/node_answer.ts";
 import { FleetError } from "@/src/base/errors.ts";
+import { defined } from "@/src/base/records.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
 import { authorityOf } from "../model/certificate.ts";
 import { domainName, hostName, parseDomain } from "@/src/model/domains/domain.ts";
@@ -50,8 +51,9 @@ export const domainRoutes: readonly Route[] = [
     dashboard: "operator",
     async serve(c, { own, person }) {
       const name = domainName(parseDomain(c.req.param("name")));
-      const stacks = person?.role === "administrator" ? undefined : person?.stacks;
-      await own.call("domain.unprotect", { name, stacks }, c.req.raw.signal);
+      const isDeployer = person && person.role !== "administrator";
+      const deployer = isDeployer ? defined({ stacks: person.stacks }) : undefined;
+      await own.call("domain.unprotect", { name, deployer }, c.req.raw.signal);
       return c.body(null, 204);
     },
   }),
