@@ -152,6 +152,18 @@ Deno.test("the dashboard shows apps truthfully, at every width", async (t) => {
       assert.deepEqual(TaskTemplate?.ContainerSpec?.Env, ["MODE=fast", "PASSWORD=tulip"]);
     });
 
+    await t.step("the protection that a removed app has left is ended by name", async () => {
+      const ID = "gone.example.com/admin";
+      const row = { Host: "gone.example.com", Path: "/admin", Stack: "gone", Service: "gone_web" };
+      world.write((tx) => void tx.create("protection", { ID, ...row, Allow: ["private"] }));
+      await openLoaded(page, world, "#/domains");
+      await page.click("tr:has-text('nothing (was gone_web)') >> text=End protection…");
+      await see(`dialog[open]:has-text('${ID}')`);
+      await confirm();
+      await closed();
+      assert.equal(world.store.get("protection", ID), undefined);
+    });
+
     await t.step("a deployment shows its trouble, and is cancelled", async () => {
       world.behave("notes_web", () => ({ State: "failed", Err: "task: non-zero exit (1)" }));
       await up("broken");

@@ -228,7 +228,7 @@ Deno.test("services are reached by name, over HTTPS", async (t) => {
               "-r",
               "see",
               "--domain",
-              "see.lan/app:8000,strip",
+              "see.lan/app:8000,strip,allow=everybody",
               "--domain",
               "www.see.lan,to=see.lan",
             ],

@@ -1,10 +1,8 @@
-/** A deployment opens no app, asks before it undoes a secret's update, and takes no other's name. */
+/** A deployment asks before it undoes a secret's update, and takes no other's name. */
 import assert from "node:assert/strict";
-import { capture, must } from "@/src/adapters/lab_hosts/process.ts";
+import { capture } from "@/src/adapters/lab_hosts/process.ts";
 import { issue, makeCa } from "@/src/adapters/rpc/test_support.ts";
-import { until } from "../../support/until.ts";
 import { BINARY, type FleetLab, withFleetLab } from "../support/fleet_lab.ts";
-import { loadProxyImage } from "../support/proxy_image.ts";
 import { Terminal } from "../support/terminal.ts";
 
 const SERVER = {
@@ -19,32 +17,6 @@ async function writeProject(lab: FleetLab, name: string, file: object): Promise<
   await Deno.mkdir(folder, { recursive: true });
   await Deno.writeTextFile(`${folder}/compose.yaml`, JSON.stringify(file));
   return ["-f", `${folder}/compose.yaml`];
-}
-
-async function checkLogin(lab: FleetLab): Promise<void> {
-  const host = lab.host("h1");
-  await loadProxyImage([host]);
-  const web = { ...SERVER, "x-domains": ["diary.lan:8000,http-only"] };
-  const project = await writeProject(lab, "diary", { services: { web } });
-  const open = async (...flags: string[]): Promise<string> => {
-    const curl = ["curl", "-s", "-m", "5", "-w", "%{http_code}", "-H", "Host: diary.lan"];
-    return (await host.exec([...curl, ...flags, `http://${host.address}/`])).stdout;
-  };
-  const setLogin = (login: string): Promise<string> =>
-    lab.fleet("h1", "service", "update", "-d", "--domain-login", login, "diary_web");
-  const isClosed = async (): Promise<boolean> => (await open()).endsWith("401");
-
-  await lab.fleet("h1", "up", "-d", ...project);
-  await until("the open page", async () => await open() === "hello\n200");
-  await setLogin((await must(["htpasswd", "-nbB", "ann", "secret"])).trim());
-  assert.ok(await isClosed(), "the command returns only when the proxy asks for the login");
-  assert.match((await lab.try("h1", "up", "-d", ...project)).stderr, /diary_web keeps its login/);
-  await lab.fleet("h1", "down", ...project);
-  await lab.fleet("h1", "up", "-d", ...project);
-  await until("the page for ann", async () => await open("-u", "ann:secret") === "hello\n200");
-  assert.ok(await isClosed());
-  await setLogin("");
-  await until("the page for everybody", async () => await open() === "hello\n200");
 }
 
 async function checkSecret(lab: FleetLab): Promise<void> {
@@ -105,10 +77,9 @@ async function checkNames(lab: FleetLab, env: Record<string, string>): Promise<v
   assert.match(await deploy("europe-db"), /^0 /);
 }
 
-Deno.test("a deployment takes away no protection and no name", async (t) => {
+Deno.test("a deployment takes away no secret and no name", async (t) => {
   await withFleetLab("deployments", 1, async (lab) => {
     const deployer = await deployerOfShop(lab);
-    await t.step("a login from service update survives up and down", () => checkLogin(lab));
     await t.step("a terminal asks before the undo of secret update", () => checkSecret(lab));
     await t.step("a deployer gets no other stack's name by a key", () => checkNames(lab, deployer));
   });
