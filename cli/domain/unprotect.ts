@@ -1,6 +1,6 @@
-import { segment } from "@/src/client/query.ts";
 import type { ListedDomain } from "@/src/features/domains/model/listed_domain.ts";
 import { openTo } from "@/src/features/domains/model/open_to.ts";
+import { protectionPath } from "@/src/features/domains/model/protection_path.ts";
 import { domainName, parseDomain } from "@/src/model/domains/domain.ts";
 import { forEachReference } from "../several.ts";
 import { defineVerb } from "../verb.ts";
@@ -22,7 +22,7 @@ export const verb = defineVerb({
       { ...context, print: (name) => ended.push(name) },
       names,
       async (name) => {
-        await client.request("DELETE", `/fleet/domains/${segment(name)}/protection`);
+        await client.request("DELETE", protectionPath(name));
       },
     );
     if (ended.length === 0) return code;

@@ -4,6 +4,7 @@ import { backTo, showPage, useLoaded } from "../hooks.ts";
 import { Dialog, Empty, Name, Table, WhenLoaded } from "../parts/basics.tsx";
 import { AddDomain } from "./add_domain.tsx";
 import { openTo } from "@/src/features/domains/model/open_to.ts";
+import { protectionPath } from "@/src/features/domains/model/protection_path.ts";
 
 const PAGE = "#/domains";
 const LOOK_EVERY_MS = 5_000;
@@ -58,8 +59,7 @@ export function Domains({ id, asked }: { readonly id: string; readonly asked: st
           title={`Protection of ${id}`}
           confirm="End protection"
           onClose={() => backTo(PAGE)}
-          onConfirm={() =>
-            send("DELETE", `/api/fleet/domains/${encodeURIComponent(id)}/protection`)}
+          onConfirm={() => send("DELETE", `/api${protectionPath(id)}`)}
         >
           <p class="plan">
             This ends the login and the allowed addresses that the domain has kept. What its compose

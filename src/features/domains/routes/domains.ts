@@ -9,7 +9,7 @@ import { list, obj, opt, str } from "@/src/model/json.ts";
 import { listDomains, type ListedDomain, unusedDomains } from "../model/listed_domain.ts";
 import { clusterOf, type View } from "@/src/model/view.ts";
 import type { Backend } from "@/src/api/backend.ts";
-import { looseBoolean } from "@/src/api/routes/query.ts";
+import { looseBoolean, plainText } from "@/src/api/routes/query.ts";
 import { read } from "@/src/api/routes/read.ts";
 import { type Route, route } from "@/src/api/routes/route.ts";
 import { PROXY_CALLS } from "../model/proxy_calls.ts";
@@ -44,13 +44,13 @@ export const domainRoutes: readonly Route[] = [
         ...query.unused ? unusedDomains(view, person) : [],
       ]),
   }),
-  /** The name can have a path, with `%2F` for each slash. */
-  route("DELETE /fleet/domains/:name/protection", "End the protection that no label names", {
+  route("DELETE /fleet/domains/:host/protection", "End the protection that no label names", {
     right: "deploy",
     sight: "none",
     dashboard: "operator",
-    async serve(c, { own, person }) {
-      const name = domainName(parseDomain(c.req.param("name")));
+    query: { path: plainText },
+    async serve(c, { own, person, query }) {
+      const name = domainName(parseDomain(hostOf(c) + (query.path ?? "")));
       const isDeployer = person && person.role !== "administrator";
       const deployer = isDeployer ? defined({ stacks: person.stacks }) : undefined;
       await own.call("domain.unprotect", { name, deployer }, c.req.raw.signal);
