@@ -292,7 +292,7 @@ export interface FleetRoutes {
   /** List domains. */
   "GET /fleet/domains": { input: { query?: { unused?: boolean } }; answer: ReadonlyArray<{ Allow?: ReadonlyArray<string>; HasLogin?: true; IsKept?: true; IsUnused?: true; LocalAt?: ReadonlyArray<string>; Name: string; Port: number; Problem?: string; Reason?: "certificate-pending" | "closed-port" | "no-proxy" | "no-task"; Service: string; ServiceID: string; Signer?: "cluster" | "own" | "public"; To?: string; Until?: string }> };
   /** End the protection that no label names. */
-  "DELETE /fleet/domains/{name}/protection": { input: { params: { name: string } }; answer: undefined };
+  "DELETE /fleet/domains/{host}/protection": { input: { params: { host: string }; query?: { path?: string } }; answer: undefined };
   /** Check which ports and domains of a service are served now. */
   "GET /fleet/services/{id}/served": { input: { params: { id: string } }; answer: { Closed?: ReadonlyArray<{ Addresses: ReadonlyArray<string>; NodeID: string; Note: string }>; Domains: ReadonlyArray<{ IsNew?: true; Name: string; On?: ReadonlyArray<string>; Signer?: "cluster" | "own" | "public"; State: "closed" | "pending" | "served" | "unchecked"; Why?: string }>; Ports: ReadonlyArray<{ State: "closed" | "pending" | "served" | "unchecked"; Target: number; Why?: string }> } };
   /** Show the settings of domains. */

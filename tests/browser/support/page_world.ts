@@ -95,6 +95,8 @@ export async function pageWorld(
           )
           : path.startsWith("compose-projects")
           ? one(`${JSON.stringify({ Result: composeProjects.get(nodeId) ?? [] })}\n`)
+          : path.startsWith("proxy-access")
+          ? one("[]")
           : path.startsWith("logs")
           ? readLog(taskId, query, signal)
           : one("");

@@ -24,7 +24,7 @@ const SHOP_FILES: Readonly<Record<string, string>> = {
   web:
     build: .
     init: true
-    x-domains: ["shop.lan:8000,allow=everybody"]
+    x-domains: ["shop.lan:8000"]
     deploy: { placement: { constraints: ["node.hostname==m2"] } }
   db:
     image: ${NETWORK_IMAGE}

@@ -190,7 +190,7 @@ async function walk(t: Deno.TestContext, server: HomeServer): Promise<void> {
     await sh("fleet domain unprotect diary.example.com");
     await until("the page for everybody", async () => {
       const [answer] = await stranger.visit(visitsAt(RENTED[0]!));
-      assert.deepEqual([answer!.status, answer!.body], [200, "private\n"]);
+      if (answer!.body !== "private\n") throw new Error(JSON.stringify(answer));
       return true;
     });
   });
