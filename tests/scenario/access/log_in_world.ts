@@ -10,7 +10,7 @@ import { api } from "../cluster_api.ts";
 import { FEATURES } from "@/src/wiring/features.ts";
 import { logins } from "@/src/features/accounts/handlers/log_in.ts";
 
-export const HOST = "fleet.test:2380";
+const HOST = "fleet.test:2380";
 export const SAME = { origin: `http://${HOST}`, host: HOST, "sec-fetch-site": "same-origin" };
 export const PASSWORD = "four random words";
 
