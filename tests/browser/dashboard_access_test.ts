@@ -118,6 +118,7 @@ Deno.test("the dashboard of a running cluster gives no more access than a sessio
       assert.doesNotMatch((await page.textContent(".log"))!, /\[31m/);
       assert.ok((await page.textContent(".log"))!.length < 500_000);
       await open(page, `#/service/${id}`);
+      await page.click("button:text-is('Show values')");
       await page.waitForSelector("code:has-text('onerror')");
       assert.equal(await page.evaluate("window.hacked"), undefined);
     });

@@ -105,8 +105,8 @@ Deno.test("prompts: a passphrase is not shown, and a no changes nothing", async 
     await restore.says(/\[y\/N\] /);
     await restore.type("n\n");
     assert.notEqual(await restore.end(), 0);
-    const remove = on(`${FLEET} service rm web`, fake);
-    await remove.says(/Remove web and stop all its tasks\? \[y\/N\] /);
+    const remove = on(`${FLEET} volume rm uploads`, fake);
+    await remove.says(/Remove the data of uploads\? \[y\/N\] /);
     await remove.type("\n");
     assert.notEqual(await remove.end(), 0);
     assert(fake.requests.every(({ path, method }) => !/restore/.test(path) && method !== "DELETE"));
