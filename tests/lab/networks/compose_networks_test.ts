@@ -201,7 +201,7 @@ Deno.test("the networks of a compose file work on two hosts", async (t) => {
     });
 
     await t.step("removing the stack leaves only the external network", async () => {
-      await lab.fleet("h1", "stack", "rm", "n");
+      await lab.fleet("h1", "stack", "rm", "--yes", "n");
       for (const host of ["h1", "h2"]) {
         await until(
           `no network on ${host}`,
