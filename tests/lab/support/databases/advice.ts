@@ -8,6 +8,8 @@ import { lossOfAdvice } from "./announced.ts";
 const COMMAND = /(?<=^|[ (])fleet (?!doctor)[^,;()]+/g;
 /** With these commands, a person gives up a node that may still be writing. */
 const GIVES_UP = /^fleet (node rm|stack failover|volume (use-copy|restore)) /;
+/** These commands ask, and the person agrees. */
+const ASKS = /^fleet (node (drain|rm)|stack (failover|rm)|volume (restore|rm|use-copy))(?= |$)/;
 const MAX_ROUNDS = 30;
 
 /** The commands of each `->` line. The commands of one line are alternatives. */
@@ -47,8 +49,9 @@ export async function followDoctor(turn: Turn): Promise<void> {
 async function typeAdvice({ site, random }: Turn, command: string) {
   site.advised.add(command.split(" ").filter((word) => /^[a-z][a-z-]*$/.test(word)).join(" "));
   for (const writers of site.writers) writers.mayOverlap ||= GIVES_UP.test(command);
+  const line = command.replace(ASKS, "$& --yes");
   if (!command.includes("NODE")) {
-    const { code } = await site.try(command.replace("stack failover", "stack failover --yes"));
+    const { code } = await site.try(line);
     const [, demoted] = code === 0 && /^fleet node demote (\S+)/.exec(command) || [];
     site.managers = site.managers.filter((host) => host !== demoted);
     return;
@@ -56,7 +59,7 @@ async function typeAdvice({ site, random }: Turn, command: string) {
   const workers = (await site.nodes().catch(() => []))
     .filter(({ Spec, Status }) => Spec.Role === "worker" && Status.State === "ready")
     .map(hostOf).filter((host) => !site.faults.has(host)).sort();
-  if (workers.length > 0) await site.try(command.replace("NODE", pick(random, workers)));
+  if (workers.length > 0) await site.try(line.replace("NODE", pick(random, workers)));
 }
 
 /** Follows the doctor until the database acknowledges rows again, on a host without a fault. */

@@ -21,7 +21,7 @@ async function deployNew({ site, random }: Turn): Promise<void> {
 async function deployTypo(turn: Turn): Promise<void> {
   const { site, random, writers: { database } } = turn;
   await Deno.writeTextFile(site.blogPath, blogFile(random.float(), database));
-  const { code } = await site.try(`fleet up -q --wait-timeout 10 -f ${site.blogPath}`);
+  const { code } = await site.try(`fleet up -q -y --wait-timeout 10 -f ${site.blogPath}`);
   assert.notEqual(code, 0, "a deployment with a typo has succeeded");
   await rollBack(site);
   // The next rollback must not go to the typo.
@@ -40,7 +40,7 @@ async function shell(site: Site, name: string, line: string): Promise<void> {
 async function refused({ site, random, writers }: Turn, name: string): Promise<string> {
   const versions = () => site.lab.get<unknown[]>(site.desk, "/fleet/stacks/blog/versions");
   const [before, sinceMs] = [(await versions()).length, Date.now()];
-  const line = pick(random, [`fleet up -f ${site.blogPath}`, "fleet stack rollback -y blog"]);
+  const line = pick(random, [`fleet up -y -f ${site.blogPath}`, "fleet stack rollback -y blog"]);
   const { code, stderr } = await site.try(line);
   assert(code !== 0 && stderr.includes(`--start-empty ${name}`), `not refused: ${stderr}`);
   assert(stderr.includes(` on ${writers.home} `), `the refusal lacks the node: ${stderr}`);

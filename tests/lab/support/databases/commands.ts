@@ -170,7 +170,7 @@ export const COMMANDS: Readonly<Record<string, Step>> = {
   "drain-move": {
     aim: "any",
     overlaps: true,
-    run: ({ site, home }) => site.type(`fleet node drain --wait --move-volumes ${home}`),
+    run: ({ site, home }) => site.type(`fleet node drain --yes --wait --move-volumes ${home}`),
   },
   "pause": {
     async run(turn) {

@@ -115,9 +115,9 @@ export class Site {
     return `${this.lab.lab.layout.folder}/blog.yaml`;
   }
 
-  /** Deploys `blog`. @returns false if another step was in the way */
+  /** Deploys `blog`, also over a rollback. @returns false if another step was in the way */
   async up(flags = ""): Promise<boolean> {
-    const line = `fleet up -q --wait-timeout 180 ${flags}-f ${this.blogPath}`;
+    const line = `fleet up -q -y --wait-timeout 180 ${flags}-f ${this.blogPath}`;
     return (await this.#expect(line, this.desk)).code === 0;
   }
 
