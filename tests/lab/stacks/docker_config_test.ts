@@ -68,7 +68,7 @@ async function compareProxies(lab: FleetLab): Promise<void> {
   const expected = await shownBy(COMPOSE);
   assert.match(expected, /http_proxy=http:..ann[^]*built[^]*http_proxy=http:..ann/);
 
-  await project.run([...FLEET, "up", "-d"], { DOCKER_CONFIG: `${project.folder}/none` });
+  await project.run([...FLEET, "up", "-d", "-y"], { DOCKER_CONFIG: `${project.folder}/none` });
   assert.equal(await shownBy(FLEET), expected, "after a takeover by a person without config.json");
 
   await project.run([...FLEET, "up", "-d", "--build", "--force-recreate"], { SIDE: "fleet" });

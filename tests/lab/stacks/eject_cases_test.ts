@@ -29,7 +29,7 @@ Deno.test("the way back to Docker Compose", async (t) => {
       await sh("docker compose up -d");
       await write("compose");
       const volume = await marked();
-      await sh("fleet up");
+      await sh("fleet up --yes");
       assert.equal(await marked(), "");
       await sh(`fleet stop first_db; ${PRUNE}; fleet start first_db`);
       await write("fleet");
@@ -44,7 +44,7 @@ Deno.test("the way back to Docker Compose", async (t) => {
       await write("compose");
       await sh("fleet eject -y");
       await write("compose");
-      await sh(`docker compose stop; docker compose rm -fv; ${PRUNE}; fleet up`);
+      await sh(`docker compose stop; docker compose rm -fv; ${PRUNE}; fleet up --yes`);
       await write("fleet");
       await sh("fleet down");
     });
@@ -98,19 +98,22 @@ Deno.test("the way back to Docker Compose", async (t) => {
       const said = await sh("fleet eject -y");
       assert.ok(said.includes(`becomes ${folder}/files`), said);
       await write("compose");
-      assert.match((await attempt("fleet up")).stderr, /node\.hostname/);
-      await sh("NODE=h1 fleet up");
+      assert.match((await attempt("fleet up --yes")).stderr, /node\.hostname/);
+      await sh("NODE=h1 fleet up --yes");
       await write("fleet");
       assert.equal(await sh("wc -l <files/all"), "4\n");
     });
 
-    await t.step("data that Compose has made anew is taken over without a question", async () => {
-      await sh("fleet eject -y; docker compose down -v; rm files/all");
-      const anew = await composeShop(lab, "far", SHOP);
-      await sh("docker compose up -d");
-      await anew.write("compose");
-      await sh("fleet up");
-      await anew.write("fleet");
-    });
+    await t.step(
+      "data that Compose has made anew is taken over without --start-empty",
+      async () => {
+        await sh("fleet eject -y; docker compose down -v; rm files/all");
+        const anew = await composeShop(lab, "far", SHOP);
+        await sh("docker compose up -d");
+        await anew.write("compose");
+        await sh("fleet up --yes");
+        await anew.write("fleet");
+      },
+    );
   });
 });

@@ -21,7 +21,7 @@ Deno.test("fleet eject hands a stack back to Docker Compose with its data", asyn
     await sh("docker compose up -d --force-recreate");
     await write("compose");
 
-    await sh("fleet up");
+    await sh("fleet up --yes");
     await write("fleet");
     await sh("fleet down");
   });

@@ -101,7 +101,7 @@ Deno.test("the paths of a project", async (t) => {
       assert.deepEqual(await problems("file-differs"), [
         "shop_web: it runs on a copy that differs from /srv/shop/static",
       ]);
-      await up();
+      await sh("h1", "cd /srv/shop; fleet up --yes");
       assert.deepEqual(await problems("file-differs"), []);
     });
 
@@ -112,13 +112,14 @@ Deno.test("the paths of a project", async (t) => {
       const first = await container("wiki_app");
       await inWiki(edit("2"));
       assert.equal(await texts(), "2222");
-      await inWiki(`fleet compose restart; ${edit("3")}; fleet up -d; ${edit("4")}`);
+      // `up` takes the secret that a restart has brought for somebody's `secret update`, and asks.
+      await inWiki(`fleet compose restart; ${edit("3")}; fleet up -d --yes; ${edit("4")}`);
       assert.deepEqual([await texts(), await container("wiki_app")], ["4444", first]);
       assert.doesNotMatch(await inWiki("fleet compose exec -T app echo reload"), /a copy/);
       await inWiki("fleet stack rollback -y wiki");
       assert.equal(await texts(), "1141", "a rollback changes no secret, so it stays in place");
       assert.equal(await inWiki("cat conf/a one key page"), "4444");
-      await inWiki(`${edit("1")}; printf 3 >key; fleet up -d; ${edit("5")}`);
+      await inWiki(`${edit("1")}; printf 3 >key; fleet up -d --yes; ${edit("5")}`);
       assert.equal(await texts(), "5555");
       await inWiki("mv one away; docker exec $(fleet compose ps -q) killall sleep || :");
       await until("the copy", async () => await texts().catch(() => "") === "5155", 90_000);
@@ -128,7 +129,7 @@ Deno.test("the paths of a project", async (t) => {
 
     await t.step("a rollback of other changes leaves the files in place", async () => {
       await inWiki(`fleet restart wiki_app; cp compose.yaml first
-        sed -i s/9999/9998/ compose.yaml; fleet up -d; ${edit("8")}
+        sed -i s/9999/9998/ compose.yaml; fleet up -d --yes; ${edit("8")}
         fleet stack rollback -y wiki; mv first compose.yaml`);
       assert.equal(await texts(), "8888");
       await inWiki(edit("6"));
@@ -136,7 +137,7 @@ Deno.test("the paths of a project", async (t) => {
     });
 
     await t.step("fleet up notices folders and files that were made anew", async () => {
-      await inWiki("echo entry >cache/a; fleet up -d");
+      await inWiki("echo entry >cache/a; fleet up -d --yes");
       await inWiki(
         `for path in conf one key cache app.yml; do cp -a $path new; rm -r $path; mv new $path; done`,
       );

@@ -141,7 +141,7 @@ Deno.test("stacks are deployed, changed, rolled back and removed", async (t) => 
           return services.map(({ Spec }) => Spec);
         };
         assert.deepEqual(await specs("theirs"), await specs("shop"));
-        assert.equal((await lab.try("h1", "stack", "rm", "theirs")).code, 0);
+        assert.equal((await lab.try("h1", "stack", "rm", "--yes", "theirs")).code, 0);
       });
 
       await t.step("the exported file describes the running stack", async () => {

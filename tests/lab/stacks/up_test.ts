@@ -78,7 +78,7 @@ Deno.test("fleet up takes a project over from Docker Compose and keeps its data"
       // The database is not healthy meanwhile, so the command cannot end before the signal.
       await hold("touch");
       const child = new Deno.Command(BINARY, {
-        args: ["up"],
+        args: ["up", "--yes"],
         cwd,
         env: h1.env(),
         stdout: "piped",
@@ -152,7 +152,7 @@ Deno.test("fleet up takes a project over from Docker Compose and keeps its data"
     });
 
     await t.step("after a failed stack deploy, the old containers run again", async () => {
-      const { code, stderr } = await run([BINARY, "stack", "deploy", "-d", "mydiary"], {
+      const { code, stderr } = await run([BINARY, "stack", "deploy", "-d", "-y", "mydiary"], {
         CODE: "1",
       });
       assert.equal(code, 3, stderr);
@@ -179,7 +179,7 @@ Deno.test("fleet up takes a project over from Docker Compose and keeps its data"
 
     await t.step("up finishes a killed takeover, and ends with the address", async () => {
       await signalled("SIGKILL");
-      const said = await fleet("up");
+      const said = await fleet("up", "--yes");
       assert.ok(said.endsWith(`db  http://${h1.address}:8341\n`), said);
       assert.match(said, /type "fleet compose" in its place/);
       assert.equal(await old(), "running no", "the task's container has the name");
@@ -212,7 +212,7 @@ Deno.test("fleet up takes a project over from Docker Compose and keeps its data"
       // Debian 12's client speaks an older API, under which a prune removes named volumes too.
       await h1.docker(["volume", "prune", "-f"], { env: { DOCKER_API_VERSION: "1.42" } });
       assert.deepEqual(await lab.containers("mydiary_db"), []);
-      await fleet("up");
+      await fleet("up", "--yes");
       await hasItsData();
       assert.doesNotMatch(await fleet("exec", "mydiary_db", "ls", "/d/named"), /second|other/);
       await fleet("down");
@@ -224,7 +224,7 @@ Deno.test("fleet up takes a project over from Docker Compose and keeps its data"
         await compose("-p", "resting", "up", "-d", "db");
         await until("db answers", async () => await read("word") !== "");
         await compose("-p", "resting", "stop");
-        await fleet("stack", "deploy", "resting");
+        await fleet("stack", "deploy", "--yes", "resting");
         assert.doesNotMatch(
           await fleet("service", "inspect", "-f", "{{json .Spec}}", "resting_db"),
           /node\.id/,
@@ -268,7 +268,7 @@ Deno.test("fleet up takes a project over from Docker Compose and keeps its data"
         "the volume is pruned",
         async () => (await h1.docker(["volume", "rm", "fresh_rows"])).code === 0,
       );
-      const { stderr } = await run([BINARY, "up", "-p", "fresh", "db"]);
+      const { stderr } = await run([BINARY, "up", "--yes", "-p", "fresh", "db"]);
       assert.match(stderr, /files of fresh_db on h1 is missing/);
       assert.match(stderr, /--start-empty fresh_rows/);
       await assert.rejects(Deno.stat(`${cwd}/files`));
@@ -277,7 +277,7 @@ Deno.test("fleet up takes a project over from Docker Compose and keeps its data"
     await t.step("down --volumes and --start-empty are consent", async () => {
       assert.match(await fleet("down", "-v", "-p", "fresh"), /Removing volume fresh_db\.d\.image/);
       assert.doesNotMatch((await h1.docker(["volume", "ls", "-q"])).stdout, /fresh_/);
-      await fleet("up", "-p", "fresh", "--start-empty", "./files", "db");
+      await fleet("up", "--yes", "-p", "fresh", "--start-empty", "./files", "db");
       await until("db answers", async () => await read("word") !== "");
       for (const kind of ["named", "bare", "folder", "image"]) {
         assert.match(await read(`${kind}/starts`), /^\w+\n$/);

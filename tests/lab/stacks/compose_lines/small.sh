@@ -8,7 +8,8 @@ CODE=5 deployer compose up --abort-on-container-exit tests | grep -c tested #> 1
 deployer compose run --rm --no-deps tests echo once #> once
 deployer compose restart server && deployer compose stop && deployer compose ps -q
 deployer compose down -t 1 && deployer compose ps -aq
-interrupted_at serving up server #! 130
+# Without CODE, this would undo what the deployer has sent from another machine.
+CODE=5 interrupted_at serving up server #! 130
 compose ps -a --format '{{.Service}} {{.State}}' #> server exited
 compose down && compose up --no-start && compose ps --services
 compose up -d --no-such-flag #! 1

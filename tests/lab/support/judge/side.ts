@@ -149,7 +149,7 @@ export class Side {
     const { name } = this.#setting;
     const { program, hosts: [host] } = this.site;
     await host.try(
-      program === "fleet" ? `fleet stack rm ${name}` : `docker compose -p ${name} down -t 0`,
+      program === "fleet" ? `fleet stack rm --yes ${name}` : `docker compose -p ${name} down -t 0`,
     );
     await until(`${name} is gone`, async () => !(await this.containers()).some(isRunning));
   }
