@@ -4,6 +4,7 @@
  */
 import { type Protection, protectionKeys } from "./domains/protection.ts";
 import { MANAGER_KEY, mayManage } from "./levels.ts";
+import { internetAddressesOf } from "./networks/internet_addresses.ts";
 import type { Network } from "./networks/network.ts";
 import type { Node } from "./nodes/node.ts";
 import type { Objects, TableName } from "./objects.ts";
@@ -55,7 +56,9 @@ function nodeKeys(node: Node): string[] {
   const addresses = ADDRESS_LISTS.flatMap((list) =>
     (node.Description?.Overlay?.[list] ?? []).map((text) => `${list} ${text}`)
   );
-  const keys = mayManage(node) ? [...addresses, MANAGER_KEY] : addresses;
+  const keys = [...addresses];
+  if (mayManage(node)) keys.push(MANAGER_KEY);
+  if (internetAddressesOf(node).length > 0) keys.push(PUBLIC_KEY);
   return node.Description?.Overlay?.Blocked?.length ? [...keys, BLOCKS] : keys;
 }
 
@@ -139,3 +142,8 @@ export function servicesOfProject(view: View, project: string): Service[] {
 export function servicesMounting(view: View, name: string): Service[] {
   return [...view.withKey("service", `${MOUNTS} ${name}`)].sort((a, b) => a.ID < b.ID ? -1 : 1);
 }
+
+const PUBLIC_KEY = "is public";
+
+/** The nodes with an address on the internet. */
+export const publicNodes = (view: View): Node[] => [...view.withKey("node", PUBLIC_KEY)];

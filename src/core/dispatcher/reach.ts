@@ -7,6 +7,7 @@ import {
   networksOfService,
   networksOfTask,
   networksWithGateway,
+  publicNodes,
   servicesOnNetwork,
   tasksOnNetwork,
 } from "../../model/relations.ts";
@@ -24,7 +25,7 @@ import {
 } from "./assignments.ts";
 import { mayHavePlainTasks, passesAddressOn } from "../../model/containers/plain.ts";
 import { internetAddressesOf } from "../../model/networks/internet_addresses.ts";
-import { hasPublicIPv4, isPublicNode } from "../../model/ports/exposure.ts";
+import { hasPublicIPv4 } from "../../model/ports/exposure.ts";
 import { portsOfTask } from "./port_limits.ts";
 import type { Cluster } from "../../model/cluster/cluster.ts";
 
@@ -188,7 +189,7 @@ class Reach {
   /** A node also decides what is open on others: by constraints that it meets, and by its LAN. */
   #addExposure(changed: Node): void {
     this.#reached(changed.ID);
-    const others = [...this.#view.all("node")].filter(isPublicNode);
+    const others = publicNodes(this.#view);
     const hasConstraints = others.length > 0 &&
       [...this.#view.all("service")].some(({ Spec }) =>
         Spec.EndpointSpec?.Ports?.length && Spec.TaskTemplate?.Placement?.Constraints?.length
