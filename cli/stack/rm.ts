@@ -98,13 +98,14 @@ async function confirmLosses(
     // The removal itself reports a stack that cannot be read.
     const details = await managersStack(client, stack).catch(() => undefined);
     if (!details || !isOnlyInCluster(details)) continue;
-    const fact = `${stack} came from no folder, so only the cluster may have its compose file.`;
+    const fact = `${stack} was written in the dashboard, so only the cluster has its compose file.`;
     return await confirm(env, printableLine(`${fact} ${removal}?`), false);
   }
 }
 
 function isOnlyInCluster({ Versions = [], Folder, Repo }: StackDetails): boolean {
-  return Versions.length > 0 && Folder === undefined && Repo === undefined;
+  if (Folder !== undefined || Repo !== undefined) return false;
+  return Versions.some(({ Author = "" }) => /dashboard\)?$/.test(Author));
 }
 
 /**

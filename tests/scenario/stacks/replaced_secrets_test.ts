@@ -126,7 +126,10 @@ Deno.test("a script deploys its next version after a rollback, but not the same 
 Deno.test("a script removes a stack from a folder, and one from the editor only with --yes", async () => {
   await using world = await withUpdatedSecret();
   await world.fleet("stack rm shop");
-  await world.deploy({ File: 'services: {web: {image: "app:1"}}' });
-  assert.match(await world.refused("stack rm shop"), /came from no folder[^]*add --yes/);
+  const File = 'services: {web: {image: "app:1"}}';
+  await world.deploy({ File });
+  await world.fleet("stack rm shop");
+  await world.deploy({ File }, "eve (dashboard)");
+  assert.match(await world.refused("stack rm shop"), /written in the dashboard[^]*add --yes/);
   await world.fleet("stack rm --yes shop");
 });
