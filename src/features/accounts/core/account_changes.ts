@@ -13,6 +13,7 @@ export function accountChanges(before: User | undefined, after: User | undefined
 const SETTINGS: Readonly<Record<string, (user: User) => string | undefined>> = {
   "role": ({ Spec }) => Spec.Role,
   "stacks": ({ Spec }) => Spec.Stacks?.join(" "),
+  "hide-others": ({ Spec }) => Spec.HideOthers ? "on" : undefined,
   "single sign-on": ({ Spec }) => Spec.SignOn,
 };
 
