@@ -112,8 +112,7 @@ Deno.test("the paths of a project", async (t) => {
       const first = await container("wiki_app");
       await inWiki(edit("2"));
       assert.equal(await texts(), "2222");
-      // `up` takes the secret that a restart has brought for somebody's `secret update`, and asks.
-      await inWiki(`fleet compose restart; ${edit("3")}; fleet up -d --yes; ${edit("4")}`);
+      await inWiki(`fleet compose restart; ${edit("3")}; fleet up -d; ${edit("4")}`);
       assert.deepEqual([await texts(), await container("wiki_app")], ["4444", first]);
       assert.doesNotMatch(await inWiki("fleet compose exec -T app echo reload"), /a copy/);
       await inWiki("fleet stack rollback -y wiki");

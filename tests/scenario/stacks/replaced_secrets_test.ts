@@ -133,3 +133,14 @@ Deno.test("a script removes a stack from a folder, and one from the editor only 
   assert.match(await world.refused("stack rm shop"), /written in the dashboard[^]*add --yes/);
   await world.fleet("stack rm --yes shop");
 });
+
+Deno.test("a secret that a restart has brought from its file is nobody's update", async () => {
+  await using world = new World();
+  world.write({ "compose.yaml": FILE, "key.txt": "first" });
+  await world.fleet("up");
+  for (const [text, line] of [["second", "restart -q shop_web"], ["third", "up"]] as const) {
+    world.write({ "key.txt": text });
+    await world.fleet(line);
+    assert.equal(secretOf(world), text);
+  }
+});

@@ -9,7 +9,7 @@ import { appliedPlan } from "./complete_plan.ts";
 /** One sentence for each newer deployment, `secret update` and `config update`. */
 export function undoneWork(context: CheckContext, plan: StackPlan): string[] {
   const { view, draft } = context;
-  return [...newerDeployments(context, plan), ...undoneUpdates(view, draft.files, draft.current)];
+  return [...newerDeployments(context, plan), ...undoneUpdates(view, draft.files)];
 }
 
 function newerDeployments({ view, input, draft }: CheckContext, plan: StackPlan): string[] {

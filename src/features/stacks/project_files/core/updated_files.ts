@@ -5,23 +5,18 @@
  */
 import { UPDATED_BY_LABEL, wasReplaced } from "@/src/model/files/file_versions.ts";
 import type { View } from "@/src/model/view.ts";
-import type { Version } from "../../records/model/stack.ts";
 import type { PlannedFile } from "../../writes/core/writes.ts";
 
 /**
  * One sentence for each update that the deployment of `files` would undo. Only files with the step
  * `rotate` matter, which replaces the stored data.
  */
-export function undoneUpdates(
-  view: View,
-  files: readonly PlannedFile[],
-  current: Version | undefined,
-): string[] {
+export function undoneUpdates(view: View, files: readonly PlannedFile[]): string[] {
   return files.filter((file) => file.step === "rotate").flatMap((file) => {
-    const author = authorOfUpdate(view, file, current) ??
-      (bringsBackSecret(view, file) && "somebody");
-    if (!author) return [];
-    return `${file.kind} ${file.name}: ${author} has changed its data, and this deployment undoes that`;
+    const author = view.byName(file.kind, file.name)?.Spec.Labels?.[UPDATED_BY_LABEL];
+    if (!author && !bringsBackSecret(view, file)) return [];
+    const change = `${author ?? "somebody"} has changed its data`;
+    return `${file.kind} ${file.name}: ${change}, and this deployment undoes that`;
   });
 }
 
@@ -30,24 +25,4 @@ export function bringsBackSecret(view: View, file: PlannedFile): boolean {
   if (file.kind !== "secret" || file.step !== "rotate") return false;
   const stored = view.byName("secret", file.name);
   return stored !== undefined && wasReplaced(stored, file.data ?? "");
-}
-
-/**
- * The person who has updated the secret or config since its deployment. Undefined if nobody has.
- */
-function authorOfUpdate(
-  view: View,
-  { kind, name }: PlannedFile,
-  current: Version | undefined,
-): string | undefined {
-  const stored = view.byName(kind, name);
-  const labelledAuthor = stored?.Spec.Labels?.[UPDATED_BY_LABEL];
-  if (labelledAuthor) return labelledAuthor;
-  // An update by release 0.5.0 has left no label. It shows only as another id than the version has.
-  const deployed = current?.Parts?.Files.find(({ Kind, Name }) => Kind === kind && Name === name);
-  if (deployed === undefined || deployed.ID === stored?.ID) return undefined;
-  const auditEntry = [...view.all("audit")].find(({ ObjectID, Action, Refusal }) =>
-    ObjectID === deployed.ID && Action === `${kind}.rotate` && !Refusal
-  );
-  return auditEntry?.Actor ?? "somebody";
 }
