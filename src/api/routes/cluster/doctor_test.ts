@@ -39,7 +39,9 @@ async function ask(
     })),
   };
   const view = {
-    all: (table: string) => tables[table],
+    all: (table: string) => tables[table] ?? [],
+    withKey: () => [],
+    features: [],
     tasksOfService: (id: string) =>
       (services.find(({ name }) => name === id)?.tasksOn ?? ["n1"]).map((NodeID) => ({
         NodeID,
