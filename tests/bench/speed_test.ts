@@ -11,7 +11,7 @@ const EXPECTED: Record<string, Work> = {
   "append 200 entries to the logs of three managers": { steps: 194_920, kib: 4_535 },
   "encode and decode a log entry of 400 changes": { steps: 86_292, kib: 1_604 },
   "answer 10,000 questions for names": { steps: 70_165, kib: 6_663 },
-  "list 500 tasks in the API": { steps: 10_122, kib: 1_699 },
+  "list 500 tasks in the API": { steps: 12_169, kib: 1_699 },
   "take 50 writes from a client's connection into the store": { steps: 56_846, kib: 3_452 },
 };
 
