@@ -49,8 +49,9 @@ function writes({ store }: StackWorld): Deployment[] {
 Deno.test("judge: fleet up returns after a second, and the verdict follows after five", async () => {
   await using world = await StackWorld.start();
   assert.deepEqual(await run(world, web("app:1"), UP), succeeds(1));
+  await world.pass(4);
   assert.deepEqual(await history(world), ["deploying"]);
-  await world.pass(4.5);
+  await world.pass(1);
   assert.deepEqual(await history(world), ["converged"]);
   assert.deepEqual(await run(world, web("app:2"), DETACHED), succeeds(1));
   assert.deepEqual(await run(world, web("app:3")), succeeds(5));
