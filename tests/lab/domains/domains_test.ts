@@ -138,8 +138,10 @@ Deno.test("services are reached by name, over HTTPS", async (t) => {
           for (const host of ["h1", "h2", "h3"]) {
             await browser.answers(host, "https://photos.example.com/", /^hello$/m);
           }
+          // If the old leader had not stored its renewal, the next one has ordered another by itself.
+          const issued = await authority.issued();
           await lab.fleet("h2", "domain", "retry", "photos.example.com");
-          await until("the next leader renews it", async () => await authority.issued() === 3);
+          await until("the next leader renews it", async () => await authority.issued() > issued);
           await lab.host("h1").startAgent();
         },
       );
