@@ -236,7 +236,7 @@ Deno.test("a marked variable stays hidden, and the next person in a tab gets not
           (route) => snapshot.promise.then(() => route.continue()),
         );
         await enter("tom");
-        // The page polls the problems, so by the second answer it has drawn all that it has.
+        // The page polls the problems, so by the second answer it has drawn its data.
         await page.waitForResponse(/fleet\/problems/);
         await page.waitForResponse(/fleet\/problems/);
         assert.doesNotMatch(await page.innerText("body"), /bank_web/);

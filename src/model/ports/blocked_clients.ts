@@ -6,7 +6,7 @@ export const BlockedClients = obj({
   Ports: list(str),
   /** Addresses and `FIRST-LAST`. */
   Clients: list(str),
-  /** Further clients, about whom rules decide that fleet cannot read, such as those with an ipset. */
+  /** Further clients that an unreadable rule may block, such as a rule with an ipset. */
   Doubtful: opt(obj({ Clients: list(str), Fingerprint: uint })),
 });
 export type BlockedClients = Infer<typeof BlockedClients>;

@@ -159,7 +159,7 @@ export function removeUser({ tx }: ControlContext, { id }: ControlArgs<"user.rem
 /**
  * Stores the hash of a new password. Ends all of the account's sessions except `keep`, the session
  * that is making the change. Without `replaces`, this is an administrator's reset, and the tokens
- * end too: whoever had the old password may have made some.
+ * end too, because a thief of the old password may have made some.
  * @throws FleetError not-found; conflict if the stored hash differs from `replaces`
  */
 export function setPassword(

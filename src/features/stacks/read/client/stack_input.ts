@@ -194,7 +194,7 @@ async function withSourceForm(
   };
 }
 
-/** No backup has the sources of builds, so the image of such a service is all that comes back. */
+/** Backups lack the sources of builds, so a recovery brings back only the service's image. */
 async function withBuiltImages(
   stack: string,
   file: StackFile,
