@@ -77,8 +77,12 @@ async function walk(t: Deno.TestContext, lab: FleetLab): Promise<void> {
     assert.deepEqual(await open(FRIEND, places, 20), places);
     assert.deepEqual(await open(STRANGER, places), []);
   };
+  /** Without the receivers of domains, which the upgrade adds. */
   const containers = () =>
-    Promise.all(hosts.map(async (host) => (await host.docker(["ps", "-q"])).stdout));
+    Promise.all(hosts.map(async (host) => {
+      const { stdout } = await host.docker(["ps", "--format", "{{.ID}} {{.Names}}"]);
+      return stdout.split("\n").filter((line) => !line.includes(" fleet-receiver-"));
+    }));
 
   await outside(`ip addr add ${STRANGER}/24 dev br0; ip addr add ${FRIEND}/24 dev br0
     for n in 9 10; do ip addr add 2001:db8::$n/64 dev br0 nodad; done`);

@@ -260,9 +260,10 @@ Deno.test("accounts have the same rights over TCP, on workers and on all manager
           await docker("nobody", "h1", ["service", "ls"], `${folder}/config`),
           /shop_web/,
         );
+        // Docker's client of 20.10 has its own words for a 404.
         assert.match(
           await docker("nobody", "h1", ["service", "rm", "s1"], `${folder}/config`),
-          /s1 not found/,
+          /^1 .*(s1 not found|No such service: s1)/,
         );
         assert.match(await docker("nobody", "h1", rm, `${folder}/config`), /^0 /);
         await lab.fleet("h1", "user", "token", "rm", "dora", "ci");
