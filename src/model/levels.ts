@@ -3,6 +3,7 @@
  * (0.2.0), 3 is b97e407 (0.3.0), 4 is 89a5b0b (0.4.0), 5 is bd9fb79 (0.5.0), and 6 is 6e96b7d
  * (0.6.0). See `src/FORMATS.md`.
  */
+import { managersOf } from "./nodes/managers.ts";
 import type { Node } from "./nodes/node.ts";
 import type { View } from "./view.ts";
 import { FORMAT, isShutOut } from "./upgrade/format.ts";
@@ -29,17 +30,6 @@ export function lacking(
   return Object.entries(needed ?? {}).filter(([name, level]) => (has(name) ?? 0) < level)
     .map(([name, level]) => `${name} ${level}`).sort().join(", ");
 }
-
-/** Whether the node is a manager, or is being promoted. */
-export const mayManage = ({ Role, Spec }: Node): boolean =>
-  Role === "manager" || Spec.Role === "manager";
-
-/** The key under which the store files these nodes, so that no check reads all workers. */
-export const MANAGER_KEY = "may manage";
-
-/** The managers that have reported their version. */
-export const managersOf = (view: View): Node[] =>
-  [...view.withKey("node", MANAGER_KEY)].filter((node) => node.Description);
 
 /**
  * A manager whose level of the feature is lower than `level`, if there is any. One that has missed

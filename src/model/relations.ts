@@ -3,7 +3,7 @@
  * table. The store files each object under its {@link indexKeys}.
  */
 import { type Protection, protectionKeys } from "./domains/protection.ts";
-import { MANAGER_KEY, mayManage } from "./levels.ts";
+import { MANAGER_KEY, mayManage } from "./nodes/managers.ts";
 import { internetAddressesOf } from "./networks/internet_addresses.ts";
 import type { Network } from "./networks/network.ts";
 import type { Node } from "./nodes/node.ts";

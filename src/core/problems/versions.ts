@@ -1,5 +1,5 @@
 /** Says what the gate (`model/upgrade/gate.ts`) holds up. */
-import { mayManage } from "../../model/levels.ts";
+import { mayManage } from "../../model/nodes/managers.ts";
 import { type Node, nodeName } from "../../model/nodes/node.ts";
 import type { Problem } from "../../model/problem.ts";
 import { isShutOut } from "../../model/upgrade/format.ts";

@@ -3,7 +3,7 @@
  * upgrade. `DESIGN.md` names the places that ask it.
  */
 import { FleetError } from "../../base/errors.ts";
-import { managersOf, mayManage } from "../levels.ts";
+import { managersOf, mayManage } from "../nodes/managers.ts";
 import { type Node, nodeName } from "../nodes/node.ts";
 import { clusterOf, type View } from "../view.ts";
 import { FORMAT, formatOf, isShutOut, storedFormat } from "./format.ts";
