@@ -7,17 +7,13 @@ import * as v from "valibot";
 import { FleetError } from "../../base/errors.ts";
 import { maybeJson } from "../../base/parse_json.ts";
 import { bool, decode, type Infer, obj, opt, str, uint } from "../json.ts";
-import { nodeLevel } from "../levels.ts";
 import type { Node } from "../nodes/node.ts";
 import { mayCall } from "../upgrade/gate.ts";
 
 /** The declaration of one call. */
 interface Row {
-  /**
-   * Nodes answer the call if they have at least this level of the table's feature. A level is a
-   * number that says how much of a feature a release understands.
-   */
-  readonly level: number;
+  /** Has no effect. */
+  readonly level?: number;
   /** Each field is a parameter of the query. Texts travel as they are, other values as JSON. */
   readonly args: v.GenericSchema & { readonly entries: v.ObjectEntries };
   /** Set if all arguments travel as JSON in the parameter `request`. */
@@ -109,9 +105,9 @@ export const textThat = (test: (text: string) => boolean, complaint: string) =>
     if (!test(text)) throw new FleetError("invalid", `"${text}" ${complaint}`);
   });
 
-/** Whether the gate lets the call through, and the node's version of fleet answers it. */
-export const knowsCall = (node: Node | undefined, { feature, level, name }: NodeCall): boolean =>
-  node !== undefined && mayCall(node, name) && nodeLevel(node, feature) >= level;
+/** Whether the node exists, and the gate lets the call through. */
+export const knowsCall = (node: Node | undefined, { name }: NodeCall): boolean =>
+  node !== undefined && mayCall(node, name);
 
 /** The call as the path of a request to the node. */
 export function encodeCall<C extends NodeCall>(call: C, args: ArgsOf<C>): string {
