@@ -1,4 +1,5 @@
 import { FleetError } from "@/src/base/errors.ts";
+import { withLineFeeds } from "@/src/base/lines.ts";
 
 /**
  * Parses an `--env-file`. A line with only a `NAME` takes its value from `variable(NAME)`, and is
@@ -11,8 +12,8 @@ export function parseEnvironmentFile(
   variable: (name: string) => string | undefined,
 ): string[] {
   const out: string[] = [];
-  for (const [index, raw] of text.replace(/^\uFEFF/, "").split("\n").entries()) {
-    const line = raw.trimStart().replace(/\r$/, "");
+  for (const [index, raw] of withLineFeeds(text).split("\n").entries()) {
+    const line = raw.trimStart();
     if (line === "" || line.startsWith("#")) continue;
     const name = line.split("=", 1)[0] ?? "";
     if (name === "" || /\s/.test(name)) {

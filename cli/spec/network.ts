@@ -1,6 +1,5 @@
 import { FleetError } from "@/src/base/errors.ts";
-import { inRange } from "@/src/base/address_range.ts";
-import { isIP, isIPv4 } from "@/src/base/addresses.ts";
+import { inRange, parseRange } from "@/src/base/address_range.ts";
 import { compact } from "./parts.ts";
 import { parsePair, toRecord } from "./pairs.ts";
 
@@ -81,9 +80,7 @@ function ipamConfig(flags: NetworkFlags): IpamConfig[] {
 }
 
 function cidr(flag: string, text: string): void {
-  const [address = "", bits = "", ...more] = text.split("/");
-  const most = isIPv4(address) ? 32 : 128;
-  if (more.length > 0 || !isIP(address) || !/^\d+$/.test(bits) || Number(bits) > most) {
+  if (!parseRange(text)) {
     throw new FleetError("invalid", `${flag} "${text}" is not a subnet: write it like 10.9.0.0/24`);
   }
 }

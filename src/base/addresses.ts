@@ -1,3 +1,4 @@
+import ipaddr from "ipaddr.js";
 import { FleetError } from "./errors.ts";
 
 /** An address and a port. An IPv6 address is stored without brackets. */
@@ -13,10 +14,7 @@ export interface HostPort {
 export function parseHostPort(text: string, defaultPort: number): HostPort {
   const match = /^(?:\[([0-9a-fA-F:.%]+)\]|([^:[\]]*))(?::(\d+))?$/.exec(text);
   if (!match) {
-    const groups = text.split(":").length;
-    if (/^[0-9a-fA-F:.]+$/.test(text) && (text.includes("::") || groups === 8)) {
-      return { host: text, port: defaultPort };
-    }
+    if (isIP(text)) return { host: text, port: defaultPort };
     throw new FleetError("invalid", `invalid address "${text}": write it as HOST or HOST:PORT`);
   }
   const port = match[3] === undefined ? defaultPort : Number(match[3]);
@@ -37,16 +35,25 @@ export function formatHostPort({ host, port }: HostPort): string {
  * Whether `text` is a literal IPv4 address. Leading zeros are refused: addresses are compared as
  * strings, and some programs read such a number as octal.
  */
-export function isIPv4(text: string): boolean {
-  const parts = text.split(".");
-  return parts.length === 4 &&
-    parts.every((part) => /^(0|[1-9]\d{0,2})$/.test(part) && Number(part) < 256);
+export const isIPv4 = (text: string): boolean =>
+  !text.includes(":") && text.includes(".") && ipaddr.IPv4.isValidFourPartDecimal(text);
+
+/** Whether `text` is a literal IPv4 or IPv6 address, without a zone such as `%eth0`. */
+export const isIP = (text: string): boolean =>
+  isIPv4(text) || (!text.includes("%") && ipaddr.IPv6.isValid(text));
+
+/** The 4 or 16 bytes of an address; none for any other text. */
+export function addressBytes(text: string): number[] {
+  if (!isIP(text)) return [];
+  return (text.includes(":") ? ipaddr.IPv6 : ipaddr.IPv4).parse(text).toByteArray();
 }
 
-/**
- * Whether `text` is a literal IPv4 address, or looks like an IPv6 address. For IPv6, only the set
- * of characters is checked, not the structure.
- */
-export function isIP(text: string): boolean {
-  return isIPv4(text) || (text.includes(":") && /^[0-9a-fA-F:.]+$/.test(text));
+/** The one spelling of an address, as the kernel prints it; undefined for any other text. */
+export const canonicalAddress = (text: string): string | undefined =>
+  isIP(text) ? ipaddr.fromByteArray(addressBytes(text)).toString() : undefined;
+
+/** Turns an IPv4-mapped address, as dual-stack sockets report it, into plain IPv4. */
+export function unmapped(text: string): string {
+  const address = isIP(text) && !isIPv4(text) ? ipaddr.IPv6.parse(text) : undefined;
+  return address?.isIPv4MappedAddress() ? address.toIPv4Address().toString() : text;
 }

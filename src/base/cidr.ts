@@ -1,12 +1,13 @@
-import { isIPv4 } from "./addresses.ts";
+import { parseRange } from "./address_range.ts";
+import { addressBytes, isIPv4 } from "./addresses.ts";
 
 /** The private IPv4 ranges of RFC 1918. */
 export const PRIVATE_RANGES: readonly string[] = ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16"];
 
 /** An IPv4 address as an unsigned 32-bit integer; undefined for any other text. */
 export function ipv4ToInt(text: string): number | undefined {
-  if (!isIPv4(text)) return undefined;
-  return text.split(".").reduce((value, part) => value * 256 + Number(part), 0);
+  const bytes = addressBytes(text);
+  return bytes.length === 4 ? bytes.reduce((value, byte) => value * 256 + byte, 0) : undefined;
 }
 
 export function intToIPv4(value: number): string {
@@ -18,20 +19,8 @@ export function intToIPv4(value: number): string {
  * in 0.0.0.0/8 or 240.0.0.0/4.
  */
 export function isMachineIPv4(text: string): boolean {
-  const value = ipv4ToInt(text);
-  if (value === undefined || intToIPv4(value) !== text) return false;
-  const first = Math.floor(value / 2 ** 24);
-  return first > 0 && first !== 127 && first < 224;
-}
-
-/** Whether an IPv4 address lies in `network/length`. False for anything malformed. */
-export function inCidr(address: string, cidr: string): boolean {
-  const [network = "", length = ""] = cidr.split("/");
-  const bits = Number(length);
-  const [a, n] = [ipv4ToInt(address), ipv4ToInt(network)];
-  if (a === undefined || n === undefined || !/^\d+$/.test(length) || bits > 32) return false;
-  const size = 2 ** (32 - bits);
-  return Math.floor(a / size) === Math.floor(n / size);
+  const [first = 0] = addressBytes(text);
+  return isIPv4(text) && first > 0 && first !== 127 && first < 224;
 }
 
 /**
@@ -45,14 +34,11 @@ export interface Cidr {
 
 /** Parses `a.b.c.d/n` into a range, ignoring the host bits; undefined for anything malformed. */
 export function parseCidr(text: string): Cidr | undefined {
-  const [address = "", bits = "", ...more] = text.split("/");
-  const value = ipv4ToInt(address);
-  const length = Number(bits);
-  if (more.length > 0 || value === undefined || !/^\d{1,2}$/.test(bits) || length > 32) {
-    return undefined;
-  }
+  const range = parseRange(text);
+  if (range?.width !== 32) return undefined;
+  const { prefix, length } = range;
   const size = 2 ** (32 - length);
-  const first = Math.floor(value / size) * size;
+  const first = Number(prefix) * size;
   return { first, last: first + size - 1, length };
 }
 

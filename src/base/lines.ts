@@ -70,3 +70,6 @@ export async function* readLines(
   }
   yield* splitter.end();
 }
+
+/** A line of a text file ends in LF, CRLF or CR, as in YAML. This writes each end as LF. */
+export const withLineFeeds = (text: string): string => text.replaceAll(/\r\n?/g, "\n");

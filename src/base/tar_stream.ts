@@ -3,6 +3,7 @@
  * memory. Only files, folders and symbolic links are known. Paths and link targets have one
  * character for each byte, because file names need not be UTF-8.
  */
+import { isomorphicDecode, isomorphicEncode } from "@exodus/bytes/encoding-lite.js";
 import { concatBytes } from "./concat_bytes.ts";
 import { FleetError } from "./errors.ts";
 
@@ -46,14 +47,12 @@ const FIELDS = {
 } as const;
 type Field = keyof typeof FIELDS;
 
-const bytesOf = (text: string): Uint8Array => Uint8Array.from(text, (char) => char.charCodeAt(0));
-const textOf = (bytes: Uint8Array): string =>
-  Array.from(bytes, (byte) => String.fromCharCode(byte)).join("");
 const paddingOf = (size: number): number => (BLOCK - size % BLOCK) % BLOCK;
 
 /** Converts between text and the form with one character for each byte. */
-export const toTarPath = (text: string): string => textOf(new TextEncoder().encode(text));
-export const fromTarPath = (path: string): string => new TextDecoder().decode(bytesOf(path));
+export const toTarPath = (text: string): string => isomorphicDecode(new TextEncoder().encode(text));
+export const fromTarPath = (path: string): string =>
+  new TextDecoder().decode(isomorphicEncode(path));
 
 const broken = (): FleetError =>
   new FleetError(
@@ -82,7 +81,9 @@ export async function* writeTar(
 /** A pax entry with the exact values, and then the classic header with the values that fit. */
 function headerOf({ path, type, size, mode, uid, gid, mtime, target }: TarHeader): Uint8Array {
   const values = { path, size, uid, gid, mtime, ...(target !== undefined && { linkpath: target }) };
-  const pax = bytesOf(Object.entries(values).map(([key, value]) => paxRecord(key, value)).join(""));
+  const pax = isomorphicEncode(
+    Object.entries(values).map(([key, value]) => paxRecord(key, value)).join(""),
+  );
   return concatBytes([
     blockOf({ path: "pax", size: pax.length, flag: PAX_FLAG }),
     pax,
@@ -103,7 +104,7 @@ function blockOf(values: Partial<Record<Field, string | number>>): Uint8Array {
   const write = (field: Field, value: string | number): void => {
     const [offset, length] = FIELDS[field];
     const text = typeof value === "string" ? value : octal(value, length - 1);
-    block.set(bytesOf(text.slice(0, length)), offset);
+    block.set(isomorphicEncode(text.slice(0, length)), offset);
   };
   // The checksum is computed with spaces in its own place.
   const all = { ...values, magic: "ustar\x0000", checksum: " ".repeat(8) };
@@ -135,7 +136,7 @@ export async function* readTar(source: AsyncIterable<Uint8Array>): AsyncGenerato
       const end = input.position + size;
       if (flag === PAX_FLAG) {
         if (size > MAX_PAX_BYTES) throw broken();
-        pax = parsePax(textOf(await input.exactly(size)));
+        pax = parsePax(isomorphicDecode(await input.exactly(size)));
       } else {
         const header = parseHeader(block, pax);
         pax = new Map();
@@ -150,7 +151,7 @@ export async function* readTar(source: AsyncIterable<Uint8Array>): AsyncGenerato
 
 function fieldOf(block: Uint8Array, field: Field): string {
   const [offset, length] = FIELDS[field];
-  return textOf(block.subarray(offset, offset + length)).split("\0")[0]!;
+  return isomorphicDecode(block.subarray(offset, offset + length)).split("\0")[0]!;
 }
 
 const numberOf = (block: Uint8Array, field: Field, pax: ReadonlyMap<string, string>): number =>

@@ -19,5 +19,5 @@ Deno.test("other encodings are refused with the line number", () => {
     () => fileText("app.env", latin1),
     /^FleetError: app\.env:2: this line is not UTF-8: save/,
   );
-  throws(() => fileText("app.env", utf16("a\nb", [], 0)), /app\.env:1: this is not UTF-8 text/);
+  throws(() => fileText("app.env", utf16("a\nb", [], 0)), /app\.env:1: this line is not UTF-8/);
 });

@@ -1,14 +1,12 @@
 import { type Duplex, writeAll } from "../base/duplex.ts";
 import { FleetError } from "../base/errors.ts";
+import { header, readAnswerHead } from "../base/http/head.ts";
 import { encodeHead } from "../base/http/request.ts";
 import { type ClientTls, tlsOptions } from "./client_tls.ts";
 
-/** Size limit for the response headers, which are usually a few hundred bytes. */
-const MAX_HEAD_BYTES = 64 * 1024;
 /** Size limit for the body of an error response, which is usually one sentence. */
 const MAX_REFUSAL_BYTES = 64 * 1024;
 const encoder = new TextEncoder();
-const latin1 = new TextDecoder("latin1");
 
 /** The agent's address: a unix socket, or TLS on TCP. */
 export interface AgentHost {
@@ -67,28 +65,13 @@ export async function requestUpgrade(
   });
   await writeAll(connection, encodeHead({ method: "POST", target: path, headers }));
   await writeAll(connection, content);
-  const { text, rest } = await readHead(connection);
-  const status = Number(/^HTTP\/1\.[01] (\d{3})/.exec(text)?.[1]);
-  if (!status) throw new FleetError("unavailable", `POST ${path}: the answer is not HTTP`);
+  const head = await readAnswerHead(connection);
+  if (!head) throw new FleetError("unavailable", "the connection ended before the agent answered");
+  const { status, rest } = head;
   if (status === 101 || status === 200) return { kind: "open", connection, first: rest };
-  const length = Number(/\r\ncontent-length: *(\d+)/i.exec(text)?.[1] ?? MAX_REFUSAL_BYTES);
+  const length = Number(header(head, "content-length") ?? MAX_REFUSAL_BYTES);
   const wanted = Math.min(length, MAX_REFUSAL_BYTES);
   return { kind: "refused", status, text: await readText(connection, rest, wanted) };
-}
-
-async function readHead(connection: Duplex): Promise<{ text: string; rest: Uint8Array }> {
-  const buffer = new Uint8Array(MAX_HEAD_BYTES);
-  let length = 0;
-  while (length < buffer.length) {
-    const count = await connection.read(buffer.subarray(length));
-    if (count === null) break;
-    length += count;
-    // Latin-1 has one character per byte, so text offsets are byte offsets.
-    const text = latin1.decode(buffer.subarray(0, length));
-    const end = text.indexOf("\r\n\r\n");
-    if (end >= 0) return { text: text.slice(0, end), rest: buffer.slice(end + 4, length) };
-  }
-  throw new FleetError("unavailable", "the connection ended before the agent answered");
 }
 
 async function readText(connection: Duplex, start: Uint8Array, wanted: number): Promise<string> {

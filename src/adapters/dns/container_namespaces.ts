@@ -2,9 +2,9 @@
  * Finds the network namespace of the container behind an address. Only the kernel is asked: the
  * engine does not answer about a container while it starts it, or writes its state to the disk.
  */
+import { inRange } from "../../base/address_range.ts";
 import { assert } from "../../base/assert.ts";
 import type { Clock } from "../../base/clock.ts";
-import { inCidr } from "../../base/cidr.ts";
 import type { Origin } from "./exchange.ts";
 import { cString, libc, O_CLOEXEC } from "./libc.ts";
 import { RouteSocket } from "./route_socket.ts";
@@ -71,7 +71,7 @@ function search(): Map<string, Member | undefined> {
       const own = id === undefined ? undefined : subnets.get(id);
       if (!own) continue;
       for (const address of new Set(addressesOf(member))) {
-        if (!own.some((subnet) => inCidr(address, subnet))) continue;
+        if (!own.some((subnet) => inRange(address, subnet))) continue;
         found.set(address, found.has(address) ? undefined : member);
       }
     }

@@ -1,13 +1,14 @@
 import { createHash } from "node:crypto";
+import { concatBytes } from "../../base/concat_bytes.ts";
 import { FleetError } from "../../base/errors.ts";
+import { type TarItem, writeTar } from "../../base/tar_stream.ts";
 import { must } from "./process.ts";
-import { tar, type TarEntry } from "./tar.ts";
 
 export interface ImageOptions {
   /** `name:tag` */
   readonly reference: string;
   /** The files of the image's single layer. */
-  readonly files: readonly TarEntry[];
+  readonly files: readonly TarItem[];
   readonly command: readonly string[];
   readonly env?: readonly string[];
   readonly healthcheck?: readonly string[];
@@ -17,13 +18,27 @@ export interface ImageOptions {
 
 const encoder = new TextEncoder();
 
+/** The owner and the time are fixed, so that the same files give the same bytes. */
+const ENTRY = { uid: 0, gid: 0, mtime: 0, size: 0, body: [] } as const;
+
+const file = (path: string, bytes: Uint8Array, mode = 0o644): TarItem => (
+  { ...ENTRY, type: "file", path, mode, size: bytes.length, body: [bytes] }
+);
+const folder = (path: string, mode = 0o755): TarItem => ({ ...ENTRY, type: "folder", path, mode });
+const link = (path: string, target: string): TarItem => (
+  { ...ENTRY, type: "link", path, mode: 0o777, target }
+);
+
+const tar = async (items: readonly TarItem[]): Promise<Uint8Array> =>
+  concatBytes(await Array.fromAsync(writeTar(items)));
+
 /**
  * Builds an image in the format of `docker save`, for `docker load`. The same options always give
  * the same bytes, so the image has the same id on all hosts. With `docker import`, the id would
  * differ from host to host.
  */
-export function imageArchive(options: ImageOptions): Uint8Array {
-  const layer = tar(options.files);
+export async function imageArchive(options: ImageOptions): Promise<Uint8Array> {
+  const layer = await tar(options.files);
   const config = encoder.encode(JSON.stringify({
     architecture: options.architecture ?? (Deno.build.arch === "aarch64" ? "arm64" : "amd64"),
     os: "linux",
@@ -41,10 +56,10 @@ export function imageArchive(options: ImageOptions): Uint8Array {
     RepoTags: [options.reference],
     Layers: ["layer.tar"],
   }];
-  return tar([
-    { path: manifest[0]!.Config, mode: 0o644, body: config },
-    { path: "layer.tar", mode: 0o644, body: layer },
-    { path: "manifest.json", mode: 0o644, body: encoder.encode(JSON.stringify(manifest)) },
+  return await tar([
+    file(manifest[0]!.Config, config),
+    file("layer.tar", layer),
+    file("manifest.json", encoder.encode(JSON.stringify(manifest))),
   ]);
 }
 
@@ -63,27 +78,20 @@ export async function busyboxImage(): Promise<Uint8Array> {
   }
   const applets = (await must([path, "--list"])).split("\n")
     .filter((applet) => applet !== "" && applet !== "busybox").sort();
-  return imageArchive({
+  return await imageArchive({
     reference: "busybox:latest",
     command: ["sh"],
     files: [
-      ...["bin", "etc", "root", "usr", "usr/bin", "var"].map((folder) => ({
-        path: folder,
-        mode: 0o755,
-        folder: true as const,
-      })),
-      { path: "tmp", mode: 0o1777, folder: true },
-      { path: "bin/busybox", mode: 0o755, body: binary },
-      ...applets.map((applet) => ({ path: `bin/${applet}`, target: "busybox" })),
-      { path: "usr/bin/env", target: "../../bin/busybox" },
-      {
-        path: "etc/passwd",
-        mode: 0o644,
-        body: encoder.encode(
-          "root:x:0:0:root:/root:/bin/sh\nnobody:x:65534:65534:nobody:/:/bin/sh\n",
-        ),
-      },
-      { path: "etc/group", mode: 0o644, body: encoder.encode("root:x:0:\nnogroup:x:65534:\n") },
+      ...["bin", "etc", "root", "usr", "usr/bin", "var"].map((name) => folder(name)),
+      folder("tmp", 0o1777),
+      file("bin/busybox", binary, 0o755),
+      ...applets.map((applet) => link(`bin/${applet}`, "busybox")),
+      link("usr/bin/env", "../../bin/busybox"),
+      file(
+        "etc/passwd",
+        encoder.encode("root:x:0:0:root:/root:/bin/sh\nnobody:x:65534:65534:nobody:/:/bin/sh\n"),
+      ),
+      file("etc/group", encoder.encode("root:x:0:\nnogroup:x:65534:\n")),
     ],
   });
 }

@@ -1,5 +1,5 @@
+import { inRange } from "../../base/address_range.ts";
 import type { Clock } from "../../base/clock.ts";
-import { inCidr } from "../../base/cidr.ts";
 import { FleetError, messageOf } from "../../base/errors.ts";
 import type { OverlaySupport } from "../../model/nodes/node.ts";
 import type { EspHost } from "./esp_host.ts";
@@ -77,7 +77,7 @@ export class OverlaySupportCheck {
       const routes = await this.#show(["ip", "-j", "-4", "route", "show"], signal);
       const { own, routed } = parseRoutes(routes);
       const single = parseNeighbourhood(addresses, routes)
-        .filter((address) => !own.some((subnet) => inCidr(address.slice(0, -3), subnet)));
+        .filter((address) => !own.some((subnet) => inRange(address.slice(0, -3), subnet)));
       const Interfaces = machineInterfaces();
       const Resolvers = machineResolvers();
       const EncryptionProblem = await this.#esp.problem(signal);

@@ -1,4 +1,5 @@
 /** ICMP echo (RFC 792) over a raw socket. Replies wait in the kernel, and never wake the process. */
+import { addressBytes } from "../../base/addresses.ts";
 
 const AF_INET = 2;
 /** SOCK_RAW | SOCK_NONBLOCK | SOCK_CLOEXEC */
@@ -58,7 +59,7 @@ export class PingSocket {
   /** Sends an IP packet of `bytes` to an IPv4 address. A failure looks like a lost packet. */
   send(address: string, bytes = SMALL_PING): void {
     const packet = bytes <= SMALL_PING ? this.#small : echoRequest(this.#token, bytes);
-    this.#to.set(address.split(".").map(Number), 4);
+    this.#to.set(addressBytes(address), 4);
     libc.sendto(this.#socket, packet, BigInt(packet.length), 0, this.#to, this.#to.length);
   }
 

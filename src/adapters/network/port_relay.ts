@@ -1,7 +1,8 @@
+import { unmapped } from "../../base/addresses.ts";
 import { close, pump, writeAll } from "../../base/duplex.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
-import { proxyHeader, unmapped } from "../../core/network/relay/proxy_header.ts";
+import { proxyHeader } from "../../core/network/relay/proxy_header.ts";
 import { relayedKey, type RelayedPort } from "../../core/network/relay/relayed_ports.ts";
 
 /**

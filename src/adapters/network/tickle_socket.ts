@@ -1,4 +1,5 @@
 /** Sends the packets of `core/network/resets/tickle.ts` over a raw socket. */
+import { addressBytes } from "../../base/addresses.ts";
 import { FleetError } from "../../base/errors.ts";
 import { type Connection, ticklePacket } from "../../core/network/resets/tickle.ts";
 
@@ -23,7 +24,7 @@ export function sendTickles(connections: readonly Connection[]): void {
     const sockaddr = new Uint8Array(16).fill(AF_INET, 0, 1);
     for (const connection of connections) {
       const packet = ticklePacket(connection);
-      sockaddr.set(connection.client.split(".").map(Number), 4);
+      sockaddr.set(addressBytes(connection.client), 4);
       libc.symbols.sendto(socket, packet, BigInt(packet.length), 0, sockaddr, sockaddr.length);
     }
     libc.symbols.close(socket);

@@ -1,4 +1,4 @@
-import { inCidr } from "../../base/cidr.ts";
+import { inRange } from "../../base/address_range.ts";
 import { FleetError } from "../../base/errors.ts";
 import { IMAGE_REGISTRY } from "../../model/images/cluster_image.ts";
 import { HUB, type PullLogin, repositoryOf } from "../../model/images/registry_login.ts";
@@ -39,7 +39,7 @@ export async function openPublic(
   }
   const host = address.replace(/:\d+$/, "");
   const isInsecure = IndexConfigs[registry]?.Secure === false ||
-    (InsecureRegistryCIDRs ?? []).some((cidr) => inCidr(host, cidr));
+    (InsecureRegistryCIDRs ?? []).some((cidr) => inRange(host, cidr));
   const { username, password } = login ?? {};
   const repository = {
     registry,

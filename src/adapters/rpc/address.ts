@@ -1,9 +1,5 @@
+import { formatHostPort, type HostPort, unmapped } from "../../base/addresses.ts";
 import { FleetError } from "../../base/errors.ts";
-
-export interface HostPort {
-  readonly host: string;
-  readonly port: number;
-}
 
 /** Splits `10.0.0.1:2377` or `[fd00::1]:2377`. @throws FleetError invalid */
 export function parseAddress(address: string): HostPort {
@@ -15,8 +11,5 @@ export function parseAddress(address: string): HostPort {
   return { host: match[1] ?? match[2] ?? "", port };
 }
 
-export function formatAddress(host: string, port: number): string {
-  // A dual-stack listener reports IPv4 callers as `::ffff:10.0.0.1`.
-  const plain = host.startsWith("::ffff:") && host.includes(".") ? host.slice(7) : host;
-  return plain.includes(":") ? `[${plain}]:${port}` : `${plain}:${port}`;
-}
+export const formatAddress = (host: string, port: number): string =>
+  formatHostPort({ host: unmapped(host), port });

@@ -1,7 +1,8 @@
+import { header } from "../../base/http/head.ts";
 import { FleetError, kindOf } from "../../base/errors.ts";
 import type { View } from "../../model/view.ts";
 import type { Backend } from "../backend.ts";
-import { header, type RequestHead } from "../front/request_head.ts";
+import type { RequestHead } from "../front/request_head.ts";
 import { apiPath, isClusterPath, isFleetRoute } from "../front/route_choice.ts";
 import { refusal } from "../../core/access/changes.ts";
 import { beyondSight, checkRequest } from "./guard.ts";

@@ -1,7 +1,8 @@
+import { header } from "../../base/http/head.ts";
 import { concatBytes } from "../../base/concat_bytes.ts";
 import { FleetError } from "../../base/errors.ts";
 import type { Duplex } from "../../base/duplex.ts";
-import { badRequest, header, type RequestHead } from "./request_head.ts";
+import { badRequest, type RequestHead } from "./request_head.ts";
 
 const MAX_CHUNK_LINE = 1_024;
 const MAX_TRAILERS = 100;

@@ -1,3 +1,4 @@
+import { headEnd, header, MAX_HEAD_BYTES } from "../../base/http/head.ts";
 import type { Clock } from "../../base/clock.ts";
 import { concatBytes } from "../../base/concat_bytes.ts";
 import { FleetError, messageOf } from "../../base/errors.ts";
@@ -6,14 +7,7 @@ import { errorResponse } from "../error_status.ts";
 import { BodyReader, BodyTooLargeError } from "./body_reader.ts";
 import { close, type Duplex, splice, writeAll } from "../../base/duplex.ts";
 import { frontRequest } from "./front_request.ts";
-import {
-  engineHead,
-  headEnd,
-  header,
-  MAX_HEAD_BYTES,
-  parseHead,
-  type RequestHead,
-} from "./request_head.ts";
+import { engineHead, parseHead, type RequestHead } from "./request_head.ts";
 import {
   apiPath,
   isClusterPath,

@@ -2,6 +2,7 @@ import { close, type Duplex } from "../duplex.ts";
 import { FleetError } from "../errors.ts";
 import { readText } from "../read_text.ts";
 import { Dechunker } from "./chunks.ts";
+import { type Head, header, readAnswerHead } from "./head.ts";
 
 export interface HttpAnswer {
   readonly status: number;
@@ -10,14 +11,9 @@ export interface HttpAnswer {
   readonly body: AsyncIterable<Uint8Array>;
 }
 
-export interface AnswerWithHeaders extends HttpAnswer {
-  /** A header's value; undefined without the header. */
-  readonly header: (name: string) => string | undefined;
-  readonly headers: () => [name: string, value: string][];
-}
+export interface AnswerWithHeaders extends HttpAnswer, Pick<Head, "headers"> {}
 
 const READ_BYTES = 64 * 1024;
-const MAX_HEAD_BYTES = 64 * 1024;
 const encoder = new TextEncoder();
 
 /**
@@ -43,45 +39,22 @@ export async function readAnswer(
   };
   try {
     signal.throwIfAborted();
-    const { head, rest } = await readHead(connection, cut);
-    const [, status] = /^HTTP\/1\.[01] ([1-5]\d{2})[ \r]/.exec(head) ?? [];
-    if (status === undefined) throw cut();
-    const header = (name: string) =>
-      new RegExp(`\\r\\n${name}:[ \\t]*([^\\r]*)`, "i").exec(head)?.[1]?.trim();
-    const length = /chunked$/i.test(header("transfer-encoding") ?? "")
+    const head = await readAnswerHead(connection);
+    if (!head) throw cut();
+    const length = /chunked$/i.test(header(head, "transfer-encoding") ?? "")
       ? "chunked"
-      : Number(header("content-length") ?? Infinity);
+      : Number(header(head, "content-length") ?? Infinity);
     return {
-      status: Number(status),
-      contentType: header("content-type") ?? "",
-      header,
-      headers: () =>
-        [...head.matchAll(/\r\n([\w-]+):[ \t]*([\t -~]*)/g)].map((
-          [, name, value],
-        ) => [name!, value!]),
-      body: bodyOf(connection, rest, length, { over, signal, cut }),
+      status: head.status,
+      contentType: header(head, "content-type") ?? "",
+      headers: head.headers,
+      body: bodyOf(connection, head.rest, length, { over, signal, cut }),
     };
   } catch (error) {
     over();
     signal.throwIfAborted();
     throw error instanceof FleetError ? error : cut();
   }
-}
-
-async function readHead(
-  connection: Duplex,
-  cut: () => Error,
-): Promise<{ head: string; rest: Uint8Array }> {
-  const bytes = new Uint8Array(MAX_HEAD_BYTES);
-  for (let held = 0; held < bytes.length;) {
-    const count = await connection.read(bytes.subarray(held));
-    if (count === null) break;
-    held += count;
-    const head = new TextDecoder("latin1").decode(bytes.subarray(0, held));
-    const end = head.indexOf("\r\n\r\n");
-    if (end >= 0) return { head: head.slice(0, end + 2), rest: bytes.slice(end + 4, held) };
-  }
-  throw cut();
 }
 
 async function* bodyOf(

@@ -1,3 +1,4 @@
+import { inRange } from "../../base/address_range.ts";
 import { compareStates, isTerminal } from "../../model/tasks/task_state.ts";
 import { timeText } from "../../model/meta.ts";
 import {
@@ -26,7 +27,7 @@ import { formerAddressOf } from "../../model/networks/former_addresses.ts";
 import { type Gateways, Room } from "./room.ts";
 import { hasFixedAddress, optionsOf } from "../../model/networks/endpoint_options.ts";
 import { isLan } from "../../model/networks/node_networks.ts";
-import { addressesIn, inCidr } from "../../base/cidr.ts";
+import { addressesIn } from "../../base/cidr.ts";
 import { ipv6For, subnet6Of } from "../../model/networks/ipv6_addresses.ts";
 import { takenMessage } from "./fixed_addresses.ts";
 import { managerBelow } from "../../model/levels.ts";
@@ -360,7 +361,7 @@ export class AllocationPass {
           old.Slot === task.Slot && holdsAddresses(old) && !hasFixedAddress(old.Spec)
         )
         .map((old) => addressOn(old, NetworkID))
-        .find((address) => address && inCidr(address, subnet));
+        .find((address) => address && inRange(address, subnet));
   }
 
   #stoppedIn({ ServiceID = "", Slot, NodeID, ServiceAnnotations }: Task): Task | undefined {

@@ -1,5 +1,5 @@
 /** Finds what keeps a service or container from the address that it asks for. */
-import { inCidr } from "../../base/cidr.ts";
+import { inRange } from "../../base/address_range.ts";
 import { FIXED_OPTIONS, optionsOf } from "../../model/networks/endpoint_options.ts";
 import { type Network, subnetOf, withoutLength } from "../../model/networks/network.ts";
 import { servicesOnNetwork, tasksOnNetwork } from "../../model/relations.ts";
@@ -27,7 +27,7 @@ export function holderOf(
 ): string | undefined {
   const has = (cidr: string | undefined): boolean => withoutLength(cidr ?? "") === address;
   for (const [nodeId, gateway] of Object.entries(network.Gateways ?? {})) {
-    if (gateway === address || inCidr(address, network.EngineRanges?.[nodeId] ?? "")) {
+    if (gateway === address || inRange(address, network.EngineRanges?.[nodeId] ?? "")) {
       return `node ${nodeId}`;
     }
   }
@@ -61,7 +61,7 @@ export function takenMessage(
     view.get("node", NodeID)?.Status.State === "down";
   // A rollback can bring back an address of the subnet that the network had before.
   const fixed = optionsOf(use).ipv4_address;
-  if (fixed && !inCidr(fixed, subnetOf(network))) {
+  if (fixed && !inRange(fixed, subnetOf(network))) {
     return `${fixed} is outside ${
       subnetOf(network)
     } of network ${network.Spec.Name}: give the service another ipv4_address`;

@@ -1,5 +1,6 @@
 /** Gives a new network the subnet that it had under Docker Compose, if nothing is in the way. */
-import { contains, inCidr, overlap, parseCidr, PRIVATE_RANGES } from "../../base/cidr.ts";
+import { inRange } from "../../base/address_range.ts";
+import { contains, overlap, parseCidr, PRIVATE_RANGES } from "../../base/cidr.ts";
 import { FleetError } from "../../base/errors.ts";
 import { routeInTheWay } from "../../model/networks/hidden_routes.ts";
 import {
@@ -37,7 +38,7 @@ export function keptSubnetObstacle(
   const user = [...view.all("node")].find(({ ID, Status, Description }) => {
     const own = Description?.Overlay ?? {};
     return [Status.Addr, own.Addr, ...own.Resolvers ?? []].some((one) =>
-      inCidr(one ?? "", Subnet)
+      inRange(one ?? "", Subnet)
     ) ||
       (!home || home.ID === ID) && routeInTheWay(Subnet, own);
   });

@@ -1,6 +1,5 @@
 /** Checks a service's network settings against the cluster. */
 import { inRange } from "../../base/address_range.ts";
-import { inCidr } from "../../base/cidr.ts";
 import { FleetError } from "../../base/errors.ts";
 import { type EndpointOptions, optionsOf } from "../../model/networks/endpoint_options.ts";
 import { blocksLength, ipv6For, subnet6Of } from "../../model/networks/ipv6_addresses.ts";
@@ -73,7 +72,7 @@ export function portAddressWarnings(view: View, spec: ServiceSpec): string[] {
   return [...new Set(eachPort(spec.EndpointSpec?.Ports).flatMap((port) => addressesOf(port) ?? []))]
     .filter((address) =>
       !isLoopback(address) && !address.includes(":") &&
-      !reportedAddresses(view, "Subnets").some(({ text }) => inCidr(address, text))
+      !reportedAddresses(view, "Subnets").some(({ text }) => inRange(address, text))
     )
     .map((address) =>
       `service ${spec.Name}: no node has the address ${address}, so nothing answers there: use an address of a node`

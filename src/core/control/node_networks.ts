@@ -1,5 +1,5 @@
 /** Describes new macvlan and ipvlan networks, and networks that stand for one engine's. */
-import { inCidr } from "../../base/cidr.ts";
+import { inRange } from "../../base/address_range.ts";
 import { FleetError } from "../../base/errors.ts";
 import { lanApplicant, policyRefusal } from "../../model/access/host_access.ts";
 import { checkFloor } from "../../model/cluster/floor.ts";
@@ -28,7 +28,7 @@ export function nodeNetworkSubnets(view: View, spec: NetworkSpec): IPAMConfig[] 
   const [four, ...six] = chooseSubnets(view, spec);
   // The nodes are on this subnet too, and no task may get one of their addresses.
   const nodes = [...view.all("node")].flatMap(({ ID, Status: { Addr = "" } }) =>
-    inCidr(Addr, four.Subnet ?? "") ? [[`node:${ID}`, Addr] as const] : []
+    inRange(Addr, four.Subnet ?? "") ? [[`node:${ID}`, Addr] as const] : []
   ).sort();
   return [{
     ...four,

@@ -1,5 +1,6 @@
 /** Checks and stores the request for another subnet. The leader's loops do the rest. */
-import { cidrText, inCidr, parseCidr } from "../../base/cidr.ts";
+import { inRange } from "../../base/address_range.ts";
+import { cidrText, parseCidr } from "../../base/cidr.ts";
 import { bad, FleetError } from "../../base/errors.ts";
 import { checkFloor } from "../../model/cluster/floor.ts";
 import { optionsOf } from "../../model/networks/endpoint_options.ts";
@@ -131,7 +132,7 @@ function withSubnet(spec: NetworkSpec, Subnet: string | undefined): NetworkSpec 
   const all = spec.IPAMOptions?.Config ?? [];
   const six = all.filter((config) => config.Subnet?.includes(":"));
   const { Gateway = "", AuxiliaryAddresses = {} } = all.find((one) => !six.includes(one)) ?? {};
-  const fits = (address: string): boolean => inCidr(address, Subnet ?? "");
+  const fits = (address: string): boolean => inRange(address, Subnet ?? "");
   const reserved = Object.entries(AuxiliaryAddresses).filter(([, address]) => fits(address));
   const four = Subnet === undefined ? [] : [{
     Subnet,

@@ -1,8 +1,8 @@
-import { canonicalAddress } from "../../base/address_range.ts";
+import { canonicalAddress } from "../../base/addresses.ts";
+import { inRange } from "../../base/address_range.ts";
 import {
   addressesIn,
   cidrText,
-  inCidr,
   intToIPv4,
   isMachineIPv4,
   overlap,
@@ -184,7 +184,7 @@ export function seatNode({ tx }: Context, nodeId: string, card: TunnelCard, seen
   if (!Addr) throw new FleetError("conflict", TOO_MANY);
   const isOuter = (address: string) =>
     isMachineIPv4(address)
-      ? !inCidr(address, subnet)
+      ? !inRange(address, subnet)
       : canonicalAddress(address) !== undefined && /^(?!f[ef])[\da-f]{4}:[\da-f:]+$/.test(address);
   const SeenAddr = isOuter(seen) ? seen : node.Tunnel?.SeenAddr;
   const Addrs = card.Addrs.filter(isOuter).slice(0, MAX_CARD_ADDRESSES);

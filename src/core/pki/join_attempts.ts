@@ -2,6 +2,8 @@
  * Each source address has a token bucket. The bucket starts with `CAPACITY` credits, and regains
  * `REFILL_PER_SECOND` credits per second.
  */
+import { sourceOf } from "../../base/address_range.ts";
+
 const CAPACITY = 3_200;
 const REFILL_PER_SECOND = 5;
 /**
@@ -98,23 +100,4 @@ export class JoinAttempts {
 
 function creditOf({ credit, atMs }: Account, nowMs: number): number {
   return credit + (nowMs - atMs) / 1000 * REFILL_PER_SECOND;
-}
-
-/**
- * The rate-limiting key for an address: an IPv4 address itself, or the /64 prefix of an IPv6
- * address, because one machine can use a whole /64.
- */
-export function sourceOf(address: string): string {
-  const mapped = /^(?:::ffff:)?(\d{1,3}(?:\.\d{1,3}){3})$/i.exec(address)?.[1];
-  if (mapped !== undefined) return mapped;
-  const [before = "", after] = address.toLowerCase().split("%", 1)[0]!.split("::");
-  const head = before.split(":").filter((part) => part !== "");
-  if (after !== undefined) {
-    const tail = after.split(":").filter((part) => part !== "").length;
-    for (let missing = 8 - head.length - tail; missing > 0 && head.length < 4; missing--) {
-      head.push("0");
-    }
-    for (const part of after.split(":")) if (part !== "" && head.length < 4) head.push(part);
-  }
-  return `${head.slice(0, 4).map((part) => part.replace(/^0+(?=.)/, "")).join(":")}::/64`;
 }

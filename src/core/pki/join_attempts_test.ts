@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
-import { JoinAttempts, sourceOf } from "./join_attempts.ts";
+import { JoinAttempts } from "./join_attempts.ts";
 
 Deno.test("a source may try 64 wrong tokens at once, then one in ten seconds", () => {
   const attempts = new JoinAttempts();
@@ -52,18 +52,4 @@ Deno.test("no source spends more than its credit, in any order of attempts", () 
     }
     for (const count of allowed.values()) assert(count <= 64 + nowMs / 10_000);
   }));
-});
-
-Deno.test("all addresses of an IPv6 /64 are one source", () => {
-  const cases: [string, string][] = [
-    ["10.1.2.3", "10.1.2.3"],
-    ["::ffff:10.1.2.3", "10.1.2.3"],
-    ["2001:db8:0:1:a:b:c:d", "2001:db8:0:1::/64"],
-    ["2001:db8::1", "2001:db8:0:0::/64"],
-    ["2001:DB8:0001::1:2", "2001:db8:1:0::/64"],
-    ["fe80::1%eth0", "fe80:0:0:0::/64"],
-    ["::1", "0:0:0:0::/64"],
-    ["1::2:3:4:5:6:7", "1:0:2:3::/64"],
-  ];
-  for (const [address, source] of cases) assert.equal(sourceOf(address), source, address);
 });

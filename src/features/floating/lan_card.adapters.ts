@@ -1,9 +1,9 @@
 /** Speaks packet(7) and rtnetlink(7) itself: `arping` and `ip` would start several times a second. */
+import { addressBytes } from "@/src/base/addresses.ts";
 import { exists, textOrEmpty } from "@/src/adapters/host/maybe_file.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import { FLOATING_LABEL } from "@/src/base/floating_label.ts";
 import {
-  addressBytes,
   claimPacket,
   type Heard,
   heardIn,

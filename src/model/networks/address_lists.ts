@@ -2,7 +2,8 @@
  * The lists that say who may open a domain or which proxies are trusted. An entry is an address, a
  * subnet, or one of the words `private`, `local` and `everybody`.
  */
-import { isIP, isIPv4 } from "../../base/addresses.ts";
+import { parseRange } from "../../base/address_range.ts";
+import { isIP } from "../../base/addresses.ts";
 
 /** Stands for {@link PRIVATE_SUBNETS}. */
 export const PRIVATE = "private";
@@ -27,8 +28,5 @@ export const EVERYBODY = "everybody";
 export const subnetsOf = (list: readonly string[]): string[] =>
   list.flatMap((entry) => entry === PRIVATE ? PRIVATE_SUBNETS : entry);
 
-export function isAddressOrSubnet(text: string): boolean {
-  const [, address = "", bits = "1"] = /^([^/]+)(?:\/(0|[1-9]\d*))?$/.exec(text) ?? [];
-  const isIPv6 = isIP(address) && URL.canParse(`http://[${address}]`);
-  return (isIPv6 || isIPv4(address)) && Number(bits) <= (isIPv6 ? 128 : 32);
-}
+export const isAddressOrSubnet = (text: string): boolean =>
+  isIP(text) || (parseRange(text) !== undefined && !/\/0\d/.test(text));

@@ -2,7 +2,7 @@
  * Decides which traffic between nodes must be encrypted. The dispatcher cuts each such path that is
  * not, and the feature `encryption` turns WireGuard on for it.
  */
-import { inCidr } from "../../base/cidr.ts";
+import { inRange } from "../../base/address_range.ts";
 import type { Node } from "../nodes/node.ts";
 import { hasPort } from "../ports/port_ranges.ts";
 import { servicesOnNetwork } from "../relations.ts";
@@ -44,7 +44,7 @@ export function isPublicPath(view: View, a: Node, b: Node): boolean {
   if (shareTunnel(a, b)) return false;
   const { Tunnel, TunnelOff } = clusterOf(view) ?? {};
   const { Subnet } = Tunnel ?? TunnelOff ?? TUNNEL_DEFAULTS;
-  return addressesBetween(a, b).some((one) => isPublicAddress(one) || inCidr(one, Subnet));
+  return addressesBetween(a, b).some((one) => isPublicAddress(one) || inRange(one, Subnet));
 }
 
 export function takesHttps({ Endpoint }: Service): boolean {

@@ -2,8 +2,7 @@
  * A service's settings on one network for which Docker's spec has no field. They are among the
  * attachment's `DriverOpts`, under the names that compose files use.
  */
-import { canonicalAddress } from "../../base/address_range.ts";
-import { isIPv4 } from "../../base/addresses.ts";
+import { canonicalAddress, isIPv4 } from "../../base/addresses.ts";
 import { FleetError } from "../../base/errors.ts";
 import { linksOf } from "../services/links.ts";
 import { ownLabel } from "../labels/own_labels.ts";

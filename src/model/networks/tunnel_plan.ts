@@ -2,7 +2,7 @@
  * Computes the plan of the WireGuard tunnel from the store: its settings, its MTU, and each node's
  * key and addresses.
  */
-import { inCidr } from "../../base/cidr.ts";
+import { inRange } from "../../base/address_range.ts";
 import { compareText } from "../../base/compare_text.ts";
 import type { Node } from "../nodes/node.ts";
 import type { TunnelMember, TunnelPlan } from "./tunnel.ts";
@@ -54,6 +54,6 @@ export function tunnelAddressOf(node: Node | undefined): string | undefined {
 
 /** The address to show for a node whose session comes from `seen`, perhaps through the tunnel. */
 export function outerAddress(view: View, { Tunnel }: Node, seen: string): string {
-  if (!Tunnel || !inCidr(seen, clusterOf(view)?.Tunnel?.Subnet ?? "")) return seen;
+  if (!Tunnel || !inRange(seen, clusterOf(view)?.Tunnel?.Subnet ?? "")) return seen;
   return Tunnel.SeenAddr ?? Tunnel.Addrs[0] ?? "";
 }

@@ -1,6 +1,6 @@
 /** The IP addresses of machines, and the tests that classify them. */
-import { canonicalAddress, inRange } from "../../base/address_range.ts";
-import { isIPv4 } from "../../base/addresses.ts";
+import { inRange } from "../../base/address_range.ts";
+import { canonicalAddress, isIPv4 } from "../../base/addresses.ts";
 import { isMachineIPv4 } from "../../base/cidr.ts";
 
 /** An address on one of a machine's interfaces. */

@@ -2,7 +2,7 @@
  * Published ports that answer only at some addresses of their hosts, as `127.0.0.1:8080:80` does in
  * a compose file. Docker's service spec has no field for the address, so a container label has it.
  */
-import { canonicalAddress } from "../../base/address_range.ts";
+import { canonicalAddress } from "../../base/addresses.ts";
 import { ownLabel } from "../labels/own_labels.ts";
 import type { PortConfig, ServiceSpec, TaskSpec } from "../services/service_spec.ts";
 import { hasRanges, inSpan, mappingText } from "./port_ranges.ts";

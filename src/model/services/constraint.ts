@@ -2,9 +2,9 @@
  * Placement constraints, such as `node.labels.disk==ssd`, which limit the nodes that a service's
  * tasks may run on. This file parses them, tests nodes, and explains a mismatch.
  */
+import { inRange } from "../../base/address_range.ts";
 import { FleetError } from "../../base/errors.ts";
 import { isIP } from "../../base/addresses.ts";
-import { inCidr } from "../../base/cidr.ts";
 import { ownValue } from "../../base/own_value.ts";
 import type { Node } from "../nodes/node.ts";
 
@@ -71,7 +71,7 @@ function hasValue({ key, value }: Constraint, node: Node): boolean | undefined {
       return same(node.Description?.Platform?.Architecture);
     case "node.ip":
       return value.includes("/")
-        ? inCidr(node.Status.Addr ?? "", value)
+        ? inRange(node.Status.Addr ?? "", value)
         : isIP(value) && same(node.Status.Addr);
   }
   if (folded.startsWith("node.labels.")) {

@@ -1,9 +1,14 @@
-import { formatHostPort, isIP, isIPv4, parseHostPort } from "../../base/addresses.ts";
+import {
+  canonicalAddress,
+  formatHostPort,
+  isIP,
+  isIPv4,
+  parseHostPort,
+} from "../../base/addresses.ts";
 import { FleetError } from "../../base/errors.ts";
 import type { Role } from "../../model/nodes/node.ts";
 import { DEFAULT_PORT } from "../../model/nodes/node_ports.ts";
 import type { Interfaces } from "./ports.ts";
-import { canonicalAddress } from "../../base/address_range.ts";
 import { isMachineIPv4 } from "../../base/cidr.ts";
 import { isInSubnetOf } from "../../model/nodes/machine_address.ts";
 import { isOwnable, preferred } from "./address_choice.ts";

@@ -92,7 +92,12 @@ Deno.test("services work on engines with unusual settings", async (t) => {
 
     await t.step("an image for another architecture is refused with the reason", async () => {
       await lab.host("h1").loadImage(
-        imageArchive({ reference: "far:1", files: [], command: ["true"], architecture: "s390x" }),
+        await imageArchive({
+          reference: "far:1",
+          files: [],
+          command: ["true"],
+          architecture: "s390x",
+        }),
       );
       const flags = ["--detach", "--no-resolve-image", "--constraint", "node.hostname==h1"];
       await lab.docker("h1", "service", "create", ...flags, "--name", "far", "far:1");

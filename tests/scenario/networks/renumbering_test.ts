@@ -1,6 +1,6 @@
 /** The sizes of networks, and another subnet for a network in use. */
 import assert from "node:assert/strict";
-import { inCidr } from "@/src/base/cidr.ts";
+import { inRange } from "@/src/base/address_range.ts";
 import { Allocator } from "@/src/core/allocator/allocator.ts";
 import { bootstrap, type Foundation } from "@/src/core/control/bootstrap.ts";
 import { switchSubnet } from "@/src/core/orchestrator/next_subnet.ts";
@@ -105,7 +105,7 @@ class World extends TestCluster {
         .filter(isOn).map(({ Addr }) => Addr!),
       ...Object.values(network.Gateways!),
     ].map(withoutLength);
-    assert.deepEqual(addresses.filter((one) => !inCidr(one, subnetOf(network))), []);
+    assert.deepEqual(addresses.filter((one) => !inRange(one, subnetOf(network))), []);
     assert.equal(new Set(addresses).size, addresses.length);
   }
 }

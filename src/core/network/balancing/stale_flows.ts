@@ -2,7 +2,7 @@
  * The kernel translates only the first packet of a flow. Its conntrack entry then decides, and each
  * packet renews the entry. So a client that keeps its source port never sees a change of the rules.
  */
-import { inCidr } from "../../../base/cidr.ts";
+import { inRange } from "../../../base/address_range.ts";
 import { isLoopback } from "../../../model/ports/port_addresses.ts";
 import type { DesiredState } from "../desired.ts";
 import type { DesiredNetwork } from "../desired_network.ts";
@@ -56,15 +56,15 @@ export function staleFlows(
     const { protocol, asked, port, real } = flow;
     const vip = vips.get(asked);
     if (vip) return misses(flow, vip.reals, port, vip.source);
-    if (mesh && !flow.isLocal && inCidr(asked, mesh)) return real !== (behind.get(asked) ?? asked);
+    if (mesh && !flow.isLocal && inRange(asked, mesh)) return real !== (behind.get(asked) ?? asked);
     const server = flow.isLocal || isLoopback(asked) ? serverAt(protocol, port, asked) : undefined;
     if (
       server && (server.addresses?.includes(asked) ?? true) &&
-      !networks.some(({ subnet }) => inCidr(asked, subnet))
+      !networks.some(({ subnet }) => inRange(asked, subnet))
     ) return misses(flow, server.reals, server.target + port - server.published, gateway);
     // The service is gone. The engine translates too, but only to its own containers.
-    const network = real === asked ? undefined : all.find(({ subnet }) => inCidr(real, subnet));
+    const network = real === asked ? undefined : all.find(({ subnet }) => inRange(real, subnet));
     return network !== undefined && !network.tasks.includes(real) &&
-      !(network.engineRange && inCidr(real, network.engineRange));
+      !(network.engineRange && inRange(real, network.engineRange));
   });
 }

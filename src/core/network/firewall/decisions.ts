@@ -1,5 +1,6 @@
 /** Finds the rules that can decide about a new connection from any other machine to one port. */
-import { contains, inCidr, overlap, parseCidr } from "../../../base/cidr.ts";
+import { inRange } from "../../../base/address_range.ts";
+import { contains, overlap, parseCidr } from "../../../base/cidr.ts";
 import type { FirewallRule, Hooked, Match } from "./rules.ts";
 
 /** What a chain can see of such a connection. That depends on the hook which calls the chain. */
@@ -140,7 +141,7 @@ function hasDestination(cidr: string, to: Sight["to"]): boolean | undefined {
   const named = parseCidr(cidr);
   if ("addresses" in to) {
     const isPossible = named
-      ? to.addresses.some((address) => inCidr(address, cidr))
+      ? to.addresses.some((address) => inRange(address, cidr))
       : !cidr.startsWith("ff");
     return isPossible ? undefined : false;
   }

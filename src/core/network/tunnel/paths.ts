@@ -1,5 +1,5 @@
+import { inRange } from "../../../base/address_range.ts";
 import { formatHostPort } from "../../../base/addresses.ts";
-import { inCidr } from "../../../base/cidr.ts";
 import type { TunnelMember, TunnelPlan, TunnelRoute } from "../../../model/networks/tunnel.ts";
 import { linkAddress } from "./peers.ts";
 import type { DevicePeer, DevicePeers } from "../../../model/networks/tunnel_device.ts";
@@ -204,10 +204,10 @@ export class TunnelPaths {
       ...link.lastGood ? [link.lastGood] : [],
     ]);
     const isOwn = (host: string) => cidrs.some((cidr) => cidr.startsWith(`${host}/`));
-    return [...all].filter((one) => !isOwn(hostOf(one)) && !inCidr(hostOf(one), subnet));
+    return [...all].filter((one) => !isOwn(hostOf(one)) && !inRange(hostOf(one), subnet));
   }
 
   #isNear(endpoint: string): boolean {
-    return this.#around.cidrs.some((cidr) => inCidr(hostOf(endpoint), cidr));
+    return this.#around.cidrs.some((cidr) => inRange(hostOf(endpoint), cidr));
   }
 }

@@ -1,4 +1,4 @@
-import { canonicalAddress } from "../../../base/address_range.ts";
+import { canonicalAddress } from "../../../base/addresses.ts";
 import { decode, type Infer, list, map, obj, opt, str } from "../../../model/json.ts";
 
 /** The agents' UDP port inside the tunnel. */

@@ -2,6 +2,7 @@
  * Converts a whole compose file to the networks, secrets, configs and service specs that the stack
  * needs in the cluster.
  */
+import { inRange } from "../../../base/address_range.ts";
 import { BALANCED_LABEL, RULES_LABEL, stackService } from "../../../model/stacks/compose_labels.ts";
 import { withBridgeLinks } from "./bridge_links.ts";
 import { rulesOf } from "../rules.ts";
@@ -16,7 +17,6 @@ import { nameOf, networkName, STACK_LABEL } from "../naming.ts";
 import type { NetworkEntry, StackFile } from "../stack_file.ts";
 import { isBridge } from "./convert_networks.ts";
 import { KEPT_FOR, LAN_DRIVERS } from "../../../model/networks/node_networks.ts";
-import { inCidr } from "../../../base/cidr.ts";
 
 /** The body of POST /networks/create. */
 export interface NetworkRequest {
@@ -148,7 +148,7 @@ function keptAddresses(key: string, file: StackFile, subnet = ""): Record<string
   return Object.fromEntries(
     Object.entries(file.services).flatMap(([name, { networks }]) => {
       const address = networks?.[key]?.ipv4_address ?? "";
-      return inCidr(address, subnet) ? [[KEPT_FOR + name, address]] : [];
+      return inRange(address, subnet) ? [[KEPT_FOR + name, address]] : [];
     }),
   );
 }

@@ -2,7 +2,7 @@
  * Reads a service's `networks` with their options, such as aliases and fixed addresses, and its
  * `links`.
  */
-import { canonicalAddress } from "../../../base/address_range.ts";
+import { canonicalAddress } from "../../../base/addresses.ts";
 import {
   ENDPOINT_OPTIONS,
   type EndpointOption,

@@ -1,9 +1,9 @@
 /** Reads a service's `ports`. */
+import { canonicalAddress } from "../../../base/addresses.ts";
 import type { Cursor } from "../yaml/cursor.ts";
 import { defined } from "../../../base/records.ts";
 import { readFields } from "../yaml/keys.ts";
 import type { Port } from "../stack_file.ts";
-import { canonicalAddress } from "../../../base/address_range.ts";
 
 const MAX_PORT = 65535;
 /**

@@ -1,5 +1,6 @@
 /** Parses files of variables, in their two formats. */
 import { FleetError } from "../../../base/errors.ts";
+import { withLineFeeds } from "../../../base/lines.ts";
 import { ownValue } from "../../../base/own_value.ts";
 import { Expansion } from "../yaml/expansion.ts";
 import { counted, type Lookup, substituteSensitive } from "./interpolate.ts";
@@ -8,12 +9,6 @@ import type { Rules } from "../rules.ts";
 // Errors never quote a line: a mistyped one often contains a password.
 const BAD_NAME = "the start of this line is not a variable name: write NAME=value";
 const BAD_LINE = "this line is not written as NAME=value";
-
-/** Drops a byte order mark, and converts a file whose lines end in CR alone. */
-export function withLineFeeds(text: string): string {
-  const bare = text.replace(/^\uFEFF/, "");
-  return bare.trimEnd().includes("\n") ? bare : bare.replace(/\r\n?/g, "\n");
-}
 
 /**
  * Parses a service's `env_file` as `docker stack deploy` does: `NAME=value` is taken literally,
@@ -27,7 +22,7 @@ export function parseEnvFile(
 ): Map<string, string | null> {
   const values = new Map<string, string | null>();
   for (const [index, raw] of withLineFeeds(text).split("\n").entries()) {
-    const line = raw.replace(/\r$/, "").trimStart();
+    const line = raw.trimStart();
     if (line === "" || line.startsWith("#")) continue;
     const equals = line.indexOf("=");
     const key = equals < 0 ? line : line.slice(0, equals);
@@ -57,7 +52,7 @@ const VARIABLE = /\$[$_{a-zA-Z]/;
  */
 export function readDifferently(text: string): string[] {
   return withLineFeeds(text).split("\n").flatMap((raw) => {
-    const [, name, value] = /^\s*([^\s=#]+)=(.*?)\r?$/.exec(raw) ?? [];
+    const [, name, value] = /^\s*([^\s=#]+)=(.*)$/.exec(raw) ?? [];
     return name !== undefined &&
         [QUOTED, COMMENTED, SPACED, VARIABLE].some((pattern) => pattern.test(value!))
       ? [name]
@@ -87,7 +82,7 @@ export function parseDotEnv(
       lookup(variable) ?? values.get(variable) ?? ownValue(earlier, variable) ?? undefined,
     new Expansion(),
   );
-  const source = withLineFeeds(text).replaceAll("\r\n", "\n");
+  const source = withLineFeeds(text);
   const expand = (value: string) => substituteSensitive(value, known, onUnset);
 
   for (let start = 0; start < source.length;) {

@@ -2,7 +2,8 @@
  * Gives the variables of a `.env` file other values, and keeps its comments and its order. fleet
  * uses it to write a person's own file again, so a line whose value is right stays as it is.
  */
-import { closingQuote, parseDotEnv, quoted, withLineFeeds } from "./env_file.ts";
+import { withLineFeeds } from "../../../base/lines.ts";
+import { closingQuote, parseDotEnv, quoted } from "./env_file.ts";
 import type { Lookup } from "./interpolate.ts";
 import type { Rules } from "../rules.ts";
 
@@ -53,7 +54,7 @@ interface Statement {
 /** Splits a file into statements. It ends early at a quote that is never closed. */
 function* statementsOf(given: string): Generator<Statement> {
   // Every line ends in a line feed, also the last one.
-  const source = withLineFeeds(given).replaceAll("\r\n", "\n").replace(/(?<=[^\n])$/, "\n");
+  const source = withLineFeeds(given).replace(/(?<=[^\n])$/, "\n");
   for (let start = 0; start < source.length;) {
     START.lastIndex = start;
     const head = START.exec(source);

@@ -1,3 +1,4 @@
+import { sourceOf } from "@/src/base/address_range.ts";
 import type { Clock } from "@/src/base/clock.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import { humanDuration } from "@/src/base/duration.ts";
@@ -92,7 +93,7 @@ export class Passwords {
     },
   ): Promise<boolean> {
     const who = name.toLowerCase().slice(0, MAX_NAME_LENGTH);
-    const from = networkOf(address);
+    const from = sourceOf(address);
     const both = `${who} ${from}`;
     const counts = [
       this.#count(`both ${both}`, MAX_WRONG_PER_NAME_AND_ADDRESS, `for ${name} from ${address}`),
@@ -155,19 +156,6 @@ function keep<T>(map: Map<string, T>, key: string, value: T): void {
     if (map.size <= MAX_COUNTED) break;
     map.delete(oldest);
   }
-}
-
-/**
- * Returns the key under which login attempts from this address are counted. For IPv6, the key is
- * the /64 network, because one client usually controls that whole network.
- */
-function networkOf(address: string): string {
-  if (!address.includes(":") || /^::ffff:/i.test(address)) return address;
-  const [before = [], after = []] = address.split("::")
-    .map((part) => part === "" ? [] : part.split(":"));
-  // `::` stands for the zeros that are missing.
-  const zeros = Array<string>(Math.max(0, 8 - before.length - after.length)).fill("0");
-  return [...before, ...zeros, ...after].slice(0, 4).join(":");
 }
 
 declare module "@/src/api/routes/parts.ts" {

@@ -1,4 +1,5 @@
 /** ARP packets for IPv4 over Ethernet (RFC 826), with probes and announcements as in RFC 5227. */
+import { addressBytes } from "@/src/base/addresses.ts";
 
 const HEAD = [0, 1, 8, 0, 6, 4, 0];
 const REQUEST = 1;
@@ -27,8 +28,6 @@ export type Heard =
   | { readonly kind: "claim" | "hearsay" } & Holder;
 
 export const macBytes = (mac: string): number[] => mac.split(":").map((hex) => parseInt(hex, 16));
-export const addressBytes = (address: string): number[] => address.split(".").map(Number);
-
 const request = (mac: string, from: string, target: readonly number[], to: string) =>
   new Uint8Array([
     ...HEAD,

@@ -3,7 +3,8 @@
  * transaction stores the whole goal: the network, the services' new specs, and a task for each
  * container outside fleet.
  */
-import { inCidr, intToIPv4, parseCidr } from "@/src/base/cidr.ts";
+import { inRange } from "@/src/base/address_range.ts";
+import { intToIPv4, parseCidr } from "@/src/base/cidr.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import type { ControlContext } from "@/src/core/control/context.ts";
 import { createNetwork } from "@/src/core/control/networks.ts";
@@ -115,7 +116,7 @@ function sharedSpec(view: View, Name: string, first: FoundNetwork): NetworkSpec 
   }
   checkSubnetIsFree(view, Name, Subnet);
   // An engine names no gateway if it has taken the subnet's first address.
-  const gateway = inCidr(Gateway, Subnet) ? Gateway : intToIPv4(parseCidr(Subnet)!.first + 1);
+  const gateway = inRange(Gateway, Subnet) ? Gateway : intToIPv4(parseCidr(Subnet)!.first + 1);
   const config = { Subnet, Gateway: gateway, ...(AuxiliaryAddresses && { AuxiliaryAddresses }) };
   const mtu = first.Options[OPTION.mtu];
   const Node = nameOfNode(view, first.NodeID);
