@@ -1,7 +1,7 @@
 import { useState } from "preact/hooks";
 import type { FileRow, ServiceRow } from "@/src/api/ui/rows.ts";
 import { SUPERSEDED_LABEL } from "@/src/model/files/file_versions.ts";
-import { isKeptConfig, PROJECT_SECRET_LABEL } from "@/src/model/stacks/stack_version.ts";
+import { isKeptConfig } from "@/src/model/stacks/stack_version.ts";
 import { getJson, isOperator, mayDeploy, send } from "../api.ts";
 import { ago } from "../format.ts";
 import { backTo, showPage, useLoaded, useStore } from "../hooks.ts";
@@ -65,7 +65,7 @@ function FileTable({ kind, store, children }: { kind: Kind; store: Store; childr
   const title = kind === "secret" ? "Secrets" : "Configs";
   // The compose files, variables and project files of a stack belong to its versions.
   const files = store.list(kind).filter(({ labels }) =>
-    !(isKeptConfig(labels) || PROJECT_SECRET_LABEL in labels || PACKED_LABEL in labels)
+    !(isKeptConfig(labels) || PACKED_LABEL in labels)
   );
   const head = ["Name", "Used by", "Labels", "Created", "Changed", ...(isOperator() ? [""] : [])];
   return (

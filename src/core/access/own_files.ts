@@ -1,7 +1,7 @@
 import { FleetError } from "../../base/errors.ts";
 import type { ServiceSpec } from "../../model/services/service_spec.ts";
 import { PACKED_LABEL } from "../../model/project_files/packed_files.ts";
-import { PROJECT_SECRET_LABEL, VERSION_LABEL } from "../../model/stacks/stack_version.ts";
+import { VERSION_LABEL } from "../../model/stacks/stack_version.ts";
 import { TAKEOVER_LABEL } from "../../model/stacks/compose_labels.ts";
 import type { View } from "../../model/view.ts";
 import { deployersReachHosts, hostAccessOf } from "./host_access.ts";
@@ -44,8 +44,8 @@ export function checkName(person: Person, { Name = "", Labels }: Named, kind: st
 }
 
 /**
- * An administrator's next deployment trusts the record of a takeover, the versions that wait for
- * their migration, and the files and variables of versions.
+ * An administrator's next deployment trusts the record of a takeover, and the history and the
+ * files of versions.
  * @throws FleetError forbidden if the object is, or would become, one of these
  */
 export function checkNotKept({ name }: Person, ...labels: Labels[]): void {
@@ -56,7 +56,7 @@ export function checkNotKept({ name }: Person, ...labels: Labels[]): void {
       `${name} may not write the record of a takeover from Docker Compose: ask an administrator`,
     );
   }
-  if (![VERSION_LABEL, PROJECT_SECRET_LABEL, PACKED_LABEL].some(has)) return;
+  if (![VERSION_LABEL, PACKED_LABEL].some(has)) return;
   throw new FleetError(
     "forbidden",
     `${name} may not change a compose file that the cluster keeps, or its variables and files: deploy a new one`,

@@ -1,7 +1,6 @@
 import { plainNumber, plainText } from "@/src/api/routes/query.ts";
 import { read } from "@/src/api/routes/read.ts";
 import { type Route, route } from "@/src/api/routes/route.ts";
-import { checkFloor } from "@/src/model/cluster/floor.ts";
 import { searchHistory } from "./core/search.ts";
 
 /** `since` and `until` are seconds since 1970. `app` is the name of a stack or a service. */
@@ -21,7 +20,6 @@ export const historyRoute: Route = route(
     },
     serve: (c, { backend, query: { app, search = "", since = 0, until = Infinity, limit } }) =>
       read(c, backend, (view) => {
-        checkFloor(view, "the history of apps");
         const range = { sinceMs: since * 1000, untilMs: until * 1000 };
         return searchHistory(view, { app, words: search, ...range }).slice(0, limit);
       }),

@@ -1,6 +1,5 @@
 import { Rest, sleep } from "@/src/base/clock.ts";
 import { messageOf } from "@/src/base/errors.ts";
-import { managerBelow } from "@/src/model/levels.ts";
 import type { Change } from "@/src/model/view.ts";
 import type { Leader } from "@/src/roles/manager/cluster_work.ts";
 import { newsInState, newsOf, watchedTables } from "./core/news.ts";
@@ -33,19 +32,17 @@ export async function recordHistory(options: Options, signal: AbortSignal): Prom
       await sleep(clock, GATHER_MS, signal);
       const fresh = waiting;
       waiting = [];
-      if (!managerBelow(store, "history", 3)) {
-        try {
-          const changes = record(store, { fresh, doubtful: hasCaughtUp ? [] : newsInState(store) });
-          for (let at = 0; at < changes.length; at += MAX_CHANGES) {
-            await commit(changes.slice(at, at + MAX_CHANGES));
-          }
-          hasCaughtUp = true;
-        } catch (error) {
-          signal.throwIfAborted();
-          // The history must not end the leader's other loops.
-          hasCaughtUp = false;
-          logger.log("warn", "the history was not stored", { error: messageOf(error) });
+      try {
+        const changes = record(store, { fresh, doubtful: hasCaughtUp ? [] : newsInState(store) });
+        for (let at = 0; at < changes.length; at += MAX_CHANGES) {
+          await commit(changes.slice(at, at + MAX_CHANGES));
         }
+        hasCaughtUp = true;
+      } catch (error) {
+        signal.throwIfAborted();
+        // The history must not end the leader's other loops.
+        hasCaughtUp = false;
+        logger.log("warn", "the history was not stored", { error: messageOf(error) });
       }
       if (waiting.length === 0) await rest.take(clock, Infinity, signal);
     }

@@ -1,5 +1,4 @@
 import type { Handlers } from "@/src/core/control/feature.ts";
-import { checkFloor } from "@/src/model/cluster/floor.ts";
 import type { Stall } from "./stall.model.ts";
 
 interface Methods {
@@ -16,7 +15,6 @@ declare module "@/src/core/control/methods.ts" {
 
 export const methods: Handlers<keyof Methods> = {
   "job.stalls"({ tx }, { stalls }) {
-    if (stalls.length > 0) checkFloor(tx, "stalled jobs");
     for (const { ID } of [...tx.all("stall")]) {
       if (!stalls.some((stall) => stall.ID === ID)) tx.remove("stall", ID);
     }

@@ -1,7 +1,6 @@
 import { sleep, untilBeat } from "@/src/base/clock.ts";
 import { messageOf } from "@/src/base/errors.ts";
 import { runningJobs } from "@/src/core/control/jobs.ts";
-import { managerBelowFloor } from "@/src/model/cluster/floor.ts";
 import type { Leader } from "@/src/roles/manager/cluster_work.ts";
 
 const POLL_MS = 10_000;
@@ -16,8 +15,7 @@ export async function recordStalls(
 ): Promise<void> {
   for (;;) {
     await sleep(clock, untilBeat(clock, POLL_MS), signal);
-    // A manager below the floor may lack the table. Records that exist are still removed.
-    const found = managerBelowFloor(store) ? [] : jobWatch.stalls();
+    const found = jobWatch.stalls();
     if (found.length + store.count("stall") === 0) continue;
     const jobs = runningJobs(store);
     // The last calls of a cancelled job keep its turn, so the jobs that wait for it get the problem.

@@ -4,7 +4,7 @@ import { methods } from "./core/methods.ts";
 import { OwnRepos } from "./wiring/tools.ts";
 import { startRepos } from "./leader/leader_repos.ts";
 import { figures, problems } from "./core/problems.ts";
-import { planValuesMigration } from "./core/plan_values.ts";
+import { planValuesMigration } from "./core/migration.ts";
 import { repoEvent } from "./core/repo_event.ts";
 import { repoRoutes } from "./repos.routes.ts";
 import { sight } from "./core/sight.ts";

@@ -5,7 +5,6 @@ import type { Backend } from "@/src/api/backend.ts";
 import { lookUp } from "@/src/api/routes/lookup.ts";
 import { read } from "@/src/api/routes/read.ts";
 import { type Route, route } from "@/src/api/routes/route.ts";
-import { checkManagersKeepRepos } from "./core/control.ts";
 import { isStopped } from "@/src/model/services/stopped.ts";
 import { REPO_LABEL } from "@/src/model/stacks/repo_names.ts";
 import { STACK_LABEL } from "@/src/core/stack/naming.ts";
@@ -65,8 +64,6 @@ export const repoRoutes: readonly Route[] = [
       const { Token, Key, AgeKey, Hook, EveryMs = DEFAULT_EVERY_MS, ...spec } = body;
       const hook = Hook ? crypto.getRandomValues(new Uint8Array(HOOK_BYTES)).toHex() : undefined;
       const secrets = encoded({ Token, Key, AgeKey, Hook: hook });
-      // An older leader would not make this check.
-      await backend.read(checkManagersKeepRepos);
       const args = { spec: { ...spec, EveryMs }, secrets };
       const { id } = await backend.call("repo.create", args, c.req.raw.signal);
       return c.json({ ID: id, ...(hook === undefined ? {} : { Hook: hook }) }, 201);
@@ -77,7 +74,6 @@ export const repoRoutes: readonly Route[] = [
     body: [UpdateBody, "repo"],
     async serve(c, { backend, body: { Token, Key, AgeKey, ...change } }) {
       const id = await idOf(backend, c.req.param("name"));
-      await backend.read(checkManagersKeepRepos);
       const secrets = encoded({ Token, Key, AgeKey });
       await backend.call("repo.update", { id, change, secrets }, c.req.raw.signal);
       return c.body(null, 204);

@@ -53,7 +53,7 @@ import { sight } from "./sight.core.ts";
 import { stepStackTimes } from "./deploy/core/clock_step.ts";
 import { keepLooseVolumes } from "./data/keep_volumes.leader.ts";
 import { ownersMigration } from "./data/core/owners_migration.ts";
-import { versionsMigration } from "./versions/core/migration.ts";
+import { awaitsMigration, versionsMigration } from "./versions/core/migration.ts";
 import { chosenMigrations, chosenReach } from "./placement/core/chosen_nodes.ts";
 
 /**
@@ -64,9 +64,11 @@ import { chosenMigrations, chosenReach } from "./placement/core/chosen_nodes.ts"
 const isKeptForRollback: NonNullable<Feature["keeps"]> = (view, kind, object) => {
   const isRestorable = kind === "config" || PACKED_LABEL in (object.Spec.Labels ?? {});
   if (!isRestorable) return false;
-  return [...keptParts(view)].some(({ Stack, Files }) =>
-    Stack === stackOf(object) && Files.some(({ ID }) => ID === object.ID)
-  );
+  const stack = stackOf(object);
+  return awaitsMigration(view, stack) ||
+    [...keptParts(view)].some(({ Stack, Files }) =>
+      Stack === stack && Files.some(({ ID }) => ID === object.ID)
+    );
 };
 
 export const stacks: Feature<Pick<Host, "engine" | "tasks">> = {

@@ -1,13 +1,9 @@
 /** The control methods of stacks: the changes that the leader makes, each in one transaction. */
 import { FleetError } from "@/src/base/errors.ts";
 import { type DataOnNode, giveUpData, type Handlers } from "@/src/core/control/feature.ts";
-import { checkManagersKnow } from "@/src/core/control/manager_versions.ts";
 import { timeText } from "@/src/model/meta.ts";
 import type { Deployment } from "./records/model/stack.ts";
 import { noteOneOffVolumes } from "./records/core/data_list.ts";
-import { OPERATIONS_LEVEL } from "./operations/core/step.ts";
-import { findVersion } from "./versions/core/history.ts";
-import { MAX_SENTENCE_CHARS } from "./versions/core/version_limits.ts";
 import { handBack, type HandedBack } from "./takeover/core/handed_back.ts";
 import {
   claim,
@@ -24,7 +20,6 @@ import { beginOperation } from "./operations/core/records.ts";
 import type { NewOperation, Operation } from "./operations/operation.model.ts";
 import { applyWrites, type WritesCall } from "./deploy/core/apply_writes.ts";
 import { keepVolumes, type KeepVolumesCall } from "./data/core/keep_volumes.ts";
-import { checkManagersStore } from "./records/core/manager_levels.ts";
 import { storeDeployment } from "./deploy/core/store_deployment.ts";
 import { type RemovalCall, storeRemoval } from "./deploy/core/store_removal.ts";
 import {
@@ -83,11 +78,6 @@ interface Methods {
   "network.adopt": { args: { id: string; local: FoundNetwork }; result: null };
   /** Cancels the stack's running update, rollback, deployment or removal. */
   "stack.cancel": CancelMethod;
-  /** Stores the result of a deployment for a client of 0.2.0, which watches the tasks itself. */
-  "stack.conclude": {
-    args: { name: string; number: number; result: "converged" | "failed"; reason: string };
-    result: null;
-  };
 }
 
 declare module "@/src/core/control/methods.ts" {
@@ -114,13 +104,9 @@ export const methods: Handlers<keyof Methods> = {
     takeStep(tx, id, step);
     return null;
   },
-  "stack.operate"(context, operation) {
-    checkManagersKnow(context.tx, "stacks", "ordered stops and starts", OPERATIONS_LEVEL);
-    return beginOperation(context, context.newId(), operation);
-  },
+  "stack.operate": (context, operation) => beginOperation(context, context.newId(), operation),
   "stack.down": storeRemoval,
   "stack.eject"({ tx }, folders) {
-    checkManagersStore(tx);
     handBack(tx, folders);
     storeStandby(tx, folders.name, undefined);
     return null;
@@ -141,13 +127,4 @@ export const methods: Handlers<keyof Methods> = {
         `no deployment of ${name} is under way: "fleet stack rollback ${name}" undoes the last one`,
       ),
   ),
-  "stack.conclude"({ tx }, { name, number, result: Result, reason }) {
-    const record = tx.get("deployment", findVersion(tx, name, number).version.ID);
-    // Ignore the result for a version that was replaced meanwhile. Its client has watched the tasks
-    // of the newer version.
-    if (!record || !["deploying", "converged", "failed"].includes(record.Result)) return null;
-    const Reason = reason.slice(0, MAX_SENTENCE_CHARS);
-    tx.update("deployment", { ...record, Step: "done", Result, Reason });
-    return null;
-  },
 };

@@ -16,14 +16,12 @@ import { type Route, route } from "@/src/api/routes/route.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import { defined } from "@/src/base/records.ts";
 import { ConfigSpec } from "@/src/model/files/config.ts";
-import { bool, int, list, obj, oneOf, opt, str } from "@/src/model/json.ts";
+import { bool, type Infer, list, obj, opt, str } from "@/src/model/json.ts";
 import { SecretSpec } from "@/src/model/files/secret.ts";
 import { ServiceSpec } from "@/src/model/services/service_spec.ts";
-import { servicesOf } from "./records/core/stack_services.ts";
 import { currentVersion, findVersion, stacksWithVersions } from "./versions/core/history.ts";
 import { recordOf, versionsOf } from "./overview/version_summaries.core.ts";
 import { bounded } from "./versions/core/version_limits.ts";
-import { checkManagersDeploy, checkManagersStore } from "./records/core/manager_levels.ts";
 import { EjectRequest } from "./takeover/model/eject.ts";
 import { shownProject } from "./versions/model/version_files.ts";
 import { DeployRequest, logFields } from "./request/request.model.ts";
@@ -31,7 +29,6 @@ import type { StackDetails } from "./overview/listed_stack.model.ts";
 import { DownRequest } from "./down/down_request.model.ts";
 import type { KeptData } from "./data/model/kept_data.ts";
 import { PullRequest } from "./images/model/pull_request.ts";
-import { joinRefusals } from "./writes/core/joined_refusals.ts";
 import type { Planned } from "./plan/handlers/planner.ts";
 import { recordId } from "./records/model/stack.ts";
 import { composeProjects } from "./takeover/compose_projects.handlers.ts";
@@ -41,15 +38,7 @@ import { clientOf } from "./one_offs/life_cycle.core.ts";
 import { STREAM_HEADER } from "@/src/api/front/front.ts";
 import { listedStack, stackDetails } from "./overview/stack_details.core.ts";
 
-const VersionBody = obj({
-  File: str,
-  Prune: opt(bool),
-  After: opt(int),
-  ...logFields,
-  Services: opt(list(obj({ Name: str, Changed: bool }))),
-});
 const AbortedBody = obj({ File: str, Reason: str, ...logFields });
-const VerdictBody = obj({ Result: oneOf(["converged", "failed"]), Reason: opt(str) });
 const ImportBody = obj({
   Networks: list(CreateRequest),
   Secrets: list(SecretSpec),
@@ -114,35 +103,22 @@ function planAnswer(plan: Omit<Planned, "args">) {
   };
 }
 
-/**
- * Stores a compose file as a new version, and changes no service. Returns the version's number.
- * @param body with a `Reason`, the version records an aborted deployment
- * @param awaited the services that the deployment waits for; by default all of the stack
- */
-async function storeVersion(
+/** Stores the file of an aborted deployment as a new version, and returns its number. */
+async function storeAborted(
   c: Context,
   parts: RouteParts,
-  body: { File: string; Warnings?: readonly string[]; Output?: string; Reason?: string },
-  awaited?: readonly { Name: string; Changed: boolean }[],
+  { File, Reason, Warnings = [], Output = "" }: Infer<typeof AbortedBody>,
 ): Promise<number> {
-  const { own, actor: author } = parts;
   const name = stackIn(c);
-  const { Warnings = [], Output = "", Reason } = body;
-  const { value: existing } = await own.read((view) => {
-    checkManagersStore(view);
-    return servicesOf(view, name).map(({ Spec }) => ({ Name: Spec.Name ?? "", Changed: false }));
-  });
   const reader = parts.reader ?? (await import("./request/compose_reader.handlers.ts")).IN_PROCESS;
   const version = bounded({
-    File: await reader.withoutSecretValues(name, body.File),
+    File: await reader.withoutSecretValues(name, File),
     Warnings,
     Output,
-    ...(Reason !== undefined && { Aborted: Reason }),
+    Aborted: Reason,
   });
-  const exists = (wanted: string): boolean => existing.some(({ Name }) => Name === wanted);
-  const services = awaited?.filter(({ Name }) => exists(Name)) ?? existing;
-  const args = { name, author, version, services };
-  return (await own.call("stack.deploy", args, c.req.raw.signal)).number;
+  const args = { name, author: parts.actor, version, services: [] };
+  return (await parts.own.call("stack.deploy", args, c.req.raw.signal)).number;
 }
 
 export const stackRoutes: readonly Route[] = [
@@ -207,7 +183,6 @@ export const stackRoutes: readonly Route[] = [
     query: { detachKeys: (c: Context, name: string) => c.req.query(name) },
     async serve(c, { unaudited, person, actor, query }) {
       const args = { name: stackIn(c), id: c.req.param("id"), client: clientOf({ person, actor }) };
-      await unaudited.read(checkManagersDeploy);
       const service = await unaudited.call("stack.attach", args, c.req.raw.signal);
       const { serveOneOff } = await import("./one_offs/attach.handlers.ts");
       const stream = upgraded((client) =>
@@ -266,7 +241,6 @@ export const stackRoutes: readonly Route[] = [
     sight: "stack",
     dashboard: "operator",
     async serve(c, { own }) {
-      await own.read(checkManagersStore);
       await own.call("stack.cancel", { name: stackIn(c) }, c.req.raw.signal);
       return c.body(null, 204);
     },
@@ -312,40 +286,11 @@ export const stackRoutes: readonly Route[] = [
     serve: (c, { backend, query }) =>
       read(c, backend, (view) => versionsOf(view, stackIn(c), query.all)),
   }),
-  // For clients of 0.2.0, which change the services themselves.
-  route("POST /fleet/stacks/:stack/versions", "Store a compose file", {
-    right: "deploy",
-    sight: "stack",
-    body: [VersionBody, "compose file"],
-    async serve(c, parts) {
-      const { File, Services } = parts.body;
-      if (parts.person && parts.person.role !== "administrator") {
-        // Somebody with more rights may deploy the file later, so this person's rights must cover
-        // it. The version keeps no variables and no folder, so the file is planned without them.
-        const request = { File, Folder: { Path: "/", Home: "/" } };
-        const { quickPlan } = await import("./plan/handlers/planner.ts");
-        const { refusals } = await quickPlan(parts, stackIn(c), request, c.req.raw.signal);
-        if (refusals[0]?.kind === "forbidden") throw joinRefusals(refusals);
-      }
-      return c.json({ Version: await storeVersion(c, parts, parts.body, Services) }, 201);
-    },
-  }),
   route("POST /fleet/stacks/:stack/aborted", "Record a deployment that was not completed", {
     right: "deploy",
     sight: "stack",
     body: [AbortedBody, "deployment"],
-    serve: async (c, parts) => c.json({ Version: await storeVersion(c, parts, parts.body) }, 201),
-  }),
-  route("POST /fleet/stacks/:stack/versions/:version/result", "Record a deployment's result", {
-    right: "deploy",
-    sight: "stack",
-    body: [VerdictBody, "result"],
-    async serve(c, { own, body: { Result: result, Reason: reason = "" } }) {
-      const args = { name: stackIn(c), number: numberIn(c), result, reason };
-      await own.read(checkManagersStore);
-      await own.call("stack.conclude", args, c.req.raw.signal);
-      return c.body(null, 204);
-    },
+    serve: async (c, parts) => c.json({ Version: await storeAborted(c, parts, parts.body) }, 201),
   }),
   route("GET /fleet/stacks/:stack/versions/:version/record", "Read a deployment's record", {
     right: "files",

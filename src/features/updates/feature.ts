@@ -25,6 +25,7 @@ import { updateCalls } from "./node_calls.wiring.ts";
 import { historyEntriesOfUpdate } from "./core/events.ts";
 import { updateJobs } from "./safe_update/core/running_jobs.ts";
 import { assignClosedApps, nodesOfClosedApps } from "./job/core/closed_networks.ts";
+import { rollbackMigration } from "./job/core/migration.ts";
 import { sight } from "./core/sight.ts";
 import { yieldToFailover } from "./undo/core/failover.ts";
 
@@ -32,6 +33,7 @@ export const updates: Feature<{ readonly registries: Registries; readonly calls:
   name: "updates",
   // `tag` has the results of the checks, and `update` has each stack's safe update.
   tables: { tag: Tag, update: StackUpdates },
+  migrations: [rollbackMigration],
   methods: { ...methods, ...updateMethods },
   // The audit log names the cluster for `outdated.*`, and the argument `name` for `update.*`.
   audited: { outdated: "cluster", update: "name" },

@@ -16,7 +16,7 @@ const Original = obj({
   /**
    * Set if an update was undone, and the project's file still has the newer content of that update,
    * unlike this copy. The service first tries the edited file. If it fails with that, it gets the
-   * copy. Stored only once all managers have level 6; see `levels.ts`.
+   * copy.
    */
   IsEdited: opt(bool),
 });

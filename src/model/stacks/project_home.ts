@@ -35,9 +35,8 @@ export type Away = Infer<typeof Away>;
 export const ProjectHome = obj({
   /** The node on which the project runs now. Without `Away`, that is its home. */
   NodeID: str,
-  /** Needs level 6. */
   Away: opt(Away),
-  /** The recent losses of the home. Each one delays the project's return more. Needs level 6. */
+  /** The recent losses of the home. Each one delays the project's return more. */
   Losses: opt(obj({ Count: int, LastAt: str })),
   /** Set once the project has had data on its node. From then on, it follows the data. */
   HasData: opt(bool),

@@ -24,7 +24,7 @@ export function obstacleWords(app: string, obstacle: StandbyObstacle): ObstacleW
     case "node-unavailable":
       return words(`${obstacle.Node} is down, paused or drained`, "fleet node ls");
     case "old-node":
-      return words(`${obstacle.Node} has an older version of fleet`, "fleet upgrade --all");
+      return words(`${obstacle.Node} has another version of fleet`, "fleet upgrade --all");
     case "cannot-copy":
       return words(`${obstacle.Node} cannot copy data: ${obstacle.Problem}`, "fleet doctor");
     case "device":

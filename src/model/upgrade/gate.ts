@@ -66,6 +66,12 @@ export function gateRefusal(view: View): FleetError | undefined {
   );
 }
 
+/** For work that has effects before its first control method. @throws FleetError unavailable */
+export function checkGateOpen(view: View): void {
+  const refusal = gateRefusal(view);
+  if (refusal) throw refusal;
+}
+
 /** `work` is a noun, such as "backups". */
 export const tooOldSentence = (who: string, work: string): string =>
   `${who} has a version of fleet that is too old for ${work}: upgrade it first (${UPGRADE_COMMAND})`;

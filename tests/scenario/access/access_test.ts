@@ -498,13 +498,13 @@ Deno.test("a deployer cannot keep a compose file in another person's name", asyn
   assert.equal(await keep("root (uid 0)"), 403);
   assert.equal(await keep("deployer2 (dashboard)"), 403);
   const File = "services: {web: {image: 'nginx:1'}}";
-  await root("POST", "/fleet/stacks/shop/versions", { File });
+  await root("POST", "/fleet/stacks/shop/deploy", { File });
   const rotated = await deployer("POST", "/fleet/configs/shop.history/rotate?version=1", {
     Data: btoa("services: {}"),
   });
   assert.equal(rotated.status, 403, rotated.text);
-  const kept = await deployer("POST", "/fleet/stacks/shop/versions", { File: `${File}\n` });
-  assert.equal(kept.status, 201, kept.text);
+  const kept = await deployer("POST", "/fleet/stacks/shop/deploy", { File: `${File}\n` });
+  assert.equal(kept.status, 200, kept.text);
 });
 
 Deno.test("a refused deployment changes nothing, and its plan shows the reason", async () => {

@@ -73,7 +73,7 @@ function oldCluster() {
     return await send("POST", `/fleet/stacks/${stack}/deploy`, { File, From });
   };
   return {
-    ...{ clock, store, send, ask, rollback, migrateOne },
+    ...{ clock, store, commit, send, ask, rollback, migrateOne },
     upgrade: () => setLevel(FORMAT),
     migrateAll() {
       while (migrateOne());
@@ -93,30 +93,53 @@ function oldCluster() {
   };
 }
 
-/** The cluster after `entries` entries of the migration. */
-function upgraded(entries = Infinity) {
+function upgraded() {
   const cluster = oldCluster();
   cluster.upgrade();
-  for (let i = 0; i < entries && cluster.migrateOne(); i++);
+  cluster.migrateAll();
   return cluster;
 }
 
-/** Before the migration, in the middle of each stack's, and afterwards. */
-const MOMENTS = [0, 5, Infinity];
-
-Deno.test("migration: every version reads as with 0.2.0 before, during and after it", async () => {
-  const { send, upgrade, migrateOne, store } = oldCluster();
-  const compare = async (when: string) => {
-    for (const [path, body] of FIXTURE.answers) {
-      const answer = await send("GET", path);
-      if (path === REPLACED_PROJECT) assert.equal(answer.status, 404, when);
-      else assert.deepEqual(answer, { status: 200, body }, `${path} ${when}`);
-    }
-  };
-  await compare("before the upgrade");
-  upgrade();
-  do await compare(`with ${store.count("version")} versions migrated`); while (migrateOne());
+Deno.test("migration: every version reads as with 0.2.0", async () => {
+  const { send, store } = upgraded();
+  for (const [path, body] of FIXTURE.answers) {
+    const answer = await send("GET", path);
+    if (path === REPLACED_PROJECT) assert.equal(answer.status, 404);
+    else assert.deepEqual(answer, { status: 200, body }, path);
+  }
   assert.equal(store.count("version"), VERSIONS);
+});
+
+Deno.test("migration: a version that exceeds an entry of the log is converted whole", async () => {
+  const { store, commit, upgrade, migrateAll, ask, results, names } = oldCluster();
+  const File = `services: {web: {image: 'nginx:1'}}\n# ${'"'.repeat(990 * 1024)}`;
+  const log = `\n# fleet-deployment-log: {"Warnings":["a remark"],"Output":"built"}`;
+  const Labels = {
+    [STACK_LABEL]: "big",
+    "io.fleet.stack-version": "1",
+    "io.fleet.stack-result": "converged",
+  };
+  const tx = new Transaction(store, 0);
+  tx.create("config", {
+    ID: "old1",
+    Spec: { Name: "big.compose.1", Labels, Data: btoa(File + log) },
+  });
+  commit(tx.changes());
+  upgrade();
+  migrateAll();
+  assert.equal(store.get("stack", "big")?.Current, "big.1");
+  assert.deepEqual(await results("big"), ["converged"]);
+  assert.equal((await ask("GET", "/fleet/stacks/big/versions/1/record")).Output, "built");
+  for (const version of ["1", "latest"]) {
+    assert.ok((await ask("GET", `/fleet/stacks/big/versions/${version}`)).File === File);
+  }
+  assert.ok(names("config").includes("big.history"));
+  for (let count = 0; count < MAX_STACK_VERSIONS; count++) {
+    await ask("POST", "/fleet/stacks/big/deploy", {
+      File: `services: {web: {image: 'a:${count}'}}`,
+    });
+  }
+  assert.ok(!names("config").includes("big.compose.1"));
 });
 
 Deno.test("migration: it changes no service, and leaves no old config or project behind", () => {
@@ -134,19 +157,16 @@ Deno.test("migration: it changes no service, and leaves no old config or project
 });
 
 Deno.test("migration: a rollback restores the image, the config and the packed file", async () => {
-  for (const entries of MOMENTS) {
-    const { rollback, container, store, migrateAll, results } = upgraded(entries);
-    const { status, body } = await rollback("shop", 1);
-    assert.deepEqual([status, body.Version], [200, 5], body.message);
-    const { Image, Configs, Secrets } = container("shop_web");
-    assert.match(Image!, /@sha256:a{64}$/);
-    assert.equal(store.get("config", Configs![0]!.ConfigID!)!.Spec.Data, btoa("page a"));
-    const packed = Uint8Array.fromBase64(store.get("secret", Secrets![0]!.SecretID!)!.Spec.Data!);
-    assert.equal(new TextDecoder().decode(unpack(packed)[0]!.bytes), "echo a");
-    migrateAll();
-    const expected = ["converged", "failed", "replaced", "aborted", "deploying"];
-    assert.deepEqual(await results("shop"), expected);
-  }
+  const { rollback, container, store, results } = upgraded();
+  const { status, body } = await rollback("shop", 1);
+  assert.deepEqual([status, body.Version], [200, 5], body.message);
+  const { Image, Configs, Secrets } = container("shop_web");
+  assert.match(Image!, /@sha256:a{64}$/);
+  assert.equal(store.get("config", Configs![0]!.ConfigID!)!.Spec.Data, btoa("page a"));
+  const packed = Uint8Array.fromBase64(store.get("secret", Secrets![0]!.SecretID!)!.Spec.Data!);
+  assert.equal(new TextDecoder().decode(unpack(packed)[0]!.bytes), "echo a");
+  const expected = ["converged", "failed", "replaced", "aborted", "deploying"];
+  assert.deepEqual(await results("shop"), expected);
 });
 
 Deno.test("migration: deploying the newest version again changes no service", async () => {
@@ -157,16 +177,14 @@ Deno.test("migration: deploying the newest version again changes no service", as
 });
 
 Deno.test("migration: a rollback has the variables of its version, and never a deployer's", async () => {
-  for (const entries of MOMENTS) {
-    const { rollback, container } = upgraded(entries);
-    await rollback("blog", 2);
-    const { status, body } = await rollback("blog", 3);
-    assert.match(`${status} ${body.message}`, /^404 the secret blog.env.2 .* removed or replaced/);
-    assert.deepEqual(container("blog_web").Env, ["MODE=mode2", "PW=first"]);
-    assert.equal(container("blog_web").Labels!["io.fleet.secret-env"], "PW");
-    await rollback("blog", 1);
-    assert.equal(container("blog_web").Image, "nginx:0", "the version of 0.1.0");
-  }
+  const { rollback, container } = upgraded();
+  await rollback("blog", 2);
+  const { status, body } = await rollback("blog", 3);
+  assert.match(`${status} ${body.message}`, /^404 the secret blog.env.2 .* removed or replaced/);
+  assert.deepEqual(container("blog_web").Env, ["MODE=mode2", "PW=first"]);
+  assert.equal(container("blog_web").Labels!["io.fleet.secret-env"], "PW");
+  await rollback("blog", 1);
+  assert.equal(container("blog_web").Image, "nginx:0", "the version of 0.1.0");
 });
 
 Deno.test("migration: a rollback refuses a packed file that was replaced", async () => {
@@ -181,13 +199,11 @@ Deno.test("migration: a rollback refuses a packed file that was replaced", async
 });
 
 Deno.test("migration: a stack that is down returns with the volume of its takeover", async () => {
-  for (const entries of MOMENTS) {
-    const { rollback, container, store, ask } = upgraded(entries);
-    const record = [...store.all("config")].find(({ Spec }) => Spec.Name!.startsWith("takeover"))!;
-    if (entries === Infinity) await ask("DELETE", `/configs/${record.ID}`);
-    await rollback("notes", 1);
-    assert.deepEqual(container("notes_db").Mounts!.map(({ Source }) => Source), ["0123abcd"]);
-  }
+  const { rollback, container, store, ask } = upgraded();
+  const record = [...store.all("config")].find(({ Spec }) => Spec.Name!.startsWith("takeover"))!;
+  await ask("DELETE", `/configs/${record.ID}`);
+  await rollback("notes", 1);
+  assert.deepEqual(container("notes_db").Mounts!.map(({ Source }) => Source), ["0123abcd"]);
 });
 
 Deno.test("migration: the leader judges the deployment that was open", async () => {
@@ -211,7 +227,8 @@ Deno.test("migration: old configs, files and images stay while a version needs t
     names("secret").includes("shop_file.1.start-sh.0"),
   ];
   upgrade();
-  do assert.deepEqual(kept(), [true, true, true]); while (migrateOne());
+  // Only the kernel's loop runs before the migration has ended.
+  do assert.deepEqual(forgetSuperseded(store, "config", page), []); while (migrateOne());
   for (let count = 3; count <= MAX_STACK_VERSIONS; count++) {
     assert.deepEqual(kept(), [true, true, true], `with ${count} versions`);
     clock.nowMs += 1000;
@@ -220,43 +237,17 @@ Deno.test("migration: old configs, files and images stay while a version needs t
   assert.deepEqual(kept(), [false, false, false]);
 });
 
-Deno.test("migration: docker stack rm removes the history, also in the middle of it", async () => {
-  for (const entries of MOMENTS) {
-    const { ask, store, migrateOne, migrateAll, results } = upgraded(entries);
-    const filters = JSON.stringify({ label: [`${STACK_LABEL}=shop`] });
-    for (const kind of ["services", "secrets", "configs"]) {
-      for (const { ID } of await ask("GET", `/${kind}?filters=${filters}`)) {
-        const isThere = kind !== "configs" || store.get("config", ID);
-        if (isThere) await ask("DELETE", `/${kind}/${ID}`);
-        if (kind === "configs") migrateOne();
-      }
+Deno.test("migration: docker stack rm removes the history", async () => {
+  const { ask, store, results } = upgraded();
+  const filters = JSON.stringify({ label: [`${STACK_LABEL}=shop`] });
+  for (const kind of ["services", "secrets", "configs"]) {
+    for (const { ID } of await ask("GET", `/${kind}?filters=${filters}`)) {
+      const isThere = kind !== "configs" || store.get("config", ID);
+      if (isThere) await ask("DELETE", `/${kind}/${ID}`);
     }
-    migrateAll();
-    const stacks: { Name: string }[] = await ask("GET", "/fleet/stacks");
-    assert.deepEqual(stacks.map(({ Name }) => Name), ["blog", "notes"]);
-    assert.ok([...store.all("deployment")].every(({ Stack }) => Stack !== "shop"));
-    assert.equal((await results("blog")).length, 4);
   }
-});
-
-Deno.test("migration: a client of 0.2.0 still records versions, aborts and results", async () => {
-  for (const entries of MOMENTS) {
-    const { ask, results, migrateAll, judge, clock } = upgraded(entries);
-    const File = "services: {web: {image: 'nginx:2'}}";
-    const log = { Warnings: ["a remark"], Output: "built" };
-    const Services = [{ Name: "shop_web", Changed: true }];
-    assert.deepEqual(await ask("POST", `${SHOP}/versions`, { File, Services, ...log }), {
-      Version: 5,
-    });
-    await ask("POST", `${SHOP}/versions/5/result`, { Result: "failed", Reason: "it is slow" });
-    assert.deepEqual(await ask("POST", `${SHOP}/aborted`, { File, Reason: "no" }), { Version: 6 });
-    migrateAll();
-    clock.nowMs += 3_600_000;
-    judge();
-    const expected = ["converged", "failed", "replaced", "aborted", "failed", "aborted"];
-    assert.deepEqual(await results("shop"), expected, `after ${entries} entries`);
-    const { Warnings, Output, Reason } = await ask("GET", `${SHOP}/versions/5/record`);
-    assert.deepEqual({ Warnings, Output, Reason }, { ...log, Reason: "it is slow" });
-    assert.deepEqual(await ask("GET", `${SHOP}/versions/latest`), { File });
-  }
+  const stacks: { Name: string }[] = await ask("GET", "/fleet/stacks");
+  assert.deepEqual(stacks.map(({ Name }) => Name), ["blog", "notes"]);
+  assert.ok([...store.all("deployment")].every(({ Stack }) => Stack !== "shop"));
+  assert.equal((await results("blog")).length, 4);
 });

@@ -29,12 +29,15 @@ async function cluster() {
   return {
     ...made,
     deploy,
-    /** Leaves the cluster as a client of 0.2.0 does, with `letter` in each file and in the digest. */
+    /** Stores a version without a folder, with `letter` in each file and in the digest. */
     async deployFiles(letter: string): Promise<number> {
       await deploy(withFiles(`content: ${letter}`));
       const image = { Image: pinned(letter) };
       await update("administrator", "shop_web", (spec) => withContainer(spec, image));
-      return (await root("POST", `${SHOP}/versions`, { File })).Version;
+      const version = { File, Warnings: [], Output: "" };
+      const services = [{ Name: "shop_web", Changed: false }];
+      const call = { name: "shop", author: "root", version, services };
+      return (await made.backend.call("stack.deploy", call)).number;
     },
     versions: (): Promise<StackVersion[]> => root("GET", `${SHOP}/versions?all=1`),
   };
@@ -75,7 +78,7 @@ Deno.test("aborted deployments displace no version, and are no target of a rollb
   assert.equal((await versions()).length, MAX_ABORTED_VERSIONS + 1);
   assert.equal((await versions()).find(({ Previous }) => Previous)?.Version, 1);
   assert.equal((await root("GET", `${SHOP}/versions/latest`)).File, PLAIN);
-  assert.equal((await root("GET", `${SHOP}/versions`)).length, 1, "as older clients ask");
+  assert.equal((await root("GET", `${SHOP}/versions`)).length, 1);
 });
 
 Deno.test("a viewer sees a deployment's result, but neither warnings nor output", async () => {
@@ -94,19 +97,13 @@ Deno.test("a viewer sees a deployment's result, but neither warnings nor output"
   assert.match((await as("deployer")("GET", `${SHOP}/versions/1/record`)).text, /hunter2/);
 });
 
-Deno.test("a deployer records results only for their own stacks", async () => {
-  const { as, root } = await cluster();
-  for (const [stack, result] of [["shop", "failed"], ["blog", "deploying"]]) {
-    const path = `/fleet/stacks/${stack}/versions`;
-    await root("POST", `/fleet/stacks/${stack}/deploy`, { File: PLAIN });
-    await as("deployer")("POST", `${path}/1/result`, { Result: "failed" });
-    assert.equal((await root("GET", path))[0].Result, result);
-  }
-});
-
 Deno.test("an output that does not fit loses its middle, and the file stays whole", async () => {
   const { root } = await cluster();
-  await root("POST", `${SHOP}/versions`, { File, Output: `first${"€".repeat(900_000)}last` });
+  await root("POST", `${SHOP}/aborted`, {
+    File,
+    Reason: "no",
+    Output: `first${"€".repeat(900_000)}last`,
+  });
   const { Output } = await root("GET", `${SHOP}/versions/1/record`);
   assert.equal(Output.replaceAll("€", ""), "first\n[too long: the middle is left out]\nlast");
   assert.equal((await root("GET", `${SHOP}/versions/1`)).File, File);

@@ -1,5 +1,7 @@
 /** Runs `fleet import swarm` against the real API routes. */
 import assert from "node:assert/strict";
+import { clusterOf } from "@/src/model/view.ts";
+import { levelsUpTo } from "../../support/levels.ts";
 import { FakeAgent } from "@/cli/testing/fake_agent.ts";
 import { runFleet } from "@/cli/testing/fake_environment.ts";
 import { STACK_LABEL } from "@/src/core/stack/naming.ts";
@@ -141,7 +143,8 @@ Deno.test("with an older manager in the cluster, the import changes nothing", as
   });
   const tx = new Transaction(store, 0);
   const [node] = store.all("node");
-  tx.update("node", { ...node!, Description: { ...node!.Description, Levels: { kernel: 2 } } });
+  tx.update("node", { ...node!, Description: { ...node!.Description, Levels: levelsUpTo(7) } });
+  tx.update("cluster", { ...clusterOf(store)!, Levels: levelsUpTo(7) });
   store.apply(store.index + 1, tx.changes());
   const index = store.index;
   const { code, err } = await run();

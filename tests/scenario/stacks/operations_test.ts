@@ -7,7 +7,6 @@ import { LiveWorld } from "./live_world.ts";
 import { newsOf } from "@/src/features/history/core/news.ts";
 import type { ControlContext } from "@/src/core/control/context.ts";
 import { stackRestorer } from "@/src/features/stacks/deploy/core/restore_stack.ts";
-import { levelsUpTo } from "../../support/levels.ts";
 
 const APP = { image: "app:1", restart: "unless-stopped" };
 const shop = (web: object = {}, db: object = {}) => (
@@ -204,23 +203,6 @@ Deno.test("starts that wait hold up no stop and no down, and end with it", async
     assert.deepEqual(world.events.slice(-4), STOPS);
     assert.ok([...world.sim.store.all("operation")].every(({ Result }) => Result !== "running"));
   }
-});
-
-Deno.test("the order holds beside a manager of 0.4.0 that has missed the upgrade", async () => {
-  await using world = await LiveWorld.start(shop());
-  await world.sim.passWhile(world.sim.managers.write((tx) =>
-    tx.create("node", {
-      ...{ ID: "old", Role: "manager", Status: { State: "down" } },
-      Spec: { Role: "manager", Availability: "drain" },
-      Description: { Levels: levelsUpTo(4) },
-    })
-  ));
-  await compose(world, "kill");
-  assert.deepEqual(world.containers(), []);
-  await compose(world, "start");
-  world.events.length = 0;
-  await walk(world, compose);
-  assert.equal(world.sim.store.count("operation"), 0);
 });
 
 Deno.test("a rollback neither stops a service nor follows a failed restart", async () => {

@@ -92,14 +92,6 @@ Deno.test("a deployer cannot store access to the host in a service that is not s
   assert.match(await world.refused("up a", { as: "dora" }), /\/etc/);
 });
 
-Deno.test("a file that is only stored is checked without the variables of earlier versions", async () => {
-  await using world = new World();
-  const File = 'services: {a: {image: app, volumes: ["${DATA:-/etc}:/d"]}}\nvolumes: {own: }';
-  const Project = { Variables: [{ Name: "DATA", Value: "own" }], Files: [] };
-  await world.deploy({ File, Project }, "dora");
-  await assert.rejects(world.ask("POST", `${STACK}/versions`, { File }, "dora"), /\/etc/);
-});
-
 Deno.test("a deployer cannot pass a path of the host off as a file of the project", async () => {
   await using world = new World();
   const File = 'services: {job: {image: app, volumes: ["/home/ann:/host:ro"]}}';
@@ -109,5 +101,4 @@ Deno.test("a deployer cannot pass a path of the host off as a file of the projec
   };
   await assert.rejects(world.deploy(withPath({ packed: "" }), "dora"), /\/home\/ann/);
   await world.deploy(withPath({ relative: "./x", packed: btoa(FOREIGN) }), "dora");
-  await assert.rejects(world.ask("POST", `${STACK}/versions`, { File }, "dora"), /\/home\/ann/);
 });

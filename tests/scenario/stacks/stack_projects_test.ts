@@ -1,5 +1,7 @@
 /** Tests the variables and files of pasted stacks, through the real API routes. */
 import assert from "node:assert/strict";
+import { clusterOf } from "@/src/model/view.ts";
+import { levelsUpTo } from "../../support/levels.ts";
 import { Transaction } from "@/src/core/store/transaction.ts";
 import { unpack } from "@/src/model/project_files/packed_files.ts";
 import type { ProjectEntry } from "@/src/model/stacks/stack_project.ts";
@@ -150,6 +152,7 @@ Deno.test("deployments wait for the upgrade of an older manager", async () => {
   const { store, deploy } = await cluster();
   const tx = new Transaction(store, 0);
   tx.update("node", { ...store.get("node", "node1")!, Description: { Hostname: "old" } });
+  tx.update("cluster", { ...clusterOf(store)!, Levels: levelsUpTo(7) });
   store.apply(store.index + 1, tx.changes());
   await assert.rejects(deploy(withPassword("a")), /upgrade it first/);
   await assert.rejects(deploy(request(web(""))), /upgrade it first/);

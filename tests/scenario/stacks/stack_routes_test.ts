@@ -199,7 +199,9 @@ Deno.test("files of deployments at the same time are all kept", async () => {
   const { ask } = cluster();
   const images = ["nginx:1", "nginx:2", "nginx:3"];
   const answers = await Promise.all(
-    images.map((image) => ask("POST", "/fleet/stacks/shop/versions", { File: web(image) })),
+    images.map((image) =>
+      ask("POST", "/fleet/stacks/shop/aborted", { File: web(image), Reason: "no" })
+    ),
   );
   assert.deepEqual(answers.map(({ body }) => body.Version).sort(), [1, 2, 3]);
 });

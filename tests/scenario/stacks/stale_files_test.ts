@@ -155,14 +155,3 @@ Deno.test("a folder that was made anew is a problem until fleet up restarts its 
   assert.equal(world.spec("web").TaskTemplate!.ForceUpdate, 1);
   assert.deepEqual(listed(world), []);
 });
-
-Deno.test("nothing is stored while a manager has 0.5.0", async () => {
-  await using world = await shop("scale: 2");
-  world.change((tx) => {
-    const node = tx.get("node", "node1")!;
-    const Levels = { ...node.Description!.Levels, stacks: 5 };
-    tx.update("node", { ...node, Description: { ...node.Description, Levels } });
-  });
-  world.write(edits("2"));
-  assert.deepEqual(await checked(world), []);
-});

@@ -1,9 +1,7 @@
 /** The command and the key `x-standby` turn an app's standby on and off. */
 import assert from "node:assert/strict";
-import { levelsUpTo } from "../../support/levels.ts";
 import { SHOP, shopFile, stackDataWorld } from "../volumes/stack_data_world.ts";
 import { STACK, World } from "./world.ts";
-import { FORMAT } from "@/src/model/upgrade/format.ts";
 
 const SERVICES = `services: {db: {image: "app:1", volumes: ["db:/db"]}}\nvolumes: {db: {}}\n`;
 const fileWith = (key: string) => ({ "compose.yaml": `x-standby: ${key}\n${SERVICES}` });
@@ -130,36 +128,4 @@ Deno.test("a deployer changes no standby, by command or by file", async () => {
   await up(world, PLAIN, "sam");
   await world.refused("stack standby --off shop", { as: "sam" });
   assert.deepEqual(standby(world), FROM_FILE);
-});
-
-Deno.test("copies every 10 s need managers that understand them", async () => {
-  await using world = new World();
-  await up(world, PLAIN);
-  const setLevel = (level: number) =>
-    world.change((tx) => {
-      const node = tx.get("node", "node1")!;
-      const Levels = levelsUpTo(level);
-      tx.update("node", { ...node, Description: { ...node.Description, Levels } });
-    });
-  world.write(fileWith("{every: 10s}"));
-  const lines = ["volume update --every 10s shop_db", "stack standby -d --every 10s", "up"];
-  setLevel(6);
-  for (const line of lines) assert.match(await world.refused(line), /too old.*each minute/);
-  setLevel(FORMAT);
-  for (const line of lines) await world.fleet(line);
-  assert.deepEqual(standby(world), { ...FROM_FILE, EveryMs: 10_000 });
-});
-
-Deno.test("a manager of 0.5.0 is named, and nothing is stored", async () => {
-  await using world = new World();
-  await up(world, PLAIN);
-  world.change((tx) => {
-    const node = tx.get("node", "node1")!;
-    const Levels = levelsUpTo(5);
-    tx.update("node", { ...node, Description: { ...node.Description, Levels } });
-  });
-  world.write(fileWith("true"));
-  for (const line of ["stack standby", "up"]) {
-    assert.match(await world.refused(line), /manager( h1)? has a version of fleet that is too old/);
-  }
 });

@@ -15,7 +15,6 @@ import { updateText } from "@/src/features/updates/newer_images/model/outdated.t
 import { timeMs, timeText } from "@/src/model/meta.ts";
 import { registryAuthHeader } from "@/src/model/images/registry_login.ts";
 import type { Role } from "@/src/model/access/roles.ts";
-import { levelsUpTo } from "../../support/levels.ts";
 import { CliCluster } from "../../support/cli_cluster.ts";
 import { CountedRegistry, LOGIN } from "../../support/counted_registry.ts";
 import { ManualClock } from "../../support/manual_clock.ts";
@@ -429,19 +428,6 @@ test("the command checks new images at once, and names the line to change", asyn
   await w.after(20 * DAY);
   assert.equal(w.store.count("tag"), 4);
   await w.after(20 * DAY);
-  assert.equal(w.store.count("tag"), 0);
-});
-
-test("nothing is checked or stored while a manager is older", async () => {
-  await using w = await world();
-  w.cluster.describe({ Levels: levelsUpTo(4) });
-  await w.run("web", "app:1", await w.registry.pushSingle("app", ["1"]));
-  assert.deepEqual(await w.after(DAY), []);
-  assert.match((await w.cluster.fleet("stack outdated --refresh")).err, /upgrade it first/);
-  assert.match(
-    (await w.cluster.fleet("stack outdated")).err,
-    /web: not checked: a manager is older/,
-  );
   assert.equal(w.store.count("tag"), 0);
 });
 

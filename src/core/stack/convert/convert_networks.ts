@@ -97,8 +97,7 @@ function boundPortEntries(ports: readonly Port[], defaultAddress: string): strin
       TargetPort: target,
       Protocol: protocol,
     }));
-    // Only a long series of consecutive ports becomes one entry. The others stay single entries,
-    // which every release can read.
+    // Only a long series of consecutive ports becomes one entry.
     return inLongRanges(configs).map((port) => portEntry(address, port));
   });
 }

@@ -155,7 +155,7 @@ function ofNode({ object, previous }: Applied<"node">, view: View): News[] {
   return isDrained ? news("node-drained") : [];
 }
 
-/** An entry with `Data` is about a copy of the service. A new kind would need a new level. */
+/** An entry with `Data` is about a copy of the service. */
 function ofCopies({ object, previous }: Applied<"node">, view: View): News[] {
   const known = previous?.Description?.Volumes?.StoppedCopies ?? [];
   return stoppedCopies(view, object)

@@ -15,7 +15,7 @@ const KINDS = [
   ...["update-paused", "rolled-back"] as const,
   ...["node-lost", "node-away", "node-back", "node-drained"] as const,
   ...["backup", "restore", "move", "update"] as const,
-  // These need level 6. `Node` is where the app runs now, and `From` is its home.
+  // `Node` is where the app runs now, and `From` is its home.
   ...["away-drain", "away-loss", "away-failover", "at-home"] as const,
 ] as const;
 
@@ -38,7 +38,7 @@ const newsFields = {
   /** A deployment's version, its result, and the services that it has changed. */
   Number: opt(int),
   Result: opt(oneOf(RESULTS)),
-  /** Why the version brings back an earlier one. Needs level 6. */
+  /** Why the version brings back an earlier one. */
   Cause: opt(VersionCause),
   /** For a safe update, the services that it could not check. */
   Services: opt(list(str)),

@@ -1,6 +1,5 @@
 import { FleetError } from "@/src/base/errors.ts";
 import { printableSentence } from "@/src/base/printable.ts";
-import { checkFloor } from "@/src/model/cluster/floor.ts";
 import { timeText } from "@/src/model/meta.ts";
 import { checkName } from "@/src/model/names.ts";
 import {
@@ -20,7 +19,6 @@ import { find } from "@/src/core/control/lookup.ts";
 import type { ControlArgs } from "@/src/core/control/methods.ts";
 import { REPO_SECRETS } from "@/src/model/stacks/repo_names.ts";
 import { rotateFileObject } from "@/src/core/control/file_versions.ts";
-import type { View } from "@/src/model/view.ts";
 
 const MAX_REPOS = 100;
 const MIN_EVERY_MS = 10_000;
@@ -44,7 +42,6 @@ export function createRepo(
   { tx, newId }: ControlContext,
   { spec, secrets }: ControlArgs<"repo.create">,
 ): { id: string } {
-  checkManagersKeepRepos(tx);
   check(spec, secrets);
   const { Name } = spec;
   if (tx.byName("repo", Name)) throw new FleetError("conflict", `repo ${Name} already exists`);
@@ -66,10 +63,6 @@ export function createRepo(
   return { id };
 }
 
-/** @throws FleetError unavailable if a manager would drop a setting */
-export const checkManagersKeepRepos = (view: View): void =>
-  checkFloor(view, "changes of Git repositories");
-
 /** @throws FleetError not-found, invalid, unavailable */
 export function updateRepo(
   context: ControlContext,
@@ -83,7 +76,6 @@ export function updateRepo(
       value !== "" && value !== false
     ),
   ) as RepoSpec;
-  checkManagersKeepRepos(tx);
   const all: { [S in RepoSecret]?: string } = {};
   for (const kind of KINDS) {
     const Name = repoSecretName(Spec.Name, kind);

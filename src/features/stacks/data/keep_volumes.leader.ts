@@ -1,6 +1,6 @@
 /**
  * The leader's loop that finds the loose volumes which no deployment has named: those of an app that
- * Git has deployed under 0.7.0, and those of an image that the manager could not read.
+ * Git has deployed without naming them, and those of an image that the manager could not read.
  */
 import { Rest, untilBeat } from "@/src/base/clock.ts";
 import { messageOf } from "@/src/base/errors.ts";

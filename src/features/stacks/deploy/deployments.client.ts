@@ -1,6 +1,6 @@
 /** Submits a deployment to the cluster and follows it, for the command line and for Git. */
 import { FleetError, messageOf } from "@/src/base/errors.ts";
-import { type ApiClient, ApiError } from "@/src/client/client.ts";
+import type { ApiClient } from "@/src/client/client.ts";
 import { segment } from "@/src/client/query.ts";
 import type { DeployAnswer, DeployRequest } from "../request/request.model.ts";
 import type { StackDetails } from "../overview/listed_stack.model.ts";
@@ -14,21 +14,9 @@ const MAX_LATE_MS = 120_000;
 
 export const stackPath = (stack: string): string => `/fleet/stacks/${segment(stack)}`;
 
-/**
- * Reads the stack's services, versions and data from the manager.
- * @throws FleetError unavailable if the manager is older than 0.3.0
- */
-export async function stackDetails(client: ApiClient, stack: string): Promise<StackDetails> {
-  try {
-    return await client.get<StackDetails>(stackPath(stack));
-  } catch (error) {
-    if (!(error instanceof ApiError && error.status === 404)) throw error;
-    throw new FleetError(
-      "unavailable",
-      `the manager at ${client.host} has an older version of fleet, which deploys stacks another way: upgrade the managers first (fleet upgrade --all)`,
-    );
-  }
-}
+/** Reads the stack's services, versions and data from the manager. */
+export const stackDetails = (client: ApiClient, stack: string): Promise<StackDetails> =>
+  client.get<StackDetails>(stackPath(stack));
 
 export const submit = (
   client: ApiClient,

@@ -2,14 +2,13 @@
 import { FleetError } from "@/src/base/errors.ts";
 import { stackService } from "@/src/model/stacks/compose_labels.ts";
 import { stackOf, withOneOffs } from "../records/core/stack_services.ts";
-import { checkManagersStore } from "../records/core/manager_levels.ts";
 import type { Write } from "../writes/write.model.ts";
 import type { DownRequest } from "./down_request.model.ts";
 import { joinRefusals } from "../writes/core/joined_refusals.ts";
 import { rehearse } from "../writes/core/rehearsal.ts";
 import { planOperation, type Requester } from "../operations/core/plan_operation.ts";
 import type { NewOperation } from "../operations/operation.model.ts";
-import { managersOperate, stopsBeforeRemoval } from "../operations/core/step.ts";
+import { stopsBeforeRemoval } from "../operations/core/step.ts";
 import { recordId } from "../records/model/stack.ts";
 import type { Service } from "@/src/model/services/service.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
@@ -17,15 +16,12 @@ import type { View } from "@/src/model/view.ts";
 
 type StopOptions = Pick<DownRequest, "GraceSeconds" | "AsCompose">;
 
-/** How services stop in order. Without either field, they are all removed at once. */
-interface StopOrder {
-  /** The operation with which the leader removes the services one after another. */
+interface DownPlan {
+  /**
+   * The operation with which the leader removes the services one after another. Without it, they
+   * are all removed at once.
+   */
   readonly turns?: NewOperation;
-  /** If a manager is too old for `turns`, this process stops the services before their removal. */
-  readonly stopFirst?: NewOperation;
-}
-
-interface DownPlan extends StopOrder {
   readonly name: string;
   /** The ids of the services and networks to remove. */
   readonly services: string[];
@@ -43,7 +39,6 @@ export function planDown(
   stopOptions: StopOptions,
   nowMs: number,
 ): DownPlan {
-  checkManagersStore(view);
   const chosen = chosenServices(view, stack, keys);
   const services = [...new Set(chosen.map(({ ID }) => ID))];
   const isWholeStack = keys.length === 0;
@@ -53,8 +48,9 @@ export function planDown(
     ...networks.map((id): Write => ({ method: "network.remove", args: { id } })),
   ], { person: requester.person, nowMs });
   if (forbidden.length > 0) throw joinRefusals(forbidden);
-  const order = stopOrder(view, requester, stack, chosen, stopOptions);
-  return { name: stack, services, networks, ...order, specs: chosen.map(({ Spec }) => Spec) };
+  const turns = stopOrder(view, requester, stack, chosen, stopOptions);
+  const specs = chosen.map(({ Spec }) => Spec);
+  return { name: stack, services, networks, ...(turns && { turns }), specs };
 }
 
 /** The services with these keys in the compose file. Without keys, all, with one-off containers. */
@@ -89,19 +85,12 @@ function stopOrder(
   stack: string,
   chosen: readonly Service[],
   options: StopOptions,
-): StopOrder {
-  const plan = (Kind: "down" | "stop", services: readonly Service[]): NewOperation =>
-    planOperation(view, requester, {
-      ...options,
-      Kind,
-      Services: services.map(({ ID }) => ({ ID })),
-    });
-  const turns = plan("down", chosen);
+): NewOperation | undefined {
+  const Services = chosen.map(({ ID }) => ({ ID }));
+  const turns = planOperation(view, requester, { ...options, Kind: "down", Services });
   const hasDependencies = turns.Services.some(({ Needs }) => Needs.length > 0);
   const hasStopHooks = chosen.some((service) => stopsBeforeRemoval(turns, service));
   const earlierDownRuns = view.get("operation", recordId(stack, "down"))?.Result === "running";
   const hasOwnGrace = options.GraceSeconds !== undefined;
-  if (!hasDependencies && !hasOwnGrace && !hasStopHooks && !earlierDownRuns) return {};
-  if (managersOperate(view)) return { turns };
-  return { stopFirst: plan("stop", chosen.filter(({ Spec }) => Spec.Mode?.Replicated)) };
+  return hasDependencies || hasOwnGrace || hasStopHooks || earlierDownRuns ? turns : undefined;
 }

@@ -2,9 +2,6 @@
 import { bool, type Infer, int, labels, list, obj, opt, str } from "@/src/model/json.ts";
 import { IPAMConfig } from "@/src/model/networks/network.ts";
 
-/** The version of the feature `stacks` from which nodes and managers can share networks. */
-export const SHARING_LEVEL = 6;
-
 /** The most containers outside fleet that a network may have when it is shared. */
 export const MAX_CONTAINERS = 250;
 

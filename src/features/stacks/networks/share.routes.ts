@@ -6,7 +6,7 @@ import { FleetError } from "@/src/base/errors.ts";
 import { runPool } from "@/src/base/worker_pool.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
 import { knowsCall } from "@/src/model/calls/node_call.ts";
-import { upgradeRefusal } from "@/src/model/cluster/floor.ts";
+import { upgradeRefusal } from "@/src/model/upgrade/gate.ts";
 import { bool, obj, opt } from "@/src/model/json.ts";
 import { type Node, nodeName } from "@/src/model/nodes/node.ts";
 import { rehearseSharing, standInsOf } from "./core/share.ts";

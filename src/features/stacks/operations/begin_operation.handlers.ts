@@ -2,19 +2,16 @@
 import { lookUp } from "@/src/api/routes/lookup.ts";
 import type { RouteParts } from "@/src/api/routes/parts.ts";
 import type { View } from "@/src/model/view.ts";
-import { managersOperate } from "./core/step.ts";
 import type { Operation } from "./operation.model.ts";
 import { refusePaused } from "./paused.calls.ts";
 import { readAs } from "../request/read_as.handlers.ts";
 import type { Request } from "./core/grace_period.ts";
-import { carryOut } from "./carry_out.handlers.ts";
 import { seenBy } from "@/src/api/sight/narrowed_view.ts";
 import { planOperation, type Requester } from "./core/plan_operation.ts";
 import { nodeLink } from "@/src/api/node_answer.ts";
 
 /**
- * Begins an operation, and returns its record for the client to follow. If a manager is too old,
- * this returns only once the operation has ended.
+ * Begins an operation, and returns its record for the client to follow.
  * @throws FleetError not-found, invalid, forbidden, unavailable: all before the first change
  */
 export async function operate(
@@ -22,14 +19,14 @@ export async function operate(
   request: Request,
   signal: AbortSignal,
 ): Promise<Operation> {
-  const { operation, leaderCarriesOut } = await readAs(parts, (view) => ({
-    operation: planOperation(view, requesterOf(parts), withFullIds(view, parts, request)),
-    leaderCarriesOut: managersOperate(view),
-  }), signal);
+  const operation = await readAs(
+    parts,
+    (view) => planOperation(view, requesterOf(parts), withFullIds(view, parts, request)),
+    signal,
+  );
   if (request.Kind === "start") {
     await refusePaused(nodeLink(parts.own), operation.Services.map(({ ID }) => ID), signal);
   }
-  if (!leaderCarriesOut) return await carryOut(parts, operation, signal);
   // This call is not audited, because the audit log gets the change of each service.
   return await parts.unaudited.call("stack.operate", operation, signal);
 }

@@ -73,10 +73,7 @@ const Target = obj({
 });
 export type Target = Infer<typeof Target>;
 
-/**
- * The stored record. It exists since 0.5.0. A `down` also has a
- * deployment record, and the two have the same id.
- */
+/** The stored record. A `down` also has a deployment record, and the two have the same id. */
 export const Operation = obj({
   ...metaFields,
   Kind: oneOf([...ASKED_KINDS, "down"]),

@@ -11,7 +11,7 @@ export interface StackVersion {
   readonly Author: string;
   /** Why this version brings back an earlier one. Absent for an ordinary deployment. */
   readonly Cause?: VersionCause;
-  /** Absent if fleet 0.1.0 has stored the version. */
+  /** Absent if the version has no record of its deployment. */
   readonly Result?: DeploymentResult;
   /** Set once the data was restored from a checkpoint that is older than this version. */
   readonly Undone?: boolean;
@@ -50,7 +50,7 @@ export interface StackDetails extends ListedStack, Pick<Stack, "Rules" | "Data">
   readonly Services: readonly string[];
   /** The folders that its services mount. */
   readonly Folders: readonly string[];
-  /** The data that it has used, also after its removal. Managers before level 6 leave it out. */
+  /** The data that it has used, also after its removal. */
   readonly UsedData?: readonly KeptData[];
   /** Before its first deployment: the folders from which other stacks were deployed. */
   readonly OtherProjects?: readonly string[];

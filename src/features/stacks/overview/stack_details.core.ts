@@ -1,6 +1,5 @@
 /** Presents a stack to clients, in lists and by itself. */
 import { mountsOf } from "@/src/core/stack/convert/unnamed_volumes.ts";
-import { managerBelowFloor } from "@/src/model/cluster/floor.ts";
 import type { View } from "@/src/model/view.ts";
 import { rulesOfStack, servicesOf } from "../records/core/stack_services.ts";
 import { deployedBy, differencesOf } from "../versions/core/changed_services.ts";
@@ -41,6 +40,6 @@ export function stackDetails(view: View, name: string, NodeID: string): StackDet
     Folders: [...new Set(sources.filter((source) => source.startsWith("/")))],
     UsedData: dataOfStack(view, name),
     ...(OtherProjects.length > 0 && { OtherProjects }),
-    ...(!managerBelowFloor(view) && { ChecksMeaning: true }),
+    ChecksMeaning: true,
   };
 }

@@ -4,7 +4,7 @@
  */
 import type { Backend } from "@/src/api/backend.ts";
 import { nodeLink } from "@/src/api/node_answer.ts";
-import { isBelowFloor } from "@/src/model/cluster/floor.ts";
+import { hasOtherVersion } from "@/src/model/upgrade/gate.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
 import { equipmentText, PLACEMENT_CALLS } from "./placement_calls.model.ts";
 
@@ -16,12 +16,14 @@ const CALL = PLACEMENT_CALLS.equipment;
 /**
  * Makes the nodes report now, and resolves once the store has their reports. By themselves, they
  * report only every 20 s, and a person may have just plugged in a device. A node that does not
- * answer, or whose release is too old, keeps its last report.
+ * answer, or that has another version, keeps its last report.
  */
 export async function refreshEquipment(backend: Backend, signal: AbortSignal): Promise<void> {
   const { value: nodes } = await backend.read(
     (view) =>
-      [...view.all("node")].filter((node) => node.Status.State === "ready" && !isBelowFloor(node)),
+      [...view.all("node")].filter((node) =>
+        node.Status.State === "ready" && !hasOtherVersion(node)
+      ),
     signal,
   );
   await Promise.allSettled(

@@ -10,7 +10,6 @@ import { type ProjectHome, projectOf } from "@/src/model/stacks/project_home.ts"
 import type { Applied, Change, View } from "@/src/model/view.ts";
 import type { Reconciler } from "@/src/roles/manager/control_loop.ts";
 import type { Stack } from "../records/model/stack.ts";
-import { keepsHomes } from "./core/home.ts";
 import { homeIdOf, putOn } from "./core/chosen_nodes.ts";
 import { isBroughtByPerson } from "@/src/core/scheduler/away.ts";
 
@@ -45,8 +44,7 @@ function affectedProjects({ table, op, object, previous }: Applied, view: View):
 /** A changed record is stored first. The loop's next run then gathers the tasks. */
 function changesOfProject(view: View, name: string, nowMs: number): Change[] {
   const stack = view.get("stack", name);
-  // `keepsHomes` is false while a manager is too old to store the record.
-  if (!stack || !keepsHomes(view)) return [];
+  if (!stack) return [];
   const record = nextRecord(view, name, stack.Home, nowMs);
   if (!record) return [];
   if (record !== stack.Home) return [storeRecord(withChoice(view, stack, record), record)];
@@ -76,8 +74,7 @@ function storeRecord(stack: Stack, Home: ProjectHome): Change {
 
 export const homeReconciler: Reconciler = {
   name: "homes of projects",
-  // The cluster's object changes when the last manager is upgraded.
-  tables: ["stack", "service", "task", "volume", "node", "cluster"],
+  tables: ["stack", "service", "task", "volume", "node"],
   allKeys: allProjects,
   keysOf: affectedProjects,
   reconcile: (view, name, nowMs) => ({ changes: changesOfProject(view, name, nowMs) }),

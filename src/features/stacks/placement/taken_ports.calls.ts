@@ -2,7 +2,7 @@
  * Asks the nodes whether programs outside fleet listen at the ports that a deployment wants to
  * publish.
  */
-import { isBelowFloor } from "@/src/model/cluster/floor.ts";
+import { hasOtherVersion } from "@/src/model/upgrade/gate.ts";
 import { callNode, type RequestLink } from "@/src/model/calls/call_node.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { portsToAsk, type TakenPorts } from "./taken_ports.model.ts";
@@ -13,7 +13,7 @@ const CALL = PLACEMENT_CALLS["port-users"];
 
 /**
  * Returns the programs that listen at the services' new ports, by node id and then by a key such as
- * `tcp/80`. The ports count as free on a node that does not answer, or whose release is too old.
+ * `tcp/80`. The ports count as free on a node that does not answer, or that has another version.
  */
 export async function takenPorts(
   link: RequestLink,
@@ -23,7 +23,7 @@ export async function takenPorts(
   const { value: { ports, nodes } } = await link.read((view) => ({
     ports: portsToAsk(view, specs),
     nodes: [...view.all("node")].filter((node) =>
-      node.Status.State === "ready" && !isBelowFloor(node)
+      node.Status.State === "ready" && !hasOtherVersion(node)
     ),
   }), signal);
   const taken = new Map<string, Record<string, string>>();

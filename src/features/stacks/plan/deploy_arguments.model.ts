@@ -22,7 +22,7 @@ export const DeploymentOrder = obj({
   basedOn: opt(int),
   /**
    * For each service, the project's own files that it mounts directly on the node with the
-   * project's folder. Since 0.5.0.
+   * project's folder.
    */
   originals: opt(map(Originals)),
   author: str,

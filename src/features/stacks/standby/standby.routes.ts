@@ -6,7 +6,7 @@ import { standbyState } from "@/src/core/data/standby/standby_state.ts";
 import { outsideWarnings } from "@/src/core/data/location/outside_containers.ts";
 import { bool, int, obj, opt } from "@/src/model/json.ts";
 import { standbyOf } from "@/src/model/stacks/standby.ts";
-import { checkAppExists, checkManagersKeepStandbys } from "./core/standby_records.ts";
+import { checkAppExists } from "./core/standby_records.ts";
 
 const StandbyBody = obj({ Off: opt(bool), EveryMs: opt(int), TakeOverMs: opt(int) });
 
@@ -28,7 +28,6 @@ export const standbyRoutes: readonly Route[] = [
     async serve(c, { backend, body: { Off, EveryMs, TakeOverMs } }) {
       const name = stackIn(c);
       const { value: { before, outside } } = await backend.read((view) => {
-        checkManagersKeepStandbys(view);
         return { before: standbyOf(view, name), outside: Off ? [] : outsideWarnings(view, name) };
       });
       const times = {

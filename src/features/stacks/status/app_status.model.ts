@@ -19,7 +19,7 @@ export interface ClusterStatus {
   readonly Apps: readonly AppStatus[];
   /** The stacks that have no services, as after `fleet down`. */
   readonly TakenDown: readonly string[];
-  /** Those of them that were taken down within the last day. Since 0.7.0. */
+  /** Those of them that were taken down within the last day. */
   readonly JustTakenDown?: readonly string[];
   /** Names a machine with another version of fleet, and says what waits for it. */
   readonly UnfinishedUpgrade?: string;
@@ -37,9 +37,9 @@ export interface AppStatus {
   readonly State: AppState;
   /** The service that does not run, and the cause as its node or the scheduler gives it. */
   readonly Trouble?: { readonly Service: string; readonly Reason: string };
-  /** Its errors and warnings, never empty. The first one explains `State`. Since 0.7.0. */
+  /** Its errors and warnings, never empty. The first one explains `State`. */
   readonly Problems?: readonly (ProblemName & { readonly Cause: string })[];
-  /** The command that helps with the first problem. Since 0.7.0. */
+  /** The command that helps with the first problem. */
   readonly Next?: NextStep;
   /** Where its tasks run. Without such tasks, where its data is. */
   readonly Machines: readonly string[];

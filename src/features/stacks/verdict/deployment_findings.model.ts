@@ -2,14 +2,10 @@
  * Reads and updates the findings in a deployment's record. All messages and pages about a
  * deployment's result are made from them.
  */
-import { managerBelowFloor } from "@/src/model/cluster/floor.ts";
 import type { Change, View } from "@/src/model/view.ts";
 import type { Finding } from "../records/model/finding.ts";
 import { currentDeployment } from "../versions/model/stack_lookups.ts";
 import type { Deployment, Progress } from "../records/model/stack.ts";
-
-/** Whether findings may be stored. A manager of an old release would drop these fields. */
-export const keepsFindings = (view: View): boolean => !managerBelowFloor(view);
 
 /** A failed service's reason, with the error of its task. */
 export function causeOf({ Reason = "", Trouble }: Progress): string {
@@ -19,7 +15,7 @@ export function causeOf({ Reason = "", Trouble }: Progress): string {
 
 /**
  * The finding for one service of a deployment. Undefined while the service is neither ready nor has
- * failed, and if an older manager has found it ready.
+ * failed, and if its record has none.
  */
 export function findingIn(progress: Progress): Finding | undefined {
   const { Name: Service, State, Reason, Finding } = progress;

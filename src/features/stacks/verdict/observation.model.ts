@@ -25,8 +25,8 @@ export interface Observation {
   readonly trial?: {
     /** The ports on which the old version listened. */
     readonly before: readonly string[];
-    /** The new version's ports. Undefined if the node's fleet is too old to tell. */
-    readonly ports: OwnPorts | undefined;
+    /** The new version's ports. */
+    readonly ports: OwnPorts;
     readonly answers: readonly Answer[];
   };
 }
@@ -81,8 +81,7 @@ export function findingOf({ tasks, isScheduled, trial }: Observation): Found {
 
 function whyNotChecked(runs: boolean, isScheduled: boolean, trial: Trial | undefined): string {
   if (!runs) return isScheduled ? "runs only on its schedule" : "is not started";
-  if (!trial) return "has no known health check";
-  return trial.ports ? "has no health check and no port" : "runs on a node with an older fleet";
+  return trial ? "has no health check and no port" : "has no known health check";
 }
 
 /** The finding if the new version serves less than the old version did. */
@@ -92,8 +91,7 @@ function lostPorts({ before, ports, answers }: Trial): Found | undefined {
     const answer = worse.status ? `answers with status ${worse.status}` : "does not answer";
     return found("failed", `${answer} at port ${worse.probe.Port}`);
   }
-  // If the node cannot tell the new version's ports, they count as unchanged.
-  const { Listening: listening = before, Exposed: exposed = [] } = ports ?? {};
+  const { Listening: listening, Exposed: exposed } = ports;
   const closed = before.filter((port) => !listening.includes(port));
   const opened = listening.filter((port) => !before.includes(port));
   // The app may only have moved to other ports, so each new port makes up for a closed one.

@@ -36,8 +36,6 @@ Deno.test("a service works only by what was observed", () => {
     "works: answers at port 80, and listens on port 81",
   );
   assert.equal(found("", ""), "not-checked: has no health check and no port");
-  assert.equal(found("80", "", { ports: undefined, ...page(200) }), "works: answers at port 80");
-  assert.match(found("80", "", { ports: undefined }), /^not-checked: .* older fleet/);
 });
 
 Deno.test("the answer of a member says nothing about the owner of its network", () => {

@@ -5,7 +5,6 @@
  */
 import type { Handlers } from "@/src/core/control/feature.ts";
 import { STACK_LABEL } from "@/src/core/stack/naming.ts";
-import { checkFloor } from "@/src/model/cluster/floor.ts";
 import { timeMs, timeText } from "@/src/model/meta.ts";
 import { coversStack, type Person } from "@/src/model/access/person.ts";
 import { ensureTag } from "../newer_images/core/check_results.ts";
@@ -41,7 +40,6 @@ declare module "@/src/core/control/methods.ts" {
 
 export const methods: Handlers<keyof Methods> = {
   "outdated.check"({ tx, nowMs }, request) {
-    checkFloor(tx, "checks for newer images");
     for (const [image, users] of watchedTags(tx)) {
       maybeRequestCheck(tx, { image, users }, request, nowMs);
     }

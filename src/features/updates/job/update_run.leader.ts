@@ -1,6 +1,5 @@
 /** A `Run` is the leader's context for one step of a safe update or a rollback. */
 import { FleetError } from "@/src/base/errors.ts";
-import { isBelowFloor, upgradeRefusal } from "@/src/model/cluster/floor.ts";
 import type { AnswerOf, ArgsOf, NodeCall } from "@/src/model/calls/node_call.ts";
 import type { Leader } from "@/src/roles/manager/cluster_work.ts";
 import type { FinalSteps } from "@/src/features/volumes/replace/calls/final_steps.ts";
@@ -86,11 +85,6 @@ export async function onCheckpoints(
   action: keyof typeof ACTION_MS,
 ): Promise<void> {
   const { Parts, At: at, Until: until } = run.job.Before;
-  // An older leader can have begun the update with a node that is too old for this leader. Such an
-  // update must fail at the copy, while the app is still unchanged.
-  const oldNode = Parts.map(({ NodeID }) => run.store.get("node", NodeID)).find(isBelowFloor);
-  const isCopying = action === "copy" || action === "finish";
-  if (oldNode && isCopying) throw upgradeRefusal(oldNode, "safe updates");
   await onAllNodes(run, checkpointShares(run.job.Before, at), ({ nodeId }) => {
     const names = Parts.filter(({ NodeID }) => NodeID === nodeId).map(({ Name }) => Name);
     const args = { step: action, request: { stack: run.stack, names, at, until } };

@@ -104,7 +104,6 @@ export const REASONS: Readonly<Record<string, readonly string[]>> = {
     "stack.write",
     "stack.keep-volumes",
     "stack.cancel",
-    "stack.conclude",
     "stack.standby-node",
   ],
   "changes only the list of problems": ["job.stalls", "checkup.store"],

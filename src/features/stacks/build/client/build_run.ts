@@ -3,7 +3,6 @@
  * reused images share.
  */
 import type { ApiService } from "@/src/client/api_types.ts";
-import { ignoreMissing } from "@/src/client/client.ts";
 import type { BuildLog } from "@/src/core/stack/build/build_log.ts";
 import { builtImage, localImage } from "@/src/core/stack/naming.ts";
 import type { ServiceEntry, StackFile } from "@/src/core/stack/stack_file.ts";
@@ -64,8 +63,7 @@ export async function recordBuild(run: Run, key: string, reference: string): Pro
       Stack: run.stack,
       Image: `${imageNames(run, key).clusterTag}@${image.Descriptor.digest}`,
     };
-    // A manager of 0.4.0 lacks the route.
-    await cluster.post("/fleet/images/built", { body }).catch(ignoreMissing);
+    await cluster.post("/fleet/images/built", { body });
   }
   return image;
 }

@@ -5,7 +5,7 @@ import { ownBuild } from "./own_build.ts";
 
 const Name = "127.0.0.1:2378/app";
 
-/** The tag has the image `new` of 0.4.0. `engine` is the year of the engine's image, or a status. */
+/** The tag has the image `new` of no project. `engine` is the year of the engine's image, or a status. */
 async function choice(users: string[], engine: number, runs = false) {
   const answers: Record<string, unknown> = {
     "/fleet/images": [

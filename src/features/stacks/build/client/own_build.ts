@@ -37,8 +37,8 @@ export async function ownBuild(
   );
   // Another project has built the image, but this one runs it already and has no build of its own.
   if (underTag.Builds && isRunByProject && !lastOwnBuild) return clusterTag;
-  // A push or a build of 0.4.0 records no project. The image then counts as this project's, unless
-  // only other services run it.
+  // An image without `Builds`, as after a push, counts as this project's, unless only other
+  // services run it.
   if (!underTag.Builds && (isRunByProject || underTag.Services.length === 0)) return clusterTag;
   return lastOwnBuild ? `${clusterTag}@${lastOwnBuild.Digest}` : running;
 }

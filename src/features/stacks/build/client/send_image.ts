@@ -57,7 +57,7 @@ async function importByAgent(
     const { body } = await client.request("POST", `/v2/${repository}/import/${tag}`);
     return await resultOf<ImportedLayers>({ body: body! });
   } catch (error) {
-    // An older agent, or a plain Docker Engine, does not support the import and returns an error.
+    // A plain Docker Engine does not support the import and returns an error.
     if (error instanceof ApiError || kindOf(error) === "unimplemented") return undefined;
     // `fetch` reports a response that breaks off as a TypeError.
     const reason = error instanceof TypeError

@@ -8,7 +8,7 @@ import { type ApiClient, ApiError } from "@/src/client/client.ts";
 import { clusterImage } from "@/src/model/images/cluster_image.ts";
 import type { Builder } from "./choose_builder.ts";
 import { pushImage, storedLine } from "./send_image.ts";
-import { earlierBuild, sameInCluster } from "./earlier_build.ts";
+import { sameInCluster } from "./earlier_build.ts";
 
 /** Concurrent builds that set one tag in containerd's image store can refuse each other. */
 const MAX_TAG_ATTEMPTS = 3;
@@ -45,7 +45,7 @@ export async function storeBuild(
     // If the cluster has the same content under the public tag, nothing needs to be sent.
     const sameImage = compares ? await sameInCluster(builder, image, built) : undefined;
     if (sameImage) say(storedLine(image, { Sent: 0, Known: sameImage.layerCount }));
-    const digest = sameImage?.digest ?? await push(builder, built, say);
+    const digest = sameImage?.digest ?? await pushImage(builder, built, say);
     const stored = digest === undefined ? built : `${image}@${digest}`;
     if (!compares || running === undefined || running === stored) return stored;
     // The service may run the same content under another digest, and then keeps that digest.
@@ -59,25 +59,12 @@ export async function storeBuild(
 
 /**
  * Tells the builder's agent about a build, so that its cleanup can tell fleet's images and cache
- * from a person's. Older agents and plain engines refuse this, and then keep both.
+ * from a person's. A plain engine refuses this, and then keeps both.
  */
 export async function noteBuild({ client }: Builder, built: string, tookMs: number): Promise<void> {
   const { name, reference } = clusterImage(built)!;
   const query = { ms: String(Math.ceil(tookMs)) };
   await client.post(`/v2/${name}/built/${reference}`, { query }).catch(() => {});
-}
-
-/** Sends the image with the private tag `built`, and returns its digest if that is known. */
-async function push(
-  builder: Builder,
-  built: string,
-  say: (line: string) => void,
-): Promise<string | undefined> {
-  const digest = await pushImage(builder, built, say);
-  // An agent of 0.1.0 stores the private tag as it is, so the public tag needs a push of its own.
-  const underPrivateTag = await earlierBuild(builder.agent, built);
-  if (underPrivateTag) await pushImage(builder, withoutBuildTag(built), () => {});
-  return digest ?? underPrivateTag?.digest;
 }
 
 /** Gives the engine's image `source` the further name `target`, which must have a tag. */

@@ -62,8 +62,8 @@ export function withMounts(spec: ServiceSpec, change: (mount: Mount) => Mount): 
 }
 
 /**
- * Replaces the old paths of moved folders with their present paths. The compose files that fleet
- * 0.2.0 has stored have absolute paths, which are wrong once the project's folder is renamed.
+ * Replaces the old paths of moved folders with their present paths. A stored compose file can have
+ * absolute paths, which are wrong once the project's folder is renamed.
  */
 function withPresentFolders(spec: ServiceSpec, data: readonly StackData[]): ServiceSpec {
   const moved = movedFolders(spec, data);

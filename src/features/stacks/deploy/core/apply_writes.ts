@@ -14,7 +14,6 @@ import { specsOf, withCurrentIds } from "../../writes/core/writes.ts";
 import { foreignVolumes } from "../../data/core/foreign_volumes.ts";
 import { storeOriginals } from "../../project_files/core/store_originals.ts";
 import { currentVersion } from "../../versions/core/history.ts";
-import { checkManagersStore } from "../../records/core/manager_levels.ts";
 
 export type WritesCall = Pick<
   DeployCall,
@@ -30,7 +29,6 @@ export type WritesCall = Pick<
 export function applyWrites(context: ControlContext, call: WritesCall, asker?: Asker): null {
   const { tx } = context;
   const { name, writes = [], freed = [], basedOn, home } = call;
-  checkManagersStore(tx);
   // A safe update or a restore holds the services, which refuses all other changes.
   withOneOffs(tx, name).forEach(checkNotHeld);
   // `basedOn` is the number of the stack's version at the time of the plan.

@@ -4,7 +4,6 @@ import type { Service } from "@/src/model/services/service.ts";
 import { firstRunMs, usualRunMs } from "@/src/model/tasks/clean_exits.ts";
 import type { DeployCall } from "../../plan/deploy_arguments.model.ts";
 import type { Progress } from "../../records/model/stack.ts";
-import { keepsFindings } from "../../verdict/deployment_findings.model.ts";
 
 type AwaitedService = Pick<Progress, "Name" | "Changed" | "Held">;
 
@@ -41,7 +40,7 @@ export function firstProgress(
     ...awaited,
     ID: service.ID,
     Spec: specVersion,
-    ...(MinRunMs !== undefined && keepsFindings(tx) && { MinRunMs }),
+    ...(MinRunMs !== undefined && { MinRunMs }),
     ...joined,
     State: "waiting",
   };

@@ -5,22 +5,20 @@
 import type { Asker, ControlContext } from "@/src/core/control/context.ts";
 import { giveUpData } from "@/src/core/control/feature.ts";
 import type { Transaction } from "@/src/core/store/transaction.ts";
-import { managerBelowFloor } from "@/src/model/cluster/floor.ts";
 import type { Service } from "@/src/model/services/service.ts";
 import { applyWrites } from "./apply_writes.ts";
 import type { DeployCall } from "../../plan/deploy_arguments.model.ts";
 import { newDeployment, openDeployment } from "./open_deployment.ts";
-import { type Deployment, recordId, type Version } from "../../records/model/stack.ts";
+import { type Deployment, recordId } from "../../records/model/stack.ts";
 import { isRepeated } from "../../plan/core/finished_services.ts";
 import { skippedField } from "../../protection/core/version_fields.ts";
-import { keepsFindings } from "../../verdict/deployment_findings.model.ts";
 import { updateEditsAfterDeployment } from "../../versions/core/edits.ts";
 import { historyOf } from "../../versions/core/history.ts";
 import { newHistoryConfig } from "../../versions/core/history_config.ts";
 import { keepVersion } from "../../versions/core/keep_version.ts";
 import { currentDeployment } from "../../versions/model/stack_lookups.ts";
 import { awaitedServices, firstProgress } from "./first_progress.ts";
-import { applyFileStandby, withStorableStandby } from "../../standby/core/file_standby.ts";
+import { applyFileStandby } from "../../standby/core/file_standby.ts";
 import { volumesAtDeployment } from "@/src/core/data/location/dropped_uses.ts";
 
 /** Returns the number of the stack's version, and the deployment's record. */
@@ -45,9 +43,9 @@ export function storeDeployment(
   // `others` are the file's services that this deployment leaves alone, as with `fleet up db`.
   const services = [...names, ...call.others ?? []];
   const version = {
-    ...withStorableStandby(tx, call.version),
+    ...call.version,
     ...skippedField(call.others),
-    ...causeField(tx, call),
+    ...(call.cause && { Cause: call.cause }),
   };
   // An idle deployment with the same files adds no version, and gets the newest one's number.
   const number = keepVersion(tx, { stack, author, version, services, isIdle });
@@ -68,8 +66,7 @@ export function storeDeployment(
   updateEditsAfterDeployment(tx, stack, { names, author, number, edits: call.edits });
   const Services = awaitedServices(call)
     .flatMap((awaited) => firstProgress(tx, awaited, { ID, call, lastProgress }) ?? []);
-  // `keepsFindings` is false while an old manager would drop `IsWayBack` and `MinRunMs`.
-  const isWayBack = call.undoesAfter !== undefined && keepsFindings(tx);
+  const isWayBack = call.undoesAfter !== undefined;
   const record = {
     ID,
     ...newDeployment(tx, stack, call.job),
@@ -79,11 +76,6 @@ export function storeDeployment(
   const deployment = openDeployment(tx, record, call.data);
   applyFileStandby(tx, stack, version.Standby);
   return { number, deployment };
-}
-
-/** The field `Cause` of the version. It is left out while an older manager would drop it. */
-function causeField(tx: Transaction, { cause }: DeployCall): Pick<Version, "Cause"> {
-  return cause && !managerBelowFloor(tx) ? { Cause: cause } : {};
 }
 
 /**

@@ -14,7 +14,6 @@ import { beginOperation } from "../../operations/core/records.ts";
 import type { NewOperation } from "../../operations/operation.model.ts";
 import { noteRemoval } from "../../versions/core/edits.ts";
 import { currentDeployment } from "../../versions/model/stack_lookups.ts";
-import { keepsFindings } from "../../verdict/deployment_findings.model.ts";
 
 /** Time for the tasks to stop, in addition to their grace period. */
 const STOP_MARGIN_MS = 120_000;
@@ -65,7 +64,7 @@ export function storeRemoval(
     Services: [...ofEarlierDown, ...ofThisDown],
     ...(turns?.Warnings[0] && { Warnings: turns.Warnings }),
     Networks: [...new Set([...earlierDown?.Networks ?? [], ...call.networks])],
-    ...(call.isForRestore && keepsFindings(tx) && { IsWayBack: true }),
+    ...(call.isForRestore && { IsWayBack: true }),
     Step: "stop",
   });
   if (turns) beginOperation(context, deployment.ID, turns);

@@ -15,7 +15,7 @@ import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { servicesOf } from "../../records/core/stack_services.ts";
 import { currentVersion } from "../../versions/core/history.ts";
 import { bounded, bytesOf } from "../../versions/core/version_limits.ts";
-import { checkManagersDeploy } from "../../records/core/manager_levels.ts";
+import { checkGateOpen } from "@/src/model/upgrade/gate.ts";
 import type { Write } from "../../writes/write.model.ts";
 import { joinRefusals } from "../../writes/core/joined_refusals.ts";
 import { commit } from "./commit.ts";
@@ -86,7 +86,7 @@ function rehearseImport(
   name: string,
   wanted: readonly Write[],
 ): ControlArgs<"stack.deploy"> {
-  checkManagersDeploy(view);
+  checkGateOpen(view);
   const { after, writes, forbidden, impossible, warnings } = rehearse(view, wanted, {
     person,
     nowMs: Date.now(),

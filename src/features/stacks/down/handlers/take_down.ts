@@ -14,8 +14,6 @@ import { type OwnVolume, ownVolumes } from "./own_volumes.ts";
 import { removeVolumes } from "./remove_volumes.ts";
 import { currentDeployment } from "../../versions/model/stack_lookups.ts";
 import { readAs } from "../../request/read_as.handlers.ts";
-import { carryOut } from "../../operations/carry_out.handlers.ts";
-import { failureOf } from "../../operations/operation.model.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { planDown } from "../plan_down.core.ts";
 import { requesterOf } from "../../operations/begin_operation.handlers.ts";
@@ -36,7 +34,7 @@ export async function takeDown(
 ): Promise<DownAnswer> {
   const { own } = parts;
   const { Services: keys = [], Volumes, External = [], Only, ...stopOptions } = request;
-  const { specs, stopFirst, ...downArgs } = await readAs(
+  const { specs, ...downArgs } = await readAs(
     parts,
     (view) => planDown(view, requesterOf(parts), name, keys, stopOptions, Date.now()),
     signal,
@@ -50,10 +48,6 @@ export async function takeDown(
   }
   await refreshDataRecords(own, specs, signal);
 
-  if (stopFirst) {
-    const stopped = await carryOut(parts, stopFirst, signal);
-    if (stopped.Result === "failed") throw new FleetError("conflict", failureOf(stopped));
-  }
   let deployment: Deployment | undefined;
   if (downArgs.services.length + downArgs.networks.length > 0) {
     deployment = (await own.call("stack.down", downArgs, signal)).deployment;

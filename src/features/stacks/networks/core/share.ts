@@ -9,7 +9,6 @@ import { FleetError } from "@/src/base/errors.ts";
 import type { ControlContext } from "@/src/core/control/context.ts";
 import { createNetwork } from "@/src/core/control/networks.ts";
 import { updateService } from "@/src/core/control/services.ts";
-import { checkFloor } from "@/src/model/cluster/floor.ts";
 import { withKeptSubnet } from "@/src/model/networks/kept_subnets.ts";
 import { type Network, type NetworkSpec, OPTION, subnetOf } from "@/src/model/networks/network.ts";
 import { isExternal } from "@/src/model/networks/node_networks.ts";
@@ -41,7 +40,6 @@ export interface ShareRequest {
 export function shareNetwork(context: ControlContext, request: ShareRequest): ShareAnswer {
   const { tx } = context;
   const { name } = request;
-  checkFloor(tx, "sharing a network");
   // The busiest network comes first. It keeps its subnet, and its containers their addresses.
   const locals = request.locals.filter(({ NodeID }) => tx.get("node", NodeID))
     .sort((a, b) => memberCount(b) - memberCount(a) || (a.NodeID < b.NodeID ? -1 : 1));

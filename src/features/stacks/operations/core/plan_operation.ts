@@ -4,12 +4,11 @@
  */
 import { authorised } from "@/src/core/access/changes.ts";
 import { FleetError } from "@/src/base/errors.ts";
-import { checkManagersKnow } from "@/src/core/control/manager_versions.ts";
 import { dependencyGroups, needsAmong } from "@/src/model/services/dependencies.ts";
 import { isJobMode, modeOf } from "@/src/model/services/service.ts";
 import { checkNotHeld } from "@/src/model/stacks/stack_hold.ts";
 import type { View } from "@/src/model/view.ts";
-import { OPERATIONS_LEVEL, writeFor } from "./step.ts";
+import { writeFor } from "./step.ts";
 import { isStop, type NewOperation, type Target } from "../operation.model.ts";
 import { updateFor } from "../operation_spec.model.ts";
 import { graceFor, type Request } from "./grace_period.ts";
@@ -46,7 +45,7 @@ export function planOperation(view: View, requester: Requester, request: Request
     Via: requester.nodeId,
     Result: "running",
     Services: [],
-    ...graceFor(view, requester.person, request, services),
+    ...graceFor(requester.person, request, services),
   };
   const needsCheck = request.Kind !== "wait" && request.Kind !== "down";
   const targets = [...needsAmong(services, serviceNamed)].map(([service, Needs]): Target => {
@@ -87,12 +86,8 @@ function checkedTarget(
   const allowed = person &&
     authorised(view, person, "service.update", { id, version: Version.Index, ...update });
   checkNotHeld(service);
-  // This also refuses a job that the operation would have to change.
-  const write = writeFor(view, operation, target, service);
-  if (write && isStop(operation) && Spec.Mode?.Global) {
-    // This throws if a manager is too old to know such a stop.
-    checkManagersKnow(view, "kernel", "stopped global services", OPERATIONS_LEVEL);
-  }
+  // This refuses a job that the operation would have to change.
+  writeFor(view, operation, target, service);
   if (!target.Files && target.NodeID === undefined) return target;
   // With other files or another node, the check holds only for this version of the spec.
   return { ...target, Spec: SpecVersion?.Index ?? 0, ...(allowed?.onCopies && { OnCopies: true }) };

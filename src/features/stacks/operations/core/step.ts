@@ -4,7 +4,6 @@
  */
 import { replicaReadiness } from "@/src/core/orchestrator/readiness.ts";
 import { settingsOf } from "@/src/model/containers/container_settings.ts";
-import { managerBelow } from "@/src/model/levels.ts";
 import { timeMs, timeText } from "@/src/model/meta.ts";
 import { isJobMode, modeOf, type Service } from "@/src/model/services/service.ts";
 import type { Readiness } from "@/src/model/services/readiness.ts";
@@ -18,13 +17,6 @@ import { startProgress } from "./start_progress.ts";
 import { needsOf } from "./verdict.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import { runsAtMostOnce } from "@/src/model/tasks/task_endings.ts";
-
-/** The level that knows ordered stops and starts. */
-export const OPERATIONS_LEVEL = 5;
-
-/** Whether all managers are new enough to store an operation and to carry it out. */
-export const managersOperate = (view: View): boolean =>
-  !managerBelow(view, "stacks", OPERATIONS_LEVEL);
 
 /** The changes of one step must fit in one entry of the Raft log. */
 const MAX_WRITES = 32;
@@ -224,7 +216,7 @@ function restingReplicas(view: View, target: Target, service: Service): Task[] {
   const getsOtherFilesOrNode = target.Files || target.NodeID;
   if (getsOtherFilesOrNode || isJobMode(modeOf(Spec)) || runsAtMostOnce(Spec)) return [];
   // `Hold` is set while an update or a restore works on the service.
-  if (service.Hold || !managersOperate(view)) return [];
+  if (service.Hold) return [];
   const replicas = replicaReadiness(view, service);
   const resting = replicas
     .filter(({ State }) => State === "stopped" || (!Schedule && ENDED.includes(State)))

@@ -1,6 +1,4 @@
 /** Stores the node on which a project runs, after a move or a deployment. */
-import { managerBelow } from "@/src/model/levels.ts";
-import type { View } from "@/src/model/view.ts";
 import {
   type ArrivalCause,
   arrivedOn,
@@ -10,13 +8,10 @@ import {
 import type { Transaction } from "@/src/core/store/transaction.ts";
 import { putOn } from "./chosen_nodes.ts";
 
-/** Whether the cluster can store homes. An older manager would forget a stack's `Home`. */
-export const keepsHomes = (view: View): boolean => managerBelow(view, "stacks", 5) === undefined;
-
 /**
  * Makes a project run on a node. After a person's move, that node is its home. The mark `Gathers`
  * tells the leader to bring the tasks there.
- * @returns false if the stack gets no home, because it is no project or a manager is too old
+ * @returns false if the stack gets no home, because it is no project
  */
 export function maybeMoveHome(
   tx: Transaction,
@@ -26,7 +21,7 @@ export function maybeMoveHome(
 ): boolean {
   if (cause === "person") noteChoice(tx, name, nodeId);
   const stack = tx.get("stack", name);
-  if (stack?.Rules !== "compose" || !keepsHomes(tx)) return false;
+  if (stack?.Rules !== "compose") return false;
   const arrived = arrivedOn(tx, stack.Home, { nodeId, cause, nowMs: tx.nowMs });
   tx.update("stack", { ...stack, Home: { ...arrived, Gathers: true } });
   return true;

@@ -22,7 +22,7 @@ import type { PlanInput } from "./plan_input.ts";
 import { backToOriginals } from "../../project_files/core/back_to_originals.ts";
 import type { StackOriginals } from "../../project_files/core/planned_originals.ts";
 import { keepingSubnet } from "./kept_subnets.ts";
-import { dataOf } from "../../versions/core/migration.ts";
+import { dataOf } from "../../records/core/takeover_volumes.ts";
 import { currentDeployment } from "../../versions/model/stack_lookups.ts";
 import { getsCopies, nodeWithOriginals, originalsOn } from "./plan_originals.ts";
 import { takeoverConstraints } from "./takeover_constraints.ts";

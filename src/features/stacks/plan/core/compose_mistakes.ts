@@ -62,7 +62,7 @@ export function unknownDependencies(
 
 /**
  * Services whose health check gets a `start_interval` without a `start_period`, so that the
- * interval has no effect. Earlier releases have deployed such files. So only a new stack, or an
+ * interval has no effect. A deployed stack can have such a file. So only a new stack, or an
  * existing service that gains the mistake, is refused: an old stack that is down still comes up.
  */
 export function idleStartIntervals(

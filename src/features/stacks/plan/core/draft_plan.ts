@@ -99,7 +99,7 @@ export function draftPlan(view: View, input: PlanInput, { nowMs, mark }: DraftOp
   const guarded = withKeptSettings(view, input, tied.services, observed);
   // Third, they keep their proxy variables, such as `HTTP_PROXY`.
   const services = withLastProxies(view, stack, guarded.map(({ spec }) => spec));
-  if (base) checkOldFiles(view, base, services, paths);
+  if (base) checkNamedCopies(view, base, services, paths);
 
   const desired = { ...asInFile, services, files };
   const repoLabel = request.Repo ? { [REPO_LABEL]: request.Repo } : {};
@@ -234,11 +234,11 @@ function volumeRenewal(
 }
 
 /**
- * Checks an edit or a rollback of a compose file that fleet 0.2.0 has stored. Such a file names the
- * secrets that carry the project's files, and a name may stand for other data by now.
+ * Checks an edit or a rollback of a compose file that itself names the secrets with the project's
+ * files. Such a name may stand for other data by now.
  * @throws FleetError if somebody has replaced such a secret since the version `base`
  */
-function checkOldFiles(
+function checkNamedCopies(
   view: View,
   base: Version,
   specs: readonly ServiceSpec[],

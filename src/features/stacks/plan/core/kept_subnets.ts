@@ -2,8 +2,7 @@
 import { keptSubnetObstacle } from "@/src/core/allocator/kept_subnets.ts";
 import { withoutSubnets } from "@/src/core/control/networks.ts";
 import { Transaction } from "@/src/core/store/transaction.ts";
-import { managerBelow } from "@/src/model/levels.ts";
-import { canYield, lossSentence, withKeptSubnet } from "@/src/model/networks/kept_subnets.ts";
+import { lossSentence, withKeptSubnet } from "@/src/model/networks/kept_subnets.ts";
 import type { NetworkSpec } from "@/src/model/networks/network.ts";
 import { nodeName } from "@/src/model/nodes/node.ts";
 import { isNodeNetwork } from "@/src/model/networks/node_networks.ts";
@@ -51,16 +50,11 @@ export function keepingSubnet(view: View, plain: NetworkSpec, deploying: Deployi
 
   const spec = withKeptSubnet(plain, kept);
   const corrected = withoutFreedSubnets(view, deploying.freed);
-  const oldManager = managerBelow(view, "stacks", 5);
   // Whose routes must leave room for the subnet. Only if an administrator brings back a recorded
   // subnet is it enough to check the node that the subnet comes from.
   const routesOf = fromCompose || !deploying.isAdministrator ? "all nodes" : "its node";
-  // `canYield` is false if the file names a subnet itself. Nothing is lost then, so there is no
-  // obstacle. An older manager still gets the plain spec, because it knows no kept subnets.
-  const obstacle = oldManager && canYield(spec)
-    ? `manager ${nodeName(oldManager)} has an older fleet`
-    : keptSubnetObstacle(corrected, spec, routesOf);
-  if (!obstacle) return { spec: oldManager ? plain : spec };
+  const obstacle = keptSubnetObstacle(corrected, spec, routesOf);
+  if (!obstacle) return { spec };
 
   const subnetsToRecheck = [...corrected.nodesNamed(kept.Node)]
     .filter(({ Description }) => Description?.Overlay?.Subnets?.includes(kept.Subnet))

@@ -16,7 +16,6 @@ import { neededData, type NeededMount } from "../../data/core/needed_data.ts";
 import { newlyWritten } from "../../data/core/second_writers.ts";
 import { withConstraints } from "../../placement/core/constraints.ts";
 import type { DeployRequest } from "../../request/request.model.ts";
-import { keepsHomes } from "../../placement/core/home.ts";
 import { fitsNowhere, placementProblem } from "../../placement/core/try_placement.ts";
 import { imageOf } from "../../images/core/spec_image.ts";
 import { writesOf } from "../../writes/core/writes.ts";
@@ -168,8 +167,7 @@ function asSent(
  */
 function plannedNode(after: View, input: PlanInput): string | undefined {
   const { stack, request, parsed, nodeId } = input;
-  // `keepsHomes` is false while a manager is too old to store a home.
-  if (rulesOf(parsed.file) !== "compose" || !keepsHomes(after)) return undefined;
+  if (rulesOf(parsed.file) !== "compose") return undefined;
   // A project that is taken over stays on this node, where Compose has run it.
   if (request.Takeover?.Containers.length) return nodeId;
   const earlierId = after.get("stack", stack)?.Home?.NodeID;

@@ -8,7 +8,7 @@ import { networkPatterns } from "@/src/core/stack/convert/engine_networks.ts";
 import type { PastedProject } from "@/src/core/stack/load/pasted_project.ts";
 import type { Needs } from "@/src/core/stack/load/unread_files.ts";
 import { NETWORK_LABEL } from "@/src/model/networks/network.ts";
-import { checkManagersDeploy } from "../../records/core/manager_levels.ts";
+import { checkGateOpen } from "@/src/model/upgrade/gate.ts";
 import type { DeployRequest } from "../../request/request.model.ts";
 import type { Source } from "../../records/model/stack.ts";
 import { IN_PROCESS } from "../../request/compose_reader.handlers.ts";
@@ -35,7 +35,8 @@ export async function readRequest(
     throw new FleetError("invalid", `a compose file of more than ${MAX_FILE_CHARS} characters`);
   }
   const base = await readAs(parts, (view) => {
-    checkManagersDeploy(view);
+    // A client acts on a plan, as when a takeover stops the containers of Compose.
+    checkGateOpen(view);
     return baseVersion(view, stack, request);
   }, signal);
   const { source, parsed } = await readSource(parts, { stack, request, base }, signal);

@@ -19,7 +19,7 @@ import type { StackOriginals } from "./planned_originals.ts";
 /**
  * Changes the plan so that it replaces a container that lacks the planned originals. Such a
  * container has copies, as after a rollback, or the files of another folder. A service without any
- * record of originals, as after an upgrade from an older release, keeps its plan.
+ * record of originals keeps its plan.
  */
 export function backToOriginals(
   view: View,

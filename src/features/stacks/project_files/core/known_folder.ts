@@ -57,7 +57,7 @@ export function historyOfPath(
 }
 
 /**
- * fleet 0.2.0 kept no list. So a folder of the service counts if it ends like the path, as
+ * For a path that is not in the list, a folder of the service counts if it ends like the path, as
  * `/srv/shop/data` does for `./data` or `../data/`.
  */
 function guessFromEnding(bind: Bind, inStackFolder: string, around: Surroundings): PathHistory {

@@ -2,8 +2,7 @@
 import type { ServicePlan } from "@/src/core/stack/plan/plan.ts";
 import { originalFiles } from "@/src/core/stack/project_files/original_files.ts";
 import type { StackFile } from "@/src/core/stack/stack_file.ts";
-import { mountsInPlace, PLAIN_LEVEL } from "@/src/model/containers/plain.ts";
-import { managerBelow } from "@/src/model/levels.ts";
+import { mountsInPlace } from "@/src/model/containers/plain.ts";
 import { copyIds } from "@/src/model/project_files/originals.ts";
 import type { Originals } from "@/src/model/project_files/originals_schema.ts";
 import type { Service } from "@/src/model/services/service.ts";
@@ -56,9 +55,7 @@ function plannedForService(
   spec: ServiceSpec,
 ): Originals | undefined {
   const current = view.byName("service", stackService(project.stack, key));
-  // Originals exist only under Compose's rules, and once all managers are new enough to know them.
-  const canMount = followsCompose(spec.Labels) && !managerBelow(view, "kernel", PLAIN_LEVEL);
-  if (!canMount && !current?.Originals) return undefined;
+  if (!followsCompose(spec.Labels) && !current?.Originals) return undefined;
   // A planned mount without a `source` on a node is one that a copy replaces.
   const copied = project.binds.filter((bind) => bind.service === key && !bind.source);
   const Files = originalFiles(project, key, copied.map((bind) => bind.use));

@@ -8,7 +8,6 @@ import { isTemporary } from "@/src/base/retry.ts";
 import { isSameJson } from "@/src/base/same_json.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
 import { followsCompose } from "@/src/model/stacks/compose_labels.ts";
-import { managerBelow } from "@/src/model/levels.ts";
 import { knowsCall } from "@/src/model/calls/node_call.ts";
 import { contentDigest, entriesOfCopy } from "@/src/model/project_files/packed_files.ts";
 import type { Service } from "@/src/model/services/service.ts";
@@ -21,7 +20,6 @@ import { usedCopies, type UsedCopy } from "../core/used_copies.ts";
 import { askMounts, type MountAnswers, nodesWithMounts } from "../calls/ask_mounts.ts";
 import { currentVersions } from "../../versions/model/rollback_parts.ts";
 import type { Stack, Version } from "../../records/model/stack.ts";
-import { STALE_FILES_LEVEL } from "../model/stale_files.ts";
 import type { StaleFile } from "../../records/model/stale_file.ts";
 
 const CHECK_MS = 20_000;
@@ -75,7 +73,6 @@ export class FileCheck {
   async run(): Promise<void> {
     const { store } = this.#leader;
     this.#signal.throwIfAborted();
-    if (managerBelow(store, "stacks", STALE_FILES_LEVEL)) return;
     const services = [...store.all("service")]
       .filter(({ Spec, OneOff }) => followsCompose(Spec.Labels) && !OneOff);
     const tasks = services.flatMap((service) => lastingTasks(store, service));
@@ -139,8 +136,8 @@ export class FileCheck {
 
   /**
    * Asks the project's node whether its file differs from the copy. Undefined if the node does not
-   * answer. False also if nothing can be compared: the copy is gone, or the node is removed or too
-   * old.
+   * answer. False also if nothing can be compared: the copy is gone, or the node is removed or has
+   * another version.
    */
   async #differs(copy: UsedCopy): Promise<boolean | undefined> {
     const { nodeId, source: path, hollow } = copy;

@@ -8,7 +8,6 @@ import { messageOf } from "@/src/base/errors.ts";
 import { newId } from "@/src/base/ids.ts";
 import { isSameJson } from "@/src/base/same_json.ts";
 import { knowsCall } from "@/src/model/calls/node_call.ts";
-import { managerBelow } from "@/src/model/levels.ts";
 import { timeMs } from "@/src/model/meta.ts";
 import { unstoredFiles } from "@/src/model/project_files/leaving_files.ts";
 import { kindOfFile } from "@/src/model/project_files/stored_edits.ts";
@@ -31,7 +30,6 @@ import {
   unusedPieces,
 } from "../core/stored_edits.ts";
 import { dataOf, roomObstacle, type SeenFile, seenFiles } from "../model/seen_files.ts";
-import { STORED_EDITS_LEVEL } from "../model/file_content.ts";
 import { FILE_CALLS } from "../model/file_calls.ts";
 
 /** The files of an app with a standby are read this often, and all others once a minute. */
@@ -107,7 +105,6 @@ export class EditCheck {
   async run(scope: "all" | "urgent" = "all"): Promise<void> {
     const { store, writer } = this.#leader;
     this.#signal.throwIfAborted();
-    if (managerBelow(store, "kernel", STORED_EDITS_LEVEL)) return;
     const followed: Followed[] = [];
     for (const service of [...store.all("service")].filter(({ Originals }) => Originals)) {
       const task = taskToFollow(store, service);

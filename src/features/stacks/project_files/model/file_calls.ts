@@ -1,8 +1,8 @@
 /** The questions to a node about a project's files, and about the containers that mount them. */
 import { bool, list, obj, str, uint } from "@/src/model/json.ts";
 import { callTable, maybe } from "@/src/model/calls/node_call.ts";
-import { FileContent, STORED_EDITS_LEVEL } from "./file_content.ts";
-import { DetachedMount, STALE_FILES_LEVEL } from "./stale_files.ts";
+import { FileContent } from "./file_content.ts";
+import { DetachedMount } from "./stale_files.ts";
 
 export const FILE_CALLS = callTable("stacks", {
   /**
@@ -10,14 +10,12 @@ export const FILE_CALLS = callTable("stacks", {
    * because an editor has replaced the file. An empty `stack` asks about all stacks.
    */
   "detached-mounts": {
-    level: STALE_FILES_LEVEL,
     timeoutMs: 5_000,
     args: obj({ stack: maybe(str, "") }),
     answer: list(DetachedMount),
   },
   /** A piece of a project's file or folder, unless its content has one of the `known` digests. */
   "project-content": {
-    level: STORED_EDITS_LEVEL,
     timeoutMs: 30_000,
     args: obj({
       path: str,

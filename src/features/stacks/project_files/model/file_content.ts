@@ -1,9 +1,6 @@
 /** A node's answer about the content of a project's file or folder, in the format of its copy. */
 import { bool, type Infer, obj, oneOf, str, variant } from "@/src/model/json.ts";
 
-/** The level of the feature `stacks`, and of the kernel, that knows stored edits. */
-export const STORED_EDITS_LEVEL = 7;
-
 export const FileContent = variant("State", [
   /** The content has one of the digests that the leader has sent. */
   obj({ State: oneOf(["known"]), Digest: str }),

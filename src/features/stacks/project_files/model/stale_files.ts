@@ -6,9 +6,6 @@ import type { Task } from "@/src/model/tasks/task.ts";
 import { cleanPath, isDataName } from "@/src/model/data/task_data.ts";
 import { StaleReason } from "../../records/model/stale_file.ts";
 
-/** The leader stores findings only when all managers have this level of the feature `stacks`. */
-export const STALE_FILES_LEVEL = 6;
-
 /** A node's report that a task's container does not have the node's file at its path `Target`. */
 export const DetachedMount = obj({ TaskID: str, Target: str, Reason: StaleReason });
 export type DetachedMount = Infer<typeof DetachedMount>;

@@ -13,7 +13,7 @@ import { runsTheSame } from "../../versions/core/same_versions.ts";
 export const deployedVersions = (view: View, stack: string): Version[] =>
   historyOf(view, stack).filter(hasRun).map(({ version }) => version);
 
-/** A version of 0.1.0 does not list its services (`Parts`), so it counts for all of them. */
+/** A version without `Parts` does not list its services, so it counts for all of them. */
 const hasDeployed = ({ Parts, Skipped = [] }: Version, service: string): boolean =>
   !Skipped.includes(service) && (!Parts || Parts.Services.some(({ Name }) => Name === service));
 

@@ -2,7 +2,6 @@
  * Finds the subnets that a stack's networks have kept from Docker Compose. The stack's record keeps
  * them, so that they outlive `fleet down`.
  */
-import { managerBelow } from "@/src/model/levels.ts";
 import { type KeptSubnet, keptSubnetOf } from "@/src/model/networks/kept_subnets.ts";
 import type { View } from "@/src/model/view.ts";
 import { stackOf } from "./stack_services.ts";
@@ -22,7 +21,5 @@ export function keptSubnets(view: View, stack: string): Record<string, KeptSubne
   const ofRemovedNetworks = Object.entries(view.get("stack", stack)?.Subnets ?? {})
     .filter(([name]) => !view.byName("network", name));
   const entries = [...ofPresentNetworks, ...ofRemovedNetworks].slice(0, MAX_KEPT);
-  // No subnet is kept while a manager is too old to know kept subnets.
-  if (entries.length === 0 || managerBelow(view, "stacks", 5)) return {};
   return Object.fromEntries(entries);
 }

@@ -42,21 +42,21 @@ export const Stack = obj({
    * since. `IsBound` says that the volume is bound to a folder of the host.
    */
   OneOffVolumes: opt(list(obj({ Name: str, IsBound: bool }))),
-  /** The subnets that a takeover has kept, by network name. Since 0.5.0. */
+  /** The subnets that a takeover has kept, by network name. */
   Subnets: opt(map(KeptSubnet)),
   /** The id of the newest deployment, the only one that the leader works on. */
   Current: opt(str),
-  /** Under Compose's rules, the node on which its services run, and its home. Since 0.5.0. */
+  /** Under Compose's rules, the node on which its services run, and its home. */
   Home: opt(ProjectHome),
-  /** The node on which a person has put the stack, unlike a home that it got by chance. Format 8. */
+  /** The node on which a person has put the stack, unlike a home that it got by chance. */
   Chosen: opt(ChosenNode),
-  /** Set while the leader cannot move the app for a drain or a return. Needs level 6. */
+  /** Set while the leader cannot move the app for a drain or a return. */
   StuckMove: opt(StuckMove),
-  /** Set if the app is kept ready on another node. Needs level 6. */
+  /** Set if the app is kept ready on another node. */
   Standby: opt(AppStandby),
   /**
    * The project's files of which running tasks see an outdated content, as the leader has last
-   * found them. Needs level 6.
+   * found them.
    */
   StaleFiles: opt(list(StaleFile)),
 });
@@ -140,38 +140,38 @@ export const Version = obj({
   Time: str,
   /** Who deployed it, as the audit log names them. It is `fleet` for an undo. */
   Author: str,
-  /** Absent for an ordinary deployment. Needs level 6. */
+  /** Absent for an ordinary deployment. */
   Cause: opt(VersionCause),
   ...sourceFields,
   /**
-   * fleet 0.2.0 kept `Project` in a secret. This names that secret if it was already gone when the
-   * version was moved into this table.
+   * The id of the config with the compose file, if the migration could not fit that text into the
+   * version. `File` is then a comment that names the config.
    */
+  FileConfig: opt(str),
+  /** The name of the secret that had `Project`, if the migration did not find it any more. */
   LostProject: opt(str),
   /**
-   * Set if this version runs the same as the one before it. fleet 0.2.0 has stored that one as a
-   * merged text, and this one only adds the person's own files.
+   * Set if this version runs the same as the one before it. That one has a merged text and no
+   * folder, and this one only adds the person's own files.
    */
   Repeats: opt(bool),
   /**
    * Set if this version has an edit that the files in `Folder` lack. It is the number of the last
-   * version that came from these files. Since 0.4.0.
+   * version that came from these files.
    */
   Base: opt(int),
-  /** The images, configs and secrets that ran. 0.1.0 did not keep them. */
+  /** The images, configs and secrets that ran. Absent if they are unknown. */
   Parts: opt(obj({
     Services: list(obj({ Name: str, Image: str, Platforms: list(str) })),
     Files: list(obj({ Kind: oneOf(["secret", "config"]), Name: str, ID: str })),
   })),
-  /**
-   * The file's services that the deployment has left alone, as with `fleet up db`. Needs level 6.
-   */
+  /** The file's services that the deployment has left alone, as with `fleet up db`. */
   Skipped: opt(list(str)),
   /**
    * The routing labels of each service that has guards in the file itself, by its name.
    */
   Protection: opt(map(map(str))),
-  /** The key `x-standby` of the last file that an administrator has deployed. Needs level 6. */
+  /** The key `x-standby` of the last file that an administrator has deployed. */
   Standby: opt(FileStandby),
   Warnings: list(str),
   /** The output of the builds. */
@@ -220,9 +220,9 @@ const Progress = obj({
   Reason: opt(str),
   /** The newest task with an error. */
   Trouble: opt(obj({ Task: str, Err: str })),
-  /** How well a ready service was seen to work. Read it with `findingIn`. Since 0.4.0. */
+  /** How well a ready service was seen to work. Read it with `findingIn`. */
   Finding: opt(obj({ Result: Finding.entries.Result, Why: str })),
-  /** An exit with 0 after a run of at least this length is no crash. Since 0.4.0. */
+  /** An exit with 0 after a run of at least this length is no crash. */
   MinRunMs: opt(int),
 });
 export type Progress = Infer<typeof Progress>;
@@ -245,7 +245,7 @@ export const Deployment = obj({
    */
   FailsFast: opt(bool),
   /**
-   * Set if this deployment brings back the old version after a safe update. Since 0.4.0. A removal
+   * Set if this deployment brings back the old version after a safe update. A removal
    * has it if it is a step of a restore.
    */
   IsWayBack: opt(bool),
@@ -270,7 +270,7 @@ export const Edit = obj({
   Stack: str,
   /** The spec that the last deployment has left, if somebody has changed the service since. */
   Deployed: opt(ServiceSpec),
-  /** Set once the service is removed: the image that has last run on its data. Since 0.4.0. */
+  /** Set once the service is removed: the image that has last run on its data. */
   LastImage: opt(str),
   /**
    * Who has changed which field. An empty `Field` stands for the whole service. `Version` is the

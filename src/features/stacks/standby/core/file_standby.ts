@@ -2,15 +2,13 @@
  * Carries a compose file's `x-standby` through a deployment. It is part of the version, so
  * rollbacks, undone updates and restores bring it back too.
  */
-import { checkCopyIntervalKnown } from "@/src/core/control/manager_versions.ts";
 import { formatDuration, NS_PER_MS } from "@/src/base/duration.ts";
 import { sameValue } from "@/src/core/dispatcher/assignments.ts";
 import type { StackFile } from "@/src/core/stack/stack_file.ts";
 import { standbyInFile, standbyKeyWarnings } from "@/src/core/stack/standby_key.ts";
 import type { Transaction } from "@/src/core/store/transaction.ts";
 import type { Person } from "@/src/model/access/person.ts";
-import { managerBelow } from "@/src/model/levels.ts";
-import { type AppStandby, type FileStandby, STANDBY_LEVEL } from "@/src/model/stacks/standby.ts";
+import type { AppStandby, FileStandby } from "@/src/model/stacks/standby.ts";
 import type { View } from "@/src/model/view.ts";
 import type { Version } from "../../records/model/stack.ts";
 import { currentVersion } from "../../versions/core/history.ts";
@@ -28,7 +26,7 @@ const fieldOf = (Standby: FileStandby | undefined) => Standby ? { Standby } : {}
 /**
  * The field `Standby` of the new version. A standby puts data on other nodes, as a move does, so a
  * deployer's file leaves it as it is.
- * @throws FleetError invalid, unavailable
+ * @throws FleetError invalid
  */
 export function plannedStandby(
   view: View,
@@ -38,7 +36,6 @@ export function plannedStandby(
   const asked = standbyInFile(file);
   const warnings = standbyKeyWarnings(file);
   if (person === undefined || person.role === "administrator") {
-    if (asked?.Switch === "on") checkCopyIntervalKnown(view, asked.EveryMs);
     return { field: fieldOf(asked), lines: standbyLines(view, stack, asked), warnings };
   }
   const present = currentVersion(view, stack)?.Standby;
@@ -69,15 +66,6 @@ function standbyLines(view: View, stack: string, asked: FileStandby | undefined)
 function endsStandby(present: AppStandby | undefined, asked: FileStandby | undefined): boolean {
   if (!present) return false;
   return asked ? asked.Switch === "off" : present.IsFromFile === true;
-}
-
-/** A version as the cluster can store it. An older manager would forget its standby. */
-export function withStorableStandby<V extends Pick<Version, "Standby">>(
-  view: View,
-  version: V,
-): Omit<V, "Standby"> & Pick<Version, "Standby"> {
-  const { Standby: _, ...withoutStandby } = version;
-  return managerBelow(view, "stacks", STANDBY_LEVEL) ? withoutStandby : version;
 }
 
 /** Gives a stack the standby of its new version. */

@@ -4,9 +4,7 @@
  */
 import { FleetError } from "@/src/base/errors.ts";
 import type { ControlContext } from "@/src/core/control/context.ts";
-import { checkCopyIntervalKnown } from "@/src/core/control/manager_versions.ts";
 import type { Transaction } from "@/src/core/store/transaction.ts";
-import { checkFloor } from "@/src/model/cluster/floor.ts";
 import {
   type AppStandby,
   checkCopyTimes,
@@ -26,9 +24,6 @@ export interface StandbyCall {
   readonly times?: Partial<StandbyTimes>;
 }
 
-/** An older manager would forget the standby. @throws FleetError unavailable */
-export const checkManagersKeepStandbys = (view: View): void => checkFloor(view, "standbys");
-
 /** @throws FleetError not-found */
 export function checkAppExists(view: View, name: string): void {
   if (view.get("stack", name) || servicesOf(view, name).length > 0) return;
@@ -37,10 +32,9 @@ export function checkAppExists(view: View, name: string): void {
 
 /**
  * Turns a standby on or off for a person. From then on, it does not end with the file's key.
- * @throws FleetError not-found, invalid, unavailable
+ * @throws FleetError not-found, invalid
  */
 export function switchStandby({ tx }: ControlContext, { name, off, times }: StandbyCall): null {
-  checkManagersKeepStandbys(tx);
   checkAppExists(tx, name);
   if (off) {
     storeStandby(tx, name, undefined);
@@ -52,7 +46,6 @@ export function switchStandby({ tx }: ControlContext, { name, off, times }: Stan
     DEFAULT_STANDBY;
   const standby = { ...earlier, ...times };
   checkCopyTimes(standby);
-  checkCopyIntervalKnown(tx, standby.EveryMs);
   storeStandby(tx, name, standby);
   return null;
 }

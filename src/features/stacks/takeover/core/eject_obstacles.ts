@@ -4,7 +4,7 @@
  */
 import { placeOn } from "@/src/core/data/location/places.ts";
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
-import { checkFloor } from "@/src/model/cluster/floor.ts";
+import { hasOtherVersion, upgradeRefusal } from "@/src/model/upgrade/gate.ts";
 import { commonMounts, dataTitle, isFolder, overlaps } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
 import type { DataForCompose } from "../model/eject.ts";
@@ -88,9 +88,9 @@ function checkSparesProjectFolder(leaving: Leaving, data: DataForCompose): void 
 
 function checkBothNodesCanMove(view: View, leaving: Leaving, data: DataForCompose): void {
   for (const id of [data.NodeID, leaving.nodeId]) {
-    // Refuses if the node, or a manager, has too old a version.
-    checkFloor(view, "moves of data", [id]);
-    const problem = view.get("node", id)?.Description?.Volumes?.Problem;
+    const node = view.get("node", id);
+    if (node && hasOtherVersion(node)) throw upgradeRefusal(node, "moves of data");
+    const problem = node?.Description?.Volumes?.Problem;
     if (problem) {
       refuseData(
         leaving,

@@ -9,7 +9,6 @@ import type { Transaction } from "@/src/core/store/transaction.ts";
 import type { Volume } from "@/src/model/data/volume.ts";
 import type { StackData } from "../../records/model/stack.ts";
 import { storeStack } from "../../records/core/data_list.ts";
-import { keepsHomes } from "../../placement/core/home.ts";
 
 export interface HandedBack {
   /** The stack's name. */
@@ -28,7 +27,7 @@ export interface HandedBack {
  * on with what Compose has left.
  */
 export function handBack(tx: Transaction, { name, nodeId, data, renamed }: HandedBack): void {
-  storeStack(tx, name, { Data: data, ...(keepsHomes(tx) && { Home: { NodeID: nodeId } }) });
+  storeStack(tx, name, { Data: data, Home: { NodeID: nodeId } });
   for (const { from, to } of renamed) movePlace(tx, nodeId, from, to);
   releaseData(tx, name, nodeId);
 }

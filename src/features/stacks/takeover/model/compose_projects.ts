@@ -37,6 +37,6 @@ export interface ComposeProject {
 
 export interface ComposeProjects {
   readonly Projects: readonly ComposeProject[];
-  /** The names of the nodes that are down, too old for the question, or did not answer. */
+  /** The names of the nodes that are down, have another version, or did not answer. */
   readonly Silent: readonly string[];
 }

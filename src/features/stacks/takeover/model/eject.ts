@@ -55,7 +55,7 @@ export interface EjectPlan {
   readonly Anonymous: Readonly<Record<string, Readonly<Record<string, string>>>>;
   /** The image that each service has run last. */
   readonly Images: Readonly<Record<string, string>>;
-  /** By service, the image of its last update, if that was undone. Absent before 0.6.0. */
+  /** By service, the image of its last update, if that was undone. */
   readonly Undone?: Readonly<Record<string, string>>;
   /** The stack's data that Compose would not mount. */
   readonly Left: readonly { readonly Name: string; readonly Node: string }[];

@@ -9,7 +9,6 @@ import { type Task, wasRefused } from "@/src/model/tasks/task.ts";
 import { withCrashes } from "@/src/model/tasks/task_restarts.ts";
 import type { Progress } from "../../records/model/stack.ts";
 import { MAX_SENTENCE_CHARS } from "../../versions/core/version_limits.ts";
-import { keepsFindings } from "../deployment_findings.model.ts";
 import { findingOf } from "../observation.model.ts";
 import { hopelessCause } from "./blocked_services.ts";
 import type { Context, Subject } from "./assessed_service.ts";
@@ -80,7 +79,7 @@ function assessRequired(subject: Subject, entry: Progress): Assessment {
   const stableMs = failure ? NOT_YET : stableTimeMs(subject, sinceMs);
   const State = progressState(subject, Reason, readyMs <= nowMs);
   const Trouble = State === "ready" || hopeless ? undefined : troubleOf(subject, Reason);
-  const Finding = State === "ready" && keepsFindings(view)
+  const Finding = State === "ready"
     ? findingOf({ tasks: state.tasks, isScheduled: service.Schedule !== undefined })
     : undefined;
   return {

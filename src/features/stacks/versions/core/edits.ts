@@ -4,7 +4,6 @@
  */
 import { specDifferences } from "@/src/core/stack/plan/differences.ts";
 import type { Transaction } from "@/src/core/store/transaction.ts";
-import { managerBelow } from "@/src/model/levels.ts";
 import type { Service } from "@/src/model/services/service.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { keepScaled } from "@/src/model/services/scaling.ts";
@@ -94,7 +93,7 @@ export function noteEdit(tx: Transaction, before: Service, Author: string): void
  */
 export function noteRemoval(tx: Transaction, { Spec }: Service): void {
   const edit = tx.get("edit", Spec.Name ?? "");
-  if (!edit || managerBelow(tx, "stacks", 4)) return;
+  if (!edit) return;
   tx.update("edit", { ...edit, LastImage: Spec.TaskTemplate?.ContainerSpec?.Image ?? "" });
 }
 

@@ -1,20 +1,13 @@
-/**
- * Reads the history of a stack, including the versions that fleet 0.1.0 and 0.2.0 have stored as
- * configs.
- */
+/** Reads the history of a stack. */
 import { FleetError } from "@/src/base/errors.ts";
 import type { View } from "@/src/model/view.ts";
 import type { Deployment, Version } from "../../records/model/stack.ts";
-import { isOldVersion, oldVersion } from "./old_versions.ts";
-import { stackOf } from "../../records/core/stack_services.ts";
 
 /** One entry of a stack's history. */
 export interface StackHistoryEntry {
   readonly version: Version;
-  /** Absent for a version of 0.1.0. */
+  /** Absent if the deployment's result is unknown. */
   readonly deployment?: Deployment | undefined;
-  /** The id of the config that holds the version until its migration. */
-  readonly config?: string;
 }
 
 /** False for a deployment that was aborted, for example because a build failed. */
@@ -27,17 +20,12 @@ export function historyOf(view: View, stack: string): StackHistoryEntry[] {
     if (version.Stack !== stack) continue;
     history.push({ version, deployment: view.get("deployment", version.ID) });
   }
-  for (const config of view.all("config")) {
-    if (stackOf(config) !== stack || !isOldVersion(config)) continue;
-    history.push({ ...oldVersion(view, config), config: config.ID });
-  }
   return history.sort((a, b) => b.version.Number - a.version.Number);
 }
 
 /** The names of the stacks that have versions, sorted. */
 export function stacksWithVersions(view: View): string[] {
-  const old = [...view.all("config")].filter(isOldVersion).map(stackOf);
-  return [...new Set([...view.all("version")].map(({ Stack }) => Stack).concat(old))].sort();
+  return [...new Set([...view.all("version")].map(({ Stack }) => Stack))].sort();
 }
 
 /** The newest version that has run. */

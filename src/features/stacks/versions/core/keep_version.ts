@@ -43,14 +43,14 @@ export function keepVersion(
   const content = ran ? { ...version, Parts: partsOf(tx, services, version) } : version;
   const history = historyOf(tx, stack);
   const newest = history[0]?.version;
-  if (ran && isIdle && newest && addsNothing(tx, newest, content)) {
+  if (ran && isIdle && newest && addsNothing(newest, content)) {
     if (hasNewOrigin(newest, version)) tx.update("version", { ...newest, Folder: version.Folder! });
     return newest.Number;
   }
 
   const number = (newest?.Number ?? 0) + 1;
-  // fleet 0.2.0 stored one merged text and no folder. If the next deployment changes nothing, its
-  // version only adds the person's own files. `Repeats` keeps a rollback from choosing the old one.
+  // After a version with one merged text and no folder, a deployment that changes nothing only
+  // adds the person's own files. `Repeats` keeps a rollback from choosing the old one.
   const repeatsOldVersion = isIdle && version.Folder && newest?.Parts && !newest.Folder;
   tx.create("version", {
     ID: recordId(stack, number),
@@ -72,10 +72,8 @@ export function keepVersion(
 }
 
 /** Whether the newest version already records everything that the new one would. */
-function addsNothing(view: View, newest: Version, next: NewVersion): boolean {
-  // A version that is still a config of an old release is not in the table, and must be replaced.
-  const isStoredWithParts = newest.Parts && view.get("version", newest.ID);
-  if (!isStoredWithParts || !runsTheSame(newest, next)) return false;
+function addsNothing(newest: Version, next: NewVersion): boolean {
+  if (!newest.Parts || !runsTheSame(newest, next)) return false;
   if (newest.Folder?.Path !== next.Folder?.Path || newest.Base !== next.Base) return false;
   if (!sameValue(newest.Standby, next.Standby)) return false;
   return next.Warnings.every((warning) => newest.Warnings.includes(warning));
@@ -96,9 +94,9 @@ function hasNewOrigin(newest: Version, next: NewVersion): boolean {
   return !sameValue(origin, known);
 }
 
-/** Removes a version. `config` is set for one that an old release has stored as a config. */
-function forget(tx: Transaction, { version, deployment, config }: StackHistoryEntry): void {
-  if (config !== undefined) return tx.remove("config", config);
+function forget(tx: Transaction, { version, deployment }: StackHistoryEntry): void {
+  const { FileConfig } = version;
+  if (FileConfig && tx.get("config", FileConfig)) tx.remove("config", FileConfig);
   tx.remove("version", version.ID);
   if (deployment) tx.remove("deployment", deployment.ID);
 }

@@ -27,7 +27,7 @@ export function removeOldPacked(tx: Transaction, stack: string): void {
 function mayBeNeededByVersions(secret: Secret, versions: readonly Version[]): boolean {
   // A secret that is newer than the oldest version stays: a deployment may just have created it.
   if (secret.CreatedAt > versions.at(-1)!.Time) return true;
-  // The compose file's text is searched too, because a version of 0.1.0 has no parts.
+  // The compose file's text is searched too, for a version without parts.
   return versions.some(({ Parts, File }) =>
     Parts?.Files.some(({ ID }) => ID === secret.ID) || File.includes(secret.Spec.Name!)
   );

@@ -6,7 +6,7 @@ export type Content = Pick<Version, "File" | "Project" | "Overrides" | "Parts">;
 
 /** Whether two versions have the same files, variables, images, configs and secrets. */
 export function runsTheSame(earlier: Content, later: Content): boolean {
-  // A version of 0.1.0 has no parts, so only its files can be compared.
+  // Of a version without parts, only the files can be compared.
   const comparesParts = earlier.Parts !== undefined;
   return fingerprint(earlier, comparesParts) === fingerprint(later, comparesParts);
 }

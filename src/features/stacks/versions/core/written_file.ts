@@ -12,6 +12,8 @@ import { hideSecretVariables } from "@/src/model/access/hidden_values.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { View } from "@/src/model/view.ts";
 import { servicesOf, stackOf } from "../../records/core/stack_services.ts";
+import { dataText } from "../../records/core/data_text.ts";
+import type { Version } from "../../records/model/stack.ts";
 import { currentVersion, findVersion } from "./history.ts";
 
 /**
@@ -21,14 +23,20 @@ import { currentVersion, findVersion } from "./history.ts";
  */
 export function fileOf(view: View, stack: string, wanted?: number): string {
   if (wanted !== undefined) {
-    const { File } = findVersion(view, stack, wanted).version;
+    const File = textOf(view, findVersion(view, stack, wanted).version);
     if (File !== "") return File;
     throw new FleetError(
       "not-found",
       `the file of version ${wanted} could not be read, and was not kept: see fleet stack history --log ${stack} ${wanted}`,
     );
   }
-  return currentVersion(view, stack)?.File ?? writtenFile(view, stack);
+  const current = currentVersion(view, stack);
+  return current ? textOf(view, current) : writtenFile(view, stack);
+}
+
+function textOf(view: View, { File, FileConfig = "" }: Version): string {
+  const config = view.get("config", FileConfig);
+  return config ? dataText(config) : File;
 }
 
 /**

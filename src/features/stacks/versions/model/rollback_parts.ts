@@ -7,40 +7,6 @@ import type { Version } from "../../records/model/stack.ts";
 
 type Parts = NonNullable<Version["Parts"]>;
 
-/** The labels of the config in which 0.2.0 has stored a version. */
-export const OLD_LABELS = {
-  author: "io.fleet.stack-author",
-  result: "io.fleet.stack-result",
-  reason: "io.fleet.stack-reason",
-  warnings: "io.fleet.stack-warnings",
-  parts: "io.fleet.stack-parts",
-} as const;
-
-/**
- * Reads the parts of a version of 0.2.0, and the names of the services that it has changed. Each
- * line of the label is `KIND NAME VALUE [PLATFORMS]`.
- */
-export function oldParts(
-  labels: Readonly<Record<string, string>> | undefined,
-): { changed: string[]; Parts?: Parts } {
-  const text = labels?.[OLD_LABELS.parts];
-  if (text === undefined) return { changed: [] };
-  const changed: string[] = [];
-  const Services: Parts["Services"][number][] = [];
-  const Files: Parts["Files"][number][] = [];
-  for (const line of text.split("\n")) {
-    const [kind, Name = "", value = "", platforms = ""] = line.split(" ");
-    if (kind === "image") {
-      Services.push({ Name, Image: value, Platforms: platforms.split(",").filter(Boolean) });
-    } else if (kind === "secret" || kind === "config") {
-      Files.push({ Kind: kind, Name, ID: value });
-    } else if (kind === "changed") {
-      changed.push(Name);
-    }
-  }
-  return { changed, Parts: { Services, Files } };
-}
-
 const newestFirst = (a: Version, b: Version): number => b.Number - a.Number;
 
 /** The stored version of a stack with the highest number. */
@@ -56,13 +22,9 @@ export function currentVersions(view: View): Map<string, Version> {
   return new Map(oldestFirst.map((version) => [version.Stack, version]));
 }
 
-/** The parts of all versions of all stacks, including versions that are still configs of 0.2.0. */
+/** The parts of all versions of all stacks. */
 export function* keptParts(view: View): Iterable<Parts & { readonly Stack: string }> {
   for (const { Parts, Stack } of view.all("version")) if (Parts) yield { ...Parts, Stack };
-  for (const { Spec: { Labels } } of view.all("config")) {
-    const { Parts } = oldParts(Labels);
-    if (Parts) yield { ...Parts, Stack: Labels!["com.docker.stack.namespace"] ?? "" };
-  }
 }
 
 /**

@@ -18,7 +18,7 @@ const BAD_PATH = /(^|\/)\.{0,2}(\/|$)|[\\\p{Cc}]/u;
 
 /**
  * The version's stored project, or undefined if it has none.
- * @throws FleetError not-found if release 0.2.0 had it in a secret that is gone
+ * @throws FleetError not-found if the project is lost
  */
 function keptProject(version: Version | undefined): StackProject | undefined {
   if (version?.LostProject === undefined) return version?.Project;

@@ -1,6 +1,5 @@
 /** Decides which data goes into the checkpoint of a safe update. */
-import { COVER_LEVEL, type Uncovered } from "@/src/model/data/uncovered.ts";
-import { managerBelow } from "@/src/model/levels.ts";
+import type { Uncovered } from "@/src/model/data/uncovered.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
@@ -93,16 +92,6 @@ export function sharesOfPlan(
     return node ? { node, names: namesOf(parts) } : [];
   });
 }
-
-/**
- * The field `Uncovered`, to spread into a checkpoint or a result. Returns no field while a manager
- * is older than 0.4.0, because such a manager could drop it.
- */
-export const uncoveredField = (
-  view: View,
-  Uncovered: readonly Uncovered[] | undefined,
-): { Uncovered?: readonly Uncovered[] } =>
-  Uncovered && !managerBelow(view, "updates", COVER_LEVEL) ? { Uncovered } : {};
 
 export const namesOf = (parts: readonly StackPart[]): string[] => [
   ...new Set(parts.map((part) => part.Name)),

@@ -7,7 +7,6 @@ import { timeMs, timeText } from "@/src/model/meta.ts";
 import { versionInUse } from "@/src/features/stacks/versions/model/stack_lookups.ts";
 import { resumeServices } from "./return_to_checkpoint.ts";
 import type { Job, StoredResult } from "../model/update.ts";
-import { uncoveredField } from "./covered_data.ts";
 import {
   changeRecord,
   checkpointHooks,
@@ -70,7 +69,7 @@ function resultOf(
     Outcome,
     HadData: hasData(job),
     ...(Failure && { Failure: { ...Failure, Reason: shortSentence(Failure.Reason) } }),
-    ...uncoveredField(tx, job.Before.Uncovered),
+    ...(job.Before.Uncovered && { Uncovered: job.Before.Uncovered }),
     ...(Cancelled && { Cancelled }),
     ...(Note && { Note: shortSentence(Note) }),
     ...(NewFiles && { NewFiles }),

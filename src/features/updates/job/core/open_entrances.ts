@@ -55,7 +55,7 @@ function openNetwork(view: View, stack: string, network: Network): string | unde
   const unable = nodeThatCannotClose(view, stack, network);
   if (!unable) return undefined;
   const node = nodeName(unable);
-  return `the network ${name}, because ${node} has an older fleet or no nftables for bridges`;
+  return `the network ${name}, because ${node} has no nftables for bridges`;
 }
 
 /**

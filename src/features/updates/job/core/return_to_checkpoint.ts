@@ -5,22 +5,16 @@
 import type { ControlContext } from "@/src/core/control/context.ts";
 import { guessedPast } from "@/src/core/orchestrator/guessed_past.ts";
 import { pastOf, restorePast } from "@/src/core/orchestrator/past.ts";
-import { managerBelow } from "@/src/model/levels.ts";
 import { timeMs } from "@/src/model/meta.ts";
 import { hadEnded, type PastTask } from "@/src/model/tasks/past_task.ts";
 import type { Service } from "@/src/model/services/service.ts";
 import type { View } from "@/src/model/view.ts";
-import { REPLACE_LEVEL } from "@/src/features/volumes/replace/model/replacement.ts";
 import type { Checkpoint, Job } from "../model/update.ts";
 import { servicesOf } from "./records.ts";
 
-/** Whether all managers can store the fields that 0.4.0 (level 4) has added to jobs and results. */
-export const managersStoreTrials = (view: View): boolean =>
-  !managerBelow(view, "updates", REPLACE_LEVEL);
-
 /**
  * The field `Past` of a job: the `saved` past, updated with what the present tasks show. It has one
- * entry for each replica. Returns no field while a manager is too old to store it.
+ * entry for each replica.
  */
 export function pastField(
   view: View,
@@ -31,11 +25,11 @@ export function pastField(
   const latestBySlot = new Map(
     tasks.map((task) => [`${task.Service} ${task.Slot ?? task.NodeID}`, task]),
   );
-  return managersStoreTrials(view) ? { Past: [...latestBySlot.values()] } : {};
+  return { Past: [...latestBySlot.values()] };
 }
 
 /**
- * The past at the time of the checkpoint. An older release stored none, so it is then guessed. The
+ * The past at the time of the checkpoint. For a checkpoint without `Past`, it is guessed. The
  * guess must not say that a service had ended if the job lists it as running (`Working`).
  */
 export function pastOfCheckpoint(view: View, { Before, Working }: Job): readonly PastTask[] {

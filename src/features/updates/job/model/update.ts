@@ -40,14 +40,14 @@ const Checkpoint = obj({
   StoppedAt: opt(str),
   /** The copied volumes and folders, each with its node. Empty for a stack without data. */
   Parts: list(StackPart),
-  /** The stack's data that the checkpoint lacks. Since 0.4.0. */
+  /** The stack's data that the checkpoint lacks. */
   Uncovered: opt(list(Uncovered)),
   Services: list(ServiceSpec),
-  /** By service name, the files that it mounted from the project's own folder. Needs level 6. */
+  /** By service name, the files that it mounted from the project's own folder. */
   Originals: opt(map(Originals)),
   /** The volume or folder behind each mount whose source the compose file does not spell out. */
   Data: Stack.entries.Data,
-  /** Which services had completed or failed, so that they do not run again. Since 0.4.0. */
+  /** Which services had completed or failed, so that they do not run again. */
   Past: opt(list(PastTask)),
   /** The number of the stack's version that ran then. */
   StackVersion: opt(int),
@@ -61,7 +61,7 @@ export const Probe = obj({
   /** Set if the port must answer an HTTP request for this host and path. */
   Host: opt(str),
   Path: opt(str),
-  /** Set for HTTPS. Since 0.4.0. */
+  /** Set for HTTPS. */
   Tls: opt(bool),
 });
 export type Probe = Infer<typeof Probe>;
@@ -100,14 +100,11 @@ const Job = obj({
   Cancelled: opt(bool),
   /** Why the step `undo` has not finished. The leader keeps trying. */
   Problem: opt(str),
-  /**
-   * Which services had completed or failed when the job stopped the app. This field and all that
-   * follow exist since 0.4.0.
-   */
+  /** Which services had completed or failed when the job stopped the app. */
   Past: opt(list(PastTask)),
   /**
    * When a rollback began. It first puts the old data beside the present data, and takes the step
-   * `stop` before `undo`. A rollback that an older release began lacks the field, and skips both.
+   * `stop` before `undo`. A stored rollback in the step `undo` can lack the field.
    */
   StartedAt: opt(str),
   /** The person allows a rollback to delete the present data if the disk has no room to keep it. */
@@ -136,7 +133,7 @@ const UpdateResult = obj({
   Cancelled: opt(bool),
   /** Whether the checkpoint had any volume or folder. */
   HadData: bool,
-  /** The data that the checkpoint lacks. It is unknown while a manager lacks level 4. */
+  /** The data that the checkpoint lacks. */
   Uncovered: opt(list(Uncovered)),
   /** Set if the stack was down before the update, and so is down after a way back. */
   WasDown: opt(bool),
@@ -146,17 +143,17 @@ const UpdateResult = obj({
   ClosedMs: opt(int),
   /**
    * After a way back, a sentence on the data that was replaced. It counts the files that were new
-   * since the checkpoint, and names the data of which the node could not keep all. Since 0.4.0.
+   * since the checkpoint, and names the data of which the node could not keep all.
    */
   Note: opt(str),
   /**
    * For each volume or folder, the names of the first few of these new files. Only people who may
-   * read the data see them. Since 0.5.0.
+   * read the data see them.
    */
   NewFiles: opt(list(obj({ Data: str, Names: str }))),
   /** Set if the way back has left some of the checkpoint's data as it was. `Note` names it. */
   IsPartial: opt(bool),
-  /** What the step `judge` found out about each changed or failed service. Since 0.4.0. */
+  /** What the step `judge` found out about each changed or failed service. */
   Findings: opt(list(Finding)),
 });
 export type StoredResult = Infer<typeof UpdateResult>;

@@ -6,7 +6,7 @@ import type { Transaction } from "@/src/core/store/transaction.ts";
 import { timeText } from "@/src/model/meta.ts";
 import type { Content, SeenDigest, Tag } from "../model/tag.ts";
 import { filterKey, type Watched } from "./watched_services.ts";
-import { DAY_MS, hasRoom, mayCheck } from "./tag_checks.ts";
+import { DAY_MS, hasRoom } from "./tag_checks.ts";
 
 /** The wait after a failure, or while few pulls remain. It is the window of Docker Hub's limit. */
 const RETRY_MS = 6 * 3_600_000;
@@ -47,7 +47,7 @@ export interface CheckResult {
  * request (`Wanted`, `OnlyDigest`), so that a request from now on gets a check of its own.
  */
 export function beginCheck(tx: Transaction, image: string): void {
-  if (!mayCheck(tx) || !hasRoom(tx, image)) return;
+  if (!hasRoom(tx, image)) return;
   const { Wanted: _, OnlyDigest: __, ...tag } = ensureTag(tx, image);
   tx.update("tag", { ...tag, Tries: (tag.Tries ?? 0) + 1 });
 }
@@ -59,7 +59,7 @@ export function storeResult(
   users: readonly Watched[],
   result: CheckResult,
 ): void {
-  if (!mayCheck(tx) || !hasRoom(tx, image)) return;
+  if (!hasRoom(tx, image)) return;
   const stored = tx.get("tag", image);
   const { failure, newest } = result;
   const now = timeText(tx.nowMs);

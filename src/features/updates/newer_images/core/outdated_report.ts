@@ -10,7 +10,7 @@ import type { View } from "@/src/model/view.ts";
 import { triedImages } from "@/src/features/stacks/versions/model/rollback_parts.ts";
 import type { ServiceUpdates, Update } from "../model/outdated.ts";
 import type { SeenDigest, Tag } from "../model/tag.ts";
-import { hasRoom, isPending, MAX_TAGS, mayCheck, pauses } from "./tag_checks.ts";
+import { hasRoom, isPending, MAX_TAGS, pauses } from "./tag_checks.ts";
 import { stepBetween } from "./major_versions.ts";
 import {
   filterKey,
@@ -28,7 +28,7 @@ const BROKEN_FILTER = "a pattern of tags in its labels for Diun or WUD is invali
 
 /** Every service with an image from outside the cluster, sorted by name. */
 export function listUpdates(view: View, nowMs: number): ServiceUpdates[] {
-  const facts = { paused: pauses(view, nowMs), mayCheck: mayCheck(view), tried: triedImages(view) };
+  const facts = { paused: pauses(view, nowMs), tried: triedImages(view) };
   return outsideImages(view)
     .map((watched) => entryOf(view, watched, facts))
     .sort((a, b) => a.Service < b.Service ? -1 : 1);
@@ -38,8 +38,6 @@ export function listUpdates(view: View, nowMs: number): ServiceUpdates[] {
 interface ClusterFacts {
   /** The registries that have had too many requests, each with the end of its pause. */
   readonly paused: ReadonlyMap<string, string>;
-  /** False while a manager is too old for the checks. */
-  readonly mayCheck: boolean;
   /** The images that each service has run before, by its name. */
   readonly tried: ReturnType<typeof triedImages>;
 }
@@ -80,7 +78,6 @@ function entryOf(view: View, watched: Watched, facts: ClusterFacts): ServiceUpda
 
 /** Why the image cannot be checked now. */
 function whyNoCheck(view: View, image: string, facts: ClusterFacts): string | undefined {
-  if (!facts.mayCheck) return "a manager is older than 0.6.0: run fleet upgrade --all";
   if (!hasRoom(view, image)) return `fleet checks at most ${MAX_TAGS} tags`;
   const registry = registryOf(image);
   const until = facts.paused.get(registry);

@@ -2,7 +2,6 @@
  * Decides when the leader checks each image tag for newer images. A tag is checked daily, sooner
  * after a failure, and at once if it is new or a person asks.
  */
-import { managerBelowFloor } from "@/src/model/cluster/floor.ts";
 import { timeMs } from "@/src/model/meta.ts";
 import { registryOf } from "@/src/model/images/registry_login.ts";
 import type { View } from "@/src/model/view.ts";
@@ -15,9 +14,6 @@ const UNUSED_MS = 30 * DAY_MS;
 export const MAX_TAGS = 1_000;
 /** After this many checks without a result, fleet assumes that the check crashes the leader. */
 export const MAX_TRIES = 3;
-
-/** The table is not written while a manager is too old to understand it. */
-export const mayCheck = (view: View): boolean => !managerBelowFloor(view);
 
 /**
  * Whether a time has yet to come. No wait is longer than a day, so a time far ahead means that the
@@ -72,7 +68,6 @@ export function isShortCheck(
 
 /** The images to check now, with their services, sorted by name. */
 export function dueTags(view: View, nowMs: number): [string, Watched[]][] {
-  if (!mayCheck(view)) return [];
   const paused = pauses(view, nowMs);
   const canCheck = (image: string): boolean =>
     hasRoom(view, image) && !paused.has(registryOf(image));

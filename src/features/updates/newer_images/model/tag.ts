@@ -54,14 +54,14 @@ export const Tag = obj({
     Tags: list(obj({ Tag: str, IsMajor: bool, SeenAt: str })),
   })),
   /**
-   * When the running images and the candidates were built, by digest or tag; 0 if unknown. Since 0.4.0.
+   * When the running images and the candidates were built, by digest or tag; 0 if unknown.
    */
   BuiltMs: opt(map(int)),
   /** When the next regular check is due. */
   DueAt: str,
   /** A person waits for the next check. */
   Wanted: opt(bool),
-  /** That person needs only the tag's digest, not the list of tags. Since 0.4.0. */
+  /** That person needs only the tag's digest, not the list of tags. */
   OnlyDigest: opt(bool),
   /** When a person other than an administrator last asked for a check. It limits their rate. */
   WantedAt: opt(str),
@@ -71,7 +71,7 @@ export const Tag = obj({
   Failure: opt(obj({
     Reason: str,
     Since: str,
-    /** Set if the tag's digest was checked, and only the search for newer tags failed. Since 0.4.0. */
+    /** Set if the tag's digest was checked, and only the search for newer tags failed. */
     OnlyVersions: opt(bool),
   })),
   /** After status 429, no tag of this registry is checked until then. */

@@ -6,7 +6,7 @@ import { FleetError } from "@/src/base/errors.ts";
 import type { Asker, ControlContext } from "@/src/core/control/context.ts";
 import type { ControlArgs } from "@/src/core/control/methods.ts";
 import { Transaction } from "@/src/core/store/transaction.ts";
-import { checkFloor } from "@/src/model/cluster/floor.ts";
+import { hasOtherVersion, upgradeRefusal } from "@/src/model/upgrade/gate.ts";
 import { timeText } from "@/src/model/meta.ts";
 import type { Service } from "@/src/model/services/service.ts";
 import { isUp } from "@/src/model/tasks/task_restarts.ts";
@@ -14,7 +14,7 @@ import type { View } from "@/src/model/view.ts";
 import { usualRunMs } from "@/src/model/tasks/clean_exits.ts";
 import { storedStack, versionInUse } from "@/src/features/stacks/versions/model/stack_lookups.ts";
 import { type Checkpoint, type Job, KEPT_DAYS } from "../../job/model/update.ts";
-import { coverOf, uncoveredField } from "../../job/core/covered_data.ts";
+import { coverOf } from "../../job/core/covered_data.ts";
 import {
   changeRecord,
   checkpointHooks,
@@ -88,7 +88,7 @@ function describeCheckpoint(
     At: timeText(nowMs),
     Until: timeText(nowMs + KEPT_DAYS * 24 * 3_600_000),
     Parts: parts,
-    ...uncoveredField(view, uncovered),
+    Uncovered: uncovered,
     Services: services.map(({ Spec }) => withNetworkNames(view, Spec)),
     ...originalsField(services),
     Data: storedStack(view, order.name)?.Data ?? [],
@@ -117,7 +117,6 @@ export function beginRollback(
   asker?: Asker,
 ): { id: string } {
   const { tx, nowMs } = context;
-  checkFloor(tx, "rollbacks of data");
   const running = tx.get("update", name)?.Job;
   if (overwrite && running?.IsRollback && running.Problem !== undefined) {
     const { Problem: _, ...job } = running;
@@ -142,13 +141,14 @@ export function beginRollback(
 
 /**
  * Checks that a job can begin on the stack now.
- * @throws FleetError unavailable if a node is too old, or another job or a one-off container runs
+ * @throws FleetError unavailable if a node has another version, or a job or one-off container runs
  */
 function checkFree(view: View, stack: string): void {
-  const nodeIds = servicesOf(view, stack)
+  const unreachable = servicesOf(view, stack)
     .flatMap((service) => liveTasks(view, service))
-    .flatMap((task) => task.NodeID ?? []);
-  checkFloor(view, "safe updates", nodeIds);
+    .map(({ NodeID = "" }) => view.get("node", NodeID))
+    .find(hasOtherVersion);
+  if (unreachable) throw upgradeRefusal(unreachable, "safe updates");
   checkStackFree(view, stack, "update");
   const oneOff = servicesAndOneOffsOf(view, stack)
     .find((service) => service.OneOff && liveTasks(view, service).length > 0);

@@ -20,7 +20,6 @@ import {
 } from "../../job/core/records.ts";
 import { heldDeployment, specsOf } from "../../job/model/held_deployment.ts";
 import { pastField } from "../../job/core/return_to_checkpoint.ts";
-import { beginUndo } from "../../undo/core/undo_steps.ts";
 import { beginTrial } from "./begin_trial.ts";
 import { steppedTime } from "@/src/model/cluster/clock_steps.ts";
 
@@ -37,8 +36,6 @@ export function endPreparation(
   old: OldVersion,
 ): void {
   const { tx, nowMs } = context;
-  // A rollback without `StartedAt` was begun by an older release, and has no step `stop`.
-  if (job.IsRollback && !job.StartedAt) return beginUndo(context, stack, job);
   // Refuses if the stack has begun to use data that the checkpoint lacks. `heldDeployment` is the
   // deployment that the job has postponed.
   if (!job.IsRollback) checkCovered(tx, stack, specsOf(heldDeployment(job)), job.Before.Parts);

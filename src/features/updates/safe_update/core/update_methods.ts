@@ -6,13 +6,11 @@
 import { FleetError } from "@/src/base/errors.ts";
 import type { ControlContext } from "@/src/core/control/context.ts";
 import type { Handlers } from "@/src/core/control/feature.ts";
-import { checkFloor } from "@/src/model/cluster/floor.ts";
 import { cronRule } from "@/src/model/services/cron_rule.ts";
 import { timeText } from "@/src/model/meta.ts";
 import { trialChanges } from "@/src/features/stacks/verdict/deployment_findings.model.ts";
 import type { Finding } from "@/src/features/stacks/records/model/finding.ts";
 import { storedStack } from "@/src/features/stacks/versions/model/stack_lookups.ts";
-import { managersStoreTrials } from "../../job/core/return_to_checkpoint.ts";
 import type { Job, UpdateSettings } from "../../job/model/update.ts";
 import { beginTrial } from "./begin_trial.ts";
 import { endPreparation, nextToStop } from "./steps.ts";
@@ -90,7 +88,6 @@ function changeSettings(
   { tx, nowMs }: ControlContext,
   { name, settings, include = [] }: ControlArgs<"update.set">,
 ): null {
-  checkFloor(tx, "safe updates");
   const specs = servicesOf(tx, name).map(({ Spec }) => Spec);
   if (specs.length === 0 && !storedStack(tx, name)) {
     throw new FleetError("not-found", `there is no stack ${name}: see fleet stack ls`);
@@ -159,14 +156,14 @@ function advance(context: ControlContext, stack: string, job: Job, progress: Pro
 
 /**
  * Stores on the new version's deployment what was found out about each service, and returns that
- * as a field for the job. Does nothing while a manager is too old to store findings.
+ * as a field for the job.
  */
 function recordFindings(
   tx: ControlContext["tx"],
   stack: string,
   findings: readonly Finding[] | undefined,
 ): Pick<Job, "Findings"> {
-  if (!findings || !managersStoreTrials(tx)) return {};
+  if (!findings) return {};
   const Findings = findings.map((finding) => ({ ...finding, Why: shortSentence(finding.Why) }));
   for (const change of trialChanges(tx, stack, Findings)) tx.perform(change);
   return { Findings };

@@ -2,7 +2,6 @@
  * Before a safe update stops an app, the app's nodes test that its volumes and folders still
  * respond. A network mount can hang while the running app goes on working.
  */
-import { isBelowFloor } from "@/src/model/cluster/floor.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { commonMounts, isDataName, nameBatches } from "@/src/model/data/task_data.ts";
 import { DATA_CALLS } from "@/src/features/volumes/jobs/data_calls.model.ts";
@@ -41,8 +40,7 @@ function mountsByNode(
     const sources = [service.Spec, ...nextSpecs].flatMap(sourcesOf);
     if (!sources[0]) continue;
     for (const { NodeID = "" } of liveTasks(store, service)) {
-      const isTooOldToAsk = isBelowFloor(store.get("node", NodeID));
-      if (!isTooOldToAsk) byNode.set(NodeID, [...byNode.get(NodeID) ?? [], ...sources]);
+      byNode.set(NodeID, [...byNode.get(NodeID) ?? [], ...sources]);
     }
   }
   return [...byNode].map(([nodeId, sources]) => ({ nodeId, sources: [...new Set(sources)] }));

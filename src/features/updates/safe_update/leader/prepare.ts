@@ -50,13 +50,11 @@ export async function prepare(run: Run): Promise<OldVersion> {
 }
 
 /**
- * Has the nodes put the checkpoint's data beside the present data. A rollback without `StartedAt`
- * was begun by an older release, and can only check the free space on the disks.
+ * Has the nodes put the checkpoint's data beside the present data.
  * @throws FleetError invalid if present data must be deleted for space, and nobody has allowed that
  */
 async function stageRollback(run: Run): Promise<void> {
-  const step = run.job.StartedAt ? "stage" : "plan";
-  const { Overwrites } = roomPlan(await replaceOnNodes(run, step, sharesToRestore(run)));
+  const { Overwrites } = roomPlan(await replaceOnNodes(run, "stage", sharesToRestore(run)));
   if (Overwrites && !run.job.Overwrite) throw lacksConsent(Overwrites);
 }
 

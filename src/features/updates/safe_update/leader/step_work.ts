@@ -71,7 +71,7 @@ async function reportFailure(run: Run, error: unknown): Promise<void> {
  */
 async function hasRolledNothingBack(run: Run): Promise<boolean> {
   const { IsRollback, StartedAt, Before } = run.job;
-  // The nodes know a rollback by its `StartedAt`. One that an older release has begun has none.
+  // The nodes know a rollback by its `StartedAt`. Without it, they cannot tell what it has done.
   if (!IsRollback || !StartedAt || !hasData(run.job)) return false;
   return await isUntouchedOnNodes(run, Before.Parts, StartedAt);
 }

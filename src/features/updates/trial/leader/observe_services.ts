@@ -73,8 +73,7 @@ async function observeService(
     trial: {
       answers,
       before: mustKeepPorts ? listenedBefore : [],
-      // Undefined would tell the person that the node is too old to list ports.
-      ports: ports ?? (state.worksByExiting ? NO_PORTS : undefined),
+      ports: ports ?? NO_PORTS,
     },
   });
   return {

@@ -5,7 +5,6 @@
 import { retrying } from "@/src/features/volumes/jobs/job_link.calls.ts";
 import { exposedProbes, MAX_PROBES, probesOf, servingTask } from "../probes.core.ts";
 import { servicesOf } from "../../job/core/records.ts";
-import { managersStoreTrials } from "../../job/core/return_to_checkpoint.ts";
 import type { OldVersion, Probe } from "../../job/model/update.ts";
 import { portsOfTask, statusAt } from "./probe_containers.ts";
 import type { Run } from "../../job/update_run.leader.ts";
@@ -15,8 +14,6 @@ export async function observeOldVersion(run: Run): Promise<OldVersion> {
   const { store, stack } = run;
   const published = probesOf(store, stack);
   const answered = await answeredProbes(run, published);
-  // Managers older than 0.4.0 cannot store the listening ports, or probes with TLS.
-  if (!managersStoreTrials(store)) return { Probes: answered };
 
   const services = await Promise.all(
     servicesOf(store, stack).map((service) => observePorts(run, service)),
@@ -34,7 +31,7 @@ export async function observeOldVersion(run: Run): Promise<OldVersion> {
 
 /**
  * The ports on which a service listens, and probes for those that are exposed but not published.
- * Both lists are empty if the service does not run, or its node cannot tell.
+ * Both lists are empty if the service does not run, or its node does not answer.
  */
 async function observePorts(
   run: Run,
@@ -46,7 +43,7 @@ async function observePorts(
     const task = servingTask(run.store, name);
     return task && await portsOfTask(run, task);
   }).catch(() => undefined);
-  if (typeof ports !== "object") return { name, listening: [], exposed: [] };
+  if (!ports) return { name, listening: [], exposed: [] };
   return { name, listening: ports.Listening, exposed: exposedProbes(service, ports) };
 }
 
@@ -68,7 +65,7 @@ async function workingForm(run: Run, probe: Probe): Promise<Probe | undefined> {
   if (plainAnswer.kind === "closed") return undefined;
   // An HTTPS server closes a plain connection, or answers it with an error or a redirect.
   const mayBeTls = isHttpProbe(probe) && !isSuccess(plainAnswer);
-  if (mayBeTls && managersStoreTrials(run.store)) {
+  if (mayBeTls) {
     const secure = { ...probe, Tls: true };
     const secureAnswer = await send(run, nodeId, secure);
     if (secureAnswer.kind === "http") return requiredForm(secure, secureAnswer);

@@ -16,7 +16,6 @@ type Container =
   | { readonly kind: "ended" }
   /** No task of the service runs now, as after a job's end. */
   | { readonly kind: "absent" }
-  | { readonly kind: "node-too-old" }
   | { readonly kind: "node-silent" };
 
 interface Running {
@@ -81,10 +80,8 @@ async function askForContainer(run: Run, service: Service): Promise<Container> {
   const task = servingTask(run.store, service.Spec.Name!);
   if (!task) return { kind: "absent" };
   try {
-    const answer = await portsOfTask(run, task);
-    if (answer === "ended") return { kind: "ended" };
-    if (answer === "unknown") return { kind: "node-too-old" };
-    return { kind: "runs", ports: answer };
+    const ports = await portsOfTask(run, task);
+    return ports ? { kind: "runs", ports } : { kind: "ended" };
   } catch {
     return { kind: "node-silent" };
   }

@@ -9,7 +9,7 @@ import { type Checkpoint, KEPT_DAYS, type UpdatePlan } from "../../job/model/upd
 import { liesIn } from "@/src/core/data/location/real_paths.ts";
 import type { Uncovered } from "@/src/model/data/uncovered.ts";
 import { uncoveredText } from "@/src/features/backups/save/uncovered.model.ts";
-import { coverOf, titlesOf, uncoveredField } from "../../job/core/covered_data.ts";
+import { coverOf, titlesOf } from "../../job/core/covered_data.ts";
 import { checkpointHooks, servicesOf } from "../../job/core/records.ts";
 
 /**
@@ -29,7 +29,7 @@ export function usableCheckpoint(view: View, stack: string, nowMs: number): Chec
     throw new FleetError("conflict", `the stack ${stack} is down: run fleet up first`);
   }
   checkDataHasNotMoved(view, stack, checkpoint);
-  return { ...checkpoint, ...uncoveredField(view, dataMissingFrom(view, stack, checkpoint)) };
+  return { ...checkpoint, Uncovered: dataMissingFrom(view, stack, checkpoint) };
 }
 
 /** A checkpoint stays on the node that made it, so each part must still be on that node. */

@@ -3,7 +3,6 @@
  * restore the data (`safe_update/leader/step_work.ts`).
  */
 import type { ControlContext } from "@/src/core/control/context.ts";
-import { managerBelowFloor } from "@/src/model/cluster/floor.ts";
 import { timeText } from "@/src/model/meta.ts";
 import type { UndoneNote } from "@/src/features/volumes/replace/model/old_data_words.ts";
 import { endJob } from "../../job/core/end_job.ts";
@@ -45,28 +44,12 @@ export function finishUndo(
   job: Job,
   { Note, NewFiles, IsPartial }: UndoneNote,
 ): void {
-  const { tx } = context;
   restoreServices(context, stack, job);
   endJob(context, stack, job, {
     ...job,
-    ...noteFields(tx, job, Note),
-    ...(NewFiles && !managerBelowFloor(tx) && { NewFiles }),
+    ...(Note && { Note }),
+    ...(NewFiles && { NewFiles }),
     ...(IsPartial && { IsPartial }),
     Outcome: job.IsRollback ? "rolled-back" : "undone",
   });
-}
-
-/**
- * The result's fields for the note on what became of the replaced data. Managers older than 0.4.0
- * may have no field for the note, so it then goes into the failure's reason.
- */
-function noteFields(
-  tx: ControlContext["tx"],
-  job: Job,
-  Note: string | undefined,
-): { Note?: string; Failure?: Failure } {
-  if (!Note) return {};
-  if (!managerBelowFloor(tx)) return { Note };
-  if (!job.Failure) return {};
-  return { Failure: { ...job.Failure, Reason: `${Note}; ${job.Failure.Reason}` } };
 }

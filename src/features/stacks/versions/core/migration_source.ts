@@ -7,7 +7,6 @@ import type { Config } from "@/src/model/files/config.ts";
 import { decode, list, obj, opt, str } from "@/src/model/json.ts";
 import type { Secret } from "@/src/model/files/secret.ts";
 import { StackProject } from "@/src/model/stacks/stack_project.ts";
-import { PROJECT_SECRET_LABEL, stackVersionOf } from "@/src/model/stacks/stack_version.ts";
 import type { View } from "@/src/model/view.ts";
 import {
   DEFAULT_TIMEOUT_MS,
@@ -18,17 +17,39 @@ import {
   type Version,
 } from "../../records/model/stack.ts";
 import { timeMs, timeText } from "@/src/model/meta.ts";
-import { OLD_LABELS, oldParts } from "../model/rollback_parts.ts";
+import { VERSION_LABEL } from "@/src/model/stacks/stack_version.ts";
+import { dataText } from "../../records/core/data_text.ts";
 import { stackOf } from "../../records/core/stack_services.ts";
+
+type Parts = NonNullable<Version["Parts"]>;
+
+/** Names the secret with a version's variables and files. The config and that secret carry it. */
+const PROJECT_SECRET_LABEL = "io.fleet.stack-project";
+/** The labels of the config in which 0.2.0 has stored a version. */
+const OLD_LABELS = {
+  author: "io.fleet.stack-author",
+  result: "io.fleet.stack-result",
+  reason: "io.fleet.stack-reason",
+  parts: "io.fleet.stack-parts",
+} as const;
 
 const LOG_MARK = "\n# fleet-deployment-log: ";
 const Log = obj({ Warnings: list(str), Output: str, Reason: opt(str) });
 
-export const isOldVersion = (config: Config): boolean =>
-  stackVersionOf(config.Spec.Labels) !== undefined && stackOf(config) !== "";
+/** The version's number. Undefined for all other configs. */
+function numberOf({ Spec }: Config): number | undefined {
+  const text = Spec.Labels?.[VERSION_LABEL];
+  return text !== undefined && /^[1-9]\d{0,8}$/.test(text) ? Number(text) : undefined;
+}
 
-export const textOf = (base64 = ""): string =>
-  new TextDecoder().decode(Uint8Array.fromBase64(base64));
+export const isOldVersion = (config: Config): boolean =>
+  numberOf(config) !== undefined && stackOf(config) !== "";
+
+/** The configs with the stack's versions, oldest first. */
+export const oldVersions = (view: View, stack: string): Config[] =>
+  [...view.all("config")]
+    .filter((config) => stackOf(config) === stack && isOldVersion(config))
+    .sort((a, b) => numberOf(a)! - numberOf(b)!);
 
 /** The secrets with the variables and files of a stack's old versions. */
 export const oldProjects = (view: View, stack: string): Secret[] =>
@@ -44,9 +65,9 @@ export function oldVersion(
   const { CreatedAt, UpdatedAt } = config;
   const labels = config.Spec.Labels ?? {};
   const Stack = stackOf(config);
-  const number = stackVersionOf(labels)!;
+  const number = numberOf(config)!;
   const meta = { ID: recordId(Stack, number), Version: config.Version, CreatedAt, UpdatedAt };
-  const { File, Reason: abortReason = "", ...log } = splitLog(textOf(config.Spec.Data));
+  const { File, Reason: abortReason = "", ...log } = splitLog(dataText(config));
   const Result = RESULTS.find((result) => result === labels[OLD_LABELS.result]);
   const { changed, Parts } = oldParts(labels);
   const version: Version = {
@@ -76,6 +97,31 @@ export function oldVersion(
     ...(Reason ? { Reason } : {}),
   };
   return { version, deployment };
+}
+
+/**
+ * Reads the parts of a version of 0.2.0, and the names of the services that it has changed. Each
+ * line of the label is `KIND NAME VALUE [PLATFORMS]`.
+ */
+function oldParts(
+  labels: Readonly<Record<string, string>> | undefined,
+): { changed: string[]; Parts?: Parts } {
+  const text = labels?.[OLD_LABELS.parts];
+  if (text === undefined) return { changed: [] };
+  const changed: string[] = [];
+  const Services: Parts["Services"][number][] = [];
+  const Files: Parts["Files"][number][] = [];
+  for (const line of text.split("\n")) {
+    const [kind, Name = "", value = "", platforms = ""] = line.split(" ");
+    if (kind === "image") {
+      Services.push({ Name, Image: value, Platforms: platforms.split(",").filter(Boolean) });
+    } else if (kind === "secret" || kind === "config") {
+      Files.push({ Kind: kind, Name, ID: value });
+    } else if (kind === "changed") {
+      changed.push(Name);
+    }
+  }
+  return { changed, Parts: { Services, Files } };
 }
 
 function progressOf(view: View, Name: string, changed: readonly string[]): Progress {
@@ -111,8 +157,9 @@ function projectOf(view: View, config: Config): Pick<Version, "Project" | "LostP
   const secret = oldProjects(view, stackOf(config)).find(({ Spec, CreatedAt }) =>
     Spec.Labels![PROJECT_SECRET_LABEL] === name && CreatedAt <= config.CreatedAt
   );
+  if (!secret) return { LostProject: name };
   try {
-    return { Project: decode(StackProject, JSON.parse(textOf(secret?.Spec.Data)), "project") };
+    return { Project: decode(StackProject, JSON.parse(dataText(secret)), "project") };
   } catch {
     return { LostProject: name };
   }
