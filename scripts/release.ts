@@ -10,7 +10,7 @@
  *     v0.1.0/fleet_0.1.0_amd64.deb          and _arm64.deb
  *     v0.1.0/fleet-npm.tgz
  *     v0.1.0/RELEASE, RELEASE.sig           version and checksums; the signature if there is a key
- *     v0.1.0/SHA256SUMS, SHA256SUMS.sig     only the checksums, for --unsigned and old versions
+ *     v0.1.0/SHA256SUMS, SHA256SUMS.sig     only the checksums, for --unsigned
  *     v0.1.0/sbom.cdx.json
  *
  *     deno run -A scripts/release.ts --output DIR [--releases URL] [--channel stable]

@@ -89,7 +89,7 @@ export interface ProblemList {
   readonly Problems: readonly Problem[];
   readonly Fine: readonly Statement[];
   readonly Recoveries?: readonly Recovery[];
-  /** What the problems mean for each app. Managers before 0.7.0 omit it. */
+  /** What the problems mean for each app. */
   readonly Apps?: readonly AppVerdict[];
 }
 

@@ -5,7 +5,7 @@ import { messageOf } from "../base/errors.ts";
 import { completeBoot, needsRestartForUnit, prepareEnd, prepareRequests } from "./agent_process.ts";
 import { fileReader } from "./file_reader.ts";
 import { holdOwnProgram } from "./own_command.ts";
-import { beginTrial } from "./upgrades.ts";
+import { beginTrial, convertOldFiles } from "./upgrades.ts";
 import { settingsLogLevel } from "./settings_file.ts";
 import { watchDisks } from "../adapters/health/disk_watch.ts";
 import { ensurePrivateDirectory, lockDirectory } from "../adapters/host/data_directory.ts";
@@ -48,6 +48,7 @@ export async function runAgent(given: AgentOptions, env: CliEnvironment): Promis
   ensurePrivateDirectory(options.dataDir, options);
   const lock = lockDirectory(options.dataDir);
   holdOwnProgram(options.dataDir);
+  convertOldFiles(options.dataDir, logger);
 
   const stopped = Promise.withResolvers<number>();
   const parts = await openAgentParts(options, env, logger, stopped.resolve);

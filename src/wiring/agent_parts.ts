@@ -7,13 +7,13 @@ import { apiByUser, startUi } from "./front_ends.ts";
 import { createNode } from "./node.ts";
 import { ANNOUNCE_TIMEOUT_MS, databasesIn, type Local } from "./node_parts.ts";
 import { tracerOf } from "./tracing.ts";
-import { agentUpgrader, levelsNeeded } from "./upgrades.ts";
+import { agentUpgrader, membershipOf } from "./upgrades.ts";
 import { kernelCalls } from "./node_answers.ts";
 import { Engine, socketPath } from "../adapters/docker/engine.ts";
 import { SavedLogs } from "../adapters/docker/saved_logs.ts";
 import { DayRecorder } from "../adapters/health/day_recorder.ts";
 import { realClock } from "../adapters/host/real_clock.ts";
-import type { Needs } from "../adapters/upgrade/going_back.ts";
+import type { Membership } from "../adapters/upgrade/going_back.ts";
 import { type OpenFeatures, openFeatures } from "./open_features.ts";
 import { answering } from "../roles/exchange/node_calls.ts";
 import type { OwnAnswers } from "../roles/exchange/node.ts";
@@ -39,8 +39,8 @@ export async function openAgentParts(
   );
   figures.measureEngine(engine);
   const local: Local = { figures, tracer: await tracerOf(build) };
-  const needs = (): Promise<Needs> => levelsNeeded(node, local);
-  const upgrader = agentUpgrader(options, build, { engine, logger }, needs, () => {
+  const membership = (): Promise<Membership | undefined> => membershipOf(node);
+  const upgrader = agentUpgrader(options, build, logger, membership, () => {
     endAfterAnnouncing(local, () => end(0));
   });
   const savedLogs = new SavedLogs(`${options.dataDir}/logs`, engine, logger);

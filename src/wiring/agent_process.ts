@@ -2,7 +2,7 @@ import { maybeBootEngine, ownUnitPath, realSystemctl } from "../adapters/host/ow
 import { exists } from "../adapters/host/maybe_file.ts";
 import { ensureShutdownOrder } from "../adapters/host/shutdown_order.ts";
 import { isSetIdForbidden, SET_ID_FORBIDDEN } from "../adapters/host/set_id_bits.ts";
-import { maybeUpdateUnit } from "../adapters/upgrade/old_unit.ts";
+import { maybeUpdateUnit } from "../adapters/upgrade/old_files/unit.ts";
 import { isShuttingDown } from "../adapters/host/machine_state.ts";
 import type { ServiceManager } from "../adapters/host/service_manager.ts";
 import { MAX_SHUTDOWN_MS } from "../roles/agent/shutdown.ts";

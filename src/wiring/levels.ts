@@ -1,8 +1,7 @@
-import { levelsOf } from "../model/levels.ts";
-import { FEATURES } from "./features.ts";
+import { OWN_LEVELS } from "../model/upgrade/format.ts";
 
 /** `fleet __levels`: a newer version asks this before it goes back to this executable. */
 export function printLevels(): number {
-  console.log(JSON.stringify(levelsOf(FEATURES)));
+  console.log(JSON.stringify(OWN_LEVELS));
   return 0;
 }

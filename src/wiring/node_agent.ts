@@ -22,8 +22,6 @@ import { AttachedContainers } from "../roles/agent/attached_containers.ts";
 import { SessionTransport } from "../roles/node/session_transport.ts";
 import { overlayNetworks } from "./overlay_networks.ts";
 import { ANNOUNCE_TIMEOUT_MS, type NodeParts, workerPath } from "./node_parts.ts";
-import { levelsOf } from "../model/levels.ts";
-import { FEATURES } from "./features.ts";
 import { callLeader } from "../roles/node/leader_dial.ts";
 import type { Awaited as AwaitedServices } from "../core/task/start_order.ts";
 import { WebPorts } from "../adapters/docker/web_ports.ts";
@@ -32,6 +30,7 @@ import type { Task } from "../model/tasks/task.ts";
 import { bootId, uptimeMs } from "../adapters/host/uptime.ts";
 import type { Worker } from "../roles/agent/worker.ts";
 import type { RunningTasks } from "../features/node_part.ts";
+import { removePlaceholders } from "../adapters/upgrade/old_files/placeholders.ts";
 
 const ASK_TIMEOUT_MS = 10_000;
 
@@ -183,7 +182,6 @@ function openContainers(
     overlaySupport: networks.recentSupport,
     webPortUser: (signal) => webPorts.user(signal),
     receiverStatus: stores.web?.receiverStatus,
-    levels: levelsOf(FEATURES),
     savedLogs,
     sqliteLogs: new EndedLogs(engine, options.dataDir, logger),
     ...features().ports,
@@ -211,6 +209,7 @@ function openContainers(
         attached.run(signal),
         watching,
         names.run(signal),
+        removePlaceholders(engine, host.nodeId, signal),
       ]);
     },
   };

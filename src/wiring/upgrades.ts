@@ -1,17 +1,14 @@
 import type { AgentOptions } from "../model/cluster/agent_options.ts";
 import type { BuildInfo } from "@/cli/environment.ts";
-import type { EngineApi } from "../adapters/docker/engine.ts";
-import { liftAllBars } from "../adapters/docker/start_bar.ts";
 import { Upgrader } from "../adapters/upgrade/upgrader.ts";
 import type { Logger } from "../base/log.ts";
 import type { FleetNode } from "../roles/node/fleet_node.ts";
 import { installedCommand } from "./installed_command.ts";
-import type { Needs } from "../adapters/upgrade/going_back.ts";
-import { levelsOf } from "../model/levels.ts";
-import { taskLevels } from "../model/tasks/task_levels.ts";
-import type { Local } from "./node_parts.ts";
-import { isTerminal } from "../model/tasks/task_state.ts";
-import { FEATURES } from "./features.ts";
+import type { Membership } from "../adapters/upgrade/going_back.ts";
+import { convertLeaseRenewal } from "../adapters/upgrade/old_files/lease_renewal.ts";
+import { bootId, uptimeMs } from "../adapters/host/uptime.ts";
+import { messageOf } from "../base/errors.ts";
+import { FORMAT, neededFormat } from "../model/upgrade/format.ts";
 import { clusterOf } from "../model/view.ts";
 
 /**
@@ -23,8 +20,8 @@ const TRIAL_MS = 60_000;
 export function agentUpgrader(
   options: AgentOptions,
   build: BuildInfo,
-  { engine, logger }: { readonly engine: EngineApi; readonly logger: Logger },
-  needs: () => Promise<Needs>,
+  logger: Logger,
+  membership: () => Promise<Membership | undefined>,
   stop: () => void,
 ): Upgrader {
   const { command, args } = installedCommand();
@@ -35,25 +32,27 @@ export function agentUpgrader(
     version: build.version,
     variable: (name) => Deno.env.get(name),
     logger,
-    needs,
-    prepareGoingBack: () => liftAllBars(engine),
+    membership,
     stop,
   });
 }
 
-/** The levels that another executable must have to replace this node's. */
-export async function levelsNeeded(node: FleetNode, local: Local): Promise<Needs> {
+/** What another executable must be able to read; undefined outside a cluster. */
+export async function membershipOf(node: FleetNode): Promise<Membership | undefined> {
   const { state, manager } = node.localState();
-  if (state === "inactive") return { levels: {}, by: "tasks" };
-  // A locked or failed node cannot read its data, which may have any of this version's levels.
-  if (state === "locked" || state === "error") return { levels: levelsOf(FEATURES), by: "data" };
-  if (manager) {
-    return { levels: (await node.read(clusterOf)).value?.Levels ?? {}, by: "data" };
+  if (state === "inactive") return undefined;
+  // A locked or failed node cannot read its store, which may have this version's format.
+  if (state === "locked" || state === "error") return { storeFormat: FORMAT };
+  return manager ? { storeFormat: neededFormat((await node.read(clusterOf)).value) } : {};
+}
+
+/** Converts the files that an earlier release has left. A failure keeps no agent from starting. */
+export function convertOldFiles(dataDir: string, logger: Logger): void {
+  try {
+    convertLeaseRenewal(dataDir, { wallMs: Date.now(), uptimeMs: uptimeMs(), bootId: bootId() });
+  } catch (error) {
+    logger.log("warn", `the lease's last renewal cannot be converted: ${messageOf(error)}`);
   }
-  if (node.tunnelState()) return { levels: { kernel: 2 }, by: "network" };
-  const wanted = (local.tasks?.worker.tasks() ?? []).map(({ task }) => task)
-    .filter(({ DesiredState }) => !isTerminal(DesiredState));
-  return { levels: taskLevels(wanted), by: "tasks" };
 }
 
 /**

@@ -15,8 +15,6 @@ export class FakeDispatcher implements SessionOpener {
   refusal: string | undefined;
   /** Whether sessions automatically answer the first hello and acknowledge status updates. */
   polite = true;
-  /** False for managers of 0.2.0. */
-  countsRestarts = true;
   /** The newest status of each task, from all sessions. */
   readonly statuses = new Map<string, TaskStatus>();
 
@@ -93,7 +91,6 @@ class FakeSession implements OpenSession {
       managers: [],
       role: "worker",
       renewCertificate: false,
-      ...(this.dispatcher.countsRestarts ? { countsRestarts: true } : {}),
     });
   }
 

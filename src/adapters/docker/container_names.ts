@@ -5,7 +5,7 @@ import type { Logger } from "../../base/log.ts";
 import { Semaphore } from "../../base/semaphore.ts";
 import type { Hides } from "../../core/network/names/hiding_names.ts";
 import { type NamedContainer, renames } from "../../core/task/renames.ts";
-import { PLACEHOLDER_LABEL, PROJECT_LABEL } from "../../model/stacks/compose_labels.ts";
+import { PROJECT_LABEL } from "../../model/stacks/compose_labels.ts";
 import { composeName, type RenamedContainer } from "../../model/containers/container_name.ts";
 import type { Task } from "../../model/tasks/task.ts";
 import { listAmong, listContainers } from "./container_lists.ts";
@@ -21,7 +21,6 @@ const RETRY_MS = 30_000;
 const CALL_TIMEOUT_MS = 20_000;
 /** A task waits no longer for its name, because another container may hang in the engine. */
 const WAIT_MS = 5_000;
-const PLACEHOLDER_IMAGE = "use-fleet-compose";
 
 const CHANGES = ["create", "start", "die", "destroy", "rename"];
 
@@ -47,7 +46,6 @@ export class ContainerNames {
   #listed = new Map<string, ListedContainer>();
   /** The ids of the containers that the next pass must list again. */
   #stale: Set<string> | "all" = "all";
-  #mayHavePlaceholders = true;
   #rung = Promise.withResolvers<void>();
 
   /** `hides` returns undefined while the node does not know its networks. No name changes then. */
@@ -143,7 +141,7 @@ export class ContainerNames {
     const following = followEvents(this.#engine, filters, { onEvent, onGap }, signal)
       .finally(() => this.wake());
     const retries = setInterval(() => {
-      if (this.#stale === "all" || this.#mayHavePlaceholders || this.#refused.size > 0) onGap();
+      if (this.#stale === "all" || this.#refused.size > 0) onGap();
     }, RETRY_MS);
     for (await this.#rung.promise; !signal.aborted; await this.#rung.promise) {
       this.#rung = Promise.withResolvers();
@@ -158,9 +156,6 @@ export class ContainerNames {
 
   #pass(): Promise<void> {
     return this.#passes.run(async () => {
-      if (this.#mayHavePlaceholders && this.#hides()) {
-        await this.#removePlaceholders().catch((error: unknown) => this.#note(error));
-      }
       if (this.#claims.size === 0) {
         this.#stale = "all";
         return;
@@ -181,7 +176,7 @@ export class ContainerNames {
   async #refresh(): Promise<void> {
     const stale = this.#stale;
     this.#stale = new Set();
-    const listed = await this.#list(PROJECT_LABEL, stale);
+    const listed = await this.#list(stale);
     const fresh = new Map(listed.map((found) => [found.Id, found]));
     this.#listed = stale === "all" ? fresh : updated(this.#listed, stale, fresh);
   }
@@ -217,21 +212,10 @@ export class ContainerNames {
     }
   }
 
-  /** Release 0.4.0 held the names with empty containers. */
-  async #removePlaceholders(): Promise<void> {
-    const remove = (path: string): Promise<unknown> =>
-      tolerateGone(engineCall(this.#engine, "DELETE", path, { signal: limit() }));
-    const found = await this.#list(PLACEHOLDER_LABEL, "all");
-    for (const { Id, Labels } of found) {
-      if (!Labels?.[LABEL.taskId]) await remove(`/containers/${Id}`);
-    }
-    this.#mayHavePlaceholders = false;
-    if (found.length > 0) await remove(`/images/${PLACEHOLDER_IMAGE}`);
-  }
-
-  async #list(key: string, ids: ReadonlySet<string> | "all"): Promise<ListedContainer[]> {
+  async #list(ids: ReadonlySet<string> | "all"): Promise<ListedContainer[]> {
     const signal = limit();
-    const query = { all: true, filters: { label: [`${LABEL.owner}=${this.#nodeId}`, key] } };
+    const label = [`${LABEL.owner}=${this.#nodeId}`, PROJECT_LABEL];
+    const query = { all: true, filters: { label } };
     const listed = ids === "all"
       ? await listContainers(this.#engine, query, signal)
       : await listAmong(this.#engine, ids, query, signal);

@@ -3,16 +3,13 @@ import type { FakeContainer } from "@/tests/support/fake_container.ts";
 import { FakeEngine } from "@/tests/support/fake_engine.ts";
 import { until } from "@/tests/support/until.ts";
 import { silentLogger } from "../../base/log.ts";
-import {
-  CONTAINER_NAME_LABEL,
-  PLACEHOLDER_LABEL,
-  RULES_LABEL,
-} from "../../model/stacks/compose_labels.ts";
+import { CONTAINER_NAME_LABEL, RULES_LABEL } from "../../model/stacks/compose_labels.ts";
 import { composeName } from "../../model/containers/container_name.ts";
 import { type Task, taskName } from "../../model/tasks/task.ts";
 import { ContainerNames } from "./container_names.ts";
 import { engineCall } from "./engine.ts";
 import { containerLabels, LABEL } from "./labels.ts";
+import { removePlaceholders } from "../upgrade/old_files/placeholders.ts";
 
 const taskOf = (ID: string, { stack = "shop", name = "pg", rules = "compose" } = {}): Task =>
   ({
@@ -98,14 +95,20 @@ Deno.test("a stranger and another stack keep the name, also while they are stopp
   await getsName(shop);
 });
 
-Deno.test("a placeholder of 0.4.0 is removed, and an updater's copy is set aside", async () => {
-  const placeholder = { [LABEL.owner]: "n1", [PLACEHOLDER_LABEL]: "shop" };
-  for (const [labels, left] of [[placeholder, 1], [containerLabels(taskOf("a")), 2]] as const) {
-    await using node = new Node();
-    await node.create("pg", labels);
-    await node.start(taskOf("a"), "pg");
-    assert.equal(node.engine.containers.size, left);
-  }
+Deno.test("an updater's copy is set aside", async () => {
+  await using node = new Node();
+  await node.create("pg", containerLabels(taskOf("a")));
+  await node.start(taskOf("a"), "pg");
+  assert.equal(node.engine.containers.size, 2);
+});
+
+Deno.test("a task gets its name when the placeholder of 0.4.0 is removed", async () => {
+  await using node = new Node();
+  await node.create("pg", { [LABEL.owner]: "n1", "io.fleet.placeholder": "shop" });
+  const running = await node.start(taskOf("a"));
+  await removePlaceholders(node.engine, "n1", new AbortController().signal);
+  await getsName(running);
+  assert.equal(node.engine.containers.size, 1);
 });
 
 Deno.test("a name that hides another goes to no container, until that ends", async () => {

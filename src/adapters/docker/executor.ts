@@ -26,7 +26,6 @@ import { Images, type ImageSources } from "./images.ts";
 import { LABEL } from "./labels.ts";
 import { LogLimit } from "./log_limit.ts";
 import type { TaskFiles } from "./task_files.ts";
-import type { Levels } from "../../model/levels.ts";
 import { describeEquipment } from "./equipment.ts";
 import { NodeNetworks } from "./node_networks.ts";
 import type { Inspection, ListedContainer } from "./inspection.ts";
@@ -78,7 +77,6 @@ export interface DockerExecutorOptions {
   readonly receiverStatus?: (() => ReceiverStatus) | undefined;
   /** Without it, all containers keep the names of their tasks. */
   readonly names?: ContainerNames;
-  readonly levels?: Levels;
   readonly savedLogs?: SavedLogs;
   readonly sqliteLogs?: ContainerParts["sqliteLogs"];
   /** Gives access to the cluster's images and its registry logins. */
@@ -193,7 +191,6 @@ export class DockerExecutor implements Executor {
       ...(images ? { Images: images } : {}),
       ...(volumes ? { Volumes: { ...this.#options.backupSupport?.(), ...volumes } } : {}),
       Equipment: await describeEquipment(this.#info),
-      ...(this.#options.levels ? { Levels: this.#options.levels } : {}),
     };
   }
 

@@ -27,8 +27,8 @@ export function grantedSettings({ Spec, SettingsChecked }: Task): ContainerSetti
   if (keys.length === 0 || SettingsChecked) return settingsOf(Spec.ContainerSpec);
   throw new FleetError(
     "forbidden",
-    `${keys.join(", ")} was set while a manager had an older version of fleet: ` +
-      "upgrade all managers, deploy the service without it, and add it again",
+    `${keys.join(", ")} was stored without a check of rights: ` +
+      "deploy the service without it, and add it again",
   );
 }
 

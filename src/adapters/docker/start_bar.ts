@@ -3,7 +3,7 @@
  * and its start then fails before its program runs. That outlasts the agent and a reboot, and leaves
  * the container's files, its log and `docker cp` as they are.
  */
-import { type EngineApi, engineCall, engineGet } from "./engine.ts";
+import { type EngineApi, engineCall } from "./engine.ts";
 import type { Inspection, ListedContainer } from "./inspection.ts";
 
 /** The engine's error quotes this name. */
@@ -33,10 +33,3 @@ export const liftBar = (engine: EngineApi, Container: string): Promise<void> =>
     body: { Container, Force: true },
     signal: AbortSignal.timeout(TIMEOUT_MS),
   });
-
-/** fleet 0.4.0 could never start a barred container. */
-export async function liftAllBars(engine: EngineApi): Promise<void> {
-  const signal = AbortSignal.timeout(TIMEOUT_MS);
-  const all = await engineGet<ListedContainer[]>(engine, "/containers/json?all=true", signal);
-  for (const { Id } of all.filter(isBarred)) await liftBar(engine, Id);
-}

@@ -17,8 +17,8 @@ export function sparedFiles(
   files: StateFiles,
   { folder, parsers, logger }: { folder: string; parsers: Parsers; logger: Logger },
 ): StateFiles {
-  // An older version knows no spares when it leaves the cluster or seals the keys. Both remove
-  // several files. A single missing file is lost, and its spare is a person's way back.
+  // Spares of several missing files are from before the node left its cluster or sealed its keys.
+  // A single missing file is lost, and its spare is a person's way back.
   const orphans = Object.keys(parsers)
     .filter((name) => !exists(`${folder}/${name}`) && exists(`${folder}/${sparePath(name)}`));
   if (orphans.length > 1) { for (const name of orphans) files.remove(sparePath(name)); }

@@ -2,7 +2,7 @@
 import { FleetError } from "../../base/errors.ts";
 import type { Abilities, Run } from "../../model/cluster/raft_link.ts";
 import { FORMAT } from "../../model/upgrade/format.ts";
-import { FORMAT_OF_0_7 } from "../../model/upgrade/levels.ts";
+import { UNNAMED_FORMAT } from "../../model/upgrade/levels.ts";
 
 const MAX_NAME_CHARS = 64;
 
@@ -12,7 +12,7 @@ export function helloOf({ joinedIndex, starts, name }: Run): unknown {
 
 export function readAbilities(value: unknown): Abilities {
   const { pauses, format } = isObject(value) ? value : {};
-  return { understandsPauses: pauses === true, format: isCount(format) ? format : FORMAT_OF_0_7 };
+  return { understandsPauses: pauses === true, format: isCount(format) ? format : UNNAMED_FORMAT };
 }
 
 /** @throws FleetError invalid for anything other than a hello */

@@ -444,7 +444,7 @@ export class RaftLogStore implements RaftLogStorage {
 
 /**
  * Whether `entry` may follow an entry of term `lastTerm` although the state row does not count it.
- * Commit ee5c4e6 leaves such entries when it crashes. Both must come from the current term's leader:
+ * A crash leaves such entries where the row lags. Both must come from the current term's leader:
  * an entry that the log once dropped has an older term, so it cannot be put back unnoticed.
  */
 function continues(state: LogState, lastTerm: number | undefined, entry: Entry): boolean {

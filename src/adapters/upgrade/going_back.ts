@@ -1,33 +1,32 @@
+/** Whether a node can go back to an older executable. */
 import { FleetError } from "../../base/errors.ts";
-import { lacking, type Levels } from "../../model/levels.ts";
+import { FORMAT } from "../../model/upgrade/format.ts";
+import { formatIn, type Levels } from "../../model/upgrade/levels.ts";
 import { outputOf } from "./swap.ts";
 
-/** The levels that a manager's data or a worker's tasks need. */
-export interface Needs {
-  readonly levels: Levels;
-  readonly by: "data" | "tasks" | "network";
+/** Only the release before this one can read a node's files, and run its tasks. */
+const OLDEST_FORMAT = FORMAT - 1;
+
+/** What a node stores of a cluster. */
+export interface Membership {
+  /** The format of its copy of the store; undefined on a worker. */
+  readonly storeFormat?: number;
 }
 
-const WAYS_OUT = {
-  data: "demote the node first, or restore a backup of that version on a new installation",
-  network: "run fleet network wireguard off first",
-  tasks: "drain the node first",
-} as const;
-
-/** @throws FleetError invalid if the older executable at `path` lacks a needed level */
+/** @throws FleetError invalid if the older executable at `path` could not read the node's data */
 export async function checkGoingBack(
   path: string,
   to: string,
-  { levels, by }: Needs,
+  { storeFormat = 0 }: Membership,
 ): Promise<void> {
-  // Executables before 0.2.0 print no levels, and differ only by their commit.
-  const unsaid = Number((await outputOf(path, "--version")).includes("commit ee5c4e6"));
   const said = await outputOf(path, "__levels");
-  const own = said.startsWith("{") ? JSON.parse(said) as Levels : {};
-  const lacks = lacking(levels, (name) => own[name] ?? unsaid);
-  if (!lacks) return;
+  const format = formatIn(said.startsWith("{") ? JSON.parse(said) as Levels : undefined);
+  if (format >= Math.max(OLDEST_FORMAT, storeFormat)) return;
+  const reason = format < OLDEST_FORMAT
+    ? "this node's files: leave the cluster first"
+    : "the cluster's data: demote the node first";
   throw new FleetError(
     "invalid",
-    `fleet ${to} lacks levels of this node's ${by} (${lacks}): ${WAYS_OUT[by]}`,
+    `fleet ${to} is too old for ${reason}, or restore a backup of that version on a new installation`,
   );
 }

@@ -1,19 +1,22 @@
 import assert from "node:assert/strict";
 import { silentLogger } from "../../base/log.ts";
-import type { Levels } from "../../model/levels.ts";
+import { FORMAT } from "../../model/upgrade/format.ts";
+import { levelsFor } from "../../model/upgrade/levels.ts";
+import type { Membership } from "./going_back.ts";
 import { Upgrader } from "./upgrader.ts";
 
 /**
- * Rehearses the step from 0.3.0 back to an executable that says `version` and `levels`, on a manager
- * whose data needs `needed`. Asserts that nothing has changed.
+ * Rehearses the step back to an executable with this format, and asserts that nothing has changed.
+ * Without a format, the executable prints none, as 0.1.0 does.
  */
-async function goBack(needed: Levels, version: string, levels = ""): Promise<void> {
+async function goBack(membership: Membership | undefined, format?: number): Promise<void> {
+  const levels = format === undefined ? "" : JSON.stringify(levelsFor(format));
   const folder = await Deno.makeTempDir();
   const [executable, source] = [`${folder}/fleet`, `${folder}/older`];
   await Deno.writeTextFile(executable, "running");
   await Deno.writeTextFile(
     source,
-    `#!/bin/sh\n[ $1 = __levels ] && echo '${levels}' || echo 'fleet version ${version}'\n`,
+    `#!/bin/sh\n[ $1 = __levels ] && echo '${levels}' || echo 'fleet version 0.2.0, a test'\n`,
   );
   try {
     await new Upgrader({
@@ -23,7 +26,7 @@ async function goBack(needed: Levels, version: string, levels = ""): Promise<voi
       version: "0.3.0",
       variable: () => undefined,
       logger: silentLogger,
-      needs: () => Promise.resolve({ levels: needed, by: "data" }),
+      membership: () => Promise.resolve(membership),
       stop: () => assert.fail("a rehearsal stops no agent"),
     }).upgrade({ source, unsigned: true, force: true, allowDowngrade: true, rehearse: true });
   } finally {
@@ -34,16 +37,17 @@ async function goBack(needed: Levels, version: string, levels = ""): Promise<voi
   }
 }
 
-Deno.test("a node goes back only to a version that can read its data, even with --force", async () => {
-  const levels = '{"kernel":2,"volumes":2}';
-  await goBack({ kernel: 2, volumes: 1 }, "0.2.0, a test", levels);
-  await assert.rejects(goBack({ kernel: 2, volumes: 3, alarms: 1 }, "0.2.0, a test", levels), {
-    message: /^fleet 0\.2\.0 lacks levels of this node's data \(alarms 1, volumes 3\): demote/,
+Deno.test("a manager goes back only until the store is migrated, even with --force", async () => {
+  await goBack({ storeFormat: FORMAT - 1 }, FORMAT - 1);
+  await assert.rejects(goBack({ storeFormat: FORMAT }, FORMAT - 1), {
+    message: /^fleet 0\.2\.0 is too old for the cluster's data: demote/,
   });
 });
 
-Deno.test("the two builds of 0.1.0 print no levels, and are known by their commits", async () => {
-  await goBack({ volumes: 1 }, "0.1.0, commit ee5c4e6");
-  await assert.rejects(goBack({ volumes: 2 }, "0.1.0, commit ee5c4e6"), /\(volumes 2\)/);
-  await assert.rejects(goBack({ volumes: 1 }, "0.1.0, commit 3cc8c55"), /\(volumes 1\)/);
+Deno.test("a node goes back further than one release only outside a cluster", async () => {
+  await goBack({}, FORMAT - 1);
+  for (const format of [FORMAT - 2, undefined]) {
+    await assert.rejects(goBack({}, format), /too old for this node's files: leave the cluster/);
+    await goBack(undefined, format);
+  }
 });

@@ -54,7 +54,7 @@ async function withReleases(
         variable: (name) =>
           ({ FLEET_RELEASE_KEY_FILE: `${folder}/release.pem`, FLEET_SUPERVISED: "1" })[name],
         logger: silentLogger,
-        needs: () => Promise.resolve({ levels: {}, by: "tasks" }),
+        membership: () => Promise.resolve(undefined),
         stop: () => {},
       }),
     });

@@ -4,7 +4,7 @@ import { quoted } from "../../base/shell_words.ts";
 import { compareVersions, isOlder } from "../../base/versions.ts";
 import { findOffer, obtain, type ReleaseMachine, type ReleaseRequest } from "./release.ts";
 import { guardPath, placesOf, stage, swap, versionOf } from "./swap.ts";
-import { checkGoingBack, type Needs } from "./going_back.ts";
+import { checkGoingBack, type Membership } from "./going_back.ts";
 
 export interface UpgraderOptions {
   /** The executable of this process; undefined when it runs from source. */
@@ -15,11 +15,10 @@ export interface UpgraderOptions {
   readonly version: string;
   readonly variable: (name: string) => string | undefined;
   readonly logger: Logger;
-  readonly needs: () => Promise<Needs>;
+  /** Resolves to undefined outside a cluster. */
+  readonly membership: () => Promise<Membership | undefined>;
   /** Shuts this process down properly. */
   readonly stop: () => void;
-  /** Undoes what an older version could not undo. */
-  readonly prepareGoingBack?: () => Promise<void>;
 }
 
 export interface UpgradeRequest extends Partial<ReleaseRequest> {
@@ -115,7 +114,8 @@ export class Upgrader {
         throw new FleetError("invalid", `the release is ${release.version}, but says it is ${to}`);
       }
       this.#refuseVersion(to, request);
-      if (isOlder(to, version)) await checkGoingBack(staged, to, await this.#options.needs());
+      const membership = isOlder(to, version) && await this.#options.membership();
+      if (membership) await checkGoingBack(staged, to, membership);
       const outcome = {
         from: version,
         to,
@@ -126,7 +126,6 @@ export class Upgrader {
         this.#busy = false;
         return outcome;
       }
-      if (isOlder(to, version)) await this.#options.prepareGoingBack?.();
       await swap(executable, staged, to, dataDir);
       logger.log("info", `upgrading from ${version} to ${to}`);
       this.#arrangeStart(executable);

@@ -9,8 +9,7 @@ import type { Transaction } from "../store/transaction.ts";
 import { certificateFields, type IssuedCertificate } from "./admission.ts";
 import { initialClusterSpec } from "./cluster.ts";
 import { PREDEFINED_LABEL, PREDEFINED_NETWORKS } from "./networks.ts";
-import { FORMAT } from "../../model/upgrade/format.ts";
-import { levelsFor } from "../../model/upgrade/levels.ts";
+import { OWN_LEVELS } from "../../model/upgrade/format.ts";
 
 /** The settings with which a new cluster is initialized. */
 export interface Foundation {
@@ -39,7 +38,7 @@ export function bootstrap(tx: Transaction, newId: () => string, foundation: Foun
     RootCA: foundation.rootCa,
     Founder: { NodeID: foundation.nodeId, IsPublic: foundation.isPublic ?? false },
     Policy: { Volumes: "stay" },
-    Levels: levelsFor(FORMAT),
+    Levels: OWN_LEVELS,
     DefaultImageCleanup: 80,
     DefaultAddrPool: [...addrPool ?? []],
     SubnetSize: subnetSize ?? CLUSTER_DEFAULTS.subnetSize,

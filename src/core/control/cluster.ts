@@ -2,7 +2,6 @@ import { formatDuration, NS_PER_MS } from "../../base/duration.ts";
 import { FleetError } from "../../base/errors.ts";
 import { base36 } from "../../base/ids.ts";
 import { CLUSTER_DEFAULTS, type ClusterSpec } from "../../model/cluster/cluster.ts";
-import { checkFloor } from "../../model/cluster/floor.ts";
 import { MIN_VALIDITY_MS } from "../pki/node_certificate.ts";
 import { changeRoot } from "../pki/root_change.ts";
 import type { ControlContext } from "./context.ts";
@@ -31,9 +30,6 @@ export function updateCluster(context: ControlContext, args: ControlArgs<"cluste
   }
   const spec = { ...args.spec, Name: args.spec.Name || "default", Labels: args.spec.Labels ?? {} };
   validateClusterSpec(spec);
-  if (!Number.isSafeInteger(spec.CAConfig?.NodeCertExpiry ?? 0)) {
-    checkFloor(context.tx, "certificates for more than 104 days");
-  }
   const rootCA = changeRoot({
     root: cluster.RootCA,
     config: spec.CAConfig ?? {},

@@ -1,6 +1,5 @@
 /** Records the addresses of a service that leaves networks; see `model/networks/former_addresses.ts`. */
 import { addressOn } from "../../model/containers/plain.ts";
-import { managerBelow } from "../../model/levels.ts";
 import { withFormerAddress } from "../../model/networks/former_addresses.ts";
 import { isOverlay, withoutLength } from "../../model/networks/network.ts";
 import type { Service } from "../../model/services/service.ts";
@@ -9,8 +8,6 @@ import type { View } from "../../model/view.ts";
 import { holdsAddresses } from "../allocator/claims.ts";
 import type { Transaction } from "../store/transaction.ts";
 
-export const keepsFormerAddresses = (view: View): boolean => !managerBelow(view, "kernel", 6);
-
 const networkIds = ({ TaskTemplate }: ServiceSpec): string[] =>
   (TaskTemplate?.Networks ?? []).flatMap(({ Target }) => Target ?? []);
 
@@ -18,7 +15,7 @@ const networkIds = ({ TaskTemplate }: ServiceSpec): string[] =>
 export function rememberAddresses(tx: Transaction, service: Service, next: ServiceSpec = {}): void {
   const kept = networkIds(next);
   const left = networkIds(service.Spec).filter((id) => !kept.includes(id));
-  if (left.length === 0 || service.OneOff || !keepsFormerAddresses(tx)) return;
+  if (left.length === 0 || service.OneOff) return;
   for (const id of left) {
     const network = tx.get("network", id);
     const Addr = stableAddress(tx, service, id);

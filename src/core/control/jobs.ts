@@ -9,7 +9,7 @@ import { controlFeatures } from "./feature.ts";
 export interface RunningJob extends Job {
   /** The id of another job that is only a step of this one. */
   readonly includes?: string | undefined;
-  /** The released method that cancels the job. Older leaders know it too. */
+  /** The control method that cancels the job. */
   readonly method: CancelMethodName;
   /** For a job that tasks carry out. The leader watches the calls of all others. */
   readonly silence?: (() => Silence | undefined) | undefined;
@@ -19,10 +19,10 @@ export interface RunningJob extends Job {
 
 type CancelMethodName = `stack.cancel${"" | "-job" | "-move"}` | `volume.cancel${"" | "-job"}`;
 
-/** With `job`, it cancels only the job with this id. Leaders before 0.4.0 answer null. */
+/** With `job`, it cancels only the job with this id. */
 export interface CancelMethod {
   args: { name: string; job?: string };
-  result: { effect: string } | null;
+  result: { effect: string };
 }
 
 declare module "./feature.ts" {
@@ -67,7 +67,7 @@ export function checkStackFree(view: View, stack: string, wanted: Job["Kind"]): 
 }
 
 /**
- * Makes the handler of a released method, which finds its job by a stack's or a volume's name.
+ * Makes the handler of a method that finds its job by a stack's or a volume's name.
  * The handler throws `none` without such a job, and a conflict if the job must finish.
  */
 export function cancelling(

@@ -1,7 +1,6 @@
 /** Converts the store to this version's format. `roles/manager/migrate_store.ts` runs the steps. */
 import type { Objects, TableName } from "../../model/objects.ts";
-import { FORMAT, neededFormat, storedFormat } from "../../model/upgrade/format.ts";
-import { levelsFor } from "../../model/upgrade/levels.ts";
+import { FORMAT, neededFormat, OWN_LEVELS, storedFormat } from "../../model/upgrade/format.ts";
 import { clusterOf, type View } from "../../model/view.ts";
 import type { Transaction } from "../store/transaction.ts";
 
@@ -36,7 +35,7 @@ export function dueMigrations(view: View): Migration[] {
 export function beginMigration(tx: Transaction): void {
   const cluster = clusterOf(tx);
   if (!cluster || neededFormat(cluster) === FORMAT) return;
-  tx.update("cluster", { ...cluster, Levels: levelsFor(FORMAT), MigratingFrom: storedFormat(tx) });
+  tx.update("cluster", { ...cluster, Levels: OWN_LEVELS, MigratingFrom: storedFormat(tx) });
 }
 
 /** Runs one step of the migration on one object. Returns whether that has changed anything. */

@@ -1,6 +1,5 @@
 import { isIP } from "../../base/addresses.ts";
 import { FleetError } from "../../base/errors.ts";
-import { checkFloor } from "../../model/cluster/floor.ts";
 import { timeText } from "../../model/meta.ts";
 import { checkName } from "../../model/names.ts";
 import {
@@ -28,7 +27,6 @@ import { idlePlaces } from "./container_places.ts";
 import type { ControlContext } from "./context.ts";
 import { MIN_ROTATION_MS, rotateNetworkKeys } from "../pki/network_keys.ts";
 import { removedNetwork } from "../../model/networks/former_addresses.ts";
-import { keepsFormerAddresses } from "./former_addresses.ts";
 import { find, findCluster } from "./lookup.ts";
 import type { ControlArgs, ControlResult } from "./methods.ts";
 import { isNodeNetwork } from "../../model/networks/node_networks.ts";
@@ -170,7 +168,6 @@ function checkSpec(view: View, spec: NetworkSpec): void {
   const ipam = spec.IPAMOptions?.Driver || "default";
   if (ipam !== "default") bad(`address driver "${ipam}" is not known; use default`);
   if (spec.IPv6Enabled && spec.Ingress) bad("the ingress network is IPv4 only; leave --ipv6 out");
-  if (spec.IPv6Enabled) checkFloor(view, "networks with IPv6");
   if (spec.Ingress && spec.Attachable) {
     throw new FleetError("invalid", "ingress network cannot be attachable");
   }
@@ -253,7 +250,7 @@ export function removeNetwork(
       }`,
     );
   }
-  remember(tx, network, keepsFormerAddresses(tx) ? network.Spec.Name : undefined);
+  remember(tx, network, network.Spec.Name);
   // As in Docker, stopped containers do not block the network's removal. A later attempt to start
   // such a container is refused.
   for (const taskId of idlePlaces(tx, network)) tx.remove("task", taskId);

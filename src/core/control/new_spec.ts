@@ -1,5 +1,4 @@
 import { FleetError } from "../../base/errors.ts";
-import { managerBelow } from "../../model/levels.ts";
 import { rememberAddresses } from "./former_addresses.ts";
 import { timeText } from "../../model/meta.ts";
 import { workingSchedule } from "../../model/services/schedule.ts";
@@ -23,8 +22,7 @@ import { withCheckedDomains } from "../../model/access/checked_labels.ts";
 import { replayedSpec } from "../../model/domains/replayed_spec.ts";
 import { isStopped, rolledBack, withStop } from "../../model/services/stopped.ts";
 import { checkNetworkSettings } from "./network_settings.ts";
-import { keepsContainers, managersKeep } from "../../model/containers/kept_containers.ts";
-import type { View } from "../../model/view.ts";
+import { keepsContainers } from "../../model/containers/kept_containers.ts";
 
 type SpecContext = Pick<ControlContext, "tx" | "nowMs" | "trace" | "newId">;
 
@@ -58,7 +56,7 @@ export function storeNewSpec(
     Spec: spec,
     Endpoint: { ...service.Endpoint, ...endpointWithPorts(tx, spec, service) },
     ...stored,
-    ...restartsField(tx, service, spec, order),
+    ...restartsField(service, spec, order),
     ...(trace === undefined ? {} : { Trace: trace }),
   };
   // The proxy reaches tasks over the mesh's network. When a service gets its first domain, its
@@ -76,8 +74,7 @@ export function storeNewSpec(
   const rollsBack = spec.UpdateConfig?.FailureAction === "rollback";
   const isRestart = order !== undefined && isSameSpec(forced(service.Spec), spec) ||
     resumed && !isBad;
-  const IsRestart = isRestart && (rollsBack || !isBad) &&
-    !managerBelow(tx, "kernel", 5);
+  const IsRestart = isRestart && (rollsBack || !isBad);
   // Without the mark, a failed restart would roll back to the kept target.
   const isUpkeep = isRestart && (IsRestart || !rollsBack) || onlyStopsOrStarts(service.Spec, spec);
   const keepsTarget = resumed ||
@@ -117,7 +114,6 @@ const forcings = ({ TaskTemplate }: ServiceSpec): number => TaskTemplate?.ForceU
 
 /** A forced update that asks to stop first is a restart. Any other one asks for new containers. */
 export function restartsField(
-  view: View,
   { Spec: before, RestartsFrom }: Service,
   spec: ServiceSpec,
   order: UpdateOrder | undefined,
@@ -125,7 +121,7 @@ export function restartsField(
   if (forcings(before) === forcings(spec)) {
     return RestartsFrom === undefined ? {} : { RestartsFrom };
   }
-  const isRestart = order === "stop-first" && keepsContainers(spec) && managersKeep(view);
+  const isRestart = order === "stop-first" && keepsContainers(spec);
   return isRestart ? { RestartsFrom: Math.min(RestartsFrom ?? Infinity, forcings(before)) } : {};
 }
 

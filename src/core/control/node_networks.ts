@@ -2,7 +2,6 @@
 import { inRange } from "../../base/address_range.ts";
 import { FleetError } from "../../base/errors.ts";
 import { lanApplicant, policyRefusal } from "../../model/access/host_access.ts";
-import { checkFloor } from "../../model/cluster/floor.ts";
 import type { IPAMConfig, NetworkSpec } from "../../model/networks/network.ts";
 import { isExternal, isLan } from "../../model/networks/node_networks.ts";
 import { clusterOf, type View } from "../../model/view.ts";
@@ -15,9 +14,8 @@ export function checkLanPolicy(view: View, spec: NetworkSpec): void {
   if (refusal) throw new FleetError("forbidden", refusal);
 }
 
-/** Checks a new network, and returns its subnets. @throws FleetError invalid, forbidden, unavailable */
+/** Checks a new network, and returns its subnets. @throws FleetError invalid, forbidden */
 export function nodeNetworkSubnets(view: View, spec: NetworkSpec): IPAMConfig[] {
-  checkFloor(view, `${spec.Driver?.Name} networks`);
   checkLanPolicy(view, spec);
   const bad = (message: string): never => {
     throw new FleetError("invalid", `network ${spec.Name}: ${message}`);

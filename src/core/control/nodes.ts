@@ -8,7 +8,7 @@ import type { ControlContext } from "./context.ts";
 import { find, findVersion } from "./lookup.ts";
 import type { ControlArgs } from "./methods.ts";
 import { forgetNode } from "./volume_places.ts";
-import { checkPromotion } from "./manager_versions.ts";
+import { checkPromotion } from "../../model/upgrade/new_managers.ts";
 import { nameOfNode } from "../data/waits/phrases.ts";
 import { checkMeshLabel } from "./node_mesh.ts";
 

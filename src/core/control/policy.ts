@@ -2,7 +2,6 @@ import { FleetError } from "../../base/errors.ts";
 import type { ControlContext } from "./context.ts";
 import { findCluster } from "./lookup.ts";
 import type { ControlArgs } from "./methods.ts";
-import { checkFloor } from "../../model/cluster/floor.ts";
 
 /** The most running tasks that may be moved in one minute. More would amount to an outage. */
 const MAX_MOVES_PER_MINUTE = 1_000;
@@ -35,7 +34,6 @@ export function updatePolicy(
       "viewers never see values: make the person a deployer of the app, with fleet user set --role deployer --stack APP",
     );
   }
-  checkFloor(tx, "changes of the policy");
   const cluster = findCluster(tx);
   tx.update("cluster", { ...cluster, Policy: { ...cluster.Policy, ...policy } });
   return null;

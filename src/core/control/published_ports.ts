@@ -1,13 +1,12 @@
 import { FleetError } from "../../base/errors.ts";
 import { CLUSTER_DEFAULTS } from "../../model/cluster/cluster.ts";
 import { encryptedPort } from "../../model/networks/network.ts";
-import { FREE_PORTS, portKey, withFreePorts } from "../../model/ports/free_ports.ts";
+import { FREE_PORTS, withFreePorts } from "../../model/ports/free_ports.ts";
 import { type Endpoint, ingressPorts, type Service } from "../../model/services/service.ts";
 import type { ServiceSpec } from "../../model/services/service_spec.ts";
 import { clusterOf, type View } from "../../model/view.ts";
 import { dashboardOf } from "../../model/cluster/dashboard.ts";
 import {
-  eachPort,
   hasPort,
   hasRanges,
   inRanges,
@@ -16,10 +15,7 @@ import {
   portCount,
   withPorts,
 } from "../../model/ports/port_ranges.ts";
-import { managerBelow, nodeLevel } from "../../model/levels.ts";
-import { nodeName } from "../../model/nodes/node.ts";
 import { sharedPorts } from "../../model/ports/port_clashes.ts";
-import { hasAddressRanges } from "../../model/ports/port_addresses.ts";
 import { SOURCE_LABEL } from "../../model/ports/port_source.ts";
 import { REGISTRY_PORT } from "../../model/images/cluster_image.ts";
 
@@ -31,7 +27,7 @@ import { REGISTRY_PORT } from "../../model/images/cluster_image.ts";
  */
 export function endpointWithPorts(view: View, spec: ServiceSpec, before?: Service): Endpoint {
   refuseOwnPorts(view, spec, before?.Spec);
-  refuseManyPorts(view, spec, before?.Spec);
+  refuseManyPorts(spec, before?.Spec);
   const endpoint = withFreePorts(view, spec, before);
   for (const { TargetPort, PublishedPort, PublishMode } of endpoint.Ports ?? []) {
     if (PublishedPort || PublishMode === "host") continue;
@@ -46,15 +42,13 @@ export function endpointWithPorts(view: View, spec: ServiceSpec, before?: Servic
 /**
  * Checks that no other service publishes the same port. Two services may share a port at different
  * addresses, or if both publish it in host mode, because their tasks can run on different nodes.
- * @throws FleetError invalid, naming the owner; unavailable while a node is too old
+ * @throws FleetError invalid, naming the owner
  */
 export function checkPublishedPorts(view: View, spec: ServiceSpec, id: string): void {
   const wanted = (spec.EndpointSpec?.Ports ?? []).filter((port) => port.PublishedPort);
   if (wanted.length === 0) return;
-  let isShared = new Set(wanted.map(portKey)).size < wanted.length;
   const others = [...view.all("service")].filter(({ ID }) => ID !== id);
   for (const { number, other, taken, apartBy } of sharedPorts(spec, others)) {
-    isShared ||= apartBy === "addresses";
     if (apartBy) continue;
     const kind = taken.PublishMode === "host" ? "a host-published" : "an ingress";
     throw new FleetError(
@@ -62,23 +56,22 @@ export function checkPublishedPorts(view: View, spec: ServiceSpec, id: string): 
       `port '${number}' is already in use by service '${other.Spec.Name}' (${other.ID}) as ${kind} port`,
     );
   }
-  if (isShared) refuseOldNodes(view, "one port at several addresses");
 }
 
-/** The spec as it is stored: with ranges, unless a manager would drop their `Count`. */
-export function withStoredPorts(view: View, spec: ServiceSpec): ServiceSpec {
+/** The spec as it is stored: with ranges. */
+export function withStoredPorts(spec: ServiceSpec): ServiceSpec {
   const { Ports = [] } = spec.EndpointSpec ?? {};
   if (Ports.length < MIN_RANGE && !hasRanges(Ports)) return spec;
   // `validateServiceSpec` refuses an empty range.
   if (Ports.some(({ Count }) => Count === 0)) return spec;
-  return withPorts(spec, managerBelow(view, "kernel", 3) ? eachPort : inRanges);
+  return withPorts(spec, inRanges);
 }
 
 /**
  * Refuses more ports than a node can carry one by one. A service keeps the ports that it has.
- * @throws FleetError invalid, or unavailable while a node is too old
+ * @throws FleetError invalid
  */
-function refuseManyPorts(view: View, spec: ServiceSpec, before: ServiceSpec = {}): void {
+function refuseManyPorts(spec: ServiceSpec, before: ServiceSpec = {}): void {
   const onHost = ({ EndpointSpec }: ServiceSpec): number =>
     portCount(EndpointSpec?.Ports?.filter(({ PublishMode }) => PublishMode === "host"));
   if (onHost(spec) > Math.max(MANY_PORTS, onHost(before))) {
@@ -87,22 +80,6 @@ function refuseManyPorts(view: View, spec: ServiceSpec, before: ServiceSpec = {}
       `service ${spec.Name} has more than ${MANY_PORTS} ports with mode=host, and the engine starts a process for each: publish them without a mode and set the label ${SOURCE_LABEL}=node-local, or use the network host`,
     );
   }
-  const most = Math.max(MANY_PORTS, portCount(before.EndpointSpec?.Ports));
-  if (portCount(spec.EndpointSpec?.Ports) <= most && !hasAddressRanges(spec.TaskTemplate)) return;
-  refuseOldNodes(view, "ranges of ports");
-}
-
-function refuseOldNodes(view: View, unknown: string): void {
-  const old = [...view.all("node")].find((node) =>
-    node.Description && nodeLevel(node, "kernel") < 3
-  );
-  if (!old) return;
-  throw new FleetError(
-    "unavailable",
-    `node ${
-      nodeName(old)
-    } has a version of fleet that does not know ${unknown}: upgrade it first (fleet upgrade --all)`,
-  );
 }
 
 /**

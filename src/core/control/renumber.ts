@@ -2,7 +2,6 @@
 import { inRange } from "../../base/address_range.ts";
 import { cidrText, parseCidr } from "../../base/cidr.ts";
 import { bad, FleetError } from "../../base/errors.ts";
-import { checkFloor } from "../../model/cluster/floor.ts";
 import { optionsOf } from "../../model/networks/endpoint_options.ts";
 import { routeInTheWay } from "../../model/networks/hidden_routes.ts";
 import { timeText } from "../../model/meta.ts";
@@ -55,7 +54,6 @@ export function renumberNetwork(
   if (subnet === subnetOf(network)) {
     throw new FleetError("conflict", `network ${Name} is moving to ${planned}: wait for that`);
   }
-  checkFloor(tx, "renumbering a network");
   const tasks = [...tasksOnNetwork(tx, id)].filter((task) =>
     !isTerminal(task.Status.State) && !isGoing(tx, task) && !task.Spec.NetworkAttachmentSpec?.Idle
   );

@@ -1,5 +1,4 @@
 import { FleetError } from "../../base/errors.ts";
-import { checkFloor } from "../../model/cluster/floor.ts";
 import { rememberAddresses } from "./former_addresses.ts";
 import { checkPaths } from "./service_paths.ts";
 import { parseConstraints } from "../../model/services/constraint.ts";
@@ -37,7 +36,6 @@ import {
 import { otherSpelling } from "../../model/labels/own_labels.ts";
 import { serviceWarnings } from "../../model/services/service_warnings.ts";
 import { startFirstWarnings } from "../../model/data/data_warnings.ts";
-import { checkSettingsKnown } from "./manager_versions.ts";
 import { keepsSpecOfRun } from "../../model/tasks/task_endings.ts";
 import { makesSameTasks } from "../../model/services/significant_spec.ts";
 import { hostNameWarnings } from "./host_name_warnings.ts";
@@ -62,8 +60,7 @@ export function createService(
   const spec = keepScaled(given, given);
   makeRoom({ tx }, spec, id);
   check(tx, spec, id);
-  if (isTimedOrScaled(spec)) checkFloor(tx, SCHEDULES);
-  const checked = checkedLabels(tx, spec);
+  const checked = checkedLabels(spec);
   const settled = settleFeatures({ tx, newId }, withCheckedDomains(spec, checked), id);
   if (ingressPorts(spec).length > 0) ensureIngress(tx, newId);
   tx.create("service", {
@@ -87,11 +84,6 @@ export function createService(
     ],
   };
 }
-
-const SCHEDULES = "schedules and scaling by load";
-/** The labels of swarm-cronjob do not count, because that program works with older managers. */
-const isTimedOrScaled = (spec: ServiceSpec): boolean =>
-  Boolean(workingScaling(spec) ?? (!isCronjob(spec) && workingSchedule(spec)));
 
 /** A job runs at once, unless it has a schedule. */
 function firstExecution(spec: ServiceSpec, nowMs: number): { LastExecution?: string } {
@@ -144,10 +136,7 @@ export function updateService(
   if (args.order !== undefined && isJobMode(modeOf(spec))) {
     throw new FleetError("invalid", `${spec.Name} is a job: its updates have no order`);
   }
-  if (isTimedOrScaled(spec) && !isTimedOrScaled(service.Spec)) {
-    checkFloor(tx, SCHEDULES);
-  }
-  const checked = checkedLabels(tx, spec, service);
+  const checked = checkedLabels(spec, service);
   const warnings = [
     ...warningsOf(tx, { Spec: spec, ...checked }, service.Spec),
     ...checkSchedule(spec, context.nowMs),
@@ -203,11 +192,11 @@ export function removeService({ tx }: ControlContext, args: ControlArgs<"service
 }
 
 /**
- * Fills in the defaults that Docker stores. Moves `Networks` into the task template, because older
- * clients set it on the service itself.
+ * Fills in the defaults that Docker stores. Moves `Networks` into the task template, because some
+ * of Docker's clients set it on the service itself.
  */
 function settle(view: View, spec: ServiceSpec): ServiceSpec {
-  const { Networks: legacy, ...rest } = withStoredPorts(view, spec);
+  const { Networks: onService, ...rest } = withStoredPorts(spec);
   const mode = rest.Mode ?? {};
   const filled: ServiceSpec["Mode"] = mode.Global || mode.GlobalJob ? mode : mode.ReplicatedJob
     ? {
@@ -219,7 +208,7 @@ function settle(view: View, spec: ServiceSpec): ServiceSpec {
     }
     : { ...mode, Replicated: { Replicas: mode.Replicated?.Replicas ?? 1 } };
   const template: TaskSpec = rest.TaskTemplate ?? {};
-  const named = template.Networks?.length ? template.Networks : legacy;
+  const named = template.Networks?.length ? template.Networks : onService;
   // Clients may refer to a network by name, but the spec is stored with the network's id. An
   // unknown network is left as it is here, and `check` rejects it.
   const networks = named?.map((network) => {
@@ -286,7 +275,6 @@ function check(view: View, spec: ServiceSpec, id: string): void {
   // The host access policy is checked only when a service is created or updated. Existing services
   // therefore keep running when the policy becomes stricter.
   checkHostAccess(spec.TaskTemplate?.ContainerSpec ?? {}, clusterOf(view)?.Policy);
-  checkSettingsKnown(view, spec);
   scalingOf(spec);
   checkOwners(view, spec);
   checkFiles(view, spec);
@@ -359,7 +347,7 @@ function warningsOf(
     warnings.push(
       `service ${spec.Name}: label ${
         otherSpelling(name)
-      } is ignored, because it was set while a manager had an older version of fleet: write it as ${name}`,
+      } is ignored, because it was stored without a check of rights: write it as ${name}`,
     );
   }
   warnings.push(...portAddressWarnings(view, spec), ...hostNameWarnings(view, spec));

@@ -9,14 +9,9 @@ import {
   parseCidr,
 } from "../../base/cidr.ts";
 import { FleetError } from "../../base/errors.ts";
-import {
-  checkFloor,
-  FLOOR_LEVEL,
-  isBelowFloor,
-  upgradeRefusal,
-} from "../../model/cluster/floor.ts";
+import { FORMAT } from "../../model/upgrade/format.ts";
+import { hasOtherVersion, upgradeRefusal } from "../../model/upgrade/gate.ts";
 import { type Cluster, CLUSTER_DEFAULTS } from "../../model/cluster/cluster.ts";
-import type { Levels } from "../../model/levels.ts";
 import { encryptedPort, subnetOf } from "../../model/networks/network.ts";
 import { nodeName } from "../../model/nodes/node.ts";
 import {
@@ -51,7 +46,7 @@ export function enableTunnel({ tx }: Context, wanted: Partial<TunnelSettings>): 
   const { TunnelOff: _, ...cluster } = findCluster(tx);
   const before = cluster.Tunnel;
   const { Mtu, ...Tunnel } = { ...TUNNEL_DEFAULTS, Carries: false, ...before, ...wanted };
-  if (wanted.Mtu) checkMtu(tx, wanted.Mtu);
+  if (wanted.Mtu) checkMtu(wanted.Mtu);
   if (!before) {
     checkNodes(tx);
     checkSubnet(tx, Tunnel.Subnet);
@@ -84,8 +79,7 @@ export function checkDefaultTunnel(view: View, cluster: Cluster): void {
   checkPort(view, cluster, TUNNEL_DEFAULTS.Port);
 }
 
-function checkMtu(view: View, mtu: number): void {
-  checkFloor(view, "WireGuard's MTU");
+function checkMtu(mtu: number): void {
   if (mtu >= MIN_TUNNEL_MTU && mtu <= MAX_TUNNEL_MTU) return;
   throw new FleetError(
     "invalid",
@@ -108,7 +102,7 @@ function checkNodes(view: View): void {
         "is not ready, so it cannot try WireGuard: start it, or remove it (fleet node rm)";
       throw new FleetError("unavailable", `node ${nodeName(node)} ${why}`);
     }
-    if (isBelowFloor(node)) throw upgradeRefusal(node, "WireGuard");
+    if (hasOtherVersion(node)) throw upgradeRefusal(node, "WireGuard");
   }
 }
 
@@ -156,10 +150,10 @@ function checkPort(view: View, cluster: Cluster, port: number): void {
 }
 
 /** @throws FleetError invalid if a joining node could not enter the cluster's tunnel */
-export function checkJoiningTunnel(view: View, levels: Levels = {}): void {
+export function checkJoiningTunnel(view: View, format: number): void {
   if (!clusterOf(view)?.Tunnel) return;
   if (view.count("node") >= MAX_TUNNEL_NODES) throw new FleetError("invalid", TOO_MANY);
-  if ((levels["kernel"] ?? 0) >= FLOOR_LEVEL) return;
+  if (format >= FORMAT) return;
   throw new FleetError(
     "invalid",
     "the cluster uses WireGuard, for which this node's fleet is too old: upgrade it first (fleet upgrade)",

@@ -21,7 +21,10 @@ function world(worker: Partial<Node> = {}) {
 }
 
 Deno.test("wireguard: old or absent nodes, and subnets and ports in use, are refused", () => {
-  assert.throws(() => enableTunnel(world({ Description: {} }), {}), /node a .* upgrade it first/);
+  assert.throws(
+    () => enableTunnel(world({ Description: { Levels: {} } }), {}),
+    /node a .* upgrade it first/,
+  );
   assert.throws(() => enableTunnel(world({ Status: { State: "down" } }), {}), /a is not ready/);
   assert.throws(() => enableTunnel(world(), { Subnet: "192.168.0.0/23" }), /overlaps 192.168.1/);
   assert.throws(() => enableTunnel(world(), { Subnet: "10.0.0.0/8" }), /name one like/);
@@ -31,7 +34,7 @@ Deno.test("wireguard: old or absent nodes, and subnets and ports in use, are ref
 Deno.test("wireguard: no old node joins, and no service takes the tunnel's port", () => {
   const { context, tx } = world();
   enableTunnel(context, {});
-  assert.throws(() => checkJoiningTunnel(tx), /upgrade it first/);
+  assert.throws(() => checkJoiningTunnel(tx, FORMAT - 1), /upgrade it first/);
   const port = {
     Protocol: "udp",
     PublishedPort: 4788,
@@ -67,9 +70,6 @@ Deno.test("wireguard: a node keeps its address, and its card cannot harm others"
 
 Deno.test("wireguard: a stored MTU narrows the tunnel until it is removed", () => {
   const { context, tx } = world();
-  tx.update("node", { ...tx.get("node", "b")!, Description: { Levels: { kernel: 4 } } });
-  assert.throws(() => enableTunnel(context, { Mtu: 1300 }), /manager b .* upgrade it first/);
-  tx.update("node", { ...tx.get("node", "b")!, Description: { Levels: { kernel: FORMAT } } });
   const mtuAfter = (wanted: Parameters<typeof enableTunnel>[1]) => {
     enableTunnel(context, wanted);
     return tunnelPlan(tx)?.mtu;

@@ -335,8 +335,7 @@ export class Sessions {
       // A node that leaves is down before its session ends. `isBack` would refuse these changes, and
       // the caller would ask again without a pause.
       if (this.#sessions.has(node.ID)) continue;
-      // If `DownSince` is missing, the node went down under an older fleet version that did not
-      // record the time. Set it now, so that the node's tasks are orphaned after `ORPHAN_AFTER_MS`.
+      // A node without `DownSince` gets it now, so that its tasks are orphaned in the end.
       if (!node.DownSince) changes.push(withState(node, "down", node.Status.Message ?? "", now));
       else {
         const left = timeMs(node.DownSince) + ORPHAN_AFTER_MS - now.wallMs;

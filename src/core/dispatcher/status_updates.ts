@@ -1,5 +1,4 @@
 import { timeText } from "../../model/meta.ts";
-import { managerBelow } from "../../model/levels.ts";
 import { nodeName } from "../../model/nodes/node.ts";
 import { progressOf } from "../../model/images/pull_progress.ts";
 import type { TaskStatusUpdate } from "../../model/calls/session.ts";
@@ -10,7 +9,7 @@ import { poorHealth } from "../../model/tasks/task_health.ts";
 import { isDown } from "../../model/tasks/task_restarts.ts";
 import { MAX_SENTENCE } from "../../model/calls/bounded_reports.ts";
 import { rejoined } from "./rejoined.ts";
-import { isLaterLife, nodeKeeps } from "../../model/containers/kept_containers.ts";
+import { isLaterLife } from "../../model/containers/kept_containers.ts";
 
 /** A node reported a container as belonging to one task, but another task already owns it. */
 export interface RefusedClaim {
@@ -46,8 +45,7 @@ export function applyStatusUpdates(
   for (const { taskId, status: said } of updates) {
     const task = changed.get(taskId) ?? view.get("task", taskId);
     if (!task || task.NodeID !== nodeId) continue;
-    // A node that has gone back to an older version knows no lives, and reports the task's end.
-    if (isLaterLife(task.Status, said) && nodeKeeps(view, nodeId)) continue;
+    if (isLaterLife(task.Status, said)) continue;
     const key = containerKey({ Status: said });
     const owner = key && key !== containerKey(task) ? ownerOf(key) : undefined;
     const isTaken = owner !== undefined && owner.ID !== taskId;
@@ -55,7 +53,7 @@ export function applyStatusUpdates(
     const status = withNodeName(view, nodeId, isTaken ? withoutClaim(said, task.Status) : said);
     if (!mayMove("agent", task.Status.State, status.State)) continue;
     if (isKnown(status, task.Status)) continue;
-    const Status = { ...trimmed(view, status), AppliedAt: now };
+    const Status = { ...trimmed(status), AppliedAt: now };
     const hasRun = status.State === "running" || Status.Restarts !== undefined;
     changed.set(taskId, {
       ...task,
@@ -87,22 +85,15 @@ function withNodeName(view: View, nodeId: string, status: TaskStatus): TaskStatu
   return { ...status, Err: status.Err.replace("on this node", () => `on node ${nodeName(node)}`) };
 }
 
-function trimmed(
-  view: View,
-  { Fault, Restarts, HookOutput, StoppedAt, ...status }: TaskStatus,
-): TaskStatus {
-  const { Message, Err } = status;
-  const { HasCheck, ...container } = status.ContainerStatus ?? {};
-  const isLevel3 = (Fault || Restarts) && managerBelow(view, "kernel", 3) === undefined;
-  const isStored = isLevel3 && Fault && JSON.stringify(Fault).length <= MAX_SENTENCE;
-  const lastErr = Restarts?.Err && { Err: Restarts.Err.slice(0, MAX_SENTENCE) };
+function trimmed({ Fault, ...status }: TaskStatus): TaskStatus {
+  const { Message, Err, Restarts } = status;
+  const isFaultShort = Fault && JSON.stringify(Fault).length <= MAX_SENTENCE;
   return {
     ...status,
-    ...(HasCheck && managerBelow(view, "kernel", 4) ? { ContainerStatus: container } : {}),
-    ...(isStored ? { Fault } : {}),
-    ...(isLevel3 && Restarts ? { Restarts: { ...Restarts, ...lastErr } } : {}),
-    ...(HookOutput && !managerBelow(view, "kernel", 4) ? { HookOutput } : {}),
-    ...(StoppedAt && !managerBelow(view, "kernel", 5) ? { StoppedAt } : {}),
+    ...(isFaultShort ? { Fault } : {}),
+    ...(Restarts?.Err
+      ? { Restarts: { ...Restarts, Err: Restarts.Err.slice(0, MAX_SENTENCE) } }
+      : {}),
     ...(Message === undefined ? {} : { Message: Message.slice(0, MAX_SENTENCE) }),
     ...(Err === undefined ? {} : { Err: Err.slice(0, MAX_SENTENCE) }),
   };

@@ -120,19 +120,16 @@ Deno.test("two tasks in one message cannot claim the same container", () => {
   assert.equal(store.get("task", "t2")?.Status.ContainerStatus?.ContainerID, undefined);
 });
 
-Deno.test("the cause of a failure is stored once all managers know it, unless it is long", () => {
-  const stored = (kernel: number, Fault: { Path: string }) => {
-    const manager = { Spec: { Role: "manager" }, Description: { Levels: { kernel } } };
+Deno.test("the cause of a failure is stored, unless it is long", () => {
+  const stored = (Fault: { Path: string }) => {
     const view = {
       get: () => taskIn("starting"),
-      withKey: () => [manager],
       all: () => [],
     } as unknown as View;
     const status = { State: "failed" as const, Fault };
     const [change] = applyStatusUpdates(view, "a", [{ taskId: "t", status }], NOW);
     return (change as { object: Task }).object.Status.Fault;
   };
-  assert.deepEqual(stored(3, { Path: "/srv" }), { Path: "/srv" });
-  assert.equal(stored(2, { Path: "/srv" }), undefined);
-  assert.equal(stored(3, { Path: "/".repeat(2_001) }), undefined);
+  assert.deepEqual(stored({ Path: "/srv" }), { Path: "/srv" });
+  assert.equal(stored({ Path: "/".repeat(2_001) }), undefined);
 });

@@ -4,8 +4,8 @@ import type { Task } from "../../model/tasks/task.ts";
 import type { View } from "../../model/view.ts";
 
 /**
- * The task as its node gets it, with the first spelling of each label. Older nodes know no other,
- * and no node reads another for host access. Returns `task` itself if no label needs that.
+ * The task as its node gets it, with the first spelling of each label. A node reads no other for
+ * host access. Returns `task` itself if no label needs that.
  */
 export function withLabelsForNode(view: View, task: Task): Task {
   const { Spec, ServiceAnnotations: service } = task;

@@ -1,4 +1,3 @@
-import { managerBelow } from "../../model/levels.ts";
 import { matches, parseConstraints } from "../../model/services/constraint.ts";
 import { timeText } from "../../model/meta.ts";
 import type { Node } from "../../model/nodes/node.ts";
@@ -67,9 +66,9 @@ function evictions(
   const changes: Change[] = [];
   let wakeAtMs = Infinity;
   if (leaving.size === 0) return { leaving, changes, wakeAtMs };
-  const order = managerBelow(view, "kernel", 5) ? undefined : new StopOrder(view);
+  const order = new StopOrder(view);
   for (const task of [...view.tasksOfNode(nodeId)].filter(isWanted)) {
-    const turn = order?.turnOf(task);
+    const turn = order.turnOf(task);
     if (turn === "later") wakeAtMs = nowMs + TURN_POLL_MS;
     else if (turn === "ahead" && !task.Renew) {
       // Without `Relocate`, the successor of a task without data would prefer this node.

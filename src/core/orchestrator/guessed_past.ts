@@ -1,4 +1,4 @@
-/** Backups and checkpoints of 0.3.0 do not say which services had finished. */
+/** Guesses which services had finished, for a backup or a checkpoint without `Past`. */
 import { dependenciesOf } from "../../model/services/dependencies.ts";
 import { timeMs } from "../../model/meta.ts";
 import type { PastTask } from "../../model/tasks/past_task.ts";

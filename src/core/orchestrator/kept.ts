@@ -1,10 +1,9 @@
 /** Which task of each slot keeps its container; see `src/model/containers/kept_containers.ts`. */
 import {
+  beginsKeeping,
   hasContainer,
   isOnlyCreated,
   keepsContainers,
-  managersKeep,
-  nodeKeeps,
 } from "../../model/containers/kept_containers.ts";
 import { replicasOf } from "../../model/services/service.ts";
 import { ownerNames } from "../../model/services/sharing.ts";
@@ -18,11 +17,11 @@ import { isLive, slotsOf } from "./slots.ts";
 
 /**
  * Takes the mark from the tasks whose containers can never run again, because their slot is gone or
- * has a newer container. Gives it to the live tasks that were placed before the cluster had it.
+ * has a newer container. Gives it to the live tasks that were placed without it.
  */
 export function markKept(draft: Draft): void {
   const { service, situation: { view } } = draft;
-  if (!keepsContainers(service.Spec) || draft.isFull || !managersKeep(view)) return;
+  if (!keepsContainers(service.Spec) || draft.isFull) return;
   for (const slot of slotsOf(draft.tasks(), ({ Slot, NodeID }) => String(Slot ?? NodeID))) {
     const isNeeded = isStopped(service.Spec) ||
       slot.tasks.some(({ DesiredState }) => DesiredState !== "remove");
@@ -31,7 +30,7 @@ export function markKept(draft: Draft): void {
       const stored = view.get("task", task.ID);
       const isKept = isNeeded &&
         (stored && isLive(stored)
-          ? isOnNode(task.Status.State) && nodeKeeps(view, task.NodeID)
+          ? isOnNode(task.Status.State) && (task.Kept === true || beginsKeeping(view, task.NodeID))
           : task.Kept === true && !hasNewer &&
             (hasContainer(task) || !isTerminal(task.Status.State)));
       hasNewer ||= hasContainer(task);
@@ -51,7 +50,7 @@ export function createContainers(draft: Draft): boolean {
   const { service, situation } = draft;
   if (!keepsContainers(service.Spec)) return false;
   // A member's container refers to that of its running owner.
-  const creates = isOnlyCreated(service) && managersKeep(situation.view) &&
+  const creates = isOnlyCreated(service) &&
     ownerNames(service.Spec.TaskTemplate).length === 0;
   const tasks = [...draft.tasks()];
   for (const task of tasks.filter(({ CreateOnly }) => CreateOnly)) {

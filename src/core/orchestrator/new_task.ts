@@ -1,5 +1,5 @@
 import { timeMs, timeText } from "../../model/meta.ts";
-import { getsPlainTasks } from "../../model/containers/plain.ts";
+import { isPlain } from "../../model/containers/plain.ts";
 import { attachmentsOf, ingressOf } from "../../model/tasks/attachments.ts";
 import type { Service } from "../../model/services/service.ts";
 import type { Task, TaskStatus } from "../../model/tasks/task.ts";
@@ -63,7 +63,7 @@ export function newTask(
     ...(StoredEdits ? { StoredEdits } : {}),
     ...(logDriver ? { LogDriver: logDriver } : {}),
     ...(attachments.length > 0 ? { NetworksAttachments: attachments } : {}),
-    ...(getsPlainTasks(view, service.Spec) ? { Plain: true } : {}),
+    ...(isPlain(service.Spec) ? { Plain: true } : {}),
     ...(isTraced(situation, service, more) ? { Trace: service.Trace } : {}),
     ...more,
   };

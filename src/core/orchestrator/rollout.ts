@@ -10,7 +10,7 @@ import { isOfVersion, mayRestart, moveFields, restartFields, stateSinceMs } from
 import { createWaiting, type SlotState, workingState } from "./supervise.ts";
 import { hasFixedAddress } from "../../model/networks/endpoint_options.ts";
 import { isUp, takesTraffic } from "../../model/tasks/task_restarts.ts";
-import { getsPlainTasks } from "../../model/containers/plain.ts";
+import { isPlain } from "../../model/containers/plain.ts";
 import { stopOf } from "../../model/containers/engine_stop.ts";
 
 /** The state of one slot's rollout, which determines the slot's next step. */
@@ -273,7 +273,7 @@ function begin(draft: Draft, stage: Stage, pace: Pace, place: Place): boolean {
 function startsFirst(draft: Draft, { stale, outdated }: Stage, pace: Pace): boolean {
   if (hasFixedAddress(draft.service.Spec.TaskTemplate)) return false;
   if (
-    stale.some(({ Plain }) => Plain) || getsPlainTasks(draft.situation.view, draft.service.Spec)
+    stale.some(({ Plain }) => Plain) || isPlain(draft.service.Spec)
   ) {
     return false;
   }

@@ -107,7 +107,7 @@ export function rotateRoot(
   };
 }
 
-/** Records the root's issuer, which older versions did not store. */
+/** Records the root's issuer, if the cluster's record lacks it. */
 function noted(cluster: Cluster, tools: RotationTools): Change {
   const Issuer = tools.issuerOf(cluster.RootCA.CACert);
   return {

@@ -18,7 +18,7 @@ import { domainsIfValid, domainsIn, isOnHost } from "../../model/domains/service
 import type { ServiceSpec } from "../../model/services/service_spec.ts";
 import type { View } from "../../model/view.ts";
 import { portsForEngine } from "../../model/ports/publishing.ts";
-import { getsPlainTasks } from "../../model/containers/plain.ts";
+import { isPlain } from "../../model/containers/plain.ts";
 import { isGuardOf } from "../../model/ports/guarding_nodes.ts";
 
 const MAX_NAMED_PORTS = 20;
@@ -103,7 +103,7 @@ export function plannedPorts(view: View, specs: readonly ServiceSpec[]): Service
   return [
     ...specs.flatMap((Spec) => {
       const service = { Spec, Endpoint: { Ports: Spec.EndpointSpec?.Ports ?? [] } };
-      const form = getsPlainTasks(view, Spec) && { plain: service };
+      const form = isPlain(Spec) && { plain: service };
       return reachablePorts(view, service).map((port) => ({ ...port, ...form }));
     }),
     ...specs.some(hasDomains) ? OF_PROXY : [],

@@ -1,6 +1,5 @@
 import { timeText } from "../../model/meta.ts";
 import { slotName, type Task } from "../../model/tasks/task.ts";
-import { managerBelow } from "../../model/levels.ts";
 import type { Change, View } from "../../model/view.ts";
 import { MAX_VOLUMES, type Volume } from "../../model/data/volume.ts";
 import { dataOf, type TaskData } from "../data/location/task_data.ts";
@@ -21,16 +20,10 @@ export class Claims {
   readonly #placed = new Map<string, Task[]>();
   /** Most passes never ask, so tasks enter `#placed` only then. */
   readonly #unsorted: Task[] = [];
-  #isPossible: boolean | undefined;
 
   constructor(view: View, nowMs: number) {
     this.#view = view;
     this.#nowMs = nowMs;
-  }
-
-  /** False while a manager is too old to store volumes. */
-  get isPossible(): boolean {
-    return this.#isPossible ??= managerBelow(this.#view, "volumes", 1) === undefined;
   }
 
   /** The volume's record, with the claims of this pass. */
@@ -53,7 +46,7 @@ export class Claims {
     if (task.Slot === undefined || !task.Spec.ContainerSpec?.Mounts?.length) return;
     for (const data of [...dataOf(this.#view, task), ...this.#formerData(task)]) {
       const volume = this.get(data.name) ?? this.#newVolume(data.name);
-      if (!volume || !this.isPossible) continue;
+      if (!volume) continue;
       const next = withUse(this.#view, volume, { task, data, nowMs: this.#nowMs });
       if (next !== volume) this.#changed.set(data.name, next);
     }

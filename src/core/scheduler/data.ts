@@ -44,7 +44,7 @@ export function placeWithData(task: Task, pass: Pass): Placed | Later | Wait {
   const busy = busyData(view, task);
   if (busy !== undefined) return busy;
   if (task.Slot === undefined) return lostOnOwnNode(task, pass) ?? group.place(task);
-  if (awaitsNodeReports(view, task) && pass.claims.isPossible) return { untilMs: Infinity };
+  if (awaitsNodeReports(view, task)) return { untilMs: Infinity };
   const placed = chosenPlace(task, pass);
   if ("Kind" in placed || "untilMs" in placed) return placed;
   // Even a new replica, which has no data yet, must wait while the volume on its chosen node is

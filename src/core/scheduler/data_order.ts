@@ -53,8 +53,6 @@ function soundTasks(
     if (isUp(Status) && !health) return true;
     if (NotBefore || Status.Restarts?.Count || health && health !== "starting") return false;
     const { Kind, Services = [] } = waitOf(task) ?? {};
-    // Below level 3, a pending task's hindrance is only a sentence.
-    if (Kind === undefined && Status.State === "pending" && Status.Err) return false;
     return Kind === undefined || Kind === "data-busy" ||
       Kind === "dependency" && Services.every((other) => soundTasks(view, other, known).length > 0);
   };

@@ -47,7 +47,7 @@ function pathNeeds(view: View, task: Task): EquipmentNeed[] {
       isMet: (node) => needs.some(({ isMet }) => isMet(node)),
     }];
   } catch (error) {
-    // An older manager stores the other spelling of these labels unchecked, and nodes ignore it.
+    // A stored label that nobody has checked can be invalid, and nodes ignore it.
     if (error instanceof FleetError) return [];
     throw error;
   }

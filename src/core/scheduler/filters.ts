@@ -14,7 +14,6 @@ import type { Task } from "../../model/tasks/task.ts";
 import { settingsOf } from "../../model/containers/container_settings.ts";
 import { equipmentNeeds } from "./equipment.ts";
 import { bindSources, hostPortsOf, NodeInfo } from "./node_info.ts";
-import { taskLevels } from "../../model/tasks/task_levels.ts";
 import { type Node, nodeName } from "../../model/nodes/node.ts";
 import { needsProxy } from "../../model/domains/service_domains.ts";
 import { clusterOf, type View } from "../../model/view.ts";
@@ -31,7 +30,6 @@ import { networkFilters, overlay, webPorts } from "./network_filters.ts";
 import {
   engineFilter,
   equipmentFilter,
-  levelFilter,
   platformFilter,
   pluginFilter,
   pluginsOf,
@@ -55,7 +53,7 @@ export function filtersFor(view: View, task: Task, nowMs: number): Filter[] {
   const suits = (one: Filter) =>
     one.dynamic || one === ready || one === overlay || one.passes(new NodeInfo(machine!));
   if (machine && filters.every(suits)) filters.push(machineFilter(machine));
-  // Before the migration, every spec is one that the older version has stored.
+  // Before the migration, every spec is one that the nodes' version has stored.
   if (storedFormat(view) === FORMAT) {
     filters.push(versionFilter((nodeId) => hasRunBefore(view, task, nodeId)));
   }
@@ -71,7 +69,6 @@ export function filtersOfNeeds(view: View, task: Task, nowMs: number): Filter[] 
     filters.push(constraintFilter(constraint));
   }
   for (const feature of engineFeatures(task.Spec)) filters.push(engineFilter(feature));
-  for (const need of Object.entries(taskLevels([task]))) filters.push(levelFilter(...need));
   filters.push(...equipmentNeeds(view, task).map(equipmentFilter));
   for (const path of bindSources(task)) filters.push(pathFilter(view, task, path, nowMs));
   const files = unstoredFilesFilter(view, task);

@@ -47,7 +47,7 @@ export interface AwayFromHome {
 }
 
 export type HomeState =
-  /** A stack under Swarm's rules, or a project that an older version has spread. */
+  /** A stack under Swarm's rules, or a project that is spread over several nodes. */
   | { readonly kind: "no-home" }
   | { readonly kind: "at-home"; readonly runsOn: NamedNode }
   | AwayFromHome;

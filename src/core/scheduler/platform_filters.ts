@@ -4,8 +4,7 @@ import { type EngineFeature, hasFeature } from "../../model/nodes/engine_feature
 import type { Platform } from "../../model/services/service_spec.ts";
 import type { Task } from "../../model/tasks/task.ts";
 import type { EquipmentNeed } from "./equipment.ts";
-import { nodeLevel } from "../../model/levels.ts";
-import { type Node, nodeName } from "../../model/nodes/node.ts";
+import type { Node } from "../../model/nodes/node.ts";
 import type { Filter } from "./filter.ts";
 import { hasOtherVersion, UPGRADE_COMMAND } from "../../model/upgrade/gate.ts";
 
@@ -82,20 +81,6 @@ export function versionFilter(isKnownTo: (nodeId: string) => boolean): Filter {
       command: UPGRADE_COMMAND,
       say: ({ nodes, count }) =>
         `${nodes} ${count === 1 ? "runs" : "run"} another version of fleet`,
-    }),
-  };
-}
-
-export function levelFilter(feature: string, level: number): Filter {
-  return {
-    dynamic: false,
-    passes: ({ node }) => nodeLevel(node, feature) >= level,
-    refusal: ({ node }) => ({
-      what: `level ${feature}`,
-      say: ({ count }) => {
-        const where = count === 1 ? nodeName(node) : `${nodeName(node)} and ${count - 1} more`;
-        return `fleet too old for ${feature} on ${where}, run fleet upgrade --all`;
-      },
     }),
   };
 }

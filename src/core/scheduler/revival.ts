@@ -1,6 +1,6 @@
 /** Lets a new task run in the container that its slot has kept; see `src/model/containers/kept_containers.ts`. */
 import { optionsOf } from "../../model/networks/endpoint_options.ts";
-import { hasContainer, nodeKeeps } from "../../model/containers/kept_containers.ts";
+import { hasContainer } from "../../model/containers/kept_containers.ts";
 import { timeMs, timeText } from "../../model/meta.ts";
 import { withoutLength } from "../../model/networks/network.ts";
 import { partOf } from "../../model/project_files/packed_files.ts";
@@ -30,7 +30,7 @@ export function keepersOf(view: View, service: Service): (task: Task) => Task | 
   }
   return (task) => {
     const old = newest.get(placeOf(task));
-    if (!old?.Kept || !nodeKeeps(view, old.NodeID)) return undefined;
+    if (!old?.Kept || !view.get("node", old.NodeID ?? "")) return undefined;
     // The container refers to one outside fleet by an id, and that one may have been replaced.
     const joinsPlain = sharesOf(old.Spec.ContainerSpec).some(({ kind }) => kind === "container");
     if (joinsPlain && !old.RunningAt && ["failed", "rejected"].includes(old.Status.State)) return;

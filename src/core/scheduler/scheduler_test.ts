@@ -554,17 +554,3 @@ Deno.test("the kind of a wait is the most frequent refusal", () => {
   const store = storeOf(drained, node("b"), node("c"), task("t1", cpus(9)));
   assert.equal(afterPass(store, 2).Wait?.Kind, "resources");
 });
-
-Deno.test("a waiting task gets its typed reason as soon as all managers know the field", () => {
-  const Description = { Levels: { kernel: 2 } };
-  const store = storeOf(node("m", { Role: "manager", Description }), task("t1", cpus(9)));
-  const before = afterPass(store, 2);
-  assert.match(before.Status.Err!, /^no suitable node/);
-  assert.equal(before.Wait, undefined);
-  assert.deepEqual(schedule(store, NOW + 60_000).changes, []);
-  const object = { ...store.get("node", "m")!, Description: { Levels: { kernel: 3 } } };
-  store.apply(3, [{ op: "update", table: "node", object }]);
-  const after = afterPass(store, 4, NOW + 1);
-  assert.deepEqual([after.Wait?.Kind, after.Status], ["resources", before.Status]);
-  assert.deepEqual(schedule(store, NOW + 60_000).changes, []);
-});

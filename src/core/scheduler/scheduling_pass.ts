@@ -15,13 +15,8 @@ import { type Later, placeWithData } from "./data.ts";
 import { type Placed, PlacementGroup } from "./group.ts";
 import { nextPathTryMs, type NodeInfo, versionKey } from "./node_info.ts";
 import type { NodeQueue } from "./node_queue.ts";
-import { managerBelow } from "../../model/levels.ts";
 import { sentenceOf, type Wait } from "../../model/tasks/wait.ts";
-import {
-  keepsContainers,
-  managersKeep,
-  nodeKeeps,
-} from "../../model/containers/kept_containers.ts";
+import { beginsKeeping, keepsContainers } from "../../model/containers/kept_containers.ts";
 import { isTerminal } from "../../model/tasks/task_state.ts";
 import { isInPlace, keepersOf, nearKeeper, revival } from "./revival.ts";
 import { preferenceOf } from "./same_node.ts";
@@ -76,10 +71,8 @@ export class SchedulingPass {
   readonly #placed: Pick<Placed, "info" | "task">[] = [];
   #wakeAtMs = Infinity;
   #isDependent = false;
-  // These three read all nodes, so a pass finds each of them only when it first needs it.
+  // This reads all nodes, so a pass finds it only when it first needs it.
   #awaitsNode: boolean | undefined;
-  #managersStoreWaits: boolean | undefined;
-  #managersKeep: boolean | undefined;
 
   constructor(
     view: View,
@@ -140,13 +133,11 @@ export class SchedulingPass {
     const nodes = this.#nodes;
     const nowMs = this.#nowMs;
     const unready = first.CreateOnly ? undefined : waitsFor(view, service?.ID);
-    const keeps = service !== undefined && keepsContainers(service.Spec) && this.#mayKeep();
+    const keeps = service !== undefined && keepsContainers(service.Spec);
     const keeperOf = keeps ? keepersOf(view, service) : undefined;
     const hasOrder = service !== undefined && dependenciesOf(service.Spec).length > 0;
     const shares = isSharing(view, first);
-    const steps = service && hasSharedSteps(first)
-      ? new SharedSteps(view, service, this.#mayKeep())
-      : undefined;
+    const steps = service && hasSharedSteps(first) ? new SharedSteps(view, service) : undefined;
     const group = new PlacementGroup(view, nodes.infos, this.#nodesById, first, nowMs, nodes);
     const pass = { view, group, claims: this.#claims, nowMs };
     const prefer = service && !unready ? preferenceOf(service, pass) : undefined;
@@ -172,7 +163,8 @@ export class SchedulingPass {
       if (!task.EditsRead) this.#changes.push(awaitingEdits(task, this.#now));
       return;
     }
-    const isKept = rules.keepsContainers && nodeKeeps(this.#view, info.node.ID);
+    const isKept = rules.keepsContainers &&
+      (keeper?.NodeID === info.node.ID || beginsKeeping(this.#view, info.node.ID));
     const plain = assigned(this.#view, task, place, this.#now, isKept);
     const old = keeper && isInPlace(keeper, plain) ? keeper : undefined;
     if (old && !isTerminal(old.Status.State)) {
@@ -193,14 +185,10 @@ export class SchedulingPass {
     // orchestrator would take the error to mean that no node has room. If this task replaces one on
     // a drained node, the orchestrator would then stop the old task before this one is ready.
     if (task.DesiredState === "ready" && task.Status.Err === undefined && this.#isEarly()) return;
-    if (!task.Wait && this.#mayStoreWait()) {
-      this.#changes.push(waiting(task, wait, this.#now, true));
-    } else if (task.Status.Err !== sentenceOf(wait)) {
-      const dueMs = refreshAtMs(task, wait);
-      if (dueMs <= this.#nowMs) {
-        this.#changes.push(waiting(task, wait, this.#now, this.#mayStoreWait()));
-      } else this.#wakeBy(dueMs);
-    }
+    if (task.Wait && task.Status.Err === sentenceOf(wait)) return;
+    const dueMs = refreshAtMs(task, wait);
+    if (dueMs <= this.#nowMs) this.#changes.push(waiting(task, wait, this.#now));
+    else this.#wakeBy(dueMs);
   }
 
   /** The scheduler counts the placed tasks again once their assignments are in the store. */
@@ -220,14 +208,6 @@ export class SchedulingPass {
     return this.#awaitsNode ??= this.#nodes.infos.some(({ node }) =>
       isAwaited(node) && (node.Spec.Availability ?? "active") === "active"
     );
-  }
-
-  #mayStoreWait(): boolean {
-    return this.#managersStoreWaits ??= managerBelow(this.#view, "kernel", 3) === undefined;
-  }
-
-  #mayKeep(): boolean {
-    return this.#managersKeep ??= managersKeep(this.#view);
   }
 }
 
@@ -250,8 +230,8 @@ function oldest(tasks: readonly Task[]): string {
  * because other tasks and commands wait by them.
  */
 function refreshAtMs(task: Task, next: Wait): number {
-  if (task.Status.Err === undefined) return 0;
-  if (task.Wait && (task.Wait.Kind === "data-busy") !== (next.Kind === "data-busy")) return 0;
+  if (!task.Wait || task.Status.Err === undefined) return 0;
+  if ((task.Wait.Kind === "data-busy") !== (next.Kind === "data-busy")) return 0;
   return Date.parse(task.Status.Timestamp ?? "") + REASON_REFRESH_MS;
 }
 
@@ -306,16 +286,12 @@ function awaitingEdits(task: Task, now: string): Change {
 }
 
 /** An unchanged sentence keeps its time, which tells how long the task has waited. */
-function waiting({ Wait: _, ...task }: Task, Wait: Wait, now: string, isStored: boolean): Change {
+function waiting(task: Task, Wait: Wait, now: string): Change {
   const Err = sentenceOf(Wait);
   const Status = Err === task.Status.Err
     ? task.Status
     : { ...task.Status, Timestamp: now, Message: "pending task scheduling", Err };
-  return {
-    op: "update",
-    table: "task",
-    object: { ...task, Status, ...(isStored ? { Wait } : {}) },
-  };
+  return { op: "update", table: "task", object: { ...task, Status, Wait } };
 }
 
 /** Ends a pending task that is no longer wanted. */

@@ -28,12 +28,11 @@ export class SharedSteps {
   /** A task that has a node, and has yet to get through the steps. */
   #runner: Task | undefined;
 
-  /** @param maySkip false while a manager would forget the mark; the replicas then take turns */
-  constructor(view: View, service: Service, maySkip: boolean) {
+  constructor(view: View, service: Service) {
     const all = tasksOf(view, service).toSorted((a, b) => a.CreatedAt < b.CreatedAt ? -1 : 1);
     const isNew = (task: Task) => isCurrent(service, task) && hasSpecOf(service, task);
     const last = new Map(all.filter(hasStarted).map((task) => [placeOf(task), task]));
-    this.#passed = maySkip ? [...last.values()].filter(isNew) : [];
+    this.#passed = [...last.values()].filter(isNew);
     // A replacement that is tried again may wait for its turn, which a pending task can have.
     const awaitsTurn = (task: Task) =>
       task.DesiredState === "ready" && task.RestartCount !== undefined &&

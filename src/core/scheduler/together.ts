@@ -162,10 +162,10 @@ export class Together {
 }
 
 /** The time until which the needs of these services may be incomplete. */
-function knownAtMs(services: readonly Service[], { view, claims }: Pass): number {
+function knownAtMs(services: readonly Service[], { view }: Pass): number {
   const isPending = (task: Task): boolean => isLive(task) && task.Status.State === "pending";
   const pending = services.flatMap((each) => groupedTasks(view, each)).filter(isPending);
-  if (claims.isPossible && pending.some((task) => awaitsNodeReports(view, task))) return Infinity;
+  if (pending.some((task) => awaitsNodeReports(view, task))) return Infinity;
   const hasArrived = (name: string): boolean => {
     const member = view.byName("service", name);
     return member !== undefined && (member.Spec.Mode?.Replicated?.Replicas === 0 ||

@@ -54,7 +54,7 @@ const tooLarge = (bytes: string): FleetError =>
     `the change needs ${bytes} bytes in the log; at most ${MAX_ENTRY_BYTES} fit`,
   );
 
-/** @throws FleetError corrupt for a format, table or level that this program does not know */
+/** @throws FleetError corrupt for a format or table that this program does not know */
 export function decodeChanges(bytes: Uint8Array, features: Features): Change[] {
   const schemas = schemasOf(features);
   const changes = JSON.parse(unframed(bytes, "log entry")) as Change[];
@@ -102,7 +102,7 @@ export async function encodeSnapshot(
   return concatBytes(parts);
 }
 
-/** @throws FleetError corrupt for a format, table or level that this program does not know */
+/** @throws FleetError corrupt for a format or table that this program does not know */
 export function decodeSnapshot(
   bytes: Uint8Array,
   features: Features,

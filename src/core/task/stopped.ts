@@ -9,7 +9,6 @@ import type { TaskFacts } from "./controller.ts";
 /** Updaters such as Watchtower remove a container within this time after they have stopped it. */
 const REPLACING_MS = 30_000;
 
-/** Managers and clients of 0.4.0 know only the message and the sentence. */
 export const stoppedStatus = (
   { PortStatus: _, Fault: __, ...status }: TaskStatus,
   StoppedAt: string,

@@ -1,8 +1,8 @@
 /**
  * Some labels give a service rights: host access and domains. Each has two spellings, `fleet.NAME`
- * and `io.fleet.NAME`, and older managers store the second without checking the person's rights. So
- * the second spelling counts only with a value that a newer manager has checked.
- * `Service.CheckedLabels` records these values, and also the checked settings that reach the host.
+ * and `io.fleet.NAME`. A stored service can have the second one without a check of the person's
+ * rights, so it counts only with a value that `Service.CheckedLabels` records. That list also has
+ * the checked settings that reach the host.
  */
 import { DEVICES_LABEL, PRIVILEGED_LABEL } from "./host_access.ts";
 import { otherSpelling, withOwnLabel } from "../labels/own_labels.ts";
@@ -10,8 +10,6 @@ import type { Service } from "../services/service.ts";
 import { DOMAIN_LABEL, LOGINS_LABEL } from "../domains/service_domains.ts";
 import type { ServiceSpec } from "../services/service_spec.ts";
 import { hostShares } from "../services/sharing.ts";
-import type { View } from "../view.ts";
-import { managerBelow } from "../levels.ts";
 import { settingAccesses } from "./setting_access.ts";
 
 type Checked = Pick<Service, "CheckedLabels">;
@@ -31,7 +29,7 @@ function secondSpellingEntry(label: string, labels: ServiceSpec["Labels"] = {}):
   return second in labels && !(label in labels) ? [`${second}=${labels[second]}`] : [];
 }
 
-/** `KEY=VALUE` of each setting that reaches the host. Older managers check none of them. */
+/** `KEY=VALUE` of each setting that reaches the host. */
 function settingEntries(spec: ServiceSpec | undefined): string[] {
   const container = spec?.TaskTemplate?.ContainerSpec;
   const settings = settingAccesses(container)
@@ -56,21 +54,15 @@ export function hasCheckedSettings(spec: ServiceSpec, { CheckedLabels = [] }: Ch
  * or a change of scale sends the old values without a check. Checked values of the earlier specs
  * stay, for a rollback.
  */
-export function checkedLabels(view: View, spec: ServiceSpec, before?: Service): Checked {
+export function checkedLabels(spec: ServiceSpec, before?: Service): Checked {
   const newEntries = entriesToCheck(spec);
   const oldEntries = entriesToCheck(before?.Spec);
   const inUse = [...newEntries, ...oldEntries, ...entriesToCheck(before?.PreviousSpec)];
   const kept = (before?.CheckedLabels ?? []).filter((entry) => inUse.includes(entry));
-  const added = newEntries.filter((entry) => !oldEntries.includes(entry) && !hasOlderManager(view));
+  const added = newEntries.filter((entry) => !oldEntries.includes(entry));
   const checked = [...new Set([...kept, ...added])];
   return checked.length > 0 || before?.CheckedLabels ? { CheckedLabels: checked } : {};
 }
-
-/**
- * Whether some manager is too old to check these labels. Any manager can receive a request and
- * check the person's rights, so one older manager makes every new value untrusted.
- */
-const hasOlderManager = (view: View): boolean => managerBelow(view, "kernel", 2) !== undefined;
 
 /**
  * The labels of `spec` that have no effect because nobody has checked them. They are returned in

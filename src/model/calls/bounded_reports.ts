@@ -1,7 +1,6 @@
 /**
- * Cuts a node's description and its tasks' statuses to the sizes that every manager accepts. A
- * manager of 0.2.0 ends the session if a report is larger, and a node without a session never
- * learns that the cause was removed.
+ * Cuts a node's description and its tasks' statuses to the sizes that every manager accepts. A larger
+ * report would be dropped, and the managers would never learn that its cause was removed.
  */
 import { isIP } from "../../base/addresses.ts";
 import { MAX_PROBLEMS } from "../networks/network_problem.ts";
@@ -91,7 +90,7 @@ function withoutLongestFields(description: NodeDescription, charsToSave: number)
   return { ...copy, Faults: { ...copy.Faults, "description-cut": note } };
 }
 
-/** A field on the second level of a description, such as `Engine.Plugins`. */
+/** A field of a section of a description, such as `Engine.Plugins`. */
 interface OptionalField {
   readonly path: string;
   readonly parent: object;

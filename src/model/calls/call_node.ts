@@ -42,7 +42,7 @@ export interface NodeLink {
   /** Set for the calls of a job. */
   readonly watch?: CallWatch | undefined;
   /**
-   * Set on the leader. A call to a node that is too old for it is then refused without a request.
+   * Set on the leader. A call that the gate holds back is then refused without a request.
    */
   readonly store?: View;
 }
@@ -59,7 +59,7 @@ export interface NodeCallOptions {
 
 /**
  * @throws FleetError with the node's reason; timeout; invalid for a malformed answer; unavailable
- * if the node is too old for the call
+ * if the node has another version
  */
 export async function callNode<C extends NodeCall>(
   link: NodeLink,
@@ -69,7 +69,7 @@ export async function callNode<C extends NodeCall>(
   { signal, onProgress }: Partial<NodeCallOptions>,
 ): Promise<AnswerOf<C>> {
   const node = link.store?.get("node", nodeId);
-  if (node?.Description && !knowsCall(node, call)) throw upgradeRefusal(node, "this work");
+  if (node && !knowsCall(node, call)) throw upgradeRefusal(node, "this work");
   const limits = startTimeLimits(link.clock, call);
   const watch = link.watch?.(nodeId);
   const reportProgress = progressReporter(watch, onProgress);

@@ -30,12 +30,10 @@ export interface ExchangeMessage {
   readonly path: string;
   readonly method?: string;
   readonly headers?: ExchangeRequest["headers"];
-  /** The exchange's id; only set if the exchange can be resumed. */
+  /** The exchange's id, with which it is resumed. */
   readonly id?: string;
   /** Set when resuming exchange `id`: the number of bytes that the sender has already received. */
   readonly received?: number;
-  /** A copy of `method` and `headers` for nodes running fleet 0.1, which expect them here. */
-  readonly exchange?: Pick<ExchangeRequest, "method" | "headers">;
 }
 
 /** Splits a path such as `exec/<id>/resize?h=24` into the optional id, the action and the query. */
@@ -102,8 +100,9 @@ export function allowedRequest(
  * @throws FleetError invalid
  */
 export function decodeExchange(value: unknown): ExchangeMessage {
-  const { taskId, nodeId, path, method, headers, id, received, exchange } =
-    (value ?? {}) as Readonly<Record<keyof ExchangeMessage, unknown>>;
+  const { taskId, nodeId, path, method, headers, id, received } = (value ?? {}) as Readonly<
+    Record<keyof ExchangeMessage, unknown>
+  >;
   if (typeof taskId !== "string" || typeof path !== "string") {
     throw new FleetError("invalid", "an exchange needs a task and a path");
   }
@@ -114,7 +113,6 @@ export function decodeExchange(value: unknown): ExchangeMessage {
     ...(typeof method === "string" ? decodeHead({ method, headers }) : {}),
     ...(typeof id === "string" ? { id } : {}),
     ...(typeof received === "number" ? { received } : {}),
-    ...(exchange ? { exchange: decodeHead(exchange) } : {}),
   };
 }
 

@@ -121,6 +121,8 @@ function checkedDescription(reported: Description): Description {
     }
   }
   return {
+    // A node that names no format has another version.
+    Levels: {},
     ...description,
     ...(Hostname === undefined ? {} : { Hostname: safeHostname(Hostname) }),
   };

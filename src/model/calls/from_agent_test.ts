@@ -3,8 +3,9 @@ import fc from "fast-check";
 import { FleetError } from "../../base/errors.ts";
 import { decodeFromAgent } from "./from_agent.ts";
 import type { SchemaFields } from "../json.ts";
-import { NodeDescription } from "../nodes/node.ts";
+import { type Node, NodeDescription } from "../nodes/node.ts";
 import { TaskStatus } from "../tasks/task.ts";
+import { hasOtherVersion } from "../upgrade/gate.ts";
 
 function refused(message: unknown, sentence: RegExp): void {
   assert.throws(() => decodeFromAgent(message), (error) => {
@@ -18,6 +19,7 @@ function refused(message: unknown, sentence: RegExp): void {
 Deno.test("valid messages of a node pass unchanged", () => {
   const description = {
     Hostname: "h1",
+    Levels: { kernel: 8 },
     Platform: { Architecture: "x86_64", OS: "linux" },
     Resources: { NanoCPUs: 2e9, MemoryBytes: 1024 },
     Engine: { EngineVersion: "20.10", Labels: { a: "b" }, Plugins: [{ Type: "Log", Name: "x" }] },
@@ -182,4 +184,10 @@ Deno.test("any input is either decoded, or refused with one sentence", () => {
       assert.equal(error.kind, "invalid");
     }
   }));
+});
+
+Deno.test("a node that names no format counts as one of another version", () => {
+  const hello = decodeFromAgent({ type: "hello", description: { Hostname: "h1" } });
+  assert(hello.type === "hello");
+  assert(hasOtherVersion({ Description: hello.description } as Node));
 });

@@ -74,7 +74,7 @@ export const MACHINE_CALLS = callTable("kernel", {
       unsigned: flag,
       allowDowngrade: flag,
       check: flag,
-      /** Sent together with `check`, so that older nodes install nothing either. */
+      /** With `check`, also fetches and runs the executable, and installs nothing. */
       rehearse: flag,
     }),
     answer: obj({ From: str, To: text, Warning: opt(str) }),

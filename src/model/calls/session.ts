@@ -71,21 +71,17 @@ export type FromDispatcher =
     readonly trustRoot?: string;
     /** Absent unless the cluster uses WireGuard. */
     readonly tunnel?: TunnelPlan;
-    /** All managers know `TaskStatus.Restarts`, so the node may restart containers by itself. */
-    readonly countsRestarts?: true;
-    /** The leader answers the message `stopping`. */
-    readonly answersStops?: true;
   }
   /** The answer to `stopping`. The announcement is stored by then. */
   | { readonly type: "stop-answer"; readonly answer: StopAnswer }
-  /** The cluster's time, at each heartbeat of a manager; see `cluster_clock.ts`. Since 0.7.0. */
+  /** The cluster's time, at each heartbeat of a manager; see `cluster_clock.ts`. */
   | { readonly type: "time"; readonly steadyMs: number }
   /** Acknowledges the first `count` status messages of this session. */
   | { readonly type: "ack"; readonly count: number }
   | { readonly type: "assignments"; readonly assignments: Assignments }
   /**
    * Carries the first items of `update` ahead of an `assignments` message that would otherwise be
-   * too large. Only nodes of level 3 (fleet 0.3.0) or higher get it.
+   * too large.
    */
   | { readonly type: "piece"; readonly update: readonly Assignment[] }
   /** No node sends new connections to this task any more, so the agent may stop it. */
@@ -159,7 +155,7 @@ export type Assignment =
      */
     readonly forwards?: number;
   }
-  /** A stack that a safe update has closed. Its id is the stack's name. Older nodes ignore it. */
+  /** A stack that a safe update has closed. Its id is the stack's name. */
   | { readonly kind: "closed"; readonly id: string; readonly app: ClosedApp }
   /** Ports that some clients must not reach on this node. Its id is a service's or a task's. */
   | { readonly kind: "limits"; readonly id: string; readonly ports: readonly PortLimit[] }
@@ -284,14 +280,11 @@ export interface ServiceAssignment {
   }[];
   /** Ports on which every node accepts traffic for this service. */
   readonly ports?: readonly PublishedPort[];
-  /**
-   * The ports that are open only on certain `addresses`. They have a list of their own, which an
-   * older node ignores. If they were in `ports`, that node would open them on every address.
-   */
+  /** The ports that are open only on certain `addresses`. */
   readonly boundPorts?: readonly PublishedPort[];
   /**
    * Replaces both lists on a node with `fleet.mesh=local`. These ports lead only to the node's own
-   * tasks. An older node ignores this list too.
+   * tasks.
    */
   readonly localPorts?: readonly PublishedPort[];
   /**
@@ -301,7 +294,7 @@ export interface ServiceAssignment {
   readonly isClosed?: true;
   /**
    * When the service was created. If two services publish the same port, or have the same short
-   * name, the older service gets it. Managers of 0.2.0 set it only with `ports`.
+   * name, the older service gets it.
    */
   readonly since?: string;
 }
@@ -322,7 +315,7 @@ export interface PublishedPort {
   readonly protocol: "tcp" | "udp" | "sctp";
   readonly published: number;
   readonly target: number;
-  /** Set for a range: the number of consecutive ports. Only nodes of level 3 get it. */
+  /** Set for a range: the number of consecutive ports. */
   readonly count?: number;
   /** If set, only nodes with one of these addresses answer, and only there. */
   readonly addresses?: readonly string[];
@@ -383,19 +376,13 @@ export interface ReceiverNode {
 }
 
 export interface WebSite extends Domain {
-  /**
-   * Visitors from the local networks may open the site. Older nodes ignore this field, so `Allow`
-   * lists some of those networks, and these nodes still refuse other visitors.
-   */
+  /** Visitors from the local networks may open the site. */
   readonly admitsLocal?: true;
   /** The path that tasks do not see, if the site lies within a domain with `Strip`. */
   readonly strippedPath?: string;
   readonly serviceId: string;
   readonly service: string;
-  /**
-   * Set while a safe update keeps visitors away from the site. `serviceId` then names no service,
-   * so that older nodes, which ignore this field, send no visitor to a task either.
-   */
+  /** Set while a safe update keeps visitors away from the site. `serviceId` then names no service. */
   readonly isClosed?: true;
 }
 

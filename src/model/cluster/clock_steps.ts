@@ -2,9 +2,6 @@
 import { timeMs, timeText } from "../meta.ts";
 import { clusterOf, type View } from "../view.ts";
 
-/** The level of the kernel that stores them. */
-export const CLOCK_STEPS_LEVEL = 7;
-
 /** The sum of all steps so far. */
 export const clockStepsMs = (view: View): number => clusterOf(view)?.ClockStepsMs ?? 0;
 

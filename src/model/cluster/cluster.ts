@@ -52,7 +52,7 @@ export const ClusterSpec = obj({
   })),
   Dispatcher: opt(obj({ HeartbeatPeriod: opt(int) })),
   CAConfig: opt(obj({
-    /** A value above 2^53 (104 days) needs level 6. */
+    /** It can be above 2^53 (104 days). */
     NodeCertExpiry: opt(longInt(MAX_CERT_EXPIRY_NS)),
     ExternalCAs: opt(list(ExternalCA)),
     SigningCACert: opt(str),
@@ -97,8 +97,8 @@ export const Policy = obj({
   /** Nodes remove unneeded images when this percentage of their disk is in use; 0 means never. */
   ImageCleanup: opt(uint),
   /**
-   * Whether tasks wait for the node that has their data. New clusters get `stay`. In older clusters
-   * the field is absent, which means `anywhere`.
+   * Whether tasks wait for the node that has their data. New clusters get `stay`. Without the
+   * field, the policy is `anywhere`.
    */
   Volumes: opt(oneOf(["anywhere", "stay"])),
   /** Who may create services with host access: only administrators, or deployers as well. */
@@ -182,7 +182,7 @@ export const Cluster = obj({
   DataPathPort: opt(uint),
   /** Internal: set while the nodes are connected by WireGuard. */
   Tunnel: opt(TunnelSettings),
-  /** Internal: the machine on which the cluster began. Since format 8. */
+  /** Internal: the machine on which the cluster began. */
   Founder: opt(ChosenNode),
   /** Internal: a person has turned off the tunnel with this subnet, so fleet does not turn it on. */
   TunnelOff: opt(obj({ Subnet: str })),
@@ -220,7 +220,7 @@ export const Cluster = obj({
   RegistryLogins: opt(list(RegistryLogin)),
   /** Internal: where backups of volumes go. */
   BackupRepository: opt(BackupRepository),
-  /** Internal: earlier repositories, newest first, without their storage keys. Since 0.5.0. */
+  /** Internal: earlier repositories, newest first, without their storage keys. */
   FormerRepositories: opt(list(BackupRepository)),
   /** Internal: set if the cluster was made from a saved state. */
   Descent: opt(Descent),
@@ -231,7 +231,7 @@ export const Cluster = obj({
   HadAccounts: opt(bool),
   /** Internal: the migration to format 8 turns this into `HadAccounts`. */
   BarredNames: opt(list(str)),
-  /** Internal: the sum of the steps of the cluster's time; see `clock_steps.ts`. Level 7. */
+  /** Internal: the sum of the steps of the cluster's time; see `clock_steps.ts`. */
   ClockStepsMs: opt(int),
   /** Internal: the format that a manager must know; see `upgrade/format.ts`. */
   Levels: opt(map(int)),

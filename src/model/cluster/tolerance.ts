@@ -63,7 +63,7 @@ export function silentNodeIds(
   return ids;
 }
 
-/** A part of `GET /fleet/info`. Older agents omit `Voters`. */
+/** A part of `GET /fleet/info`. */
 export interface ManagerCounts {
   readonly Managers?: number;
   readonly Voters?: number;

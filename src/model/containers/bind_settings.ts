@@ -5,7 +5,6 @@
 import { FleetError } from "../../base/errors.ts";
 import type { ContainerSpec, Mount } from "./container_spec.ts";
 import { ownLabel } from "../labels/own_labels.ts";
-import { packedMounts } from "../project_files/packed_files.ts";
 
 type Labels = Readonly<Record<string, string>> | undefined;
 
@@ -58,11 +57,6 @@ export function labelEntries(labels: Labels, name: string): Map<string, string> 
     return undefined;
   }
 }
-
-/** Whether a node of 0.1 would give the container other mounts than it asks for. */
-export const hasBindSettings = (container: ContainerSpec | undefined): boolean =>
-  container?.Labels?.[RELABEL_LABEL] !== undefined || socketView(container) === "cluster" ||
-  packedMounts(container).size > 0;
 
 /** @throws FleetError invalid */
 export function checkBindSettings(container: ContainerSpec | undefined): void {

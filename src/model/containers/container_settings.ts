@@ -143,8 +143,8 @@ function entriesOf(container: ContainerSpec | undefined): [string, unknown][] {
 }
 
 /**
- * The container's valid settings. Invalid ones are left out without an error: an older manager can
- * have stored them, and they must not stop a control loop.
+ * The container's valid settings. Invalid ones are left out without an error: a stored spec can
+ * have them, and they must not stop a control loop.
  */
 export function settingsOf(container: ContainerSpec | undefined): ContainerSettings {
   return Object.fromEntries(entriesOf(container).filter((entry) => !settingProblem(...entry)));

@@ -3,16 +3,13 @@
  * starts over when it runs again.
  */
 import { followsCompose } from "../stacks/compose_labels.ts";
-import { managerBelow, nodeLevel } from "../levels.ts";
 import { isJobMode, modeOf, type Service } from "../services/service.ts";
 import type { ServiceSpec } from "../services/service_spec.ts";
 import { isStopped } from "../services/stopped.ts";
 import type { Task, TaskStatus } from "../tasks/task.ts";
 import { compareStates, type TaskState } from "../tasks/task_state.ts";
+import { hasOtherVersion } from "../upgrade/gate.ts";
 import type { View } from "../view.ts";
-
-/** The level of fleet (0.4.0) from which nodes and managers know kept containers. */
-const KEEPING_LEVEL = 4;
 
 export const keepsContainers = (spec: ServiceSpec): boolean =>
   followsCompose(spec.Labels) && !isJobMode(modeOf(spec));
@@ -24,14 +21,13 @@ export const keepsContainers = (spec: ServiceSpec): boolean =>
 export const restartsInPlace = (spec: ServiceSpec): boolean =>
   keepsContainers(spec) && spec.UpdateConfig?.Order !== "start-first";
 
-/** Whether all managers know kept containers. An older manager would forget the marks. */
-export const managersKeep = (view: View): boolean =>
-  managerBelow(view, "kernel", KEEPING_LEVEL) === undefined;
-
-/** Whether the node knows kept containers. An older node never starts a task that has ended. */
-export function nodeKeeps(view: View, nodeId = ""): boolean {
+/**
+ * Whether the node's tasks get the mark. A node of another version may be unable to start an ended
+ * task, so there only the tasks that have the mark keep it.
+ */
+export function beginsKeeping(view: View, nodeId = ""): boolean {
   const node = view.get("node", nodeId);
-  return node !== undefined && nodeLevel(node, "kernel") >= KEEPING_LEVEL;
+  return node !== undefined && !hasOtherVersion(node);
 }
 
 export const hasContainer = ({ Status }: Task): boolean => !!Status.ContainerStatus?.ContainerID;

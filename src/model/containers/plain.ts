@@ -2,7 +2,6 @@
  * The two forms of a container. `src/core/orchestrator/DESIGN.md` says when a task changes its
  * form.
  */
-import { managerBelow } from "../levels.ts";
 import { BALANCED_LABEL, followsCompose } from "../stacks/compose_labels.ts";
 import { hasFixedAddress, runsOneTask } from "../networks/endpoint_options.ts";
 import { withoutLength } from "../networks/network.ts";
@@ -35,23 +34,13 @@ export function isPlain(spec: ServiceSpec): boolean {
  * Whether the service's next container, in either form, can mount files straight from its project's
  * folder, instead of the copies that the cluster stores.
  */
-export const mountsInPlace = (view: View, spec: ServiceSpec): boolean =>
-  isSingleComposeReplica(spec) && managerBelow(view, "kernel", PLAIN_LEVEL) === undefined;
+export const mountsInPlace = (_view: View, spec: ServiceSpec): boolean =>
+  isSingleComposeReplica(spec);
 
-/**
- * Whether the service's next container is plain. It never is while a manager is older than 0.5.0,
- * because that manager would forget a task's form.
- */
-export const getsPlainTasks = (view: View, spec: ServiceSpec): boolean =>
-  isPlain(spec) && managerBelow(view, "kernel", PLAIN_LEVEL) === undefined;
-
-/**
- * The form of the containers that a service keeps across restarts. Undefined if it keeps none, or
- * if a manager is older than 0.5.0, so that all containers are balanced.
- */
+/** The form of the containers that a service keeps across restarts; undefined if it keeps none. */
 export function formOf(view: View, serviceId: string): "plain" | "balanced" | undefined {
   const kept = [...view.tasksOfService(serviceId)].filter(({ Kept }) => Kept);
-  if (kept.length === 0 || managerBelow(view, "kernel", PLAIN_LEVEL)) return undefined;
+  if (kept.length === 0) return undefined;
   return kept.some(({ Plain }) => Plain) ? "plain" : "balanced";
 }
 

@@ -1,6 +1,6 @@
 /**
  * The table of all labels of fleet. The table has each label's "first spelling": the prefix with
- * which it was introduced, and the only one that older nodes know.
+ * which it was introduced, and by which the code names it.
  */
 import { isOwnLabel, otherSpelling } from "./own_labels.ts";
 import { isSettingLabel, SETTING_PREFIX } from "../containers/container_settings.ts";

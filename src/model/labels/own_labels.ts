@@ -1,6 +1,6 @@
 /**
  * People may begin each label that they set with `fleet.` or with `io.fleet.`. Code names a label
- * by its first spelling, the only one that older nodes know, and reads it with {@link ownLabel}.
+ * by its first spelling, and reads it with {@link ownLabel}.
  * Labels that fleet writes itself have one spelling, and are read directly.
  */
 type Labels = Readonly<Record<string, string>>;

@@ -38,7 +38,7 @@ export const OverlaySupport = obj({
   Addr: opt(str),
   /** The address that 1:1 NAT translates to `Addr`; see `data_path.ts`. */
   PublicAddr: opt(str),
-  /** Where the internet reaches the machine; see `internet_addresses.ts`. Since 0.5.0. */
+  /** Where the internet reaches the machine; see `internet_addresses.ts`. */
   InternetAddrs: opt(list(str)),
   /** Why the node cannot have overlay networks; absent when it can. */
   Problem: opt(str),
@@ -46,13 +46,13 @@ export const OverlaySupport = obj({
   Mesh: opt(oneOf(["ipvs", "nftables"])),
   /** Messages that describe problems with the node's networks and published ports. */
   Problems: opt(list(str)),
-  /** The scope of each of `Problems`; absent if the node or the leader is older than 0.3.0. */
+  /** The scope of each of `Problems`. */
   Scopes: opt(list(ProblemScope)),
   /** Why the node cannot encrypt traffic to other nodes; absent when it can. */
   EncryptionProblem: opt(str),
   /** Networks that the machine itself is on, as CIDR; container networks must not overlap them. */
   Subnets: opt(list(str)),
-  /** The global IPv6 subnets of the machine's home networks. Since 0.5.0. */
+  /** The global IPv6 subnets of the machine's home networks. */
   Subnets6: opt(list(str)),
   /**
    * Networks that the machine reaches through a router, in CIDR notation. The default route is left
@@ -67,20 +67,20 @@ export const OverlaySupport = obj({
   Interfaces: opt(list(str)),
   /** Names of the engine's own networks, which stacks can use as external ones. */
   EngineNetworks: opt(list(str)),
-  /** Those of `EngineNetworks` that are no bridges, such as macvlan networks. Since 0.5.0. */
+  /** Those of `EngineNetworks` that are no bridges, such as macvlan networks. */
   EngineLans: opt(list(str)),
-  /** Those of `EngineNetworks` that are bridges, as a recovery creates them again. Level 6. */
+  /** Those of `EngineNetworks` that are bridges, as a recovery creates them again. */
   EngineBridges: opt(list(obj({ Name: str, Internal: bool, Subnets: list(IPAMConfig) }))),
-  /** Whether a safe update can close an app to the node's other containers. Level 6. */
+  /** Whether a safe update can close an app to the node's other containers. */
   ClosesApps: opt(bool),
-  /** The machine's lasting IPv4 addresses, at which its engine can publish ports. Since 0.5.0. */
+  /** The machine's lasting IPv4 addresses, at which its engine can publish ports. */
   OwnAddrs: opt(list(str)),
-  /** The clients that the machine's firewall keeps from published ports. Since format 8. */
+  /** The clients that the machine's firewall keeps from published ports. */
   Blocked: opt(list(BlockedClients)),
 });
 export type OverlaySupport = Infer<typeof OverlaySupport>;
 
-/** Whether the node can store the cluster's images; absent if its version of fleet cannot. */
+/** Whether the node can store the cluster's images. */
 export const ImageSupport = obj({
   /** Why the node cannot store images; absent when it can. */
   Problem: opt(str),
@@ -107,7 +107,7 @@ const StoppedCopy = obj({
 });
 export type StoppedCopy = Infer<typeof StoppedCopy>;
 
-/** Whether the node can move and copy volumes; absent if its version of fleet cannot. */
+/** Whether the node can move and copy volumes. */
 export const VolumeSupport = obj({
   /** Why the node cannot move or copy volumes; absent when it can. */
   Problem: opt(str),
@@ -159,7 +159,7 @@ export const NodeDescription = obj({
   WebPortUser: opt(str),
   /** Internal: the reason of each failure that needs a person, by kind; see `base/faults.ts`. */
   Faults: opt(map(str)),
-  /** Internal: the levels of the node's version; see `levels.ts`. */
+  /** Internal: the format of the node's version; see `upgrade/format.ts`. */
   Levels: opt(map(int)),
 });
 export type NodeDescription = Infer<typeof NodeDescription>;
@@ -179,13 +179,11 @@ export const Node = obj({
   Role,
   /** Internal: the node's key and address, while the cluster uses WireGuard. */
   Tunnel: opt(TunnelSeat),
-  /** Internal: the node was in the cluster before 0.8.0, and has yet to set up its encryption. */
+  /** Internal: the node was in the cluster before its traffic was encrypted, and has yet to set up its encryption. */
   MayUseClear: opt(bool),
   /** Internal: address of a manager's raft listener (`host:port`). */
   ManagerAddr: opt(str),
-  /**
-   * Internal: start of the certificate's validity; unknown for certificates from older versions.
-   */
+  /** Internal: start of the certificate's validity, if it is known. */
   CertificateBegin: opt(str),
   /** Internal: end of the certificate's validity. */
   CertificateExpiry: opt(str),
@@ -202,7 +200,7 @@ export const Node = obj({
   DownSince: opt(str),
   /** Internal: set while the node is down after it has said that it runs no tasks any more. */
   Away: opt(bool),
-  /** Internal: the stop that the node has announced, until its next agent connects. Level 6. */
+  /** Internal: the stop that the node has announced, until its next agent connects. */
   Stopping: opt(NodeStop),
   /**
    * Internal: the node's right to run tasks whose data can fail over to a copy on another node. It
@@ -221,7 +219,7 @@ export const Node = obj({
    * the node may have newer data than the restored records say.
    */
   Unheard: opt(bool),
-  /** Internal and unused. The field stays because format 1 of the data directory has it. */
+  /** Internal and unused. The field stays because stored nodes have it. */
   SessionCount: opt(int),
   /**
    * Internal: set when the node has left, or when a user has recovered the cluster from one

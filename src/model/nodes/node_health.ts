@@ -37,35 +37,35 @@ export interface Health extends DiskReport {
   readonly Engine: DiskReport["Engine"] & {
     readonly Version: string;
     readonly Problem: string;
-    /** A key of `UNFIT_ENGINES`; absent for other engines, and before 0.3.0. */
+    /** A key of `UNFIT_ENGINES`; absent for other engines. */
     readonly Unfit?: string;
-    /** The fault of an engine that takes requests without answering them; absent before 0.4.0. */
+    /** The fault of an engine that takes requests without answering them. */
     readonly Frozen?: Freeze;
-    /** Whether the kernel lacks the memory cgroup; absent before 0.4.0. */
+    /** Whether the kernel lacks the memory cgroup. */
     readonly NoMemoryCgroup?: boolean;
   };
   /** Why the node cannot have overlay networks; empty when it can. */
   readonly Overlay: string;
-  /** Programs that the agent needs and the machine lacks; absent from older agents. */
+  /** Programs that the agent needs and the machine lacks. */
   readonly Programs?: { readonly Required?: Lacking; readonly Optional?: Lacking };
   /**
    * Addresses outside the cluster that the node cannot reach, because they lie in the subnet of one
-   * of its overlay networks. Older agents omit this field.
+   * of its overlay networks.
    */
   readonly Hidden?: readonly {
     readonly network: string;
     readonly subnet: string;
     readonly what: string;
   }[];
-  /** Why the node cannot store images; empty when it can, and absent from older agents. */
+  /** Why the node cannot store images; empty when it can. */
   readonly Images?: string;
-  /** Whether containers get no answer from the node's name server; absent from older agents. */
+  /** Whether containers get no answer from the node's name server. */
   readonly NamesBlocked?: boolean;
-  /** Whether a flush of the firewall has deleted rules of the engine; absent before 0.3.0. */
+  /** Whether a flush of the firewall has deleted rules of the engine. */
   readonly EngineRulesGone?: boolean;
-  /** Whether the agent may not set setuid and setgid bits; absent from older agents. */
+  /** Whether the agent may not set setuid and setgid bits. */
   readonly SetIdForbidden?: boolean;
-  /** Tasks that have not resumed while no manager answers; absent from older agents. */
+  /** Tasks that have not resumed while no manager answers. */
   readonly Waiting?: readonly { readonly Name: string; readonly Reason: string }[];
   /** Whether the Linux kernel has each feature that fleet uses, by the feature's name. */
   readonly Kernel: Readonly<Record<string, boolean>>;
@@ -79,14 +79,14 @@ export interface Health extends DiskReport {
      */
     readonly Drift: number;
     readonly Problems: Readonly<Record<string, string>>;
-    /** The missing programs that cause `Problems`, by the same keys; absent before 0.3.0. */
+    /** The missing programs that cause `Problems`, by the same keys. */
     readonly Missing?: Readonly<Record<string, string>>;
   };
   /** The networks of the machine and its engine. */
   readonly Subnets?: readonly string[];
   readonly Routes?: readonly string[];
   readonly Mtu: number;
-  /** The node's end of container traffic; absent from older agents and outside a cluster. */
+  /** The node's end of container traffic; absent outside a cluster. */
   readonly DataPath?: {
     readonly Addr: string;
     /** The address that 1:1 NAT translates to `Addr`. */
@@ -99,21 +99,17 @@ export interface Health extends DiskReport {
   readonly Tunnel?: Pick<TunnelState, "Port" | "Routes" | "Addr">;
   /** Why the agent has no session with the leader; empty if it has one. */
   readonly SessionProblem?: string;
-  /** Absent if no special cause is known, and from agents before 0.3.0. */
+  /** Absent if no special cause is known. */
   readonly SessionSuspect?: Suspect;
   /**
    * The node's advertised address, if it is no longer assigned to the machine; otherwise empty.
-   * Older agents omit this field.
    */
   readonly LostAddress?: string;
-  /** When the certificate becomes valid; absent from older agents. */
+  /** When the certificate becomes valid. */
   readonly CertificateFromMs?: number;
   /** Expiry of the node's certificate, in milliseconds since 1970; 0 outside a cluster. */
   readonly CertificateUntilMs: number;
-  /**
-   * Time by which the certificate should be renewed, in milliseconds since 1970; absent from older
-   * agents.
-   */
+  /** Time by which the certificate should be renewed, in milliseconds since 1970. */
   readonly CertificateDueMs?: number;
   /** Whether the node runs a new version of fleet that is not yet confirmed, and may be undone. */
   readonly Trial: boolean;

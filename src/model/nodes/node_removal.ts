@@ -1,7 +1,5 @@
 /** Computes the changes to the store that remove nodes from the cluster. */
-import { PLANNED_STOP_LEVEL } from "../data/planned_stop.ts";
 import type { Volume, VolumePlace } from "../data/volume.ts";
-import { managerBelow } from "../levels.ts";
 import { timeText } from "../meta.ts";
 import { type Node, nodeName } from "./node.ts";
 import { isTerminal } from "../tasks/task_state.ts";
@@ -62,17 +60,16 @@ function recordNamesInVolumes(view: View, nodes: readonly Node[]): Change[] {
       const Places = volume.Places.map((place) => {
         const node = removed.get(place.NodeID);
         if (!node) return place;
-        return { ...withRemovalStop(view, volume, place, node), NodeName: nodeName(node) };
+        return { ...withRemovalStop(volume, place, node), NodeName: nodeName(node) };
       });
       return { op: "update", table: "volume", object: { ...volume, Places } };
     });
 }
 
 /** The removal of a running node is a planned stop, so its older standby copies must not start. */
-function withRemovalStop(view: View, volume: Volume, place: VolumePlace, node: Node): VolumePlace {
+function withRemovalStop(volume: Volume, place: VolumePlace, node: Node): VolumePlace {
   const isCopied = volume.Copies?.some(({ From }) => From === node.ID);
   if (!isCopied || place.Stop || node.Status.State === "down") return place;
-  if (managerBelow(view, "kernel", PLANNED_STOP_LEVEL)) return place;
   return { ...place, Stop: { Cause: "removal" } };
 }
 
@@ -98,8 +95,8 @@ export const removedSentence = (nodeId: string): string =>
   `node ${nodeId} was removed from the cluster`;
 
 /**
- * Whether the failure of a session tells the node `nodeId` that it was removed. Managers and agents
- * of 0.5.0 know no other sign of that than these two sentences, so their words must not change.
+ * Whether the failure of a session tells the node `nodeId` that it was removed. These two
+ * sentences are the only sign of that, also between versions, so their words must not change.
  */
 export const saysRemoved = (failure: string, nodeId: string): boolean =>
   failure.includes(SESSION_OF_REMOVED) || failure.includes(removedSentence(nodeId));

@@ -9,7 +9,7 @@ export const NodeUsage = obj({
   DiskTotal: num,
   /**
    * The use of each service. A kernel without the memory cgroup cannot measure a service's memory.
-   * `IsMemoryUnknown` is then set, and `Memory` is 0, because managers of 0.3.0 require a number.
+   * `IsMemoryUnknown` is then set, and `Memory` is 0.
    */
   Services: list(obj({ ID: str, Cpu: num, Memory: num, IsMemoryUnknown: opt(bool) })),
 });

@@ -1,6 +1,6 @@
 /**
- * Docker's API has integers of 64 bits. The model has safe integers of 53 bits, and older nodes
- * refuse any other. The functions here work on JSON text, because parsing loses the last digits.
+ * Docker's API has integers of 64 bits. The model has safe integers of 53 bits. The functions
+ * here work on JSON text, because parsing loses the last digits.
  */
 import { MAX_CERT_EXPIRY_NS } from "../cluster/cluster.ts";
 

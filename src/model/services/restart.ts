@@ -14,8 +14,7 @@ export function restartOrder(spec: ServiceSpec): UpdateOrder {
   const { EndpointSpec, TaskTemplate, UpdateConfig } = spec;
   // Only one task per node can bind a host port.
   if (EndpointSpec?.Ports?.some(({ PublishMode }) => PublishMode === "host")) return "stop-first";
-  // Two tasks may write to the same data only if the service's own settings say so. This is
-  // decided here, because an older leader obeys the order without looking at the data.
+  // Two tasks may write to the same data only if the service's own settings say so.
   const writesData = writtenSources(TaskTemplate).length > 0;
   if (writesData && UpdateConfig?.Order !== "start-first") return "stop-first";
   return hasFixedAddress(TaskTemplate) ? "stop-first" : "start-first";

@@ -38,7 +38,7 @@ export const UpdateStatus = obj({
   Order: opt(oneOf(UPDATE_ORDERS)),
   /**
    * Set if the update is only a restart. Its failure says nothing about the spec, so no rollback
-   * follows. Since 0.5.0.
+   * follows.
    */
   IsRestart: opt(bool),
 });
@@ -146,7 +146,7 @@ export const Service = obj({
   /** Internal: set if the service is a one-off container. */
   OneOff: opt(OneOff),
   /**
-   * Internal: set during a safe update or a restore of the service's stack. Since 0.3.0.
+   * Internal: set during a safe update or a restore of the service's stack.
    * - `fixed`: nobody else may change the service.
    * - `closed`: its published ports and domains are closed too.
    * - `stopped`: its tasks are stopped too.
@@ -155,15 +155,15 @@ export const Service = obj({
   /**
    * Internal: a restart and a forced update both raise `ForceUpdate`, but under Compose's rules a
    * restart keeps the container. Every rise since `ForceUpdate` had this value was only a restart.
-   * So a task with at least this value can keep its container. Since 0.4.0.
+   * So a task with at least this value can keep its container.
    */
   RestartsFrom: opt(int),
   /**
    * Internal: the files that new containers mount straight from the project's folder, instead of
-   * their stored copies. Since 0.5.0.
+   * their stored copies.
    */
   Originals: opt(Originals),
-  /** Internal: the edits of those files, for containers on other nodes. Since 0.7.0. */
+  /** Internal: the edits of those files, for containers on other nodes. */
   StoredEdits: opt(StoredEdits),
 });
 export type Service = Infer<typeof Service>;

@@ -65,7 +65,7 @@ export const TaskSpec = obj({
     Fixed: opt(bool),
     /**
      * Set if the node must connect the container itself, because `fleet network share` has removed
-     * its local network. These are its further settings there. Level 6.
+     * its local network. These are its further settings there.
      */
     Connect: opt(
       obj({ Links: list(str), DriverOpts: labels, GwPriority: int, Address6: opt(str) }),
@@ -139,7 +139,7 @@ export const ServiceSpec = obj({
   Mode: opt(ServiceMode),
   UpdateConfig: opt(UpdateConfig),
   RollbackConfig: opt(UpdateConfig),
-  /** Older clients set the networks here instead of in `TaskTemplate`. */
+  /** Some of Docker's clients set the networks here instead of in `TaskTemplate`. */
   Networks: opt(list(NetworkAttachmentConfig)),
   EndpointSpec: opt(EndpointSpec),
   /** fleet's own field: false turns off the growing delay between restarts in a crash loop. */

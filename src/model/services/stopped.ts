@@ -10,7 +10,7 @@ import { isJobMode, modeOf } from "./service.ts";
 
 /** Label that records a stopped service's replica count, for `fleet start` to restore. */
 export const STOPPED = "fleet.stopped.replicas";
-/** The label's value for a global service. A leader older than 0.5.0 (level 5) ignores it. */
+/** The label's value for a global service. */
 const GLOBAL = "global";
 
 /** Whether a user has stopped the service, and has not scaled it up since. */

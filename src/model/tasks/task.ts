@@ -19,7 +19,7 @@ export const ContainerStatus = obj({
   ContainerID: opt(str),
   PID: opt(int),
   ExitCode: opt(int),
-  /** Internal: set if the container has a health check, which may be its image's. Since 0.4.0. */
+  /** Internal: set if the container has a health check, which may be its image's. */
   HasCheck: opt(bool),
 });
 export type ContainerStatus = Infer<typeof ContainerStatus>;
@@ -40,7 +40,7 @@ export const Fault = obj({
   Path: opt(str),
   /** Why the node holds back the start. The task has not ended. */
   Wait: opt(Wait),
-  /** Why a hook has failed, if the container runs or was stopped all the same. Since 0.4.0. */
+  /** Why a hook has failed, if the container runs or was stopped all the same. */
   Hook: opt(str),
 });
 export type Fault = Infer<typeof Fault>;
@@ -73,15 +73,14 @@ export const TaskStatus = obj({
   State,
   Message: opt(str),
   Err: opt(str),
-  /** Internal. Absent while the node or a manager lacks level 3. */
+  /** Internal. */
   Fault: opt(Fault),
-  /** Absent while the node or a manager lacks level 3. */
   Restarts: opt(Restarts),
-  /** Since when the container is stopped at its engine; see `engine_stop.ts`. Since 0.5.0. */
+  /** Since when the container is stopped at its engine; see `engine_stop.ts`. */
   StoppedAt: opt(str),
   ContainerStatus: opt(ContainerStatus),
   PortStatus: opt(obj({ Ports: opt(list(PortConfig)) })),
-  /** Internal: the end of what the hooks of this run have printed. Since 0.4.0. */
+  /** Internal: the end of what the hooks of this run have printed. */
   HookOutput: opt(HookOutput),
   /** Internal: when the leader stored the status, by the leader's clock. */
   AppliedAt: opt(str),
@@ -110,7 +109,7 @@ export const NetworkAttachment = obj({
    * as macvlan, which the node's engine provides itself.
    */
   OnNode: opt(NetworkSpec),
-  /** Internal: set on a shared network, where the engine must know the service's name. Level 6. */
+  /** Internal: set on a shared network, where the engine must know the service's name. */
   IsShared: opt(bool),
 });
 export type NetworkAttachment = Infer<typeof NetworkAttachment>;
@@ -212,7 +211,7 @@ export const Task = obj({
   PreferredNodeID: opt(str),
   /**
    * Internal: set in the task as its node gets it, if the managers have checked the settings that
-   * reach the host. It is a field, because under an older leader any client could set a label.
+   * reach the host. It is a field, because any client can set a label.
    */
   SettingsChecked: opt(bool),
   /** Internal: the W3C trace context of the request that the task was created for. */
@@ -230,7 +229,7 @@ export const Task = obj({
    */
   Regroup: opt(bool),
   /**
-   * Internal: asks the orchestrator to end this task and give its slot a new one. Since 0.5.0.
+   * Internal: asks the orchestrator to end this task and give its slot a new one.
    * - `start`: a person has started a replica that was stopped.
    * - `data`: services that it depends on must stop for work on their data, and this task stops
    *   before them; see `stop_order.ts`.
@@ -238,16 +237,14 @@ export const Task = obj({
   Renew: opt(oneOf(["start", "data"])),
   /**
    * Internal: the files that the container mounts straight from the project's folder, instead of
-   * their stored copies. Since 0.5.0.
+   * their stored copies.
    */
   Originals: opt(Originals),
-  /** Internal: the edits of those files, which the container gets on another node. Since 0.7.0. */
+  /** Internal: the edits of those files, which the container gets on another node. */
   StoredEdits: opt(StoredEdits),
   /** Internal: the leader reads those files once more, before the task leaves the project's node. */
   EditsRead: opt(oneOf(["wanted", "done"])),
-  /**
-   * Why a pending task waits; `Status.Err` is made from it. Absent while a manager lacks level 3.
-   */
+  /** Why a pending task waits; `Status.Err` is made from it. */
   Wait: opt(Wait),
   /** Internal: the container and the addresses outlive the task's end; see `kept_containers.ts`. */
   Kept: opt(bool),
@@ -258,21 +255,18 @@ export const Task = obj({
   AwaitsContainer: opt(bool),
   /** Internal: another replica has run the `pre_start` steps that lack `per_replica`. */
   SkipsSteps: opt(bool),
-  /**
-   * Set if the container is only created, and not started. The task then ends. Since 0.4.0, like
-   * the three fields before it.
-   */
+  /** Set if the container is only created, and not started. The task then ends. */
   CreateOnly: opt(bool),
-  /** Internal: the container is the one that Compose would make; see `plain.ts`. Since 0.5.0. */
+  /** Internal: the container is the one that Compose would make; see `plain.ts`. */
   Plain: opt(bool),
-  /** Internal: set by the scheduler, and fixed for the container's life. Since 0.5.0. */
+  /** Internal: set by the scheduler, and fixed for the container's life. */
   Publishing: opt(Publishing),
   /**
    * Internal: set if a person had stopped the container of the task that this one replaces, to the
-   * time of that stop. This task then begins stopped too. Since 0.5.0.
+   * time of that stop. This task then begins stopped too.
    */
   InheritedStop: opt(str),
-  /** Internal: replaces the grace period for this task's stop. Since 0.5.0. */
+  /** Internal: replaces the grace period for this task's stop. */
   StopGrace: opt(StopGrace),
 });
 export type Task = Infer<typeof Task>;

@@ -24,10 +24,7 @@ export function checkUnhealthyLabel(spec: ContainerSpec | undefined): void {
   throw new FleetError("invalid", `${UNHEALTHY_LABEL}: keep or replace, not "${text}"`);
 }
 
-/**
- * Whether the task has a health check, from its spec or its image. An older node does not report
- * the check of an image.
- */
+/** Whether the task has a health check, from its spec or its image. */
 export function hasHealthCheck({ Spec, Status }: Pick<Task, "Spec" | "Status">): boolean {
   const [test = "NONE"] = Spec.ContainerSpec?.Healthcheck?.Test ?? [];
   return test !== "NONE" || Status.ContainerStatus?.HasCheck === true;

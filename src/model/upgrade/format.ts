@@ -3,10 +3,13 @@ import { FleetError } from "../../base/errors.ts";
 import type { Cluster } from "../cluster/cluster.ts";
 import type { Node } from "../nodes/node.ts";
 import { clusterOf, type View } from "../view.ts";
-import { formatIn } from "./levels.ts";
+import { formatIn, type Levels, levelsFor } from "./levels.ts";
 
 /** The format that this version of fleet writes. */
 export const FORMAT = 8;
+
+/** {@link FORMAT} as a node tells it, and as the cluster's record has it. */
+export const OWN_LEVELS: Levels = levelsFor(FORMAT);
 
 /** The format that a manager must know to keep a copy of the store. It rises before a migration. */
 export const neededFormat = (cluster: Cluster | undefined): number => formatIn(cluster?.Levels);

@@ -19,8 +19,8 @@ export const CROSSING_CALLS: ReadonlySet<string> = new Set([
 ]);
 
 /**
- * Whether the node has reported another format than this version's. Nodes of 0.1.0 report none, and
- * the floor holds them back.
+ * Whether the node has reported another format than this version's. A node of 0.1.0 reports none,
+ * so the leader adds empty levels to its hello.
  */
 export const hasOtherVersion = (node: Node | undefined): boolean =>
   node?.Description?.Levels !== undefined && formatOf(node) !== FORMAT;

@@ -31,7 +31,7 @@ export const RELEASED_TABLES: ReadonlySet<string> = new Set([
 ]);
 
 /** Up to 0.7.0, a manager's hello to other managers names no format. It counts as this one. */
-export const FORMAT_OF_0_7 = 7;
+export const UNNAMED_FORMAT = 7;
 
 /**
  * In a node's description, these levels let an older leader give the node work. In the cluster's
@@ -42,3 +42,6 @@ export const levelsFor = (format: number): Levels =>
 
 /** 0.1.0 has written no levels. */
 export const formatIn = (levels: Levels | undefined): number => levels?.["kernel"] ?? 0;
+
+/** Without these settings in its session, an agent of 0.7.0 neither restarts nor announces a stop. */
+export const SESSION_FLAGS = { countsRestarts: true, answersStops: true } as const;

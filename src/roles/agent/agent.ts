@@ -113,7 +113,6 @@ export class Agent {
       executor,
       hasManager: async () =>
         this.#assignments.areFromSession && (await leases?.hearsLeader() ?? true),
-      areCounted: () => this.#sessions.countsRestarts,
       assignments: () => this.#assignments.items,
       tasks: () => this.worker.tasks(),
       stop: (id, signal) => this.worker.stopContainer(id, signal),

@@ -154,7 +154,7 @@ export class CurrentAssignments {
   }
 }
 
-/** A leader of 0.5.0 sends no stamp, and may have been restored since the last one. */
+/** A complete set without a stamp drops the last one, because its leader may have been restored. */
 function stampAfter(before: Stamp | undefined, { kind, update }: Assignments): Stamp | undefined {
   const stamp = update.findLast((item) => item.kind === "stamp");
   return stamp ?? (kind === "complete" ? undefined : before);

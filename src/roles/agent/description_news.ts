@@ -5,6 +5,7 @@ import type { FromAgent } from "../../model/calls/session.ts";
 import type { EngineGone, FaultKind } from "../../base/fault_kinds.ts";
 import type { Logger } from "../../base/log.ts";
 import { boundedDescription } from "../../model/calls/bounded_reports.ts";
+import { OWN_LEVELS } from "../../model/upgrade/format.ts";
 
 /** How often the node's description is checked for changes, as in Docker. */
 const DESCRIBE_EVERY_MS = 20_000;
@@ -78,6 +79,7 @@ export class DescriptionNews {
     const { Faults: _, ...rest } = description;
     const Faults = logger?.faults?.listed() ?? {};
     return boundedDescription({
+      Levels: OWN_LEVELS,
       ...rest,
       ...(tls ? { TLSInfo: tls.info() } : {}),
       ...(Object.keys(Faults).length > 0 ? { Faults } : {}),

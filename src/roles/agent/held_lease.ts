@@ -20,14 +20,12 @@ const TICK_MS = 1_000;
 const WITNESS_TIMEOUT_MS = 5_000;
 const CUT_OFF = "its node was cut off, and stopped it before its data fails over to a copy";
 
-/** 0.6.0 stores no `bootId`, and needs `wallMs`. */
+/** `wallMs` is only for the agent that returns after a failed upgrade. */
 const StoredRenewal = obj({
   at: opt(obj({ wallMs: num, uptimeMs: num })),
   bootId: opt(str),
   over: list(str),
 });
-/** Without a `bootId`, the renewal is of this boot if both clocks have advanced about equally. */
-const SAME_BOOT_MS = 5_000;
 
 interface Parts extends Pick<LeasePorts, "storage" | "uptimeMs" | "bootId">, Runtime {
   /** Asks the leader. Its answer, even a late one, calls {@link HeldLease.renew}. */
@@ -80,12 +78,10 @@ export class HeldLease {
 
   /** A reboot ends the lease, because nothing tells for how long the machine was off. */
   #decodeRenewal(text: string): Renewal {
-    const { clock, uptimeMs, bootId } = this.#parts;
+    const { uptimeMs, bootId } = this.#parts;
     const { at, over, ...stored } = decode(StoredRenewal, JSON.parse(text), "the renewal");
     if (!at) return { atMs: -Infinity, over };
-    const isSameBoot = stored.bootId === undefined
-      ? Math.abs((clock.now() - at.wallMs) - (uptimeMs() - at.uptimeMs)) < SAME_BOOT_MS
-      : stored.bootId === bootId();
+    const isSameBoot = stored.bootId === bootId();
     return { atMs: isSameBoot && at.uptimeMs <= uptimeMs() ? at.uptimeMs : -Infinity, over };
   }
 

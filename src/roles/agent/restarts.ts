@@ -40,8 +40,6 @@ interface Parts extends Runtime {
   readonly leases: Pick<NodeLeases, "covers" | "veto"> | undefined;
   /** Whether the leader answers now, and the node has its assignments. */
   readonly hasManager: () => Promise<boolean>;
-  /** False while a manager is too old to see a crash loop inside one task. */
-  readonly areCounted: () => boolean;
   readonly assignments: () => AssignmentSet;
   readonly tasks: () => readonly { task: Task; status: TaskStatus }[];
   readonly stop: (taskId: string, signal: AbortSignal) => Promise<void>;
@@ -93,7 +91,7 @@ export class Restarts {
   }
 
   async #untilDecided(own: DownTask, exit: Exit, signal: AbortSignal): Promise<AfterExit> {
-    const { clock, hasManager, areCounted } = this.#parts;
+    const { clock, hasManager } = this.#parts;
     const before = own.now();
     // An earlier agent has counted the end of a task that is down already.
     let restarts = isDown(before.status)
@@ -106,7 +104,7 @@ export class Restarts {
       const { task } = own.now();
       const isWanted = policyRestarts(task, exit, restarts);
       if (!isWanted && isSuccess(exit)) return { exit };
-      const isOwn = isWanted && areCounted() && isNodesBusiness(task, exit);
+      const isOwn = isWanted && isNodesBusiness(task, exit);
       const facts = await own.controller.facts().catch((): TaskFacts => ({}));
       signal.throwIfAborted();
       if ((facts.engineBeganMs ?? 0) > (exit.endedMs ?? Infinity)) {

@@ -26,9 +26,8 @@ function compose(id: string, RestartPolicy: RestartPolicy = {}, volume?: string)
   });
 }
 
-async function nodeWith(tasks: Task[], more: Assignment[] = [], hasOldManagers = false) {
+async function nodeWith(tasks: Task[], more: Assignment[] = []) {
   const [clock, executor, managers] = [new ManualClock(), new FakeExecutor(), new FakeDispatcher()];
-  managers.countsRestarts = !hasOldManagers;
   const store = new MemoryTaskStore();
   const serving = new Map<string, boolean>();
   /** The tasks whose data fails the node's check. */
@@ -251,12 +250,6 @@ Deno.test("Swarm's rules leave a crash to a manager that answers, and else apply
   assert.equal(await node.crash("c"), 5_000);
   await node.managerReturns();
   assert.deepEqual([node.status("c").State, node.status("c").Restarts?.Count], ["running", 1]);
-});
-
-Deno.test("managers of 0.2.0 get every crash, because they cannot see a loop in one task", async () => {
-  await using node = await nodeWith([compose("web")], [], true);
-  assert.equal(await node.crash("web", CRASH, 1_000), Infinity);
-  assert.equal(node.status("web").State, "failed");
 });
 
 Deno.test("without a manager, data restarts only with an anchor or a lease that holds", async () => {

@@ -65,7 +65,6 @@ export class Sessions {
   #error: unknown;
   /** Attempts since the leader last answered a hello. */
   #failures = 0;
-  #countsRestarts = true;
 
   constructor(options: AgentOptions, parts: Parts) {
     this.#options = options;
@@ -79,11 +78,6 @@ export class Sessions {
   /** Why the last session ended or did not open; undefined during a session. */
   get error(): unknown {
     return this.#error;
-  }
-
-  /** Whether the last leader sees a crash loop inside a task. */
-  get countsRestarts(): boolean {
-    return this.#countsRestarts;
   }
 
   /** Sends the node's description now if it has changed. */
@@ -234,11 +228,9 @@ export class Sessions {
 
   /** The first such message answers the hello. Later ones change the session's settings. */
   #onSession(link: Link, message: SessionMessage): void {
-    const { announcer, leases, powerCuts } = this.#parts;
+    const { leases, powerCuts } = this.#parts;
     const isFirst = link.heartbeatPeriodMs === 0;
     link.heartbeatPeriodMs = message.heartbeatPeriodMs;
-    this.#countsRestarts = message.countsRestarts === true;
-    announcer.isUnderstood = message.answersStops === true;
     if (isFirst) {
       this.#options.logger.log("info", "session with the managers", { session: message.sessionId });
       link.group.go("heartbeat", (signal) => this.#beat(link, signal));

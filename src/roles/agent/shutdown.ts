@@ -28,8 +28,8 @@ const ELECTION_WAIT_MS = 10_000;
 const SHORT_WAIT_MS = 2_000;
 const POLL_MS = 250;
 
-/** `unsupported`: the leader is older than 0.6.0. `silent`: no leader has answered in time. */
-export type Reply = StopAnswer | "unsupported" | "silent";
+/** `silent`: no leader has answered in time. */
+export type Reply = StopAnswer | "silent";
 
 export interface ShutdownParts extends Runtime {
   /** Sends the announcement once, and waits a short time for the leader's answer. */
@@ -65,14 +65,12 @@ async function stopAndCopy(parts: ShutdownParts, signal: AbortSignal): Promise<v
   // A node with leased data must stop its tasks first, and waits for a leader afterwards.
   const isOnlyWitness = parts.isWitness() && parts.leasedData().length === 0;
   const first = await ask(parts, isOnlyWitness ? ELECTION_WAIT_MS : SHORT_WAIT_MS);
-  if (first === "unsupported") return;
   // Without a leader, each further write could be lost in a failover that this node cannot prevent.
   let data = first === "silent" ? parts.leasedData() : first.data;
   if (first === "silent" && data.length === 0) return;
   await stopTasks(parts, data, killAtMs, signal);
   for (;;) {
     const reply = await ask(parts, LEADER_WAIT_MS, signal);
-    if (reply === "unsupported") return;
     if (reply === "silent") return logger.log("warn", "no manager answers: there is no last copy");
     if (reply.data.some((name) => !data.includes(name))) {
       data = reply.data;

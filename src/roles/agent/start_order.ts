@@ -1,5 +1,4 @@
 import { abortable } from "../../base/abortable.ts";
-import { kindOf } from "../../base/errors.ts";
 import type { Controller } from "../../core/task/controller.ts";
 import { HeldError } from "../../core/task/held_error.ts";
 import { type Awaited, awaitedNames, forerunners } from "../../core/task/start_order.ts";
@@ -87,11 +86,8 @@ export class StartOrder {
       tasks().map(({ task, status }): Task => ({ ...task, Status: status })),
       ({ ServiceAnnotations }) => ServiceAnnotations?.Name,
     );
-    // An older leader does not know this request. After any other failure, the tasks wait on.
-    const told = await (ask() ?? Promise.resolve<Awaited>({}))
-      .catch((error: unknown): Awaited | undefined =>
-        kindOf(error) === "unimplemented" ? {} : undefined
-      );
+    // After a failure, the tasks wait on.
+    const told = await (ask() ?? Promise.resolve<Awaited>({})).catch(() => undefined);
     return (task) => {
       const remote = told ? told[task.ID] ?? [] : forerunners(task).map(({ name }) => name);
       return [...new Set([...awaitedNames(task, (name) => own.get(name) ?? []), ...remote])];

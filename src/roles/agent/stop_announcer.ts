@@ -23,8 +23,6 @@ interface Parts extends Runtime {
 }
 
 export class StopAnnouncer {
-  /** Whether the leader of the latest session understands the announcement. */
-  isUnderstood = true;
   readonly #parts: Parts;
   #stop: NodeStop | undefined;
   #onAnswer: (answer: StopAnswer) => void = () => {};
@@ -66,7 +64,6 @@ export class StopAnnouncer {
 
   #announce(stop: NodeStop): Promise<Reply> {
     const session = this.#parts.session();
-    if (!this.isUnderstood) return Promise.resolve("unsupported");
     if (!session) return Promise.resolve("silent");
     return new Promise((resolve) => {
       const cancel = this.#parts.clock.after(ANSWER_TIMEOUT_MS, () => resolve("silent"));

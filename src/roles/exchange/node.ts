@@ -5,9 +5,7 @@ import type { ExchangeMessage, ExchangeRequest } from "../../model/calls/exchang
 import type { BulkStream } from "../bulk_streams.ts";
 import type { RpcStream } from "../../model/calls/rpc.ts";
 import { type DialEngine, requestEngine } from "./engine_request.ts";
-import { answerOldManager } from "./old_peers.ts";
 import { ResumableDuplex, WINDOW_BYTES } from "./resumable_duplex.ts";
-import { StreamDuplex } from "./stream_duplex.ts";
 import type { Runtime } from "../runtime.ts";
 
 /**
@@ -99,6 +97,12 @@ export class NodeExchanges {
 
   async #begin(stream: RpcStream, message: ExchangeMessage): Promise<void> {
     const { taskId, path, id, method, headers = [] } = message;
+    if (id === undefined || method === undefined) {
+      throw new FleetError(
+        "unavailable",
+        "the manager's fleet is too old for this node: replace its executable (install.sh)",
+      );
+    }
     const uncount = this.#counted(path);
     // The work depends on this first stream only until the exchange can be resumed on another.
     const work = new AbortController();
@@ -109,15 +113,7 @@ export class NodeExchanges {
     if (stream.signal.aborted) onBreak();
     stream.signal.addEventListener("abort", onBreak, { once: true });
     try {
-      const connect = (request: Pick<ExchangeRequest, "method" | "path" | "headers">) =>
-        this.#connect({ taskId, ...request }, work.signal);
-      const head = method === undefined ? message.exchange : { method, headers };
-      if (!head) return await answerOldManager(stream, path, connect);
-      const answer = await connect({ path, ...head });
-      if (id === undefined) {
-        await stream.send({ started: true });
-        return await splice(new StreamDuplex(stream), answer, NOTHING);
-      }
+      const answer = await this.#connect({ taskId, method, path, headers }, work.signal);
       resumable = true;
       const open = this.#keep(id, message, answer);
       void open.link.over.then(() => {

@@ -4,9 +4,7 @@ import { FleetError, messageOf } from "../../base/errors.ts";
 import { isTemporaryOrCanceled, retry } from "../../base/retry.ts";
 import type { ExchangeMessage, ExchangeRequest } from "../../model/calls/exchange.ts";
 import type { BulkStream } from "../bulk_streams.ts";
-import { forOldNodes, oldAnswer } from "./old_peers.ts";
 import { ResumableDuplex } from "./resumable_duplex.ts";
-import { StreamDuplex } from "./stream_duplex.ts";
 
 /** How long fleet tries to resume a broken exchange before the exchange fails. */
 const RESUME_MS = 15_000;
@@ -22,7 +20,8 @@ export interface ExchangeOpener {
 
 /** A stream whose first message has arrived. */
 interface Started extends BulkStream {
-  readonly first: unknown;
+  /** The number of bytes that the node has received so far. */
+  readonly received: number;
   readonly messages: AsyncIterator<unknown>;
 }
 
@@ -39,14 +38,8 @@ export async function openExchange(
   signal: AbortSignal,
 ): Promise<Duplex> {
   const id = opener.newId();
-  const started = await start(opener, { ...request, ...forOldNodes(request), id }, signal);
-  const { stream, first, messages, release } = started;
-  const connection = oldAnswer(first, messages, () => {
-    stream.cancel("the reader has gone");
-    release();
-  }) ?? (receivedOf(first) === undefined
-    ? new StreamDuplex(stream, { messages, onClose: release })
-    : resumable(request, { id, opener, started }));
+  const started = await start(opener, { ...request, id }, signal);
+  const connection = resumable(request, { id, opener, started });
   if (signal.aborted) connection.close();
   signal.addEventListener("abort", () => connection.close(), { once: true });
   return connection;
@@ -74,7 +67,7 @@ async function start(
           "the node closed the connection without an answer: try again",
         );
       }
-      return { stream, release, first, messages };
+      return { stream, release, received: receivedIn(first), messages };
     } catch (error) {
       stream.cancel("the exchange did not start");
       release();
@@ -85,9 +78,13 @@ async function start(
   }
 }
 
-function receivedOf(first: unknown): number | undefined {
-  const { received } = first as { received?: unknown };
-  return typeof received === "number" ? received : undefined;
+/** @throws FleetError unimplemented if the node cannot resume an exchange */
+function receivedIn({ received }: { received?: unknown }): number {
+  if (typeof received === "number") return received;
+  throw new FleetError(
+    "unimplemented",
+    "the node's fleet is too old for this manager: replace its executable (install.sh)",
+  );
 }
 
 /** A connection that continues on another stream when its current stream breaks. */
@@ -96,8 +93,8 @@ function resumable(
   { id, opener, started }: { id: string; opener: ExchangeOpener; started: Started },
 ): Duplex {
   const link = new ResumableDuplex((error) => void resume(error));
-  const attach = ({ stream, first, messages, release }: Started) =>
-    void link.attach(stream, receivedOf(first) ?? -1, messages).finally(release);
+  const attach = ({ stream, received, messages, release }: Started) =>
+    void link.attach(stream, received, messages).finally(release);
   const reopen = async (): Promise<void> => {
     if (link.isOver) return;
     const node = nodeId === undefined ? {} : { nodeId };

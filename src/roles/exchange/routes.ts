@@ -21,7 +21,7 @@ export async function openThroughLeader(
 ): Promise<BulkStream> {
   const { leaderWork } = manager;
   if (leaderWork) return await leaderWork.openExchange(message, signal);
-  // An older leader knows no gate.
+  // During an upgrade, the leader may not have the gate yet.
   checkCallPasses(manager.store, message);
   return await bulk.open(manager.leader(), "tasks.ask", message, signal);
 }

@@ -20,10 +20,9 @@ import { clusterOf } from "../../model/view.ts";
 import { traceAssignments } from "./traced_changes.ts";
 import { tunnelPlan } from "../../model/networks/tunnel_plan.ts";
 import type { Runtime } from "../runtime.ts";
-import { withoutRanges } from "../../core/dispatcher/older_nodes.ts";
 import { MAX_SENTENCE } from "../../model/calls/bounded_reports.ts";
-import { nodeLevel } from "../../model/levels.ts";
 import type { Hold } from "./newer_nodes.ts";
+import { SESSION_FLAGS } from "../../model/upgrade/levels.ts";
 
 export interface SessionOptions extends Runtime {
   readonly store: MemoryStore;
@@ -44,14 +43,12 @@ const PIECE_CHARS = 4 * 1024 * 1024;
 export function commonSettings({ store, managers }: SessionOptions) {
   const cluster = clusterOf(store);
   const tunnel = tunnelPlan(store);
-  const isLevel3 = (cluster?.Levels?.["kernel"] ?? 0) >= 3;
   return {
     heartbeatPeriodMs: Sessions.periodMs(store),
     managers: managers(),
     ...(cluster ? { trustRoot: trustBundle(cluster.RootCA) } : {}),
     ...(tunnel ? { tunnel } : {}),
-    ...(isLevel3 ? { countsRestarts: true as const } : {}),
-    answersStops: true as const,
+    ...SESSION_FLAGS,
   };
 }
 
@@ -226,10 +223,6 @@ export class AgentSession {
   #assign(unstamped: Assignments): void {
     const stamp = this.#hooks.stamp();
     const assignments = stamp ? { ...unstamped, update: [...unstamped.update, stamp] } : unstamped;
-    const node = this.#options.store.get("node", this.nodeId);
-    if (node && nodeLevel(node, "kernel") < 3) {
-      return this.#send({ type: "assignments", assignments: withoutRanges(assignments) });
-    }
     if (this.#ended) return;
     this.#stream.send({ type: "assignments", assignments }).catch((error: unknown) => {
       if (kindOf(error) !== "invalid") return this.end("the agent does not read");

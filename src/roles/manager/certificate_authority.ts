@@ -16,8 +16,8 @@ import { NS_PER_MS } from "../../base/duration.ts";
 import { clusterOf, type View } from "../../model/view.ts";
 import type { Trust } from "../node/ports.ts";
 import { type ExternalCa, trustFor } from "./external_ca.ts";
-import { checkJoiningManager } from "../../core/control/manager_versions.ts";
-import type { Levels } from "../../model/levels.ts";
+import { checkJoiningManager } from "../../model/upgrade/new_managers.ts";
+import { formatIn, type Levels } from "../../model/upgrade/levels.ts";
 import { decode, int, list, map, oneOf, str } from "../../model/json.ts";
 import { checkJoiningTunnel } from "../../core/control/tunnel.ts";
 import { labelsOfJoiner, previewJoin } from "../../core/control/node_mesh.ts";
@@ -257,8 +257,9 @@ function admit(
   sign: Sign,
 ): IssueReply {
   const { role, labels: granted } = redeemToken(context, request.token ?? "", trust.equal);
-  if (role === "manager") checkJoiningManager(context.tx, request.levels);
-  checkJoiningTunnel(context.tx, request.levels);
+  const format = formatIn(request.levels);
+  if (role === "manager") checkJoiningManager(context.tx, format);
+  checkJoiningTunnel(context.tx, format);
   const { internetAddrs = [], publicPorts: choice } = request;
   const labels = labelsOfJoiner({ labels: granted, internetAddrs, choice });
   const signed = sign(context, { nodeId, role });

@@ -9,8 +9,7 @@
 import { type Clock, Sleeper, untilBeat } from "../../base/clock.ts";
 import { kindOf } from "../../base/errors.ts";
 import { stepClock } from "../../core/control/clock_steps.ts";
-import { CLOCK_STEPS_LEVEL, clockStepsMs } from "../../model/cluster/clock_steps.ts";
-import { managerBelow } from "../../model/levels.ts";
+import { clockStepsMs } from "../../model/cluster/clock_steps.ts";
 import { timeMs } from "../../model/meta.ts";
 import { clusterOf, type View } from "../../model/view.ts";
 import type { Writer } from "./writer.ts";
@@ -81,9 +80,7 @@ export class ClusterClock implements Clock {
     const wallMs = this.#machine.clock.now();
     const stepMs = Math.round(wallMs - this.now());
     if (Math.abs(stepMs) < LEAST_STEP_MS) return;
-    const canStore = clusterOf(this.#view) &&
-      !managerBelow(this.#view, "kernel", CLOCK_STEPS_LEVEL);
-    if (!canStore) return this.#set(wallMs);
+    if (!clusterOf(this.#view)) return this.#set(wallMs);
     try {
       await writer.write((tx) => stepClock(tx, stepMs), signal);
     } catch (error) {

@@ -80,7 +80,7 @@ export class ControlCalls {
     const trace = this.#options.tracer?.current();
     const here = () => this.performHere(method, args, signal, { actor, trace });
     if (this.#manager.runner.leading) return await here();
-    // An older leader knows no gate, and would drop the fields that it does not know.
+    // During an upgrade, the leader may lack the gate, and drop the fields that it does not know.
     const refusal = await this.#awaitGate(method, signal);
     if (refusal) throw refusal;
     const body = { method, args, actor, via: this.#manager.nodeId, trace };

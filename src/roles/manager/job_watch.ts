@@ -1,10 +1,8 @@
 /** Notices the jobs whose calls to nodes do not advance. It lives as long as one leadership. */
 import type { Clock } from "../../base/clock.ts";
-import { isBelowFloor } from "../../model/cluster/floor.ts";
 import type { CallWatch } from "../../model/calls/call_node.ts";
 import { type Job, type Silence, STALL_MS } from "../../model/job.ts";
 import { timeText } from "../../model/meta.ts";
-import type { View } from "../../model/view.ts";
 
 /** A call that begins this soon after a failed one is a retry, and so is no progress. */
 const RETRY_GAP_MS = 30_000;
@@ -21,13 +19,11 @@ interface Share {
 }
 
 export class JobWatch {
-  readonly #store: View;
   readonly #clock: Clock;
   /** Has only open calls, and those that failed within `RETRY_GAP_MS`. */
   readonly #shares = new Map<string, Share>();
 
-  constructor({ store, clock }: { readonly store: View; readonly clock: Clock }) {
-    this.#store = store;
+  constructor({ clock }: { readonly clock: Clock }) {
     this.#clock = clock;
   }
 
@@ -57,18 +53,13 @@ export class JobWatch {
     this.#forgetEnded();
     return [...Map.groupBy(this.#shares.values(), ({ job }) => job.ID).values()].flatMap((all) => {
       const forMs = this.#clock.monotonic() - Math.max(...all.map((one) => one.advancedMs));
-      if (forMs < STALL_MS || all.some(({ nodeId }) => this.#worksSilently(nodeId))) return [];
+      if (forMs < STALL_MS) return [];
       const NodeIDs = all.map(({ nodeId }) => nodeId).sort();
       return [{
         job: all[0]!.job,
         silence: { NodeIDs, Since: timeText(Math.round(this.#clock.now() - forMs)) },
       }];
     });
-  }
-
-  #worksSilently(nodeId: string): boolean {
-    const node = this.#store.get("node", nodeId);
-    return node?.Status.State === "ready" && isBelowFloor(node);
   }
 
   #forgetEnded(): void {

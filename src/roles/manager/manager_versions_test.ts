@@ -1,4 +1,4 @@
-/** A manager that lacks a level would halt at the cluster's data, or drop parts of it. */
+/** A manager that lacks the format would halt at the cluster's data, or drop parts of it. */
 import assert from "node:assert/strict";
 import { decodeChanges } from "@/tests/support/codec.ts";
 import { controlContext } from "@/tests/support/control_context.ts";
@@ -7,13 +7,14 @@ import * as crypto from "../../adapters/crypto/certificates.ts";
 import type { ControlContext } from "../../core/control/context.ts";
 import { updateNode } from "../../core/control/nodes.ts";
 import { MemoryStore } from "../../core/store/memory_store.ts";
-import { type Levels, levelsOf } from "../../model/levels.ts";
+import { FORMAT } from "../../model/upgrade/format.ts";
+import { type Levels, levelsFor } from "../../model/upgrade/levels.ts";
 import { FEATURES } from "../../wiring/features.ts";
 import { issueCertificate } from "./certificate_authority.ts";
 import { Writer } from "./writer.ts";
 
-const NEW = levelsOf(FEATURES);
-const OLD = { ...NEW, volumes: 1 };
+const NEW = levelsFor(FORMAT);
+const OLD = levelsFor(FORMAT - 1);
 const trust = { ...crypto, verify: crypto.verifyCertificate, equal: crypto.equalTexts };
 const tokenOf = (role: string) => `SWMTKN-1-${"a".repeat(50)}-${role}`;
 
@@ -54,15 +55,15 @@ async function leaderOf(nodes: Record<string, Levels | undefined>) {
   };
 }
 
-Deno.test("a worker is promoted only when it has shown the levels in use", async () => {
+Deno.test("a worker is promoted only when it has shown the format in use", async () => {
   const leader = await leaderOf({ m1: NEW, w1: OLD, w2: undefined });
-  await assert.rejects(leader.promote("w1"), /w1 cannot be a manager, .*\(volumes \d\): upgrade/);
+  await assert.rejects(leader.promote("w1"), /w1 cannot be a manager, .* too old .*: upgrade/);
   await assert.rejects(leader.promote("w2"), /its version is still unknown/);
   await leader.report("w1", NEW);
   await leader.promote("w1");
 });
 
-Deno.test("a node without the levels in use joins only as a worker", async () => {
+Deno.test("a node without the format in use joins only as a worker", async () => {
   const leader = await leaderOf({ m1: NEW });
   for (const levels of [OLD, undefined]) {
     await assert.rejects(leader.join("manager", levels), /cannot join as a manager/);

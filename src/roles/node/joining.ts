@@ -6,9 +6,9 @@ import type { TlsCredentials } from "../../model/calls/rpc.ts";
 import type { IssueReply } from "../manager/certificate_authority.ts";
 import { DEFAULT_PORT } from "../../model/nodes/node_ports.ts";
 import type { NodeNetwork, Trust } from "./ports.ts";
-import type { Levels } from "../../model/levels.ts";
 import { skewSentence } from "../../core/pki/clock_skew.ts";
 import type { JoinPreview, PublicPorts } from "../../model/ports/node_mesh.ts";
+import { OWN_LEVELS } from "../../model/upgrade/format.ts";
 
 export interface Joined {
   readonly reply: IssueReply;
@@ -29,7 +29,6 @@ export interface Applicant {
 
 interface JoinOptions extends Applicant {
   readonly availability: string;
-  readonly levels?: Levels;
   readonly publicPorts?: PublicPorts | undefined;
 }
 
@@ -114,9 +113,16 @@ async function previewThrough(
 
 async function joinThrough(manager: Verified, options: JoinOptions): Promise<Joined> {
   const { address, caPem, caller, token } = manager;
-  const { availability, levels, internetAddrs, publicPorts, trust, nowMs } = options;
+  const { availability, internetAddrs, publicPorts, trust, nowMs } = options;
   const { keyPem, csrPem } = trust.createKeyAndCsr();
-  const request = { csr: csrPem, token, availability, levels, internetAddrs, publicPorts };
+  const request = {
+    csr: csrPem,
+    token,
+    availability,
+    levels: OWN_LEVELS,
+    internetAddrs,
+    publicPorts,
+  };
   const reply = await caller.call("ca.issue", request) as IssueReply;
   trust.verify(reply.certPem, caPem, nowMs);
   return {

@@ -88,7 +88,7 @@ export class KeyRetirement {
       logger.log("info", "keys that were stored unsealed are refused from now on");
     } catch (error) {
       logger.faults?.note("keys-unsealed", error);
-      // Log each reason only once: if the leader runs an older version, every retry fails.
+      // Log each reason only once, because every retry can fail in the same way.
       const said = messageOf(error);
       if (said !== this.#said) {
         logger.log("warn", "a key that was stored unsealed is not refused yet; trying again", {
@@ -125,8 +125,7 @@ export function forgetOpenKeys(files: StateFiles): void {
 
 /**
  * Registers `ca.retire`, which a manager calls to block one of its own earlier keys. In the
- * request, `ownCertPem` is the caller's current certificate; older versions of fleet do not send
- * it.
+ * request, `ownCertPem` is the caller's current certificate.
  */
 export function registerRetirement(
   table: RouteTable,

@@ -38,7 +38,6 @@ import { becomeManager } from "./role_change.ts";
 import { halt } from "./running.ts";
 import { LOCKED } from "./sentences.ts";
 import { storedMembership } from "./stored_membership.ts";
-import { levelsOf } from "../../model/levels.ts";
 import { expectsTunnel, hiddenManagerWarnings, natWarnings } from "./tunnel/nat_warning.ts";
 import { hidingRefusals } from "../../model/networks/hidden_routes.ts";
 import type { IssueReply } from "../manager/certificate_authority.ts";
@@ -307,7 +306,6 @@ export async function join(
     const joined = await joinCluster({
       ...applicant,
       availability,
-      levels: levelsOf(options.features),
       publicPorts: request.PublicPorts,
     });
     const { reply, credentials, managerAddr } = joined;

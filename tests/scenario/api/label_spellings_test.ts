@@ -1,16 +1,13 @@
 /** The other spelling of a label gives nobody rights that the first spelling does not. */
 import assert from "node:assert/strict";
 import { grantedSettings } from "@/src/adapters/docker/setting_request.ts";
-import { levelsOf } from "@/src/model/levels.ts";
 import { settingLabels } from "@/src/model/containers/container_settings.ts";
 import { withLabelsForNode } from "@/src/core/dispatcher/task_labels.ts";
 import { Transaction } from "@/src/core/store/transaction.ts";
 import { grantedAccess, isPrivileged } from "@/src/model/access/host_access.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
-import { DATA_LEVEL } from "@/src/model/data/volume.ts";
 import { makeTask } from "../../support/make_task.ts";
 import { specOf, withContainer, world } from "../access/accounts_world.ts";
-import { FEATURES } from "@/src/wiring/features.ts";
 
 const OTHER = { "io.fleet.privileged": "true" };
 const labelled = (spec: ServiceSpec, labels: object) => ({
@@ -25,19 +22,6 @@ async function cluster() {
     change(tx);
     made.store.apply(made.store.index + 1, tx.changes());
   };
-  const setLevel = (Level: number) =>
-    write((tx) => {
-      const node = tx.get("node", "node1")!;
-      tx.update("node", {
-        ...node,
-        Description: {
-          ...node.Description,
-          Volumes: { Level },
-          Levels: Level === DATA_LEVEL ? levelsOf(FEATURES) : { kernel: Level },
-        },
-      });
-    });
-  setLevel(DATA_LEVEL);
   const sent = (name: string) => {
     const { ID: ServiceID, Spec } = made.service(name);
     const ServiceAnnotations = { Name: name, Labels: Spec.Labels! };
@@ -46,7 +30,7 @@ async function cluster() {
   };
   const runsPrivileged = (name: string) =>
     isPrivileged(grantedAccess(sent(name).Spec.ContainerSpec!));
-  return { ...made, write, setLevel, sent, runsPrivileged };
+  return { ...made, write, sent, runsPrivileged };
 }
 
 Deno.test("host access is refused under both spellings, and reaches nodes in the first", async () => {
@@ -104,17 +88,8 @@ Deno.test("labels that an older manager stored unchecked give no rights later", 
   assert.deepEqual(service("a").Domains?.map(({ Host }) => Host), ["a.lan"]);
 });
 
-Deno.test("while a manager is older, the other spelling gives no host access", async () => {
-  const { root, setLevel, runsPrivileged } = await cluster();
-  await root("POST", "/fleet/policy", { Privileged: true });
-  setLevel(0);
-  const made = await root("POST", "/services/create", specOf("a", "shop", { Labels: OTHER }));
-  assert.match(made.Warnings[0], /is ignored.*write it as fleet.privileged/);
-  assert.equal(runsPrivileged("a"), false);
-});
-
 Deno.test("container settings that reach the host need an administrator and a check", async () => {
-  const { root, as, update, service, write, sent, setLevel } = await cluster();
+  const { root, as, update, service, write, sent } = await cluster();
   const create = (Labels: Record<string, string>) =>
     as("deployer")("POST", "/services/create", specOf("shop_b", "shop", { Labels }));
   const Labels = settingLabels({ uts: "host", runtime: "runc", annotations: { a: "b" } });
@@ -135,12 +110,7 @@ Deno.test("container settings that reach the host need an administrator and a ch
     "shop_b",
     (spec) => ({ ...spec, Mode: { Replicated: { Replicas: 3 } } }),
   );
-  assert.throws(() => grantedSettings(sent("shop_b")), /older version of fleet/);
-  setLevel(1);
-  await assert.rejects(
-    root("POST", "/services/create", specOf("c", "shop", { Labels })),
-    /upgrade it first/,
-  );
+  assert.throws(() => grantedSettings(sent("shop_b")), /without a check of rights/);
 });
 
 Deno.test("a deployer's stack is refused with one command that allows all of it", async () => {

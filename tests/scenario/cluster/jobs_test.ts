@@ -9,7 +9,6 @@ import { heldDeployment } from "@/src/features/updates/job/model/held_deployment
 import { levelsOf } from "@/src/model/levels.ts";
 import type { Person } from "@/src/model/access/person.ts";
 import { FEATURES } from "@/src/wiring/features.ts";
-import { levelsUpTo } from "../../support/levels.ts";
 import { makeTask } from "../../support/make_task.ts";
 import { SHOP, stackDataWorld } from "../volumes/stack_data_world.ts";
 import { shopFile, withShop } from "../updates/update_world.ts";
@@ -213,23 +212,6 @@ Deno.test("retries are no progress", async () => {
   await world.ask(`${SHOP}/move`, { Node: "h1" });
   await world.clock.advance(4 * MINUTE);
   assert.match(stalls(world), /^the move of shop .* on h1 .*fleet stack cancel shop$/);
-});
-
-Deno.test("a node of 0.3.0 works in silence, and a manager of 0.3.0 gets no new table", async () => {
-  for (const old of ["node3", "node1"]) {
-    using world = await stackDataWorld();
-    world.hold("h3 backup-read");
-    await world.ask(`${SHOP}/backup`, {});
-    world.change(
-      old,
-      ({ Description }) => ({ Description: { ...Description, Levels: levelsUpTo(3) } }),
-    );
-    await world.clock.advance(5 * MINUTE);
-    assert.equal(world.store.count("stall"), 0);
-    world.write(release(old, "now"));
-    await world.clock.advance(MINUTE);
-    assert.match(stalls(world), /backup of shop .* on h3/);
-  }
 });
 
 Deno.test("a deployment stalls while a node prepares its task without news", async () => {

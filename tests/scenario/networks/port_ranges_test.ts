@@ -2,7 +2,6 @@
 import assert from "node:assert/strict";
 import { serviceJson } from "@/src/core/projection/service.ts";
 import { serviceOf } from "@/src/core/dispatcher/network_assignments.ts";
-import { withoutRanges } from "@/src/core/dispatcher/older_nodes.ts";
 import { portOwners } from "@/src/core/network/balancing/balancer.ts";
 import { desiredState } from "@/src/core/network/desired.ts";
 import { nftScript } from "@/src/core/network/nftables/patch.ts";
@@ -22,13 +21,12 @@ const singles = (first: number, Count: number, PublishMode = "ingress"): readonl
   eachPort([{ Protocol: "udp", TargetPort: first, PublishedPort: first, PublishMode, Count }]);
 
 class Cluster extends TestCluster {
-  constructor({ manager = 3, worker = 3 } = {}) {
+  constructor() {
     super();
     const RootCA = { CACert: "", JoinTokens: { Worker: "", Manager: "" } };
     this.write((tx) => tx.create("cluster", { ID: "c", Spec: {}, RootCA }));
-    const described = (Hostname: string, kernel: number) => ({ Hostname, Levels: { kernel } });
-    this.addNode("n1", { Role: "manager", Description: described("n1", manager) });
-    this.addNode("n2", { Description: described("n2", worker) });
+    this.addNode("n1", { Role: "manager", Description: { Hostname: "n1" } });
+    this.addNode("n2", { Description: { Hostname: "n2" } });
   }
 
   publish(Name: string, Ports: readonly PortConfig[]): Service {
@@ -103,20 +101,6 @@ Deno.test("ports in host mode keep their limits", () => {
   cluster.settle();
   const task = cluster.tasks()[0]!;
   assert.equal(hostPortsOf(task).length, 20);
-  const [old] = withoutRanges({ ...ASSIGNED, update: [{ kind: "task", id: "t", task }] }).update;
-  assert(old?.kind === "task");
-  assert.deepEqual(old.task.EndpointSpec?.Ports, singles(10_000, 20, "host"));
-});
-
-Deno.test("managers and nodes of 0.2.0 get single ports, and no long range", () => {
-  const stored = new Cluster({ manager: 2 }).publish("a", singles(10_000, 20));
-  assert.deepEqual(stored.Endpoint?.Ports, singles(10_000, 20));
-  const cluster = new Cluster({ worker: 2 });
-  assert.throws(() => cluster.publish("a", singles(10_000, 1_001)), /node n2 .* upgrade it first/);
-  const assignments = cluster.assignments(cluster.publish("a", singles(10_000, 20)));
-  const old = withoutRanges(assignments);
-  assert.doesNotMatch(JSON.stringify(old), /count/);
-  assert.equal(rulesOf(old), rulesOf(assignments), "a new node joins the ports again");
 });
 
 Deno.test("a compose file with 3,000 ports is deployed, listed and changed in a few lines", async () => {

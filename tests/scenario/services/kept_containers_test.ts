@@ -7,6 +7,8 @@ import { SHARING_LABELS } from "@/src/model/services/sharing.ts";
 import { resumedSpec, withStop } from "@/src/model/services/stopped.ts";
 import { REJECTED_BY_ENFORCER, type Task } from "@/src/model/tasks/task.ts";
 import { StackWorld } from "../../sim/control/stacks/world.ts";
+import { FORMAT } from "@/src/model/upgrade/format.ts";
+import { levelsFor } from "@/src/model/upgrade/levels.ts";
 
 const file = (web: object = {}, more: object = {}, rules = "compose"): string =>
   JSON.stringify({
@@ -151,42 +153,31 @@ Deno.test("a removed volume gets a new container, and other services keep theirs
   assert.deepEqual(running(world, "cache"), cache);
 });
 
-Deno.test("Swarm's rules and an older manager remove the container, as before", async () => {
-  for (const old of ["rules", "manager"] as const) {
-    await using world = await StackWorld.start(2);
-    const [node, other] = world.nodes;
-    const { executor } = other!;
-    if (old !== "rules") {
-      executor.description = {
-        ...executor.description,
-        Levels: { ...executor.description.Levels, kernel: 3 },
-      };
-      await world.pass(60);
-    }
-    // A deployment is refused beside an older manager, so the task begins after it.
-    const deploy = { replicas: 0, placement: { constraints: ["node.id==n1"] } };
-    await world.follow(
-      await world.deploy(file({ deploy }, {}, old === "rules" ? "swarm" : "compose")),
-    );
-    if (old === "manager") {
-      await world.passWhile(
-        world.managers.write((tx) =>
-          tx.update("node", { ...tx.get("node", "n2")!, Role: "manager" })
-        ),
-      );
-    }
-    await world.pass(10);
-    await change(world, (spec) => ({ ...spec, Mode: { Replicated: { Replicas: 1 } } }), {
-      name: "web",
-    });
-    const before = running(world);
+Deno.test("Swarm's rules remove the container", async () => {
+  await using world = await StackWorld.start(2);
+  const deploy = { placement: { constraints: ["node.id==n1"] } };
+  await world.follow(await world.deploy(file({ deploy }, {}, "swarm")));
+  const before = running(world);
+  await restart(world);
+  assert.equal(running(world).length, 1);
+  assert.notDeepEqual(running(world), before);
+  await stop(world);
+  assert.deepEqual([tasks(world), world.nodes[0]!.executor.programs.size], [[], 0]);
+  await start(world);
+  assert.equal(running(world).length, 1);
+});
+
+Deno.test("a node of another version starts its kept container again", async () => {
+  await using world = await StackWorld.start(2);
+  const deploy = { placement: { constraints: ["node.id==n1"] } };
+  await world.follow(await world.deploy(file({ deploy }, {}, "compose")));
+  const before = running(world);
+  const { executor } = world.nodes[0]!;
+  executor.description = { ...executor.description, Levels: levelsFor(FORMAT - 1) };
+  await world.pass(60);
+  for (let round = 0; round < 2; round++) {
     await restart(world);
-    assert.equal(running(world).length, 1, old);
-    assert.notDeepEqual(running(world), before, old);
-    await stop(world);
-    assert.deepEqual([tasks(world), node!.executor.programs.size], [[], 0], old);
-    await start(world);
-    assert.equal(running(world).length, 1, old);
+    assert.deepEqual(running(world), before);
   }
 });
 

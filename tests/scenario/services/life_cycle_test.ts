@@ -186,10 +186,3 @@ Deno.test("a plain depends_on waits until the container has started", async () =
   };
   assert.deepEqual([await after("starting"), await after("running")], ["pending", "assigned"]);
 });
-
-Deno.test("a node of 0.1.0, which would end an unhealthy container, gets no such task", async () => {
-  const cluster = await deployed("a: {image: x, scale: 3}", "compose");
-  cluster.addNode("old");
-  cluster.settle();
-  assert.deepEqual(new Set(cluster.tasks().map(({ NodeID }) => NodeID)), new Set(["n1", "n2"]));
-});

@@ -5,7 +5,6 @@ import { engineNames } from "@/src/core/network/names/engine_names.ts";
 import { applyToPicture, EMPTY_PICTURE } from "@/src/core/network/picture.ts";
 import { addressOn } from "@/src/model/containers/plain.ts";
 import { StackWorld } from "../../sim/control/stacks/world.ts";
-import { levelsUpTo } from "../../support/levels.ts";
 
 const file = (web: object = {}, more: object = {}): string =>
   JSON.stringify({
@@ -63,26 +62,6 @@ Deno.test("only a single container that asks for nothing of the cluster is plain
   await up(world, file());
   const { plain, vip, fixed, address, atEngine } = look(world);
   assert.deepEqual([plain, vip, fixed, atEngine("web")], [[true], undefined, address, true]);
-});
-
-Deno.test("a manager of 0.5.0 is below the floor, but the next container stays plain", async () => {
-  await using world = await StackWorld.start(2);
-  await up(world, file());
-  const before = look(world);
-  await world.passWhile(world.managers.write((tx) =>
-    tx.create("node", {
-      ID: "old",
-      Role: "manager",
-      Status: { State: "down" },
-      Spec: { Role: "manager", Availability: "drain" },
-      Description: { Levels: levelsUpTo(5) },
-    })
-  ));
-  world.nodes.find(({ id }) => id === before.first.NodeID)!.stop();
-  await world.pass(300);
-  const after = look(world);
-  assert.notEqual(after.first.ID, before.first.ID);
-  assert.deepEqual([after.plain, after.address], [[true], before.address]);
 });
 
 for (const deploy of [{}, { endpoint_mode: "dnsrr" }]) {

@@ -199,7 +199,7 @@ async function updateWorld() {
         store,
         clock,
         logger: silentLogger,
-        jobWatch: new JobWatch({ store, clock }),
+        jobWatch: new JobWatch({ clock }),
       };
       recordStalls({ ...parts, perform: (method, args) => backend.call(method, args) }, signal)
         .catch(() => {});

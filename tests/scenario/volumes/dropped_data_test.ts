@@ -121,7 +121,7 @@ Deno.test("a folder that is labelled after the decision for a failover is not re
   const replaced: string[] = [];
   const work = new VolumeWork({
     ...{ store, clock, logger: silentLogger, nodeId: "n2" },
-    jobWatch: new JobWatch({ store, clock }),
+    jobWatch: new JobWatch({ clock }),
     perform: (method, args) => Promise.resolve(cluster.perform(method, args)),
     ask(_nodeId, path) {
       const request = new URLSearchParams(path.split("?")[1]).get("request");

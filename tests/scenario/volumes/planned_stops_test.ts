@@ -10,7 +10,6 @@ import { contains } from "../../sim/control/data/history.ts";
 import type { Machine } from "../../sim/control/data/machine.ts";
 import { update } from "../../sim/control/data/service_commands.ts";
 import { mountOf } from "../../sim/control/data/specs.ts";
-import { levelsUpTo } from "../../support/levels.ts";
 import { Machines } from "./machines.ts";
 
 const MINUTE = 60_000;
@@ -341,18 +340,6 @@ test("a node that leaves, and is then removed, hands over every write", async (c
   await c.world.passWhile(c.world.call("node.remove", { id, force: true }));
   await c.pass(30_000);
   c.assertLosslessFailover();
-});
-
-test("with an older manager, a shutdown stores nothing and stops no task", async (c) => {
-  await c.changeNode(c.others[0]!, (node) => ({
-    ...node,
-    Spec: { ...node.Spec, Role: "manager" },
-    Description: { ...node.Description, Levels: levelsUpTo(5) },
-  }));
-  await c.world.passWhile(c.home.node!.prepareStop("shutdown"));
-  assert.equal(c.runsOn?.name, c.home.name);
-  assert(c.world.all("node").every(({ Stopping }) => !Stopping));
-  assert(c.volume.Places.every(({ Stop }) => !Stop));
 });
 
 test("unchanged data is not sent again, and its copy's time advances", async (c) => {

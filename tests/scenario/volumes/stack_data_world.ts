@@ -180,7 +180,7 @@ export async function stackDataWorld(beforeCall: () => void = () => {}) {
   const lead = async () => {
     leading.abort();
     leading = new AbortController();
-    const jobWatch = new JobWatch({ store, clock });
+    const jobWatch = new JobWatch({ clock });
     const work = new VolumeWork({
       ...{
         store,

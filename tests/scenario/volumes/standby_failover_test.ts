@@ -145,13 +145,12 @@ Deno.test("a step of the wall clock neither ends a lease nor extends it", async 
   assert(!w.writes);
 });
 
-Deno.test("a reboot ends the lease, and an upgrade from 0.6.0 does not", async () => {
+Deno.test("a reboot ends the lease, and a restart of the agent does not", async () => {
   const w = await started(3);
   w.cut("n1");
   await w.stopAgent("n1");
   const { storage } = w.machines.get("n1")!;
   const renewal = storage.read("renewal")!;
-  storage.write("renewal", JSON.stringify({ ...JSON.parse(renewal), bootId: undefined }));
   await w.startAgent("n1");
   await w.pass(2_000);
   assert(w.writes);

@@ -30,11 +30,8 @@ import { read } from "../read.ts";
 import { checkNoneHidden, withStoredValues } from "../../../model/access/restored_values.ts";
 import { serviceStatus } from "../../../model/services/service_status.ts";
 import { keepStopped, STOPPED, stopWarnings } from "../../../model/services/stopped.ts";
-import { checkManagersKnow, checkSettingsKnown } from "../../../core/control/manager_versions.ts";
-import { hasNewSettings } from "../../../model/tasks/task_levels.ts";
 import {
   eachPort,
-  hasRanges,
   inLongRanges,
   type PortForm,
   RANGES_HEADER,
@@ -113,7 +110,6 @@ async function createService(c: Context, backend: Backend, engine: EngineFetch):
     given,
     lookupLogins(backend, auth, c.req.raw.signal),
   );
-  await checkVersions(backend, spec);
   const created = await backend.call("service.create", { spec }, c.req.raw.signal);
   warnings.push(...sent.warnings, ...created.warnings);
   return c.json({
@@ -147,7 +143,6 @@ async function updateService(c: Context, backend: Backend, engine: EngineFetch):
   const whole = withStoredValues(next, service.Spec);
   if (rollback !== "previous") {
     checkNoneHidden(whole);
-    await checkVersions(backend, spec);
   }
   const access = await watchAccess(backend, [service.Spec.Name ?? ""], c.req.raw.signal);
   const updated = await backend.call("service.update", {
@@ -188,14 +183,6 @@ function updateQuery(c: Context) {
     );
   }
   return { from, rollback, order } as const;
-}
-
-/** An older leader does not make these checks. */
-async function checkVersions(backend: Backend, spec: ServiceSpec): Promise<void> {
-  if (hasRanges(spec.EndpointSpec?.Ports)) {
-    await backend.read((view) => checkManagersKnow(view, "kernel", "ranges of ports", 3));
-  }
-  if (hasNewSettings(spec)) await backend.read((view) => checkSettingsKnown(view, spec));
 }
 
 function listTasks(c: Context, view: View, audience: Audience) {

@@ -225,7 +225,7 @@ function decide(draft: Draft, schedule: Schedule, status: ScheduleStatus, dueMs:
   const before = schedule.overlap === "both" ? status.Runs : replaceOpenRuns(status.Runs, now);
   const started = isJobMode(modeOf(service.Spec))
     ? nextIteration(service, now)
-    : restartedOnSchedule(draft.situation.view, service, replicas);
+    : restartedOnSchedule(service, replicas);
   store(started.service, [...before, {
     Due: timeText(dueMs),
     State: "running",

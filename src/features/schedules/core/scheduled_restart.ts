@@ -16,7 +16,6 @@ import { isLive, nodeKey, type Slot, slotKey, slotsOf } from "@/src/core/orchest
 import { isUp } from "@/src/model/tasks/task_restarts.ts";
 import { restartsInPlace } from "@/src/model/containers/kept_containers.ts";
 import { restartsField } from "@/src/core/control/new_spec.ts";
-import type { View } from "@/src/model/view.ts";
 
 /**
  * Starts a scheduled run of a service that is not a job. A server keeps its containers as in any
@@ -25,7 +24,6 @@ import type { View } from "@/src/model/view.ts";
  * An existing `PreviousSpec` is kept, so that a rollback still undoes the last real update.
  */
 export function restartedOnSchedule(
-  view: View,
   service: Service,
   replicas: number,
 ): { service: Service; index: number } {
@@ -44,7 +42,7 @@ export function restartedOnSchedule(
     service: {
       ...rest,
       Spec: next,
-      ...restartsField(view, service, next, isInPlace ? "stop-first" : undefined),
+      ...restartsField(service, next, isInPlace ? "stop-first" : undefined),
       SpecVersion: { Index: index },
       ...(keepsTarget ? {} : {
         PreviousSpec: Spec,

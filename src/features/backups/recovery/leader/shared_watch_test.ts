@@ -1,13 +1,12 @@
 import assert from "node:assert/strict";
 import { ManualClock } from "@/tests/support/manual_clock.ts";
 import { STALL_MS } from "@/src/model/job.ts";
-import type { View } from "@/src/model/view.ts";
 import { JobWatch } from "@/src/roles/manager/job_watch.ts";
 import { SharedWatch } from "./shared_watch.ts";
 
 Deno.test("a backup stalls with the saving of the state, but only while it waits for that", async () => {
   const [clock, shared] = [new ManualClock(), new SharedWatch()];
-  const jobs = new JobWatch({ store: { get() {} } as unknown as View, clock });
+  const jobs = new JobWatch({ clock });
   const stalled = () => jobs.stalls().flatMap(({ silence }) => silence.NodeIDs);
   const earlier = shared.watch("h1");
   await shared.during(jobs.of({ ID: "job", Kind: "backup" }), async () => {

@@ -16,7 +16,7 @@ import { carryOverRemoved } from "../../protection/core/carryovers.ts";
 import { withOneOffs } from "../../records/core/stack_services.ts";
 import { imageOf } from "../../images/core/spec_image.ts";
 import { copyIds, NO_ORIGINALS } from "@/src/model/project_files/originals.ts";
-import { getsPlainTasks } from "@/src/model/containers/plain.ts";
+import { isPlain } from "@/src/model/containers/plain.ts";
 
 interface StackRestorer {
   /**
@@ -112,7 +112,7 @@ function revive(
       .map(({ Name = "" }) => ({ Name, Changed: true }))
       .filter(({ Name }) => !others.includes(Name));
     const edits = imageEdits(tx, name, specs);
-    const originals = originalsOf(tx, revival);
+    const originals = originalsOf(revival);
     const order = { name, author, services, others, writes, data, edits, originals, version };
     number = perform(context, "stack.deploy", { ...order, cause: "restore" }).number;
   } else {
@@ -144,10 +144,10 @@ function imageEdits(
  * that the restore has written into the project's folder, which the service may mount instead of
  * the copies. A service without any stays on its copies.
  */
-function originalsOf(tx: Transaction, { specs, written }: ServicesToRestore) {
+function originalsOf({ specs, written }: ServicesToRestore) {
   // Only a "plain" container, which is made as Compose would make it, can mount originals.
   const withCopies = specs.filter((spec) =>
-    getsPlainTasks(tx, spec) && copyIds(spec.TaskTemplate?.ContainerSpec).size > 0
+    isPlain(spec) && copyIds(spec.TaskTemplate?.ContainerSpec).size > 0
   );
   return Object.fromEntries(
     withCopies.map(({ Name = "" }) => [Name, { ...NO_ORIGINALS, ...written?.[Name] }]),

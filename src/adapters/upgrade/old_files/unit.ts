@@ -1,4 +1,4 @@
-import { ownUnitPath, type Systemctl, writeUnitFile } from "../host/own_unit.ts";
+import { ownUnitPath, type Systemctl, writeUnitFile } from "../../host/own_unit.ts";
 
 /** Earlier versions wrote this line into their unit. Volumes with setgid folders cannot move then. */
 const OLD_LINE = /^RestrictSUIDSGID=yes\n/m;

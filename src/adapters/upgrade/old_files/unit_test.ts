@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { maybeUpdateUnit } from "./old_unit.ts";
+import { maybeUpdateUnit } from "./unit.ts";
 
 const OLD = "[Service]\nUMask=0077\nRestrictSUIDSGID=yes\nNice=5\n";
 
