@@ -15,6 +15,8 @@ import { Stranger, type Visit } from "../support/stranger.ts";
 const RENTED = ["203.0.113.3", "2001:db8::3"];
 const FOLDER = `${PROJECTS}/diary`;
 const PUBLISHED = 8080;
+/** The port for copies between nodes, which answers only a node's certificate. */
+const TRANSFERS = 7946;
 const SERVE = "mkdir -p /data/admin; echo private | tee /data/index.html /data/admin/index.html; " +
   "exec httpd -f -h /data";
 const WEB = "diary.example.com:80,allow=everybody wiki.lan:80";
@@ -183,6 +185,21 @@ async function walk(t: Deno.TestContext, server: HomeServer): Promise<void> {
     url === OPEN_PAGE && !RENTED.includes(address);
   assert.deepEqual(pages.filter((page) => !isOpenAtHome(page)), []);
   assert.ok(pages.some(isOpenAtHome));
+
+  await t.step("the owner ends the login by name", async () => {
+    await sh("fleet domain unprotect diary.example.com");
+    await until("the page for everybody", async () => {
+      const [answer] = await stranger.visit(visitsAt(RENTED[0]!));
+      if (answer!.body !== "private\n") throw new Error(JSON.stringify(answer));
+      return true;
+    });
+  });
+  await t.step("the rented server has no other port open", async () => {
+    for (const address of RENTED) {
+      const open = (await stranger.scan(address)).filter((port) => port !== TRANSFERS);
+      assert.deepEqual(open, [80, 443], address);
+    }
+  });
 }
 
 async function deployInDashboard({ lab }: HomeServer, File: string): Promise<void> {

@@ -44,6 +44,11 @@ export class Stranger {
     return this.#start<Answer[]>("visit", visits)();
   }
 
+  /** Tries all TCP ports of an address, and returns the open ones. */
+  scan(address: string): Promise<number[]> {
+    return this.#start<number[]>("scan", address)();
+  }
+
   /** Repeats the visits until the result is called. That returns the pages that it has got. */
   watch(visits: readonly Visit[]): () => Promise<Answer[]> {
     return this.#start("watch", visits);

@@ -5,11 +5,14 @@
 import { get as getPlain, type IncomingMessage } from "node:http";
 import { get as getSecure } from "node:https";
 import { pause } from "@/src/base/abortable.ts";
+import { runPool } from "@/src/base/worker_pool.ts";
 import type { Answer, Visit } from "./stranger.ts";
 
 const VISIT_MS = 2_000;
 const ROUND_MS = 250;
 const MAX_WATCH_MS = 15 * 60_000;
+const CONNECT_MS = 5_000;
+const MAX_CONNECTING = 500;
 
 /** A visit without an answer has the status 0. */
 function ask(visit: Visit): Promise<Answer> {
@@ -53,7 +56,21 @@ async function watch(visits: readonly Visit[]): Promise<Answer[]> {
   return [...pages].map((page) => JSON.parse(page));
 }
 
-const MODES = { watch, visit: (visits: readonly Visit[]) => Promise.all(visits.map(ask)) };
+/** The TCP ports of an address that accept a connection. */
+async function scan(hostname: string): Promise<number[]> {
+  const open: number[] = [];
+  const ports = Array.from({ length: 65_535 }, (_, index) => index + 1);
+  await runPool(ports, { limit: MAX_CONNECTING }, async (port) => {
+    const signal = AbortSignal.timeout(CONNECT_MS);
+    const connection = await Deno.connect({ hostname, port, signal }).catch(() => undefined);
+    if (!connection) return;
+    connection.close();
+    open.push(port);
+  });
+  return open.sort((a, b) => a - b);
+}
+
+const MODES = { watch, scan, visit: (visits: readonly Visit[]) => Promise.all(visits.map(ask)) };
 const [mode, input] = Deno.args as [keyof typeof MODES, string];
 console.log(JSON.stringify(await MODES[mode](JSON.parse(input))));
 Deno.exit();
